@@ -7,6 +7,8 @@
 
 mod disks;
 mod facts;
+#[cfg(test)]
+mod generated;
 mod l10_slow;
 mod l12_maintenance;
 mod l1_leader;
@@ -63,8 +65,6 @@ mod s37_requires;
 mod s39_success_has_cause;
 #[cfg(test)]
 mod sample;
-#[cfg(test)]
-mod sound;
 
 use antfarm_scheduler::State;
 

@@ -38,11 +38,11 @@ use crate::crash_states::damage::DamageClass;
 use crate::crash_states::enumeration::Bounds;
 use crate::crash_states::examination::{MakeStore, Scope, examine};
 use crate::crash_states::sled::Recoverer;
-use crate::crash_states::subject::{Store, Story, Subject};
+use crate::crash_states::subject::{RecordedRun, Store, Subject};
 use crate::crash_states::subjects::{journal, log, segments, small_file, snapshots};
 
 pub(crate) use crate::crash_states::condition::Condition;
-pub(crate) use crate::crash_states::sled::answer_questions;
+pub(crate) use crate::crash_states::sled::serve_recoveries;
 pub(crate) use crate::crash_states::volume::Volume;
 
 /// The default scope: a sample that is small enough for CI.
@@ -65,7 +65,7 @@ const FULL: Scope = Scope {
 
 /// The kinds of damage that the sled engine detects. A flipped bit in a log of several sled segments can silently drop
 /// the last records, which is one reason why sled is not the default.
-const SLED_NOTICES: [DamageClass; 3] = [DamageClass::CutShort, DamageClass::Gone, DamageClass::Stale];
+const SLED_DETECTS: [DamageClass; 3] = [DamageClass::CutShort, DamageClass::Gone, DamageClass::Stale];
 
 /// sled takes milliseconds to recover, so only one in this many of its recoveries is repeated and interrupted.
 const SLOW_RECOVERIES_EVERY: usize = 100;
@@ -110,7 +110,7 @@ pub(crate) fn violations(store: Examined, seed: u64) -> anyhow::Result<Vec<Viola
         Examined::Snapshots => (snapshots::SNAPSHOTS, "S14 a crash leaves a snapshot whole or absent"),
         Examined::Journal => (journal::JOURNAL, "S18 damage is detected"),
     };
-    let tally = examine(&subject.story()?, Scope { seed, ..SCORED }, subject.notices, &|| Box::new(subject));
+    let tally = examine(&subject.recorded_run()?, Scope { seed, ..SCORED }, subject.notices, &|| Box::new(subject));
     Ok(tally.words().map(|what| Violation::new(property, what.clone())).collect())
 }
 
@@ -170,13 +170,13 @@ pub(crate) fn crash(arguments: &CrashArguments) -> anyhow::Result<()> {
 }
 
 fn on_disk(subject: Subject, scope: Scope) -> anyhow::Result<usize> {
-    let story = subject.story()?;
-    Ok(report(subject.name, &story, scope, subject.notices, subject.notices, &|| Box::new(subject)))
+    let recorded_run = subject.recorded_run()?;
+    Ok(report(subject.name, &recorded_run, scope, subject.notices, subject.notices, &|| Box::new(subject)))
 }
 
 fn on_sled(name: &str, lives: log::Lives, scope: Scope) -> anyhow::Result<usize> {
-    let story = match sled::story(lives) {
-        Ok(story) => story,
+    let recorded_run = match sled::recorded_run(lives) {
+        Ok(recorded_run) => recorded_run,
         Err(error) if std::env::var_os("ANTFARM_NO_SKIP").is_none() => {
             println!("{name}: not examined, because {error:#}");
             return Ok(0);
@@ -184,30 +184,31 @@ fn on_sled(name: &str, lives: log::Lives, scope: Scope) -> anyhow::Result<usize>
         Err(error) => bail!("{error:#}, and ANTFARM_NO_SKIP is set"),
     };
     let store = || -> Box<dyn Store> { Box::new(Recoverer::new().expect("a folder for crash states")) };
-    Ok(report(name, &story, scope, &DamageClass::ALL, &SLED_NOTICES, &store))
+    Ok(report(name, &recorded_run, scope, &DamageClass::ALL, &SLED_DETECTS, &store))
 }
 
 /// Examines a store, prints the results and returns the number of violations that fail the run.
 /// These are all violations after a crash, and those after the kinds of damage in `notices`.
 fn report(
     name: &str,
-    story: &Story,
+    recorded_run: &RecordedRun,
     scope: Scope,
     damage: &[DamageClass],
     notices: &[DamageClass],
     store: MakeStore<'_>,
 ) -> usize {
-    let kinds: Vec<_> = story.recording.kinds().into_iter().map(|(kind, count)| format!("{count} {kind}")).collect();
+    let kinds: Vec<_> =
+        recorded_run.recording.kinds().into_iter().map(|(kind, count)| format!("{count} {kind}")).collect();
     println!("\n{name}: recorded {}", kinds.join(", "));
     let began = Instant::now();
-    let tally = examine(story, scope, damage, store);
+    let tally = examine(recorded_run, scope, damage, store);
     print!("{tally}");
     let (enumerated, examined) = (tally.enumerated, tally.examined());
     println!("  {enumerated} crash states, {examined} recoveries in {:.1} s", began.elapsed().as_secs_f64());
     for violation in tally.words() {
         println!("  VIOLATION {violation}");
     }
-    let (all, held) = (tally.violated(), tally.held_against(notices));
+    let (all, held) = (tally.violated(), tally.violations_of(notices));
     if all > held {
         println!("  {} of {all} are known, and not held against it: `FOUND.md`", all - held);
     }

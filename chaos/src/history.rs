@@ -3,7 +3,6 @@
 //! Checkers read only two files, `history.jsonl` and `ledger`, so a saved run can be checked again. Records are
 //! appended under one lock, so a response that precedes a request in the file arrived before that request was sent.
 
-mod answers;
 mod attempt;
 mod consensus;
 mod coverage;
@@ -13,11 +12,11 @@ mod graph;
 mod ledger;
 mod record;
 mod recorder;
+mod responses;
 mod restores;
 mod schedule;
 mod workflow;
 
-pub(crate) use answers::metric;
 pub(crate) use attempt::{AttemptName, AttemptStep, Closer, HostileEnd, OpenAttempt};
 pub(crate) use consensus::{Ballot, Claim, DiskStep, EntryId, Membership, Progress, Span};
 pub(crate) use event_log::Event;
@@ -27,7 +26,8 @@ pub(crate) use ledger::{Invocation, Line, Mark};
 pub(crate) use record::{
     Call, FaultKind, ForagerSeen, Goal, GraphShown, Phase, Plan, QueenStatus, Record, Verdict as DecidedVerdict, What,
 };
-pub(crate) use recorder::{Recorder, Scribe};
+pub(crate) use recorder::{RecordWriter, Recorder};
+pub(crate) use responses::metric;
 pub(crate) use restores::{Clusters, Restored};
 pub(crate) use schedule::{ScheduleEnd, ScheduleEvent, ScheduleHistory, Skip};
 pub(crate) use workflow::{InstanceEnd, Items, RunEnd, Step, When, Workflow, WorkflowEvent, WorkflowHistory};

@@ -105,7 +105,7 @@ fn main() -> anyhow::Result<()> {
         Tier::Requests { seeds, from } => sim::requests::play_all(from..from.saturating_add(seeds)),
         Tier::Fuzz(arguments) => fuzz::fuzz(&arguments),
         Tier::Crash(arguments) => crash_states::crash(&arguments),
-        Tier::RecoverLog => crash_states::answer_questions(),
+        Tier::RecoverLog => crash_states::serve_recoveries(),
         Tier::Model { deep } => model::model(deep),
         Tier::Real(arguments) => real::real(&arguments),
         Tier::Latency(arguments) => real::latency(&arguments),

@@ -20,15 +20,15 @@ mod clocks;
 mod cores;
 mod dispatch;
 mod forager;
-mod hearing;
 mod leader;
+mod messages;
 mod order;
-mod post;
 mod properties;
+mod receive;
 mod rules;
 mod scope;
 mod switches;
-mod turn;
+mod transition;
 mod view;
 mod waits;
 mod world;
@@ -46,7 +46,7 @@ use properties::Property;
 use rules::Rules;
 use scope::Scope;
 use switches::SWITCHES;
-use turn::Turn;
+use transition::Transition;
 use world::World;
 
 /// The effect classes and scopes that are explored exhaustively by default.
@@ -60,7 +60,7 @@ const RUNS: [(EffectClass, Scope); 6] = [
 ];
 
 /// The model for one effect class, scope and set of enabled rules.
-struct Ants {
+struct ClusterModel {
     effects: EffectClass,
     scope: Scope,
     rules: Rules,
@@ -70,7 +70,7 @@ struct Ants {
     actions: Vec<Action>,
 }
 
-impl Ants {
+impl ClusterModel {
     fn new(effects: EffectClass, scope: Scope, rules: Rules) -> Self {
         let (cores, first) = Cores::new(effects, scope);
         let policy = clocks::policy(rules.drift_allowance);
@@ -82,7 +82,7 @@ impl Ants {
     }
 }
 
-impl Model for Ants {
+impl Model for ClusterModel {
     type State = World;
     type Action = Action;
 
@@ -91,16 +91,16 @@ impl Model for Ants {
     }
 
     fn actions(&self, world: &World, actions: &mut Vec<Action>) {
-        if !Turn::is_over(self, world) {
+        if !Transition::is_over(self, world) {
             actions.extend(self.actions.iter().filter(|action| action.is_possible(world)));
         }
     }
 
     fn next_state(&self, world: &World, action: Action) -> Option<World> {
-        let mut turn = Turn { ants: self, world: world.clone() };
-        turn.take(action);
-        turn.tidy();
-        (turn.world != *world).then_some(turn.world)
+        let mut transition = Transition { model: self, world: world.clone() };
+        transition.take(action);
+        transition.normalize();
+        (transition.world != *world).then_some(transition.world)
     }
 
     fn properties(&self) -> Vec<Checked<Self>> {
@@ -111,7 +111,8 @@ impl Model for Ants {
 /// Returns the first violation with all rules enabled. There is none unless the shared product code has a bug.
 pub(crate) fn violations() -> Vec<Violation> {
     let broken = RUNS.into_iter().find_map(|(effects, scope)| check::broken(effects, scope));
-    let violation = |(property, way): (Property, check::Way)| Violation::new(property.name(), format!("\n{way}"));
+    let violation =
+        |(property, way): (Property, check::ActionPath)| Violation::new(property.name(), format!("\n{way}"));
     broken.map(violation).into_iter().collect()
 }
 

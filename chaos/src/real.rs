@@ -10,15 +10,15 @@
 //! ```
 
 mod backup;
+mod capability;
 mod closing;
 mod cluster;
 mod config;
 mod cpu_quota;
-mod field;
+mod harness;
 mod host;
 mod latency;
 mod machine;
-mod means;
 mod nemesis;
 mod network;
 mod occurrence;
@@ -49,7 +49,7 @@ use clap::builder::{PossibleValuesParser, TypedValueParser};
 use crate::crash_states::Engine;
 use crate::history::Evidence;
 pub(crate) use latency::{LatencyArguments, latency};
-use run::Tempo;
+use run::Phases;
 use scenario::{SCENARIOS, Scenario};
 use session::{Session, write_page};
 use setup::Setup;
@@ -123,7 +123,7 @@ pub(crate) fn real(arguments: &RealArguments) -> anyhow::Result<()> {
         if number >= first.len() && session.elapsed() >= duration {
             break;
         }
-        session.play(scenario, Tempo::FULL, |seed| arguments.setup(scenario, seed))?;
+        session.play(scenario, Phases::FULL, |seed| arguments.setup(scenario, seed))?;
     }
     session.end(arguments.report.as_deref())
 }
@@ -132,10 +132,10 @@ pub(crate) fn real(arguments: &RealArguments) -> anyhow::Result<()> {
 pub(crate) fn quick() -> anyhow::Result<()> {
     let on_sled = Setup { engine: Engine::Sled, ..Setup::DEFAULT };
     let mut session = Session::begin(&RealArguments::default())?;
-    for (name, tempo, setup) in [("queens", Tempo::QUICK, Setup::DEFAULT), ("sampler", Tempo::ONCE, on_sled)] {
+    for (name, phases, setup) in [("queens", Phases::QUICK, Setup::DEFAULT), ("sampler", Phases::ONCE, on_sled)] {
         let scenario = scenario::named(name)?;
         if session.admit(scenario, false) {
-            session.play(scenario, tempo, |_| setup)?;
+            session.play(scenario, phases, |_| setup)?;
         }
     }
     session.end(None)

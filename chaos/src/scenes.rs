@@ -1,13 +1,13 @@
 //! Directed tests of single properties, in situations that random histories rarely reach.
 
 mod announced_length;
-mod coming_back;
 mod damaged_journal;
 mod deaf_forager;
+mod environment;
 mod former_leader;
 mod network;
 mod power_cut;
-mod surroundings;
+mod reconnect;
 
 use crate::checkers::Violation;
 
@@ -63,7 +63,7 @@ impl Scene {
     pub(crate) fn play(self, seed: u64) -> Result<(), Violation> {
         match self {
             Self::AnnouncedLength => announced_length::play(seed),
-            Self::ComingBack => coming_back::play(seed),
+            Self::ComingBack => reconnect::play(seed),
             Self::DamagedJournal => damaged_journal::play(seed),
             Self::DeafForager => deaf_forager::play(seed),
             Self::FormerLeader => former_leader::play(seed),

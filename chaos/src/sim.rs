@@ -12,18 +12,17 @@
 
 mod budget;
 mod bursts;
-mod chronicle;
 mod client;
 mod clock;
 mod closing;
-mod diary;
+mod collector;
 mod disk;
+mod disk_recorder;
 mod drills;
 mod engine;
 mod features;
-mod field;
 mod hang;
-mod inside;
+mod harness;
 mod life;
 mod limits;
 mod logs;
@@ -34,10 +33,12 @@ mod network;
 pub(crate) mod outages;
 mod panics;
 mod plan;
+mod programs;
 mod report;
 pub(crate) mod requests;
 pub(crate) mod restores;
 mod run;
+mod sampler;
 mod schedules;
 mod seeds;
 mod settings;
@@ -53,7 +54,6 @@ mod upgrade;
 mod verdict;
 mod watch;
 mod workflows;
-mod workshop;
 mod world;
 
 use std::path::PathBuf;
@@ -105,7 +105,7 @@ pub(crate) struct SimArguments {
 /// Runs the `sim` command.
 pub(crate) fn sim(arguments: &SimArguments) -> anyhow::Result<()> {
     if arguments.only.is_some() || arguments.trace.is_some() {
-        return look_at(arguments);
+        return run_one(arguments);
     }
     let threads = arguments.threads.or_else(|| std::thread::available_parallelism().ok().map(usize::from)).unwrap_or(1);
     let mut seeds = Seeds::new(arguments.from..arguments.from.saturating_add(arguments.seeds), arguments.slow);
@@ -149,15 +149,15 @@ pub(crate) fn history_with_snapshot() -> Evidence {
     use std::time::Duration;
 
     use features::{Feature, Features};
-    use plan::{Fault, Trouble, Who};
+    use plan::{Fault, FaultAction, Victim};
     let kill = |number, who, seconds| Fault {
         number,
         at: Duration::ZERO,
         lasts: Duration::from_secs(seconds),
-        trouble: Trouble::Kill(who),
+        action: FaultAction::Kill(who),
         pick: 0,
     };
-    let faults = vec![kill(0, Who::Follower, 18), kill(1, Who::Forager, 8)];
+    let faults = vec![kill(0, Victim::Follower, 18), kill(1, Victim::Forager, 8)];
     let busy = Plan::with_features(5, Features::default().with([Feature::Workflows, Feature::Schedules]));
     let plan = Plan { faults, pause_ms: 150, snapshot_floor: 36 << 10, entries_kept: 16, ..busy };
     run::run(&plan).expect("it runs").evidence
@@ -183,7 +183,7 @@ fn many(seeds: &Seeds, threads: usize) -> anyhow::Result<()> {
 }
 
 /// Runs one seed, with only the faults in `--only`, and writes its trace to `--trace`.
-fn look_at(arguments: &SimArguments) -> anyhow::Result<()> {
+fn run_one(arguments: &SimArguments) -> anyhow::Result<()> {
     let plan = Plan::in_series(arguments.from, arguments.slow);
     let plan = match &arguments.only {
         Some(numbers) => plan.only(numbers),

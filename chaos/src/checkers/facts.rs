@@ -140,7 +140,7 @@ pub(super) fn inside(evidence: &Evidence) -> Vec<Fact> {
 
 /// The attempts that an operator declared ended by allowing a new one, as graph, node, index and fence. That is a
 /// decision to retry, or any decision that is followed by a confirmed retry of the graph.
-fn vouched_for(evidence: &Evidence) -> BTreeSet<(&str, &str, u32, u64)> {
+fn declared_ended(evidence: &Evidence) -> BTreeSet<(&str, &str, u32, u64)> {
     let vouching = evidence.decisions().filter(|one| {
         let is_confirmed = |workflow: &WorkflowHistory| {
             workflow.runs.iter().skip(workflow.run_at(one.fence) + 1).any(|run| run.confirmed)
@@ -154,7 +154,7 @@ fn vouched_for(evidence: &Evidence) -> BTreeSet<(&str, &str, u32, u64)> {
 /// latest when the next one starts.
 pub(super) fn runs(evidence: &Evidence) -> Vec<Fact> {
     let mut names = Names::of(evidence);
-    let vouched_for = vouched_for(evidence);
+    let declared_ended = declared_ended(evidence);
     let mut last_signs = BTreeMap::new();
     for (place, line) in evidence.ledger.iter().enumerate() {
         last_signs.insert(names.attempt(name_of(line)), place);
@@ -162,7 +162,7 @@ pub(super) fn runs(evidence: &Evidence) -> Vec<Fact> {
     let facts = evidence.ledger.iter().enumerate().flat_map(|(place, line)| {
         let attempt = names.attempt(name_of(line));
         let (graph, node, instance) = line.instance();
-        let before = vouched_for.range((graph, node, instance, 0)..(graph, node, instance, line.fence));
+        let before = declared_ended.range((graph, node, instance, 0)..(graph, node, instance, line.fence));
         let before = before.filter(|_| line.event == Mark::Start).map(|(.., fence)| {
             let attempt = names.attempt(Name { graph, node, instance, fence: *fence });
             Fact::Ended { attempt, at: line.at }

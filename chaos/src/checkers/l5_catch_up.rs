@@ -12,7 +12,7 @@ const PROPERTY: &str = "L5 catch-up";
 const WITHIN_MS: u64 = 10_000;
 
 /// The maximum number of snapshots that one queen process may install after healing.
-const MOST_SNAPSHOTS: usize = 2;
+const MAX_SNAPSHOTS: usize = 2;
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let healed = |what: &What| matches!(what, What::Phase { phase: Phase::Healed });
@@ -30,7 +30,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
         let What::Installed { queen, life, last } = &record.what else { continue };
         let number = snapshots.entry((*queen, *life)).or_default();
         *number += 1;
-        if *number > MOST_SNAPSHOTS {
+        if *number > MAX_SNAPSHOTS {
             let what = format!(
                 "after the end of all faults queen-{queen} (life {life}) was sent {number} snapshots, the last one up to {last}"
             );
@@ -69,7 +69,7 @@ fn applied(what: &What) -> Option<(u16, u64)> {
 
 #[cfg(test)]
 mod tests {
-    use super::{MOST_SNAPSHOTS, WITHIN_MS};
+    use super::{MAX_SNAPSHOTS, WITHIN_MS};
     use crate::checkers::sample::{finds, position, with};
     use crate::history::{Phase, What};
 
@@ -110,7 +110,7 @@ mod tests {
             "L5",
             &with(|sample| {
                 sample.add("nemesis", What::Phase { phase: Phase::Healed });
-                for last in 0..=MOST_SNAPSHOTS {
+                for last in 0..=MAX_SNAPSHOTS {
                     sample.add("inside", What::Installed { queen: 3, life: 1, last: last as u64 });
                 }
             }),

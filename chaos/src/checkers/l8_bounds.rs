@@ -7,14 +7,14 @@ const PROPERTY: &str = "L8 bounds";
 
 /// The memory limit of a process, in KiB. With the few thousand small graphs of a run, a correct queen stays far below
 /// it, and one that buffers messages for a dead peer soon exceeds it.
-const MOST_KIB: u64 = 256 << 10;
+const MAX_KIB: u64 = 256 << 10;
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     for record in &evidence.records {
         let what = if let What::Memory { process, life, kib } = &record.what
-            && *kib > MOST_KIB
+            && *kib > MAX_KIB
         {
-            format!("{process} (life {life}) takes {kib} KiB, and at most {MOST_KIB} are expected")
+            format!("{process} (life {life}) takes {kib} KiB, and at most {MAX_KIB} are expected")
         } else if let What::Queue { process, queue, length, limit } = &record.what
             && length > limit
         {
@@ -34,7 +34,7 @@ mod tests {
 
     #[test]
     fn memory_above_the_cap_violates_l8() {
-        let memory = What::Memory { process: "queen-1".into(), life: 1, kib: super::MOST_KIB + 1 };
+        let memory = What::Memory { process: "queen-1".into(), life: 1, kib: super::MAX_KIB + 1 };
         finds("L8", &with(|sample| sample.add("poll-1", memory)));
     }
 

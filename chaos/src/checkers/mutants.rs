@@ -5,10 +5,10 @@
     reason = "a mutant changes one kind of record, whatever others there will be"
 )]
 
-mod answers;
 mod inside;
 mod limits;
 mod outside;
+mod responses;
 mod restores;
 mod schedules;
 mod simulated;
@@ -16,7 +16,7 @@ mod workflows;
 
 use proptest::prelude::*;
 
-use super::sound::History;
+use super::generated::History;
 use super::{Violation, check_evidence, compare_linearizability};
 use crate::history::{Line, Record, What};
 use crate::random::Random;
@@ -42,7 +42,7 @@ const fn mutant(property: &'static str, what: &'static str, act: fn(&mut History
 }
 
 fn all() -> Vec<&'static Mutant> {
-    answers::MUTANTS.iter().chain(inside::MUTANTS).chain(outside::MUTANTS).collect()
+    responses::MUTANTS.iter().chain(inside::MUTANTS).chain(outside::MUTANTS).collect()
 }
 
 impl History {
@@ -110,7 +110,7 @@ proptest! {
     fn both_linearizability_checks_agree_on_mutated_responses(seed: u64, changes in 1_usize..4) {
         let (mut history, mut random) = (History::of(seed), Random::new(seed));
         for _ in 0..changes {
-            answers::distort(&mut history, &mut random);
+            responses::distort(&mut history, &mut random);
         }
         let compared = compare_linearizability(&history.evidence());
         prop_assert!(compared.is_ok(), "{compared:?}");

@@ -9,11 +9,11 @@ use crate::history::{Evidence, Progress, QueenStatus, What};
 const PROPERTY: &str = "S2 epoch order";
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
-    nobody_goes_back(evidence)?;
+    epochs_never_fall(evidence)?;
     terms_rise_along_the_log(evidence)
 }
 
-fn nobody_goes_back(evidence: &Evidence) -> Result<(), Violation> {
+fn epochs_never_fall(evidence: &Evidence) -> Result<(), Violation> {
     let mut highest: BTreeMap<String, u64> = BTreeMap::new();
     for record in &evidence.records {
         let (who, epoch) = if let What::Status(QueenStatus { queen, epoch, .. }) = &record.what {

@@ -14,7 +14,7 @@ const PROPERTY: &str = "S19 membership";
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     configurations_follow(evidence)?;
-    nobody_votes_without_a_memory(evidence)
+    no_vote_after_losing_a_disk(evidence)
 }
 
 fn configurations_follow(evidence: &Evidence) -> Result<(), Violation> {
@@ -47,7 +47,7 @@ fn configurations_follow(evidence: &Evidence) -> Result<(), Violation> {
 }
 
 /// Checks that a queen that restarts with an empty disk neither votes nor acknowledges entries under its old id.
-fn nobody_votes_without_a_memory(evidence: &Evidence) -> Result<(), Violation> {
+fn no_vote_after_losing_a_disk(evidence: &Evidence) -> Result<(), Violation> {
     let (mut disks, mut amnesiac) = (Disks::new(), BTreeSet::new());
     for record in &evidence.records {
         if let What::Disk { queen, step: DiskStep::Found { ballot, log, purged, snapshot }, .. } = &record.what {

@@ -44,7 +44,7 @@ pub(crate) fn difference(found: &Contents, expected: &Contents) -> String {
 }
 
 fn brief(content: &[u8]) -> String {
-    const MOST: usize = 40;
-    let head = String::from_utf8_lossy(&content[..content.len().min(MOST)]).escape_debug().to_string();
-    if content.len() > MOST { format!("\"{head}…\" of {} bytes", content.len()) } else { format!("\"{head}\"") }
+    const MAX_SHOWN: usize = 40;
+    let head = String::from_utf8_lossy(&content[..content.len().min(MAX_SHOWN)]).escape_debug().to_string();
+    if content.len() > MAX_SHOWN { format!("\"{head}…\" of {} bytes", content.len()) } else { format!("\"{head}\"") }
 }

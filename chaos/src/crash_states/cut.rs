@@ -45,7 +45,7 @@ pub(crate) enum Change {
 
 /// What a power loss does to an unsynced change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub(crate) enum Persistence {
     Lost,
     Kept,
     /// Only this many leading bytes of a write reached the disk.
@@ -69,7 +69,7 @@ impl fmt::Display for Change {
     }
 }
 
-impl fmt::Display for Fate {
+impl fmt::Display for Persistence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Lost => f.write_str("lost"),
@@ -109,17 +109,19 @@ impl Change {
         }
     }
 
-    fn apply(&self, files: &mut Files, fate: Fate) {
-        match (self, fate) {
-            (_, Fate::Lost) => {}
-            (Self::Write { file, offset, bytes }, Fate::Torn(count)) => files.write(*file, *offset, &bytes[..count]),
-            (Self::Write { file, offset, bytes }, Fate::Stretched(count)) => {
+    fn apply(&self, files: &mut Files, persistence: Persistence) {
+        match (self, persistence) {
+            (_, Persistence::Lost) => {}
+            (Self::Write { file, offset, bytes }, Persistence::Torn(count)) => {
+                files.write(*file, *offset, &bytes[..count])
+            }
+            (Self::Write { file, offset, bytes }, Persistence::Stretched(count)) => {
                 let end = offset + bytes.len() as u64;
                 let length = end.max(files.content(*file).len() as u64);
                 files.write(*file, *offset, &bytes[..count]);
                 files.set_length(*file, length);
             }
-            (Self::Write { file, offset, bytes }, Fate::Kept) => files.write(*file, *offset, bytes),
+            (Self::Write { file, offset, bytes }, Persistence::Kept) => files.write(*file, *offset, bytes),
             (Self::Length { file, length }, _) => files.set_length(*file, *length),
             (Self::Folder { path }, _) => drop(files.folders.insert(path.clone())),
             (Self::Name { path, file }, _) => drop(files.names.insert(path.clone(), *file)),
@@ -180,10 +182,10 @@ impl Cut {
     }
 
     /// The files on disk, given one fate for each pending change.
-    pub(crate) fn files(&self, fates: &[Fate]) -> Files {
+    pub(crate) fn files(&self, fates: &[Persistence]) -> Files {
         let mut files = self.durable.clone();
-        for (change, fate) in self.pending.iter().zip(fates) {
-            change.apply(&mut files, *fate);
+        for (change, persistence) in self.pending.iter().zip(fates) {
+            change.apply(&mut files, *persistence);
         }
         // A file is lost if its directory is lost.
         let Files { folders, names, .. } = &mut files;
@@ -204,7 +206,7 @@ impl Cut {
 
     fn settle(&mut self, synced: impl Fn(&Change) -> bool) {
         for change in self.pending.extract_if(.., |change| synced(change)) {
-            change.apply(&mut self.durable, Fate::Kept);
+            change.apply(&mut self.durable, Persistence::Kept);
         }
     }
 }

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use crate::crash_states::cut::Cut;
 use crate::crash_states::files::Files;
-use crate::crash_states::subject::Story;
+use crate::crash_states::subject::RecordedRun;
 use crate::random::Random;
 
 /// Up to this file size, every byte is damaged and every truncation is tried. A larger file gets this many random
@@ -97,9 +97,9 @@ impl fmt::Display for Damaged {
 }
 
 /// Lists the corruptions to try on a workload's final files.
-pub(crate) fn of(story: &Story, random: &mut Random) -> Vec<Damaged> {
-    let whole = story.recording.files();
-    let known: Vec<&Vec<u8>> = story.history.last().into_iter().flat_map(|contents| contents.values()).collect();
+pub(crate) fn of(recorded_run: &RecordedRun, random: &mut Random) -> Vec<Damaged> {
+    let whole = recorded_run.recording.files();
+    let known: Vec<&Vec<u8>> = recorded_run.history.last().into_iter().flat_map(|contents| contents.values()).collect();
     let mut all = Vec::new();
     for (path, file) in &whole.names {
         let content = whole.content(*file);
@@ -112,7 +112,7 @@ pub(crate) fn of(story: &Story, random: &mut Random) -> Vec<Damaged> {
         all.extend(places(content.len(), random).into_iter().map(|length| damaged(What::Length(length))));
         all.push(damaged(What::Gone));
     }
-    all.extend(stale(story, &whole));
+    all.extend(stale(recorded_run, &whole));
     all
 }
 
@@ -145,13 +145,13 @@ fn content_places(file: &[u8], known: &[&Vec<u8>]) -> Vec<bool> {
 }
 
 /// The distinct durable versions of each file from before the last step was acknowledged.
-fn stale(story: &Story, whole: &Files) -> Vec<Damaged> {
+fn stale(recorded_run: &RecordedRun, whole: &Files) -> Vec<Damaged> {
     let mut all: Vec<Damaged> = Vec::new();
-    let mut cut = Cut::before(&story.recording);
-    for operation in &story.recording.operations {
+    let mut cut = Cut::before(&recorded_run.recording);
+    for operation in &recorded_run.recording.operations {
         cut.advance(operation);
         let earlier = cut.durable();
-        if cut.acknowledged + 1 >= story.history.len() {
+        if cut.acknowledged + 1 >= recorded_run.history.len() {
             break;
         }
         for (path, file) in &whole.names {

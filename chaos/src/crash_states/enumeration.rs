@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use crate::crash_states::cut::{Change, Cut, Fate, SECTOR_BYTES};
+use crate::crash_states::cut::{Change, Cut, Persistence, SECTOR_BYTES};
 use crate::crash_states::files::Files;
 use crate::crash_states::recorder::Recording;
 use crate::random::Random;
@@ -50,18 +50,18 @@ pub(crate) struct CrashState {
     pub(crate) class: Class,
     /// The index of its crash point in `Enumeration::cuts`.
     pub(crate) cut: usize,
-    pub(crate) fates: Vec<Fate>,
+    pub(crate) fates: Vec<Persistence>,
 }
 
 impl CrashState {
     /// Describes which changes are lost or torn.
     pub(crate) fn describe(&self, cut: &Cut) -> String {
         const SHOWN: usize = 6;
-        let odd = cut.pending.iter().zip(&self.fates).filter(|(_, fate)| **fate != Fate::Kept);
-        let mut text: Vec<String> = odd.map(|(change, fate)| format!("{change} {fate}")).collect();
+        let odd = cut.pending.iter().zip(&self.fates).filter(|(_, persistence)| **persistence != Persistence::Kept);
+        let mut text: Vec<String> = odd.map(|(change, persistence)| format!("{change} {persistence}")).collect();
         let more = text.len().saturating_sub(SHOWN);
         text.truncate(SHOWN);
-        let kept = self.fates.iter().filter(|fate| **fate == Fate::Kept).count();
+        let kept = self.fates.iter().filter(|persistence| **persistence == Persistence::Kept).count();
         format!(
             "{kept} kept, {}{}",
             text.join(", "),
@@ -115,12 +115,12 @@ impl Enumeration {
 }
 
 /// Converts `kept` to fates. A write that a later kept write overwrites counts as lost.
-fn latest(pending: &[Change], kept: &[bool]) -> Vec<Fate> {
-    let mut fates: Vec<_> = kept.iter().map(|kept| if *kept { Fate::Kept } else { Fate::Lost }).collect();
+fn latest(pending: &[Change], kept: &[bool]) -> Vec<Persistence> {
+    let mut fates: Vec<_> = kept.iter().map(|kept| if *kept { Persistence::Kept } else { Persistence::Lost }).collect();
     for (number, change) in pending.iter().enumerate() {
         let hidden = pending.iter().zip(kept).skip(number + 1).any(|(later, kept)| *kept && later.same_place(change));
         if hidden {
-            fates[number] = Fate::Lost;
+            fates[number] = Persistence::Lost;
         }
     }
     fates
@@ -131,10 +131,10 @@ fn latest(pending: &[Change], kept: &[bool]) -> Vec<Fate> {
 ///
 /// The subsets use only the last write to each byte range. Up to `OLDER_WRITES` overwritten writes each add one
 /// state, which keeps everything except the later writes to that range.
-fn subsets(pending: &[Change], most: usize, random: &mut Random) -> Vec<Vec<Fate>> {
+fn subsets(pending: &[Change], most: usize, random: &mut Random) -> Vec<Vec<Persistence>> {
     let everything = latest(pending, &vec![true; pending.len()]);
     let (last, hidden): (Vec<usize>, Vec<usize>) =
-        (0..pending.len()).partition(|place| everything[*place] == Fate::Kept);
+        (0..pending.len()).partition(|place| everything[*place] == Persistence::Kept);
     let count = last.len();
     let every = u32::try_from(count).ok().and_then(|count| 1_usize.checked_shl(count)).filter(|every| *every <= most);
     let mut subsets: Vec<Vec<bool>> = Vec::new();
@@ -152,11 +152,11 @@ fn subsets(pending: &[Change], most: usize, random: &mut Random) -> Vec<Vec<Fate
             subsets.push((0..count).map(|_| random.percent(50)).collect());
         }
     }
-    let mut found: Vec<Vec<Fate>> = Vec::new();
+    let mut found: Vec<Vec<Persistence>> = Vec::new();
     for subset in subsets {
-        let mut fates = vec![Fate::Lost; pending.len()];
+        let mut fates = vec![Persistence::Lost; pending.len()];
         for (place, kept) in last.iter().zip(subset) {
-            fates[*place] = if kept { Fate::Kept } else { Fate::Lost };
+            fates[*place] = if kept { Persistence::Kept } else { Persistence::Lost };
         }
         found.push(fates);
     }
@@ -169,8 +169,8 @@ fn subsets(pending: &[Change], most: usize, random: &mut Random) -> Vec<Vec<Fate
 }
 
 /// Tears up to `most` pending writes, each with all other changes kept and with all other changes lost.
-fn torn(pending: &[Change], kept: &[Fate], most: usize, random: &mut Random) -> Vec<(Class, Vec<Fate>)> {
-    let mut writes: Vec<usize> = (0..pending.len()).filter(|place| kept[*place] == Fate::Kept).collect();
+fn torn(pending: &[Change], kept: &[Persistence], most: usize, random: &mut Random) -> Vec<(Class, Vec<Persistence>)> {
+    let mut writes: Vec<usize> = (0..pending.len()).filter(|place| kept[*place] == Persistence::Kept).collect();
     writes.retain(|place| matches!(pending[*place], Change::Write { .. }));
     let last = writes.pop();
     while writes.len() >= most.max(1) {
@@ -179,11 +179,11 @@ fn torn(pending: &[Change], kept: &[Fate], most: usize, random: &mut Random) -> 
     let mut found = Vec::new();
     for place in writes.into_iter().chain(last) {
         let Change::Write { offset, bytes, .. } = &pending[place] else { continue };
-        for fate in partly(*offset, bytes.len()) {
-            let class = if matches!(fate, Fate::Stretched(_)) { Class::Stretched } else { Class::Torn };
-            for others in [kept.to_vec(), vec![Fate::Lost; pending.len()]] {
+        for persistence in partly(*offset, bytes.len()) {
+            let class = if matches!(persistence, Persistence::Stretched(_)) { Class::Stretched } else { Class::Torn };
+            for others in [kept.to_vec(), vec![Persistence::Lost; pending.len()]] {
                 let mut fates = others;
-                fates[place] = fate;
+                fates[place] = persistence;
                 found.push((class, fates));
             }
         }
@@ -193,14 +193,14 @@ fn torn(pending: &[Change], kept: &[Fate], most: usize, random: &mut Random) -> 
 
 /// The ways to tear a write within one page: after 1 byte, after 512, and at its first and last sector boundary.
 /// Each is also tried with the file already extended, as is a write of which no byte arrived.
-fn partly(offset: u64, length: usize) -> Vec<Fate> {
+fn partly(offset: u64, length: usize) -> Vec<Persistence> {
     let sector = usize::try_from(SECTOR_BYTES).expect("a sector fits into memory");
     let in_sector = usize::try_from(offset % SECTOR_BYTES).expect("a sector fits into memory");
     let first = sector - in_sector;
     let last = ((in_sector + length - 1) / sector * sector).saturating_sub(in_sector);
     let counts: BTreeSet<usize> =
         [1, sector, first, last].into_iter().filter(|count| (1..length).contains(count)).collect();
-    let torn = counts.iter().map(|count| Fate::Torn(*count));
-    let stretched = std::iter::once(0).chain(counts.iter().copied()).map(Fate::Stretched);
+    let torn = counts.iter().map(|count| Persistence::Torn(*count));
+    let stretched = std::iter::once(0).chain(counts.iter().copied()).map(Persistence::Stretched);
     torn.chain(stretched).collect()
 }

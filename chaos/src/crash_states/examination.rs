@@ -9,7 +9,7 @@ use crate::crash_states::files::Files;
 use crate::crash_states::judge::{self, Verdict};
 use crate::crash_states::operation::Operation;
 use crate::crash_states::recorder::Recording;
-use crate::crash_states::subject::{Recovered, Store, Story};
+use crate::crash_states::subject::{RecordedRun, Recovered, Store};
 use crate::crash_states::tally::{Row, Tally};
 use crate::random::Random;
 
@@ -36,21 +36,27 @@ pub(crate) struct Scope {
 pub(crate) type MakeStore<'a> = &'a (dyn Fn() -> Box<dyn Store> + Sync);
 
 /// Examines a workload's crash states, then damage of the kinds in `notices` to its final files.
-pub(crate) fn examine(story: &Story, scope: Scope, notices: &[DamageClass], store: MakeStore<'_>) -> Tally {
+pub(crate) fn examine(
+    recorded_run: &RecordedRun,
+    scope: Scope,
+    notices: &[DamageClass],
+    store: MakeStore<'_>,
+) -> Tally {
     let mut random = Random::new(scope.seed);
-    let mut enumeration = Enumeration::of(&story.recording, 0, scope.bounds, &mut random);
+    let mut enumeration = Enumeration::of(&recorded_run.recording, 0, scope.bounds, &mut random);
     let mut tally = Tally::of(enumeration.states.len());
     draw(&mut enumeration.states, scope.most_states, &mut random);
     tally.add(in_parallel(enumeration.states.len(), store, &|number, store, tally| {
-        let look_into = number.is_multiple_of(scope.recoveries_every);
-        Examiner { story, enumeration: &enumeration, store, tally }.crash(&enumeration.states[number], look_into);
+        let sample_queen = number.is_multiple_of(scope.recoveries_every);
+        Examiner { recorded_run, enumeration: &enumeration, store, tally }
+            .crash(&enumeration.states[number], sample_queen);
     }));
-    let mut damaged = damage::of(story, &mut random);
+    let mut damaged = damage::of(recorded_run, &mut random);
     damaged.retain(|damaged| notices.contains(&damaged.class()));
     draw(&mut damaged, scope.most_damaged, &mut random);
-    let whole = story.recording.files();
+    let whole = recorded_run.recording.files();
     tally.add(in_parallel(damaged.len(), store, &|number, store, tally| {
-        examine_damage(&story.history, &whole, &damaged[number], store, tally);
+        examine_damage(&recorded_run.history, &whole, &damaged[number], store, tally);
     }));
     tally
 }
@@ -88,28 +94,28 @@ fn examine_damage(history: &[Contents], whole: &Files, damaged: &Damaged, store:
 }
 
 struct Examiner<'a> {
-    story: &'a Story,
+    recorded_run: &'a RecordedRun,
     enumeration: &'a Enumeration,
     store: &'a mut dyn Store,
     tally: &'a mut Tally,
 }
 
 impl Examiner<'_> {
-    fn crash(&mut self, state: &CrashState, look_into: bool) {
+    fn crash(&mut self, state: &CrashState, sample_queen: bool) {
         let cut = &self.enumeration.cuts[state.cut];
         let files = self.enumeration.files(state);
-        let last = cut.operations.checked_sub(1).and_then(|last| self.story.recording.operations.get(last));
+        let last = cut.operations.checked_sub(1).and_then(|last| self.recorded_run.recording.operations.get(last));
         let last = last.map(ToString::to_string).unwrap_or_default();
         let place =
             || format!("after {} operations ({last}), {}: {}", cut.operations, state.class, state.describe(cut));
         let began = Instant::now();
         let found = self.store.recover(&files);
         let took = began.elapsed();
-        let verdict = judge::after_crash(&self.story.history, cut.acknowledged, cut.began, &found);
+        let verdict = judge::after_crash(&self.recorded_run.history, cut.acknowledged, cut.began, &found);
         let verdict = limited(began, verdict);
         self.tally.count(Row::Crash(state.class), &verdict, took, place);
         if let Verdict::Sound(steps) = verdict
-            && look_into
+            && sample_queen
         {
             let recovered = self.store.recover_recorded(&files);
             self.again(&recovered, steps, &place);
@@ -121,7 +127,7 @@ impl Examiner<'_> {
     fn again(&mut self, first: &Recovered, steps: usize, place: &dyn Fn() -> String) {
         let began = Instant::now();
         let second = self.store.recover(&first.recording.files());
-        let verdict = judge::after_crash(&self.story.history, steps, steps, &second);
+        let verdict = judge::after_crash(&self.recorded_run.history, steps, steps, &second);
         self.tally.count(Row::Again, &verdict, began.elapsed(), || format!("recovered twice {}", place()));
     }
 
@@ -142,7 +148,7 @@ impl Examiner<'_> {
         let cut = &self.enumeration.cuts[state.cut];
         let mut whole = if killed {
             // Only the process died, so its unsynced changes are still unsynced.
-            let before = &self.story.recording;
+            let before = &self.recorded_run.recording;
             Recording { base: before.base.clone(), operations: before.operations[..cut.operations].to_vec() }
         } else {
             let marks = vec![Operation::Began(cut.began), Operation::Acknowledged(cut.acknowledged)];
@@ -158,7 +164,7 @@ impl Examiner<'_> {
             let latest = cut.began.max(cut.acknowledged);
             let began = Instant::now();
             let found = self.store.recover(&nested.files(state));
-            let verdict = judge::after_crash(&self.story.history, cut.acknowledged, latest, &found);
+            let verdict = judge::after_crash(&self.recorded_run.history, cut.acknowledged, latest, &found);
             self.tally.count(Row::InRecovery, &limited(began, verdict), began.elapsed(), || {
                 let inner = state.describe(cut);
                 format!(

@@ -23,7 +23,7 @@ use crate::crash_states::operation::{FileNo, Operation};
 use crate::crash_states::recorder::{Recorded, Recorder};
 
 /// How long the kernel may cache entries and attributes. This is safe because every change goes through the kernel.
-const BELIEF: Duration = Duration::from_hours(1);
+const CACHE_TTL: Duration = Duration::from_hours(1);
 
 /// Inode numbers of folders are odd, of files even; number 1 is the root.
 const FIRST_FILE: u64 = 2;
@@ -192,7 +192,7 @@ fn folder_attributes(ino: INodeNo) -> FileAttr {
 
 fn answer_entry(reply: ReplyEntry, answer: Result<FileAttr, Errno>) {
     match answer {
-        Ok(attributes) => reply.entry(&BELIEF, &attributes, Generation(0)),
+        Ok(attributes) => reply.entry(&CACHE_TTL, &attributes, Generation(0)),
         Err(error) => reply.error(error),
     }
 }
@@ -212,7 +212,7 @@ impl Filesystem for Mounted {
 
     fn getattr(&self, _: &Request, inode: INodeNo, _: Option<FileHandle>, reply: ReplyAttr) {
         match self.attributes(inode) {
-            Ok(attributes) => reply.attr(&BELIEF, &attributes),
+            Ok(attributes) => reply.attr(&CACHE_TTL, &attributes),
             Err(error) => reply.error(error),
         }
     }
@@ -227,7 +227,7 @@ impl Filesystem for Mounted {
             self.recorded().act(Operation::SetLength { file, length });
         }
         match self.attributes(inode) {
-            Ok(attributes) => reply.attr(&BELIEF, &attributes),
+            Ok(attributes) => reply.attr(&CACHE_TTL, &attributes),
             Err(error) => reply.error(error),
         }
     }
@@ -268,7 +268,7 @@ impl Filesystem for Mounted {
     ) {
         match self.create_file(parent, name) {
             Ok(attributes) => {
-                reply.created(&BELIEF, &attributes, Generation(0), FileHandle(0), FopenFlags::empty());
+                reply.created(&CACHE_TTL, &attributes, Generation(0), FileHandle(0), FopenFlags::empty());
             }
             Err(error) => reply.error(error),
         }

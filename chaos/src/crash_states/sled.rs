@@ -15,7 +15,7 @@ use crate::crash_states::contents::{self, Contents};
 use crate::crash_states::files::Files;
 use crate::crash_states::recorder::Recorder;
 use crate::crash_states::recording_mount::RecordingMount;
-use crate::crash_states::subject::{FOLDER, Recovered, Refusal, Store, Story};
+use crate::crash_states::subject::{FOLDER, RecordedRun, Recovered, Refusal, Store};
 use crate::crash_states::subjects::log::{self, Lives};
 
 /// The log's directory, relative to [`FOLDER`].
@@ -25,13 +25,13 @@ const LOG: &str = "log";
 const MEMORY_FOLDER: &str = "/dev/shm";
 
 /// Runs a workload on the engine over a recording mount.
-pub(crate) fn story(lives: Lives) -> anyhow::Result<Story> {
+pub(crate) fn recorded_run(lives: Lives) -> anyhow::Result<RecordedRun> {
     let recorder = Recorder::on(empty());
     let mount = RecordingMount::new(recorder.clone())?;
     let folder = in_folder(mount.folder());
     let history = log::work(&recorder, lives, &|| SledEngine::open(&folder))?;
     drop(mount);
-    Ok(Story { recording: recorder.recording(), history })
+    Ok(RecordedRun { recording: recorder.recording(), history })
 }
 
 fn empty() -> Files {
@@ -187,7 +187,7 @@ impl Drop for Process {
 }
 
 /// The child's main loop: reads one directory path per line, and prints the recovered contents or the error.
-pub(crate) fn answer_questions() -> anyhow::Result<()> {
+pub(crate) fn serve_recoveries() -> anyhow::Result<()> {
     let mut output = std::io::stdout().lock();
     for folder in std::io::stdin().lock().lines() {
         let answer = match open(Path::new(&folder?)) {

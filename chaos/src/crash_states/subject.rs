@@ -17,7 +17,7 @@ pub(crate) const FOLDER: &str = "/data";
 
 /// A recorded workload, with the contents expected after each step.
 #[derive(Debug, Clone)]
-pub(crate) struct Story {
+pub(crate) struct RecordedRun {
     pub(crate) recording: Recording,
     /// The expected contents, indexed by the number of completed steps. Index 0 is the empty store.
     pub(crate) history: Vec<Contents>,
@@ -59,7 +59,7 @@ pub(crate) trait Store {
 pub(crate) struct Subject {
     pub(crate) name: &'static str,
     /// Runs the workload, and returns the contents expected after each step.
-    pub(crate) work: fn(&Notes<'_>) -> Result<Vec<Contents>, StorageError>,
+    pub(crate) work: fn(&WorkloadDisk<'_>) -> Result<Vec<Contents>, StorageError>,
     /// Opens the store and reads its contents.
     pub(crate) open: fn(&Arc<dyn Disk>) -> Result<Contents, Refusal>,
     /// The kinds of damage that the store must detect without the help of other files.
@@ -67,12 +67,12 @@ pub(crate) struct Subject {
 }
 
 /// The disk that a workload writes to, and the recorder for its progress markers.
-pub(crate) struct Notes<'a> {
+pub(crate) struct WorkloadDisk<'a> {
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) recorder: &'a Recorder,
 }
 
-impl Notes<'_> {
+impl WorkloadDisk<'_> {
     /// Marks that this many steps have started and may have taken effect.
     pub(crate) fn began(&self, steps: usize) {
         self.recorder.mark(Operation::Began(steps));
@@ -86,14 +86,14 @@ impl Notes<'_> {
 
 impl Subject {
     /// Runs the workload on an empty disk and records it.
-    pub(crate) fn story(&self) -> Result<Story, StorageError> {
+    pub(crate) fn recorded_run(&self) -> Result<RecordedRun, StorageError> {
         let recorder = Recorder::default();
         let disk = Arc::new(RecordingDisk::new(recorder.clone()));
         disk.create_folders(Path::new(FOLDER))?;
         let recorder = Recorder::on(recorder.recording().files());
         let disk = Arc::new(RecordingDisk::new(recorder.clone()));
-        let history = (self.work)(&Notes { disk, recorder: &recorder })?;
-        Ok(Story { recording: recorder.recording(), history })
+        let history = (self.work)(&WorkloadDisk { disk, recorder: &recorder })?;
+        Ok(RecordedRun { recording: recorder.recording(), history })
     }
 }
 

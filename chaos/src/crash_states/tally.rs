@@ -102,7 +102,7 @@ impl Tally {
     }
 
     /// The number of violations, excluding those after damage that the store need not detect.
-    pub(crate) fn held_against(&self, notices: &[DamageClass]) -> usize {
+    pub(crate) fn violations_of(&self, notices: &[DamageClass]) -> usize {
         let held = self.rows.iter().filter(|(row, _)| match row {
             Row::Damage(class) => notices.contains(class),
             Row::Crash(_) | Row::Again | Row::InRecovery => true,

@@ -11,7 +11,7 @@ use crate::crash_states::operation::Operation;
 use crate::crash_states::recorder::{Recorder, Recording};
 use crate::crash_states::recording_disk::RecordingDisk;
 use crate::crash_states::sled::{self, Recoverer};
-use crate::crash_states::subject::{FOLDER, Refusal, Story, Subject};
+use crate::crash_states::subject::{FOLDER, RecordedRun, Refusal, Subject};
 use crate::crash_states::subjects::{self, journal, log, small_file, snapshots};
 use crate::crash_states::tally::Tally;
 use crate::crash_states::{QUICK, Scope};
@@ -21,7 +21,7 @@ const SCOPE: Scope = Scope { most_states: 400, most_damaged: 400, ..QUICK };
 #[test]
 fn every_disk_backed_store_recovers_from_its_crash_states() {
     for subject in subjects::ON_DISK {
-        let tally = tally_of(subject, &subject.story().unwrap());
+        let tally = tally_of(subject, &subject.recorded_run().unwrap());
         assert_eq!(tally.violated(), 0, "{}: {tally}{:#?}", subject.name, tally.words().collect::<Vec<_>>());
         assert!(tally.examined() > 50, "{}: {tally}", subject.name);
     }
@@ -44,7 +44,7 @@ fn a_missing_directory_sync_after_a_rename_is_caught() {
 #[test]
 fn a_journal_that_treats_mid_file_corruption_as_a_torn_tail_is_caught() {
     let careless = Subject { open: open_carelessly, ..journal::JOURNAL };
-    let tally = tally_of(careless, &careless.story().unwrap());
+    let tally = tally_of(careless, &careless.recorded_run().unwrap());
     let words: Vec<_> = tally.words().filter(|words| words.contains("promised")).collect();
     assert!(words.iter().any(|words| words.contains("bit")), "{tally}{words:#?}");
 }
@@ -52,35 +52,36 @@ fn a_journal_that_treats_mid_file_corruption_as_a_torn_tail_is_caught() {
 #[test]
 #[ignore = "needs root and /dev/fuse"]
 fn a_missing_sync_of_the_sled_file_is_caught() {
-    let story = sled::story(log::varied()).expect("a FUSE file system can be mounted");
-    let files = story.recording.files();
+    let recorded_run = sled::recorded_run(log::varied()).expect("a FUSE file system can be mounted");
+    let files = recorded_run.recording.files();
     let synced = files.names[&Path::new(FOLDER).join("log/db")];
-    let sloppy = without(&story, |operation| matches!(operation, Operation::SyncFile { file } if *file == synced));
-    let judged = |story: &Story| {
-        examine(story, Scope { most_states: 60, most_damaged: 0, ..SCOPE }, &[], &|| {
+    let sloppy =
+        without(&recorded_run, |operation| matches!(operation, Operation::SyncFile { file } if *file == synced));
+    let judged = |recorded_run: &RecordedRun| {
+        examine(recorded_run, Scope { most_states: 60, most_damaged: 0, ..SCOPE }, &[], &|| {
             Box::new(Recoverer::here().unwrap())
         })
     };
-    let tally = judged(&story);
+    let tally = judged(&recorded_run);
     assert_eq!(tally.violated(), 0, "{tally}{:#?}", tally.words().collect::<Vec<_>>());
     let tally = judged(&sloppy);
     assert!(tally.words().any(|words| words.contains("promised")), "{tally}");
 }
 
 fn finds(subject: Subject, lost: fn(&Operation) -> bool) {
-    let tally = tally_of(subject, &without(&subject.story().unwrap(), lost));
+    let tally = tally_of(subject, &without(&subject.recorded_run().unwrap(), lost));
     assert!(tally.violated() > 0, "{}: {tally}", subject.name);
 }
 
 /// Removes some operations from a recording, as if the store had omitted them.
-fn without(story: &Story, forgotten: impl Fn(&Operation) -> bool) -> Story {
-    let Recording { base, operations } = &story.recording;
+fn without(recorded_run: &RecordedRun, forgotten: impl Fn(&Operation) -> bool) -> RecordedRun {
+    let Recording { base, operations } = &recorded_run.recording;
     let operations = operations.iter().filter(|operation| !forgotten(operation)).cloned().collect();
-    Story { recording: Recording { base: base.clone(), operations }, history: story.history.clone() }
+    RecordedRun { recording: Recording { base: base.clone(), operations }, history: recorded_run.history.clone() }
 }
 
-fn tally_of(subject: Subject, story: &Story) -> Tally {
-    examine(story, SCOPE, subject.notices, &|| Box::new(subject))
+fn tally_of(subject: Subject, recorded_run: &RecordedRun) -> Tally {
+    examine(recorded_run, SCOPE, subject.notices, &|| Box::new(subject))
 }
 
 /// A faulty recovery: it resets the journal's sync mark, so any corrupt record is treated as a torn tail.

@@ -9,7 +9,7 @@ use antfarm_testkit::is_alive;
 use fuser::BackgroundSession;
 
 use crate::crash_states::condition::Health;
-use crate::crash_states::cut::{Change, Cut, Fate, SECTOR_BYTES};
+use crate::crash_states::cut::{Change, Cut, Persistence, SECTOR_BYTES};
 use crate::crash_states::files::position;
 use crate::crash_states::recorder::Recorder;
 use crate::crash_states::recording_mount::mount;
@@ -27,7 +27,7 @@ pub(crate) struct Volume {
 }
 
 /// The state of a volume after a power loss.
-pub(crate) struct Remains {
+pub(crate) struct SurvivingState {
     /// Contents by path relative to the volume.
     pub(crate) files: BTreeMap<PathBuf, Vec<u8>>,
     /// Bytes that were written, never synced, and are gone.
@@ -66,25 +66,28 @@ impl Volume {
     }
 
     /// The files after a power loss now. Either every unsynced change is lost, or each is lost, kept or torn at random.
-    pub(crate) fn after_power_loss(&self, random: &mut Random) -> Remains {
+    pub(crate) fn after_power_loss(&self, random: &mut Random) -> SurvivingState {
         let cut = self.cut();
         let loses_all = random.percent(50);
-        let mut fates: Vec<Fate> =
-            cut.pending.iter().map(|change| if loses_all { Fate::Lost } else { fate(change, random) }).collect();
+        let mut fates: Vec<Persistence> = cut
+            .pending
+            .iter()
+            .map(|change| if loses_all { Persistence::Lost } else { persistence(change, random) })
+            .collect();
         if let Some(last_write) = cut.pending.iter().rposition(|change| length(change) > 0) {
-            fates[last_write] = Fate::Lost; // a power loss that keeps everything would only be a kill
+            fates[last_write] = Persistence::Lost; // a power loss that keeps everything would only be a kill
         }
-        let lost = cut.pending.iter().zip(&fates).map(|(change, fate)| match fate {
-            Fate::Lost => length(change),
-            Fate::Kept => 0,
-            Fate::Torn(kept) | Fate::Stretched(kept) => length(change) - kept,
+        let lost = cut.pending.iter().zip(&fates).map(|(change, persistence)| match persistence {
+            Persistence::Lost => length(change),
+            Persistence::Kept => 0,
+            Persistence::Torn(kept) | Persistence::Stretched(kept) => length(change) - kept,
         });
         let left = cut.files(&fates);
         let files = left
             .names
             .iter()
             .map(|(path, file)| (path.strip_prefix("/").unwrap_or(path).to_owned(), left.content(*file).to_vec()));
-        Remains { files: files.collect(), lost_bytes: lost.sum() }
+        SurvivingState { files: files.collect(), lost_bytes: lost.sum() }
     }
 
     fn cut(&self) -> Cut {
@@ -114,12 +117,12 @@ fn length(change: &Change) -> usize {
     if let Change::Write { bytes, .. } = change { bytes.len() } else { 0 }
 }
 
-fn fate(change: &Change, random: &mut Random) -> Fate {
+fn persistence(change: &Change, random: &mut Random) -> Persistence {
     let first_sector = if let Change::Write { offset, .. } = change { SECTOR_BYTES - offset % SECTOR_BYTES } else { 0 };
     match random.below(3) {
-        0 => Fate::Kept,
-        1 if position(first_sector) < length(change) => Fate::Torn(position(first_sector)),
-        _ => Fate::Lost,
+        0 => Persistence::Kept,
+        1 if position(first_sector) < length(change) => Persistence::Torn(position(first_sector)),
+        _ => Persistence::Lost,
     }
 }
 

@@ -19,7 +19,7 @@ pub(crate) struct Recorder {
 
 /// One observer's handle for writing records.
 #[derive(Debug)]
-pub(crate) struct Scribe<'a> {
+pub(crate) struct RecordWriter<'a> {
     recorder: &'a Recorder,
     by: String,
     seq: u64,
@@ -34,8 +34,8 @@ impl Recorder {
     }
 
     /// A writer whose records have the author `by`.
-    pub(crate) fn scribe(&self, by: impl Into<String>) -> Scribe<'_> {
-        Scribe { recorder: self, by: by.into(), seq: 0 }
+    pub(crate) fn writer(&self, by: impl Into<String>) -> RecordWriter<'_> {
+        RecordWriter { recorder: self, by: by.into(), seq: 0 }
     }
 
     /// Flushes the history. Fails if any write failed, because an incomplete history cannot be checked.
@@ -46,7 +46,7 @@ impl Recorder {
     }
 }
 
-impl Scribe<'_> {
+impl RecordWriter<'_> {
     /// Appends a record. The clock is read under the lock, so timestamps never decrease.
     pub(crate) fn write(&mut self, what: What) {
         let mut file = self.recorder.file.lock().unwrap_or_else(PoisonError::into_inner);

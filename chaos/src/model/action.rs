@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::scope::Scope;
-use super::world::{ATTEMPTS, FORAGERS, Held, LEADERS, MAX_RESTARTS, Office, World};
+use super::world::{ATTEMPTS, FORAGERS, Held, LEADERS, MAX_RESTARTS, Role, World};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Action {
@@ -45,14 +45,14 @@ impl Action {
     /// A cheap precondition that filters out actions which cannot change the state.
     pub(super) fn is_possible(self, world: &World) -> bool {
         let [former, successor] = &world.leaders;
-        let leads = |leader: usize| matches!(world.leaders[leader].office, Office::Held | Office::Lost);
+        let leads = |leader: usize| matches!(world.leaders[leader].role, Role::Held | Role::Lost);
         let holds = |forager: usize, attempt: usize| world.foragers[forager].attempts[attempt];
         match self {
-            Self::Elect { kept } => successor.office == Office::Awaited && kept <= former.under_way.len(),
-            Self::Commit { leader } => !world.leaders[leader].under_way.is_empty(),
-            Self::Decide { leader } => world.leaders[leader].office == Office::Held,
-            Self::CatchUp => former.office == Office::Lost,
-            Self::Resume | Self::Mark => former.office == Office::Held,
+            Self::Elect { kept } => successor.role == Role::NotElected && kept <= former.uncommitted.len(),
+            Self::Commit { leader } => !world.leaders[leader].uncommitted.is_empty(),
+            Self::Decide { leader } => world.leaders[leader].role == Role::Held,
+            Self::CatchUp => former.role == Role::Lost,
+            Self::Resume | Self::Mark => former.role == Role::Held,
             Self::Hello { leader, .. } => leads(leader),
             Self::Report { forager, leader, attempt } => {
                 leads(leader) && matches!(holds(forager, attempt), Held::Ended(_))
@@ -71,7 +71,7 @@ impl Action {
     pub(super) fn all(scope: &Scope) -> Vec<Self> {
         let mut all = vec![Self::Tick, Self::CatchUp, Self::Resume, Self::Retry];
         all.extend(scope.marks.then_some(Self::Mark));
-        all.extend((0..=scope.under_way).filter(|_| scope.has_successor).map(|kept| Self::Elect { kept }));
+        all.extend((0..=scope.uncommitted).filter(|_| scope.has_successor).map(|kept| Self::Elect { kept }));
         for forager in 0..FORAGERS {
             if scope.registrations > 0 {
                 all.extend([false, true].map(|with_keeper| Self::Restart { forager, with_keeper }));

@@ -8,7 +8,7 @@ use antfarm_model::EffectClass;
 use anyhow::{bail, ensure};
 use stateright::{Checker, Expectation, HasDiscoveries, Model as _};
 
-use super::Ants;
+use super::ClusterModel;
 use super::action::Action;
 use super::properties::{self, Property};
 use super::rules::Rules;
@@ -16,16 +16,16 @@ use super::scope::Scope;
 
 /// A sequence of actions from the initial state.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Way(Vec<Action>);
+pub(super) struct ActionPath(Vec<Action>);
 
-impl Way {
+impl ActionPath {
     /// The number of steps.
     pub(super) fn len(&self) -> usize {
         self.0.len()
     }
 }
 
-impl fmt::Display for Way {
+impl fmt::Display for ActionPath {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (number, action) in self.0.iter().enumerate() {
             writeln!(f, "  {:>3}. {action}", number + 1)?;
@@ -61,8 +61,8 @@ impl fmt::Display for Run {
 /// Visits every state with all rules enabled. Fails on a violation, or if a required state is unreachable.
 pub(super) fn exhaust(effects: EffectClass, scope: Scope) -> anyhow::Result<Run> {
     let began = Instant::now();
-    let ants = Ants::new(effects, scope, Rules::ALL);
-    let checker = ants.checker().finish_when(HasDiscoveries::AnyFailures).spawn_bfs().join();
+    let model = ClusterModel::new(effects, scope, Rules::ALL);
+    let checker = model.checker().finish_when(HasDiscoveries::AnyFailures).spawn_bfs().join();
     let found: BTreeSet<&str> = checker.discoveries().into_keys().collect();
     let (mut always, mut sometimes) = (Vec::new(), Vec::new());
     for property in properties::all(checker.model()) {
@@ -70,7 +70,7 @@ pub(super) fn exhaust(effects: EffectClass, scope: Scope) -> anyhow::Result<Run>
             (Expectation::Always, false) => always.push(property.name),
             (Expectation::Sometimes, true) => sometimes.push(property.name),
             (Expectation::Always | Expectation::Eventually, _) => {
-                let way = checker.discovery(property.name).map(|path| Way(path.into_actions()));
+                let way = checker.discovery(property.name).map(|path| ActionPath(path.into_actions()));
                 bail!("{} is violated:\n{}", property.name, way.map(|way| way.to_string()).unwrap_or_default());
             }
             (Expectation::Sometimes, false) => {
@@ -92,12 +92,12 @@ pub(super) fn exhaust(effects: EffectClass, scope: Scope) -> anyhow::Result<Run>
 }
 
 /// Finds a property that is violated with all rules enabled, and its counterexample.
-pub(super) fn broken(effects: EffectClass, scope: Scope) -> Option<(Property, Way)> {
-    let ants = Ants::new(effects, scope, Rules::ALL);
-    let checker = ants.checker().finish_when(HasDiscoveries::AnyFailures).spawn_bfs().join();
+pub(super) fn broken(effects: EffectClass, scope: Scope) -> Option<(Property, ActionPath)> {
+    let model = ClusterModel::new(effects, scope, Rules::ALL);
+    let checker = model.checker().finish_when(HasDiscoveries::AnyFailures).spawn_bfs().join();
     Property::ALL.into_iter().find_map(|property| {
         let path = checker.discovery(property.name())?;
-        Some((property, Way(path.into_actions())))
+        Some((property, ActionPath(path.into_actions())))
     })
 }
 
@@ -107,7 +107,7 @@ pub(super) fn shortest(
     scope: Scope,
     rules: Rules,
     property: Property,
-) -> anyhow::Result<Option<Way>> {
+) -> anyhow::Result<Option<ActionPath>> {
     // The search keeps the last counterexample that it finds before stopping, which can be one step too long.
     let mut best = find(effects, scope, rules, property, usize::MAX);
     while let Some(found) = &best {
@@ -118,14 +118,14 @@ pub(super) fn shortest(
     Ok(best)
 }
 
-fn find(effects: EffectClass, scope: Scope, rules: Rules, property: Property, most_steps: usize) -> Option<Way> {
-    let ants = Ants::new(effects, scope, rules);
+fn find(effects: EffectClass, scope: Scope, rules: Rules, property: Property, most_steps: usize) -> Option<ActionPath> {
+    let model = ClusterModel::new(effects, scope, rules);
     let names = BTreeSet::from([property.name()]);
-    let checker = ants
+    let checker = model
         .checker()
         .finish_when(HasDiscoveries::AnyOf(names))
         .target_max_depth(most_steps.saturating_add(2)) // the limit counts states and is exclusive
         .spawn_bfs()
         .join();
-    checker.discovery(property.name()).map(|path| Way(path.into_actions()))
+    checker.discovery(property.name()).map(|path| ActionPath(path.into_actions()))
 }

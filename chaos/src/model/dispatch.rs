@@ -3,18 +3,18 @@
 use super::cores::Core;
 use super::order::{Order, forager_no};
 use super::properties::Property;
-use super::turn::Turn;
+use super::transition::Transition;
 use super::view::Attempt;
 use super::world::{ATTEMPTS, FORAGERS};
 
-impl Turn<'_> {
+impl Transition<'_> {
     /// Sends assignments and cancellations to each forager whose current incarnation has contacted this leader.
     pub(super) fn dispatch(&mut self, number: usize) {
         let leader = &self.world.leaders[number];
         if !leader.leads() {
             return;
         }
-        let core = self.ants.cores.core(leader.applied);
+        let core = self.model.cores.core(leader.applied);
         for forager in 0..FORAGERS {
             if self.world.leaders[number].contacts[forager].is_some() && !self.is_withheld(number, forager, &core) {
                 self.dispatch_to(number, forager, &core);
@@ -34,13 +34,13 @@ impl Turn<'_> {
                 Some(Attempt::Open { .. } | Attempt::Closed(_)) | None => {}
             }
         }
-        if !self.ants.rules.commit_before_dispatch {
+        if !self.model.rules.commit_before_dispatch {
             self.dispatch_uncommitted(number, forager);
         }
     }
 
     fn dispatch_uncommitted(&mut self, number: usize, to: usize) {
-        let orders: Vec<Order> = self.world.leaders[number].under_way.iter().flatten().copied().collect();
+        let orders: Vec<Order> = self.world.leaders[number].uncommitted.iter().flatten().copied().collect();
         for order in orders {
             if let Order::Assign { forager, incarnation, attempt } = order
                 && forager == to
@@ -59,8 +59,8 @@ impl Turn<'_> {
     }
 
     pub(super) fn is_withheld(&self, number: usize, forager: usize, core: &Core) -> bool {
-        self.ants.rules.withholding
-            && !self.world.leaders[number].under_way.is_empty()
+        self.model.rules.withholding
+            && !self.world.leaders[number].uncommitted.is_empty()
             && self.world.leaders[number].in_flight(core).touches_forager(forager_no(forager))
     }
 }

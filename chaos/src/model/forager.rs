@@ -2,27 +2,27 @@
 
 use super::order::Ended;
 use super::properties::Property;
-use super::turn::Turn;
+use super::transition::Transition;
 use super::world::{ATTEMPTS, FORAGERS, Held, MAX_RESTARTS};
 
-impl Turn<'_> {
+impl Transition<'_> {
     /// Records the epoch of a message from `leader`, and returns whether the forager accepts the message.
     /// It ignores a lower epoch than it has seen.
-    fn hears_of(&mut self, forager: usize, leader: usize) -> bool {
+    fn accepts_from(&mut self, forager: usize, leader: usize) -> bool {
         let epoch = Self::epoch(leader);
         let own = &mut self.world.foragers[forager];
-        let is_fresh = epoch >= own.seen || !self.ants.rules.fencing;
+        let is_fresh = epoch >= own.seen || !self.model.rules.fencing;
         own.seen = own.seen.max(epoch);
         is_fresh
     }
 
-    /// Like `hears_of`, and the message must also be addressed to the forager's current incarnation.
+    /// Like `accepts_from`, and the message must also be addressed to the forager's current incarnation.
     fn is_addressed(&mut self, forager: usize, leader: usize, incarnation: u8) -> bool {
-        self.hears_of(forager, leader) && self.world.foragers[forager].incarnation() == Some(incarnation)
+        self.accepts_from(forager, leader) && self.world.foragers[forager].incarnation() == Some(incarnation)
     }
 
     /// Handles `task.assign`. A duplicate does not start the attempt again.
-    pub(super) fn hear_assign(&mut self, leader: usize, attempt: usize) {
+    pub(super) fn on_assign(&mut self, leader: usize, attempt: usize) {
         let Some(incarnation) = self.world.post[leader].assigns[attempt] else { return };
         let forager = self.world.owners[attempt];
         if !self.is_addressed(forager, leader, incarnation) {
@@ -39,7 +39,7 @@ impl Turn<'_> {
     }
 
     /// Handles `task.cancel`. If it overtakes the assignment, the attempt never starts.
-    pub(super) fn hear_cancel(&mut self, leader: usize, attempt: usize) {
+    pub(super) fn on_cancel(&mut self, leader: usize, attempt: usize) {
         let Some(incarnation) = self.world.post[leader].cancels[attempt] else { return };
         let forager = self.world.owners[attempt];
         if !self.is_addressed(forager, leader, incarnation) {
@@ -54,18 +54,18 @@ impl Turn<'_> {
     }
 
     /// Handles `task.confirmed`, which lets the forager discard the attempt's result.
-    pub(super) fn hear_confirmed(&mut self, leader: usize, attempt: usize) {
+    pub(super) fn on_confirmed(&mut self, leader: usize, attempt: usize) {
         if !self.world.post[leader].confirmed[attempt] {
             return;
         }
         let forager = self.world.owners[attempt];
-        if !self.hears_of(forager, leader) {
+        if !self.accepts_from(forager, leader) {
             return;
         }
         let held = &mut self.world.foragers[forager].attempts[attempt];
         if let Held::Ended(ended) = *held {
             *held = Held::Confirmed;
-            let view = &self.ants.cores.core(self.world.committed).view;
+            let view = &self.model.cores.core(self.world.committed).view;
             let is_awaited = view.undecided == Some(attempt) && ended == Ended::Succeeded;
             if view.is_open_at(attempt, forager) || is_awaited {
                 self.break_property(Property::ResultsSurvive);
@@ -74,13 +74,13 @@ impl Turn<'_> {
     }
 
     /// Handles a lease grant, which can start attempts that were waiting for one.
-    pub(super) fn hear_lease(&mut self, leader: usize, forager: usize, left: u8) {
-        if !self.hears_of(forager, leader) {
+    pub(super) fn on_lease(&mut self, leader: usize, forager: usize, left: u8) {
+        if !self.accepts_from(forager, leader) {
             return;
         }
         let own = &mut self.world.foragers[forager];
         own.lease = own.lease.max(left);
-        own.lease_and_grace = own.lease + self.ants.scope.grace;
+        own.lease_and_grace = own.lease + self.model.scope.grace;
         self.begin_held(forager);
     }
 
@@ -90,7 +90,7 @@ impl Turn<'_> {
             let own = &self.world.foragers[forager];
             if let Held::Unstarted { epoch, incarnation } = own.attempts[attempt]
                 && epoch == own.seen
-                && (own.incarnation() == Some(incarnation) || !self.ants.rules.addressed_holdings)
+                && (own.incarnation() == Some(incarnation) || !self.model.rules.addressed_holdings)
                 && !self.needs_lease(forager)
             {
                 self.start(forager, attempt, epoch);
@@ -99,9 +99,9 @@ impl Turn<'_> {
     }
 
     /// Handles `queen.welcome`, which is valid only in the session of the process that sent the hello.
-    pub(super) fn hear_welcome(&mut self, leader: usize, forager: usize) {
+    pub(super) fn on_welcome(&mut self, leader: usize, forager: usize) {
         let Some(welcome) = self.world.post[leader].welcomes[forager] else { return };
-        if welcome.process != self.world.foragers[forager].process || !self.hears_of(forager, leader) {
+        if welcome.process != self.world.foragers[forager].process || !self.accepts_from(forager, leader) {
             return;
         }
         let own = &mut self.world.foragers[forager];
@@ -111,7 +111,7 @@ impl Turn<'_> {
     }
 
     fn needs_lease(&self, forager: usize) -> bool {
-        self.ants.rules.lease && self.world.foragers[forager].lease == 0
+        self.model.rules.lease && self.world.foragers[forager].lease == 0
     }
 
     /// Starts an attempt that was assigned in `epoch`, and records any property that the start violates.
@@ -126,9 +126,9 @@ impl Turn<'_> {
         if self.world.started & (1 << attempt) != 0 {
             self.break_property(Property::SingleStart);
         }
-        let decisions = self.ants.cores.core(self.world.committed).view.decisions;
+        let decisions = self.model.cores.core(self.world.committed).view.decisions;
         let starts = self.world.started.count_ones() as usize;
-        if self.ants.is_irrevocable() && starts > decisions {
+        if self.model.is_irrevocable() && starts > decisions {
             self.break_property(Property::Irrevocable);
         }
         self.world.started |= 1 << attempt;
@@ -150,7 +150,7 @@ impl Turn<'_> {
             return;
         }
         self.world.restarts += 1;
-        let has_journal = self.ants.rules.journal;
+        let has_journal = self.model.rules.journal;
         let own = &mut self.world.foragers[forager];
         own.process += 1;
         own.is_registered = false;

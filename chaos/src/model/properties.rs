@@ -3,10 +3,10 @@
 use antfarm_scheduler::{Ending, InstanceState};
 use stateright::Property as Checked;
 
-use super::Ants;
+use super::ClusterModel;
 use super::order::{Ended, Order};
 use super::view::{Attempt, View};
-use super::world::{FORAGERS, Held, Office, World};
+use super::world::{FORAGERS, Held, Role, World};
 
 /// A safety property from the list in `chaos/README.md`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -50,7 +50,7 @@ impl Property {
         1 << self as u8
     }
 
-    const fn holds(self) -> fn(&Ants, &World) -> bool {
+    const fn holds(self) -> fn(&ClusterModel, &World) -> bool {
         match self {
             Self::OneLeader => |_, world| world.broken & Self::OneLeader.bit() == 0,
             Self::CommitBeforeDispatch => |_, world| world.broken & Self::CommitBeforeDispatch.bit() == 0,
@@ -65,48 +65,50 @@ impl Property {
 }
 
 /// All invariants, and the reachability conditions for the model's scope.
-pub(super) fn all(ants: &Ants) -> Vec<Checked<Ants>> {
+pub(super) fn all(model: &ClusterModel) -> Vec<Checked<ClusterModel>> {
     let always = Property::ALL.map(|property| Checked::always(property.name(), property.holds()));
     let mut sometimes = vec![
         Checked::sometimes("a node succeeds after its first forager was lost", succeeds_after_a_loss as _),
         Checked::sometimes("something waits for a lease", waits_for_a_lease),
     ];
-    if ants.scope.registrations > 0 {
-        sometimes
-            .push(Checked::sometimes("a restarted forager goes on with what its keeper has", goes_on_after_a_restart));
+    if model.scope.registrations > 0 {
+        sometimes.push(Checked::sometimes(
+            "a restarted forager goes on with what its keeper has",
+            continues_after_a_restart,
+        ));
     }
-    if ants.scope.has_successor {
+    if model.scope.has_successor {
         sometimes.push(Checked::sometimes("a message of a former leader is refused", a_former_leader_is_refused));
         sometimes.push(Checked::sometimes("a former leader grants a lease that counts", a_former_leader_grants));
     } else {
         sometimes.push(Checked::sometimes("a result stands in the log behind a loss", comes_too_late));
     }
-    if ants.scope.marks {
+    if model.scope.marks {
         sometimes.push(Checked::sometimes(
             "a new leader continues the wait of the former one",
-            |ants: &Ants, world: &World| {
+            |model: &ClusterModel, world: &World| {
                 let successor = &world.leaders[1];
                 let has_waited = |forager: usize| world.waited[forager] > successor.since;
-                successor.office == Office::Held
-                    && committed(ants, world, |view| {
+                successor.role == Role::Held
+                    && committed(model, world, |view| {
                         (0..FORAGERS).any(|forager| has_waited(forager) && !view.lost[forager])
                     })
             },
         ));
     }
-    if ants.scope.grace > 0 {
+    if model.scope.grace > 0 {
         sometimes.push(Checked::sometimes(
             "a lost forager returns and keeps its attempt",
-            |ants: &Ants, world: &World| {
+            |model: &ClusterModel, world: &World| {
                 let own = &world.foragers[0];
                 own.process == 0
                     && own.journal > 0
                     && own.attempts[0] == Held::Running
-                    && committed(ants, world, |view| view.is_open_at(0, 0))
+                    && committed(model, world, |view| view.is_open_at(0, 0))
             },
         ));
     }
-    if ants.is_irrevocable() {
+    if model.is_irrevocable() {
         sometimes.push(Checked::sometimes("a node succeeds after a decision", succeeds_after_a_decision));
     } else {
         sometimes.push(Checked::sometimes("a lease ends what runs", is_ended_by_its_lease));
@@ -114,38 +116,38 @@ pub(super) fn all(ants: &Ants) -> Vec<Checked<Ants>> {
     always.into_iter().chain(sometimes).collect()
 }
 
-fn committed<T>(ants: &Ants, world: &World, look: impl Fn(&View) -> T) -> T {
-    look(&ants.cores.core(world.committed).view)
+fn committed<T>(model: &ClusterModel, world: &World, look: impl Fn(&View) -> T) -> T {
+    look(&model.cores.core(world.committed).view)
 }
 
-fn succeeds_after_a_loss(ants: &Ants, world: &World) -> bool {
-    committed(ants, world, |view| {
+fn succeeds_after_a_loss(model: &ClusterModel, world: &World) -> bool {
+    committed(model, world, |view| {
         let was_lost = view.attempts.contains(&Some(Attempt::Closed(Ending::Lost)));
         view.instance == InstanceState::Succeeded && was_lost
     })
 }
 
 /// Whether the deposed leader would dispatch to a forager that has already seen the newer epoch.
-fn a_former_leader_is_refused(ants: &Ants, world: &World) -> bool {
+fn a_former_leader_is_refused(model: &ClusterModel, world: &World) -> bool {
     let former = &world.leaders[0];
-    let view = &ants.cores.core(former.applied).view;
+    let view = &model.cores.core(former.applied).view;
     let is_refused = |forager: usize| {
         let is_sent = (0..view.attempts.len()).any(|attempt| view.is_open_at(attempt, forager));
         is_sent && former.contacts[forager].is_some() && world.foragers[forager].seen > 1
     };
-    former.office == Office::Lost && (0..FORAGERS).any(is_refused)
+    former.role == Role::Lost && (0..FORAGERS).any(is_refused)
 }
 
-fn a_former_leader_grants(_: &Ants, world: &World) -> bool {
+fn a_former_leader_grants(_: &ClusterModel, world: &World) -> bool {
     let counts = |forager: usize| {
         let own = &world.foragers[forager];
         own.seen == 1 && own.lease > 0 && world.leaders[0].contacts[forager].is_some()
     };
-    world.leaders[0].office == Office::Lost && world.leaders[1].since > 0 && (0..FORAGERS).any(counts)
+    world.leaders[0].role == Role::Lost && world.leaders[1].since > 0 && (0..FORAGERS).any(counts)
 }
 
-fn goes_on_after_a_restart(ants: &Ants, world: &World) -> bool {
-    committed(ants, world, |view| {
+fn continues_after_a_restart(model: &ClusterModel, world: &World) -> bool {
+    committed(model, world, |view| {
         let goes_on = |forager: usize| {
             let own = &world.foragers[forager];
             let runs = |attempt: usize| own.attempts[attempt] == Held::Running && view.is_open_at(attempt, forager);
@@ -157,20 +159,20 @@ fn goes_on_after_a_restart(ants: &Ants, world: &World) -> bool {
     })
 }
 
-fn comes_too_late(_: &Ants, world: &World) -> bool {
-    let mut under_way = world.leaders[0].under_way.iter().flatten();
-    under_way.any(|order| matches!(order, Order::Lose { .. }))
-        && under_way.any(|order| matches!(order, Order::End { ended: Ended::Succeeded, .. }))
+fn comes_too_late(_: &ClusterModel, world: &World) -> bool {
+    let mut uncommitted = world.leaders[0].uncommitted.iter().flatten();
+    uncommitted.any(|order| matches!(order, Order::Lose { .. }))
+        && uncommitted.any(|order| matches!(order, Order::End { ended: Ended::Succeeded, .. }))
 }
 
-fn waits_for_a_lease(_: &Ants, world: &World) -> bool {
+fn waits_for_a_lease(_: &ClusterModel, world: &World) -> bool {
     world.foragers.iter().any(|own| own.those(|held| matches!(held, Held::Unstarted { .. })) != 0)
 }
 
-fn succeeds_after_a_decision(ants: &Ants, world: &World) -> bool {
-    committed(ants, world, |view| view.instance == InstanceState::Succeeded && view.decisions > 0)
+fn succeeds_after_a_decision(model: &ClusterModel, world: &World) -> bool {
+    committed(model, world, |view| view.instance == InstanceState::Succeeded && view.decisions > 0)
 }
 
-fn is_ended_by_its_lease(_: &Ants, world: &World) -> bool {
+fn is_ended_by_its_lease(_: &ClusterModel, world: &World) -> bool {
     world.restarts == 0 && world.foragers.iter().any(|own| own.attempts.contains(&Held::Ended(Ended::Interrupted)))
 }

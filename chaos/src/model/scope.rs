@@ -8,7 +8,7 @@ pub(super) struct Scope {
     pub(super) has_successor: bool,
     /// The maximum number of entries that the first leader has in flight. The second leader's entries commit at once,
     /// because the first leader already covers those interleavings.
-    pub(super) under_way: usize,
+    pub(super) uncommitted: usize,
     /// The maximum number of registrations after each forager's first. With 0, no forager restarts.
     pub(super) registrations: u8,
     /// Whether the first leader may mark foragers silent.
@@ -20,17 +20,17 @@ pub(super) struct Scope {
 impl Scope {
     /// Two leaders. The first keeps acting as a leader after it is deposed.
     pub(super) const SUCCESSION: Self =
-        Self { name: "two leaders", has_successor: true, under_way: 1, registrations: 1, marks: false, grace: 0 };
+        Self { name: "two leaders", has_successor: true, uncommitted: 1, registrations: 1, marks: false, grace: 0 };
 
     /// Two leaders, the first with pipelined entries. It has millions of states, so only `--deep` runs it.
     pub(super) const DEEP: Self =
-        Self { name: "two leaders, the first with a pipeline", under_way: 2, ..Self::SUCCESSION };
+        Self { name: "two leaders, the first with a pipeline", uncommitted: 2, ..Self::SUCCESSION };
 
     /// One leader with pipelined entries, and foragers that register more often.
     pub(super) const PIPELINE: Self = Self {
         name: "one leader with a pipeline",
         has_successor: false,
-        under_way: 2,
+        uncommitted: 2,
         registrations: 2,
         ..Self::SUCCESSION
     };

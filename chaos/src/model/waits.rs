@@ -10,16 +10,16 @@ use super::clocks::{FAST, LONG_AGO};
 use super::cores::Core;
 use super::leader::NOW;
 use super::order::{Order, forager_no};
-use super::turn::Turn;
-use super::world::{FORAGERS, Office};
+use super::transition::Transition;
+use super::world::{FORAGERS, Role};
 
-impl Turn<'_> {
+impl Transition<'_> {
     /// The first leader marks a forager that has been silent for any time at all.
     pub(super) fn mark(&mut self) {
         let leader = &self.world.leaders[0];
-        let core = self.ants.cores.core(leader.applied);
+        let core = self.model.cores.core(leader.applied);
         let (now, policy) =
-            (Now { wall: WallTime(0), elapsed: Elapsed(NOW) }, Policy { heartbeat: Span(0), ..self.ants.policy });
+            (Now { wall: WallTime(0), elapsed: Elapsed(NOW) }, Policy { heartbeat: Span(0), ..self.model.policy });
         let marks =
             mark_silent(&core.state, &leader.in_flight(&core), now, &leader.liveness(&core), &policy, |_| false);
         if let Some(Command::Lease(LeaseCommand::MarkSilent { forager, since, .. })) = marks.first()
@@ -37,9 +37,9 @@ impl Turn<'_> {
             let no = forager_no(number);
             let inherited = core.state.silent_since(no).filter(|_| !liveness.contacts.contains_key(&no));
             let since = inherited.or(core.state.in_grace_since(no))?;
-            let ticks = if self.ants.rules.grace_wait { self.world.waited[number] } else { LONG_AGO };
+            let ticks = if self.model.rules.grace_wait { self.world.waited[number] } else { LONG_AGO };
             let now = Now { wall: WallTime(0), elapsed: since.plus(Span(FAST * u64::from(ticks))) };
-            decide(&core.state, in_flight, now, liveness, &self.ants.policy, Budget::default()).into_iter().find(|command| {
+            decide(&core.state, in_flight, now, liveness, &self.model.policy, Budget::default()).into_iter().find(|command| {
                 matches!(command, Command::Lose { forager, .. } | Command::Lease(LeaseCommand::ExpireGrace { forager, .. })
                     if *forager == no)
             })
@@ -49,14 +49,14 @@ impl Turn<'_> {
 
     /// Resets the counters that nothing will read.
     pub(super) fn forget_waits(&mut self) {
-        let state = &self.ants.cores.core(self.world.committed).state;
+        let state = &self.model.cores.core(self.world.committed).state;
         for number in 0..FORAGERS {
             let starts_wait = |order: &Order| {
                 matches!(order, Order::Mark { forager, .. } if *forager == number)
-                    || matches!(order, Order::Lose { forager, .. } if *forager == number && self.ants.scope.grace > 0)
+                    || matches!(order, Order::Lose { forager, .. } if *forager == number && self.model.scope.grace > 0)
             };
             let leader = &self.world.leaders[0];
-            let is_proposed = leader.office == Office::Held && leader.under_way.iter().flatten().any(starts_wait);
+            let is_proposed = leader.role == Role::Held && leader.uncommitted.iter().flatten().any(starts_wait);
             if !is_proposed
                 && state.silent_since(forager_no(number)).or(state.in_grace_since(forager_no(number))).is_none()
             {

@@ -2,8 +2,8 @@
 
 use super::clocks::LONG_AGO;
 use super::cores::CoreNo;
+use super::messages::SentMessages;
 use super::order::{AttemptSet, Ended, Order};
-use super::post::Post;
 
 pub(super) const LEADERS: usize = 2;
 pub(super) const FORAGERS: usize = 2;
@@ -26,7 +26,7 @@ pub(super) struct World {
     pub(super) committed: CoreNo,
     pub(super) leaders: [Leader; LEADERS],
     pub(super) foragers: [Forager; FORAGERS],
-    pub(super) post: Post,
+    pub(super) post: SentMessages,
     /// The forager for which each attempt was proposed.
     pub(super) owners: Vec<usize>,
     /// Attempts that have started.
@@ -40,28 +40,28 @@ pub(super) struct World {
 
 /// A queen's leadership status.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(super) enum Office {
+pub(super) enum Role {
     /// Not elected yet.
-    Awaited,
+    NotElected,
     /// The current leader.
     Held,
     /// Deposed, but still acting as a leader.
     Lost,
     /// Deposed, and ignored by every forager.
-    Over,
+    Fenced,
 }
 
 /// A queen in its role as a future, current or deposed leader.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct Leader {
-    pub(super) office: Office,
+    pub(super) role: Role,
     /// The state that this queen has applied.
     pub(super) applied: CoreNo,
     /// Its proposed entries that it has not applied yet.
-    pub(super) under_way: Vec<Vec<Order>>,
-    /// How many entries at the start of `under_way` it proposed before restarting in the same term.
+    pub(super) uncommitted: Vec<Vec<Order>>,
+    /// How many entries at the start of `uncommitted` it proposed before restarting in the same term.
     pub(super) of_former_life: usize,
-    /// How many entries at the start of `under_way` survived the election.
+    /// How many entries at the start of `uncommitted` survived the election.
     pub(super) kept: usize,
     pub(super) life: u8,
     /// Ticks since it became leader, capped at `LONG_AGO`.
@@ -117,10 +117,10 @@ impl Forager {
 
 impl World {
     pub(super) fn first(core: CoreNo) -> Self {
-        let leader = |office| Leader {
-            office,
+        let leader = |role| Leader {
+            role,
             applied: core,
-            under_way: Vec::new(),
+            uncommitted: Vec::new(),
             of_former_life: 0,
             kept: 0,
             life: 0,
@@ -138,9 +138,9 @@ impl World {
         };
         Self {
             committed: core,
-            leaders: [leader(Office::Held), leader(Office::Awaited)],
+            leaders: [leader(Role::Held), leader(Role::NotElected)],
             foragers: [forager.clone(), forager],
-            post: Post::default(),
+            post: SentMessages::default(),
             owners: Vec::new(),
             started: 0,
             restarts: 0,

@@ -9,15 +9,15 @@ use std::time::Duration;
 use antfarm_testkit::{Hosts, Http, Process, kill, processes_in};
 use anyhow::Context;
 
+use super::capability::Capability;
 use super::config::{self, FORAGERS, Settings};
 use super::machine::Machine;
-use super::means::Means;
 use super::network::Network;
 use super::setup::Setup;
-use crate::history::{QueenStatus, Scribe, What};
+use crate::history::{QueenStatus, RecordWriter, What};
 
 /// The timeout for reading a queen's metrics.
-const LOOK_WITHIN: Duration = Duration::from_millis(300);
+const POLL_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// The processes of a run. Dropping it kills them and everything that they started.
 pub(super) struct Cluster {
@@ -36,7 +36,12 @@ pub(super) struct Cluster {
 
 impl Cluster {
     /// Prepares the founders and `spares` queens that can join later. Starts nothing.
-    pub(super) fn prepare(folder: &Path, setup: Setup, spares: u16, means: &[Means]) -> anyhow::Result<Self> {
+    pub(super) fn prepare(
+        folder: &Path,
+        setup: Setup,
+        spares: u16,
+        capabilities: &[Capability],
+    ) -> anyhow::Result<Self> {
         let ledger = folder.join("ledger");
         fs::write(&ledger, "")?;
         let queens: Vec<String> = (1..=setup.queens + spares).map(queen_name).collect();
@@ -48,7 +53,7 @@ impl Cluster {
         Ok(Self {
             setup,
             processes: processes.collect(),
-            machines: queens.iter().map(|name| Machine::new(folder, name, means)).collect::<Result<_, _>>()?,
+            machines: queens.iter().map(|name| Machine::new(folder, name, capabilities)).collect::<Result<_, _>>()?,
             members: Mutex::new((1..=setup.queens).collect()),
             has_alternative_settings: AtomicBool::new(false),
             network: Network::new(&names),
@@ -159,7 +164,7 @@ impl Cluster {
 
     /// A queen's status according to its metrics, if it responds.
     pub(super) fn status(&self, queen: u16) -> Option<QueenStatus> {
-        let metrics = self.http(queen).within(LOOK_WITHIN).get("/metrics").ok()?;
+        let metrics = self.http(queen).within(POLL_TIMEOUT).get("/metrics").ok()?;
         QueenStatus::read(queen, self.life_of_queen(queen), &metrics.body)
     }
 
@@ -169,11 +174,11 @@ impl Cluster {
     }
 
     /// Records and restarts the processes that exited unexpectedly.
-    pub(super) fn report_deaths(&self, scribe: &mut Scribe<'_>) -> anyhow::Result<()> {
+    pub(super) fn report_deaths(&self, records: &mut RecordWriter<'_>) -> anyhow::Result<()> {
         for process in &self.processes {
             if let Some(status) = process.try_wait()? {
                 let (name, life) = (process.name().to_owned(), process.life());
-                scribe.write(What::Died { process: name.clone(), life, status: status.to_string() });
+                records.write(What::Died { process: name.clone(), life, status: status.to_string() });
                 self.start(&name)?;
             }
         }

@@ -49,9 +49,9 @@ pub(crate) fn latency(arguments: &LatencyArguments) -> anyhow::Result<()> {
         arguments.round_trip_ms.iter().flat_map(|trip| arguments.sync_ms.iter().map(|sync| (*trip, *sync))).collect();
     let cells = grid.iter().map(start).collect::<anyhow::Result<Vec<Cell>>>()?;
     eprintln!("{} clusters idle for {} s, then fail over", cells.len(), arguments.idle_seconds);
-    let elections = side_by_side(&cells, |cell| cell.elections(Duration::from_secs(arguments.idle_seconds)));
+    let elections = in_parallel(&cells, |cell| cell.elections(Duration::from_secs(arguments.idle_seconds)));
     let turn = Mutex::new(());
-    let failovers = side_by_side(&cells, |cell| {
+    let failovers = in_parallel(&cells, |cell| {
         [Failure::Kill, Failure::Pause].map(|failure| {
             let trials = (0..arguments.trials).map(|_| cell.failover_ms(failure, &turn));
             let mut times = trials.collect::<anyhow::Result<Vec<u64>>>()?;
@@ -81,7 +81,7 @@ pub(crate) fn latency(arguments: &LatencyArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn side_by_side<T: Send>(cells: &[Cell], measure: impl Fn(&Cell) -> T + Sync) -> Vec<T> {
+fn in_parallel<T: Send>(cells: &[Cell], measure: impl Fn(&Cell) -> T + Sync) -> Vec<T> {
     std::thread::scope(|scope| {
         let threads: Vec<_> = cells.iter().map(|cell| scope.spawn(|| measure(cell))).collect();
         threads.into_iter().map(|thread| thread.join().expect("a measurement does not panic")).collect()

@@ -7,7 +7,7 @@ use std::process::Command;
 use anyhow::Context;
 
 use super::backup::Backup;
-use super::means::Means;
+use super::capability::Capability;
 use super::slow_disk::SlowDisk;
 use super::wall_clock::WallClock;
 use crate::crash_states::Volume;
@@ -21,12 +21,15 @@ pub(super) struct Machine {
 }
 
 impl Machine {
-    pub(super) fn new(folder: &Path, name: &str, means: &[Means]) -> anyhow::Result<Self> {
+    pub(super) fn new(folder: &Path, name: &str, capabilities: &[Capability]) -> anyhow::Result<Self> {
         let data = folder.join(name);
         Ok(Self {
-            volume: means.contains(&Means::Fuse).then(|| Volume::mount(&data)).transpose()?,
-            disk: means.contains(&Means::SyncDelay).then(|| SlowDisk::build(folder, name)).transpose()?,
-            clock: means.contains(&Means::ClockOffset).then(|| WallClock::build(folder, name)).transpose()?,
+            volume: capabilities.contains(&Capability::Fuse).then(|| Volume::mount(&data)).transpose()?,
+            disk: capabilities.contains(&Capability::SyncDelay).then(|| SlowDisk::build(folder, name)).transpose()?,
+            clock: capabilities
+                .contains(&Capability::ClockOffset)
+                .then(|| WallClock::build(folder, name))
+                .transpose()?,
             data,
         })
     }

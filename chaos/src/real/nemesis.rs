@@ -25,8 +25,8 @@ use std::time::{Duration, Instant};
 
 use super::closing::goal;
 use super::cluster::Cluster;
-use super::field::Field;
-use crate::history::{FaultKind, Goal, Scribe, What};
+use super::harness::Harness;
+use crate::history::{FaultKind, Goal, RecordWriter, What};
 use crate::random::Random;
 use faults::{Fault, Overlap};
 use injection::Injection;
@@ -35,30 +35,30 @@ pub(super) use target::Target;
 
 /// A fault and its target.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Move {
+pub(super) struct TargetedFault {
     pub(super) fault: &'static Fault,
     pub(super) target: Target,
 }
 
 /// The minimum duration of a fault, long enough for an election. A kill with an immediate restart is shorter.
-const LEAST_HOLD: Duration = Duration::from_millis(800);
+const MIN_HOLD: Duration = Duration::from_millis(800);
 
 /// The maximum planned duration of a fault, which is longer than a lease.
-const MOST_HOLD: Duration = Duration::from_secs(5);
+const MAX_HOLD: Duration = Duration::from_secs(5);
 
 /// The minimum and maximum pause between two faults.
-const LEAST_REST: Duration = Duration::from_millis(300);
-const MOST_REST: Duration = Duration::from_millis(2_500);
+const MIN_REST: Duration = Duration::from_millis(300);
+const MAX_REST: Duration = Duration::from_millis(2_500);
 
 /// The percentage of rounds that add a second fault, if the scenario and the first fault allow that.
 const PAIR_PERCENT: u64 = 35;
 
 /// Injects faults for `lasting`, and undoes each. Without `in_pairs`, continues until every move has run once.
-pub(super) fn torment(
-    field: &Field<'_>,
-    scribe: &mut Scribe<'_>,
+pub(super) fn inject_all(
+    harness: &Harness<'_>,
+    records: &mut RecordWriter<'_>,
     random: &mut Random,
-    (moves, in_pairs): (&[Move], bool),
+    (moves, in_pairs): (&[TargetedFault], bool),
     lasting: Duration,
 ) -> anyhow::Result<()> {
     let until = Instant::now() + lasting;
@@ -66,17 +66,17 @@ pub(super) fn torment(
     while Instant::now() < until || (!in_pairs && turn < moves.len()) {
         let mut round = if in_pairs { draw(moves, random) } else { vec![moves[turn % moves.len()]] };
         turn += 1;
-        let hold = between(LEAST_HOLD, MOST_HOLD, random);
-        round.retain(|one| one.fault.kind != FaultKind::Membership || field.cluster.spare().is_some());
+        let hold = between(MIN_HOLD, MAX_HOLD, random);
+        round.retain(|one| one.fault.kind != FaultKind::Membership || harness.cluster.spare().is_some());
         let needs_health = round.iter().any(|one| one.fault.overlap == Overlap::Never);
-        if needs_health && goal(scribe, Goal::Maintenance, Instant::now(), || all_ready(field.cluster)).is_none() {
+        if needs_health && goal(records, Goal::Maintenance, Instant::now(), || all_ready(harness.cluster)).is_none() {
             return Ok(());
         }
         let injections = round.into_iter().map(|one| {
             number += 1;
             let mut random = Random::new(random.next());
-            let victims = one.target.select(field.cluster, &mut random);
-            (one.fault, Injection::new(field, number, victims, hold, random))
+            let victims = one.target.select(harness.cluster, &mut random);
+            (one.fault, Injection::new(harness, number, victims, hold, random))
         });
         let injections: Vec<_> = injections.collect();
         thread::scope(|scope| {
@@ -84,8 +84,8 @@ pub(super) fn torment(
                 injections.into_iter().map(|(fault, one)| scope.spawn(|| inject(fault, one))).collect();
             threads.into_iter().try_for_each(|thread| thread.join().expect("a fault does not panic"))
         })?;
-        thread::sleep(between(LEAST_REST, MOST_REST, random));
-        field.cluster.report_deaths(scribe)?;
+        thread::sleep(between(MIN_REST, MAX_REST, random));
+        harness.cluster.report_deaths(records)?;
     }
     Ok(())
 }
@@ -97,30 +97,30 @@ fn inject(fault: &Fault, mut injection: Injection<'_>) -> anyhow::Result<()> {
         // L7 excuses the loss of a forager only if a fault names it.
         on = format!("{on} and {}", Cluster::forager_names().collect::<Vec<_>>().join(", "));
     }
-    injection.scribe.write(What::FaultOn { fault: number, kind, on: on.clone(), confirmed_by: None });
+    injection.records.write(What::FaultOn { fault: number, kind, on: on.clone(), confirmed_by: None });
     let confirmed_by = (fault.inject)(&mut injection).map_err(|error| error.context(on))?;
-    injection.scribe.write(What::FaultOff { fault: number, confirmed_by });
+    injection.records.write(What::FaultOff { fault: number, confirmed_by });
     Ok(())
 }
 
 /// Draws one move, or a network fault together with a process fault.
-fn draw(moves: &[Move], random: &mut Random) -> Vec<Move> {
+fn draw(moves: &[TargetedFault], random: &mut Random) -> Vec<TargetedFault> {
     let first = pick(moves, random);
     let partner = match first.map(|first| first.fault.overlap) {
         Some(Overlap::Network) => Overlap::Process,
         Some(Overlap::Process) => Overlap::Network,
         Some(Overlap::Never) | None => return first.into_iter().collect(),
     };
-    let partners: Vec<Move> = moves.iter().copied().filter(|one| one.fault.overlap == partner).collect();
+    let partners: Vec<TargetedFault> = moves.iter().copied().filter(|one| one.fault.overlap == partner).collect();
     let second = pick(&partners, random).filter(|_| random.percent(PAIR_PERCENT));
     first.into_iter().chain(second).collect()
 }
 
 /// Every kind of fault is equally likely, however many moves it has.
-fn pick(moves: &[Move], random: &mut Random) -> Option<Move> {
+fn pick(moves: &[TargetedFault], random: &mut Random) -> Option<TargetedFault> {
     let kinds: BTreeSet<FaultKind> = moves.iter().map(|one| one.fault.kind).collect();
     let kind = *kinds.iter().nth(random.pick(kinds.len())?)?;
-    let of_kind: Vec<&Move> = moves.iter().filter(|one| one.fault.kind == kind).collect();
+    let of_kind: Vec<&TargetedFault> = moves.iter().filter(|one| one.fault.kind == kind).collect();
     Some(*of_kind[random.pick(of_kind.len())?])
 }
 
@@ -137,8 +137,8 @@ mod tests {
     #[test]
     fn random_rounds_reach_every_kind_and_pair_only_a_network_fault_with_a_process_fault() {
         let (moves, mut random) = (scenario::random().moves(), Random::new(1));
-        let rounds: Vec<Vec<Move>> = (0..2_000).map(|_| draw(&moves, &mut random)).collect();
-        let kinds = |moves: &[Move]| moves.iter().map(|one| one.fault.kind).collect::<BTreeSet<_>>();
+        let rounds: Vec<Vec<TargetedFault>> = (0..2_000).map(|_| draw(&moves, &mut random)).collect();
+        let kinds = |moves: &[TargetedFault]| moves.iter().map(|one| one.fault.kind).collect::<BTreeSet<_>>();
         assert_eq!(kinds(&rounds.concat()), kinds(&moves));
         let pairs = rounds.iter().filter(|round| round.len() > 1);
         let pairs: BTreeSet<Vec<Overlap>> =

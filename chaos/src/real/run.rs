@@ -9,10 +9,10 @@ use anyhow::{Context, bail, ensure};
 
 use super::cluster::Cluster;
 use super::config::{FORAGERS, MODEL_SLOTS, SLOTS};
-use super::field::{Field, PATIENCE};
+use super::harness::{Harness, TIMEOUT};
 use super::scenario::Scenario;
 use super::setup::Setup;
-use super::verdict::{LEAST_CALM_SUBMISSIONS, Verdict, judge};
+use super::verdict::{MIN_CALM_SUBMISSIONS, Verdict, judge};
 use super::{closing, nemesis, watch, workload};
 use crate::history::{Phase, Plan, Recorder, What};
 use crate::random::Random;
@@ -25,24 +25,24 @@ const CLIENTS: usize = 4;
 const READERS: u16 = 3;
 
 /// The timeout for the cluster's startup.
-const UP_WITHIN: Duration = Duration::from_secs(30);
+const START_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The tolerance for timestamps. All processes share one wall clock, but time synchronization can step it.
 const CLOCK_ERROR_MS: u64 = 100;
 
 /// The interval between polls.
-const LOOK_EVERY: Duration = Duration::from_millis(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(30);
 
 /// How long the phases of a run take, and whether it has operators.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Tempo {
+pub(super) struct Phases {
     calm: Duration,
     faults: Duration,
     /// Workflows, schedules and limits add load, and need a full run to cover their properties.
     has_operators: bool,
 }
 
-impl Tempo {
+impl Phases {
     pub(super) const FULL: Self =
         Self { calm: Duration::from_secs(3), faults: Duration::from_secs(20), has_operators: true };
     pub(super) const QUICK: Self =
@@ -56,7 +56,7 @@ pub(super) struct Run {
     pub(super) scenario: &'static Scenario,
     pub(super) seed: u64,
     pub(super) setup: Setup,
-    pub(super) tempo: Tempo,
+    pub(super) phases: Phases,
     /// The directory for the run's configurations, data, logs and history.
     pub(super) folder: PathBuf,
 }
@@ -79,7 +79,8 @@ impl Run {
     fn record(&self) -> anyhow::Result<()> {
         let _ = fs::remove_dir_all(&self.folder); // left by an earlier run with the same seed
         fs::create_dir_all(&self.folder).with_context(|| format!("{} cannot be made", self.folder.display()))?;
-        let cluster = Cluster::prepare(&self.folder, self.setup, self.scenario.spare_queens(), &self.scenario.means())?;
+        let cluster =
+            Cluster::prepare(&self.folder, self.setup, self.scenario.spare_queens(), &self.scenario.capabilities())?;
         let recorder = Recorder::create(&self.folder)?;
         cluster.network.among_clients(|| self.play_on(&cluster, &recorder))?;
         recorder.finish()
@@ -87,64 +88,64 @@ impl Run {
 
     fn play_on(&self, cluster: &Cluster, recorder: &Recorder) -> anyhow::Result<()> {
         let mut random = Random::new(self.seed);
-        let mut scribe = recorder.scribe("nemesis");
-        scribe.write(What::Clock { wall_ms: super::workload::wall_ms(), error_ms: CLOCK_ERROR_MS });
-        scribe.write(What::Plan(self.plan(cluster)));
+        let mut records = recorder.writer("nemesis");
+        records.write(What::Clock { wall_ms: super::workload::wall_ms(), error_ms: CLOCK_ERROR_MS });
+        records.write(What::Plan(self.plan(cluster)));
         cluster.start_all()?;
-        come_up(cluster)?;
-        let field = Field::new(cluster, recorder);
-        field.enter(Phase::Calm, &mut scribe);
+        await_ready(cluster)?;
+        let harness = Harness::new(cluster, recorder);
+        harness.enter(Phase::Calm, &mut records);
         thread::scope(|threads| {
-            let field = &field;
+            let harness = &harness;
             for queen in 1..=READERS {
-                threads.spawn(move || watch::read_events(field, queen));
+                threads.spawn(move || watch::read_events(harness, queen));
             }
             for queen in cluster.all_queens() {
-                threads.spawn(move || watch::poll(field, queen));
+                threads.spawn(move || watch::poll(harness, queen));
             }
             let guard = self.scenario.needs_guard();
             for number in 1..=CLIENTS {
                 let random = Random::new(random.next());
-                threads.spawn(move || workload::work(field, number, guard, random));
+                threads.spawn(move || workload::work(harness, number, guard, random));
             }
             let (deciding, disturbing) = (Random::new(random.next()), Random::new(random.next()));
-            threads.spawn(move || workload::decide(field, deciding));
-            threads.spawn(move || workload::disturb(field, disturbing));
-            threads.spawn(move || watch::watch_memory(field));
-            threads.spawn(move || watch::watch_waits(field));
-            if self.tempo.has_operators {
-                workload::start_operators(threads, field, self.seed);
+            threads.spawn(move || workload::decide(harness, deciding));
+            threads.spawn(move || workload::disturb(harness, disturbing));
+            threads.spawn(move || watch::watch_memory(harness));
+            threads.spawn(move || watch::watch_waits(harness));
+            if self.phases.has_operators {
+                workload::start_operators(threads, harness, self.seed);
             }
-            let ended = self.direct(field, &mut scribe, &mut random);
+            let ended = self.direct(harness, &mut records, &mut random);
             // Even after an error, the other threads must see that the run is over, because the queens are killed next.
-            field.enter(Phase::Closing, &mut scribe);
+            harness.enter(Phase::Closing, &mut records);
             let killed = cluster.kill_all();
             ended.and(killed)
         })?;
-        watch::read_logs(cluster, &mut scribe);
+        watch::read_logs(cluster, &mut records);
         Ok(())
     }
 
     /// Drives the run through its phases: calm, faults, recovery and final reads.
     fn direct(
         &self,
-        field: &Field<'_>,
-        scribe: &mut crate::history::Scribe<'_>,
+        harness: &Harness<'_>,
+        records: &mut crate::history::RecordWriter<'_>,
         random: &mut Random,
     ) -> anyhow::Result<()> {
-        thread::sleep(self.tempo.calm);
-        let until = Instant::now() + UP_WITHIN;
-        while field.known().acknowledged.len() < LEAST_CALM_SUBMISSIONS && Instant::now() < until {
-            thread::sleep(LOOK_EVERY);
+        thread::sleep(self.phases.calm);
+        let until = Instant::now() + START_TIMEOUT;
+        while harness.known().acknowledged.len() < MIN_CALM_SUBMISSIONS && Instant::now() < until {
+            thread::sleep(POLL_INTERVAL);
         }
-        field.enter(Phase::Faults, scribe);
+        harness.enter(Phase::Faults, records);
         let moves = self.scenario.possible_moves();
-        nemesis::torment(field, scribe, random, (&moves, self.scenario.in_pairs), self.tempo.faults)?;
-        closing::await_restarts(field, scribe);
-        field.enter(Phase::Healed, scribe);
-        let has_leader = closing::settle(field, scribe);
-        field.cluster.report_deaths(scribe)?;
-        if has_leader { closing::final_reads(field, scribe) } else { Ok(()) }
+        nemesis::inject_all(harness, records, random, (&moves, self.scenario.in_pairs), self.phases.faults)?;
+        closing::await_restarts(harness, records);
+        harness.enter(Phase::Healed, records);
+        let has_leader = closing::settle(harness, records);
+        harness.cluster.report_deaths(records)?;
+        if has_leader { closing::final_reads(harness, records) } else { Ok(()) }
     }
 
     fn plan(&self, cluster: &Cluster) -> Plan {
@@ -168,9 +169,9 @@ impl Run {
 }
 
 /// Waits until all foragers are ready, then defines the tools.
-fn come_up(cluster: &Cluster) -> anyhow::Result<()> {
-    let until = Instant::now() + UP_WITHIN;
-    let http = cluster.http(1).within(PATIENCE);
+fn await_ready(cluster: &Cluster) -> anyhow::Result<()> {
+    let until = Instant::now() + START_TIMEOUT;
+    let http = cluster.http(1).within(TIMEOUT);
     while let Err(error) = all_ready(&http) {
         for process in cluster.processes() {
             if let Some(status) = process.try_wait()? {
@@ -178,7 +179,7 @@ fn come_up(cluster: &Cluster) -> anyhow::Result<()> {
             }
         }
         ensure!(Instant::now() < until, "the cluster does not come up: {error:#}");
-        thread::sleep(LOOK_EVERY);
+        thread::sleep(POLL_INTERVAL);
     }
     for program in &PROGRAMS {
         http.put(&format!("/v1/tools/{}", program.name), &program.manifest().to_string())?.ok()?;

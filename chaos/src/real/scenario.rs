@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use super::means::Means;
-use super::nemesis::Move;
+use super::capability::Capability;
 use super::nemesis::Target::{
     self, AllForagers, AllQueens, Follower, Forager, ForagerAndLeader, Leader, LeaderAndFollower, Majority, Minority,
 };
+use super::nemesis::TargetedFault;
 use super::nemesis::faults::{self, Fault};
 use crate::history::FaultKind;
 
@@ -30,7 +30,7 @@ enum Source {
     /// Each fault on each target.
     Product(&'static [&'static Fault], &'static [Target]),
     /// The moves of all scenarios without `in_pairs` that pass this filter.
-    Others(fn(&Move) -> bool),
+    Others(fn(&TargetedFault) -> bool),
 }
 
 const fn one(
@@ -87,7 +87,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario { name: "random", about: "all faults, sometimes two at a time", source: Source::Others(|_| true), in_pairs: true },
 ];
 
-fn is_basic_fault_of_queens(one: &Move) -> bool {
+fn is_basic_fault_of_queens(one: &TargetedFault) -> bool {
     let kinds = [FaultKind::Kill, FaultKind::Stop, FaultKind::Partition, FaultKind::OneWay, FaultKind::Flapping];
     kinds.contains(&one.fault.kind) && ![Forager, ForagerAndLeader, AllForagers].contains(&one.target)
 }
@@ -105,11 +105,12 @@ pub(super) fn random() -> &'static Scenario {
 
 impl Scenario {
     /// All of its moves, including those that this machine cannot inject.
-    pub(super) fn moves(&self) -> Vec<Move> {
+    pub(super) fn moves(&self) -> Vec<TargetedFault> {
         match self.source {
-            Source::Product(faults, targets) => {
-                targets.iter().flat_map(|&target| faults.iter().map(move |&fault| Move { fault, target })).collect()
-            }
+            Source::Product(faults, targets) => targets
+                .iter()
+                .flat_map(|&target| faults.iter().map(move |&fault| TargetedFault { fault, target }))
+                .collect(),
             Source::Others(filter) => {
                 SCENARIOS.iter().filter(|other| !other.in_pairs).flat_map(Self::moves).filter(filter).collect()
             }
@@ -117,7 +118,7 @@ impl Scenario {
     }
 
     /// The moves that this machine can inject.
-    pub(super) fn possible_moves(&self) -> Vec<Move> {
+    pub(super) fn possible_moves(&self) -> Vec<TargetedFault> {
         self.moves().into_iter().filter(|one| lacks(one).is_none()).collect()
     }
 
@@ -127,8 +128,8 @@ impl Scenario {
     }
 
     /// The machine capabilities that its possible moves need.
-    pub(super) fn means(&self) -> Vec<Means> {
-        self.possible_moves().iter().flat_map(|one| one.fault.means).copied().collect()
+    pub(super) fn capabilities(&self) -> Vec<Capability> {
+        self.possible_moves().iter().flat_map(|one| one.fault.capabilities).copied().collect()
     }
 
     pub(super) fn spare_queens(&self) -> u16 {
@@ -143,8 +144,8 @@ impl Scenario {
     }
 }
 
-fn lacks(one: &Move) -> Option<String> {
-    one.fault.means.iter().find_map(|means| means.check().err())
+fn lacks(one: &TargetedFault) -> Option<String> {
+    one.fault.capabilities.iter().find_map(|capabilities| capabilities.check().err())
 }
 
 #[cfg(test)]
@@ -159,7 +160,7 @@ mod tests {
 
     #[test]
     fn random_draws_from_the_moves_of_every_scenario() {
-        let key = |one: Move| (one.fault.kind, one.target);
+        let key = |one: TargetedFault| (one.fault.kind, one.target);
         let all: Vec<_> = random().moves().into_iter().map(key).collect();
         assert_eq!(random().name, "random");
         assert!(SCENARIOS.iter().flat_map(Scenario::moves).all(|one| all.contains(&key(one))));

@@ -10,7 +10,7 @@ use antfarm_testkit::{Hosts, Turn, binary, temp_root};
 use anyhow::{Context, ensure};
 
 use super::occurrence::occurrences;
-use super::run::{Run, Tempo};
+use super::run::{Phases, Run};
 use super::scenario::Scenario;
 use super::setup::Setup;
 use super::summary::Summary;
@@ -94,13 +94,13 @@ impl Session {
     pub(super) fn play(
         &mut self,
         scenario: &'static Scenario,
-        tempo: Tempo,
+        phases: Phases,
         setup: impl FnOnce(u64) -> Setup,
     ) -> anyhow::Result<()> {
         let seed = std::mem::replace(&mut self.next_seed, self.seeds.below(SEEDS));
         let (name, setup, began) = (scenario.name, setup(seed), Instant::now());
         let folder = self.folder.join(format!("{name}-{seed}-{}", std::process::id()));
-        let run = Run { scenario, seed, setup, tempo, folder };
+        let run = Run { scenario, seed, setup, phases, folder };
         let verdict = run.play();
         let evidence = Evidence::load(&run.folder).ok();
         let title = format!("{name:<26}seed {seed}, {setup}");

@@ -10,7 +10,7 @@ use crate::checkers::{Agreement, Violation, check_evidence, compare_linearizabil
 use crate::history::{Call, Evidence, Line, Mark, Phase, Step, Tool, What, When};
 
 /// This many submissions must be acknowledged before the first fault, so that it has something to break.
-pub(super) const LEAST_CALM_SUBMISSIONS: usize = 12;
+pub(super) const MIN_CALM_SUBMISSIONS: usize = 12;
 
 /// The result of a run.
 pub(super) enum Verdict {
@@ -53,10 +53,9 @@ fn missing(evidence: &Evidence, agreement: Agreement) -> Vec<String> {
     let never = planned.into_iter().filter(|kind| !faults.iter().any(|fault| fault.kind == *kind));
     missing.extend(never.map(|kind| format!("there was no {kind}")));
     let calm = calm_submissions(evidence);
-    if calm < LEAST_CALM_SUBMISSIONS {
-        missing.push(format!(
-            "{calm} submissions before the first fault, and at least {LEAST_CALM_SUBMISSIONS} are wanted"
-        ));
+    if calm < MIN_CALM_SUBMISSIONS {
+        missing
+            .push(format!("{calm} submissions before the first fault, and at least {MIN_CALM_SUBMISSIONS} are wanted"));
     }
     let subjects =
         subjects(evidence).into_iter().chain(operators_subjects(evidence)).filter(|(_, number)| *number == 0);

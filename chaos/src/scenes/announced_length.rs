@@ -11,8 +11,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::runtime::Builder;
 use tokio::time::timeout;
 
+use super::environment::env;
 use super::network::visited;
-use super::surroundings::env;
 use crate::checkers::Violation;
 use crate::random::Random;
 
@@ -23,10 +23,10 @@ const RAFT: &str = "queen:1";
 const ANNOUNCED: u32 = 1 << 30;
 
 /// The most memory that refusing the frame may allocate, in bytes.
-const MOST_BYTES: u64 = 16 << 20;
+const MAX_BYTES: u64 = 16 << 20;
 
 /// How long to wait for the queen to close the connection.
-const PATIENCE: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(1);
 
 const PAGE_BYTES: u64 = 4 << 10;
 
@@ -34,7 +34,7 @@ pub(super) fn play(seed: u64) -> Result<(), Violation> {
     let runtime = Builder::new_current_thread().enable_time().build().expect("a runtime without sockets");
     let length = ANNOUNCED + u32::try_from(Random::new(seed).below(u64::from(ANNOUNCED))).unwrap_or(0);
     let grown = runtime.block_on(announce(seed, length));
-    if grown > MOST_BYTES {
+    if grown > MAX_BYTES {
         let what = format!("{length} bytes were announced, and {grown} allocated for them");
         return Err(Violation::new("L8 bounds", what));
     }
@@ -56,7 +56,7 @@ async fn announce(seed: u64, length: u32) -> u64 {
         let _ = stranger.write_all(&header).await; // the queen may close the connection at once
         let _ = stranger.read_to_end(&mut Vec::new()).await; // only the end of the stream matters
     };
-    let _ = timeout(PATIENCE, answered).await; // a queen that awaits the body has allocated its buffer by now
+    let _ = timeout(TIMEOUT, answered).await; // a queen that awaits the body has allocated its buffer by now
     let grown = size().saturating_sub(before);
     replica.shutdown().await;
     grown

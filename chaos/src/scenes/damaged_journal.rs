@@ -14,7 +14,7 @@ const JOURNAL: &str = "/data/journal";
 const RECORDS: u8 = 8;
 
 /// The maximum size of a record.
-const MOST_BYTES: u64 = 64;
+const MAX_BYTES: u64 = 64;
 
 pub(super) fn play(seed: u64) -> Result<(), Violation> {
     let mut random = Random::new(seed);
@@ -46,7 +46,7 @@ fn written(random: &mut Random) -> Result<(Vec<u8>, Vec<Vec<u8>>), StorageError>
     let (mut journal, _) = JournalFile::open(Arc::new(disk.clone()), Path::new(JOURNAL))?;
     let mut records = Vec::new();
     for number in 0..RECORDS {
-        let length = usize::try_from(1 + random.below(MOST_BYTES)).unwrap_or(1);
+        let length = usize::try_from(1 + random.below(MAX_BYTES)).unwrap_or(1);
         records.push(vec![number + 1; length]);
         journal.append(&records[usize::from(number)])?;
         journal.sync()?;

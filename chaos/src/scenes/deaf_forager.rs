@@ -18,8 +18,8 @@ use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 use tokio_tungstenite::tungstenite::http::HeaderValue;
 use tokio_tungstenite::{WebSocketStream, client_async};
 
+use super::environment::env;
 use super::network::visited;
-use super::surroundings::env;
 use crate::checkers::Violation;
 
 const HTTP: &str = "127.0.0.1:7101";
@@ -29,19 +29,19 @@ const HEARTBEATS: u64 = 4_800;
 const BETWEEN: Duration = Duration::from_millis(1);
 
 /// The limit on buffered replies: the capacity of the queue and the connection, plus 50 %.
-const MOST_ANSWERS: usize = 3_000;
+const MAX_ANSWERS: usize = 3_000;
 
 const FRAME_BYTES: usize = 4 << 20;
 
 /// The read timeout. Buffered replies arrive immediately, so this much silence means that none are left.
-const SILENT_FOR: Duration = Duration::from_secs(1);
+const READ_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(super) fn play(seed: u64) -> Result<(), Violation> {
     let runtime = Builder::new_current_thread().enable_time().start_paused(true).build();
     let answers = runtime.expect("a runtime without sockets").block_on(answers(seed));
-    if answers > MOST_ANSWERS {
+    if answers > MAX_ANSWERS {
         let what =
-            format!("{answers} answers were kept for a forager that read none, and at most {MOST_ANSWERS} may be");
+            format!("{answers} answers were kept for a forager that read none, and at most {MAX_ANSWERS} may be");
         return Err(Violation::new("L8 bounds", what));
     }
     Ok(())
@@ -59,7 +59,7 @@ async fn answers(seed: u64) -> usize {
         sleep(BETWEEN).await;
     }
     let mut answers = 0;
-    while let Ok(Some(Ok(message))) = timeout(SILENT_FOR, session.next()).await {
+    while let Ok(Some(Ok(message))) = timeout(READ_TIMEOUT, session.next()).await {
         let messages = Codec::Binary.decode::<QueenMessage>(&message.into_data(), FRAME_BYTES).unwrap_or_default();
         answers += messages.iter().filter(|message| matches!(message, QueenMessage::HeartbeatAck(_))).count();
     }

@@ -20,7 +20,7 @@ use tokio_tungstenite::tungstenite::handshake::server::{Request, Response};
 use tokio_tungstenite::tungstenite::http::HeaderValue;
 use tokio_tungstenite::{WebSocketStream, accept_hdr_async};
 
-use super::surroundings::{env, host};
+use super::environment::{env, host};
 use crate::checkers::{Fact, Violation, check_facts};
 
 const PIPE_BYTES: usize = 64 << 10;
@@ -31,7 +31,7 @@ const KNOWN: Epoch = Epoch(5);
 const FORMER: Epoch = Epoch(4);
 
 /// If the forager reports no result within this time, it did not run the attempt.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// With an odd seed, the forager restarts before the deposed leader contacts it.
 pub(super) fn play(seed: u64) -> Result<(), Violation> {
@@ -46,7 +46,7 @@ async fn facts(seed: u64, is_restarted: bool) -> Vec<Fact> {
     let net = Net::new(Switch(calls));
     let mut forager = start(&env, &disk, &net).await;
     let mut session = session(&mut called).await;
-    say(&mut session, leads(KNOWN, KNOWN.0)).await;
+    send(&mut session, leads(KNOWN, KNOWN.0)).await;
     let mut watch = forager.watch();
     watch.wait_for(|status| status.epoch_seen == KNOWN).await.expect("it runs");
     let mut facts = vec![Fact::EpochSeen { forager: ForagerNo(0), epoch: KNOWN }];
@@ -58,8 +58,8 @@ async fn facts(seed: u64, is_restarted: bool) -> Vec<Fact> {
         session = self::session(&mut called).await;
     }
     let incarnation = if is_restarted { KNOWN.0 + 1 } else { KNOWN.0 };
-    say(&mut session, leads(FORMER, incarnation)).await;
-    say(&mut session, vec![order(incarnation).into()]).await;
+    send(&mut session, leads(FORMER, incarnation)).await;
+    send(&mut session, vec![order(incarnation).into()]).await;
     if is_run(&mut session).await {
         let instance = InstanceId { graph: GraphNo(1), node: NodeNo(0), index: 0 };
         let attempt = AttemptId { instance, fence: Fence(1) };
@@ -118,7 +118,7 @@ fn order(incarnation: u64) -> Assign {
     }
 }
 
-/// Whether the forager reports a result within `PATIENCE`.
+/// Whether the forager reports a result within `TIMEOUT`.
 async fn is_run(session: &mut WebSocketStream<Stream>) -> bool {
     let heard = async {
         while let Some(Ok(message)) = session.next().await {
@@ -130,10 +130,10 @@ async fn is_run(session: &mut WebSocketStream<Stream>) -> bool {
         }
         false
     };
-    timeout(PATIENCE, heard).await.unwrap_or(false)
+    timeout(TIMEOUT, heard).await.unwrap_or(false)
 }
 
-async fn say(session: &mut WebSocketStream<Stream>, messages: Vec<QueenMessage>) {
+async fn send(session: &mut WebSocketStream<Stream>, messages: Vec<QueenMessage>) {
     for frame in Codec::Binary.encode(&messages, FRAME_BYTES).expect("they are small") {
         let message = match frame {
             Frame::Binary(bytes) => Message::Binary(bytes.into()),

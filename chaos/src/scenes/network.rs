@@ -16,20 +16,20 @@ const PIPE_BYTES: usize = 64 << 10;
 /// Returns the network, and the client's end of the connection to `address`.
 pub(super) fn visited(address: &'static str) -> (Net, DuplexStream) {
     let (visitor, door) = tokio::io::duplex(PIPE_BYTES);
-    (Net::new(OneVisitor { address, visitor: Mutex::new(Some(door)) }), visitor)
+    (Net::new(SingleConnection { address, visitor: Mutex::new(Some(door)) }), visitor)
 }
 
-struct OneVisitor {
+struct SingleConnection {
     address: &'static str,
     visitor: Mutex<Option<DuplexStream>>,
 }
 
-struct Door {
+struct SingleListener {
     address: String,
     visitor: Option<DuplexStream>,
 }
 
-impl Network for OneVisitor {
+impl Network for SingleConnection {
     fn connect<'a>(&'a self, _: &'a str) -> Pending<'a, Stream> {
         Box::pin(async { Err(io::ErrorKind::ConnectionRefused.into()) })
     }
@@ -37,12 +37,12 @@ impl Network for OneVisitor {
     fn listen<'a>(&'a self, address: &'a str) -> Pending<'a, Box<dyn Listener>> {
         let mut waiting = self.visitor.lock().unwrap_or_else(PoisonError::into_inner);
         let visitor = if address == self.address { waiting.take() } else { None };
-        let door = Door { address: address.to_owned(), visitor };
+        let door = SingleListener { address: address.to_owned(), visitor };
         Box::pin(async move { Ok(Box::new(door) as Box<dyn Listener>) })
     }
 }
 
-impl Listener for Door {
+impl Listener for SingleListener {
     fn accept(&mut self) -> Pending<'_, (Stream, String)> {
         let visitor = self.visitor.take();
         Box::pin(async move {

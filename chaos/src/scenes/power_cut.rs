@@ -14,7 +14,7 @@ const FOLDER: &str = "/queen/snapshots";
 const SNAPSHOTS: u64 = 3;
 
 /// The maximum size of a snapshot, which spans several chunks.
-const MOST_BYTES: u64 = 1 << 20;
+const MAX_BYTES: u64 = 1 << 20;
 
 pub(super) fn play(seed: u64) -> Result<(), Violation> {
     let mut random = Random::new(seed);
@@ -22,7 +22,7 @@ pub(super) fn play(seed: u64) -> Result<(), Violation> {
     let mut promised = None;
     let files = SnapshotFiles::open(Arc::new(disk.clone()), Path::new(FOLDER)).expect("memory takes everything");
     for index in 1..=SNAPSHOTS {
-        let length = usize::try_from(1 + random.below(MOST_BYTES)).unwrap_or(1);
+        let length = usize::try_from(1 + random.below(MAX_BYTES)).unwrap_or(1);
         let content = vec![random.next().to_le_bytes()[0]; length];
         files.save(index, b"head", [&content]).expect("memory takes everything");
         promised = Some((index, content));

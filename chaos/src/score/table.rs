@@ -17,10 +17,10 @@ use super::layer::Layer;
 use super::trial::{Found, Verdict};
 
 /// The timeout of a trial. The longest, the control of `sim`, needs about ten minutes of a possibly shared core.
-const PATIENCE: Duration = Duration::from_hours(1);
+const TIMEOUT: Duration = Duration::from_hours(1);
 
 /// The interval between checks of whether a trial has exited.
-const LOOK_EVERY: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 const SECONDS_OF_A_DAY: u64 = 24 * 3_600;
 
@@ -132,7 +132,7 @@ fn trial(case: Option<Case>, layer: Layer, seeds: u64) -> anyhow::Result<Verdict
     let mut text = String::new();
     child.stdout.take().context("it is piped")?.read_to_string(&mut text)?;
     if !ended {
-        bail!("it took longer than {PATIENCE:?}");
+        bail!("it took longer than {TIMEOUT:?}");
     }
     serde_json::from_str(&text).with_context(|| format!("the trial ended without a verdict; run it: {command:?}"))
 }
@@ -141,12 +141,12 @@ fn trial(case: Option<Case>, layer: Layer, seeds: u64) -> anyhow::Result<Verdict
 fn end(child: &mut Child) -> anyhow::Result<bool> {
     let began = Instant::now();
     while child.try_wait()?.is_none() {
-        if began.elapsed() > PATIENCE {
+        if began.elapsed() > TIMEOUT {
             child.kill()?;
             child.wait()?;
             return Ok(false);
         }
-        thread::sleep(LOOK_EVERY);
+        thread::sleep(POLL_INTERVAL);
     }
     Ok(true)
 }

@@ -6,22 +6,22 @@ use antfarm_scheduler::State;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::features::Feature;
-use super::field::{Field, PATIENCE};
+use super::harness::{Harness, TIMEOUT};
 use super::plan::Plan;
 
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 
 /// Restores the default after the last fault has started, because the bounds of the liveness checks assume it.
-pub(super) fn lower(field: &Field, plan: &Plan) {
+pub(super) fn lower(harness: &Harness, plan: &Plan) {
     if let Some(last) = plan.faults.last() {
-        lower_for(field, plan, last.at);
+        lower_for(harness, plan, last.at);
     }
 }
 
-pub(super) fn lower_for(field: &Field, plan: &Plan, duration: Duration) {
+pub(super) fn lower_for(harness: &Harness, plan: &Plan, duration: Duration) {
     let Some(units) = plan.work_budget else { return };
-    let (own, until) = (field.clone(), Instant::now() + duration);
-    field.clients.spawn(Box::pin(async move {
+    let (own, until) = (harness.clone(), Instant::now() + duration);
+    harness.clients.spawn(Box::pin(async move {
         // The cluster may stay at level 1.
         if tokio::time::timeout_at(until, set(&own, units)).await.is_ok() {
             own.mark_used(Feature::SmallBudget);
@@ -31,11 +31,11 @@ pub(super) fn lower_for(field: &Field, plan: &Plan, duration: Duration) {
     }));
 }
 
-async fn set(field: &Field, units: u32) {
-    while field.has_work() {
-        for queen in field.queens() {
+async fn set(harness: &Harness, units: u32) {
+    while harness.has_work() {
+        for queen in harness.queens() {
             if let Some(Some(proposal)) = queen.look(|handle, _| handle.leads().then(|| handle.set_work_budget(units)))
-                && timeout(PATIENCE, proposal).await == Ok(true)
+                && timeout(TIMEOUT, proposal).await == Ok(true)
             {
                 return;
             }
@@ -47,7 +47,7 @@ async fn set(field: &Field, units: u32) {
 #[cfg(test)]
 mod tests {
     use super::super::features::Features;
-    use super::super::plan::{Fault, Trouble, Who};
+    use super::super::plan::{Fault, FaultAction, Victim};
     use super::super::run::run;
     use super::super::verdict::{Verdict, judge};
     use super::*;
@@ -58,7 +58,7 @@ mod tests {
             number,
             at: Duration::from_secs(number),
             lasts: Duration::from_millis(300),
-            trouble: Trouble::PowerLoss(Who::Leader),
+            action: FaultAction::PowerLoss(Victim::Leader),
             pick: 0,
         };
         let plan = Plan {

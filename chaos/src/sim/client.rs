@@ -5,11 +5,11 @@ use std::time::Duration;
 use antfarm_client::Ask;
 use serde_json::Value;
 
-use super::chronicle::Pen;
-use super::field::{Field, PATIENCE};
+use super::collector::RecordWriter;
+use super::harness::{Harness, TIMEOUT};
 use crate::history::{Call, GraphSpec};
 use crate::random::Random;
-use crate::work::{Came, Moments, graph, verdict};
+use crate::work::{Moments, RequestOutcome, graph, verdict};
 
 /// The maximum number of tries of a submission whose outcome is unknown, each at the next queen.
 const TRIES: usize = 6;
@@ -18,11 +18,11 @@ const TRIES: usize = 6;
 const NEW_PERCENT: u64 = 40;
 
 /// The interval between polls for instances that need a decision.
-const LOOK_EVERY: Duration = Duration::from_millis(900);
+const POLL_INTERVAL: Duration = Duration::from_millis(900);
 
 /// The settings of a client.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Habits {
+pub(super) struct ClientSettings {
     /// The maximum pause between two operations.
     pub(super) most_pause_ms: u64,
     /// Whether its nodes may have `not_before`.
@@ -30,22 +30,22 @@ pub(super) struct Habits {
 }
 
 /// Sends random requests until the run stops new work.
-pub(super) async fn work(field: Field, number: usize, habits: Habits, mut random: Random) {
-    let mut pen = field.chronicle.pen(format!("client-{number}"));
-    let mut submitted = field.first_number();
-    let _working = field.begin_work();
-    while field.has_work() {
-        let queen = field.any_queen(&mut random);
+pub(super) async fn work(harness: Harness, number: usize, habits: ClientSettings, mut random: Random) {
+    let mut records = harness.collector.writer(format!("client-{number}"));
+    let mut submitted = harness.first_number();
+    let _working = harness.begin_work();
+    while harness.has_work() {
+        let queen = harness.any_queen(&mut random);
         if random.percent(NEW_PERCENT) {
             submitted += 1;
-            let moments = Moments { now_ms: field.time.wall_ms(), may_wait: habits.may_wait };
+            let moments = Moments { now_ms: harness.time.wall_ms(), may_wait: habits.may_wait };
             let graph = graph(format!("c{number}-{submitted}"), true, moments, &mut random);
-            field.known().graphs.push(graph.clone());
-            submit(&field, &mut pen, queen, &graph).await;
+            harness.known().graphs.push(graph.clone());
+            submit(&harness, &mut records, queen, &graph).await;
         } else {
-            let call = field.known().about(&mut random);
+            let call = harness.known().about(&mut random);
             if let Some(call) = call {
-                field.ask(&mut pen, queen, &call).await;
+                harness.ask(&mut records, queen, &call).await;
             }
         }
         tokio::time::sleep(Duration::from_millis(random.below(habits.most_pause_ms))).await;
@@ -53,54 +53,60 @@ pub(super) async fn work(field: Field, number: usize, habits: Habits, mut random
 }
 
 /// Submits a graph to one queen after another, until one accepts or refuses it or `TRIES` is reached.
-pub(super) async fn submit(field: &Field, pen: &mut Pen, first: u16, graph: &GraphSpec) {
+pub(super) async fn submit(harness: &Harness, records: &mut RecordWriter, first: u16, graph: &GraphSpec) {
     let call = Call::Submit { graph: graph.clone() };
-    for queen in field.queens_from(first).cycle().take(TRIES) {
-        if field.ask(pen, queen, &call).await != Came::Unknown {
+    for queen in harness.queens_from(first).cycle().take(TRIES) {
+        if harness.ask(records, queen, &call).await != RequestOutcome::Unknown {
             return;
         }
     }
 }
 
 /// Decides irrevocable attempts with unknown outcomes until the run closes.
-pub(super) async fn decide(field: Field, mut random: Random) {
-    let mut pen = field.chronicle.pen("decider");
-    while field.is_open() {
-        let queen = field.any_queen(&mut random);
-        for graph in undecided(&field, queen).await {
-            decide_all_in(&field, &mut pen, queen, &graph, &mut random).await;
+pub(super) async fn decide(harness: Harness, mut random: Random) {
+    let mut records = harness.collector.writer("decider");
+    while harness.is_open() {
+        let queen = harness.any_queen(&mut random);
+        for graph in undecided(&harness, queen).await {
+            decide_all_in(&harness, &mut records, queen, &graph, &mut random).await;
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
 /// Gives a random verdict on each instance of a graph that needs one.
-pub(super) async fn decide_all_in(field: &Field, pen: &mut Pen, queen: u16, graph: &str, random: &mut Random) {
-    let page = get(field, queen, format!("/v1/graphs/{graph}/nodes?state=needs_decision")).await;
+pub(super) async fn decide_all_in(
+    harness: &Harness,
+    records: &mut RecordWriter,
+    queen: u16,
+    graph: &str,
+    random: &mut Random,
+) {
+    let page = get(harness, queen, format!("/v1/graphs/{graph}/nodes?state=needs_decision")).await;
     for node in page.and_then(|page| page["nodes"].as_array().cloned()).unwrap_or_default() {
         let Some(id) = node["id"].as_str() else { continue };
-        let Some(fence) = fence_of(field, queen, graph, id).await else { continue };
+        let Some(fence) = fence_of(harness, queen, graph, id).await else { continue };
         let verdict = verdict(random);
         let index = node["index"].as_u64().and_then(|index| u32::try_from(index).ok()).unwrap_or(0);
         let call = Call::Decide { graph: graph.to_owned(), node: id.to_owned(), index, fence, verdict };
-        field.ask(pen, queen, &call).await;
+        harness.ask(records, queen, &call).await;
     }
 }
 
-async fn get(field: &Field, queen: u16, path: String) -> Option<Value> {
-    field.client(&[queen], PATIENCE).ask(&Ask::read(path)).await.ok()?.json().ok()
+async fn get(harness: &Harness, queen: u16, path: String) -> Option<Value> {
+    harness.client(&[queen], TIMEOUT).ask(&Ask::read(path)).await.ok()?.json().ok()
 }
 
 /// The running graphs that wait for a decision.
-async fn undecided(field: &Field, queen: u16) -> Vec<String> {
-    let page = get(field, queen, "/v1/graphs?state=running&limit=1000".into()).await;
+async fn undecided(harness: &Harness, queen: u16) -> Vec<String> {
+    let page = get(harness, queen, "/v1/graphs?state=running&limit=1000".into()).await;
     let graphs = page.and_then(|page| page["graphs"].as_array().cloned()).unwrap_or_default();
     let waiting = graphs.iter().filter(|graph| graph["nodes"]["needs_decision"].as_u64() > Some(0));
     waiting.filter_map(|graph| graph["id"].as_str().map(str::to_owned)).collect()
 }
 
 /// The fence of the instance's latest attempt, which a decision must name.
-async fn fence_of(field: &Field, queen: u16, graph: &str, node: &str) -> Option<u64> {
-    let page = get(field, queen, format!("/v1/graphs/{graph}/nodes/{node}/attempts")).await?;
+async fn fence_of(harness: &Harness, queen: u16, graph: &str, node: &str) -> Option<u64> {
+    let page = get(harness, queen, format!("/v1/graphs/{graph}/nodes/{node}/attempts")).await?;
     page["attempts"].as_array()?.iter().filter_map(|attempt| attempt["fence"].as_u64()).max()
 }

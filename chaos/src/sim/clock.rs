@@ -91,15 +91,15 @@ impl Clocks {
 
 /// The `Env` of a process on a machine with these clocks.
 pub(super) fn env(life: &Life, clocks: &Clocks) -> Env {
-    Env::new(Surroundings { life: life.clone(), clocks: clocks.clone() })
+    Env::new(SimulatedEnvironment { life: life.clone(), clocks: clocks.clone() })
 }
 
-struct Surroundings {
+struct SimulatedEnvironment {
     life: Life,
     clocks: Clocks,
 }
 
-impl Environment for Surroundings {
+impl Environment for SimulatedEnvironment {
     fn monotonic(&self) -> Duration {
         self.clocks.monotonic()
     }

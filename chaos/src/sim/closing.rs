@@ -8,14 +8,14 @@ use anyhow::{Context, ensure};
 use serde_json::Value;
 use tokio::time::Instant;
 
-use super::chronicle::Pen;
-use super::field::{Field, PATIENCE};
+use super::collector::RecordWriter;
+use super::harness::{Harness, TIMEOUT};
 use super::watch::position;
 use crate::history::{Call, Goal, GraphShown, GraphSpec, NodeSpec, Tool, What};
-use crate::work::Came;
+use crate::work::RequestOutcome;
 
 /// The interval between checks of a goal.
-const LOOK_EVERY: Duration = Duration::from_millis(80);
+const POLL_INTERVAL: Duration = Duration::from_millis(80);
 
 /// How long to wait for any goal. Each goal's checker applies its own, shorter bound.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(75);
@@ -24,19 +24,20 @@ const GIVE_UP_AFTER: Duration = Duration::from_secs(75);
 const PAGE: usize = 1_000;
 
 /// Waits until `queens` have a leader and accept a new graph with the id `fresh`. Returns whether they have a leader.
-pub(super) async fn serves(field: &Field, pen: &mut Pen, queens: &[u16], fresh: &str) -> bool {
-    let client = field.client(queens, PATIENCE);
-    let leader = goal(pen, Goal::Leader, async || linearizable(&client, "/v1/graphs?limit=1").await.map(drop)).await;
+pub(super) async fn serves(harness: &Harness, records: &mut RecordWriter, queens: &[u16], fresh: &str) -> bool {
+    let client = harness.client(queens, TIMEOUT);
+    let leader =
+        goal(records, Goal::Leader, async || linearizable(&client, "/v1/graphs?limit=1").await.map(drop)).await;
     if !leader {
         return false;
     }
     let graph = fresh_graph(fresh);
-    field.known().graphs.push(graph.clone());
-    let mut asker = field.chronicle.pen(format!("asker-{fresh}"));
+    harness.known().graphs.push(graph.clone());
+    let mut asker = harness.collector.writer(format!("asker-{fresh}"));
     let first = queens[0];
-    goal(pen, Goal::FreshSubmission, async || {
-        let came = field.ask(&mut asker, first, &Call::Submit { graph: graph.clone() }).await;
-        ensure!(came == Came::Done, "a fresh submission is not acknowledged");
+    goal(records, Goal::FreshSubmission, async || {
+        let came = harness.ask(&mut asker, first, &Call::Submit { graph: graph.clone() }).await;
+        ensure!(came == RequestOutcome::Done, "a fresh submission is not acknowledged");
         Ok(())
     })
     .await;
@@ -44,24 +45,24 @@ pub(super) async fn serves(field: &Field, pen: &mut Pen, queens: &[u16], fresh: 
 }
 
 /// Waits until every graph has finished, and then until the cluster is idle and all queens are equal.
-pub(super) async fn settle(field: &Field, pen: &mut Pen) {
-    let client = field.client(&field.queen_ids(), PATIENCE);
-    if goal(pen, Goal::AllFinal, async || all_final(&client).await).await {
-        let mut looker = field.chronicle.pen("closing-poll");
-        goal(pen, Goal::Settled, async || settled(field, &client, &mut looker).await).await;
+pub(super) async fn settle(harness: &Harness, records: &mut RecordWriter) {
+    let client = harness.client(&harness.queen_ids(), TIMEOUT);
+    if goal(records, Goal::AllFinal, async || all_final(&client).await).await {
+        let mut sampler = harness.collector.writer("closing-poll");
+        goal(records, Goal::Settled, async || settled(harness, &client, &mut sampler).await).await;
     }
 }
 
 /// Records the final state and results of every graph.
-pub(super) async fn final_reads(field: &Field, pen: &mut Pen) -> anyhow::Result<()> {
-    let client = field.client(&field.queen_ids(), GIVE_UP_AFTER);
+pub(super) async fn final_reads(harness: &Harness, records: &mut RecordWriter) -> anyhow::Result<()> {
+    let client = harness.client(&harness.queen_ids(), GIVE_UP_AFTER);
     let mut after = String::new();
     loop {
         let page = linearizable(&client, &format!("/v1/graphs?limit={PAGE}{after}")).await?;
         for graph in page["graphs"].as_array().context("a page has graphs")? {
             let graph = GraphShown::read(graph).context("a graph is shown as ever")?;
             let results = results(&client, &graph.id).await?;
-            pen.write(What::Final { graph, results });
+            records.write(What::Final { graph, results });
         }
         match page["next"].as_str() {
             Some(next) => after = format!("&after={next}"),
@@ -71,17 +72,21 @@ pub(super) async fn final_reads(field: &Field, pen: &mut Pen) -> anyhow::Result<
 }
 
 /// Polls `look` until it succeeds or times out, and records how long that took. Returns whether it succeeded.
-pub(super) async fn goal(pen: &mut Pen, goal: Goal, mut look: impl AsyncFnMut() -> anyhow::Result<()>) -> bool {
+pub(super) async fn goal(
+    records: &mut RecordWriter,
+    goal: Goal,
+    mut look: impl AsyncFnMut() -> anyhow::Result<()>,
+) -> bool {
     let began = Instant::now();
     let (after, last_look) = loop {
         match look().await {
             Ok(()) => break (Some(began.elapsed()), String::new()),
             Err(last) if began.elapsed() > GIVE_UP_AFTER => break (None, format!("{last:#}")),
-            Err(_) => tokio::time::sleep(LOOK_EVERY).await,
+            Err(_) => tokio::time::sleep(POLL_INTERVAL).await,
         }
     };
     let after_ms = after.map(super::clock::millis);
-    pen.write(What::Reached { goal, after_ms, last_look });
+    records.write(What::Reached { goal, after_ms, last_look });
     after.is_some()
 }
 
@@ -106,10 +111,11 @@ async fn all_final(client: &Client) -> anyhow::Result<()> {
     anyhow::bail!("{} graphs run, such as {id}: {nodes}", running.len())
 }
 
-async fn settled(field: &Field, client: &Client, pen: &mut Pen) -> anyhow::Result<()> {
+async fn settled(harness: &Harness, client: &Client, records: &mut RecordWriter) -> anyhow::Result<()> {
     let mut seen = Vec::new();
-    for queen in field.queen_ids() {
-        let cluster = position(field, queen, pen).await.with_context(|| format!("queen-{queen} does not answer"))?;
+    for queen in harness.queen_ids() {
+        let cluster =
+            position(harness, queen, records).await.with_context(|| format!("queen-{queen} does not answer"))?;
         ensure!(cluster["open_attempts"] == 0, "{} attempts are open", cluster["open_attempts"]);
         ensure!(cluster["leader"].is_u64(), "queen-{queen} knows no leader");
         let mut alarms = cluster["alarms"].as_array().into_iter().flatten();
@@ -123,7 +129,7 @@ async fn settled(field: &Field, client: &Client, pen: &mut Pen) -> anyhow::Resul
     let foragers = linearizable(client, "/v1/foragers").await?;
     let foragers = foragers["foragers"].as_array().context("a page has foragers")?;
     let ready = foragers.iter().filter(|one| one["state"] == "ready").count();
-    ensure!(ready == field.foragers().len() && ready == foragers.len(), "foragers are {foragers:?}");
+    ensure!(ready == harness.foragers().len() && ready == foragers.len(), "foragers are {foragers:?}");
     Ok(())
 }
 

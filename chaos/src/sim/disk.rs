@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use antfarm_storage::{Disk, DiskFile, DiskLock, DiskReader, DiskWriter, MemoryDisk, StorageError};
 
-use super::diary::Diary;
+use super::disk_recorder::DiskRecorder;
 use super::sink::{LEDGER, Sink};
 use crate::random::Random;
 
@@ -17,7 +17,7 @@ pub(super) const SNAPSHOTS: &str = "snapshots";
 
 /// A disk's current failure mode.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Illness {
+pub(super) enum FailureMode {
     None,
     /// Writes and syncs fail.
     Error,
@@ -31,7 +31,7 @@ pub(super) struct Health(Arc<State>);
 
 #[derive(Debug, Default)]
 struct State {
-    illness: AtomicU8,
+    failure_mode: AtomicU8,
     /// The number of active stalls. The log does not sync while there is one.
     stalled: Mutex<u32>,
     /// Added to every sync of the log.
@@ -43,15 +43,15 @@ struct State {
 }
 
 impl Health {
-    pub(super) fn set(&self, illness: Illness) {
-        self.0.illness.store(illness as u8, Ordering::Relaxed);
+    pub(super) fn set(&self, failure_mode: FailureMode) {
+        self.0.failure_mode.store(failure_mode as u8, Ordering::Relaxed);
     }
 
-    pub(super) fn illness(&self) -> Illness {
-        match self.0.illness.load(Ordering::Relaxed) {
-            1 => Illness::Error,
-            2 => Illness::Full,
-            _ => Illness::None,
+    pub(super) fn failure_mode(&self) -> FailureMode {
+        match self.0.failure_mode.load(Ordering::Relaxed) {
+            1 => FailureMode::Error,
+            2 => FailureMode::Full,
+            _ => FailureMode::None,
         }
     }
 
@@ -84,10 +84,10 @@ impl Health {
 
     /// Returns an I/O error, and counts it, if the disk is failing or full.
     pub(super) fn check(&self, path: &Path, operation: &'static str) -> Result<(), StorageError> {
-        let kind = match self.illness() {
-            Illness::None => return Ok(()),
-            Illness::Error => ErrorKind::Other,
-            Illness::Full => ErrorKind::StorageFull,
+        let kind = match self.failure_mode() {
+            FailureMode::None => return Ok(()),
+            FailureMode::Error => ErrorKind::Other,
+            FailureMode::Full => ErrorKind::StorageFull,
         };
         self.0.failed.fetch_add(1, Ordering::Relaxed);
         Err(StorageError::Io { path: path.to_owned(), operation, source: Arc::new(Error::from(kind)) })
@@ -101,7 +101,7 @@ pub(super) struct SimulatedDisk {
     unsynced: Unsynced,
     health: Health,
     sink: Sink,
-    diary: Diary,
+    disk_recorder: DiskRecorder,
     machine: String,
 }
 
@@ -109,9 +109,9 @@ pub(super) struct SimulatedDisk {
 type Unsynced = Arc<Mutex<BTreeMap<PathBuf, Vec<u8>>>>;
 
 impl SimulatedDisk {
-    pub(super) fn new(health: Health, sink: Sink, diary: Diary, machine: &str) -> Self {
+    pub(super) fn new(health: Health, sink: Sink, disk_recorder: DiskRecorder, machine: &str) -> Self {
         let (files, unsynced) = (MemoryDisk::new(), Unsynced::default());
-        Self { files, unsynced, health, sink, diary, machine: machine.to_owned() }
+        Self { files, unsynced, health, sink, disk_recorder, machine: machine.to_owned() }
     }
 
     /// The files, without faults and without records in the diary.
@@ -213,7 +213,7 @@ impl Disk for SimulatedDisk {
         self.health.check(folder, "syncing")?;
         self.files.sync_folder(folder)?;
         if folder.ends_with(SNAPSHOTS) {
-            self.diary.has_snapshot(self.newest_snapshot(folder));
+            self.disk_recorder.has_snapshot(self.newest_snapshot(folder));
         }
         Ok(())
     }

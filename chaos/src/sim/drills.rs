@@ -13,7 +13,7 @@ use anyhow::{bail, ensure};
 use tokio::time::sleep;
 
 use super::features::Feature;
-use super::field::{Field, PATIENCE};
+use super::harness::{Harness, TIMEOUT};
 use super::plan::Plan;
 use crate::random::Random;
 
@@ -26,10 +26,10 @@ const EXPIRES_WITHIN_SECONDS: u32 = 60;
 pub(super) struct Operator(Option<Arc<OnceLock<String>>>);
 
 impl Operator {
-    pub(super) fn start(field: &Field, plan: &Plan) -> Self {
+    pub(super) fn start(harness: &Harness, plan: &Plan) -> Self {
         Self(plan.has(Feature::Drills).then(|| {
             let violation = Arc::new(OnceLock::new());
-            field.clients.spawn(Box::pin(operate(field.clone(), violation.clone(), Random::new(plan.seed))));
+            harness.clients.spawn(Box::pin(operate(harness.clone(), violation.clone(), Random::new(plan.seed))));
             violation
         }))
     }
@@ -40,12 +40,12 @@ impl Operator {
         Ok(())
     }
 
-    pub(super) async fn finish(self, field: &Field) -> anyhow::Result<()> {
+    pub(super) async fn finish(self, harness: &Harness) -> anyhow::Result<()> {
         self.check()?;
         if self.0.is_none() {
             return Ok(());
         }
-        let client = field.client(&field.queen_ids(), PATIENCE);
+        let client = harness.client(&harness.queen_ids(), TIMEOUT);
         for _ in 0..EXPIRES_WITHIN_SECONDS {
             if let Ok(status) = client.drill_status().await
                 && status.drill.is_none_or(|drill| drill.state != DrillState::Running && !drill.has_canaries)
@@ -58,12 +58,12 @@ impl Operator {
     }
 }
 
-async fn operate(field: Field, violation: Arc<OnceLock<String>>, mut random: Random) {
-    let client = field.client(&field.queen_ids(), PATIENCE);
+async fn operate(harness: Harness, violation: Arc<OnceLock<String>>, mut random: Random) {
+    let client = harness.client(&harness.queen_ids(), TIMEOUT);
     let mut current = None;
-    for id in (field.first_number() + 1..).map(DrillId).take_while(|_| field.has_work()) {
+    for id in (harness.first_number() + 1..).map(DrillId).take_while(|_| harness.has_work()) {
         if client.start_drill(id, "simulated").await.is_ok() {
-            field.mark_used(Feature::Drills);
+            harness.mark_used(Feature::Drills);
             if let Some(previous) = current.replace(id)
                 && client.renew_drill(previous).await.is_ok()
             {

@@ -9,8 +9,8 @@ use antfarm_storage::{Bounds, Fact, LogEngine, MemoryEngine, OnDurable, QueueLen
 
 use tokio::time::Instant;
 
-use super::diary::Diary;
 use super::disk::Health;
+use super::disk_recorder::DiskRecorder;
 use super::life::Life;
 use crate::random::Random;
 
@@ -18,7 +18,7 @@ use crate::random::Random;
 const SYNC_MS: u64 = 1;
 
 /// The interval between checks of a stalled disk.
-const ASK_EVERY: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The path that appears in errors.
 const FILE: &str = "/queen/log";
@@ -38,7 +38,7 @@ pub(super) struct SimulatedEngine(Arc<Inner>);
 
 struct Inner {
     engine: MemoryEngine,
-    diary: Diary,
+    disk_recorder: DiskRecorder,
     health: Health,
     life: Life,
     random: Mutex<Random>,
@@ -49,11 +49,17 @@ struct Inner {
 
 impl SimulatedEngine {
     /// Opens the durable contents `engine` for a starting process.
-    pub(super) fn new(engine: MemoryEngine, diary: Diary, health: Health, life: Life, pace: Pace) -> Self {
-        diary.finds(&engine);
+    pub(super) fn new(
+        engine: MemoryEngine,
+        disk_recorder: DiskRecorder,
+        health: Health,
+        life: Life,
+        pace: Pace,
+    ) -> Self {
+        disk_recorder.finds(&engine);
         let random = Mutex::new(Random::new(life.random()));
         let (syncing, syncs) = (AtomicBool::new(false), AtomicU64::new(0));
-        Self(Arc::new(Inner { engine, diary, health, life, random, pace, syncing, syncs }))
+        Self(Arc::new(Inner { engine, disk_recorder, health, life, random, pace, syncing, syncs }))
     }
 
     /// The contents after a crash in which the oldest `percent` % of the unsynced changes survive.
@@ -96,7 +102,7 @@ impl SimulatedEngine {
             tokio::time::sleep(self.length()).await;
             self.wait_for_the_disk().await;
             if let Err(error) = self.0.health.check(Path::new(FILE), "syncing") {
-                self.0.diary.fails(&error);
+                self.0.disk_recorder.fails(&error);
                 self.0.engine.fail(&error);
                 break;
             }
@@ -111,15 +117,15 @@ impl SimulatedEngine {
     async fn wait_for_the_disk(&self) {
         let (mut asked_at, mut stalled) = (None, false);
         while self.0.health.is_stalled() {
-            let gap = asked_at.is_none_or(|at: Instant| at.elapsed() > 2 * ASK_EVERY);
+            let gap = asked_at.is_none_or(|at: Instant| at.elapsed() > 2 * POLL_INTERVAL);
             if gap {
-                self.0.diary.stalls();
+                self.0.disk_recorder.stalls();
             }
             (asked_at, stalled) = (Some(Instant::now()), true);
-            tokio::time::sleep(ASK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         if stalled {
-            self.0.diary.resumes();
+            self.0.disk_recorder.resumes();
         }
     }
 
@@ -140,7 +146,7 @@ impl SimulatedEngine {
 
 impl LogEngine for SimulatedEngine {
     fn append(&self, records: Vec<Record>, on_durable: OnDurable) {
-        let on_durable = self.early(self.0.diary.keeps(&records, on_durable));
+        let on_durable = self.early(self.0.disk_recorder.keeps(&records, on_durable));
         self.0.engine.append(records, on_durable);
         self.kick();
     }
@@ -154,19 +160,19 @@ impl LogEngine for SimulatedEngine {
     }
 
     fn truncate_after(&self, index: Option<u64>, on_durable: OnDurable) {
-        let on_durable = self.early(self.0.diary.truncates(index, on_durable));
+        let on_durable = self.early(self.0.disk_recorder.truncates(index, on_durable));
         self.0.engine.truncate_after(index, on_durable);
         self.kick();
     }
 
     fn purge_to(&self, index: u64, on_durable: OnDurable) {
-        let on_durable = self.0.diary.purges(index, on_durable);
+        let on_durable = self.0.disk_recorder.purges(index, on_durable);
         self.0.engine.purge_to(index, on_durable);
         self.kick();
     }
 
     fn save_vote(&self, vote: Vec<u8>, on_durable: OnDurable) {
-        let on_durable = self.early(self.0.diary.votes(&vote, on_durable));
+        let on_durable = self.early(self.0.disk_recorder.votes(&vote, on_durable));
         self.0.engine.save_vote(vote, on_durable);
         self.kick();
     }

@@ -6,37 +6,37 @@ use std::time::Duration;
 use anyhow::ensure;
 use tokio::time::{Instant, sleep};
 
-use super::chronicle::Pen;
 use super::closing;
-use super::field::Field;
+use super::collector::RecordWriter;
+use super::harness::Harness;
 use super::machine::Machine;
 use crate::history::{Call, FaultKind, Goal, What};
-use crate::work::Came;
+use crate::work::RequestOutcome;
 
 /// How long to wait for all queens to catch up. Until they have, a majority without the leader may not exist.
-const EVEN_WITHIN: Duration = Duration::from_secs(10);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The interval between checks of the queens' progress.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The fault's number, above those of the plan's faults.
 const FAULT: u64 = 1_000_000;
 
 /// Stalls the leader's disk until the other queens serve requests without it.
-pub(super) async fn hang(field: &Field, pen: &mut Pen) {
-    let Some(leader) = leader_among_equals(field).await else { return };
+pub(super) async fn hang(harness: &Harness, records: &mut RecordWriter) {
+    let Some(leader) = await_caught_up_leader(harness).await else { return };
     let on = format!("the disk of {} hangs", leader.name);
-    pen.write(What::FaultOn { fault: FAULT, kind: FaultKind::DiskStall, on, confirmed_by: None });
+    records.write(What::FaultOn { fault: FAULT, kind: FaultKind::DiskStall, on, confirmed_by: None });
     leader.health.stall(true);
-    let others: Vec<u16> = field.queen_ids().into_iter().filter(|queen| *queen != leader.host.0).collect();
+    let others: Vec<u16> = harness.queen_ids().into_iter().filter(|queen| *queen != leader.host.0).collect();
     let graph = closing::fresh_graph("fresh-hanging");
-    field.known().graphs.push(graph.clone());
-    let mut asker = field.chronicle.pen("asker-hanging");
-    closing::goal(pen, Goal::ServesAgain, async || {
+    harness.known().graphs.push(graph.clone());
+    let mut asker = harness.collector.writer("asker-hanging");
+    closing::goal(records, Goal::ServesAgain, async || {
         // This gives the stalled leader something to write. The others must still accept the submission.
-        let came = field.ask(&mut asker, others[0], &Call::Submit { graph: graph.clone() }).await;
-        ensure!(came == Came::Done, "a submission is not acknowledged");
-        let successor = field.queens().iter().find(|queen| queen.leads() && queen.host != leader.host);
+        let came = harness.ask(&mut asker, others[0], &Call::Submit { graph: graph.clone() }).await;
+        ensure!(came == RequestOutcome::Done, "a submission is not acknowledged");
+        let successor = harness.queens().iter().find(|queen| queen.leads() && queen.host != leader.host);
         ensure!(successor.is_some() && !leader.leads(), "{} leads although her disk hangs", leader.name);
         Ok(())
     })
@@ -44,14 +44,14 @@ pub(super) async fn hang(field: &Field, pen: &mut Pen) {
     let waiting = leader.unsynced();
     leader.health.stall(false);
     let confirmed_by = (waiting > 0).then(|| format!("{waiting} changes waited for a sync"));
-    pen.write(What::FaultOff { fault: FAULT, confirmed_by });
+    records.write(What::FaultOff { fault: FAULT, confirmed_by });
 }
 
 /// Waits until all queens have reached the leader's applied index, and returns the leader; `None` on timeout.
-pub(super) async fn leader_among_equals(field: &Field) -> Option<Arc<Machine>> {
-    let until = Instant::now() + EVEN_WITHIN;
+pub(super) async fn await_caught_up_leader(harness: &Harness) -> Option<Arc<Machine>> {
+    let until = Instant::now() + CATCH_UP_TIMEOUT;
     while Instant::now() < until {
-        let leader = field.queens().iter().find(|queen| queen.leads());
+        let leader = harness.queens().iter().find(|queen| queen.leads());
         let applied = |queen: &Machine| {
             let mut applied = None;
             queen.look(|handle, _| applied = Some(handle.status().applied_index.0));
@@ -60,13 +60,13 @@ pub(super) async fn leader_among_equals(field: &Field) -> Option<Arc<Machine>> {
         if let Some(leader) = leader
             && let Some(wanted) = applied(leader)
         {
-            sleep(LOOK_EVERY).await;
-            let even = field.queens().iter().all(|queen| applied(queen).is_some_and(|index| index >= wanted));
+            sleep(POLL_INTERVAL).await;
+            let even = harness.queens().iter().all(|queen| applied(queen).is_some_and(|index| index >= wanted));
             if even && leader.leads() {
                 return Some(leader.clone());
             }
         }
-        sleep(LOOK_EVERY).await;
+        sleep(POLL_INTERVAL).await;
     }
     None
 }

@@ -14,10 +14,10 @@ use tokio::time::Instant;
 use crate::random::Random;
 
 /// Handles of finished tasks are pruned after at least this many spawns.
-const GATHERED: usize = 256;
+const PRUNE_AFTER: usize = 256;
 
 /// This many polls in one instant of simulated time indicate a busy loop, which would stop time forever.
-const MOST_IN_A_MOMENT: u64 = 100_000;
+const MAX_POLLS_PER_INSTANT: u64 = 100_000;
 
 thread_local! {
     /// The process whose task is being polled.
@@ -52,7 +52,7 @@ struct Tasks {
 
 impl Life {
     pub(super) fn new(process: &str, number: u32, random: Random) -> Self {
-        let tasks = Tasks { next_look: GATHERED, ..Tasks::default() };
+        let tasks = Tasks { next_look: PRUNE_AFTER, ..Tasks::default() };
         Self(Arc::new(Inner {
             process: process.to_owned(),
             number,
@@ -92,7 +92,7 @@ impl Life {
         tasks.handles.push(handle.abort_handle());
         if tasks.handles.len() >= tasks.next_look {
             tasks.handles.retain(|handle| !handle.is_finished());
-            tasks.next_look = 2 * tasks.handles.len() + GATHERED;
+            tasks.next_look = 2 * tasks.handles.len() + PRUNE_AFTER;
         }
         handle
     }
@@ -139,7 +139,7 @@ impl Life {
         let (now, (moment, ran)) = (Some(Instant::now()), MOMENT.get());
         let ran = if moment == now { ran + 1 } else { 1 };
         MOMENT.set((now, ran));
-        assert!(ran < MOST_IN_A_MOMENT, "simulated time stands still, while {self:?} turns in circles");
+        assert!(ran < MAX_POLLS_PER_INSTANT, "simulated time stands still, while {self:?} turns in circles");
     }
 
     fn tasks(&self) -> MutexGuard<'_, Tasks> {

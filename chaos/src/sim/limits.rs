@@ -8,7 +8,7 @@ use antfarm_queen::QueenOptions;
 use tokio::time::sleep;
 
 use super::client::submit;
-use super::field::{Field, PATIENCE};
+use super::harness::{Harness, TIMEOUT};
 use super::plan::Plan;
 use super::settings::Varied;
 use crate::random::Random;
@@ -53,29 +53,29 @@ impl Limited {
     }
 }
 
-pub(super) fn start(field: &Field, plan: &Plan) {
+pub(super) fn start(harness: &Harness, plan: &Plan) {
     if plan.limited.is_some() {
-        field.clients.spawn(Box::pin(work(field.clone(), Random::new(plan.seed ^ 0x11_3175))));
+        harness.clients.spawn(Box::pin(work(harness.clone(), Random::new(plan.seed ^ 0x11_3175))));
     }
 }
 
-async fn work(field: Field, mut random: Random) {
-    let _working = field.begin_work();
-    let client = field.client(&field.queen_ids(), PATIENCE);
+async fn work(harness: Harness, mut random: Random) {
+    let _working = harness.begin_work();
+    let client = harness.client(&harness.queen_ids(), TIMEOUT);
     for manifest in limits::manifests() {
         let tool = serde_json::from_value(manifest).expect("it is a manifest");
         // It is refused until the cluster is at feature level 2.
-        while field.has_work() && client.define_tool(&tool).await.is_err() {
+        while harness.has_work() && client.define_tool(&tool).await.is_err() {
             sleep(Duration::from_millis(500)).await;
         }
     }
-    let mut pen = field.chronicle.pen("client-limits");
-    let mut submitted = field.first_number();
-    while field.has_work() {
+    let mut records = harness.collector.writer("client-limits");
+    let mut submitted = harness.first_number();
+    while harness.has_work() {
         submitted += 1;
         let graph = limits::graph(format!("limited-{submitted}"), &mut random);
-        field.known().graphs.push(graph.clone());
-        submit(&field, &mut pen, field.any_queen(&mut random), &graph).await;
+        harness.known().graphs.push(graph.clone());
+        submit(&harness, &mut records, harness.any_queen(&mut random), &graph).await;
         sleep(Duration::from_millis(random.below(MAX_PAUSE_MS))).await;
     }
 }

@@ -7,16 +7,16 @@ use tracing::field::{Field, Visit};
 use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Level, Metadata, Subscriber, level_filters::LevelFilter};
 
-use super::chronicle::Chronicle;
-use super::inside::numbered;
+use super::collector::Collector;
 use super::life::Life;
+use super::sampler::numbered;
 use crate::history::{AttemptName, AttemptStep, Ballot, Claim, Membership, What};
 
 /// Logged by a queen when it becomes leader.
 const LEADS: &str = "became leader";
 
 /// Logged by a forager once a new epoch is durable.
-const LEARNT: &str = "epoch persisted";
+const LEARNED: &str = "epoch persisted";
 
 /// Logged by a queen when it grants a candidate its vote.
 const VOTED: &str = "vote granted";
@@ -45,7 +45,7 @@ const ENDED: &str = "attempt ended";
 const FORGOTTEN: &str = "result acknowledged";
 
 /// A `tracing` subscriber for the events of Antfarm's crates.
-pub(super) struct Listener(pub(super) Chronicle);
+pub(super) struct Listener(pub(super) Collector);
 
 impl Subscriber for Listener {
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
@@ -66,7 +66,7 @@ impl Subscriber for Listener {
 
     fn event(&self, event: &Event<'_>) {
         let Some(life) = Life::current() else { return };
-        let mut said = Said::default();
+        let mut said = EventFields::default();
         event.record(&mut said);
         if *event.metadata().level() <= Level::INFO {
             self.0.say(&life, &format!("{} {}{}", event.metadata().level(), said.message, said.fields));
@@ -82,7 +82,7 @@ impl Subscriber for Listener {
 }
 
 #[derive(Default)]
-struct Said {
+struct EventFields {
     message: String,
     fields: String,
     numbers: BTreeMap<&'static str, u64>,
@@ -90,7 +90,7 @@ struct Said {
     voters: BTreeSet<u16>,
 }
 
-impl Said {
+impl EventFields {
     /// The history record for this log event, if it has one.
     fn follows(&self, life: &Life, now_us: u64) -> Option<What> {
         let number = |name| self.numbers.get(name).copied();
@@ -103,7 +103,7 @@ impl Said {
         };
         match self.message.as_str() {
             LEADS => Some(What::Leads { queen: queen()?, life: in_life, epoch: number("epoch")? }),
-            LEARNT => Some(What::Learnt { epoch: number("epoch")?, forager, life: in_life }),
+            LEARNED => Some(What::Learnt { epoch: number("epoch")?, forager, life: in_life }),
             VOTED => {
                 let ballot = Ballot { term: number("term")?, candidate: u16::try_from(number("candidate")?).ok()? };
                 Some(What::Claim { queen: queen()?, life: in_life, claim: Claim::Voted(ballot) })
@@ -137,7 +137,7 @@ impl Said {
     }
 }
 
-impl Visit for Said {
+impl Visit for EventFields {
     fn record_bool(&mut self, field: &Field, value: bool) {
         self.record_u64(field, u64::from(value));
     }

@@ -14,15 +14,15 @@ use antfarm_storage::MemoryEngine;
 use tokio::sync::{mpsc, watch};
 
 use super::clock::{Clocks, env};
-use super::diary::Diary;
 use super::disk::{Health, SNAPSHOTS, SimulatedDisk};
+use super::disk_recorder::DiskRecorder;
 use super::engine::{Pace, SimulatedEngine};
 use super::life::{Life, Runtime};
 use super::limits::Limited;
 use super::network::{Fabric, Host, net};
+use super::programs::Programs;
 use super::settings::Varied;
 use super::sink::Sink;
-use super::workshop::Programs;
 use crate::random::Random;
 
 /// What runs on a machine.
@@ -53,7 +53,7 @@ pub(super) struct Machine {
     limited: Option<Limited>,
     auto_prefetch: bool,
     /// Records a queen's disk events. It stays empty for a forager.
-    diary: Diary,
+    disk_recorder: DiskRecorder,
     disk: SimulatedDisk,
     sink: Sink,
     fabric: Fabric,
@@ -93,7 +93,7 @@ struct State {
 }
 
 /// The arguments of `Machine::new`.
-pub(super) struct Place {
+pub(super) struct MachineParts {
     pub(super) number: usize,
     pub(super) name: String,
     pub(super) host: Host,
@@ -101,7 +101,7 @@ pub(super) struct Place {
     pub(super) pace: Pace,
     pub(super) sink: Sink,
     pub(super) fabric: Fabric,
-    pub(super) diary: Diary,
+    pub(super) disk_recorder: DiskRecorder,
     pub(super) exits: mpsc::UnboundedSender<Exit>,
     pub(super) random: Random,
     pub(super) secret: Option<&'static str>,
@@ -110,8 +110,8 @@ pub(super) struct Place {
 }
 
 impl Machine {
-    pub(super) fn new(place: Place, daemon: Daemon) -> Self {
-        let Place {
+    pub(super) fn new(place: MachineParts, daemon: Daemon) -> Self {
+        let MachineParts {
             number,
             name,
             host,
@@ -119,7 +119,7 @@ impl Machine {
             pace,
             sink,
             fabric,
-            diary,
+            disk_recorder,
             exits,
             mut random,
             secret,
@@ -127,7 +127,7 @@ impl Machine {
             auto_prefetch,
         } = place;
         let health = Health::default();
-        let disk = SimulatedDisk::new(health.clone(), sink.clone(), diary.clone(), &name);
+        let disk = SimulatedDisk::new(health.clone(), sink.clone(), disk_recorder.clone(), &name);
         let (programs, keeper) = boot(&name, 1, &clocks, &sink, &mut random);
         let state = State {
             random,
@@ -154,7 +154,7 @@ impl Machine {
             secret,
             limited,
             auto_prefetch,
-            diary,
+            disk_recorder,
             disk,
             sink,
             fabric,
@@ -301,7 +301,7 @@ impl Machine {
     }
 
     /// Cleans up an exited daemon, and returns whether its disk had failed. `None` if `life` is not the current one.
-    pub(super) fn bury(&self, life: u32) -> Option<bool> {
+    pub(super) fn reap(&self, life: u32) -> Option<bool> {
         let disk_failed = {
             let state = self.state();
             state.life.as_ref().filter(|current| current.number() == life)?;
@@ -332,9 +332,9 @@ impl Machine {
     fn start_queen(&self, state: &mut State, life: &Life, config: QueenConfig) {
         let durable = std::mem::replace(&mut state.durable, MemoryEngine::held());
         let snapshots = config.data_dir.join(SNAPSHOTS);
-        self.diary.begins(life.number(), self.disk.newest_snapshot(&snapshots));
-        let (diary, health) = (self.diary.clone(), self.health.clone());
-        let engine = SimulatedEngine::new(durable, diary, health, life.clone(), state.pace);
+        self.disk_recorder.begins(life.number(), self.disk.newest_snapshot(&snapshots));
+        let (disk_recorder, health) = (self.disk_recorder.clone(), self.health.clone());
+        let engine = SimulatedEngine::new(durable, disk_recorder, health, life.clone(), state.pace);
         state.engine = Some(engine.clone());
         let (env, net) = (env(life, &self.clocks), net(&self.fabric, self.host));
         let (disk, exits, number) = (Arc::new(self.disk.clone()), self.exits.clone(), self.number);
@@ -391,7 +391,7 @@ impl Machine {
 
 /// Creates the process for programs, and their keeper. Both last until the machine loses power.
 fn boot(name: &str, boots: u32, clocks: &Clocks, sink: &Sink, random: &mut Random) -> (Life, SimulatedKeeper) {
-    let programs = Life::new(&format!("{name}-programs"), boots, Random::new(random.next()));
-    let workshop = Programs { forager: name.to_owned(), env: env(&programs, clocks), sink: sink.clone() };
-    (programs, SimulatedKeeper::new(Arc::new(workshop)))
+    let life = Life::new(&format!("{name}-programs"), boots, Random::new(random.next()));
+    let programs = Programs { forager: name.to_owned(), env: env(&life, clocks), sink: sink.clone() };
+    (life, SimulatedKeeper::new(Arc::new(programs)))
 }

@@ -7,28 +7,28 @@ mod resubmission;
 
 pub(super) use foreign_cluster::HOST as FOREIGN_HOST;
 
-use super::chronicle::Pen;
+use super::collector::RecordWriter;
 use super::features::Feature;
-use super::field::Field;
+use super::harness::Harness;
 use super::plan::Plan;
 
 /// Runs while clients work and before the plan's faults, at whichever feature level the cluster has.
-pub(super) async fn make_under_load(field: &Field, plan: &Plan, pen: &mut Pen) {
+pub(super) async fn make_under_load(harness: &Harness, plan: &Plan, records: &mut RecordWriter) {
     if plan.has(Feature::OldCopy) {
-        old_copy::run(field, plan, pen).await;
+        old_copy::run(harness, plan, records).await;
     }
     if plan.has(Feature::ForeignCluster) {
-        foreign_cluster::run(field, plan, pen).await;
+        foreign_cluster::run(harness, plan, records).await;
     }
 }
 
 /// Runs after the upgrade and the final reads, because other checkers assume true deadlines and that no graph is removed.
-pub(super) async fn make_at_rest(field: &Field, plan: &Plan, pen: &mut Pen) {
+pub(super) async fn make_at_rest(harness: &Harness, plan: &Plan, records: &mut RecordWriter) {
     if plan.has(Feature::LateResubmission) {
-        resubmission::run(field, plan, pen).await;
+        resubmission::run(harness, plan, records).await;
     }
     if plan.has(Feature::WrongClocks) {
-        clocks::run(field, plan, pen).await;
+        clocks::run(harness, plan, records).await;
     }
 }
 

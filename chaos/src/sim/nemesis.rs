@@ -12,62 +12,62 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 pub(super) use newcomers::dismiss_all;
 
-use super::disk::Illness;
-use super::field::Field;
+use super::disk::FailureMode;
+use super::harness::Harness;
 use super::machine::Machine;
-use super::plan::{Fault, Trouble, Who};
+use super::plan::{Fault, FaultAction, Victim};
 use crate::history::{FaultKind, What};
 
 /// How long the disk is stalled before a torn write, so that a write is in progress when the power fails.
 const BEFORE_A_TORN_WRITE: Duration = Duration::from_millis(60);
 
 /// Injects all `faults`, and returns once each has ended. Restarted processes may still be recovering.
-pub(super) async fn torment(field: &Field, faults: &[Fault]) {
+pub(super) async fn inject_all(harness: &Harness, faults: &[Fault]) {
     let began = Instant::now();
     let mut running = JoinSet::new();
     for fault in faults.iter().copied() {
-        let field = field.clone();
+        let harness = harness.clone();
         running.spawn(async move {
             sleep_until(began + fault.at).await;
-            One { field, fault }.inflict().await;
+            Injection { harness, fault }.inject().await;
         });
     }
     while running.join_next().await.is_some() {}
 }
 
 /// The injection of one fault.
-struct One {
-    field: Field,
+struct Injection {
+    harness: Harness,
     fault: Fault,
 }
 
-impl One {
-    async fn inflict(&self) {
+impl Injection {
+    async fn inject(&self) {
         let targets = self.targets();
-        let on: Vec<&str> = self.sufferers(&targets).iter().map(|machine| machine.name.as_str()).collect();
-        let mut pen = self.field.chronicle.pen(format!("nemesis-{}", self.fault.number));
-        let (fault, on) = (self.fault.number, format!("{:?} {}", self.fault.trouble, on.join(" ")));
-        for kind in self.fault.trouble.kinds() {
-            pen.write(What::FaultOn { fault, kind: *kind, on: on.clone(), confirmed_by: None });
+        let on: Vec<&str> = self.affected(&targets).iter().map(|machine| machine.name.as_str()).collect();
+        let mut records = self.harness.collector.writer(format!("nemesis-{}", self.fault.number));
+        let (fault, on) = (self.fault.number, format!("{:?} {}", self.fault.action, on.join(" ")));
+        for kind in self.fault.action.kinds() {
+            records.write(What::FaultOn { fault, kind: *kind, on: on.clone(), confirmed_by: None });
         }
-        let confirmed_by = self.hurt(&targets).await;
-        pen.write(What::FaultOff { fault, confirmed_by });
+        let confirmed_by = self.apply(&targets).await;
+        records.write(What::FaultOff { fault, confirmed_by });
     }
 
     /// Applies the fault, waits and undoes it. Returns the measurement that confirms it, if there is one.
-    async fn hurt(&self, targets: &[Arc<Machine>]) -> Option<String> {
+    async fn apply(&self, targets: &[Arc<Machine>]) -> Option<String> {
         let lasts = self.fault.lasts;
-        match self.fault.trouble {
-            Trouble::Kill(_) => {
+        match self.fault.action {
+            FaultAction::Kill(_) => {
                 let lives = kill(targets, lasts, Machine::kill).await;
                 (lives > 0).then(|| format!("{lives} ended"))
             }
-            Trouble::PowerLoss(_) => {
+            FaultAction::PowerLoss(_) => {
                 let unsynced: usize = targets.iter().map(|machine| machine.unsynced()).sum();
                 let lives = kill(targets, lasts, Machine::cut_power).await;
                 (lives > 0).then(|| format!("{lives} ended, with {unsynced} changes that were not synced"))
             }
-            Trouble::TornWrite(_) => {
+            FaultAction::TornWrite(_) => {
                 // Stall first, so that some writes are in progress when the power fails.
                 stall(targets, BEFORE_A_TORN_WRITE).await;
                 let torn: usize = targets.iter().map(|machine| machine.cut_power_in_a_write()).sum();
@@ -77,104 +77,106 @@ impl One {
                 }
                 (torn > 0).then(|| format!("{torn} writes were cut short"))
             }
-            Trouble::Stop(_) => self.stop(targets, false).await,
-            Trouble::Suspend(_) => self.stop(targets, true).await,
-            Trouble::Isolate(_)
-            | Trouble::Mute(_)
-            | Trouble::Deafen(_)
-            | Trouble::Bridge
-            | Trouble::Flap
-            | Trouble::CutForagerFromLeader => self.cut(targets).await,
-            Trouble::Slow | Trouble::Lossy => self.bad_weather().await,
-            Trouble::Break => self.break_connections(),
-            Trouble::DiskStall(_) => stall(targets, lasts).await,
-            Trouble::DiskError(_) => sicken(targets, Illness::Error, lasts).await,
-            Trouble::DiskFull(_) => sicken(targets, Illness::Full, lasts).await,
-            Trouble::ClockJump(_) => Some(self.jump(targets)),
-            Trouble::Impostor => self.impose().await,
-            Trouble::Garbage => self.send_garbage().await,
-            Trouble::Replay => self.replay().await,
-            Trouble::Transfer => self.transfer().await,
-            Trouble::Newcomer => self.welcome().await,
+            FaultAction::Stop(_) => self.stop(targets, false).await,
+            FaultAction::Suspend(_) => self.stop(targets, true).await,
+            FaultAction::Isolate(_)
+            | FaultAction::Mute(_)
+            | FaultAction::Deafen(_)
+            | FaultAction::Bridge
+            | FaultAction::Flap
+            | FaultAction::CutForagerFromLeader => self.cut(targets).await,
+            FaultAction::Slow | FaultAction::Lossy => self.degrade_links().await,
+            FaultAction::Break => self.break_connections(),
+            FaultAction::DiskStall(_) => stall(targets, lasts).await,
+            FaultAction::DiskError(_) => fail_disks(targets, FailureMode::Error, lasts).await,
+            FaultAction::DiskFull(_) => fail_disks(targets, FailureMode::Full, lasts).await,
+            FaultAction::ClockJump(_) => Some(self.jump(targets)),
+            FaultAction::Impostor => self.run_impostor().await,
+            FaultAction::Garbage => self.send_garbage().await,
+            FaultAction::Replay => self.replay().await,
+            FaultAction::Transfer => self.transfer().await,
+            FaultAction::Newcomer => self.welcome().await,
         }
     }
 
     /// Chooses the machines that the fault targets.
     fn targets(&self) -> Vec<Arc<Machine>> {
-        let queens = self.field.queens();
+        let queens = self.harness.queens();
         let any = self.number_below(queens.len());
         let leader = queens.iter().position(|queen| queen.leads()).unwrap_or(any);
         let other = (leader + 1 + self.number_below(queens.len() - 1)) % queens.len();
-        let forager = || self.field.foragers()[self.number_below(self.field.foragers().len())].clone();
-        let who = match self.fault.trouble {
-            Trouble::Kill(who)
-            | Trouble::PowerLoss(who)
-            | Trouble::TornWrite(who)
-            | Trouble::Stop(who)
-            | Trouble::Suspend(who)
-            | Trouble::Isolate(who)
-            | Trouble::Mute(who)
-            | Trouble::Deafen(who)
-            | Trouble::DiskStall(who)
-            | Trouble::DiskError(who)
-            | Trouble::DiskFull(who)
-            | Trouble::ClockJump(who) => who,
-            Trouble::Flap => Who::Follower,
-            Trouble::Bridge => return vec![queens[leader].clone(), queens[other].clone()],
-            Trouble::CutForagerFromLeader => return vec![queens[leader].clone(), forager()],
-            Trouble::Slow
-            | Trouble::Lossy
-            | Trouble::Break
-            | Trouble::Impostor
-            | Trouble::Garbage
-            | Trouble::Replay
-            | Trouble::Newcomer => return Vec::new(),
-            Trouble::Transfer => Who::Leader,
+        let forager = || self.harness.foragers()[self.number_below(self.harness.foragers().len())].clone();
+        let who = match self.fault.action {
+            FaultAction::Kill(who)
+            | FaultAction::PowerLoss(who)
+            | FaultAction::TornWrite(who)
+            | FaultAction::Stop(who)
+            | FaultAction::Suspend(who)
+            | FaultAction::Isolate(who)
+            | FaultAction::Mute(who)
+            | FaultAction::Deafen(who)
+            | FaultAction::DiskStall(who)
+            | FaultAction::DiskError(who)
+            | FaultAction::DiskFull(who)
+            | FaultAction::ClockJump(who) => who,
+            FaultAction::Flap => Victim::Follower,
+            FaultAction::Bridge => return vec![queens[leader].clone(), queens[other].clone()],
+            FaultAction::CutForagerFromLeader => return vec![queens[leader].clone(), forager()],
+            FaultAction::Slow
+            | FaultAction::Lossy
+            | FaultAction::Break
+            | FaultAction::Impostor
+            | FaultAction::Garbage
+            | FaultAction::Replay
+            | FaultAction::Newcomer => return Vec::new(),
+            FaultAction::Transfer => Victim::Leader,
         };
         match who {
-            Who::Leader => vec![queens[leader].clone()],
-            Who::Follower => vec![queens[other].clone()],
-            Who::Majority => {
+            Victim::Leader => vec![queens[leader].clone()],
+            Victim::Follower => vec![queens[other].clone()],
+            Victim::Majority => {
                 let others = (0..queens.len()).map(|next| (other + next) % queens.len()).filter(|one| *one != leader);
                 let all = std::iter::once(leader).chain(others.take(queens.len() / 2));
                 all.map(|place| queens[place].clone()).collect()
             }
-            Who::AllQueens => queens.to_vec(),
-            Who::Forager => vec![forager()],
-            Who::AllForagers => self.field.foragers().to_vec(),
+            Victim::AllQueens => queens.to_vec(),
+            Victim::Forager => vec![forager()],
+            Victim::AllForagers => self.harness.foragers().to_vec(),
         }
     }
 
     /// The machines that the fault may affect. The `FaultOn` record names them.
-    fn sufferers<'a>(&'a self, targets: &'a [Arc<Machine>]) -> Vec<&'a Machine> {
-        match self.fault.trouble {
-            Trouble::Slow | Trouble::Lossy | Trouble::Replay => self.field.machines.iter().map(Arc::as_ref).collect(),
-            Trouble::Break => self.pair().map(|machine| &**machine).to_vec(),
-            Trouble::Impostor => vec![&*self.field.foragers()[0]],
-            Trouble::Kill(_)
-            | Trouble::PowerLoss(_)
-            | Trouble::TornWrite(_)
-            | Trouble::Stop(_)
-            | Trouble::Suspend(_)
-            | Trouble::Isolate(_)
-            | Trouble::Mute(_)
-            | Trouble::Deafen(_)
-            | Trouble::Bridge
-            | Trouble::Flap
-            | Trouble::CutForagerFromLeader
-            | Trouble::DiskStall(_)
-            | Trouble::DiskError(_)
-            | Trouble::DiskFull(_)
-            | Trouble::ClockJump(_)
-            | Trouble::Garbage
-            | Trouble::Transfer
-            | Trouble::Newcomer => targets.iter().map(Arc::as_ref).collect(),
+    fn affected<'a>(&'a self, targets: &'a [Arc<Machine>]) -> Vec<&'a Machine> {
+        match self.fault.action {
+            FaultAction::Slow | FaultAction::Lossy | FaultAction::Replay => {
+                self.harness.machines.iter().map(Arc::as_ref).collect()
+            }
+            FaultAction::Break => self.pair().map(|machine| &**machine).to_vec(),
+            FaultAction::Impostor => vec![&*self.harness.foragers()[0]],
+            FaultAction::Kill(_)
+            | FaultAction::PowerLoss(_)
+            | FaultAction::TornWrite(_)
+            | FaultAction::Stop(_)
+            | FaultAction::Suspend(_)
+            | FaultAction::Isolate(_)
+            | FaultAction::Mute(_)
+            | FaultAction::Deafen(_)
+            | FaultAction::Bridge
+            | FaultAction::Flap
+            | FaultAction::CutForagerFromLeader
+            | FaultAction::DiskStall(_)
+            | FaultAction::DiskError(_)
+            | FaultAction::DiskFull(_)
+            | FaultAction::ClockJump(_)
+            | FaultAction::Garbage
+            | FaultAction::Transfer
+            | FaultAction::Newcomer => targets.iter().map(Arc::as_ref).collect(),
         }
     }
 
     /// Two different machines, chosen by the fault's `pick`.
     fn pair(&self) -> [&Arc<Machine>; 2] {
-        let machines = &self.field.machines;
+        let machines = &self.harness.machines;
         let one = self.number_below(machines.len());
         let other = (one + 1 + self.number_below(machines.len() - 1)) % machines.len();
         [&machines[one], &machines[other]]
@@ -235,17 +237,17 @@ async fn stall(targets: &[Arc<Machine>], lasts: Duration) -> Option<String> {
     (waiting > 0).then(|| format!("{waiting} changes waited for a sync"))
 }
 
-async fn sicken(targets: &[Arc<Machine>], illness: Illness, lasts: Duration) -> Option<String> {
+async fn fail_disks(targets: &[Arc<Machine>], failure_mode: FailureMode, lasts: Duration) -> Option<String> {
     let failed = || targets.iter().map(|machine| machine.health.failed()).sum::<u64>();
     let before = failed();
-    let set = |illness| {
+    let set = |failure_mode| {
         for machine in targets {
-            machine.health.set(illness);
+            machine.health.set(failure_mode);
         }
     };
-    set(illness);
+    set(failure_mode);
     sleep(lasts).await;
-    set(Illness::None);
+    set(FailureMode::None);
     let operations = failed() - before;
     (operations > 0).then(|| format!("{operations} operations failed"))
 }

@@ -15,7 +15,7 @@ use std::pin::Pin;
 use antfarm_env::{Handshake, Identity, Listener, Net, Network, Peer, Stream};
 use tokio::sync::mpsc;
 
-use super::field::HTTP_PORT;
+use super::harness::HTTP_PORT;
 use super::world::FORAGER_HOSTS;
 
 pub(super) use fabric::{Counts, Fabric};
@@ -58,7 +58,7 @@ impl Network for View {
         Box::pin(async move {
             let to = Host::of(address).ok_or_else(|| io::Error::from(io::ErrorKind::InvalidInput))?;
             while !self.fabric.reaches(self.host, to) {
-                tokio::time::sleep(fabric::SYN_AGAIN).await;
+                tokio::time::sleep(fabric::SYN_INTERVAL).await;
             }
             tokio::time::sleep(self.fabric.round_trip(self.host, to)).await;
             self.fabric.connect(self.host, to, address).map(|stream| Box::new(stream) as Stream)

@@ -10,11 +10,11 @@ use anyhow::{Context as _, ensure};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use super::field::{Field, PATIENCE};
+use super::harness::{Harness, TIMEOUT};
 use super::machine::Machine;
 use super::network::{Fabric, Host};
 use super::plan::Plan;
-use super::run::{come_up, run_script};
+use super::run::{await_ready, run_script};
 use crate::checkers::Violation;
 use crate::random::Random;
 
@@ -25,8 +25,8 @@ const GRACE: Duration = Duration::from_secs(10);
 const RECOVERY: Duration = Duration::from_secs(4);
 
 pub(crate) fn play(seed: u64) -> Result<(), Violation> {
-    let played = run_script(&plan(seed), async |field, plan, _| {
-        let mut scene = Scene::start(field, plan).await?;
+    let played = run_script(&plan(seed), async |harness, plan, _| {
+        let mut scene = Scene::start(harness, plan).await?;
         scene.drop_connections().await.context("silently dropped connections")?;
         scene.lose_quorum().await.context("quorum outages")?;
         scene.partition().await.context("a partitioned forager")?;
@@ -40,18 +40,18 @@ fn plan(seed: u64) -> Plan {
 }
 
 struct Scene<'a> {
-    field: &'a Field,
+    harness: &'a Harness,
     client: Client,
     random: Random,
 }
 
 impl<'a> Scene<'a> {
-    async fn start(field: &'a Field, plan: &Plan) -> anyhow::Result<Self> {
-        for machine in &field.machines {
+    async fn start(harness: &'a Harness, plan: &Plan) -> anyhow::Result<Self> {
+        for machine in &harness.machines {
             machine.start();
         }
-        come_up(field, plan).await?;
-        let client = field.client(&field.queen_ids(), PATIENCE);
+        await_ready(harness, plan).await?;
+        let client = harness.client(&harness.queen_ids(), TIMEOUT);
         // The second manifest must not affect the first graph.
         for (id, grace) in [("graced", GRACE.as_secs()), ("plain", 0)] {
             let tool = json!({"name": "endless", "cost_class": "io", "disconnect_grace": format!("{grace}s")});
@@ -61,19 +61,19 @@ impl<'a> Scene<'a> {
         }
         let mut random = Random::new(plan.seed);
         sleep(Duration::from_millis(1_000 + random.below(300))).await;
-        Ok(Self { field, client, random })
+        Ok(Self { harness, client, random })
     }
 
     async fn drop_connections(&self) -> anyhow::Result<()> {
-        self.field.fabric.drop_silently(self.holder("plain")?.host);
+        self.harness.fabric.drop_silently(self.holder("plain")?.host);
         sleep(2 * LEASE).await;
         self.expect_attempts(1, 1)
     }
 
     async fn lose_quorum(&mut self) -> anyhow::Result<()> {
         for outage in 1..=3 {
-            let survivor = self.field.any_queen(&mut self.random);
-            let majority = || self.field.queens().iter().filter(|queen| queen.host.0 != survivor);
+            let survivor = self.harness.any_queen(&mut self.random);
+            let majority = || self.harness.queens().iter().filter(|queen| queen.host.0 != survivor);
             for queen in majority() {
                 queen.kill();
             }
@@ -117,7 +117,7 @@ impl<'a> Scene<'a> {
 
     /// Checks that each program is running in the given attempt, and that no two of its attempts ever overlapped.
     fn expect_attempts(&self, graced: u32, plain: u32) -> anyhow::Result<()> {
-        let ledger = self.field.sink.lines();
+        let ledger = self.harness.sink.lines();
         for (graph, attempts) in [("graced", graced), ("plain", plain)] {
             let lines = || ledger.iter().filter(|line| line.graph == graph);
             ensure!(lines().is_sorted_by_key(|line| line.fence), "two attempts of {graph} ran at once");
@@ -126,22 +126,22 @@ impl<'a> Scene<'a> {
                 (instance.state, instance.attempts) == (InstanceState::Running, attempts),
                 "{graph} should run attempt {attempts}: {instance:?}"
             );
-            ensure!(lines().any(|line| line.at + 200 > self.field.time.wall_ms()), "the program of {graph} is dead");
+            ensure!(lines().any(|line| line.at + 200 > self.harness.time.wall_ms()), "the program of {graph} is dead");
         }
         Ok(())
     }
 
     fn each_link(&self, host: Host, act: fn(&Fabric, Host, Host)) {
-        for queen in self.field.queens() {
-            act(&self.field.fabric, host, queen.host);
-            act(&self.field.fabric, queen.host, host);
+        for queen in self.harness.queens() {
+            act(&self.harness.fabric, host, queen.host);
+            act(&self.harness.fabric, queen.host, host);
         }
     }
 
     fn holder(&self, graph: &str) -> anyhow::Result<&Machine> {
         let open = *self.instance(graph)?.open.first().context("no attempt is open")?;
         let name = self.read(|state| Some(state.forager(open.forager)?.name.to_string()))?;
-        Ok(self.field.foragers().iter().find(|forager| forager.name == name).context("unknown forager")?)
+        Ok(self.harness.foragers().iter().find(|forager| forager.name == name).context("unknown forager")?)
     }
 
     fn instance(&self, graph: &str) -> anyhow::Result<Instance> {
@@ -149,7 +149,7 @@ impl<'a> Scene<'a> {
     }
 
     fn read<T>(&self, f: impl FnOnce(&State) -> Option<T>) -> anyhow::Result<T> {
-        self.field.queens()[0].look(|handle, _| handle.read(f)).flatten().context("the first queen lacks the record")
+        self.harness.queens()[0].look(|handle, _| handle.read(f)).flatten().context("the first queen lacks the record")
     }
 }
 
@@ -164,8 +164,8 @@ mod tests {
 
     #[test]
     fn a_revoked_foragers_long_jobs_move_without_overlap_while_leaders_change() {
-        let played = run_script(&plan(1), async |field, plan, _| {
-            let scene = Scene::start(field, plan).await?;
+        let played = run_script(&plan(1), async |harness, plan, _| {
+            let scene = Scene::start(harness, plan).await?;
             let revoked = scene.holder("graced")?;
             let plain = 1 + u32::from(scene.holder("plain")?.host == revoked.host);
             scene.client.revoke_forager(&revoked.name).await?;

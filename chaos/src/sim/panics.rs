@@ -16,7 +16,7 @@ pub(super) fn listen(seed: u64) {
         let before = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |panic| {
             if let Some(seed) = RUNNING.get() {
-                HEARD.with_borrow_mut(|heard| heard.push(panic.to_string()));
+                HEARD.with_borrow_mut(|take| take.push(panic.to_string()));
                 eprintln!("seed {seed} panics; replay: cargo run --release -p chaos -- sim --from {seed} --seeds 1");
             }
             before(panic);
@@ -27,7 +27,7 @@ pub(super) fn listen(seed: u64) {
 }
 
 /// Stops collecting, and returns the panics since `listen`.
-pub(super) fn heard() -> Vec<String> {
+pub(super) fn take() -> Vec<String> {
     RUNNING.set(None);
     HEARD.take()
 }

@@ -71,30 +71,30 @@ pub(super) struct Fault {
     /// Its start, measured from the start of the planned faults.
     pub(super) at: Duration,
     pub(super) lasts: Duration,
-    pub(super) trouble: Trouble,
+    pub(super) action: FaultAction,
     /// A random number that decides the remaining details, such as which follower is hit.
     pub(super) pick: u64,
 }
 
 /// The action of a fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Trouble {
+pub(super) enum FaultAction {
     /// The process is killed and restarted.
-    Kill(Who),
+    Kill(Victim),
     /// The machine loses power and reboots.
-    PowerLoss(Who),
+    PowerLoss(Victim),
     /// The machine loses power during a write.
-    TornWrite(Who),
+    TornWrite(Victim),
     /// The process is paused while its machine keeps running.
-    Stop(Who),
+    Stop(Victim),
     /// The machine is suspended with everything on it.
-    Suspend(Who),
+    Suspend(Victim),
     /// All links to and from it are cut.
-    Isolate(Who),
+    Isolate(Victim),
     /// What it sends is lost.
-    Mute(Who),
+    Mute(Victim),
     /// What is sent to it is lost.
-    Deafen(Who),
+    Deafen(Victim),
     /// The link between the leader and one follower is cut. Both still reach the other queens.
     Bridge,
     /// A follower's links go down and up repeatedly.
@@ -107,11 +107,11 @@ pub(super) enum Trouble {
     Lossy,
     /// All connections between two machines break.
     Break,
-    DiskStall(Who),
-    DiskError(Who),
-    DiskFull(Who),
+    DiskStall(Victim),
+    DiskError(Victim),
+    DiskFull(Victim),
     /// A wall clock is stepped.
-    ClockJump(Who),
+    ClockJump(Victim),
     /// A second forager starts with a name that is in use.
     Impostor,
     /// A queen receives random bytes.
@@ -126,7 +126,7 @@ pub(super) enum Trouble {
 
 /// The target of a fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Who {
+pub(super) enum Victim {
     Leader,
     Follower,
     Majority,
@@ -152,50 +152,50 @@ impl Minority {
 const QUEENS: [u16; 6] = [3, 3, 3, 3, 4, 5];
 
 /// All faults, with their relative weights.
-const TROUBLES: &[(u64, Trouble)] = &[
-    (6, Trouble::Kill(Who::Leader)),
-    (3, Trouble::Kill(Who::Follower)),
-    (2, Trouble::Kill(Who::Majority)),
-    (1, Trouble::Kill(Who::AllQueens)),
-    (4, Trouble::Kill(Who::Forager)),
-    (4, Trouble::PowerLoss(Who::Leader)),
-    (2, Trouble::PowerLoss(Who::Majority)),
-    (2, Trouble::PowerLoss(Who::AllQueens)),
-    (3, Trouble::PowerLoss(Who::Forager)),
-    (2, Trouble::TornWrite(Who::Leader)),
-    (2, Trouble::TornWrite(Who::Majority)),
-    (1, Trouble::Kill(Who::AllForagers)),
-    (1, Trouble::PowerLoss(Who::AllForagers)),
-    (3, Trouble::Stop(Who::Leader)),
-    (2, Trouble::Stop(Who::Follower)),
-    (3, Trouble::Stop(Who::Forager)),
-    (2, Trouble::Suspend(Who::Leader)),
-    (2, Trouble::Suspend(Who::Forager)),
-    (3, Trouble::Isolate(Who::Leader)),
-    (2, Trouble::Isolate(Who::Follower)),
-    (2, Trouble::Isolate(Who::Forager)),
-    (3, Trouble::Mute(Who::Leader)),
-    (3, Trouble::Deafen(Who::Leader)),
-    (2, Trouble::Bridge),
-    (2, Trouble::Flap),
-    (3, Trouble::CutForagerFromLeader),
-    (3, Trouble::Slow),
-    (3, Trouble::Lossy),
-    (3, Trouble::Break),
-    (3, Trouble::DiskStall(Who::Leader)),
-    (2, Trouble::DiskStall(Who::Follower)),
-    (2, Trouble::DiskError(Who::Leader)),
-    (2, Trouble::DiskError(Who::Follower)),
-    (1, Trouble::DiskError(Who::Forager)),
-    (2, Trouble::DiskFull(Who::Leader)),
-    (3, Trouble::ClockJump(Who::Leader)),
-    (2, Trouble::ClockJump(Who::Follower)),
-    (1, Trouble::ClockJump(Who::Forager)),
-    (2, Trouble::Impostor),
-    (3, Trouble::Garbage),
-    (3, Trouble::Replay),
-    (2, Trouble::Transfer),
-    (1, Trouble::Newcomer),
+const ACTIONS: &[(u64, FaultAction)] = &[
+    (6, FaultAction::Kill(Victim::Leader)),
+    (3, FaultAction::Kill(Victim::Follower)),
+    (2, FaultAction::Kill(Victim::Majority)),
+    (1, FaultAction::Kill(Victim::AllQueens)),
+    (4, FaultAction::Kill(Victim::Forager)),
+    (4, FaultAction::PowerLoss(Victim::Leader)),
+    (2, FaultAction::PowerLoss(Victim::Majority)),
+    (2, FaultAction::PowerLoss(Victim::AllQueens)),
+    (3, FaultAction::PowerLoss(Victim::Forager)),
+    (2, FaultAction::TornWrite(Victim::Leader)),
+    (2, FaultAction::TornWrite(Victim::Majority)),
+    (1, FaultAction::Kill(Victim::AllForagers)),
+    (1, FaultAction::PowerLoss(Victim::AllForagers)),
+    (3, FaultAction::Stop(Victim::Leader)),
+    (2, FaultAction::Stop(Victim::Follower)),
+    (3, FaultAction::Stop(Victim::Forager)),
+    (2, FaultAction::Suspend(Victim::Leader)),
+    (2, FaultAction::Suspend(Victim::Forager)),
+    (3, FaultAction::Isolate(Victim::Leader)),
+    (2, FaultAction::Isolate(Victim::Follower)),
+    (2, FaultAction::Isolate(Victim::Forager)),
+    (3, FaultAction::Mute(Victim::Leader)),
+    (3, FaultAction::Deafen(Victim::Leader)),
+    (2, FaultAction::Bridge),
+    (2, FaultAction::Flap),
+    (3, FaultAction::CutForagerFromLeader),
+    (3, FaultAction::Slow),
+    (3, FaultAction::Lossy),
+    (3, FaultAction::Break),
+    (3, FaultAction::DiskStall(Victim::Leader)),
+    (2, FaultAction::DiskStall(Victim::Follower)),
+    (2, FaultAction::DiskError(Victim::Leader)),
+    (2, FaultAction::DiskError(Victim::Follower)),
+    (1, FaultAction::DiskError(Victim::Forager)),
+    (2, FaultAction::DiskFull(Victim::Leader)),
+    (3, FaultAction::ClockJump(Victim::Leader)),
+    (2, FaultAction::ClockJump(Victim::Follower)),
+    (1, FaultAction::ClockJump(Victim::Forager)),
+    (2, FaultAction::Impostor),
+    (3, FaultAction::Garbage),
+    (3, FaultAction::Replay),
+    (2, FaultAction::Transfer),
+    (1, FaultAction::Newcomer),
 ];
 
 impl Plan {
@@ -215,9 +215,9 @@ impl Plan {
         let faults_for = Duration::from_millis(8_000 + random.below(17_000));
         // Use a random subset, so that seeds differ in their kinds of fault and not only in their order.
         let share = 25 + random.below(65);
-        let mut drawn: Vec<(u64, Trouble)> = TROUBLES.iter().copied().filter(|_| random.percent(share)).collect();
+        let mut drawn: Vec<(u64, FaultAction)> = ACTIONS.iter().copied().filter(|_| random.percent(share)).collect();
         if drawn.is_empty() {
-            drawn.push(TROUBLES[0]);
+            drawn.push(ACTIONS[0]);
         }
         let rest = 300 + random.below(2_200);
         let mut faults = Vec::new();
@@ -277,33 +277,33 @@ impl Plan {
 
     /// Whether any fault steps a queen's wall clock.
     pub(super) fn sets_clocks_of_queens(&self) -> bool {
-        let queens = |who| !matches!(who, Who::Forager | Who::AllForagers);
-        self.faults.iter().any(|fault| matches!(fault.trouble, Trouble::ClockJump(who) if queens(who)))
+        let queens = |who| !matches!(who, Victim::Forager | Victim::AllForagers);
+        self.faults.iter().any(|fault| matches!(fault.action, FaultAction::ClockJump(who) if queens(who)))
     }
 
     /// The distinct kinds of its faults.
     pub(super) fn kinds(&self) -> Vec<FaultKind> {
-        let mut kinds: Vec<FaultKind> = self.faults.iter().flat_map(|fault| fault.trouble.kinds()).copied().collect();
+        let mut kinds: Vec<FaultKind> = self.faults.iter().flat_map(|fault| fault.action.kinds()).copied().collect();
         kinds.sort_unstable();
         kinds.dedup();
         kinds
     }
 }
 
-fn fault(number: u64, (at, end): (Duration, Duration), drawn: &[(u64, Trouble)], random: &mut Random) -> Fault {
+fn fault(number: u64, (at, end): (Duration, Duration), drawn: &[(u64, FaultAction)], random: &mut Random) -> Fault {
     let all = drawn.iter().map(|(weight, _)| weight).sum();
     let mut place = random.below(all);
-    let mut trouble = drawn[0].1;
+    let mut action = drawn[0].1;
     for (weight, one) in drawn {
-        trouble = *one;
+        action = *one;
         if place < *weight {
             break;
         }
         place -= weight;
     }
     // Cluster time follows a majority of clocks. Step a majority, to check that leases do not follow it.
-    if trouble == Trouble::ClockJump(Who::Follower) && number.is_multiple_of(2) {
-        trouble = Trouble::ClockJump(Who::Majority);
+    if action == FaultAction::ClockJump(Victim::Follower) && number.is_multiple_of(2) {
+        action = FaultAction::ClockJump(Victim::Majority);
     }
     // Very short, medium, or around a lease and longer.
     let lasts = match random.below(10) {
@@ -312,23 +312,23 @@ fn fault(number: u64, (at, end): (Duration, Duration), drawn: &[(u64, Trouble)],
         _ => 2_000 + random.below(4_000),
     };
     // Some disk stalls last much longer than an election.
-    let more = if matches!(trouble, Trouble::DiskStall(_)) && random.percent(LONG_STALL_PERCENT) {
+    let more = if matches!(action, FaultAction::DiskStall(_)) && random.percent(LONG_STALL_PERCENT) {
         LONG_STALL
     } else {
         Duration::ZERO
     };
     let lasts = (Duration::from_millis(lasts) + more).min(end.saturating_sub(at));
-    Fault { number, at, lasts, trouble, pick: random.next() }
+    Fault { number, at, lasts, action, pick: random.next() }
 }
 
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { number, at, lasts, trouble, .. } = self;
-        write!(f, "{number}: after {} ms, for {} ms: {trouble:?}", at.as_millis(), lasts.as_millis())
+        let Self { number, at, lasts, action, .. } = self;
+        write!(f, "{number}: after {} ms, for {} ms: {action:?}", at.as_millis(), lasts.as_millis())
     }
 }
 
-impl Trouble {
+impl FaultAction {
     pub(super) fn kinds(self) -> &'static [FaultKind] {
         match self {
             Self::Kill(_) => &[FaultKind::Kill],

@@ -22,9 +22,9 @@ use tokio::time::sleep;
 use self::calls::Calls;
 use self::model::{Change, Subject, Value};
 use self::search::{Action, Call, Outcome};
-use super::field::{Field, PATIENCE};
+use super::harness::{Harness, TIMEOUT};
 use super::plan::Plan;
-use super::run::{come_up, run_script};
+use super::run::{await_ready, run_script};
 use crate::checkers::Violation;
 use crate::random::Random;
 
@@ -76,8 +76,8 @@ fn check(seed: u64) -> Result<Histories, Violation> {
     let conditions = Conditions { level, duplicates: seed.is_multiple_of(3), crashes: seed % 2 == 1 };
     let plan = Plan { queens: 3, foragers: 2, old_queens: 0, ..Plan::with_fixed_settings(seed) };
     let mut histories = Histories::new();
-    let played = run_script(&plan, async |field, plan, _| {
-        histories = run(field, plan, conditions).await?;
+    let played = run_script(&plan, async |harness, plan, _| {
+        histories = run(harness, plan, conditions).await?;
         Ok(())
     });
     played.map_err(|error| Violation::new("P0 no crash", format!("{error:#}")))?;
@@ -87,14 +87,14 @@ fn check(seed: u64) -> Result<Histories, Violation> {
     Ok(histories)
 }
 
-async fn run(field: &Field, plan: &Plan, conditions: Conditions) -> anyhow::Result<Histories> {
-    for queen in field.queens() {
+async fn run(harness: &Harness, plan: &Plan, conditions: Conditions) -> anyhow::Result<Histories> {
+    for queen in harness.queens() {
         start(queen, conditions);
     }
-    for forager in field.foragers() {
+    for forager in harness.foragers() {
         forager.start();
     }
-    come_up(field, plan).await?;
+    await_ready(harness, plan).await?;
     let mut routes_of: BTreeMap<Subject, Vec<Operation>> = BTreeMap::new();
     for route in routes() {
         let subject = Subject::of(route).with_context(|| format!("the route {route:?} has no model"))?;
@@ -105,7 +105,7 @@ async fn run(field: &Field, plan: &Plan, conditions: Conditions) -> anyhow::Resu
     routes_of.retain(|subject, _| *subject != Subject::Leader || models_leader);
 
     let recorder = Recorder {
-        calls: Calls::prepare(field, plan, conditions.duplicates).await?,
+        calls: Calls::prepare(harness, plan, conditions.duplicates).await?,
         clock: Cell::new(0),
         histories: RefCell::default(),
     };
@@ -119,7 +119,7 @@ async fn run(field: &Field, plan: &Plan, conditions: Conditions) -> anyhow::Resu
     }
     let (callers, is_over) = (join_all(callers), Cell::new(models_leader));
     let callers = async { (callers.await, is_over.set(true)).0 };
-    let (results, ()) = tokio::join!(callers, change_leaders(field, conditions, random, &is_over));
+    let (results, ()) = tokio::join!(callers, change_leaders(harness, conditions, random, &is_over));
     results.into_iter().collect::<anyhow::Result<()>>()?;
     sleep(2 * relay::MAX_DELAY).await;
     for subject in routes_of.keys() {
@@ -135,12 +135,12 @@ fn start(queen: &super::machine::Machine, conditions: Conditions) {
     queen.start();
 }
 
-async fn change_leaders(field: &Field, conditions: Conditions, mut random: Random, is_over: &Cell<bool>) {
+async fn change_leaders(harness: &Harness, conditions: Conditions, mut random: Random, is_over: &Cell<bool>) {
     while !is_over.get() {
         sleep(Duration::from_millis(500 + random.below(2_000))).await;
         if !conditions.crashes {
-            let _ = field.client(&field.queen_ids(), PATIENCE).transfer(None).await; // a later one will succeed
-        } else if let Some(leader) = field.queens().iter().find(|queen| queen.leads()) {
+            let _ = harness.client(&harness.queen_ids(), TIMEOUT).transfer(None).await; // a later one will succeed
+        } else if let Some(leader) = harness.queens().iter().find(|queen| queen.leads()) {
             leader.kill();
             sleep(Duration::from_millis(100 + random.below(900))).await;
             start(leader, conditions);

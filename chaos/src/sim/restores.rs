@@ -17,9 +17,9 @@ use antfarm_scheduler::State;
 use anyhow::ensure;
 use tokio::time::{Instant, sleep};
 
-use super::chronicle::Pen;
+use super::collector::RecordWriter;
 use super::features::{Feature, Features};
-use super::field::Field;
+use super::harness::Harness;
 use super::machine::Machine;
 use super::plan::Plan;
 use super::report::Report;
@@ -37,7 +37,7 @@ const WITHIN: Duration = Duration::from_mins(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The length of the faults in [`play_all`].
-const FAULTS_FOR: Duration = Duration::from_secs(2);
+const FAULT_PHASE: Duration = Duration::from_secs(2);
 
 /// A run has one disaster for each of the two features that it drew, and up to this many more.
 const MAX_EXTRA_DISASTERS: u64 = 2;
@@ -47,7 +47,7 @@ pub(crate) fn play_all(seeds: Range<u64>) -> anyhow::Result<()> {
     let (mut total, mut failed) = (Report::default(), 0);
     for seed in seeds {
         let mut plan = Plan::with_features(seed, Features::draw(seed).with([Feature::Restore]));
-        plan.faults.retain(|fault| fault.at < FAULTS_FOR);
+        plan.faults.retain(|fault| fault.at < FAULT_PHASE);
         match judge(&plan) {
             Verdict::Sound(report) => total.add(&report),
             Verdict::Violated(violated) => {
@@ -73,33 +73,33 @@ pub(crate) fn history() -> crate::history::Evidence {
 
 /// Plays the plan's disasters, and returns the last cluster's field and operators.
 pub(super) async fn play(
-    field: &Field,
+    harness: &Harness,
     plan: &Plan,
     mut operators: Operators,
     backups: &Backups,
-) -> anyhow::Result<(Field, Operators)> {
-    let (random, pen) = (Random::new(plan.seed ^ 0xbac4), field.chronicle.pen("restorer"));
-    let mut scene = Scene { field: field.clone(), plan, backups, random, pen, cluster: 0 };
+) -> anyhow::Result<(Harness, Operators)> {
+    let (random, records) = (Random::new(plan.seed ^ 0xbac4), harness.collector.writer("restorer"));
+    let mut scene = Scene { harness: harness.clone(), plan, backups, random, records, cluster: 0 };
     let disasters = scene.draw_disasters();
     for (position, kind) in disasters.iter().enumerate() {
         if position == 0 && plan.sets_clocks_of_queens() {
             scene.correct_clocks().await;
         }
-        operators.interrupt(&scene.field).await?;
+        operators.interrupt(&scene.harness).await?;
         operators = scene.replace_cluster(*kind).await?;
     }
     if !disasters.is_empty() {
-        schedules::stop(&scene.field, plan).await?;
+        schedules::stop(&scene.harness, plan).await?;
     }
-    Ok((scene.field, operators))
+    Ok((scene.harness, operators))
 }
 
 struct Scene<'a> {
-    field: Field,
+    harness: Harness,
     plan: &'a Plan,
     backups: &'a Backups,
     random: Random,
-    pen: Pen,
+    records: RecordWriter,
     /// The number of the current cluster, from 0.
     cluster: usize,
 }
@@ -118,24 +118,24 @@ impl Scene<'_> {
 
     /// Restores need clocks that are not behind the data, nor behind those of an earlier restore.
     async fn correct_clocks(&self) {
-        for queen in self.field.queens() {
-            queen.clocks.jump(self.field.time.wall_ms().cast_signed() - queen.clocks.wall_ms().cast_signed());
+        for queen in self.harness.queens() {
+            queen.clocks.jump(self.harness.time.wall_ms().cast_signed() - queen.clocks.wall_ms().cast_signed());
         }
         sleep(Duration::from_secs(2)).await; // the leader reads them
     }
 
     async fn replace_cluster(&mut self, kind: Feature) -> anyhow::Result<Operators> {
         self.await_catch_up().await?;
-        schedules::apply(&self.field, self.plan, &mut self.pen).await?;
+        schedules::apply(&self.harness, self.plan, &mut self.records).await?;
         let payrolls = self.submit_payrolls().await;
-        self.backups.take(&self.field, self.cluster).await?;
+        self.backups.take(&self.harness, self.cluster).await?;
         let source = if kind == Feature::Recovery { Source::Survivor(self.choose_survivor()) } else { Source::Backup };
         self.await_payment(&payrolls).await;
 
         let (restored, leftovers) = self.rebuild(source).await?;
-        self.field.mark_used(kind);
-        let operators = Operators::start(&self.field, self.plan, &mut self.random);
-        budget::lower_for(&self.field, self.plan, Duration::from_secs(1));
+        self.harness.mark_used(kind);
+        let operators = Operators::start(&self.harness, self.plan, &mut self.random);
+        budget::lower_for(&self.harness, self.plan, Duration::from_secs(1));
         self.take_over(&restored);
         self.pause(1_500).await;
         self.resume_all(&restored).await?;
@@ -144,7 +144,7 @@ impl Scene<'_> {
 
         self.await_catch_up().await?;
         let fresh = format!("fresh-restored-{}", self.cluster);
-        closing::serves(&self.field, &mut self.pen, &self.field.queen_ids(), &fresh).await;
+        closing::serves(&self.harness, &mut self.records, &self.harness.queen_ids(), &fresh).await;
         sleep(Duration::from_secs(1)).await;
         Ok(operators)
     }
@@ -152,24 +152,24 @@ impl Scene<'_> {
     /// Gives the restored graphs to the new clients. They do not know lost graphs, so they never submit one again.
     fn take_over(&mut self, restored: &Restored) {
         let mut seen = BTreeSet::new();
-        for record in self.field.chronicle.records() {
+        for record in self.harness.collector.records() {
             if let What::Invoke { call: Call::Submit { graph }, .. } = record.what {
                 if restored.runs.contains_key(&graph.id) && seen.insert(graph.id.clone()) {
-                    let mut known = self.field.known();
+                    let mut known = self.harness.known();
                     known.acknowledged.insert(graph.id.clone());
                     known.graphs.push(graph);
                 }
             } else if let What::Workflow { graph, event: WorkflowEvent::Submitting(spec) } = record.what
                 && restored.paused.contains(&graph)
             {
-                workflows::adopt(&self.field, spec, restored.runs[&graph], self.random.next());
+                workflows::adopt(&self.harness, spec, restored.runs[&graph], self.random.next());
             }
         }
     }
 
     /// Resumes the graphs, while attempts of the previous cluster may still run, and then the schedules.
     async fn resume_all(&self, restored: &Restored) -> anyhow::Result<()> {
-        let client = self.field.client(&self.reachable_queens(restored), WITHIN);
+        let client = self.harness.client(&self.reachable_queens(restored), WITHIN);
         for id in &restored.paused {
             match client.resume_restored(id, Some(Deadlines::Expire)).await {
                 Err(ClientError::Refused(problem)) if problem.kind() == "conflict" => {} // a client cancelled it
@@ -181,15 +181,15 @@ impl Scene<'_> {
 
     fn reachable_queens(&self, restored: &Restored) -> Vec<u16> {
         let members =
-            self.field.queens().iter().filter(|queen| read(queen, State::restore_base) == Some(Some(restored.base)));
+            self.harness.queens().iter().filter(|queen| read(queen, State::restore_base) == Some(Some(restored.base)));
         members.map(|queen| queen.host.0).collect()
     }
 
     /// Waits until every queen has reached the highest applied index, so that any of them can be the survivor.
     async fn await_catch_up(&self) -> anyhow::Result<()> {
-        let wanted = last_fence(&self.field);
+        let wanted = last_fence(&self.harness);
         let has_caught_up = |queen: &Machine| read(queen, applied_fence) >= Some(wanted);
-        until("the queens to catch up", || self.field.queens().iter().all(|it| has_caught_up(it)).then_some(())).await
+        until("the queens to catch up", || self.harness.queens().iter().all(|it| has_caught_up(it)).then_some(())).await
     }
 
     async fn pause(&mut self, most_ms: u64) {
@@ -206,8 +206,8 @@ fn applied_fence(state: &State) -> u64 {
 }
 
 /// The fence of the last entry that any queen has applied.
-fn last_fence(field: &Field) -> u64 {
-    field.queens().iter().filter_map(|queen| read(queen, applied_fence)).max().unwrap_or(0)
+fn last_fence(harness: &Harness) -> u64 {
+    harness.queens().iter().filter_map(|queen| read(queen, applied_fence)).max().unwrap_or(0)
 }
 
 async fn until<T>(what: &str, look: impl Fn() -> Option<T>) -> anyhow::Result<T> {

@@ -10,7 +10,7 @@ use super::report::Report;
 use super::verdict::{Verdict, Violated, judge};
 
 /// The interval between progress messages.
-const SAY_EVERY: Duration = Duration::from_secs(15);
+const PROGRESS_PERIOD: Duration = Duration::from_secs(15);
 
 /// A range of seeds to run, and their results so far.
 pub(super) struct Seeds {
@@ -59,7 +59,7 @@ impl Seeds {
                     }
                 }
             }
-            if done.said.elapsed() >= SAY_EVERY {
+            if done.said.elapsed() >= PROGRESS_PERIOD {
                 done.said = Instant::now();
                 let ratio = done.report.ratio(self.began.elapsed());
                 eprintln!("{} seeds, {ratio:.0} times real time", done.report.seeds);

@@ -6,7 +6,7 @@ use antfarm_model::Span;
 use antfarm_queen::{QueenConfig, Size};
 
 use super::features::Feature;
-use super::plan::{Fault, Plan, Trouble, Who};
+use super::plan::{Fault, FaultAction, Plan, Victim};
 use crate::random::Random;
 
 /// The percentage of starts at which a queen is one revision ahead, and so probably differs from the others.
@@ -35,10 +35,12 @@ pub(super) fn add_to(mut plan: Plan) -> Plan {
         plan.settings = if plan.old_queens == 0 { Varied::Everything } else { Varied::Limits };
     }
     if plan.settings == Varied::Everything && random.percent(50) {
-        for (at, lasts, trouble) in [(0, 7_000, Trouble::Stop(Who::Forager)), (50, 50, Trouble::Kill(Who::AllQueens))] {
+        for (at, lasts, action) in
+            [(0, 7_000, FaultAction::Stop(Victim::Forager)), (50, 50, FaultAction::Kill(Victim::AllQueens))]
+        {
             let (at, lasts) = (Duration::from_millis(at), Duration::from_millis(lasts));
             let number = plan.faults.iter().map(|fault| fault.number + 1).max().unwrap_or(0);
-            plan.faults.push(Fault { number, at, lasts, trouble, pick: random.next() });
+            plan.faults.push(Fault { number, at, lasts, action, pick: random.next() });
         }
     }
     plan

@@ -9,28 +9,28 @@ use anyhow::{Context as _, ensure};
 use serde_json::json;
 use tokio::time::sleep;
 
-use super::field::{Field, PATIENCE};
+use super::harness::{Harness, TIMEOUT};
 use super::plan::Plan;
-use super::run::{come_up, run_script};
+use super::run::{await_ready, run_script};
 use crate::random::Random;
 
 #[test]
 fn shell_commands_keep_their_output_format_and_permanent_failures_are_not_retried() {
     for seed in 1..=3 {
         let plan = Plan { queens: 3, foragers: 2, old_queens: 0, ..Plan::with_fixed_settings(seed) };
-        let played = run_script(&plan, async |field, plan, _| play(field, plan).await);
+        let played = run_script(&plan, async |harness, plan, _| play(harness, plan).await);
         assert_eq!(played.err().map(|error| format!("{error:#}")), None, "seed {seed}");
     }
 }
 
-async fn play(field: &Field, plan: &Plan) -> anyhow::Result<()> {
-    let shell = &field.foragers()[1];
+async fn play(harness: &Harness, plan: &Plan) -> anyhow::Result<()> {
+    let shell = &harness.foragers()[1];
     shell.allow_shell.store(true, Ordering::Relaxed);
-    for machine in &field.machines {
+    for machine in &harness.machines {
         machine.start();
     }
-    come_up(field, plan).await?;
-    let client = field.client(&field.queen_ids(), PATIENCE);
+    await_ready(harness, plan).await?;
+    let client = harness.client(&harness.queen_ids(), TIMEOUT);
     let graph = json!({"id": "g", "on_failure": "continue", "nodes": [
         {"id": "lines", "run": "labour", "output": "lines", "retries": 5},
         {"id": "nul", "tool": "echo", "args": "\0"},
@@ -40,8 +40,8 @@ async fn play(field: &Field, plan: &Plan) -> anyhow::Result<()> {
     let mut random = Random::new(plan.seed);
     for _ in 0..3 {
         sleep(Duration::from_millis(random.below(1_500))).await;
-        let queen = field.any_queen(&mut random);
-        for machine in field.queens().iter().filter(|machine| machine.host.0 == queen).chain([shell]) {
+        let queen = harness.any_queen(&mut random);
+        for machine in harness.queens().iter().filter(|machine| machine.host.0 == queen).chain([shell]) {
             machine.kill();
             machine.start();
         }
@@ -50,8 +50,8 @@ async fn play(field: &Field, plan: &Plan) -> anyhow::Result<()> {
 
     let result = client.result_text("g", "lines").await?;
     ensure!(result.starts_with(r#"["{\"fence\":"#), "the output was not read as lines: {result}");
-    ensure!(field.sink.lines().iter().all(|line| line.forager == shell.name), "a forager without allow_shell ran it");
-    for queen in field.queens() {
+    ensure!(harness.sink.lines().iter().all(|line| line.forager == shell.name), "a forager without allow_shell ran it");
+    for queen in harness.queens() {
         let find = |state: &State| state.graph_named("g")?.instance(NodeNo(2), 0).cloned();
         let instance = queen.look(|handle, _| handle.read(find)).flatten().context("a queen lacks the graph")?;
         ensure!((instance.state, instance.failures) == (InstanceState::Failed, 1), "{instance:?}");

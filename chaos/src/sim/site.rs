@@ -3,57 +3,57 @@
 use antfarm_client::{Answer, Client, ClientError};
 use tokio::sync::watch;
 
-use super::chronicle::Pen;
 use super::client::decide_all_in;
-use super::field::{Field, PATIENCE, ask_for};
+use super::collector::RecordWriter;
+use super::harness::{Harness, TIMEOUT, ask_for};
 use crate::history::{Call, What};
 use crate::random::Random;
 use crate::work::Site;
 
 pub(super) struct SimulatedSite {
-    field: Field,
-    pen: Pen,
+    harness: Harness,
+    records: RecordWriter,
 }
 
 impl SimulatedSite {
-    pub(super) fn new(field: &Field, name: String) -> Self {
-        Self { field: field.clone(), pen: field.chronicle.pen(name) }
+    pub(super) fn new(harness: &Harness, name: String) -> Self {
+        Self { harness: harness.clone(), records: harness.collector.writer(name) }
     }
 }
 
 impl Site for SimulatedSite {
     fn client(&self) -> Client {
-        self.field.client(&self.field.queen_ids(), PATIENCE)
+        self.harness.client(&self.harness.queen_ids(), TIMEOUT)
     }
 
     fn has_work(&self) -> bool {
-        self.field.has_work()
+        self.harness.has_work()
     }
 
     fn is_open(&self) -> bool {
-        self.field.is_open()
+        self.harness.is_open()
     }
 
     fn begin_work(&self) -> watch::Receiver<()> {
-        self.field.begin_work()
+        self.harness.begin_work()
     }
 
     fn wall_ms(&self) -> u64 {
-        self.field.time.wall_ms()
+        self.harness.time.wall_ms()
     }
 
     fn write(&mut self, what: What) {
-        self.pen.write(what);
+        self.records.write(what);
     }
 
     async fn call(&mut self, call: &Call, random: &mut Random) -> Result<Answer, ClientError> {
-        let queen = self.field.any_queen(random);
-        let client = self.field.client(&[queen], PATIENCE);
-        self.field.exchange(&mut self.pen, queen, call, client.ask(&ask_for(call))).await
+        let queen = self.harness.any_queen(random);
+        let client = self.harness.client(&[queen], TIMEOUT);
+        self.harness.exchange(&mut self.records, queen, call, client.ask(&ask_for(call))).await
     }
 
     async fn decide_all_in(&mut self, graph: &str, random: &mut Random) {
-        let queen = self.field.any_queen(random);
-        decide_all_in(&self.field, &mut self.pen, queen, graph, random).await;
+        let queen = self.harness.any_queen(random);
+        decide_all_in(&self.harness, &mut self.records, queen, graph, random).await;
     }
 }

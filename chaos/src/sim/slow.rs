@@ -7,16 +7,16 @@ use antfarm_replication::ReplicaStatus;
 use anyhow::{Context, ensure};
 use tokio::time::{Instant, sleep};
 
-use super::chronicle::Pen;
 use super::clock::millis;
 use super::closing::{fresh_graph, goal};
-use super::field::{Field, ask_for};
+use super::collector::RecordWriter;
+use super::harness::{Harness, ask_for};
 use super::machine::Machine;
 use super::network::{Fabric, Host, Shape};
 use super::world::CLIENTS_HOST;
 use crate::history::{Call, FaultKind, Goal, GraphSpec, NodeSpec, Tool, What};
 use crate::random::Random;
-use crate::work::Came;
+use crate::work::RequestOutcome;
 
 /// The fault number under which the slow conditions are recorded. Planned faults have lower numbers.
 const FAULT: u64 = 2_000_000;
@@ -69,30 +69,30 @@ impl Conditions {
     }
 
     /// Slows down every link and every queen's log.
-    pub(super) fn begin(self, field: &Field, pen: &mut Pen) {
-        let names: Vec<&str> = field.machines.iter().map(|machine| machine.name.as_str()).collect();
+    pub(super) fn begin(self, harness: &Harness, records: &mut RecordWriter) {
+        let names: Vec<&str> = harness.machines.iter().map(|machine| machine.name.as_str()).collect();
         let on = format!("{self:?} {}", names.join(" "));
-        pen.write(What::FaultOn { fault: FAULT, kind: FaultKind::Delay, on, confirmed_by: None });
-        set(field, self.link, self.sync_ms);
+        records.write(What::FaultOn { fault: FAULT, kind: FaultKind::Delay, on, confirmed_by: None });
+        set(harness, self.link, self.sync_ms);
     }
 
     /// Records the goals that `checkers/l10_slow.rs` judges, then ends the conditions.
-    pub(super) async fn exercise(self, field: &Field, pen: &mut Pen) {
+    pub(super) async fn exercise(self, harness: &Harness, records: &mut RecordWriter) {
         if !self.from_start {
-            self.begin(field, pen);
+            self.begin(harness, records);
         }
         let began = Instant::now();
-        let outcome = self.steps(field, pen).await;
+        let outcome = self.steps(harness, records).await;
         let after_ms = outcome.is_ok().then(|| millis(began.elapsed()));
         let last_look = outcome.err().map(|error| format!("{error:#}, under {self:?}")).unwrap_or_default();
-        pen.write(What::Reached { goal: Goal::SlowStable, after_ms, last_look });
-        set(field, Shape::default(), 0);
-        let confirmed_by = Some(format!("{} bytes crossed one link", field.fabric.sent(Host(1), Host(2))));
-        pen.write(What::FaultOff { fault: FAULT, confirmed_by });
+        records.write(What::Reached { goal: Goal::SlowStable, after_ms, last_look });
+        set(harness, Shape::default(), 0);
+        let confirmed_by = Some(format!("{} bytes crossed one link", harness.fabric.sent(Host(1), Host(2))));
+        records.write(What::FaultOff { fault: FAULT, confirmed_by });
     }
 
-    async fn steps(self, field: &Field, pen: &mut Pen) -> anyhow::Result<()> {
-        let first = leader(field)?;
+    async fn steps(self, harness: &Harness, records: &mut RecordWriter) -> anyhow::Result<()> {
+        let first = leader(harness)?;
         let term = status(first)?.term;
         let is_stable = |during: &str| {
             ensure!(first.leads() && status(first)?.term == term, "{} lost leadership during {during}", first.name);
@@ -101,17 +101,17 @@ impl Conditions {
         sleep(STEADY).await;
         is_stable("steady work")?;
         no_false_alarm(first, None)?;
-        let others: Vec<u16> = field.queens_from(first.host.0).skip(1).collect();
-        submit(field, pen, &others[..1], "slow-forwarded").await?;
+        let others: Vec<u16> = harness.queens_from(first.host.0).skip(1).collect();
+        submit(harness, records, &others[..1], "slow-forwarded").await?;
 
-        let absent = &field.queens()[usize::from(others[1]) - 1];
+        let absent = &harness.queens()[usize::from(others[1]) - 1];
         absent.kill();
         let left_at = status(first)?.last_index;
         // The snapshot that the large graph triggers must lie beyond the entries that are kept for followers.
         while status(first)?.applied_index.0 <= left_at.0 + ENTRIES_KEPT {
-            submit(field, pen, &[first.host.0], &format!("slow-after-{}", status(first)?.applied_index)).await?;
+            submit(harness, records, &[first.host.0], &format!("slow-after-{}", status(first)?.applied_index)).await?;
         }
-        submit_large(field, pen, first.host, Host(others[0])).await?;
+        submit_large(harness, records, first.host, Host(others[0])).await?;
         is_stable("a large submission")?;
         no_false_alarm(first, Some(others[1].into()))?;
         // Once the leader has purged the entries, the absent follower needs a snapshot with the large graph.
@@ -120,22 +120,23 @@ impl Conditions {
             sleep(Duration::from_millis(100)).await;
         }
         absent.start();
-        catch_up(field, pen).await?;
+        catch_up(harness, records).await?;
         is_stable("a follower's catch-up")?;
 
-        let to = client(field, &field.queen_ids()).transfer(Some(others[0].into())).await.context("transfer failed")?;
-        submit(field, pen, &field.queen_ids(), "slow-transferred").await?;
-        let second = leader(field)?;
+        let to =
+            client(harness, &harness.queen_ids()).transfer(Some(others[0].into())).await.context("transfer failed")?;
+        submit(harness, records, &harness.queen_ids(), "slow-transferred").await?;
+        let second = leader(harness)?;
         ensure!(u64::from(second.host.0) == to, "leadership went to {}, not to queen-{to}", second.name);
-        self.fail_over(field, pen, second).await;
-        catch_up(field, pen).await
+        self.fail_over(harness, records, second).await;
+        catch_up(harness, records).await
     }
 
-    async fn fail_over(self, field: &Field, pen: &mut Pen, leader: &Machine) {
+    async fn fail_over(self, harness: &Harness, records: &mut RecordWriter, leader: &Machine) {
         let each_link = |act: fn(&Fabric, Host, Host)| {
-            for other in field.machines.iter().filter(|other| other.host != leader.host) {
-                act(&field.fabric, leader.host, other.host);
-                act(&field.fabric, other.host, leader.host);
+            for other in harness.machines.iter().filter(|other| other.host != leader.host) {
+                act(&harness.fabric, leader.host, other.host);
+                act(&harness.fabric, other.host, leader.host);
             }
         };
         let kind = match self.failure {
@@ -152,17 +153,18 @@ impl Conditions {
                 FaultKind::Partition
             }
         };
-        pen.write(What::FaultOn { fault: FAULT + 1, kind, on: leader.name.clone(), confirmed_by: None });
-        let others: Vec<u16> = field.queens_from(leader.host.0).skip(1).collect();
-        let mut asker = field.chronicle.pen("asker-slow");
+        records.write(What::FaultOn { fault: FAULT + 1, kind, on: leader.name.clone(), confirmed_by: None });
+        let others: Vec<u16> = harness.queens_from(leader.host.0).skip(1).collect();
+        let mut asker = harness.collector.writer("asker-slow");
         let replaced =
-            goal(pen, Goal::SlowFailover, async || submit(field, &mut asker, &others, "slow-failover").await).await;
+            goal(records, Goal::SlowFailover, async || submit(harness, &mut asker, &others, "slow-failover").await)
+                .await;
         match self.failure {
             Failure::Kill => drop(leader.start()),
             Failure::Pause => leader.resume(),
             Failure::Isolate => each_link(Fabric::heal),
         }
-        pen.write(What::FaultOff {
+        records.write(What::FaultOff {
             fault: FAULT + 1,
             confirmed_by: replaced.then(|| "another queen leads".to_owned()),
         });
@@ -176,26 +178,31 @@ fn no_false_alarm(queen: &Machine, absent: Option<u64>) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn set(field: &Field, link: Shape, sync_ms: u64) {
-    let hosts = || field.machines.iter().map(|machine| machine.host).chain([CLIENTS_HOST]);
+fn set(harness: &Harness, link: Shape, sync_ms: u64) {
+    let hosts = || harness.machines.iter().map(|machine| machine.host).chain([CLIENTS_HOST]);
     for (from, to) in hosts().flat_map(|from| hosts().map(move |to| (from, to))) {
-        field.fabric.set_shape(from, to, link);
+        harness.fabric.set_shape(from, to, link);
     }
-    for queen in field.queens() {
+    for queen in harness.queens() {
         queen.health.set_sync_delay_ms(sync_ms);
     }
 }
 
 /// One call of a client with default settings must succeed.
-async fn submit(field: &Field, pen: &mut Pen, queens: &[u16], id: &str) -> anyhow::Result<()> {
+async fn submit(harness: &Harness, records: &mut RecordWriter, queens: &[u16], id: &str) -> anyhow::Result<()> {
     let call = Call::Submit { graph: fresh_graph(id) };
-    let came = field.record(pen, queens[0], &call, client(field, queens).ask(&ask_for(&call))).await;
-    ensure!(came == Came::Done, "graph {id} was not acknowledged");
+    let came = harness.record(records, queens[0], &call, client(harness, queens).ask(&ask_for(&call))).await;
+    ensure!(came == RequestOutcome::Done, "graph {id} was not acknowledged");
     Ok(())
 }
 
 /// Submits one large graph through the leader and a follower at once, then repeats it. It must be replicated once.
-async fn submit_large(field: &Field, pen: &mut Pen, leader: Host, follower: Host) -> anyhow::Result<()> {
+async fn submit_large(
+    harness: &Harness,
+    records: &mut RecordWriter,
+    leader: Host,
+    follower: Host,
+) -> anyhow::Result<()> {
     let nodes = (0..LARGE_NODES).map(|number| NodeSpec::new(&format!("n{number}"), Tool::Work, &[]));
     let graph = GraphSpec::new("slow-large".to_owned(), nodes.collect());
     let mut document = graph.document("");
@@ -203,25 +210,25 @@ async fn submit_large(field: &Field, pen: &mut Pen, leader: Host, follower: Host
         document["nodes"][&node.id]["args"]["padding"] = format!("{}{}", node.id, "x".repeat(LARGE_NODE_BYTES)).into();
     }
     let (ask, call) = (Ask::post("/v1/graphs", document.to_string(), "application/json"), Call::Submit { graph });
-    let send = async |pen: &mut Pen, first: Host| {
-        let queens: Vec<u16> = field.queens_from(first.0).collect();
-        field.record(pen, first.0, &call, client(field, &queens).ask(&ask)).await
+    let send = async |records: &mut RecordWriter, first: Host| {
+        let queens: Vec<u16> = harness.queens_from(first.0).collect();
+        harness.record(records, first.0, &call, client(harness, &queens).ask(&ask)).await
     };
-    let before = field.fabric.sent(leader, follower);
-    let mut second_pen = field.chronicle.pen("asker-large");
-    let (direct, forwarded) = tokio::join!(send(pen, leader), send(&mut second_pen, follower));
-    let came = [direct, forwarded, send(pen, leader).await];
-    ensure!(came.iter().all(|came| *came == Came::Done), "a large submission was not acknowledged");
-    let (sent, size) = (field.fabric.sent(leader, follower) - before, (LARGE_NODES * LARGE_NODE_BYTES) as u64);
+    let before = harness.fabric.sent(leader, follower);
+    let mut second_pen = harness.collector.writer("asker-large");
+    let (direct, forwarded) = tokio::join!(send(records, leader), send(&mut second_pen, follower));
+    let came = [direct, forwarded, send(records, leader).await];
+    ensure!(came.iter().all(|came| *came == RequestOutcome::Done), "a large submission was not acknowledged");
+    let (sent, size) = (harness.fabric.sent(leader, follower) - before, (LARGE_NODES * LARGE_NODE_BYTES) as u64);
     ensure!((size..size * 3 / 2).contains(&sent), "a follower was sent {sent} bytes for a graph of {size}");
     Ok(())
 }
 
 /// Waits until every queen has reached the currently highest applied index.
-async fn catch_up(field: &Field, pen: &mut Pen) -> anyhow::Result<()> {
-    let applied = || field.queens().iter().map(|queen| status(queen).ok().map(|status| status.applied_index));
+async fn catch_up(harness: &Harness, records: &mut RecordWriter) -> anyhow::Result<()> {
+    let applied = || harness.queens().iter().map(|queen| status(queen).ok().map(|status| status.applied_index));
     let wanted = applied().max();
-    let caught_up = goal(pen, Goal::SlowCatchUp, async || {
+    let caught_up = goal(records, Goal::SlowCatchUp, async || {
         ensure!(applied().min() >= wanted, "the queens have applied {:?}", applied().collect::<Vec<_>>());
         Ok(())
     });
@@ -229,12 +236,12 @@ async fn catch_up(field: &Field, pen: &mut Pen) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn client(field: &Field, queens: &[u16]) -> Client {
-    field.client(queens, CLIENT_TIMEOUT)
+fn client(harness: &Harness, queens: &[u16]) -> Client {
+    harness.client(queens, CLIENT_TIMEOUT)
 }
 
-fn leader(field: &Field) -> anyhow::Result<&Machine> {
-    field.queens().iter().map(AsRef::as_ref).find(|queen: &&Machine| queen.leads()).context("no queen leads")
+fn leader(harness: &Harness) -> anyhow::Result<&Machine> {
+    harness.queens().iter().map(AsRef::as_ref).find(|queen: &&Machine| queen.leads()).context("no queen leads")
 }
 
 fn status(queen: &Machine) -> anyhow::Result<ReplicaStatus> {

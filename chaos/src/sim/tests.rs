@@ -8,16 +8,16 @@ use antfarm_storage::{Fact, LogEngine, MemoryEngine};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::chronicle::Chronicle;
 use super::clock::{Clocks, Time, env};
-use super::diary::Diary;
-use super::disk::{Health, Illness};
+use super::collector::Collector;
+use super::disk::{FailureMode, Health};
+use super::disk_recorder::DiskRecorder;
 use super::engine::{Pace, SimulatedEngine};
 use super::features::{Feature, Features};
 use super::life::Life;
 use super::network::{Fabric, Host, net};
 use super::panics;
-use super::plan::{Fault, Plan, Trouble, Who};
+use super::plan::{Fault, FaultAction, Plan, Victim};
 use super::run::run;
 use super::verdict::{Verdict, judge};
 use crate::random::Random;
@@ -108,7 +108,7 @@ fn a_disk_that_acknowledges_unsynced_writes_is_caught() {
         number,
         at: Duration::from_millis(900 * number),
         lasts: Duration::from_millis(100),
-        trouble: Trouble::PowerLoss(Who::AllQueens),
+        action: FaultAction::PowerLoss(Victim::AllQueens),
         pick: 0,
     };
     plan.faults = (1..=4).map(dark).collect();
@@ -124,7 +124,7 @@ fn undeclared_clock_skew_is_caught() {
     let an_hour_ms = 3_600_000;
     let mut plan = short_with(1, []);
     let (at, lasts) = (Duration::from_millis(500), Duration::from_secs(6));
-    plan.faults = vec![Fault { number: 1, at, lasts, trouble: Trouble::Kill(Who::AllForagers), pick: 0 }];
+    plan.faults = vec![Fault { number: 1, at, lasts, action: FaultAction::Kill(Victim::AllForagers), pick: 0 }];
     plan.skew_ms = 20;
     assert_sound(&plan, "deadlines pass while there is no forager");
     for wrong_ms in [-an_hour_ms, an_hour_ms] {
@@ -248,7 +248,7 @@ fn a_busy_loop_that_stops_virtual_time_panics() {
         }));
         sleep(Duration::from_secs(1)).await;
     });
-    let heard = panics::heard();
+    let heard = panics::take();
     assert!(heard.len() == 1 && heard[0].contains("queen-1 in life 1 turns in circles"), "{heard:?}");
 }
 
@@ -323,8 +323,8 @@ fn connect_is_refused_without_a_listener_and_hangs_if_the_host_is_unreachable() 
 
 const PACE: Pace = Pace { slow_ms: 0, lies: false };
 
-fn diary() -> Diary {
-    Diary::new(&Chronicle::new(Time::begin()), 1)
+fn disk_recorder() -> DiskRecorder {
+    DiskRecorder::new(&Collector::new(Time::begin()), 1)
 }
 
 /// Saves a vote. The returned value is 0 while it is pending, 1 once it is durable, and 2 if it failed.
@@ -341,7 +341,7 @@ fn save(engine: &SimulatedEngine, vote: &[u8]) -> Arc<AtomicU64> {
 fn a_stalled_disk_syncs_nothing_and_a_crash_can_lose_unsynced_writes() {
     simulated(async {
         let (health, life) = (Health::default(), life("queen-1"));
-        let engine = SimulatedEngine::new(MemoryEngine::held(), diary(), health.clone(), life.clone(), PACE);
+        let engine = SimulatedEngine::new(MemoryEngine::held(), disk_recorder(), health.clone(), life.clone(), PACE);
         let first = save(&engine, b"first");
         let began = Instant::now();
         while first.load(Ordering::Relaxed) == 0 {
@@ -363,11 +363,11 @@ fn a_stalled_disk_syncs_nothing_and_a_crash_can_lose_unsynced_writes() {
 fn a_failed_sync_fails_the_engine_permanently() {
     simulated(async {
         let health = Health::default();
-        let engine = SimulatedEngine::new(MemoryEngine::held(), diary(), health.clone(), life("queen-1"), PACE);
-        health.set(Illness::Error);
+        let engine = SimulatedEngine::new(MemoryEngine::held(), disk_recorder(), health.clone(), life("queen-1"), PACE);
+        health.set(FailureMode::Error);
         let vote = save(&engine, b"vote");
         sleep(Duration::from_millis(50)).await;
-        health.set(Illness::None);
+        health.set(FailureMode::None);
         assert_eq!((vote.load(Ordering::Relaxed), health.failed()), (2, 1));
         engine.save_fact(Fact::Committed, vec![1], Box::new(|result| assert!(result.is_err(), "nothing is retried")));
     });
@@ -377,6 +377,6 @@ fn a_failed_sync_fails_the_engine_permanently() {
 fn coverage_check_lists_every_planned_fault_kind() {
     let kinds = super::nemesis::KINDS;
     let plans = (0..200).map(Plan::of);
-    let troubles: Vec<Trouble> = plans.flat_map(|plan| plan.faults).map(|fault| fault.trouble).collect();
-    assert!(troubles.iter().flat_map(|trouble| trouble.kinds()).all(|kind| kinds.contains(kind)));
+    let troubles: Vec<FaultAction> = plans.flat_map(|plan| plan.faults).map(|fault| fault.action).collect();
+    assert!(troubles.iter().flat_map(|action| action.kinds()).all(|kind| kinds.contains(kind)));
 }

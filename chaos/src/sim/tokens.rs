@@ -13,7 +13,7 @@ use anyhow::ensure;
 use tokio::time::sleep;
 
 use super::features::Feature;
-use super::field::{Field, PATIENCE};
+use super::harness::{Harness, TIMEOUT};
 use super::plan::Plan;
 use crate::random::Random;
 
@@ -45,19 +45,19 @@ struct Acknowledged {
 }
 
 impl Operator {
-    pub(super) fn start(field: &Field, plan: &Plan) -> Self {
+    pub(super) fn start(harness: &Harness, plan: &Plan) -> Self {
         Self(secret(plan).map(|_| {
             let acknowledged = Arc::new(Mutex::default());
-            field.clients.spawn(Box::pin(operate(field.clone(), acknowledged.clone(), Random::new(plan.seed))));
+            harness.clients.spawn(Box::pin(operate(harness.clone(), acknowledged.clone(), Random::new(plan.seed))));
             acknowledged
         }))
     }
 
-    pub(super) async fn finish(self, field: &Field) -> anyhow::Result<()> {
+    pub(super) async fn finish(self, harness: &Harness) -> anyhow::Result<()> {
         let Some(acknowledged) = self.0 else { return Ok(()) };
         let Acknowledged { valid, revoked, revoked_foragers, violations } = lock(&acknowledged).clone();
         ensure!(violations.is_empty(), "{violations:?}");
-        let client = field.client(&field.queen_ids(), 10 * PATIENCE);
+        let client = harness.client(&harness.queen_ids(), 10 * TIMEOUT);
         let (tokens, foragers) = (client.tokens().await?, client.revoked_foragers().await?);
         // The operator may be revoking a valid token concurrently, so its state is not checked.
         for (name, must_be_revoked) in valid.iter().map(|name| (name, false)).chain(revoked.iter().map(|it| (it, true)))
@@ -77,9 +77,9 @@ impl Operator {
 }
 
 /// Any request may fail during faults; only acknowledged ones count.
-async fn operate(field: Field, acknowledged: Arc<Mutex<Acknowledged>>, mut random: Random) {
-    let client = field.client(&field.queen_ids(), PATIENCE);
-    for name in (field.first_number() + 1..).map(|number| format!("t{number}")).take_while(|_| field.has_work()) {
+async fn operate(harness: Harness, acknowledged: Arc<Mutex<Acknowledged>>, mut random: Random) {
+    let client = harness.client(&harness.queen_ids(), TIMEOUT);
+    for name in (harness.first_number() + 1..).map(|number| format!("t{number}")).take_while(|_| harness.has_work()) {
         let hash = TokenHash::of(name.as_bytes());
         match random.below(6) {
             0 => drop(client.create_token(&name, TokenRole::Read, hash, Some(Span(1 + random.below(3_000)))).await),
@@ -94,7 +94,7 @@ async fn operate(field: Field, acknowledged: Arc<Mutex<Acknowledged>>, mut rando
                 }
             }
             _ if client.create_token(&name, TokenRole::Read, hash, None).await.is_ok() => {
-                field.mark_used(Feature::Tokens);
+                harness.mark_used(Feature::Tokens);
                 lock(&acknowledged).valid.push(name);
             }
             _ => {}
@@ -103,8 +103,8 @@ async fn operate(field: Field, acknowledged: Arc<Mutex<Acknowledged>>, mut rando
         for (secret, is_valid) in
             valid.last().map(|it| (it, true)).into_iter().chain(revoked.last().map(|it| (it, false)))
         {
-            let queen = field.any_queen(&mut random);
-            let read = field.client_as(&[queen], Some(secret), PATIENCE).tools(&Page::first()).await;
+            let queen = harness.any_queen(&mut random);
+            let read = harness.client_as(&[queen], Some(secret), TIMEOUT).tools(&Page::first()).await;
             let is_refused = matches!(&read, Err(ClientError::Refused(problem)) if problem.status == 401);
             if (is_valid && is_refused) || (!is_valid && read.is_ok()) {
                 let outcome = if is_valid { "refused the valid" } else { "accepted the revoked" };

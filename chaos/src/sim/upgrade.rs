@@ -10,7 +10,7 @@ use antfarm_model::FeatureLevel;
 use antfarm_scheduler::State;
 use anyhow::ensure;
 
-use super::field::{Field, PATIENCE};
+use super::harness::{Harness, TIMEOUT};
 use super::plan::Plan;
 use crate::random::Random;
 
@@ -26,10 +26,10 @@ pub(super) fn initial_level(plan: &Plan) -> FeatureLevel {
     }
 }
 
-pub(super) fn install_old_builds(field: &Field, plan: &Plan) {
-    let first = field.any_queen(&mut Random::new(plan.seed));
-    for id in field.queens_from(first).take(usize::from(plan.old_queens)) {
-        field.queens()[usize::from(id) - 1].install_old_build(initial_level(plan));
+pub(super) fn install_old_builds(harness: &Harness, plan: &Plan) {
+    let first = harness.any_queen(&mut Random::new(plan.seed));
+    for id in harness.queens_from(first).take(usize::from(plan.old_queens)) {
+        harness.queens()[usize::from(id) - 1].install_old_build(initial_level(plan));
     }
 }
 
@@ -40,40 +40,40 @@ pub(super) struct Operator {
 
 impl Operator {
     /// Checks the level of the new cluster and starts sending requests.
-    pub(super) fn start(field: &Field, plan: &Plan) -> anyhow::Result<Self> {
-        let level = applied_level(field);
+    pub(super) fn start(harness: &Harness, plan: &Plan) -> anyhow::Result<Self> {
+        let level = applied_level(harness);
         ensure!(level == initial_level(plan), "a new cluster with {} old queens is at level {level}", plan.old_queens);
         let acknowledged = Arc::new(AtomicU16::new(level.0));
         if plan.old_queens > 0 {
-            field.clients.spawn(Box::pin(operate(field.clone(), acknowledged.clone(), Random::new(plan.seed))));
+            harness.clients.spawn(Box::pin(operate(harness.clone(), acknowledged.clone(), Random::new(plan.seed))));
         }
         Ok(Self { acknowledged })
     }
 
     /// After all queens have restarted into the new build: an acknowledged level has survived, and an upgrade succeeds.
-    pub(super) async fn finish(self, field: &Field) -> anyhow::Result<()> {
+    pub(super) async fn finish(self, harness: &Harness) -> anyhow::Result<()> {
         let acknowledged = self.acknowledged.load(Ordering::Relaxed);
-        let upgraded = field.client(&field.queen_ids(), 10 * PATIENCE).upgrade().await?;
+        let upgraded = harness.client(&harness.queen_ids(), 10 * TIMEOUT).upgrade().await?;
         ensure!(upgraded.previous_feature_level >= acknowledged, "the acknowledged level {acknowledged} was lost");
-        ensure!(applied_level(field) == FeatureLevel::LATEST, "the upgrade was acknowledged but not applied");
+        ensure!(applied_level(harness) == FeatureLevel::LATEST, "the upgrade was acknowledged but not applied");
         Ok(())
     }
 }
 
-async fn operate(field: Field, acknowledged: Arc<AtomicU16>, mut random: Random) {
-    let client = field.client(&field.queen_ids(), PATIENCE);
-    while field.has_work() {
+async fn operate(harness: Harness, acknowledged: Arc<AtomicU16>, mut random: Random) {
+    let client = harness.client(&harness.queen_ids(), TIMEOUT);
+    while harness.has_work() {
         if let Ok(upgraded) = client.upgrade().await {
             acknowledged.fetch_max(upgraded.feature_level, Ordering::Relaxed);
         }
-        if let Some(forager) = random.pick(field.foragers().len()) {
-            let _ = client.remove_forager(&field.foragers()[forager].name).await; // refused unless it is lost
+        if let Some(forager) = random.pick(harness.foragers().len()) {
+            let _ = client.remove_forager(&harness.foragers()[forager].name).await; // refused unless it is lost
         }
         tokio::time::sleep(Duration::from_millis(1 + random.below(MAX_PAUSE_MS))).await;
     }
 }
 
-fn applied_level(field: &Field) -> FeatureLevel {
-    let levels = field.queens().iter().filter_map(|queen| queen.look(|handle, _| handle.read(State::feature_level)));
+fn applied_level(harness: &Harness) -> FeatureLevel {
+    let levels = harness.queens().iter().filter_map(|queen| queen.look(|handle, _| handle.read(State::feature_level)));
     levels.max().unwrap_or(FeatureLevel::V1)
 }

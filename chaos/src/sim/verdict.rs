@@ -9,7 +9,7 @@ use super::run::{Finished, run};
 use crate::checkers::{check_evidence, compare_linearizability};
 
 /// The time limit for shrinking.
-const SHRINK_FOR: Duration = Duration::from_mins(2);
+const SHRINK_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// The result of running and checking a plan.
 pub(super) enum Verdict {
@@ -42,7 +42,7 @@ pub(super) fn judge(plan: &Plan) -> Verdict {
     let violated = |what: Vec<String>, trace| Verdict::Violated(Box::new(Violated { plan: plan.clone(), what, trace }));
     panics::listen(plan.seed);
     let ran = run(plan);
-    let panics = panics::heard();
+    let panics = panics::take();
     match ran {
         Err(error) => violated(vec![format!("the run could not be made: {error:#}")], String::new()),
         Ok(finished) => {
@@ -66,7 +66,7 @@ fn wrong(finished: &Finished) -> Vec<String> {
 
 /// Removes faults, first in large groups and finally one by one, as long as the same property is violated.
 pub(super) fn shrink(violated: Violated) -> Violated {
-    let until = Instant::now() + SHRINK_FOR;
+    let until = Instant::now() + SHRINK_TIMEOUT;
     let mut smallest = violated;
     let mut size = smallest.plan.faults.len().div_ceil(2);
     while size > 0 && Instant::now() < until {

@@ -5,56 +5,61 @@ use std::time::Duration;
 use antfarm_client::{Answer, Ask, ClientError, EventStream};
 use serde_json::Value;
 
-use super::chronicle::Pen;
-use super::field::{Field, PATIENCE};
+use super::collector::RecordWriter;
+use super::harness::{Harness, TIMEOUT};
 use crate::history::{Event, ForagerSeen, QueenStatus, What};
 
 /// The interval between polls of a queen's metrics.
-const LOOK_EVERY: Duration = Duration::from_millis(600);
+const POLL_INTERVAL: Duration = Duration::from_millis(600);
 
 /// The state digest and the forager list are read once in this many polls.
-const DIGEST_EVERY: usize = 3;
+const DIGEST_PERIOD: usize = 3;
 
 /// The timeout of a poll, so that a paused queen does not block the poller.
-const LOOK_WITHIN: Duration = Duration::from_millis(700);
+const POLL_TIMEOUT: Duration = Duration::from_millis(700);
 
 /// The delay before a reader reopens a failed stream.
-const TRY_EVERY: Duration = Duration::from_millis(100);
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Reads events until the run closes, first from the queen with the reader's number.
-pub(super) async fn read_events(field: Field, number: u16) {
-    let mut pen = field.chronicle.pen(format!("watch-{number}"));
-    let queens: Vec<u16> = field.queens_from(number).collect();
+pub(super) async fn read_events(harness: Harness, number: u16) {
+    let mut records = harness.collector.writer(format!("watch-{number}"));
+    let queens: Vec<u16> = harness.queens_from(number).collect();
     let mut after = 0;
-    while field.is_open() {
-        let mut stream = field.client(&queens, PATIENCE).events(Some(after), None);
-        pen.write(What::Stream { queen: number, after });
-        let error = follow(&field, &mut pen, &mut stream, &mut after).await;
+    while harness.is_open() {
+        let mut stream = harness.client(&queens, TIMEOUT).events(Some(after), None);
+        records.write(What::Stream { queen: number, after });
+        let error = follow(&harness, &mut records, &mut stream, &mut after).await;
         if let Some(oldest) = oldest(error.as_ref()) {
-            pen.write(What::Gap { after, resumed_after: oldest });
+            records.write(What::Gap { after, resumed_after: oldest });
             after = oldest;
         }
-        tokio::time::sleep(TRY_EVERY).await;
+        tokio::time::sleep(RETRY_INTERVAL).await;
     }
 }
 
 /// Records the stream's events, one record per log entry, until the stream fails or the run closes.
-async fn follow(field: &Field, pen: &mut Pen, stream: &mut EventStream, after: &mut u64) -> Option<ClientError> {
+async fn follow(
+    harness: &Harness,
+    records: &mut RecordWriter,
+    stream: &mut EventStream,
+    after: &mut u64,
+) -> Option<ClientError> {
     let mut entry: Vec<Event> = Vec::new();
-    while field.is_open() {
+    while harness.is_open() {
         // An entry's events arrive together, so the entry is complete once no event is immediately available.
-        let wait = if entry.is_empty() { PATIENCE } else { Duration::ZERO };
+        let wait = if entry.is_empty() { TIMEOUT } else { Duration::ZERO };
         match tokio::time::timeout(wait, stream.next()).await {
             Ok(Ok(event)) => {
                 if event.index != *after && !entry.is_empty() {
-                    pen.write(What::Entry { index: *after, events: std::mem::take(&mut entry) });
+                    records.write(What::Entry { index: *after, events: std::mem::take(&mut entry) });
                 }
                 *after = event.index;
                 entry.push(serde_json::from_value(event.document).ok()?);
             }
             Ok(Err(error)) => return Some(error),
             Err(_) if entry.is_empty() => {}
-            Err(_) => pen.write(What::Entry { index: *after, events: std::mem::take(&mut entry) }),
+            Err(_) => records.write(What::Entry { index: *after, events: std::mem::take(&mut entry) }),
         }
     }
     None
@@ -68,46 +73,46 @@ fn oldest(error: Option<&ClientError>) -> Option<u64> {
 }
 
 /// Polls a queen until the run closes.
-pub(super) async fn poll(field: Field, queen: u16) {
-    let mut pen = field.chronicle.pen(format!("poll-{queen}"));
+pub(super) async fn poll(harness: Harness, queen: u16) {
+    let mut records = harness.collector.writer(format!("poll-{queen}"));
     for look in 0_usize.. {
-        if !field.is_open() {
+        if !harness.is_open() {
             return;
         }
-        status(&field, queen, &mut pen).await;
-        if look.is_multiple_of(DIGEST_EVERY) {
-            position(&field, queen, &mut pen).await;
-            foragers(&field, queen, &mut pen).await;
+        status(&harness, queen, &mut records).await;
+        if look.is_multiple_of(DIGEST_PERIOD) {
+            position(&harness, queen, &mut records).await;
+            foragers(&harness, queen, &mut records).await;
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
 /// Reads a path from a queen. `None` if the request fails or the queen restarted meanwhile.
-async fn get(field: &Field, queen: u16, path: &str) -> Option<(u32, Answer)> {
-    let life = field.life_of(queen);
-    let answer = field.client(&[queen], LOOK_WITHIN).ask(&Ask::read(path)).await.ok()?;
-    (life == field.life_of(queen)).then_some((life, answer))
+async fn get(harness: &Harness, queen: u16, path: &str) -> Option<(u32, Answer)> {
+    let life = harness.life_of(queen);
+    let answer = harness.client(&[queen], POLL_TIMEOUT).ask(&Ask::read(path)).await.ok()?;
+    (life == harness.life_of(queen)).then_some((life, answer))
 }
 
-async fn status(field: &Field, queen: u16, pen: &mut Pen) {
-    let Some((life, answer)) = get(field, queen, "/metrics").await else { return };
+async fn status(harness: &Harness, queen: u16, records: &mut RecordWriter) {
+    let Some((life, answer)) = get(harness, queen, "/metrics").await else { return };
     if let Some(status) = QueenStatus::read(queen, life, &answer.text()) {
-        pen.write(What::Status(status));
+        records.write(What::Status(status));
     }
 }
 
 /// Records a queen's applied index and state digest, and returns the whole response.
-pub(super) async fn position(field: &Field, queen: u16, pen: &mut Pen) -> Option<Value> {
-    let (life, answer) = get(field, queen, "/v1/cluster?consistency=stale").await?;
+pub(super) async fn position(harness: &Harness, queen: u16, records: &mut RecordWriter) -> Option<Value> {
+    let (life, answer) = get(harness, queen, "/v1/cluster?consistency=stale").await?;
     let cluster: Value = answer.json().ok()?;
     let (applied, digest) = (cluster["applied_index"].as_u64()?, cluster["state_digest"].as_str()?.to_owned());
-    pen.write(What::Position { queen, life, applied, digest });
+    records.write(What::Position { queen, life, applied, digest });
     Some(cluster)
 }
 
-async fn foragers(field: &Field, queen: u16, pen: &mut Pen) {
-    let Some((_, answer)) = get(field, queen, "/v1/foragers").await else { return };
+async fn foragers(harness: &Harness, queen: u16, records: &mut RecordWriter) {
+    let Some((_, answer)) = get(harness, queen, "/v1/foragers").await else { return };
     let (Some(index), Ok(page)) = (answer.index, answer.json::<Value>()) else { return };
-    pen.write(What::Foragers { index, foragers: ForagerSeen::read_all(&page) });
+    records.write(What::Foragers { index, foragers: ForagerSeen::read_all(&page) });
 }

@@ -1,7 +1,7 @@
 //! Starts the operators of workflows.
 
 use super::features::Feature;
-use super::field::Field;
+use super::harness::Harness;
 use super::plan::Plan;
 use super::site::SimulatedSite;
 use crate::history::Workflow;
@@ -10,16 +10,16 @@ use crate::work::WorkflowOperator;
 
 const OPERATORS: u64 = 3;
 
-pub(super) fn start(field: &Field, plan: &Plan) {
+pub(super) fn start(harness: &Harness, plan: &Plan) {
     let mut random = Random::new(plan.seed ^ 0xf10e);
     for number in (1..=OPERATORS).filter(|_| plan.has(Feature::Workflows)) {
-        let operator = WorkflowOperator::new(SimulatedSite::new(field, format!("operator-{number}")), random.next());
-        field.clients.spawn(Box::pin(operator.work(number, field.first_number())));
+        let operator = WorkflowOperator::new(SimulatedSite::new(harness, format!("operator-{number}")), random.next());
+        harness.clients.spawn(Box::pin(operator.work(number, harness.first_number())));
     }
 }
 
 /// Starts an operator for a workflow whose run `run` was unfinished in a backup.
-pub(super) fn adopt(field: &Field, spec: Workflow, run: u32, seed: u64) {
-    let operator = WorkflowOperator::new(SimulatedSite::new(field, format!("operator-{}", spec.id)), seed);
-    field.clients.spawn(Box::pin(operator.adopt(spec, run)));
+pub(super) fn adopt(harness: &Harness, spec: Workflow, run: u32, seed: u64) {
+    let operator = WorkflowOperator::new(SimulatedSite::new(harness, format!("operator-{}", spec.id)), seed);
+    harness.clients.spawn(Box::pin(operator.adopt(spec, run)));
 }

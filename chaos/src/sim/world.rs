@@ -7,15 +7,15 @@ use antfarm_model::Name;
 use antfarm_queen::QueenConfig;
 use tokio::sync::mpsc;
 
-use super::chronicle::Chronicle;
 use super::clock::{Clocks, Time, env};
-use super::diary::Diary;
+use super::collector::Collector;
+use super::disk_recorder::DiskRecorder;
 use super::engine::Pace;
 use super::features::Feature;
-use super::field::{Field, Ground, HTTP_PORT, RAFT_PORT, http};
+use super::harness::{HTTP_PORT, Harness, HarnessParts, RAFT_PORT, http};
 use super::life::Life;
 use super::limits::Limited;
-use super::machine::{Daemon, Exit, Machine, Place};
+use super::machine::{Daemon, Exit, Machine, MachineParts};
 use super::mistakes::FOREIGN_HOST;
 use super::network::{Fabric, Host, net};
 use super::plan::Plan;
@@ -46,7 +46,7 @@ pub(super) const FORAGER_HOSTS: u16 = 10;
 pub(super) const CLIENTS_HOST: Host = Host(200);
 
 /// Builds a plan's machines without starting them. The receiver reports daemons that exit by themselves.
-pub(super) fn build(plan: &Plan, time: Time, chronicle: Chronicle) -> (Field, mpsc::UnboundedReceiver<Exit>) {
+pub(super) fn build(plan: &Plan, time: Time, collector: Collector) -> (Harness, mpsc::UnboundedReceiver<Exit>) {
     let mut random = Random::new(plan.seed);
     let fabric = Fabric::new(Random::new(random.next()));
     let sink = Sink::new(time);
@@ -55,7 +55,7 @@ pub(super) fn build(plan: &Plan, time: Time, chronicle: Chronicle) -> (Field, mp
     let mut machine = |name: String, host: Host, daemon: Daemon| {
         let wrong_ms = i64::try_from(random.below(2 * plan.skew_ms + 1)).unwrap_or(0) - plan.skew_ms.cast_signed();
         let untold_ms = if let Daemon::Queen(..) = daemon { plan.untold_skew_ms } else { 0 };
-        let place = Place {
+        let place = MachineParts {
             number: machines.len(),
             name,
             host,
@@ -63,7 +63,7 @@ pub(super) fn build(plan: &Plan, time: Time, chronicle: Chronicle) -> (Field, mp
             pace: Pace { slow_ms: plan.sync_ms, lies: plan.disks_lie },
             sink: sink.clone(),
             fabric: fabric.clone(),
-            diary: Diary::new(&chronicle, host.0),
+            disk_recorder: DiskRecorder::new(&collector, host.0),
             exits: exits.clone(),
             secret: super::tokens::secret(plan),
             limited: plan.limited,
@@ -88,10 +88,10 @@ pub(super) fn build(plan: &Plan, time: Time, chronicle: Chronicle) -> (Field, mp
     let newcomers = machines.split_off(machines.len() - usize::from(NEWCOMERS));
     let impostor = machines.pop().expect("it was pushed before them");
     let clients = Life::new("clients", 1, Random::new(random.next()));
-    let ground = Ground {
+    let ground = HarnessParts {
         time,
         sink,
-        chronicle,
+        collector,
         queens: plan.queens,
         impostor,
         newcomers,
@@ -102,7 +102,7 @@ pub(super) fn build(plan: &Plan, time: Time, chronicle: Chronicle) -> (Field, mp
         fabric,
         machines,
     };
-    (Field::new(ground), exited)
+    (Harness::new(ground), exited)
 }
 
 fn queen(id: u16, plan: &Plan) -> QueenConfig {

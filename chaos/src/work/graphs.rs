@@ -6,15 +6,15 @@ use crate::history::{GraphSpec, NodeSpec, Tool};
 use crate::random::Random;
 
 /// The maximum number of instances in an array.
-const MOST_INSTANCES: u64 = 6;
+const MAX_INSTANCES: u64 = 6;
 
 /// The maximum duration of an `append` or `sleep` node, in milliseconds.
-const MOST_MS: u64 = 120;
+const MAX_MS: u64 = 120;
 
-/// A deadline is `LEAST_TIME_MS` away, plus a random time below `MOST_TIME_MS`. A `work` node takes several hundred
+/// A deadline is `MIN_TIME_MS` away, plus a random time below `MAX_TIME_MS`. A `work` node takes several hundred
 /// milliseconds, so some deadlines pass.
-const LEAST_TIME_MS: u64 = 200;
-const MOST_TIME_MS: u64 = 3_000;
+const MIN_TIME_MS: u64 = 200;
+const MAX_TIME_MS: u64 = 3_000;
 
 /// The percentage of graphs that get additional random deadlines and `not_before` times.
 const TIMED_PERCENT: u64 = 20;
@@ -30,7 +30,7 @@ pub(crate) struct Moments {
 
 /// A random graph. With `guard`, `append` nodes check their fence before they write.
 pub(crate) fn graph(id: String, guard: bool, moments: Moments, random: &mut Random) -> GraphSpec {
-    let append = |random: &mut Random| Tool::Append { ms: random.below(MOST_MS), guard };
+    let append = |random: &mut Random| Tool::Append { ms: random.below(MAX_MS), guard };
     let echo = |random: &mut Random| Tool::Echo { word: format!("{id} says {}", random.below(1_000_000)) };
     let nodes = match random.below(100) {
         0..22 => vec![NodeSpec::new("only", append(random), &[])],
@@ -40,7 +40,7 @@ pub(crate) fn graph(id: String, guard: bool, moments: Moments, random: &mut Rand
             NodeSpec::new("third", echo(random), &["second"]),
         ],
         37..50 => {
-            let count = Some(1 + u32::try_from(random.below(MOST_INSTANCES)).unwrap_or(0));
+            let count = Some(1 + u32::try_from(random.below(MAX_INSTANCES)).unwrap_or(0));
             let each = NodeSpec { count, ..NodeSpec::new("each", append(random), &["before"]) };
             vec![NodeSpec::new("before", echo(random), &[]), each, NodeSpec::new("behind", append(random), &["each"])]
         }
@@ -53,7 +53,7 @@ pub(crate) fn graph(id: String, guard: bool, moments: Moments, random: &mut Rand
         64..76 => vec![NodeSpec::new("before", append(random), &[]), NodeSpec::new("pay", Tool::Pay, &["before"])],
         76..83 => vec![NodeSpec::new("pay", Tool::PayTwice, &[])],
         83..89 => {
-            let time_ms = LEAST_TIME_MS + random.below(MOST_TIME_MS);
+            let time_ms = MIN_TIME_MS + random.below(MAX_TIME_MS);
             let deadline_ms = Some(moments.now_ms + time_ms);
             let work = NodeSpec { deadline_ms, ..NodeSpec::new("work", Tool::Work, &[]) };
             vec![work, NodeSpec { deadline_ms, ..NodeSpec::new("late", append(random), &["work"]) }]
@@ -62,7 +62,7 @@ pub(crate) fn graph(id: String, guard: bool, moments: Moments, random: &mut Rand
         91..97 => vec![
             NodeSpec::new("one", echo(random), &[]),
             NodeSpec::new("other", echo(random), &[]),
-            NodeSpec::new("rest", Tool::Sleep { ms: random.below(MOST_MS) }, &["one", "other"]),
+            NodeSpec::new("rest", Tool::Sleep { ms: random.below(MAX_MS) }, &["one", "other"]),
         ],
         _ => vec![NodeSpec::new("long", Tool::Labour, &[]), NodeSpec::new("behind", append(random), &["long"])],
     };
@@ -78,7 +78,7 @@ fn set_moments(graph: &mut GraphSpec, moments: Moments, random: &mut Random) {
     let choices = [OnDeadline::FailGraph, OnDeadline::SkipSuccessors, OnDeadline::Continue];
     graph.on_deadline = random.pick(choices.len()).map_or(OnDeadline::default(), |place| choices[place]);
     for node in &mut graph.nodes {
-        let time_ms = LEAST_TIME_MS + random.below(MOST_TIME_MS);
+        let time_ms = MIN_TIME_MS + random.below(MAX_TIME_MS);
         if random.percent(60) {
             node.deadline_ms = Some(moments.now_ms + time_ms);
         }

@@ -121,12 +121,12 @@ impl<S: Site> ScheduleOperator<S> {
     /// Lets the leader account for all past times, then pauses the schedule so that the cluster can become idle.
     async fn close(&self) -> Option<ScheduleEnd> {
         let (client, id) = (&self.client, self.id.as_str());
-        let resumed = insist(|| client.resume_schedule(id)).await?;
+        let resumed = retry_request(|| client.resume_schedule(id)).await?;
         let due_until = millis(resumed.next.first()?) - self.every_ms;
-        insist(|| client.schedule(id)).await?;
+        retry_request(|| client.schedule(id)).await?;
         sleep(RETRY_DELAY).await;
-        insist(|| client.pause_schedule(id)).await?;
-        let ScheduleDetails { schedule, history, .. } = insist(|| client.schedule(id)).await?;
+        retry_request(|| client.pause_schedule(id)).await?;
+        let ScheduleDetails { schedule, history, .. } = retry_request(|| client.schedule(id)).await?;
         let skipped = history.iter().filter(|run| run.state == "skipped");
         let skip = |run: &RunView| Skip {
             first: millis(&run.time),
@@ -150,7 +150,7 @@ impl<S: Site> ScheduleOperator<S> {
 }
 
 /// Returns `None` if the request is refused, as for a schedule that was never applied, or keeps failing.
-async fn insist<T, F: Future<Output = Result<T, ClientError>>>(request: impl Fn() -> F) -> Option<T> {
+async fn retry_request<T, F: Future<Output = Result<T, ClientError>>>(request: impl Fn() -> F) -> Option<T> {
     for _ in 0..CLOSING_TRIES {
         match request().await {
             Ok(response) => return Some(response),

@@ -6,11 +6,11 @@
 
 use std::collections::BTreeSet;
 
-use super::calls::{Asked, Made, Said, is_scheduled};
+use super::calls::{Operation, Request, Response, is_scheduled};
 
 /// The limit on search states per graph. A few per operation are usual, so a history that reaches it is one that this
 /// search is not designed for.
-const MOST_LOOKS: usize = 2_000_000;
+const MAX_STATES: usize = 2_000_000;
 
 /// Why the search found no order.
 #[derive(Debug, PartialEq, Eq)]
@@ -32,12 +32,12 @@ enum Graph<'a> {
         identity: Option<(u64, &'a str)>,
         /// Counted from 1.
         run: u32,
-        fate: Fate<'a>,
+        fate: GraphEnd<'a>,
     },
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Fate<'a> {
+enum GraphEnd<'a> {
     Runs,
     /// It has ended without being cancelled, and no response has shown its state yet.
     Ended,
@@ -49,7 +49,7 @@ const CANCELLED: &str = "cancelled";
 
 /// A search state: the operations linearized so far, and the resulting graph.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct Situation<'a> {
+struct SearchState<'a> {
     /// All completed operations before this position are linearized.
     first: usize,
     /// The positions after `first` that are linearized too.
@@ -57,12 +57,12 @@ struct Situation<'a> {
     graph: Graph<'a>,
 }
 
-pub(super) fn check(calls: &[Made<'_>]) -> Result<(), Failure> {
-    let (open, answered): (Vec<&Made<'_>>, Vec<&Made<'_>>) = calls
+pub(super) fn check(calls: &[Operation<'_>]) -> Result<(), Failure> {
+    let (open, answered): (Vec<&Operation<'_>>, Vec<&Operation<'_>>) = calls
         .iter()
-        .filter(|made| made.asked != Asked::ReadStale && made.said != Said::Nothing { may_count: false })
-        .partition(|made| matches!(made.said, Said::Nothing { .. }));
-    let beginning = Situation { first: 0, beyond: BTreeSet::new(), graph: Graph::Absent };
+        .filter(|made| made.asked != Request::ReadStale && made.said != Response::Nothing { may_count: false })
+        .partition(|made| matches!(made.said, Response::Nothing { .. }));
+    let beginning = SearchState { first: 0, beyond: BTreeSet::new(), graph: Graph::Absent };
     let is_scheduled = is_scheduled(calls);
     let mut furthest = beginning.clone();
     let (mut seen, mut next) = (BTreeSet::from([beginning.clone()]), vec![beginning]);
@@ -70,7 +70,7 @@ pub(super) fn check(calls: &[Made<'_>]) -> Result<(), Failure> {
         if situation.first == answered.len() {
             return Ok(());
         }
-        if seen.len() > MOST_LOOKS {
+        if seen.len() > MAX_STATES {
             return Err(Failure::GivenUp(seen.len()));
         }
         if situation.progress() > furthest.progress() {
@@ -85,16 +85,16 @@ pub(super) fn check(calls: &[Made<'_>]) -> Result<(), Failure> {
     Err(Failure::NoOrder(furthest.explain(&answered)))
 }
 
-impl<'a> Situation<'a> {
+impl<'a> SearchState<'a> {
     fn progress(&self) -> usize {
         self.first + self.beyond.len()
     }
 
     /// The successor states. The earliest invoked operation comes last, so that the stack tries it first.
-    fn followers(&self, answered: &[&Made<'a>], open: &[&Made<'a>], is_scheduled: bool) -> Vec<Self> {
+    fn followers(&self, answered: &[&Operation<'a>], open: &[&Operation<'a>], is_scheduled: bool) -> Vec<Self> {
         let (candidates, before) = self.candidates(answered);
         let may_happen = open.iter().filter(|made| made.invoked < before);
-        let changed = may_happen.map(|made| made.asked).chain(is_scheduled.then_some(Asked::Submit));
+        let changed = may_happen.map(|made| made.asked).chain(is_scheduled.then_some(Request::Submit));
         let changed = changed.filter_map(|asked| self.graph.changed_by(asked));
         let mut followers: Vec<Self> = changed.map(|graph| Self { graph, ..self.clone() }).collect();
         for place in candidates.into_iter().rev() {
@@ -111,7 +111,7 @@ impl<'a> Situation<'a> {
 
     /// The operations that can be linearized next, and the position of their earliest response. The next operation
     /// must have been invoked before that position.
-    fn candidates(&self, answered: &[&Made<'a>]) -> (Vec<usize>, usize) {
+    fn candidates(&self, answered: &[&Operation<'a>]) -> (Vec<usize>, usize) {
         let (mut candidates, mut before) = (Vec::new(), usize::MAX);
         for (place, made) in answered.iter().enumerate().skip(self.first) {
             if made.invoked > before {
@@ -125,7 +125,7 @@ impl<'a> Situation<'a> {
         (candidates, before)
     }
 
-    fn explain(&self, answered: &[&Made<'a>]) -> String {
+    fn explain(&self, answered: &[&Operation<'a>]) -> String {
         let (candidates, _) = self.candidates(answered);
         let stuck = candidates
             .iter()
@@ -137,52 +137,57 @@ impl<'a> Situation<'a> {
 
 impl<'a> Graph<'a> {
     /// The graph after a request with an unknown outcome takes effect; `None` if that would change nothing.
-    fn changed_by(self, asked: Asked) -> Option<Self> {
+    fn changed_by(self, asked: Request) -> Option<Self> {
         match (asked, self) {
-            (Asked::Submit | Asked::SubmitOther, Self::Absent) => {
-                Some(Self::Present { own: asked == Asked::Submit, identity: None, run: 1, fate: Fate::Runs })
+            (Request::Submit | Request::SubmitOther, Self::Absent) => {
+                Some(Self::Present { own: asked == Request::Submit, identity: None, run: 1, fate: GraphEnd::Runs })
             }
-            (Asked::Cancel, Self::Present { own, identity, run, fate: Fate::Runs }) => {
-                Some(Self::Present { own, identity, run, fate: Fate::Is(CANCELLED, false) })
+            (Request::Cancel, Self::Present { own, identity, run, fate: GraphEnd::Runs }) => {
+                Some(Self::Present { own, identity, run, fate: GraphEnd::Is(CANCELLED, false) })
             }
-            (Asked::Retry(retried), Self::Present { own, identity, run, .. }) if retried == run => {
-                Some(Self::Present { own, identity, run: run + 1, fate: Fate::Runs })
+            (Request::Retry(retried), Self::Present { own, identity, run, .. }) if retried == run => {
+                Some(Self::Present { own, identity, run: run + 1, fate: GraphEnd::Runs })
             }
             (
-                Asked::Submit | Asked::SubmitOther | Asked::Cancel | Asked::Retry(_) | Asked::Read | Asked::ReadStale,
+                Request::Submit
+                | Request::SubmitOther
+                | Request::Cancel
+                | Request::Retry(_)
+                | Request::Read
+                | Request::ReadStale,
                 _,
             ) => None,
         }
     }
 
     /// The graph after this operation; `None` if its response is impossible in this state.
-    fn answers(self, made: &Made<'a>) -> Option<Self> {
+    fn answers(self, made: &Operation<'a>) -> Option<Self> {
         match (self, made.said) {
-            (Self::Absent, Said::NotFound) => Some(self),
+            (Self::Absent, Response::NotFound) => Some(self),
             // The creator may get "already exists", because a queen forwards again if it loses the leader's response.
-            (Self::Absent, Said::Shown { graph, .. }) => {
+            (Self::Absent, Response::Shown { graph, .. }) => {
                 let identity = Some((graph.number, graph.digest.as_str()));
                 let own = match made.asked {
-                    Asked::Submit => true,
-                    Asked::SubmitOther => false,
-                    Asked::Cancel | Asked::Retry(_) | Asked::Read | Asked::ReadStale => return None,
+                    Request::Submit => true,
+                    Request::SubmitOther => false,
+                    Request::Cancel | Request::Retry(_) | Request::Read | Request::ReadStale => return None,
                 };
-                Some(Self::Present { own, identity, run: 1, fate: Fate::Runs })
+                Some(Self::Present { own, identity, run: 1, fate: GraphEnd::Runs })
             }
-            (Self::Present { own, identity, mut run, fate }, Said::Shown { graph, new: false, .. }) => {
+            (Self::Present { own, identity, mut run, fate }, Response::Shown { graph, new: false, .. }) => {
                 let shown = (graph.number, graph.digest.as_str());
                 let fate = match made.asked {
-                    Asked::Submit | Asked::SubmitOther if own != (made.asked == Asked::Submit) => return None,
+                    Request::Submit | Request::SubmitOther if own != (made.asked == Request::Submit) => return None,
                     // The response's state is read after the lookup, so it is not checked here.
-                    Asked::Submit | Asked::SubmitOther => fate,
-                    Asked::Cancel => fate.cancelled()?,
-                    Asked::Retry(retried) if retried < run => fate,
-                    Asked::Retry(retried) if retried == run => {
+                    Request::Submit | Request::SubmitOther => fate,
+                    Request::Cancel => fate.cancelled()?,
+                    Request::Retry(retried) if retried < run => fate,
+                    Request::Retry(retried) if retried == run => {
                         run += 1;
-                        Fate::Runs
+                        GraphEnd::Runs
                     }
-                    Asked::Retry(_) => return None,
-                    Asked::Read | Asked::ReadStale => fate.shown(&graph.state, graph.finished)?,
+                    Request::Retry(_) => return None,
+                    Request::Read | Request::ReadStale => fate.shown(&graph.state, graph.finished)?,
                 };
                 identity.is_none_or(|known| known == shown).then_some(Self::Present {
                     own,
@@ -191,18 +196,18 @@ impl<'a> Graph<'a> {
                     fate,
                 })
             }
-            (Self::Present { own, identity, run, fate }, Said::Conflict) => match made.asked {
-                Asked::Submit => (!own).then_some(self),
-                Asked::SubmitOther => own.then_some(self),
-                Asked::Cancel => Some(Self::Present { own, identity, run, fate: fate.ended()? }),
-                Asked::Retry(_) | Asked::Read | Asked::ReadStale => None,
+            (Self::Present { own, identity, run, fate }, Response::Conflict) => match made.asked {
+                Request::Submit => (!own).then_some(self),
+                Request::SubmitOther => own.then_some(self),
+                Request::Cancel => Some(Self::Present { own, identity, run, fate: fate.ended()? }),
+                Request::Retry(_) | Request::Read | Request::ReadStale => None,
             },
             (Self::Absent | Self::Present { .. }, _) => None,
         }
     }
 }
 
-impl<'a> Fate<'a> {
+impl<'a> GraphEnd<'a> {
     /// The state after a successful cancellation; `None` if it could not succeed.
     fn cancelled(self) -> Option<Self> {
         match self {

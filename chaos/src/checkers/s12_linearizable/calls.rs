@@ -12,15 +12,15 @@ const CONFLICT: u16 = 409;
 /// All graph operations of a history.
 pub(super) struct Calls<'a> {
     /// In the order in which they were invoked.
-    pub(super) by_graph: BTreeMap<&'a str, Vec<Made<'a>>>,
+    pub(super) by_graph: BTreeMap<&'a str, Vec<Operation<'a>>>,
 }
 
 /// An operation on a graph.
 #[derive(Debug, Clone)]
-pub(super) struct Made<'a> {
+pub(super) struct Operation<'a> {
     pub(super) op: &'a Op,
-    pub(super) asked: Asked,
-    pub(super) said: Said<'a>,
+    pub(super) asked: Request,
+    pub(super) said: Response<'a>,
     pub(super) invoked: usize,
     /// The position of the response. `usize::MAX` if the outcome is unknown, because it may take effect at any time.
     pub(super) returned: usize,
@@ -30,24 +30,26 @@ pub(super) struct Made<'a> {
     is_scheduled: bool,
 }
 
-impl fmt::Display for Made<'_> {
+impl fmt::Display for Operation<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { op, invoked, returned, known, .. } = self;
         write!(f, "at {invoked} {} asked queen-{} to {}, knowing {known}", op.client, op.queen, op.call)?;
         match self.said {
-            Said::Shown { graph: GraphShown { state, finished, .. }, index, new } => {
+            Response::Shown { graph: GraphShown { state, finished, .. }, index, new } => {
                 write!(f, "; at {returned} it was {state} (finished: {finished}, new: {new}) at index {index}")
             }
-            Said::NotFound => write!(f, "; at {returned} there was none"),
-            Said::Conflict => write!(f, "; at {returned} it was refused"),
-            Said::Nothing { may_count } => write!(f, "; nobody knows what came of it (perhaps something: {may_count})"),
+            Response::NotFound => write!(f, "; at {returned} there was none"),
+            Response::Conflict => write!(f, "; at {returned} it was refused"),
+            Response::Nothing { may_count } => {
+                write!(f, "; nobody knows what came of it (perhaps something: {may_count})")
+            }
         }
     }
 }
 
 /// The kind of request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Asked {
+pub(super) enum Request {
     /// To submit the graph that clients normally submit under this id.
     Submit,
     /// To submit a conflicting graph under the same id.
@@ -62,7 +64,7 @@ pub(super) enum Asked {
 
 /// The response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Said<'a> {
+pub(super) enum Response<'a> {
     /// The graph's state at log index `index`. `new` is whether this submission created it.
     Shown { graph: &'a GraphShown, index: u64, new: bool },
     /// The graph does not exist.
@@ -78,52 +80,52 @@ pub(super) fn of(evidence: &Evidence) -> Calls<'_> {
         evidence.succeeded().map(|success| (success.returned, success.index)).collect();
     returns.sort_unstable();
     let (mut returns, mut known) = (returns.into_iter().peekable(), 0);
-    let mut by_graph: BTreeMap<&str, Vec<Made<'_>>> = BTreeMap::new();
+    let mut by_graph: BTreeMap<&str, Vec<Operation<'_>>> = BTreeMap::new();
     let schedules = evidence.schedules();
     for op in &evidence.ops {
         while let Some((_, index)) = returns.next_if(|(place, _)| *place < op.invoked) {
             known = index.max(known);
         }
         let (graph, asked) = match &op.call {
-            Call::Submit { graph } => (graph.id.as_str(), Asked::Submit),
-            Call::SubmitWorkflow { workflow } => (workflow.id.as_str(), Asked::Submit),
-            Call::Retry { graph, run, .. } => (graph.as_str(), Asked::Retry(*run)),
-            Call::Conflict { graph } => (graph.as_str(), Asked::SubmitOther),
-            Call::Cancel { graph } => (graph.as_str(), Asked::Cancel),
-            Call::Read { graph, stale: false } => (graph.as_str(), Asked::Read),
-            Call::Read { graph, stale: true } => (graph.as_str(), Asked::ReadStale),
+            Call::Submit { graph } => (graph.id.as_str(), Request::Submit),
+            Call::SubmitWorkflow { workflow } => (workflow.id.as_str(), Request::Submit),
+            Call::Retry { graph, run, .. } => (graph.as_str(), Request::Retry(*run)),
+            Call::Conflict { graph } => (graph.as_str(), Request::SubmitOther),
+            Call::Cancel { graph } => (graph.as_str(), Request::Cancel),
+            Call::Read { graph, stale: false } => (graph.as_str(), Request::Read),
+            Call::Read { graph, stale: true } => (graph.as_str(), Request::ReadStale),
             Call::Decide { .. } => continue, // it concerns a node; the model lets a graph end at any time
         };
         let said = said(evidence, op, asked);
-        let open = matches!(said, Said::Nothing { may_count: true });
+        let open = matches!(said, Response::Nothing { may_count: true });
         let returned = op.returned.as_ref().map(|(place, _)| *place).filter(|_| !open).unwrap_or(usize::MAX);
         let is_scheduled = schedules.iter().any(|schedule| schedule.owns(graph));
-        let made = Made { op, asked, said, invoked: op.invoked, returned, known, is_scheduled };
+        let made = Operation { op, asked, said, invoked: op.invoked, returned, known, is_scheduled };
         by_graph.entry(graph).or_default().push(made);
     }
     Calls { by_graph }
 }
 
-pub(super) fn is_scheduled(calls: &[Made<'_>]) -> bool {
+pub(super) fn is_scheduled(calls: &[Operation<'_>]) -> bool {
     calls.iter().any(|made| made.is_scheduled)
 }
 
-fn said<'a>(evidence: &Evidence, op: &'a Op, asked: Asked) -> Said<'a> {
+fn said<'a>(evidence: &Evidence, op: &'a Op, asked: Request) -> Response<'a> {
     // A feature level that is too low has the same status as a conflict.
     let is_about_graph = |place: usize| !matches!(&evidence.records[place].what, What::Fail { problem, .. } if problem == "feature-level-too-low");
-    let submits = matches!(asked, Asked::Submit | Asked::SubmitOther);
+    let submits = matches!(asked, Request::Submit | Request::SubmitOther);
     match &op.returned {
         Some((_, Outcome::Ok { status, index, graph: Some(graph), .. })) => {
-            Said::Shown { graph, index: *index, new: submits && *status == CREATED }
+            Response::Shown { graph, index: *index, new: submits && *status == CREATED }
         }
-        Some((_, Outcome::Fail { status: NOT_FOUND })) => Said::NotFound,
+        Some((_, Outcome::Fail { status: NOT_FOUND })) => Response::NotFound,
         // A retry can be refused in any state: for a missing confirmation, or while attempts stop.
         Some((place, Outcome::Fail { status: CONFLICT }))
-            if is_about_graph(*place) && !matches!(asked, Asked::Retry(_)) =>
+            if is_about_graph(*place) && !matches!(asked, Request::Retry(_)) =>
         {
-            Said::Conflict
+            Response::Conflict
         }
-        Some((_, Outcome::Fail { .. })) => Said::Nothing { may_count: false },
-        Some((_, Outcome::Ok { graph: None, .. } | Outcome::Unknown)) | None => Said::Nothing { may_count: true },
+        Some((_, Outcome::Fail { .. })) => Response::Nothing { may_count: false },
+        Some((_, Outcome::Ok { graph: None, .. } | Outcome::Unknown)) | None => Response::Nothing { may_count: true },
     }
 }

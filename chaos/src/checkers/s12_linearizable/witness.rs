@@ -4,7 +4,7 @@
 //! linearization if it respects real time (no operation is placed before a response that preceded its invocation), and
 //! if each response shows the state that the log gives its graph at that index.
 
-use super::calls::{Asked, Calls, Made, Said, is_scheduled};
+use super::calls::{Calls, Operation, Request, Response, is_scheduled};
 use crate::history::Evidence;
 
 /// A graph's changes in the log: the index, the new state, and whether it has finished.
@@ -14,8 +14,8 @@ const CANCELLED: &str = "cancelled";
 
 /// Checks that each response, except to stale reads, reflects every response that preceded its invocation.
 pub(super) fn answers_rise(calls: &Calls<'_>) -> Result<(), String> {
-    for made in calls.by_graph.values().flatten().filter(|made| made.asked != Asked::ReadStale) {
-        if let Said::Shown { index, .. } = made.said
+    for made in calls.by_graph.values().flatten().filter(|made| made.asked != Request::ReadStale) {
+        if let Response::Shown { index, .. } = made.said
             && index < made.known
         {
             return Err(format!(
@@ -30,13 +30,13 @@ pub(super) fn answers_rise(calls: &Calls<'_>) -> Result<(), String> {
 
 /// Whether this check is complete for a graph: events cover it from its creation to its last response, and it was not
 /// retried. A refusal has no index, so only `black_box` can determine which of several runs it concerns.
-pub(super) fn sees_all_of(evidence: &Evidence, graph: &str, calls: &[Made<'_>]) -> bool {
+pub(super) fn sees_all_of(evidence: &Evidence, graph: &str, calls: &[Operation<'_>]) -> bool {
     if is_retried(calls) {
         return false;
     }
     let last = calls.iter().map(|made| match made.said {
-        Said::Shown { index, .. } => index.max(made.known),
-        Said::NotFound | Said::Conflict | Said::Nothing { .. } => made.known,
+        Response::Shown { index, .. } => index.max(made.known),
+        Response::NotFound | Response::Conflict | Response::Nothing { .. } => made.known,
     });
     let last = last.max().unwrap_or(0);
     match timeline(evidence, graph).first() {
@@ -46,7 +46,7 @@ pub(super) fn sees_all_of(evidence: &Evidence, graph: &str, calls: &[Made<'_>]) 
 }
 
 /// Checks the responses about a graph against the part of the log that events cover.
-pub(super) fn check(evidence: &Evidence, graph: &str, calls: &[Made<'_>]) -> Result<(), String> {
+pub(super) fn check(evidence: &Evidence, graph: &str, calls: &[Operation<'_>]) -> Result<(), String> {
     one_graph_under_one_id(calls)?;
     let timeline = timeline(evidence, graph);
     let Some(&(created, "running", false)) = timeline.first() else { return Ok(()) }; // its creation was not seen
@@ -55,14 +55,15 @@ pub(super) fn check(evidence: &Evidence, graph: &str, calls: &[Made<'_>]) -> Res
     if is_retried && !evidence.log.coverage.has_all(before_submission + 1, created) {
         return Ok(()); // the first event that was seen may be a retry's
     }
-    let has_other = calls.iter().any(|made| made.asked == Asked::SubmitOther && may_have_done(made));
-    let told = Told { created, timeline: &timeline, evidence, refused: Refused::of(calls), has_other, is_retried };
+    let has_other = calls.iter().any(|made| made.asked == Request::SubmitOther && may_have_done(made));
+    let told =
+        Established { created, timeline: &timeline, evidence, refused: Refused::of(calls), has_other, is_retried };
     calls.iter().try_for_each(|made| told.fits(made))?;
     let cancelled = timeline.iter().filter(|(_, state, _)| *state == CANCELLED);
-    let cancelled = cancelled.map(|(index, ..)| (*index, Asked::Cancel, usize::MAX));
-    let submitted = (!is_scheduled(calls)).then_some((created, Asked::Submit, told.refused.is_there));
+    let cancelled = cancelled.map(|(index, ..)| (*index, Request::Cancel, usize::MAX));
+    let submitted = (!is_scheduled(calls)).then_some((created, Request::Submit, told.refused.is_there));
     for (index, wanted, before) in cancelled.chain(submitted) {
-        let might = |made: &Made<'_>| {
+        let might = |made: &Operation<'_>| {
             is_kind(made.asked, wanted) && may_have_done(made) && made.known < index && made.invoked < before
         };
         if !calls.iter().any(might) {
@@ -74,25 +75,25 @@ pub(super) fn check(evidence: &Evidence, graph: &str, calls: &[Made<'_>]) -> Res
     Ok(())
 }
 
-fn is_retried(calls: &[Made<'_>]) -> bool {
-    calls.iter().any(|made| matches!(made.asked, Asked::Retry(_)) && may_have_done(made))
+fn is_retried(calls: &[Operation<'_>]) -> bool {
+    calls.iter().any(|made| matches!(made.asked, Request::Retry(_)) && may_have_done(made))
 }
 
-fn may_have_done(made: &Made<'_>) -> bool {
-    matches!(made.said, Said::Shown { .. } | Said::Nothing { may_count: true })
+fn may_have_done(made: &Operation<'_>) -> bool {
+    matches!(made.said, Response::Shown { .. } | Response::Nothing { may_count: true })
 }
 
-fn is_kind(asked: Asked, wanted: Asked) -> bool {
-    asked == wanted || (wanted == Asked::Submit && asked == Asked::SubmitOther)
+fn is_kind(asked: Request, wanted: Request) -> bool {
+    asked == wanted || (wanted == Request::Submit && asked == Request::SubmitOther)
 }
 
 /// Checks that all responses show the same graph, and that at most one reports it as new.
-fn one_graph_under_one_id(calls: &[Made<'_>]) -> Result<(), String> {
-    let (mut first, mut maker): (Option<&Made<'_>>, Option<&Made<'_>>) = (None, None);
+fn one_graph_under_one_id(calls: &[Operation<'_>]) -> Result<(), String> {
+    let (mut first, mut maker): (Option<&Operation<'_>>, Option<&Operation<'_>>) = (None, None);
     for made in calls {
-        let Said::Shown { graph, new, .. } = made.said else { continue };
+        let Response::Shown { graph, new, .. } = made.said else { continue };
         let known = *first.get_or_insert(made);
-        if let Said::Shown { graph: other, .. } = known.said
+        if let Response::Shown { graph: other, .. } = known.said
             && (other.number, &other.digest) != (graph.number, &graph.digest)
         {
             return Err(format!("{} was shown another graph than {}", named(made), named(known)));
@@ -114,10 +115,11 @@ struct Refused {
 }
 
 impl Refused {
-    fn of(calls: &[Made<'_>]) -> Self {
+    fn of(calls: &[Operation<'_>]) -> Self {
         let first = |is_cancel| {
-            let refused =
-                calls.iter().filter(|made| made.said == Said::Conflict && (made.asked == Asked::Cancel) == is_cancel);
+            let refused = calls
+                .iter()
+                .filter(|made| made.said == Response::Conflict && (made.asked == Request::Cancel) == is_cancel);
             refused.map(|made| made.returned).min().unwrap_or(usize::MAX)
         };
         let has_ended = first(true);
@@ -126,7 +128,7 @@ impl Refused {
 }
 
 /// What the log and the other operations establish about a graph.
-struct Told<'a> {
+struct Established<'a> {
     created: u64,
     timeline: &'a Timeline<'a>,
     evidence: &'a Evidence,
@@ -136,38 +138,38 @@ struct Told<'a> {
     is_retried: bool,
 }
 
-impl Told<'_> {
+impl Established<'_> {
     /// Checks one response against these facts.
-    fn fits(&self, made: &Made<'_>) -> Result<(), String> {
+    fn fits(&self, made: &Operation<'_>) -> Result<(), String> {
         let created = self.created;
         let was_known = created <= made.known || self.refused.is_there < made.invoked;
         let why = match (made.asked, made.said) {
-            (_, Said::Nothing { .. }) | (Asked::ReadStale, Said::NotFound | Said::Conflict) => None,
-            (_, Said::NotFound) => {
+            (_, Response::Nothing { .. }) | (Request::ReadStale, Response::NotFound | Response::Conflict) => None,
+            (_, Response::NotFound) => {
                 was_known.then(|| format!("it was not there; it was made at index {created}, and somebody knew that"))
             }
-            (Asked::Cancel, Said::Conflict) if !self.is_retried => {
+            (Request::Cancel, Response::Conflict) if !self.is_retried => {
                 let cancelled = self.timeline.iter().find(|(_, state, _)| *state == CANCELLED);
                 cancelled.map(|(index, ..)| format!("it had ended by itself; it was cancelled at index {index}"))
             }
-            (Asked::Read, Said::Conflict) => Some("it could not be read for what it is".to_owned()),
-            (Asked::Submit, Said::Conflict) if !self.has_other => {
+            (Request::Read, Response::Conflict) => Some("it could not be read for what it is".to_owned()),
+            (Request::Submit, Response::Conflict) if !self.has_other => {
                 Some("another graph stands under its id; nobody had asked for another one".to_owned())
             }
-            (_, Said::Conflict) => None,
-            (_, Said::Shown { index, .. }) if index < created => {
+            (_, Response::Conflict) => None,
+            (_, Response::Shown { index, .. }) if index < created => {
                 Some(format!("it was there at index {index}; it was made at index {created}"))
             }
-            (Asked::Submit | Asked::SubmitOther, Said::Shown { new: true, .. }) if was_known => {
+            (Request::Submit | Request::SubmitOther, Response::Shown { new: true, .. }) if was_known => {
                 Some(format!("it was new; it was made at index {created}, and somebody knew that"))
             }
-            (_, Said::Shown { graph, index, .. }) => self.differs(made, (&graph.state, graph.finished), index),
+            (_, Response::Shown { graph, index, .. }) => self.differs(made, (&graph.state, graph.finished), index),
         };
         why.map_or(Ok(()), |why| Err(format!("{} was told that {why}", named(made))))
     }
 
     /// Describes how the state shown at `index` contradicts the log or an earlier refusal, if it does.
-    fn differs(&self, made: &Made<'_>, shown: (&str, bool), index: u64) -> Option<String> {
+    fn differs(&self, made: &Operation<'_>, shown: (&str, bool), index: u64) -> Option<String> {
         if !self.evidence.log.coverage.has_all(self.created, index) {
             return None;
         }
@@ -177,7 +179,7 @@ impl Told<'_> {
             return Some(format!("{says}; it was {state} (finished: {finished}) from index {changed} on"));
         }
         let has_not_ended = matches!(*state, "running" | "paused" | CANCELLED);
-        let refused = !self.is_retried && made.asked != Asked::ReadStale && self.refused.has_ended < made.invoked;
+        let refused = !self.is_retried && made.asked != Request::ReadStale && self.refused.has_ended < made.invoked;
         (refused && has_not_ended).then(|| format!("{says}; a cancellation had been refused, because it had ended"))
     }
 }
@@ -187,6 +189,6 @@ fn timeline<'a>(evidence: &'a Evidence, graph: &str) -> Timeline<'a> {
     events.filter_map(|(index, event)| Some((index, event.state.as_deref()?, event.finished?))).collect()
 }
 
-fn named(made: &Made<'_>) -> String {
+fn named(made: &Operation<'_>) -> String {
     format!("{} of {} at queen-{}", made.op.call, made.op.client, made.op.queen)
 }

@@ -7,7 +7,7 @@ use antfarm_storage::{Disk, JournalFile, StorageError};
 
 use crate::crash_states::contents::Contents;
 use crate::crash_states::damage::DamageClass;
-use crate::crash_states::subject::{FOLDER, Notes, Refusal, Subject};
+use crate::crash_states::subject::{FOLDER, Refusal, Subject, WorkloadDisk};
 use crate::crash_states::subjects::payload;
 
 /// The journal file. A missing journal is not tested here, because a forager detects that through its epoch file.
@@ -31,7 +31,7 @@ pub(crate) fn path() -> PathBuf {
     Path::new(FOLDER).join("journal")
 }
 
-fn work(notes: &Notes<'_>) -> Result<Vec<Contents>, StorageError> {
+fn work(notes: &WorkloadDisk<'_>) -> Result<Vec<Contents>, StorageError> {
     let mut records: Vec<Vec<u8>> = Vec::new();
     let mut history = vec![contents(&records)];
     let (mut journal, _) = JournalFile::open(Arc::clone(&notes.disk), &path())?;

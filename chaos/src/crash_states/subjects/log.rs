@@ -12,7 +12,7 @@ use crate::crash_states::recorder::Recorder;
 use crate::crash_states::subjects::payload;
 
 /// The timeout for an acknowledgement. It is far longer than any disk needs.
-const PATIENCE: Duration = Duration::from_mins(1);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 /// One call to an engine.
 #[derive(Debug, Clone)]
@@ -113,7 +113,7 @@ pub(crate) fn work(
             }
             engine.write_queued();
             for answer in answers {
-                answer.recv_timeout(PATIENCE).expect("a disk is not that slow")?;
+                answer.recv_timeout(TIMEOUT).expect("a disk is not that slow")?;
             }
         }
     }

@@ -7,7 +7,7 @@ use antfarm_storage::{Disk, QueuedEngine, SegmentEngine, StorageError};
 
 use crate::crash_states::contents::{self, Contents};
 use crate::crash_states::damage::DamageClass;
-use crate::crash_states::subject::{FOLDER, Notes, Refusal, Subject};
+use crate::crash_states::subject::{FOLDER, Refusal, Subject, WorkloadDisk};
 use crate::crash_states::subjects::log;
 
 /// Every engine operation, across several segments.
@@ -27,11 +27,11 @@ fn engine(disk: &Arc<dyn Disk>) -> Result<QueuedEngine, StorageError> {
     SegmentEngine::open_by_hand(Arc::clone(disk), &folder(), SEGMENT_BYTES)
 }
 
-fn work_varied(notes: &Notes<'_>) -> Result<Vec<Contents>, StorageError> {
+fn work_varied(notes: &WorkloadDisk<'_>) -> Result<Vec<Contents>, StorageError> {
     log::work(notes.recorder, log::varied(), &|| engine(&notes.disk))
 }
 
-fn work_long(notes: &Notes<'_>) -> Result<Vec<Contents>, StorageError> {
+fn work_long(notes: &WorkloadDisk<'_>) -> Result<Vec<Contents>, StorageError> {
     log::work(notes.recorder, log::long(), &|| engine(&notes.disk))
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use antfarm_storage::{Disk, StorageError, write_atomically};
 
 use crate::crash_states::contents::Contents;
-use crate::crash_states::subject::{FOLDER, Notes, Refusal, Subject};
+use crate::crash_states::subject::{FOLDER, Refusal, Subject, WorkloadDisk};
 
 /// The number of times that the file is replaced.
 const WRITES: usize = 4;
@@ -18,7 +18,7 @@ fn path() -> PathBuf {
     Path::new(FOLDER).join("small")
 }
 
-fn work(notes: &Notes<'_>) -> Result<Vec<Contents>, StorageError> {
+fn work(notes: &WorkloadDisk<'_>) -> Result<Vec<Contents>, StorageError> {
     let mut history = vec![Contents::new()];
     for step in 1..=WRITES {
         let content = vec![u8::try_from(step).unwrap_or(u8::MAX); 5 + step * 700];

@@ -7,7 +7,7 @@ use antfarm_storage::{Disk, SnapshotFiles, StorageError};
 
 use crate::crash_states::contents::Contents;
 use crate::crash_states::damage::DamageClass;
-use crate::crash_states::subject::{FOLDER, Notes, Refusal, Subject};
+use crate::crash_states::subject::{FOLDER, Refusal, Subject, WorkloadDisk};
 use crate::crash_states::subjects::payload;
 
 /// The snapshot files. A missing snapshot is not tested here, because a queen detects that through its purged log.
@@ -25,7 +25,7 @@ fn folder() -> PathBuf {
     Path::new(FOLDER).join("snapshots")
 }
 
-fn work(notes: &Notes<'_>) -> Result<Vec<Contents>, StorageError> {
+fn work(notes: &WorkloadDisk<'_>) -> Result<Vec<Contents>, StorageError> {
     let mut history = vec![Contents::new()];
     let mut files = SnapshotFiles::open(Arc::clone(&notes.disk), &folder())?;
     for (step, (index, size)) in (1..).zip(SAVED) {

@@ -6,7 +6,7 @@ use super::{
     sync,
 };
 use crate::history::FaultKind as Kind;
-use crate::real::means::Means;
+use crate::real::capability::Capability;
 use Overlap::{Network, Never, Process};
 
 /// One way to break a cluster.
@@ -14,7 +14,7 @@ use Overlap::{Network, Never, Process};
 pub(in crate::real) struct Fault {
     pub(super) name: &'static str,
     pub(in crate::real) kind: Kind,
-    pub(in crate::real) means: &'static [Means],
+    pub(in crate::real) capabilities: &'static [Capability],
     pub(super) overlap: Overlap,
     /// Applies the fault, holds it, and undoes it.
     pub(super) inject: fn(&mut Injection<'_>) -> Confirmation,
@@ -32,17 +32,17 @@ pub(super) enum Overlap {
 const fn fault(
     name: &'static str,
     kind: Kind,
-    means: &'static [Means],
+    capabilities: &'static [Capability],
     overlap: Overlap,
     inject: fn(&mut Injection<'_>) -> Confirmation,
 ) -> Fault {
-    Fault { name, kind, means, overlap, inject }
+    Fault { name, kind, capabilities, overlap, inject }
 }
 
-const HOSTS: &[Means] = &[Means::Hosts];
-const SOCKETS: &[Means] = &[Means::SocketDestruction];
-const SYNCS: &[Means] = &[Means::SyncDelay];
-const FUSE: &[Means] = &[Means::Fuse];
+const HOSTS: &[Capability] = &[Capability::Hosts];
+const SOCKETS: &[Capability] = &[Capability::SocketDestruction];
+const SYNCS: &[Capability] = &[Capability::SyncDelay];
+const FUSE: &[Capability] = &[Capability::Fuse];
 
 pub(in crate::real) const KILL: Fault = fault("kill", Kind::Kill, &[], Process, kill::kill);
 pub(in crate::real) const STOP: Fault = fault("stop", Kind::Stop, &[], Process, stop::stop);
@@ -51,10 +51,11 @@ pub(in crate::real) const CUT: Fault = fault("cut between", Kind::Partition, HOS
 pub(in crate::real) const MUTE: Fault = fault("mute", Kind::OneWay, HOSTS, Network, partition::mute);
 pub(in crate::real) const DEAFEN: Fault = fault("deafen", Kind::OneWay, HOSTS, Network, partition::deafen);
 pub(in crate::real) const FLAP: Fault = fault("flap links of", Kind::Flapping, HOSTS, Network, partition::flap);
-pub(in crate::real) const DELAY: Fault = fault("delay", Kind::Delay, &[Means::PacketQueue], Network, link::delay);
-pub(in crate::real) const LOSS: Fault = fault("drop packets of", Kind::Loss, &[Means::RandomDrop], Network, link::lose);
+pub(in crate::real) const DELAY: Fault = fault("delay", Kind::Delay, &[Capability::PacketQueue], Network, link::delay);
+pub(in crate::real) const LOSS: Fault =
+    fault("drop packets of", Kind::Loss, &[Capability::RandomDrop], Network, link::lose);
 pub(in crate::real) const THROTTLE: Fault =
-    fault("limit bandwidth of", Kind::Bandwidth, &[Means::TrafficShaper], Network, link::throttle);
+    fault("limit bandwidth of", Kind::Bandwidth, &[Capability::TrafficShaper], Network, link::throttle);
 pub(in crate::real) const HALF_OPEN: Fault =
     fault("forget connections of", Kind::HalfOpen, SOCKETS, Never, connections::forget);
 pub(in crate::real) const STORM: Fault = fault("storm", Kind::ReconnectStorm, SOCKETS, Network, connections::storm);
@@ -65,13 +66,13 @@ pub(in crate::real) const FILL_DISK: Fault = fault("fill disk of", Kind::DiskFul
 pub(in crate::real) const EXHAUST_DISK: Fault =
     fault("exhaust disk of", Kind::DiskFull, FUSE, Never, disk_failure::exhaust);
 pub(in crate::real) const POWER_LOSS: Fault =
-    fault("cut power of", Kind::PowerLoss, &[Means::Fuse, Means::SyncDelay], Process, power::cut);
+    fault("cut power of", Kind::PowerLoss, &[Capability::Fuse, Capability::SyncDelay], Process, power::cut);
 pub(in crate::real) const DAMAGE: Fault = fault("damage data of", Kind::Damage, &[], Never, damage::damage);
 pub(in crate::real) const ROLLBACK: Fault = fault("roll back", Kind::Rollback, &[], Never, rollback::roll_back);
 pub(in crate::real) const STEP_CLOCK: Fault =
-    fault("step clock of", Kind::ClockJump, &[Means::ClockOffset], Process, clock::step);
+    fault("step clock of", Kind::ClockJump, &[Capability::ClockOffset], Process, clock::step);
 pub(in crate::real) const STARVE: Fault =
-    fault("starve", Kind::CpuStarvation, &[Means::CpuQuota], Process, cpu::starve);
+    fault("starve", Kind::CpuStarvation, &[Capability::CpuQuota], Process, cpu::starve);
 pub(in crate::real) const REPLACE: Fault = fault("replace", Kind::Membership, &[], Never, membership::replace);
 pub(in crate::real) const RECONFIGURE: Fault =
     fault("reconfigure", Kind::Reconfiguration, &[], Never, settings::reconfigure);

@@ -7,14 +7,14 @@ use std::time::{Duration, Instant};
 use antfarm_testkit::Hosts;
 use anyhow::Context;
 
-use crate::history::{DiskStep, Goal, Scribe, What};
+use crate::history::{DiskStep, Goal, RecordWriter, What};
 use crate::random::Random;
 use crate::real::closing::goal;
 use crate::real::cluster::{Cluster, queen_id};
-use crate::real::field::Field;
+use crate::real::harness::Harness;
 
 /// How long a fault is extended while it has had no measurable effect. The other fault of a pair can hide it.
-const EFFECT_WITHIN: Duration = Duration::from_secs(30);
+const EFFECT_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -23,9 +23,9 @@ pub(super) type Confirmation = anyhow::Result<Option<String>>;
 
 /// The context passed to a fault's `inject` function.
 pub(super) struct Injection<'a> {
-    pub(super) field: &'a Field<'a>,
+    pub(super) harness: &'a Harness<'a>,
     pub(super) cluster: &'a Cluster,
-    pub(super) scribe: Scribe<'a>,
+    pub(super) records: RecordWriter<'a>,
     /// The fault's sequence number within the run, from 1.
     pub(super) number: u64,
     /// Process names; never empty.
@@ -35,9 +35,15 @@ pub(super) struct Injection<'a> {
 }
 
 impl<'a> Injection<'a> {
-    pub(super) fn new(field: &'a Field<'a>, number: u64, victims: Vec<String>, hold: Duration, random: Random) -> Self {
-        let scribe = field.recorder.scribe(format!("fault-{number}"));
-        Self { field, cluster: field.cluster, scribe, number, victims, hold, random }
+    pub(super) fn new(
+        harness: &'a Harness<'a>,
+        number: u64,
+        victims: Vec<String>,
+        hold: Duration,
+        random: Random,
+    ) -> Self {
+        let records = harness.recorder.writer(format!("fault-{number}"));
+        Self { harness, cluster: harness.cluster, records, number, victims, hold, random }
     }
 
     /// The first victim.
@@ -76,21 +82,21 @@ impl<'a> Injection<'a> {
 
     pub(super) fn record_crash(&mut self, name: &str, status: ExitStatus) -> anyhow::Result<()> {
         let life = self.cluster.process(name)?.life();
-        self.scribe.write(What::Died { process: name.to_owned(), life, status: status.to_string() });
+        self.records.write(What::Died { process: name.to_owned(), life, status: status.to_string() });
         Ok(())
     }
 
     /// Records what happens to the first victim's disk.
     pub(super) fn record_disk(&mut self, step: DiskStep) -> anyhow::Result<()> {
         let queen = self.queen()?;
-        self.scribe.write(What::Disk { queen, life: self.cluster.life_of_queen(queen), step });
+        self.records.write(What::Disk { queen, life: self.cluster.life_of_queen(queen), step });
         Ok(())
     }
 
     /// Waits for something that the product must do, and records how long it took for the goal's checker.
     pub(super) fn expect<T>(&mut self, expected: Goal, mut look: impl FnMut() -> anyhow::Result<T>) -> Option<T> {
         let mut seen = None;
-        goal(&mut self.scribe, expected, Instant::now(), || look().map(|value| seen = Some(value)));
+        goal(&mut self.records, expected, Instant::now(), || look().map(|value| seen = Some(value)));
         seen
     }
 
@@ -113,7 +119,7 @@ impl<'a> Injection<'a> {
 
 /// Polls until `count` is positive and returns it, or `None` if the fault has no effect in time.
 pub(super) fn await_effect(mut count: impl FnMut() -> anyhow::Result<u64>) -> anyhow::Result<Option<u64>> {
-    let until = Instant::now() + EFFECT_WITHIN;
+    let until = Instant::now() + EFFECT_TIMEOUT;
     loop {
         match count()? {
             0 if Instant::now() < until => sleep(POLL_INTERVAL),

@@ -12,27 +12,27 @@ use super::injection::{Confirmation, Injection};
 use super::status::cluster_status;
 use crate::history::{Goal, Membership, What};
 use crate::real::cluster::queen_name;
-use crate::real::field::PATIENCE;
+use crate::real::harness::TIMEOUT;
 use crate::real::watch::voters;
 
 pub(super) fn replace(injection: &mut Injection<'_>) -> Confirmation {
     let (old, new) = (injection.queen()?, injection.cluster.spare().context("no spare queen is left")?);
-    injection.field.voters_stable_from.store(u64::MAX, Ordering::Release);
+    injection.harness.voters_stable_from.store(u64::MAX, Ordering::Release);
     let index = if injection.random.percent(50) {
         remove(injection, old)?.map_or(Ok(None), |_| add(injection, new))?
     } else {
         add(injection, new)?.map_or(Ok(None), |_| remove(injection, old))?
     };
     let Some(index) = index else { return Ok(None) };
-    injection.field.voters_stable_from.store(index, Ordering::Release);
-    injection.scribe.write(What::Replaced { queen: old, successor: new });
+    injection.harness.voters_stable_from.store(index, Ordering::Release);
+    injection.records.write(What::Replaced { queen: old, successor: new });
     Ok(Some(format!("all members show the voters {:?} at index {index}", injection.cluster.queens())))
 }
 
 fn add(injection: &mut Injection<'_>, new: u16) -> anyhow::Result<Option<u64>> {
     let (cluster, mut members) = (injection.cluster, injection.cluster.queens());
     cluster.start(&queen_name(new))?;
-    let api = cluster.http(injection.choose(&members)).within(PATIENCE);
+    let api = cluster.http(injection.choose(&members)).within(TIMEOUT);
     let learner = json!({"id": new, "http": cluster.network.http(new), "raft": cluster.network.raft(new)});
     for request in [learner, json!({"id": new, "voter": true})] {
         if injection.expect(Goal::Maintenance, || api.post("/v1/cluster/members", &request.to_string())?.ok()).is_none()
@@ -48,7 +48,7 @@ fn add(injection: &mut Injection<'_>, new: u16) -> anyhow::Result<Option<u64>> {
 fn remove(injection: &mut Injection<'_>, old: u16) -> anyhow::Result<Option<u64>> {
     let mut members = injection.cluster.queens();
     members.retain(|queen| *queen != old);
-    let api = injection.cluster.http(injection.choose(&members)).within(PATIENCE);
+    let api = injection.cluster.http(injection.choose(&members)).within(TIMEOUT);
     let removed = injection.expect(Goal::Maintenance, || {
         let answer = api.delete(&format!("/v1/cluster/members/{old}"))?;
         // An earlier request with an unknown outcome may have removed it.
@@ -75,7 +75,7 @@ fn await_voters(injection: &mut Injection<'_>, members: Vec<u16>) -> Option<u64>
     })?;
     for queen in &expected {
         let membership = Membership { index, voters: vec![expected.clone()] };
-        injection.scribe.write(What::Members { queen: *queen, membership });
+        injection.records.write(What::Members { queen: *queen, membership });
     }
     Some(index)
 }

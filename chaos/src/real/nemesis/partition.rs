@@ -14,8 +14,8 @@ use super::injection::{Confirmation, Injection, await_effect};
 type Links = Vec<(String, String)>;
 
 /// The minimum and maximum time for which a flapping link stays up or down.
-const LEAST_FLAP: Duration = Duration::from_millis(50);
-const MOST_FLAP: Duration = Duration::from_millis(600);
+const MIN_FLAP: Duration = Duration::from_millis(50);
+const MAX_FLAP: Duration = Duration::from_millis(600);
 
 /// Cuts the first two victims from each other.
 pub(super) fn cut(injection: &mut Injection<'_>) -> Confirmation {
@@ -46,9 +46,9 @@ pub(super) fn flap(injection: &mut Injection<'_>) -> Confirmation {
     let (hosts, links, until) = (injection.hosts()?, outer_links(injection), Instant::now() + injection.hold);
     while Instant::now() < until {
         cut_all(hosts, &links);
-        sleep(between(LEAST_FLAP, MOST_FLAP, &mut injection.random));
+        sleep(between(MIN_FLAP, MAX_FLAP, &mut injection.random));
         hosts.heal();
-        sleep(between(LEAST_FLAP, MOST_FLAP, &mut injection.random));
+        sleep(between(MIN_FLAP, MAX_FLAP, &mut injection.random));
     }
     hold(injection, &links, Duration::ZERO)
 }

@@ -72,5 +72,5 @@ fn others_have_everything(injection: &Injection<'_>, leader: QueenStatus) -> any
     let same_term = |queen: &u16| cluster.status(*queen).is_some_and(|status| status.epoch == leader.epoch);
     Ok(await_effect(|| Ok(have_applied().into()))?.is_some()
         && others.iter().all(same_term)
-        && linearizable(injection.field, "/v1/graphs?limit=1").is_ok())
+        && linearizable(injection.harness, "/v1/graphs?limit=1").is_ok())
 }

@@ -4,12 +4,12 @@ use anyhow::{Context, ensure};
 use serde_json::Value;
 
 use crate::real::cluster::Cluster;
-use crate::real::field::PATIENCE;
+use crate::real::harness::TIMEOUT;
 
 /// Succeeds if every member has a leader and has caught up.
 pub(super) fn all_ready(cluster: &Cluster) -> anyhow::Result<()> {
     cluster.queens().into_iter().try_for_each(|queen| {
-        let answer = cluster.http(queen).within(PATIENCE).get("/readyz")?;
+        let answer = cluster.http(queen).within(TIMEOUT).get("/readyz")?;
         ensure!(answer.status == 200, "queen-{queen} is not ready: {}", answer.body);
         Ok(())
     })
@@ -17,7 +17,7 @@ pub(super) fn all_ready(cluster: &Cluster) -> anyhow::Result<()> {
 
 /// The cluster status as one queen sees it.
 pub(super) fn cluster_status(cluster: &Cluster, queen: u16) -> anyhow::Result<Value> {
-    cluster.http(queen).within(PATIENCE).get("/v1/cluster?consistency=stale")?.ok()
+    cluster.http(queen).within(TIMEOUT).get("/v1/cluster?consistency=stale")?.ok()
 }
 
 /// Whether a cluster status shows an alarm about a member.

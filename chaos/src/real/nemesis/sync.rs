@@ -28,10 +28,10 @@ pub(super) fn stall(injection: &mut Injection<'_>) -> Confirmation {
     if stalled.is_some() {
         let began = Instant::now();
         injection.record_disk(DiskStep::Stalled)?;
-        let (field, other) = (injection.field, injection.cluster.queen_after(injection.queen()?));
+        let (harness, other) = (injection.harness, injection.cluster.queen_after(injection.queen()?));
         let id = format!("during-fault-{}", injection.number);
-        let (graph, mut client) = (fresh_graph(&id), field.recorder.scribe(id));
-        injection.expect(Goal::ServesAgain, || submit(field, &mut client, other, &graph));
+        let (graph, mut client) = (fresh_graph(&id), harness.recorder.writer(id));
+        injection.expect(Goal::ServesAgain, || submit(harness, &mut client, other, &graph));
         std::thread::sleep(STALL_DURATION.saturating_sub(began.elapsed()));
         injection.record_disk(DiskStep::Resumed)?;
     }

@@ -4,20 +4,20 @@ use std::time::{Duration, Instant};
 
 use antfarm_testkit::{Events, NoEvents};
 
-use crate::history::{Event, Scribe, What};
-use crate::real::field::Field;
+use crate::history::{Event, RecordWriter, What};
+use crate::real::harness::Harness;
 
 /// The read timeout. A live stream sends a keep-alive every 5 s.
-const SILENT_FOR: Duration = Duration::from_secs(7);
+const READ_TIMEOUT: Duration = Duration::from_secs(7);
 
 /// The interval between connection attempts.
-const TRY_EVERY: Duration = Duration::from_millis(100);
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// If no queen can serve the next events for this long, the reader records a gap and skips them.
 const GONE_AFTER: Duration = Duration::from_secs(4);
 
 /// A reader's position in the event stream.
-struct Place {
+struct Position {
     queen: u16,
     after: u64,
     /// When queens began to refuse this position, and the lowest index after which one offered to resume.
@@ -25,36 +25,36 @@ struct Place {
 }
 
 /// Reads events until the run closes, starting at the queen whose id is `number`.
-pub(in crate::real) fn read_events(field: &Field<'_>, number: u16) {
-    let mut scribe = field.recorder.scribe(format!("watch-{number}"));
-    let mut place = Place { queen: number, after: 0, refused: None };
-    while field.is_open() {
-        let http = field.cluster.http(place.queen).within(SILENT_FOR);
+pub(in crate::real) fn read_events(harness: &Harness<'_>, number: u16) {
+    let mut records = harness.recorder.writer(format!("watch-{number}"));
+    let mut place = Position { queen: number, after: 0, refused: None };
+    while harness.is_open() {
+        let http = harness.cluster.http(place.queen).within(READ_TIMEOUT);
         match Events::after(http, place.after) {
             Ok(events) => {
-                scribe.write(What::Stream { queen: place.queen, after: place.after });
+                records.write(What::Stream { queen: place.queen, after: place.after });
                 place.refused = None;
-                place.after = read_stream(field, &mut scribe, events, place.after);
+                place.after = read_stream(harness, &mut records, events, place.after);
             }
             Err(error) => {
                 if let Some(oldest) = error.downcast_ref::<NoEvents>().and_then(oldest) {
-                    place.refuse(oldest, &mut scribe);
+                    place.refuse(oldest, &mut records);
                 }
-                std::thread::sleep(TRY_EVERY);
+                std::thread::sleep(RETRY_INTERVAL);
             }
         }
-        place.queen = field.cluster.queen_after(place.queen);
+        place.queen = harness.cluster.queen_after(place.queen);
     }
 }
 
-impl Place {
+impl Position {
     /// Notes that a queen has events only after `oldest`. After `GONE_AFTER`, skips to the lowest such index.
-    fn refuse(&mut self, oldest: u64, scribe: &mut Scribe<'_>) {
+    fn refuse(&mut self, oldest: u64, records: &mut RecordWriter<'_>) {
         let (since, least) = *self.refused.get_or_insert((Instant::now(), oldest));
         let least = least.min(oldest);
         self.refused = Some((since, least));
         if since.elapsed() > GONE_AFTER {
-            scribe.write(What::Gap { after: self.after, resumed_after: least });
+            records.write(What::Gap { after: self.after, resumed_after: least });
             self.after = least;
             self.refused = None;
         }
@@ -62,23 +62,23 @@ impl Place {
 }
 
 /// Records a stream's entries until it ends. Returns the index to resume after, so a partial entry is read again.
-fn read_stream(field: &Field<'_>, scribe: &mut Scribe<'_>, mut stream: Events, after: u64) -> u64 {
+fn read_stream(harness: &Harness<'_>, records: &mut RecordWriter<'_>, mut stream: Events, after: u64) -> u64 {
     let mut entry = Vec::new();
     let mut upto = after;
-    while field.is_open() {
+    while harness.is_open() {
         let Ok(document) = stream.next_event() else { break };
         let Some(index) = document["index"].as_u64() else { break };
         let Ok(event) = serde_json::from_value::<Event>(document) else { break };
         entry.push(event);
         if stream.last_id() == index {
-            scribe.write(What::Entry { index, events: std::mem::take(&mut entry) });
+            records.write(What::Entry { index, events: std::mem::take(&mut entry) });
             upto = index;
         }
     }
     if entry.is_empty() && stream.last_id() > upto {
         upto = stream.last_id();
     }
-    scribe.write(What::Read { upto });
+    records.write(What::Read { upto });
     upto
 }
 

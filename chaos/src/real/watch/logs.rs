@@ -2,47 +2,47 @@
 
 use std::fs;
 
-use crate::history::{Scribe, What};
+use crate::history::{RecordWriter, What};
 use crate::real::cluster::{Cluster, queen_id};
 
 /// A queen logs this when it becomes leader.
 const LEADS: &str = "became leader epoch=";
 
 /// A queen logs this when it loses leadership for any reason.
-const LEAVES: &str = "lost leadership";
+const STEPS_DOWN: &str = "lost leadership";
 
 /// A forager logs this when it learns of a new epoch.
-const LEARNT: &str = "new leader epoch=";
+const LEARNED: &str = "new leader epoch=";
 
 /// A leader logs this, followed by the member's id, when a follower has lost entries.
 const REGRESSED: &str = "replicating them again member=";
 
 /// Reads every log file of every process, and records the matching lines in the history.
-pub(in crate::real) fn read_logs(cluster: &Cluster, scribe: &mut Scribe<'_>) {
+pub(in crate::real) fn read_logs(cluster: &Cluster, records: &mut RecordWriter<'_>) {
     for process in cluster.processes() {
         for life in 1..=process.life() {
             let text = String::from_utf8_lossy(&fs::read(process.log(life)).unwrap_or_default()).into_owned();
             let mut office = None;
             for line in text.lines() {
-                if let (Some(epoch), Some(queen)) = (number_behind(line, LEADS), queen_id(process.name())) {
+                if let (Some(epoch), Some(queen)) = (number_after(line, LEADS), queen_id(process.name())) {
                     office = Some((queen, epoch));
-                    scribe.write(What::Leads { queen, life, epoch });
+                    records.write(What::Leads { queen, life, epoch });
                 }
-                if let Some((queen, epoch)) = office.take_if(|_| line.contains(LEAVES)) {
-                    scribe.write(What::Leaves { queen, life, epoch });
+                if let Some((queen, epoch)) = office.take_if(|_| line.contains(STEPS_DOWN)) {
+                    records.write(What::Leaves { queen, life, epoch });
                 }
-                if let Some(queen) = number_behind(line, REGRESSED).and_then(|id| u16::try_from(id).ok()) {
-                    scribe.write(What::Regressed { queen });
+                if let Some(queen) = number_after(line, REGRESSED).and_then(|id| u16::try_from(id).ok()) {
+                    records.write(What::Regressed { queen });
                 }
-                if let Some(epoch) = number_behind(line, LEARNT) {
-                    scribe.write(What::Learnt { forager: process.name().to_owned(), life, epoch });
+                if let Some(epoch) = number_after(line, LEARNED) {
+                    records.write(What::Learnt { forager: process.name().to_owned(), life, epoch });
                 }
             }
         }
     }
 }
 
-fn number_behind(line: &str, mark: &str) -> Option<u64> {
+fn number_after(line: &str, mark: &str) -> Option<u64> {
     let (_, behind) = line.split_once(mark)?;
     behind.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
 }

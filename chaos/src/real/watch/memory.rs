@@ -3,21 +3,21 @@
 use std::time::Duration;
 
 use crate::history::What;
-use crate::real::field::Field;
+use crate::real::harness::Harness;
 
 /// The interval between samples.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Records samples until the run closes.
-pub(in crate::real) fn watch_memory(field: &Field<'_>) {
-    let mut scribe = field.recorder.scribe("memory");
-    while field.is_open() {
-        for process in field.cluster.processes() {
+pub(in crate::real) fn watch_memory(harness: &Harness<'_>) {
+    let mut records = harness.recorder.writer("memory");
+    while harness.is_open() {
+        for process in harness.cluster.processes() {
             let life = process.life();
             if let Some(kib) = process.memory_kib().filter(|_| life == process.life()) {
-                scribe.write(What::Memory { process: process.name().to_owned(), life, kib });
+                records.write(What::Memory { process: process.name().to_owned(), life, kib });
             }
         }
-        std::thread::sleep(LOOK_EVERY);
+        std::thread::sleep(POLL_INTERVAL);
     }
 }

@@ -6,37 +6,37 @@ use serde_json::Value;
 
 use super::poll::ready_foragers;
 use crate::history::What;
-use crate::real::field::{Field, PATIENCE};
+use crate::real::harness::{Harness, TIMEOUT};
 
 /// The interval between polls.
-const LOOK_EVERY: Duration = Duration::from_millis(300);
+const POLL_INTERVAL: Duration = Duration::from_millis(300);
 
 /// Polls until the run closes.
-pub(in crate::real) fn watch_waits(field: &Field<'_>) {
-    let mut scribe = field.recorder.scribe("waits");
-    while field.is_open() {
-        if let Some(waits) = field.cluster.queens().into_iter().find_map(|queen| explained(field, queen)) {
-            scribe.write(waits);
+pub(in crate::real) fn watch_waits(harness: &Harness<'_>) {
+    let mut records = harness.recorder.writer("waits");
+    while harness.is_open() {
+        if let Some(waits) = harness.cluster.queens().into_iter().find_map(|queen| explained(harness, queen)) {
+            records.write(waits);
         }
-        std::thread::sleep(LOOK_EVERY);
+        std::thread::sleep(POLL_INTERVAL);
     }
 }
 
 /// Explains the first ready node of a running graph, if no forager is ready both before and after the request.
-fn explained(field: &Field<'_>, queen: u16) -> Option<What> {
-    (ready_foragers(field, queen)? == 0).then_some(())?;
-    let graphs = get(field, queen, "/v1/graphs?state=running&limit=20")?;
+fn explained(harness: &Harness<'_>, queen: u16) -> Option<What> {
+    (ready_foragers(harness, queen)? == 0).then_some(())?;
+    let graphs = get(harness, queen, "/v1/graphs?state=running&limit=20")?;
     let waits = graphs["graphs"].as_array()?.iter().find_map(|graph| {
         let graph = graph["id"].as_str()?;
-        let nodes = get(field, queen, &format!("/v1/graphs/{graph}/nodes?state=ready&limit=1"))?;
+        let nodes = get(harness, queen, &format!("/v1/graphs/{graph}/nodes?state=ready&limit=1"))?;
         let node = nodes["nodes"][0]["id"].as_str()?.to_owned();
-        let explained = get(field, queen, &format!("/v1/graphs/{graph}/nodes/{node}/explain"))?;
+        let explained = get(harness, queen, &format!("/v1/graphs/{graph}/nodes/{node}/explain"))?;
         let reason = explained["reason"].as_str().filter(|_| explained["state"] == "ready")?.to_owned();
         Some(What::Waits { graph: graph.to_owned(), node, reason, ready_foragers: 0 })
     })?;
-    (ready_foragers(field, queen)? == 0).then_some(waits)
+    (ready_foragers(harness, queen)? == 0).then_some(waits)
 }
 
-fn get(field: &Field<'_>, queen: u16, path: &str) -> Option<Value> {
-    field.cluster.http(queen).within(PATIENCE).get(path).ok()?.ok().ok()
+fn get(harness: &Harness<'_>, queen: u16, path: &str) -> Option<Value> {
+    harness.cluster.http(queen).within(TIMEOUT).get(path).ok()?.ok().ok()
 }

@@ -2,16 +2,16 @@
 
 use std::time::Duration;
 
-use crate::history::{Call, GraphSpec, Scribe};
+use crate::history::{Call, GraphSpec, RecordWriter};
 use crate::random::Random;
-use crate::real::field::Field;
+use crate::real::harness::Harness;
 use crate::real::workload::wall_ms;
-use crate::work::{Came, Moments, graph};
+use crate::work::{Moments, RequestOutcome, graph};
 
 /// The longest pause between a client's requests, before any slowdown.
-const MOST_PAUSE_MS: u64 = 100;
+const MAX_PAUSE_MS: u64 = 100;
 
-/// The longest pause grows by `MOST_PAUSE_MS` after this many new graphs. Otherwise a long fault would grow the state
+/// The longest pause grows by `MAX_PAUSE_MS` after this many new graphs. Otherwise a long fault would grow the state
 /// until a debug build, which checks all of it after each entry, could not catch up.
 const SLOWDOWN_EVERY: u64 = 50;
 
@@ -22,32 +22,32 @@ const TRIES: usize = 6;
 const NEW_PERCENT: u64 = 48;
 
 /// Sends requests until the faults have healed.
-pub(in crate::real) fn work(field: &Field<'_>, number: usize, guard: bool, mut random: Random) {
-    let mut scribe = field.recorder.scribe(format!("client-{number}"));
+pub(in crate::real) fn work(harness: &Harness<'_>, number: usize, guard: bool, mut random: Random) {
+    let mut records = harness.recorder.writer(format!("client-{number}"));
     let mut submitted = 0;
-    while field.has_work() {
-        let queen = field.any_queen(&mut random);
+    while harness.has_work() {
+        let queen = harness.any_queen(&mut random);
         if random.percent(NEW_PERCENT) {
             submitted += 1;
             let moments = Moments { now_ms: wall_ms(), may_wait: true };
             let graph = graph(format!("c{number}-{submitted}"), guard, moments, &mut random);
-            field.known().graphs.push(graph.clone());
-            submit(field, &mut scribe, queen, &graph);
+            harness.known().graphs.push(graph.clone());
+            submit(harness, &mut records, queen, &graph);
         } else {
-            let call = field.known().about(&mut random);
+            let call = harness.known().about(&mut random);
             if let Some(call) = call {
-                field.ask(&mut scribe, queen, &call);
+                harness.ask(&mut records, queen, &call);
             }
         }
-        std::thread::sleep(Duration::from_millis(random.below(MOST_PAUSE_MS * (1 + submitted / SLOWDOWN_EVERY))));
+        std::thread::sleep(Duration::from_millis(random.below(MAX_PAUSE_MS * (1 + submitted / SLOWDOWN_EVERY))));
     }
 }
 
 /// Resends a submission until a queen accepts or refuses it, like the client library, up to `TRIES` times.
-pub(super) fn submit(field: &Field<'_>, scribe: &mut Scribe<'_>, first: u16, graph: &GraphSpec) {
+pub(super) fn submit(harness: &Harness<'_>, records: &mut RecordWriter<'_>, first: u16, graph: &GraphSpec) {
     let call = Call::Submit { graph: graph.clone() };
-    for queen in std::iter::successors(Some(first), |queen| Some(field.cluster.queen_after(*queen))).take(TRIES) {
-        if field.ask(scribe, queen, &call) != Came::Unknown {
+    for queen in std::iter::successors(Some(first), |queen| Some(harness.cluster.queen_after(*queen))).take(TRIES) {
+        if harness.ask(records, queen, &call) != RequestOutcome::Unknown {
             return;
         }
     }

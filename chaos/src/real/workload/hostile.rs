@@ -4,21 +4,21 @@ use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
-use crate::history::{HostileEnd, Scribe, What};
+use crate::history::{HostileEnd, RecordWriter, What};
 use crate::random::Random;
-use crate::real::field::{Field, PATIENCE};
+use crate::real::harness::{Harness, TIMEOUT};
 
 /// The interval between messages.
-const SEND_EVERY: Duration = Duration::from_millis(700);
+const SEND_INTERVAL: Duration = Duration::from_millis(700);
 
 /// The connect and read timeout. If a queen has not closed the connection by then, the bytes count as ignored.
-const CLOSES_WITHIN: Duration = Duration::from_millis(400);
+const CLOSE_TIMEOUT: Duration = Duration::from_millis(400);
 
 /// The maximum number of random bytes in a message.
-const MOST_NOISE: u64 = 4_096;
+const MAX_NOISE: u64 = 4_096;
 
 /// The invalid requests, as method, path and body.
-const NONSENSE: [(&str, &str, &str); 5] = [
+const INVALID_REQUESTS: [(&str, &str, &str); 5] = [
     ("POST", "/v1/graphs", "\u{0}{\"id\": \"hostile\", \"nodes\": {{{{"),
     ("PUT", "/v1/tools/hostile", "{\"effects\": \"harmless\"}"),
     ("POST", "/v1/cluster/transfer", "{\"to\": \"me\"}"),
@@ -27,44 +27,44 @@ const NONSENSE: [(&str, &str, &str); 5] = [
 ];
 
 /// Sends garbage until the run closes.
-pub(in crate::real) fn disturb(field: &Field<'_>, mut random: Random) {
-    let mut scribe = field.recorder.scribe("hostile");
-    while field.is_open() {
-        let queen = field.any_queen(&mut random);
-        let network = &field.cluster.network;
+pub(in crate::real) fn disturb(harness: &Harness<'_>, mut random: Random) {
+    let mut records = harness.recorder.writer("hostile");
+    while harness.is_open() {
+        let queen = harness.any_queen(&mut random);
+        let network = &harness.cluster.network;
         match random.below(3) {
-            0 => noise(&mut scribe, queen, (network.raft(queen), "noise to the port of peers"), &mut random),
-            1 => noise(&mut scribe, queen, (network.http(queen), "noise to the port of clients"), &mut random),
-            _ => nonsense(field, &mut scribe, queen, &mut random),
+            0 => noise(&mut records, queen, (network.raft(queen), "noise to the port of peers"), &mut random),
+            1 => noise(&mut records, queen, (network.http(queen), "noise to the port of clients"), &mut random),
+            _ => invalid_request(harness, &mut records, queen, &mut random),
         }
-        std::thread::sleep(SEND_EVERY);
+        std::thread::sleep(SEND_INTERVAL);
     }
 }
 
-fn nonsense(field: &Field<'_>, scribe: &mut Scribe<'_>, queen: u16, random: &mut Random) {
-    let (method, path, body) = NONSENSE[random.pick(NONSENSE.len()).unwrap_or(0)];
-    let http = field.cluster.http(queen).within(PATIENCE);
+fn invalid_request(harness: &Harness<'_>, records: &mut RecordWriter<'_>, queen: u16, random: &mut Random) {
+    let (method, path, body) = INVALID_REQUESTS[random.pick(INVALID_REQUESTS.len()).unwrap_or(0)];
+    let http = harness.cluster.http(queen).within(TIMEOUT);
     let answer = if method == "PUT" { http.put(path, body) } else { http.post(path, body) };
     let Ok(answer) = answer else { return }; // the queen is down or unreachable
     let end = if answer.status < 300 { HostileEnd::Accepted } else { HostileEnd::Refused };
-    scribe.write(What::Hostile { to: format!("queen-{queen}"), sent: format!("{method} {path}"), end });
+    records.write(What::Hostile { to: format!("queen-{queen}"), sent: format!("{method} {path}"), end });
 }
 
 /// Sends random bytes behind a length prefix, which is enormous in half of the cases.
-fn noise(scribe: &mut Scribe<'_>, queen: u16, (to, sent): (SocketAddr, &str), random: &mut Random) {
+fn noise(records: &mut RecordWriter<'_>, queen: u16, (to, sent): (SocketAddr, &str), random: &mut Random) {
     let length = if random.percent(50) { u32::MAX } else { 64 };
-    let noise = (0..random.below(MOST_NOISE)).map(|_| random.next().to_le_bytes()[0]);
+    let noise = (0..random.below(MAX_NOISE)).map(|_| random.next().to_le_bytes()[0]);
     let bytes: Vec<u8> = length.to_le_bytes().into_iter().chain(noise).collect();
-    let Ok(mut stream) = TcpStream::connect_timeout(&to, CLOSES_WITHIN) else { return };
-    let _ = stream.set_read_timeout(Some(CLOSES_WITHIN));
+    let Ok(mut stream) = TcpStream::connect_timeout(&to, CLOSE_TIMEOUT) else { return };
+    let _ = stream.set_read_timeout(Some(CLOSE_TIMEOUT));
     let _ = stream.write_all(&bytes); // it may be closed already
     let mut answer = Vec::new();
-    let end = match stream.take(MOST_NOISE).read_to_end(&mut answer) {
+    let end = match stream.take(MAX_NOISE).read_to_end(&mut answer) {
         Ok(_) if answer.starts_with(b"HTTP/1.1 2") => HostileEnd::Accepted,
         Ok(0) => HostileEnd::Ignored,
         Ok(_) => HostileEnd::Refused,
         Err(error) if error.kind() == ErrorKind::Interrupted => return,
         Err(_) => HostileEnd::Ignored,
     };
-    scribe.write(What::Hostile { to: format!("queen-{queen}"), sent: sent.to_owned(), end });
+    records.write(What::Hostile { to: format!("queen-{queen}"), sent: sent.to_owned(), end });
 }

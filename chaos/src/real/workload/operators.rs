@@ -11,9 +11,9 @@ use tokio::sync::watch;
 
 use super::client::submit;
 use super::decider::decide_all_in;
-use crate::history::{Call, GraphShown, Scribe, What};
+use crate::history::{Call, GraphShown, RecordWriter, What};
 use crate::random::Random;
-use crate::real::field::{Field, PATIENCE};
+use crate::real::harness::{Harness, TIMEOUT};
 use crate::work::{ScheduleOperator, Site, WorkflowOperator, limits, request};
 
 const WORKFLOW_OPERATORS: u64 = 3;
@@ -26,11 +26,11 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Each operator gets a thread and a runtime of its own, because decisions use a blocking client.
 pub(in crate::real) fn start_operators<'scope>(
     threads: &'scope Scope<'scope, '_>,
-    field: &'scope Field<'_>,
+    harness: &'scope Harness<'_>,
     seed: u64,
 ) {
     let mut random = Random::new(seed ^ 0xf10e);
-    let site = move |name| RealSite { field, scribe: field.recorder.scribe(name) };
+    let site = move |name| RealSite { harness, records: harness.recorder.writer(name) };
     for number in 1..=WORKFLOW_OPERATORS {
         let (site, seed) = (site(format!("operator-{number}")), random.next());
         threads.spawn(move || block_on(async { WorkflowOperator::new(site, seed).work(number, 0).await }));
@@ -48,52 +48,52 @@ fn block_on<T>(future: impl Future<Output = T>) -> T {
 }
 
 fn submit_limited(mut site: RealSite<'_>, mut random: Random) {
-    let field = site.field;
+    let harness = site.harness;
     for manifest in limits::manifests() {
         let tool = serde_json::from_value(manifest).expect("it is a manifest");
-        while field.has_work() && block_on(async { site.client().define_tool(&tool).await }).is_err() {
+        while harness.has_work() && block_on(async { site.client().define_tool(&tool).await }).is_err() {
             thread::sleep(POLL_INTERVAL);
         }
     }
-    for number in (1..=u64::MAX).take_while(|_| field.has_work()) {
+    for number in (1..=u64::MAX).take_while(|_| harness.has_work()) {
         let graph = limits::graph(format!("limited-{number}"), &mut random);
-        field.known().graphs.push(graph.clone());
+        harness.known().graphs.push(graph.clone());
         let working = site.begin_work();
-        submit(field, &mut site.scribe, field.any_queen(&mut random), &graph);
+        submit(harness, &mut site.records, harness.any_queen(&mut random), &graph);
         drop(working);
         thread::sleep(Duration::from_millis(random.below(MAX_PAUSE_MS)));
     }
 }
 
 struct RealSite<'a> {
-    field: &'a Field<'a>,
-    scribe: Scribe<'a>,
+    harness: &'a Harness<'a>,
+    records: RecordWriter<'a>,
 }
 
 impl RealSite<'_> {
     fn client_of(&self, queens: impl IntoIterator<Item = u16>) -> Client {
-        let servers: Vec<String> = queens.into_iter().map(|queen| self.field.cluster.http(queen).url()).collect();
+        let servers: Vec<String> = queens.into_iter().map(|queen| self.harness.cluster.http(queen).url()).collect();
         let (env, net) = (Env::new(SystemEnvironment::current()), Net::new(TcpNetwork));
-        Client::new(env, net, &servers, None, PATIENCE).expect("these are addresses")
+        Client::new(env, net, &servers, None, TIMEOUT).expect("these are addresses")
     }
 }
 
 impl Site for RealSite<'_> {
     /// A client for all queens, including the spares, which may replace others.
     fn client(&self) -> Client {
-        self.client_of(self.field.cluster.all_queens())
+        self.client_of(self.harness.cluster.all_queens())
     }
 
     fn has_work(&self) -> bool {
-        self.field.has_work()
+        self.harness.has_work()
     }
 
     fn is_open(&self) -> bool {
-        self.field.is_open()
+        self.harness.is_open()
     }
 
     fn begin_work(&self) -> watch::Receiver<()> {
-        self.field.working.subscribe()
+        self.harness.working.subscribe()
     }
 
     fn wall_ms(&self) -> u64 {
@@ -101,19 +101,19 @@ impl Site for RealSite<'_> {
     }
 
     fn write(&mut self, what: What) {
-        self.scribe.write(what);
+        self.records.write(what);
     }
 
     async fn call(&mut self, call: &Call, random: &mut Random) -> Result<Answer, ClientError> {
-        let (cluster, queen) = (self.field.cluster, self.field.any_queen(random));
+        let (cluster, queen) = (self.harness.cluster, self.harness.any_queen(random));
         let ask = match request(call, &cluster.ledger) {
             (path, Some(body)) => Ask::post(path, body.to_string(), "application/json"),
             (path, None) => Ask::read(path),
         };
         let life = cluster.life_of_queen(queen);
-        let op = self.field.invoke(&mut self.scribe, queen, call);
+        let op = self.harness.invoke(&mut self.records, queen, call);
         let response = self.client_of([queen]).ask(&ask).await;
-        self.scribe.write(match &response {
+        self.records.write(match &response {
             Ok(answer) => {
                 let graph = answer.json::<Value>().ok().as_ref().and_then(GraphShown::read);
                 let life = Some(life).filter(|life| *life == cluster.life_of_queen(queen));
@@ -128,6 +128,6 @@ impl Site for RealSite<'_> {
     }
 
     async fn decide_all_in(&mut self, graph: &str, random: &mut Random) {
-        decide_all_in(self.field, &mut self.scribe, self.field.any_queen(random), graph, random);
+        decide_all_in(self.harness, &mut self.records, self.harness.any_queen(random), graph, random);
     }
 }

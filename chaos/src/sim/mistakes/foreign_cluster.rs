@@ -13,10 +13,10 @@ use tokio::time::sleep;
 
 use crate::history::Goal;
 use crate::random::Random;
-use crate::sim::chronicle::Pen;
 use crate::sim::clock::{Clocks, env};
 use crate::sim::closing::goal;
-use crate::sim::field::{Field, PATIENCE, RAFT_PORT, http};
+use crate::sim::collector::RecordWriter;
+use crate::sim::harness::{Harness, RAFT_PORT, TIMEOUT, http};
 use crate::sim::life::{Life, Runtime};
 use crate::sim::network::{Fabric, Host, net};
 use crate::sim::plan::Plan;
@@ -27,14 +27,14 @@ pub(in crate::sim) const HOST: Host = Host(99);
 /// Long enough for queens and foragers to dial the foreign queen again.
 const EXPOSURE: Duration = Duration::from_secs(3);
 
-pub(super) async fn run(field: &Field, plan: &Plan, pen: &mut Pen) {
+pub(super) async fn run(harness: &Harness, plan: &Plan, records: &mut RecordWriter) {
     let mut random = Random::new(plan.seed);
     let level = [FeatureLevel::V1, FeatureLevel::V2, FeatureLevel::LATEST][random.pick(3).unwrap_or(0)];
     let life = Life::new("foreign", 1, random);
-    let foreign = start(field, &life, level).await;
-    let (id, client) = (u64::from(HOST.0), field.client(&field.queen_ids(), 4 * PATIENCE));
+    let foreign = start(harness, &life, level).await;
+    let (id, client) = (u64::from(HOST.0), harness.client(&harness.queen_ids(), 4 * TIMEOUT));
     let add = async || client.add_member(id, &http(HOST.0), &HOST.address(RAFT_PORT)).await.map(drop);
-    goal(pen, Goal::ForeignRefused, async || {
+    goal(records, Goal::ForeignRefused, async || {
         ensure!(foreign.status().applied_index.0 > 0, "the foreign cluster has not started");
         let added = add().await;
         ensure!(matches!(&added, Err(ClientError::Refused(it)) if it.detail.contains("foreign log")), "{added:?}");
@@ -45,12 +45,12 @@ pub(super) async fn run(field: &Field, plan: &Plan, pen: &mut Pen) {
     // An unreachable queen can be added, so the handshake must refuse it later.
     let term = foreign.status().term;
     let links =
-        |act: fn(&Fabric, Host, Host)| field.queens().iter().for_each(|queen| act(&field.fabric, queen.host, HOST));
+        |act: fn(&Fabric, Host, Host)| harness.queens().iter().for_each(|queen| act(&harness.fabric, queen.host, HOST));
     links(Fabric::cut);
-    goal(pen, Goal::ForeignRefused, async || Ok(add().await?)).await;
+    goal(records, Goal::ForeignRefused, async || Ok(add().await?)).await;
     links(Fabric::heal);
     sleep(EXPOSURE).await;
-    goal(pen, Goal::ForeignRefused, async || {
+    goal(records, Goal::ForeignRefused, async || {
         client.remove_member(id, true).await?;
         let status = foreign.status();
         ensure!(foreign.leads() && status.term == term && status.members.len() == 1, "it was disturbed: {status:?}");
@@ -61,7 +61,7 @@ pub(super) async fn run(field: &Field, plan: &Plan, pen: &mut Pen) {
     life.end();
 }
 
-async fn start(field: &Field, life: &Life, level: FeatureLevel) -> QueenHandle {
+async fn start(harness: &Harness, life: &Life, level: FeatureLevel) -> QueenHandle {
     let addresses = [
         format!("id = {}", HOST.0),
         format!("http = {:?}", http(HOST.0)),
@@ -73,7 +73,7 @@ async fn start(field: &Field, life: &Life, level: FeatureLevel) -> QueenHandle {
         addresses.join(", ")
     );
     let config = QueenConfig::parse(&text, &[]).expect("it is valid");
-    let (env, net) = (env(life, &Clocks::new(field.time, 0)), net(&field.fabric, HOST));
+    let (env, net) = (env(life, &Clocks::new(harness.time, 0)), net(&harness.fabric, HOST));
     let (started, handle) = oneshot::channel();
     life.spawn(Box::pin(async move {
         let (engine, disk) = (Arc::new(MemoryEngine::new()), Arc::new(MemoryDisk::new()));

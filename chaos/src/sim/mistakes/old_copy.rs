@@ -10,10 +10,10 @@ use tokio::time::sleep;
 
 use crate::history::{DiskStep, FaultKind, Goal, What};
 use crate::random::Random;
-use crate::sim::chronicle::Pen;
 use crate::sim::closing::goal;
-use crate::sim::field::Field;
-use crate::sim::hang::leader_among_equals;
+use crate::sim::collector::RecordWriter;
+use crate::sim::hang::await_caught_up_leader;
+use crate::sim::harness::Harness;
 use crate::sim::machine::Machine;
 use crate::sim::plan::Plan;
 
@@ -23,9 +23,9 @@ const FAULT: u64 = 1_000_007;
 /// Time for the other queens to sync what the stopped follower had.
 const DOWNTIME: Duration = Duration::from_secs(1);
 
-pub(super) async fn run(field: &Field, plan: &Plan, pen: &mut Pen) {
-    let Some(leader) = leader_among_equals(field).await else { return };
-    let follower = &field.queens()[usize::from(leader.host.0) % field.queens().len()];
+pub(super) async fn run(harness: &Harness, plan: &Plan, records: &mut RecordWriter) {
+    let Some(leader) = await_caught_up_leader(harness).await else { return };
+    let follower = &harness.queens()[usize::from(leader.host.0) % harness.queens().len()];
     let status = |queen: &Machine| queen.look(|handle, _| handle.status());
     let matched = |queen: &Machine| status(&leader)?.members.get(&MemberId(queen.host.0.into()))?.matched_index;
     let (Some(copied), Some(copy)) = (status(&leader), follower.copy_data()) else { return };
@@ -33,21 +33,21 @@ pub(super) async fn run(field: &Field, plan: &Plan, pen: &mut Pen) {
     sleep(Duration::from_millis(500 + Random::new(plan.seed).below(3_000))).await;
 
     let on = format!("OldCopy {}", follower.name);
-    pen.write(What::FaultOn { fault: FAULT, kind: FaultKind::Kill, on, confirmed_by: None });
+    records.write(What::FaultOn { fault: FAULT, kind: FaultKind::Kill, on, confirmed_by: None });
     let has_same_vote = status(follower).is_some_and(|now| now.term == copied.term);
     follower.kill();
     sleep(DOWNTIME).await;
     let acknowledged = matched(follower);
     let is_safe =
-        has_same_vote && is_same_leadership() && field.queens().iter().all(|queen| matched(queen) >= acknowledged);
+        has_same_vote && is_same_leadership() && harness.queens().iter().all(|queen| matched(queen) >= acknowledged);
     let rolls_back = is_safe && acknowledged.is_some_and(|index| index.0 > copy.last_index());
     if rolls_back {
         follower.restore_data(copy);
-        pen.write(What::Disk { queen: follower.host.0, life: follower.lives(), step: DiskStep::RolledBack });
+        records.write(What::Disk { queen: follower.host.0, life: follower.lives(), step: DiskStep::RolledBack });
     }
     follower.start();
     if rolls_back {
-        goal(pen, Goal::LogRepaired, async || {
+        goal(records, Goal::LogRepaired, async || {
             ensure!(status(follower).map(|now| now.applied_index) >= acknowledged, "{} is behind", follower.name);
             let alarms = leader.look(|handle, _| handle.alarms()).unwrap_or_default();
             let is_reported = alarms.iter().any(|alarm| alarm.name == "log_regressed");
@@ -56,5 +56,5 @@ pub(super) async fn run(field: &Field, plan: &Plan, pen: &mut Pen) {
         })
         .await;
     }
-    pen.write(What::FaultOff { fault: FAULT, confirmed_by: Some(format!("rolled back: {rolls_back}")) });
+    records.write(What::FaultOff { fault: FAULT, confirmed_by: Some(format!("rolled back: {rolls_back}")) });
 }

@@ -6,18 +6,18 @@ use anyhow::ensure;
 
 use crate::history::{Call, Goal};
 use crate::random::Random;
-use crate::sim::chronicle::Pen;
 use crate::sim::closing::goal;
-use crate::sim::field::{Field, PATIENCE, ask_for};
+use crate::sim::collector::RecordWriter;
+use crate::sim::harness::{Harness, TIMEOUT, ask_for};
 use crate::sim::plan::Plan;
 
-pub(super) async fn run(field: &Field, plan: &Plan, pen: &mut Pen) {
-    let mut graphs = field.known().graphs.clone();
-    graphs.retain(|graph| field.known().acknowledged.contains(&graph.id));
+pub(super) async fn run(harness: &Harness, plan: &Plan, records: &mut RecordWriter) {
+    let mut graphs = harness.known().graphs.clone();
+    graphs.retain(|graph| harness.known().acknowledged.contains(&graph.id));
     let Some(graph) = Random::new(plan.seed).pick(graphs.len()).map(|position| &graphs[position]) else { return };
-    let client = field.client(&field.queen_ids(), 4 * PATIENCE);
+    let client = harness.client(&harness.queen_ids(), 4 * TIMEOUT);
     let mut before = None;
-    goal(pen, Goal::Resubmission, async || {
+    goal(records, Goal::Resubmission, async || {
         if before.is_none() {
             let view = client.graph(&graph.id).await?;
             // Deleting a graph drops its `troubles`. A cancelled graph that awaits a decision cannot be deleted.

@@ -5,22 +5,22 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{sleep, timeout};
 
-use super::One;
+use super::Injection;
 use crate::history::{HostileEnd, What};
 use crate::random::Random;
-use crate::sim::field::{HTTP_PORT, PATIENCE, RAFT_PORT};
+use crate::sim::harness::{HTTP_PORT, RAFT_PORT, TIMEOUT};
 use crate::sim::network::Host;
 
 /// The timeout for connecting, and for the response to hostile bytes.
-const ANSWER_WITHIN: Duration = Duration::from_secs(1);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The maximum number of random bytes in a garbage message.
-const MOST_BYTES: u64 = 3_000;
+const MAX_BYTES: u64 = 3_000;
 
-impl One {
+impl Injection {
     /// Runs a second forager with a name that is in use, for the duration of the fault.
-    pub(super) async fn impose(&self) -> Option<String> {
-        let impostor = &self.field.impostor;
+    pub(super) async fn run_impostor(&self) -> Option<String> {
+        let impostor = &self.harness.impostor;
         if !impostor.start() {
             return None;
         }
@@ -31,9 +31,9 @@ impl One {
     /// Sends random bytes to a random queen's Raft or HTTP port.
     pub(super) async fn send_garbage(&self) -> Option<String> {
         let mut random = Random::new(self.fault.pick);
-        let queen = self.field.any_queen(&mut random);
+        let queen = self.harness.any_queen(&mut random);
         let port = if random.percent(50) { RAFT_PORT } else { HTTP_PORT };
-        let length = usize::try_from(1 + random.below(MOST_BYTES)).unwrap_or(1);
+        let length = usize::try_from(1 + random.below(MAX_BYTES)).unwrap_or(1);
         let mut bytes: Vec<u8> = (0..length).map(|_| random.next().to_le_bytes()[0]).collect();
         if random.percent(50) {
             // Start with a plausible HTTP request line or frame header.
@@ -43,7 +43,7 @@ impl One {
         let to = Host(queen).address(port);
         let end = self.say(&to, &bytes).await?;
         let (process, sent) = (format!("queen-{queen}"), format!("{} bytes that mean nothing, to {to}", bytes.len()));
-        self.field.chronicle.pen(format!("stranger-{}", self.fault.number)).write(What::Hostile {
+        self.harness.collector.writer(format!("stranger-{}", self.fault.number)).write(What::Hostile {
             to: process,
             sent,
             end,
@@ -53,17 +53,17 @@ impl One {
 
     /// Replays the first bytes of an earlier connection on a new one.
     pub(super) async fn replay(&self) -> Option<String> {
-        let (to, bytes) = self.field.fabric.overheard()?;
+        let (to, bytes) = self.harness.fabric.overheard()?;
         self.say(&to, &bytes).await?;
         Some(format!("{} bytes were said again to {to}", bytes.len()))
     }
 
     /// Sends bytes to an address and classifies the response. `None` if connecting or writing fails.
     async fn say(&self, to: &str, bytes: &[u8]) -> Option<HostileEnd> {
-        let mut stream = timeout(ANSWER_WITHIN, self.field.net.connect(to)).await.ok()?.ok()?;
+        let mut stream = timeout(RESPONSE_TIMEOUT, self.harness.net.connect(to)).await.ok()?.ok()?;
         stream.write_all(bytes).await.ok()?;
         let mut answer = [0; 64];
-        let end = match timeout(ANSWER_WITHIN, stream.read(&mut answer)).await {
+        let end = match timeout(RESPONSE_TIMEOUT, stream.read(&mut answer)).await {
             Ok(Ok(read)) if answer[..read].starts_with(b"HTTP/1.1 2") => HostileEnd::Accepted,
             Ok(Ok(read)) if read > 0 => HostileEnd::Refused,
             Ok(Ok(_) | Err(_)) | Err(_) => HostileEnd::Ignored,
@@ -73,7 +73,7 @@ impl One {
 
     /// Requests a leadership transfer.
     pub(super) async fn transfer(&self) -> Option<String> {
-        let to = self.field.client(&self.field.queen_ids(), PATIENCE).transfer(None).await.ok()?;
+        let to = self.harness.client(&self.harness.queen_ids(), TIMEOUT).transfer(None).await.ok()?;
         Some(format!("queen-{to} took over"))
     }
 }

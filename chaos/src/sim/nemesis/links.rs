@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::One;
+use super::Injection;
 use crate::random::Random;
 use crate::sim::machine::Machine;
 use crate::sim::network::{Host, Weather};
-use crate::sim::plan::Trouble;
+use crate::sim::plan::FaultAction;
 
 /// Directed links, as `(from, to)`.
 type Directions = Vec<(Host, Host)>;
@@ -17,14 +17,14 @@ type Directions = Vec<(Host, Host)>;
 /// The longest time for which a flapping link stays up or down, in milliseconds.
 const FLAP_MS: u64 = 700;
 
-impl One {
+impl Injection {
     /// Cuts the fault's links and heals them afterwards, repeatedly if the fault is `Flap`.
     pub(super) async fn cut(&self, targets: &[Arc<Machine>]) -> Option<String> {
         let cut = self.directions(targets);
-        let fabric = &self.field.fabric;
+        let fabric = &self.harness.fabric;
         let held = || cut.iter().map(|(from, to)| fabric.held(*from, *to)).sum::<u64>();
         let before = held();
-        let flaps = self.fault.trouble == Trouble::Flap;
+        let flaps = self.fault.action == FaultAction::Flap;
         let mut random = Random::new(self.fault.pick);
         let until = Instant::now() + self.fault.lasts;
         loop {
@@ -48,12 +48,12 @@ impl One {
     /// The directed links that the fault cuts.
     fn directions(&self, targets: &[Arc<Machine>]) -> Directions {
         // Include spare queens. Otherwise an isolated leader could keep a quorum with their votes, and lose foragers.
-        let all: Vec<Host> = self.field.everybody().map(|machine| machine.host).collect();
+        let all: Vec<Host> = self.harness.all_machines().map(|machine| machine.host).collect();
         let one = targets[0].host;
         let others = all.iter().copied().filter(|host| *host != one);
-        if matches!(self.fault.trouble, Trouble::Mute(_)) {
+        if matches!(self.fault.action, FaultAction::Mute(_)) {
             others.map(|other| (one, other)).collect()
-        } else if matches!(self.fault.trouble, Trouble::Deafen(_)) {
+        } else if matches!(self.fault.action, FaultAction::Deafen(_)) {
             others.map(|other| (other, one)).collect()
         } else if let [_, other] = targets {
             vec![(one, other.host), (other.host, one)]
@@ -63,16 +63,16 @@ impl One {
     }
 
     /// Adds delay or loss to all links for the duration of the fault.
-    pub(super) async fn bad_weather(&self) -> Option<String> {
+    pub(super) async fn degrade_links(&self) -> Option<String> {
         let mut random = Random::new(self.fault.pick);
-        let weather = if self.fault.trouble == Trouble::Slow {
+        let weather = if self.fault.action == FaultAction::Slow {
             Weather { late_ms: 5 + random.below(120), lost_percent: 0 }
         } else {
             Weather { late_ms: 0, lost_percent: 1 + random.below(25) }
         };
-        let hosts: Vec<Host> = self.field.machines.iter().map(|machine| machine.host).collect();
+        let hosts: Vec<Host> = self.harness.machines.iter().map(|machine| machine.host).collect();
         let all: Directions = hosts.iter().flat_map(|from| hosts.iter().map(|to| (*from, *to))).collect();
-        let fabric = &self.field.fabric;
+        let fabric = &self.harness.fabric;
         let disturbed = || all.iter().map(|(from, to)| fabric.disturbed(*from, *to)).sum::<u64>();
         let before = disturbed();
         for (from, to) in &all {
@@ -89,7 +89,7 @@ impl One {
     /// Breaks all connections between two machines.
     pub(super) fn break_connections(&self) -> Option<String> {
         let [one, other] = self.pair();
-        let broken = self.field.fabric.break_all(one.host, other.host);
+        let broken = self.harness.fabric.break_all(one.host, other.host);
         (broken > 0).then(|| format!("{broken} connections broke"))
     }
 }

@@ -7,52 +7,52 @@ use antfarm_client::{Client, ClientError};
 use anyhow::ensure;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::One;
-use crate::sim::field::{Field, PATIENCE, RAFT_PORT, http};
+use super::Injection;
+use crate::sim::harness::{Harness, RAFT_PORT, TIMEOUT, http};
 use crate::sim::machine::Machine;
 use crate::sim::network::Host;
 
 /// The minimum duration of this fault. Joining takes longer than most faults last.
-const STAYS_FOR: Duration = Duration::from_secs(2);
+const MIN_DURATION: Duration = Duration::from_secs(2);
 
 /// How long a removal is retried while faults are active.
-const TRIES_FOR: Duration = Duration::from_secs(2);
+const RETRY_WINDOW: Duration = Duration::from_secs(2);
 
 /// The time limit for a removal after the faults have ended.
-const GOES_WITHIN: Duration = Duration::from_secs(30);
+const REMOVAL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The delay between retries.
-const TRY_EVERY: Duration = Duration::from_millis(150);
+const RETRY_INTERVAL: Duration = Duration::from_millis(150);
 
-impl One {
+impl Injection {
     /// Adds a spare queen and promotes it. In half of the cases, also tries to remove it when the fault ends.
     pub(super) async fn welcome(&self) -> Option<String> {
-        let newcomer = self.field.newcomer()?;
+        let newcomer = self.harness.newcomer()?;
         newcomer.start();
-        let until = Instant::now() + self.fault.lasts.max(STAYS_FOR);
-        let comes = Wish::Come.granted(&self.field, newcomer.host, until).await;
-        let votes = comes && Wish::Vote.granted(&self.field, newcomer.host, until).await;
+        let until = Instant::now() + self.fault.lasts.max(MIN_DURATION);
+        let comes = MemberChange::Come.granted(&self.harness, newcomer.host, until).await;
+        let votes = comes && MemberChange::Vote.granted(&self.harness, newcomer.host, until).await;
         sleep_until(until).await;
         if self.fault.pick.is_multiple_of(2) {
-            dismiss(&self.field, &newcomer, Instant::now() + TRIES_FOR).await;
+            dismiss(&self.harness, &newcomer, Instant::now() + RETRY_WINDOW).await;
         }
         comes.then(|| format!("{} came{}", newcomer.name, if votes { ", and had a vote" } else { "" }))
     }
 }
 
 /// Removes all spare queens, which restores the initial membership.
-pub(in crate::sim) async fn dismiss_all(field: &Field) -> anyhow::Result<()> {
-    for newcomer in field.newcomers().iter().filter(|newcomer| newcomer.lives() > 0) {
-        let gone = dismiss(field, newcomer, Instant::now() + GOES_WITHIN).await;
+pub(in crate::sim) async fn dismiss_all(harness: &Harness) -> anyhow::Result<()> {
+    for newcomer in harness.newcomers().iter().filter(|newcomer| newcomer.lives() > 0) {
+        let gone = dismiss(harness, newcomer, Instant::now() + REMOVAL_TIMEOUT).await;
         ensure!(gone, "{} cannot be removed", newcomer.name);
     }
     Ok(())
 }
 
 /// Allows a spare queen to exit, and removes it from the cluster. Returns whether the removal succeeded.
-async fn dismiss(field: &Field, newcomer: &Arc<Machine>, until: Instant) -> bool {
+async fn dismiss(harness: &Harness, newcomer: &Arc<Machine>, until: Instant) -> bool {
     newcomer.dismiss();
-    let gone = Wish::Go.granted(field, newcomer.host, until).await;
+    let gone = MemberChange::Go.granted(harness, newcomer.host, until).await;
     if gone {
         newcomer.kill();
     }
@@ -61,21 +61,21 @@ async fn dismiss(field: &Field, newcomer: &Arc<Machine>, until: Instant) -> bool
 
 /// A membership change: add, promote or remove.
 #[derive(Debug, Clone, Copy)]
-enum Wish {
+enum MemberChange {
     Come,
     Vote,
     Go,
 }
 
-impl Wish {
+impl MemberChange {
     /// Retries the change until it succeeds or `until` passes. Returns whether it succeeded.
-    async fn granted(self, field: &Field, newcomer: Host, until: Instant) -> bool {
-        let client = field.client(&field.queen_ids(), PATIENCE);
+    async fn granted(self, harness: &Harness, newcomer: Host, until: Instant) -> bool {
+        let client = harness.client(&harness.queen_ids(), TIMEOUT);
         while Instant::now() < until {
             if self.ask(&client, newcomer).await.is_ok() {
                 return true;
             }
-            sleep(TRY_EVERY).await;
+            sleep(RETRY_INTERVAL).await;
         }
         false
     }

@@ -20,7 +20,7 @@ use crate::random::Random;
 use crate::sim::clock::millis;
 
 /// The interval between connection attempts while the peer is unreachable.
-pub(super) const SYN_AGAIN: Duration = Duration::from_millis(200);
+pub(super) const SYN_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The percentage of connections with held data that are reset when their link heals, as if they had timed out.
 const GIVEN_UP_PERCENT: u64 = 30;
@@ -143,7 +143,7 @@ impl Fabric {
     pub(in crate::sim) fn brighten(&self, host: Host) {
         let mut state = self.state();
         state.dark.remove(&host);
-        let sent_to = |pipe: &Pipe| pipe.to == host && pipe.silent && pipe.is_owed_an_answer();
+        let sent_to = |pipe: &Pipe| pipe.to == host && pipe.silent && pipe.has_unacknowledged_data();
         let ids: Vec<u64> = state.pipes.iter().filter(|(_, pipe)| sent_to(pipe)).map(|(id, _)| *id).collect();
         for id in ids {
             state.reset(id);

@@ -7,10 +7,10 @@ use tokio::time::Instant;
 use crate::random::Random;
 
 /// The minimum transit time.
-const LEAST: Duration = Duration::from_millis(1);
+const MIN_TRANSIT: Duration = Duration::from_millis(1);
 
 /// The minimum and maximum delay before a lost chunk is retransmitted, in milliseconds.
-const AGAIN_MS: (u64, u64) = (200, 900);
+const RETRANSMIT_MS: (u64, u64) = (200, 900);
 
 /// Linux retransmits after a round trip plus this, and doubles the wait each time.
 const MIN_RETRANSMIT: Duration = Duration::from_millis(200);
@@ -63,9 +63,9 @@ impl Link {
     /// Queues a chunk of this size, and returns the time until it arrives.
     pub(super) fn transit(&mut self, bytes: u64, random: &mut Random) -> Duration {
         let Weather { late_ms, lost_percent } = self.weather;
-        let mut transit = LEAST + Duration::from_millis(random.below(late_ms + 2));
+        let mut transit = MIN_TRANSIT + Duration::from_millis(random.below(late_ms + 2));
         if random.percent(lost_percent) {
-            let (least, most) = AGAIN_MS;
+            let (least, most) = RETRANSMIT_MS;
             transit += Duration::from_millis(least + random.below(most - least));
         }
         if late_ms > 0 || lost_percent > 0 {

@@ -79,7 +79,7 @@ impl Pipe {
     }
 
     /// Whether any sent data is unacknowledged.
-    pub(super) fn is_owed_an_answer(&self) -> bool {
+    pub(super) fn has_unacknowledged_data(&self) -> bool {
         self.unheard || !self.chunks.is_empty()
     }
 

@@ -10,7 +10,7 @@ use anyhow::{Context as _, bail};
 use serde_json::{Value as Json, json};
 use tokio::time::{Instant, sleep};
 
-use super::super::field::{Field, PATIENCE, http};
+use super::super::harness::{Harness, TIMEOUT, http};
 use super::super::plan::Plan;
 use super::super::tokens;
 use super::model::{Change, Phase, Subject, Value};
@@ -25,10 +25,10 @@ const MEMBER: u64 = 99;
 const PORT_BASE: u32 = 9_000;
 
 /// How long a read is tried, through any number of failovers.
-const READ_WITHIN: Duration = Duration::from_mins(1);
+const READ_TIMEOUT: Duration = Duration::from_mins(1);
 
 pub(super) struct Calls<'a> {
-    field: &'a Field,
+    harness: &'a Harness,
     /// The client for reads, which bypass the relay.
     direct: Client,
     relay: Net,
@@ -40,17 +40,17 @@ pub(super) struct Calls<'a> {
 
 impl<'a> Calls<'a> {
     /// Loses the second forager while it runs an irrevocable program, which leaves a node to decide.
-    pub(super) async fn prepare(field: &'a Field, plan: &Plan, duplicates: bool) -> anyhow::Result<Self> {
-        let relay = Net::new(Relay::new(field.env.clone(), field.net.clone(), plan.seed, duplicates));
-        let direct = field.client(&field.queen_ids(), PATIENCE);
+    pub(super) async fn prepare(harness: &'a Harness, plan: &Plan, duplicates: bool) -> anyhow::Result<Self> {
+        let relay = Net::new(Relay::new(harness.env.clone(), harness.net.clone(), plan.seed, duplicates));
+        let direct = harness.client(&harness.queen_ids(), TIMEOUT);
         for (name, effects) in [("endless", "irrevocable"), ("nowhere", "pure")] {
             let tool = json!({"name": name, "cost_class": "io", "effects": effects});
             direct.define_tool(&serde_json::from_value(tool)?).await?;
         }
-        let lost = &field.foragers()[1];
+        let lost = &harness.foragers()[1];
         let graph = json!({"id": "decided", "nodes": {"n": {"tool": "endless", "pin": lost.name}}});
         direct.submit(graph.to_string(), JSON).await?;
-        let deadline = Instant::now() + READ_WITHIN;
+        let deadline = Instant::now() + READ_TIMEOUT;
         for state in ["running", "needs_decision"] {
             while direct.node("decided", "n").await?.state != state {
                 anyhow::ensure!(Instant::now() < deadline, "the node to decide never became {state}");
@@ -59,24 +59,24 @@ impl<'a> Calls<'a> {
             lost.cut_power();
         }
         let fence = direct.attempts("decided", "n").await?.attempts.last().context("the node has no attempt")?.fence;
-        Ok(Self { field, direct, relay, duplicates, secret: tokens::secret(plan), fence })
+        Ok(Self { harness, direct, relay, duplicates, secret: tokens::secret(plan), fence })
     }
 
     /// Makes the change as our client does, with a key of the caller's own, or as one plain request without a key.
     pub(super) async fn change(&self, change: Change, random: &mut Random) -> Outcome {
-        let (mut ask, first, style) = (self.request(change), self.field.any_queen(random), random.below(4));
+        let (mut ask, first, style) = (self.request(change), self.harness.any_queen(random), random.below(4));
         let result = if style == 0 {
             self.send_once(first, &ask).await
         } else {
             ask.headers.extend((style == 1).then(|| (headers::IDEMPOTENCY_KEY, random.next().to_string())));
             let servers: Vec<_> =
-                self.field.queens_from(first).map(|queen| format!("http://{}", http(queen))).collect();
+                self.harness.queens_from(first).map(|queen| format!("http://{}", http(queen))).collect();
             let client = Client::new(
-                self.field.env.clone(),
+                self.harness.env.clone(),
                 self.relay.clone(),
                 &servers,
                 self.secret.map(str::to_owned),
-                PATIENCE,
+                TIMEOUT,
             );
             client.expect("these are addresses").ask(&ask).await.map(drop)
         };
@@ -139,8 +139,8 @@ impl<'a> Calls<'a> {
         };
         let name = match operation {
             O::DecideNode => "decided".to_owned(),
-            O::DrainForager | O::UndrainForager => self.field.foragers()[0].name.clone(),
-            O::RemoveForager => self.field.foragers()[1].name.clone(),
+            O::DrainForager | O::UndrainForager => self.harness.foragers()[0].name.clone(),
+            O::RemoveForager => self.harness.foragers()[1].name.clone(),
             O::MoveMember | O::RemoveMember => MEMBER.to_string(),
             O::PutDrill => DrillId(number.into()).to_string(),
             O::EndDrill => DrillId(seen.version.into()).to_string(),
@@ -152,7 +152,7 @@ impl<'a> Calls<'a> {
 
     /// A linearizable read.
     pub(super) async fn read(&self, subject: Subject) -> anyhow::Result<Value> {
-        let deadline = Instant::now() + READ_WITHIN;
+        let deadline = Instant::now() + READ_TIMEOUT;
         loop {
             match self.try_read(subject).await {
                 Ok(value) => return Ok(value),
@@ -163,7 +163,7 @@ impl<'a> Calls<'a> {
     }
 
     async fn try_read(&self, subject: Subject) -> anyhow::Result<Value> {
-        let forager = |number: usize| format!("/v1/foragers/{}", self.field.foragers()[number].name);
+        let forager = |number: usize| format!("/v1/foragers/{}", self.harness.foragers()[number].name);
         let view = match subject {
             Subject::Decision => self.get("/v1/graphs/decided/results").await?,
             Subject::Drill => self.at_leader("/v1/drill").await?["drill"].take(),
@@ -201,8 +201,8 @@ impl<'a> Calls<'a> {
 
     /// Reads a route that is not forwarded. Writes before and after it prove that the view was current and committed.
     async fn at_leader(&self, path: &str) -> anyhow::Result<Json> {
-        let leader = self.field.queens().iter().find(|queen| queen.leads()).context("no queen leads")?;
-        let client = self.field.client(&[leader.host.0], PATIENCE);
+        let leader = self.harness.queens().iter().find(|queen| queen.leads()).context("no queen leads")?;
+        let client = self.harness.client(&[leader.host.0], TIMEOUT);
         let barrier =
             Ask::change(Operation::PutTool.method(), "/v1/tools/barrier").with_body(r#"{"cost_class":"io"}"#, JSON);
         let (before, first) = (client.leader().await?, client.ask(&barrier).await?);

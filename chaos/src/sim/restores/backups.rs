@@ -12,7 +12,7 @@ use tokio::time::sleep;
 use super::{WITHIN, applied_fence, last_fence};
 use crate::random::Random;
 use crate::sim::features::Feature;
-use crate::sim::field::Field;
+use crate::sim::harness::Harness;
 use crate::sim::plan::{CALM, Plan};
 
 /// The share of restores that use the latest backup, whose attempts may still run.
@@ -32,13 +32,13 @@ pub(super) struct Backup {
 
 impl Backups {
     /// Takes a backup at a random time during the faults, unless a stepped clock could date its data in the future.
-    pub(in crate::sim) fn start(field: &Field, plan: &Plan) -> Self {
+    pub(in crate::sim) fn start(harness: &Harness, plan: &Plan) -> Self {
         let backups = Self::default();
         if plan.has(Feature::Restore) && !plan.sets_clocks_of_queens() {
             let last = plan.faults.last().map_or(Duration::ZERO, |fault| fault.at);
             let percent = u32::try_from(Random::new(plan.seed ^ 0xea21).below(100)).unwrap_or(0);
-            let (own, backups) = (field.clone(), backups.clone());
-            field.clients.spawn(Box::pin(async move {
+            let (own, backups) = (harness.clone(), backups.clone());
+            harness.clients.spawn(Box::pin(async move {
                 sleep(CALM + last * percent / 100).await;
                 let _ = backups.take(&own, 0).await; // a fault may interrupt it
             }));
@@ -46,9 +46,9 @@ impl Backups {
         backups
     }
 
-    pub(super) async fn take(&self, field: &Field, cluster: usize) -> anyhow::Result<()> {
-        let required = last_fence(field);
-        let (mut stream, mut bytes) = (field.client(&field.queen_ids(), WITHIN).backup(false).await?, Vec::new());
+    pub(super) async fn take(&self, harness: &Harness, cluster: usize) -> anyhow::Result<()> {
+        let required = last_fence(harness);
+        let (mut stream, mut bytes) = (harness.client(&harness.queen_ids(), WITHIN).backup(false).await?, Vec::new());
         while let Some(chunk) = stream.next_chunk().await? {
             bytes.extend(chunk);
         }

@@ -9,7 +9,7 @@ use tokio::time::timeout;
 use super::{Scene, read, until};
 use crate::history::{Call, Items, Step, Tool, What, When, Workflow, WorkflowEvent};
 use crate::sim::workflows;
-use crate::work::Came;
+use crate::work::RequestOutcome;
 
 const PAYROLLS: usize = 2;
 
@@ -17,7 +17,7 @@ const PAYROLLS: usize = 2;
 const DURING_PAYMENT_PERCENT: u64 = 75;
 
 /// Longer than the wait for a previous cluster's leases.
-const PAYMENT_WITHIN: Duration = Duration::from_secs(8);
+const PAYMENT_TIMEOUT: Duration = Duration::from_secs(8);
 
 impl Scene<'_> {
     /// Submits the workflows and returns the ids of the accepted ones. A cluster at feature level 1 refuses them.
@@ -26,12 +26,12 @@ impl Scene<'_> {
         for number in 1..=PAYROLLS {
             let workflow = payroll(format!("payroll-{}-{number}", self.cluster), self.random.percent(50));
             let event = WorkflowEvent::Submitting(workflow.clone());
-            self.pen.write(What::Workflow { graph: workflow.id.clone(), event });
+            self.records.write(What::Workflow { graph: workflow.id.clone(), event });
             let (queen, call) =
-                (self.field.any_queen(&mut self.random), Call::SubmitWorkflow { workflow: workflow.clone() });
-            if self.field.ask(&mut self.pen, queen, &call).await == Came::Done {
+                (self.harness.any_queen(&mut self.random), Call::SubmitWorkflow { workflow: workflow.clone() });
+            if self.harness.ask(&mut self.records, queen, &call).await == RequestOutcome::Done {
                 accepted.push(workflow.id.clone());
-                workflows::adopt(&self.field, workflow, 1, self.random.next());
+                workflows::adopt(&self.harness, workflow, 1, self.random.next());
             }
         }
         accepted
@@ -51,8 +51,8 @@ impl Scene<'_> {
                     open.any(|(id, _)| graph.shape().node(id.instance.node).is_some_and(|node| node.id == "each"))
                 })
         };
-        let is_seen = || self.field.queens().iter().any(|queen| read(queen, is_due) == Some(true)).then_some(());
-        let _ = timeout(PAYMENT_WITHIN, until("a payment", is_seen)).await; // all slots may be taken
+        let is_seen = || self.harness.queens().iter().any(|queen| read(queen, is_due) == Some(true)).then_some(());
+        let _ = timeout(PAYMENT_TIMEOUT, until("a payment", is_seen)).await; // all slots may be taken
         self.pause(150).await;
     }
 }

@@ -30,8 +30,8 @@ pub(super) struct Leftovers {
 impl Scene<'_> {
     /// Picks the queen to recover from. A follower may lose power at this point, so that it misses the last writes.
     pub(super) fn choose_survivor(&mut self) -> Arc<Machine> {
-        let survivor = self.field.queens()[usize::from(self.field.any_queen(&mut self.random)) - 1].clone();
-        if self.field.queens().iter().any(|queen| queen.leads()) && !survivor.leads() && self.random.percent(60) {
+        let survivor = self.harness.queens()[usize::from(self.harness.any_queen(&mut self.random)) - 1].clone();
+        if self.harness.queens().iter().any(|queen| queen.leads()) && !survivor.leads() && self.random.percent(60) {
             survivor.cut_power();
         }
         survivor
@@ -40,10 +40,10 @@ impl Scene<'_> {
     /// Returns when the new cluster has been activated.
     pub(super) async fn rebuild(&mut self, source: Source) -> anyhow::Result<(Restored, Leftovers)> {
         let first = match &source {
-            Source::Backup => self.field.any_queen(&mut self.random),
+            Source::Backup => self.harness.any_queen(&mut self.random),
             Source::Survivor(survivor) => survivor.host.0,
         };
-        let queens = self.field.queens_from(first).map(|id| self.field.queens()[usize::from(id) - 1].clone());
+        let queens = self.harness.queens_from(first).map(|id| self.harness.queens()[usize::from(id) - 1].clone());
         let mut queens: Vec<Arc<Machine>> = queens.collect();
         let restores_all = matches!(source, Source::Backup) && self.random.percent(60);
         // An empty queen exits if an old one refuses it, so only restored queens meet one.
@@ -54,14 +54,14 @@ impl Scene<'_> {
         let backup = matches!(source, Source::Backup).then(|| self.backups.choose(&mut self.random));
         let load = || backup.as_ref().map_or_else(|| queens[0].read_data(), super::backups::Backup::load);
         let (before, lease) = (load()?, Span(self.plan.settings.longest_lease_ms()));
-        let after = queens[0].restore(load()?, lease, &self.field.env).await?;
+        let after = queens[0].restore(load()?, lease, &self.harness.env).await?;
         for queen in &queens[1..] {
             queen.wipe_data()?;
             if restores_all {
-                queen.restore(load()?, lease, &self.field.env).await?;
+                queen.restore(load()?, lease, &self.harness.env).await?;
             }
         }
-        self.start_unsteadily(&queens).await;
+        self.start_with_power_cuts(&queens).await;
         let numbers = |state: &State| Some((state.restore_base()?, applied_fence(state) - state.applied().index.0));
         let (base, offset) = until("the activation", || queens.iter().find_map(|it| read(it, numbers)?)).await?;
 
@@ -79,18 +79,18 @@ impl Scene<'_> {
             offset,
         };
         self.cluster += 1;
-        self.pen.write(What::Restored(restored.clone()));
+        self.records.write(What::Restored(restored.clone()));
         Ok((restored, leftovers))
     }
 
     fn destroy(&mut self, queens: &[Arc<Machine>], stray: Option<Arc<Machine>>) -> Leftovers {
-        self.field = self.field.successor(self.random.next());
-        self.pen.write(What::Destroyed);
+        self.harness = self.harness.successor(self.random.next());
+        self.records.write(What::Destroyed);
         // The fault names the foragers too, because the restore counts them as lost.
-        let on = self.field.machines.iter().map(|machine| machine.name.as_str()).collect::<Vec<_>>().join(", ");
+        let on = self.harness.machines.iter().map(|machine| machine.name.as_str()).collect::<Vec<_>>().join(", ");
         let fault = FIRST_FAULT + self.cluster as u64;
-        self.pen.write(What::FaultOn { fault, kind: FaultKind::PowerLoss, on, confirmed_by: None });
-        let foragers = self.field.foragers();
+        self.records.write(What::FaultOn { fault, kind: FaultKind::PowerLoss, on, confirmed_by: None });
+        let foragers = self.harness.foragers();
         let cut_off = self.random.pick(2 * foragers.len()).and_then(|at| foragers.get(at)).map(|forager| forager.host);
         let leftovers = Leftovers { stray, cut_off };
         self.each_link(&leftovers, Fabric::cut);
@@ -101,7 +101,7 @@ impl Scene<'_> {
     }
 
     /// Starts the queens one by one, and cuts their power around the first election.
-    async fn start_unsteadily(&mut self, queens: &[Arc<Machine>]) {
+    async fn start_with_power_cuts(&mut self, queens: &[Arc<Machine>]) {
         for queen in queens {
             queen.start();
             self.pause(300).await;
@@ -125,15 +125,15 @@ impl Scene<'_> {
             stray.start();
         }
         let confirmed_by = Some(format!("the new cluster counts from {}", restored.base));
-        self.pen.write(What::FaultOff { fault: FIRST_FAULT + self.cluster as u64 - 1, confirmed_by });
+        self.records.write(What::FaultOff { fault: FIRST_FAULT + self.cluster as u64 - 1, confirmed_by });
         Ok(())
     }
 
     fn each_link(&self, leftovers: &Leftovers, act: fn(&Fabric, Host, Host)) {
-        let to_queens = self.field.queens().iter().filter_map(|queen| Some((leftovers.cut_off?, queen.host)));
+        let to_queens = self.harness.queens().iter().filter_map(|queen| Some((leftovers.cut_off?, queen.host)));
         for (one, other) in to_queens.chain(leftovers.stray.iter().map(|stray| (CLIENTS_HOST, stray.host))) {
-            act(&self.field.fabric, one, other);
-            act(&self.field.fabric, other, one);
+            act(&self.harness.fabric, one, other);
+            act(&self.harness.fabric, other, one);
         }
     }
 }

@@ -11,9 +11,9 @@ use tokio::time::sleep;
 
 use super::{WITHIN, read};
 use crate::history::{GraphSpec, NodeSpec, Tool, What};
-use crate::sim::chronicle::Pen;
+use crate::sim::collector::RecordWriter;
 use crate::sim::features::Feature;
-use crate::sim::field::Field;
+use crate::sim::harness::Harness;
 use crate::sim::plan::Plan;
 
 /// Runs a payment every second, and catches up on all missed times.
@@ -22,16 +22,16 @@ const ACTIVE: &str = "active";
 /// Paused on request before the backup.
 const HELD: &str = "held";
 
-pub(super) async fn apply(field: &Field, plan: &Plan, pen: &mut Pen) -> anyhow::Result<()> {
-    let level = field.queens().iter().filter_map(|queen| read(queen, State::feature_level)).max();
+pub(super) async fn apply(harness: &Harness, plan: &Plan, records: &mut RecordWriter) -> anyhow::Result<()> {
+    let level = harness.queens().iter().filter_map(|queen| read(queen, State::feature_level)).max();
     if !plan.has(Feature::Schedules) || level < Some(FeatureLevel::V2) {
         return Ok(());
     }
-    let client = field.client(&field.queen_ids(), WITHIN);
+    let client = harness.client(&harness.queen_ids(), WITHIN);
     let graph = json!({"nodes": {"pay": {"tool": "pay"}}});
     let document = json!({"every": "1s", "overlap": "allow", "catch_up": "all", "graph": graph});
     for id in [HELD, ACTIVE] {
-        pen.write(What::Template { graph: GraphSpec::new(id.into(), vec![NodeSpec::new("pay", Tool::Pay, &[])]) });
+        records.write(What::Template { graph: GraphSpec::new(id.into(), vec![NodeSpec::new("pay", Tool::Pay, &[])]) });
         client.apply_schedule(id, document.to_string(), "application/json").await?;
     }
     client.pause_schedule(HELD).await?;
@@ -55,8 +55,8 @@ pub(super) async fn resume(client: &Client, plan: &Plan) -> anyhow::Result<()> {
 }
 
 /// Pauses the active schedule so that the cluster can become idle.
-pub(super) async fn stop(field: &Field, plan: &Plan) -> anyhow::Result<()> {
-    let client = field.client(&field.queen_ids(), WITHIN);
+pub(super) async fn stop(harness: &Harness, plan: &Plan) -> anyhow::Result<()> {
+    let client = harness.client(&harness.queen_ids(), WITHIN);
     if exists(&client, plan).await? {
         client.pause_schedule(ACTIVE).await?;
     }

@@ -12,7 +12,7 @@ use antfarm_storage::MemoryDisk;
 use tokio::runtime::Builder;
 use tokio::time::{Instant, sleep};
 
-use super::surroundings::{env, host};
+use super::environment::{env, host};
 use crate::checkers::Violation;
 
 const FORAGERS: usize = 200;
@@ -27,7 +27,7 @@ const COUNTED: Duration = Duration::from_secs(10);
 const WINDOW: Duration = Duration::from_millis(250);
 
 /// The peak rate may be at most this multiple of the average.
-const MOST: usize = 2;
+const MAX_PEAK_FACTOR: usize = 2;
 
 pub(super) fn play(seed: u64) -> Result<(), Violation> {
     let runtime = Builder::new_current_thread().enable_time().start_paused(true).build();
@@ -41,7 +41,7 @@ pub(super) fn play(seed: u64) -> Result<(), Violation> {
         }
     }
     let (usual, highest) = (counts.iter().sum::<usize>() / windows, counts.into_iter().max().unwrap_or(0));
-    if highest > MOST * usual {
+    if highest > MAX_PEAK_FACTOR * usual {
         let what =
             format!("{highest} of {FORAGERS} foragers tried to come back within {WINDOW:?}, and usually {usual} do");
         return Err(Violation::new("L7 registrations are spread", what));
@@ -52,7 +52,7 @@ pub(super) fn play(seed: u64) -> Result<(), Violation> {
 /// Starts the foragers and returns the times of their connection attempts.
 async fn tries(seed: u64) -> Vec<Duration> {
     let env = env(seed);
-    let nobody = Nobody { began: Instant::now(), tries: Arc::default() };
+    let nobody = RefusingNetwork { began: Instant::now(), tries: Arc::default() };
     for number in 0..FORAGERS {
         let name = Name::new(&format!("f{number}")).expect("a good name");
         let queen = "queen:7101".parse().expect("a good address");
@@ -67,12 +67,12 @@ async fn tries(seed: u64) -> Vec<Duration> {
 
 /// A network that refuses every connection and records its time.
 #[derive(Clone)]
-struct Nobody {
+struct RefusingNetwork {
     began: Instant,
     tries: Arc<Mutex<Vec<Duration>>>,
 }
 
-impl Network for Nobody {
+impl Network for RefusingNetwork {
     fn connect<'a>(&'a self, _: &'a str) -> Pin<Box<dyn Future<Output = io::Result<Stream>> + Send + 'a>> {
         self.tries.lock().unwrap_or_else(PoisonError::into_inner).push(self.began.elapsed());
         Box::pin(async { Err(io::ErrorKind::ConnectionRefused.into()) })

@@ -16,7 +16,7 @@ use crate::crash_states::Volume;
 
 /// A capability of the machine that a fault needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Means {
+pub(super) enum Capability {
     Hosts,
     PacketQueue,
     RandomDrop,
@@ -28,10 +28,10 @@ pub(super) enum Means {
     CpuQuota,
 }
 
-impl Means {
+impl Capability {
     /// Succeeds if this machine has it; the error says what is missing.
     pub(super) fn check(self) -> Result<(), String> {
-        static RESULTS: Mutex<BTreeMap<Means, Result<(), String>>> = Mutex::new(BTreeMap::new());
+        static RESULTS: Mutex<BTreeMap<Capability, Result<(), String>>> = Mutex::new(BTreeMap::new());
         let mut results = RESULTS.lock().unwrap_or_else(PoisonError::into_inner);
         let probe = || self.probe().map_err(|error| format!("needs {}: {error:#}", self.description()));
         results.entry(self).or_insert_with(probe).clone()

@@ -145,11 +145,11 @@ impl World {
     fn step(&mut self) {
         match self.random.below(100) {
             0..3 => self.elect(),
-            3..6 => self.lose_the_lost(),
+            3..6 => self.declare_losses(),
             6..20 => self.follow(),
             20..32 => self.read_on(),
             32..60 => self.work_on(),
-            60..62 => self.look_around(),
+            60..62 => self.sample_all(),
             _ => self.serve(),
         }
     }
@@ -261,11 +261,11 @@ impl World {
         self.write(&by, What::Read { upto: self.read[reader] });
     }
 
-    fn lose_the_lost(&mut self) {
+    fn declare_losses(&mut self) {
         self.write("inside", What::Lost { forager: "forager-2".into(), incarnation: LOST_INCARNATION });
     }
 
-    fn look_around(&mut self) {
+    fn sample_all(&mut self) {
         let open = self.work.open();
         let seen = |(name, open): (&String, &u32)| ForagerSeen {
             name: name.clone(),

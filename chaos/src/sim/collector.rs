@@ -10,13 +10,13 @@ use crate::history::{Record, What};
 
 /// The history of a run. Clones share it.
 #[derive(Debug, Clone)]
-pub(super) struct Chronicle {
+pub(super) struct Collector {
     time: Time,
-    book: Arc<Mutex<Book>>,
+    book: Arc<Mutex<Records>>,
 }
 
 #[derive(Debug, Default)]
-struct Book {
+struct Records {
     records: Vec<Record>,
     /// Log lines and records in chronological order. A record is stored as its position in `records`.
     lines: Vec<Line>,
@@ -34,20 +34,20 @@ enum Line {
 
 /// One observer's handle for writing records.
 #[derive(Debug)]
-pub(super) struct Pen {
-    chronicle: Chronicle,
+pub(super) struct RecordWriter {
+    collector: Collector,
     by: String,
     seq: u64,
 }
 
-impl Chronicle {
+impl Collector {
     pub(super) fn new(time: Time) -> Self {
         Self { time, book: Arc::default() }
     }
 
     /// A writer whose records have the author `by`.
-    pub(super) fn pen(&self, by: impl Into<String>) -> Pen {
-        Pen { chronicle: self.clone(), by: by.into(), seq: 0 }
+    pub(super) fn writer(&self, by: impl Into<String>) -> RecordWriter {
+        RecordWriter { collector: self.clone(), by: by.into(), seq: 0 }
     }
 
     /// The current record timestamp, in microseconds since the run began.
@@ -107,15 +107,15 @@ impl Chronicle {
         book.lines.push(Line::Record(place));
     }
 
-    fn book(&self) -> MutexGuard<'_, Book> {
+    fn book(&self) -> MutexGuard<'_, Records> {
         self.book.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Pen {
+impl RecordWriter {
     /// Appends a record.
     pub(super) fn write(&mut self, what: What) {
-        self.chronicle.write(&self.by, self.seq, what);
+        self.collector.write(&self.by, self.seq, what);
         self.seq += 1;
     }
 }

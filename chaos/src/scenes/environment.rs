@@ -13,7 +13,7 @@ use crate::random::Random;
 
 /// An `Env` whose random numbers depend only on the seed. Its clocks are deterministic if the runtime's time is paused.
 pub(super) fn env(seed: u64) -> Env {
-    Env::new(Surroundings { began: Instant::now(), random: Mutex::new(Random::new(seed)) })
+    Env::new(SimulatedEnvironment { began: Instant::now(), random: Mutex::new(Random::new(seed)) })
 }
 
 /// A machine on which no program ever ends.
@@ -22,12 +22,12 @@ pub(super) fn host(env: &Env) -> Host {
     Host { boot_id: "one".into(), keeper: Keeping::Simulated(keeper) }
 }
 
-struct Surroundings {
+struct SimulatedEnvironment {
     began: Instant,
     random: Mutex<Random>,
 }
 
-impl Environment for Surroundings {
+impl Environment for SimulatedEnvironment {
     fn monotonic(&self) -> Duration {
         self.began.elapsed()
     }

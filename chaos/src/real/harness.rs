@@ -8,15 +8,15 @@ use antfarm_testkit::Answer;
 use tokio::sync::watch;
 
 use super::cluster::Cluster;
-use crate::history::{Call, GraphShown, Phase, Recorder, Scribe, What};
+use crate::history::{Call, GraphShown, Phase, RecordWriter, Recorder, What};
 use crate::random::Random;
-use crate::work::{Came, Known, request};
+use crate::work::{RequestOutcome, Submitted, request};
 
 /// The clients' request timeout. It exceeds the 1.2 s for which a queen waits for a leader before returning an error.
-pub(super) const PATIENCE: Duration = Duration::from_millis(2_500);
+pub(super) const TIMEOUT: Duration = Duration::from_millis(2_500);
 
 /// The state that all threads of a run share.
-pub(super) struct Field<'a> {
+pub(super) struct Harness<'a> {
     pub(super) cluster: &'a Cluster,
     pub(super) recorder: &'a Recorder,
     /// The log index from which all queens show the current voters; `u64::MAX` during a membership change.
@@ -27,10 +27,10 @@ pub(super) struct Field<'a> {
     pub(super) working: watch::Sender<()>,
     ops: AtomicU64,
     phase: AtomicU8,
-    known: Mutex<Known>,
+    known: Mutex<Submitted>,
 }
 
-impl<'a> Field<'a> {
+impl<'a> Harness<'a> {
     pub(super) fn new(cluster: &'a Cluster, recorder: &'a Recorder) -> Self {
         let (ops, phase, known) = (AtomicU64::new(0), AtomicU8::new(Phase::Calm as u8), Mutex::default());
         Self {
@@ -45,9 +45,9 @@ impl<'a> Field<'a> {
     }
 
     /// Starts a phase of the run and records it.
-    pub(super) fn enter(&self, phase: Phase, scribe: &mut Scribe<'_>) {
+    pub(super) fn enter(&self, phase: Phase, records: &mut RecordWriter<'_>) {
         self.phase.store(phase as u8, Ordering::Release);
-        scribe.write(What::Phase { phase });
+        records.write(What::Phase { phase });
     }
 
     /// Whether clients should keep submitting work.
@@ -61,7 +61,7 @@ impl<'a> Field<'a> {
     }
 
     /// The graphs submitted so far.
-    pub(super) fn known(&self) -> MutexGuard<'_, Known> {
+    pub(super) fn known(&self) -> MutexGuard<'_, Submitted> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -72,49 +72,56 @@ impl<'a> Field<'a> {
     }
 
     /// Records that a call is about to be sent, and returns its number.
-    pub(super) fn invoke(&self, scribe: &mut Scribe<'_>, queen: u16, call: &Call) -> u64 {
+    pub(super) fn invoke(&self, records: &mut RecordWriter<'_>, queen: u16, call: &Call) -> u64 {
         let op = self.ops.fetch_add(1, Ordering::Relaxed);
-        scribe.write(What::Invoke { op, queen, call: call.clone() });
+        records.write(What::Invoke { op, queen, call: call.clone() });
         op
     }
 
     /// Sends a request to a queen, and records its invocation and outcome in the history.
-    pub(super) fn ask(&self, scribe: &mut Scribe<'_>, queen: u16, call: &Call) -> Came {
+    pub(super) fn ask(&self, records: &mut RecordWriter<'_>, queen: u16, call: &Call) -> RequestOutcome {
         let life = self.cluster.life_of_queen(queen);
-        let op = self.invoke(scribe, queen, call);
+        let op = self.invoke(records, queen, call);
         let answer = self.send(queen, call);
         let life = Some(life).filter(|life| *life == self.cluster.life_of_queen(queen));
         match answer {
-            Ok(answer) if answer.status < 500 => self.answered(scribe, op, life, &answer, call),
+            Ok(answer) if answer.status < 500 => self.answered(records, op, life, &answer, call),
             Ok(answer) => {
-                scribe.write(What::Info { op, why: format!("status {}: {}", answer.status, answer.body) });
-                Came::Unknown
+                records.write(What::Info { op, why: format!("status {}: {}", answer.status, answer.body) });
+                RequestOutcome::Unknown
             }
             Err(error) => {
-                scribe.write(What::Info { op, why: format!("{error:#}") });
-                Came::Unknown
+                records.write(What::Info { op, why: format!("{error:#}") });
+                RequestOutcome::Unknown
             }
         }
     }
 
-    fn answered(&self, scribe: &mut Scribe<'_>, op: u64, life: Option<u32>, answer: &Answer, call: &Call) -> Came {
+    fn answered(
+        &self,
+        records: &mut RecordWriter<'_>,
+        op: u64,
+        life: Option<u32>,
+        answer: &Answer,
+        call: &Call,
+    ) -> RequestOutcome {
         let index = answer.headers.get("antfarm-index").and_then(|index| index.parse().ok()).unwrap_or(0);
         let status = answer.status;
         if status >= 300 {
-            scribe.write(What::Fail { op, status, index, problem: answer.problem().unwrap_or_default() });
-            return Came::Refused;
+            records.write(What::Fail { op, status, index, problem: answer.problem().unwrap_or_default() });
+            return RequestOutcome::Refused;
         }
         let graph = answer.json().ok().as_ref().and_then(GraphShown::read);
         let acknowledged = graph.clone();
-        scribe.write(What::Ok { op, status, index, life, graph });
+        records.write(What::Ok { op, status, index, life, graph });
         if let (Call::Submit { .. }, Some(graph)) = (call, acknowledged) {
             self.known().acknowledged.insert(graph.id);
         }
-        Came::Done
+        RequestOutcome::Done
     }
 
     fn send(&self, queen: u16, call: &Call) -> anyhow::Result<Answer> {
-        let http = self.cluster.http(queen).within(PATIENCE);
+        let http = self.cluster.http(queen).within(TIMEOUT);
         match request(call, &self.cluster.ledger) {
             (path, Some(body)) => http.post(&path, &body.to_string()),
             (path, None) => http.get(&path),

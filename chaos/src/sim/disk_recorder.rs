@@ -5,15 +5,15 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use antfarm_replication::{StoredVote, stored_vote, term_of_record};
 use antfarm_storage::{LogEngine, MemoryEngine, OnDurable, Record, StorageError};
 
-use super::chronicle::{Chronicle, Pen};
+use super::collector::{Collector, RecordWriter};
 use crate::history::{Ballot, DiskStep, EntryId, Span, What};
 
 /// Records one queen's disk events across restarts. Clones share their state.
 #[derive(Clone)]
-pub(super) struct Diary(Arc<Mutex<Book>>);
+pub(super) struct DiskRecorder(Arc<Mutex<Records>>);
 
-struct Book {
-    pen: Pen,
+struct Records {
+    records: RecordWriter,
     queen: u16,
     life: u32,
     /// The latest durable vote that the queen cast.
@@ -25,10 +25,10 @@ struct Book {
 /// The maximum size of one read of the log.
 const READ_BYTES: usize = 1 << 20;
 
-impl Diary {
-    pub(super) fn new(chronicle: &Chronicle, queen: u16) -> Self {
-        let pen = chronicle.pen(format!("disk-{queen}"));
-        Self(Arc::new(Mutex::new(Book { pen, queen, life: 0, cast: None, snapshot: 0 })))
+impl DiskRecorder {
+    pub(super) fn new(collector: &Collector, queen: u16) -> Self {
+        let records = collector.writer(format!("disk-{queen}"));
+        Self(Arc::new(Mutex::new(Records { records, queen, life: 0, cast: None, snapshot: 0 })))
     }
 
     /// Notes the start of a new process, and the last index of the snapshot that it has.
@@ -101,22 +101,22 @@ impl Diary {
     }
 
     /// Wraps `on_durable` so that `write` runs first if the operation succeeded.
-    fn when_durable(&self, on_durable: OnDurable, write: impl FnOnce(&mut Book) + Send + 'static) -> OnDurable {
-        let diary = self.clone();
+    fn when_durable(&self, on_durable: OnDurable, write: impl FnOnce(&mut Records) + Send + 'static) -> OnDurable {
+        let disk_recorder = self.clone();
         Box::new(move |result| {
             if result.is_ok() {
-                write(&mut diary.book());
+                write(&mut disk_recorder.book());
             }
             on_durable(result);
         })
     }
 
-    fn book(&self) -> MutexGuard<'_, Book> {
+    fn book(&self) -> MutexGuard<'_, Records> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Book {
+impl Records {
     /// The queen's ballot. A vote that it cast takes precedence over a stored vote that only names that term's leader.
     fn ballot(&self, vote: StoredVote) -> Ballot {
         let cast = self.cast.filter(|cast| vote.leads && cast.term == vote.term);
@@ -125,7 +125,7 @@ impl Book {
 
     fn write(&mut self, step: DiskStep) {
         let (queen, life) = (self.queen, self.life);
-        self.pen.write(What::Disk { queen, life, step });
+        self.records.write(What::Disk { queen, life, step });
     }
 }
 

@@ -9,8 +9,8 @@ use antfarm_env::{Env, Net};
 use serde_json::Value;
 use tokio::sync::watch;
 
-use super::chronicle::{Chronicle, Pen};
 use super::clock::{Clocks, Time, env};
+use super::collector::{Collector, RecordWriter};
 use super::features::Feature;
 use super::life::Life;
 use super::machine::Machine;
@@ -18,24 +18,24 @@ use super::network::{Fabric, Host};
 use super::sink::{LEDGER, Sink};
 use crate::history::{Call, GraphShown, Phase, What};
 use crate::random::Random;
-use crate::work::{Came, Known, request};
+use crate::work::{RequestOutcome, Submitted, request};
 
 /// The queens' port for clients and foragers. Peers use `RAFT_PORT`.
 pub(super) const HTTP_PORT: u16 = 7_100;
 pub(super) const RAFT_PORT: u16 = 7_200;
 
 /// The client timeout. It exceeds the 1.2 s for which a queen waits for a leader before it returns an error.
-pub(super) const PATIENCE: Duration = Duration::from_millis(2_500);
+pub(super) const TIMEOUT: Duration = Duration::from_millis(2_500);
 
 /// A handle to the context of a run. Clones share it.
 #[derive(Clone)]
-pub(super) struct Field(Arc<Parts>);
+pub(super) struct Harness(Arc<Parts>);
 
 pub(super) struct Parts {
     pub(super) time: Time,
     pub(super) fabric: Fabric,
     pub(super) sink: Sink,
-    pub(super) chronicle: Chronicle,
+    pub(super) collector: Collector,
     queens: u16,
     /// The queens in id order, then the foragers.
     pub(super) machines: Vec<Arc<Machine>>,
@@ -54,17 +54,17 @@ pub(super) struct Parts {
     phase: AtomicU8,
     /// Set when clients must start no new work.
     rests: AtomicBool,
-    known: Mutex<Known>,
+    known: Mutex<Submitted>,
     /// Each working client holds a receiver.
     working: watch::Sender<()>,
 }
 
-/// The arguments of `Field::new`.
-pub(super) struct Ground {
+/// The arguments of `Harness::new`.
+pub(super) struct HarnessParts {
     pub(super) time: Time,
     pub(super) fabric: Fabric,
     pub(super) sink: Sink,
-    pub(super) chronicle: Chronicle,
+    pub(super) collector: Collector,
     /// How many of the machines are queens.
     pub(super) queens: u16,
     pub(super) machines: Vec<Arc<Machine>>,
@@ -76,7 +76,7 @@ pub(super) struct Ground {
     pub(super) secret: Option<&'static str>,
 }
 
-impl std::ops::Deref for Field {
+impl std::ops::Deref for Harness {
     type Target = Parts;
 
     fn deref(&self) -> &Parts {
@@ -89,17 +89,29 @@ pub(super) fn http(queen: u16) -> String {
     Host(queen).address(HTTP_PORT)
 }
 
-impl Field {
-    pub(super) fn new(ground: Ground) -> Self {
-        let Ground { time, fabric, sink, chronicle, queens, machines, impostor, newcomers, clients, env, net, secret } =
-            ground;
+impl Harness {
+    pub(super) fn new(ground: HarnessParts) -> Self {
+        let HarnessParts {
+            time,
+            fabric,
+            sink,
+            collector,
+            queens,
+            machines,
+            impostor,
+            newcomers,
+            clients,
+            env,
+            net,
+            secret,
+        } = ground;
         let (ops, phase, known) = (AtomicU64::new(0), AtomicU8::new(Phase::Calm as u8), Mutex::default());
         let working = watch::Sender::new(());
         Self(Arc::new(Parts {
             time,
             fabric,
             sink,
-            chronicle,
+            collector,
             queens,
             machines,
             impostor,
@@ -122,11 +134,11 @@ impl Field {
         self.phase.store(Phase::Closing as u8, Ordering::Relaxed);
         self.clients.end();
         let clients = Life::new(self.clients.process(), self.clients.number() + 1, Random::new(seed));
-        let next = Self::new(Ground {
+        let next = Self::new(HarnessParts {
             time: self.time,
             fabric: self.fabric.clone(),
             sink: self.sink.clone(),
-            chronicle: self.chronicle.clone(),
+            collector: self.collector.clone(),
             queens: self.queens,
             machines: self.machines.clone(),
             impostor: self.impostor.clone(),
@@ -141,9 +153,9 @@ impl Field {
     }
 
     /// Starts a phase and records it.
-    pub(super) fn enter(&self, phase: Phase, pen: &mut Pen) {
+    pub(super) fn enter(&self, phase: Phase, records: &mut RecordWriter) {
         self.phase.store(phase as u8, Ordering::Relaxed);
-        pen.write(What::Phase { phase });
+        records.write(What::Phase { phase });
     }
 
     /// Whether clients should start new work.
@@ -172,7 +184,7 @@ impl Field {
     }
 
     /// The graphs submitted so far.
-    pub(super) fn known(&self) -> MutexGuard<'_, Known> {
+    pub(super) fn known(&self) -> MutexGuard<'_, Submitted> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -183,7 +195,7 @@ impl Field {
 
     /// Notes that a feature took effect.
     pub(super) fn mark_used(&self, feature: Feature) {
-        self.chronicle.mark_used(feature);
+        self.collector.mark_used(feature);
     }
 
     pub(super) fn queens(&self) -> &[Arc<Machine>] {
@@ -205,7 +217,7 @@ impl Field {
     }
 
     /// All machines, including the impostor and the spare queens.
-    pub(super) fn everybody(&self) -> impl Iterator<Item = &Arc<Machine>> {
+    pub(super) fn all_machines(&self) -> impl Iterator<Item = &Arc<Machine>> {
         self.machines.iter().chain([&self.impostor]).chain(&self.newcomers)
     }
 
@@ -243,38 +255,38 @@ impl Field {
     }
 
     /// Sends a request to a queen, and records the request and its outcome.
-    pub(super) async fn ask(&self, pen: &mut Pen, queen: u16, call: &Call) -> Came {
-        self.record(pen, queen, call, self.client(&[queen], PATIENCE).ask(&ask_for(call))).await
+    pub(super) async fn ask(&self, records: &mut RecordWriter, queen: u16, call: &Call) -> RequestOutcome {
+        self.record(records, queen, call, self.client(&[queen], TIMEOUT).ask(&ask_for(call))).await
     }
 
     /// Runs `request`, which makes `call` at `queen` first, and records the call and its outcome.
     pub(super) async fn record(
         &self,
-        pen: &mut Pen,
+        records: &mut RecordWriter,
         queen: u16,
         call: &Call,
         request: impl Future<Output = Result<Answer, ClientError>>,
-    ) -> Came {
-        match self.exchange(pen, queen, call, request).await {
-            Ok(_) => Came::Done,
-            Err(ClientError::Refused(problem)) if problem.status < 500 => Came::Refused,
-            Err(_) => Came::Unknown,
+    ) -> RequestOutcome {
+        match self.exchange(records, queen, call, request).await {
+            Ok(_) => RequestOutcome::Done,
+            Err(ClientError::Refused(problem)) if problem.status < 500 => RequestOutcome::Refused,
+            Err(_) => RequestOutcome::Unknown,
         }
     }
 
-    /// Like [`Field::record`], and returns the response.
+    /// Like [`Harness::record`], and returns the response.
     pub(super) async fn exchange(
         &self,
-        pen: &mut Pen,
+        records: &mut RecordWriter,
         queen: u16,
         call: &Call,
         request: impl Future<Output = Result<Answer, ClientError>>,
     ) -> Result<Answer, ClientError> {
         let op = self.ops.fetch_add(1, Ordering::Relaxed);
         let life = self.life_of(queen);
-        pen.write(What::Invoke { op, queen, call: call.clone() });
+        records.write(What::Invoke { op, queen, call: call.clone() });
         let response = request.await;
-        pen.write(match &response {
+        records.write(match &response {
             Ok(answer) => {
                 let graph = answer.json::<Value>().ok().as_ref().and_then(GraphShown::read);
                 if let (Call::Submit { .. }, Some(graph)) = (call, &graph) {

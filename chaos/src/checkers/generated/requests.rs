@@ -11,7 +11,7 @@ const LOST_PERCENT: u64 = 12;
 const LATE_PERCENT: u64 = 20;
 
 /// Few graphs, so that clients often operate on the same one.
-const MOST_GRAPHS: u64 = 4;
+const MAX_GRAPHS: u64 = 4;
 
 /// A client with at most one pending request.
 #[derive(Debug)]
@@ -62,7 +62,7 @@ impl World {
 
     fn ask(&mut self, client: usize) {
         let made = self.work.graphs.len() as u64;
-        let number = usize::try_from(self.random.below((made + 2).min(MOST_GRAPHS))).unwrap_or(0);
+        let number = usize::try_from(self.random.below((made + 2).min(MAX_GRAPHS))).unwrap_or(0);
         let graph = format!("g{number}");
         let call = match self.random.below(10) {
             0..4 => Call::Submit { graph: spec(number) },

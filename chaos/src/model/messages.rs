@@ -24,4 +24,4 @@ pub(super) struct Sent {
 }
 
 /// What every leader has sent.
-pub(super) type Post = [Sent; LEADERS];
+pub(super) type SentMessages = [Sent; LEADERS];

@@ -1,20 +1,20 @@
 //! One step of the model: applies an action, then normalizes the state so that equivalent states compare equal.
 
-use super::Ants;
+use super::ClusterModel;
 use super::action::Action;
 use super::clocks::{LONG_AGO, SLOW};
 use super::order::Ended;
 use super::properties::Property;
 use super::view::Attempt;
-use super::world::{ATTEMPTS, FORAGERS, Held, LEADERS, Office, World};
+use super::world::{ATTEMPTS, FORAGERS, Held, LEADERS, Role, World};
 
 /// A step in progress.
-pub(super) struct Turn<'a> {
-    pub(super) ants: &'a Ants,
+pub(super) struct Transition<'a> {
+    pub(super) model: &'a ClusterModel,
     pub(super) world: World,
 }
 
-impl Turn<'_> {
+impl Transition<'_> {
     /// Performs an action if its preconditions hold.
     pub(super) fn take(&mut self, action: Action) {
         match action {
@@ -25,14 +25,14 @@ impl Turn<'_> {
             Action::CatchUp => self.catch_up(),
             Action::Resume => self.resume(),
             Action::Hello { forager, leader } => {
-                self.hear_hello(leader, forager);
-                self.hear_heartbeat(leader, forager);
+                self.on_hello(leader, forager);
+                self.on_heartbeat(leader, forager);
             }
-            Action::Report { forager, leader, attempt } => self.hear_report(leader, forager, attempt),
-            Action::HearAssign { leader, attempt } => self.hear_assign(leader, attempt),
-            Action::HearCancel { leader, attempt } => self.hear_cancel(leader, attempt),
-            Action::HearConfirmed { leader, attempt } => self.hear_confirmed(leader, attempt),
-            Action::HearWelcome { leader, forager } => self.hear_welcome(leader, forager),
+            Action::Report { forager, leader, attempt } => self.on_report(leader, forager, attempt),
+            Action::HearAssign { leader, attempt } => self.on_assign(leader, attempt),
+            Action::HearCancel { leader, attempt } => self.on_cancel(leader, attempt),
+            Action::HearConfirmed { leader, attempt } => self.on_confirmed(leader, attempt),
+            Action::HearWelcome { leader, forager } => self.on_welcome(leader, forager),
             Action::Finish { forager, attempt } => self.finish(forager, attempt),
             Action::Restart { forager, with_keeper } => self.restart(forager, with_keeper),
             Action::Retry => self.retry(),
@@ -50,7 +50,7 @@ impl Turn<'_> {
         for forager in &mut self.world.foragers {
             forager.lease = forager.lease.saturating_sub(SLOW);
             forager.lease_and_grace = forager.lease_and_grace.saturating_sub(SLOW);
-            if forager.lease_and_grace == 0 && self.ants.rules.lease && !self.ants.is_irrevocable() {
+            if forager.lease_and_grace == 0 && self.model.rules.lease && !self.model.is_irrevocable() {
                 for held in forager.attempts.iter_mut().filter(|held| **held == Held::Running) {
                     *held = Held::Ended(Ended::Interrupted);
                 }
@@ -64,8 +64,8 @@ impl Turn<'_> {
     }
 
     /// Dispatches, and clears the parts of the state that cannot affect later steps.
-    pub(super) fn tidy(&mut self) {
-        self.forget_an_office_that_is_over();
+    pub(super) fn normalize(&mut self) {
+        self.forget_fenced_leader();
         self.forget_ends();
         self.forget_waits();
         for leader in 0..LEADERS {
@@ -76,17 +76,17 @@ impl Turn<'_> {
     }
 
     /// Clears a deposed leader's state once every forager has seen the higher epoch, because they all ignore it.
-    fn forget_an_office_that_is_over(&mut self) {
-        let everybody_knows = self.world.foragers.iter().all(|forager| forager.seen == 2);
+    fn forget_fenced_leader(&mut self) {
+        let all_saw_new_epoch = self.world.foragers.iter().all(|forager| forager.seen == 2);
         let [former, successor] = &mut self.world.leaders;
-        if everybody_knows && former.office == Office::Lost && self.ants.rules.fencing {
-            former.office = Office::Over;
+        if all_saw_new_epoch && former.role == Role::Lost && self.model.rules.fencing {
+            former.role = Role::Fenced;
             former.applied = 0;
-            former.under_way.clear();
+            former.uncommitted.clear();
             (former.kept, former.of_former_life, former.life, former.since) = (0, 0, 0, 0);
             former.contacts = [None; FORAGERS];
         }
-        if successor.office == Office::Awaited {
+        if successor.role == Role::NotElected {
             successor.since = 0;
             successor.contacts = [None; FORAGERS];
         }
@@ -94,7 +94,7 @@ impl Turn<'_> {
 
     /// Treats the result of a closed attempt as confirmed, because a leader would only discard it.
     fn forget_ends(&mut self) {
-        let committed = self.ants.cores.core(self.world.committed);
+        let committed = self.model.cores.core(self.world.committed);
         for forager in &mut self.world.foragers {
             for (attempt, held) in forager.attempts.iter_mut().enumerate() {
                 let is_closed = matches!(committed.view.attempts[attempt], Some(Attempt::Closed(_)));
@@ -107,15 +107,15 @@ impl Turn<'_> {
 
     /// Whether no further step can affect a property: the instance is final, and no attempt is running, can start or
     /// has an unconfirmed result.
-    pub(super) fn is_over(ants: &Ants, world: &World) -> bool {
+    pub(super) fn is_over(model: &ClusterModel, world: &World) -> bool {
         let is_done = |held: &Held| matches!(held, Held::Unknown | Held::Confirmed);
-        ants.cores.core(world.committed).view.instance.is_final()
+        model.cores.core(world.committed).view.instance.is_final()
             && world.foragers.iter().flat_map(|forager| &forager.attempts).all(is_done)
             && world.post.iter().all(|sent| sent.assigns == [None; ATTEMPTS])
     }
 
     fn forget_ages(&mut self, number: usize) {
-        let is_lost = self.world.leaders[number].office == Office::Lost;
+        let is_lost = self.world.leaders[number].role == Role::Lost;
         let leader = &mut self.world.leaders[number];
         if is_lost {
             leader.since = 0; // a deposed leader cannot declare a forager lost
@@ -128,7 +128,7 @@ impl Turn<'_> {
         let epoch = Self::epoch(leader);
         let World { foragers, post, owners, .. } = &mut self.world;
         let sent = &mut post[leader];
-        let is_stale = |forager: usize| foragers[forager].seen > epoch && self.ants.rules.fencing;
+        let is_stale = |forager: usize| foragers[forager].seen > epoch && self.model.rules.fencing;
         let is_news = |forager: usize| foragers[forager].seen < epoch;
         for attempt in 0..ATTEMPTS {
             let Some(owner) = owners.get(attempt).copied() else { continue };

@@ -11,13 +11,13 @@ use antfarm_replication::{ReplicaStatus, term_of_record};
 use antfarm_scheduler::State;
 use antfarm_storage::{LogEngine, QueueLength};
 
-use super::chronicle::Pen;
+use super::collector::RecordWriter;
 use super::engine::SimulatedEngine;
-use super::field::Field;
+use super::harness::Harness;
 use crate::history::{AttemptName, Claim, Closer, EntryId, Membership, OpenAttempt, Progress, What};
 
 /// The sampling interval.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Open attempts are recorded once in this many samples.
 const OPEN_EVERY: usize = 10;
@@ -26,31 +26,31 @@ const OPEN_EVERY: usize = 10;
 const READ_BYTES: usize = 1 << 20;
 
 /// Takes samples until the run closes.
-pub(super) async fn look(field: Field) {
-    let mut looker = Looker { pen: field.chronicle.pen("inside"), known: Known::default() };
+pub(super) async fn look(harness: Harness) {
+    let mut sampler = Sampler { records: harness.collector.writer("inside"), known: LastRecorded::default() };
     for look in 0_usize.. {
-        if !field.is_open() {
+        if !harness.is_open() {
             return;
         }
-        for queen in field.queens() {
+        for queen in harness.queens() {
             let number = queen.host.0;
-            queen.look(|handle, engine| looker.look_into((number, queen.lives()), handle, engine));
+            queen.look(|handle, engine| sampler.sample_queen((number, queen.lives()), handle, engine));
             if look.is_multiple_of(OPEN_EVERY) {
-                queen.look(|handle, _| handle.read(|state| looker.note_open(number, state)));
+                queen.look(|handle, _| handle.read(|state| sampler.note_open(number, state)));
             }
         }
-        for forager in field.foragers() {
+        for forager in harness.foragers() {
             if let Some(status) = forager.status() {
-                looker.note_queues(&forager.name, status.queues);
+                sampler.note_queues(&forager.name, status.queues);
             }
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
 /// The last recorded values, so that only changes are recorded.
 #[derive(Default)]
-struct Known {
+struct LastRecorded {
     progress: BTreeMap<u16, Progress>,
     configuration: BTreeMap<u16, u64>,
     /// The term and matched index, by leader and follower.
@@ -62,13 +62,13 @@ struct Known {
     longest: BTreeMap<(String, &'static str), usize>,
 }
 
-struct Looker {
-    pen: Pen,
-    known: Known,
+struct Sampler {
+    records: RecordWriter,
+    known: LastRecorded,
 }
 
-impl Looker {
-    fn look_into(&mut self, (queen, life): (u16, u32), handle: &QueenHandle, engine: &SimulatedEngine) {
+impl Sampler {
+    fn sample_queen(&mut self, (queen, life): (u16, u32), handle: &QueenHandle, engine: &SimulatedEngine) {
         let status = handle.status();
         let leads = handle.leads();
         self.note_progress(queen, life, &status, leads);
@@ -97,7 +97,7 @@ impl Looker {
             last: leads.then_some(status.last_index.0),
         };
         if self.known.progress.insert(queen, progress) != Some(progress) {
-            self.pen.write(What::Progress(progress));
+            self.records.write(What::Progress(progress));
         }
     }
 
@@ -111,7 +111,7 @@ impl Looker {
         let voters: BTreeSet<u16> = voters.collect();
         if !voters.is_empty() {
             self.known.configuration.insert(queen, index);
-            self.pen.write(What::Members { queen, membership: Membership { index, voters: vec![voters] } });
+            self.records.write(What::Members { queen, membership: Membership { index, voters: vec![voters] } });
         }
     }
 
@@ -122,7 +122,7 @@ impl Looker {
             if length > *longest {
                 *longest = length;
                 let (process, queue) = (process.to_owned(), name.to_owned());
-                self.pen.write(What::Queue { process, queue, length: length as u64, limit: limit as u64 });
+                self.records.write(What::Queue { process, queue, length: length as u64, limit: limit as u64 });
             }
         }
     }
@@ -141,7 +141,7 @@ impl Looker {
                 digest.write(&record.payload);
                 let (term, digest) = (term_of_record(&record.payload).unwrap_or(0), digest.finish());
                 let digest = format!("{digest:016x}");
-                self.pen.write(What::Applied { queen, life, index: record.index, term, digest });
+                self.records.write(What::Applied { queen, life, index: record.index, term, digest });
             }
         }
     }
@@ -153,7 +153,7 @@ impl Looker {
             let (queen, term) = (small(*id), status.term);
             if self.known.matched.insert((leader, queen), (term, upto)) != Some((term, upto)) {
                 // The leader does not know which of the follower's processes acknowledged this.
-                self.pen.write(What::Claim { queen, life: 0, claim: Claim::Matched { term, upto } });
+                self.records.write(What::Claim { queen, life: 0, claim: Claim::Matched { term, upto } });
             }
         }
         let index = status.commit_index.0;
@@ -161,7 +161,7 @@ impl Looker {
         let Some(term) = entry.and_then(|entry| term_of_record(&entry.payload)) else { return };
         let upto = EntryId { index, term };
         if self.known.committed.insert(leader, upto) != Some(upto) {
-            self.pen.write(What::Claim { queen: leader, life, claim: Claim::Committed { upto } });
+            self.records.write(What::Claim { queen: leader, life, claim: Claim::Committed { upto } });
         }
     }
 
@@ -169,7 +169,7 @@ impl Looker {
         for forager in state.foragers().filter(|forager| forager.lost) {
             if self.known.lost.insert((forager.no.0, forager.incarnation.0)) {
                 let incarnation = forager.incarnation.0;
-                self.pen.write(What::Lost { forager: numbered(forager.no.0), incarnation });
+                self.records.write(What::Lost { forager: numbered(forager.no.0), incarnation });
             }
         }
     }
@@ -193,7 +193,7 @@ impl Looker {
             })
         });
         let attempts = attempts.collect();
-        self.pen.write(What::Open { queen, applied: state.applied().index.0, attempts });
+        self.records.write(What::Open { queen, applied: state.applied().index.0, attempts });
     }
 }
 

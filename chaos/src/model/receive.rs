@@ -1,20 +1,20 @@
 //! Models how leaders handle hellos, heartbeats and results from foragers.
 
 use super::clocks::grant;
+use super::messages::Welcome;
 use super::order::{AttemptSet, Order, forager_no, process_number};
-use super::post::Welcome;
-use super::turn::Turn;
-use super::world::{ATTEMPTS, Held, Office};
+use super::transition::Transition;
+use super::world::{ATTEMPTS, Held, Role};
 
-impl Turn<'_> {
+impl Transition<'_> {
     /// Handles a hello: adopts the current incarnation, or registers a new one (queen: `leader/registration.rs`).
-    pub(super) fn hear_hello(&mut self, number: usize, forager: usize) {
+    pub(super) fn on_hello(&mut self, number: usize, forager: usize) {
         let leader = &self.world.leaders[number];
         let hello = &self.world.foragers[forager];
         if !leader.leads() || hello.seen > Self::epoch(number) {
             return;
         }
-        let core = self.ants.cores.core(leader.applied);
+        let core = self.model.cores.core(leader.applied);
         let record = core.forager(forager);
         let process = Some(process_number(forager, hello.process));
         let speaks_for = hello.incarnation().is_some_and(|own| own == core.view.incarnations[forager]);
@@ -32,11 +32,11 @@ impl Turn<'_> {
         let hello = &self.world.foragers[forager];
         let order = Order::Register { forager, process: hello.process, journal: hello.journal, held, running };
         let is_its = |other: &Order| matches!(other, Order::Register { forager: other, .. } if *other == forager);
-        let is_under_way = self.world.leaders[number].under_way.iter().flatten().any(is_its);
-        let committed = self.ants.cores.core(self.world.committed);
+        let is_under_way = self.world.leaders[number].uncommitted.iter().flatten().any(is_its);
+        let committed = self.model.cores.core(self.world.committed);
         let registrations: u8 = committed.view.incarnations.iter().sum();
         // To limit the state space, a forager that never got an attempt does not register again.
-        let is_of_use = self.world.owners.contains(&forager) && registrations < self.ants.scope.registrations;
+        let is_of_use = self.world.owners.contains(&forager) && registrations < self.model.scope.registrations;
         if is_of_use && !is_under_way && self.can_propose(number) {
             self.propose(number, vec![order]);
         }
@@ -51,7 +51,7 @@ impl Turn<'_> {
         (held, running): (AttemptSet, AttemptSet),
     ) {
         let leader = &mut self.world.leaders[number];
-        let core = self.ants.cores.core(leader.applied);
+        let core = self.model.cores.core(leader.applied);
         let incarnation = core.view.incarnations[forager];
         leader.contacts[forager] = Some(0);
         let sent = &mut self.world.post[number];
@@ -68,9 +68,9 @@ impl Turn<'_> {
     }
 
     /// Whether a leader accepts heartbeats and results from the forager's current process.
-    fn hears(&self, number: usize, forager: usize) -> bool {
+    fn accepts_reports(&self, number: usize, forager: usize) -> bool {
         let leader = &self.world.leaders[number];
-        let core = self.ants.cores.core(leader.applied);
+        let core = self.model.cores.core(leader.applied);
         let own = &self.world.foragers[forager];
         leader.leads()
             && leader.contacts[forager].is_some()
@@ -79,31 +79,31 @@ impl Turn<'_> {
     }
 
     /// Handles a heartbeat without delay, because a later one would grant less. The lease counts from the send time.
-    pub(super) fn hear_heartbeat(&mut self, number: usize, forager: usize) {
-        if !self.hears(number, forager) {
+    pub(super) fn on_heartbeat(&mut self, number: usize, forager: usize) {
+        if !self.accepts_reports(number, forager) {
             return;
         }
         self.world.leaders[number].contacts[forager] = Some(0);
-        let core = self.ants.cores.core(self.world.leaders[number].applied);
-        let is_marked = self.ants.rules.silence && core.state.silent_since(forager_no(forager)).is_some();
+        let core = self.model.cores.core(self.world.leaders[number].applied);
+        let is_marked = self.model.rules.silence && core.state.silent_since(forager_no(forager)).is_some();
         if self.is_withheld(number, forager, &core) || is_marked {
             return;
         }
         // A deposed leader's last quorum acknowledgement came before its successor's term began.
-        let is_lost = self.world.leaders[number].office == Office::Lost;
-        let ticks = if is_lost && self.ants.rules.bounded_grants { self.world.leaders[1].since } else { 0 };
-        if let Some(left) = grant(self.ants.policy.lease(), ticks) {
+        let is_lost = self.world.leaders[number].role == Role::Lost;
+        let ticks = if is_lost && self.model.rules.bounded_grants { self.world.leaders[1].since } else { 0 };
+        if let Some(left) = grant(self.model.policy.lease(), ticks) {
             self.sends(number);
-            self.hear_lease(number, forager, left);
+            self.on_lease(number, forager, left);
         }
     }
 
     /// Proposes a result if the state expects it, and otherwise only confirms it (queen: `leader/results.rs`).
-    pub(super) fn hear_report(&mut self, number: usize, forager: usize, attempt: usize) {
-        if !self.hears(number, forager) {
+    pub(super) fn on_report(&mut self, number: usize, forager: usize, attempt: usize) {
+        if !self.accepts_reports(number, forager) {
             return;
         }
-        let core = self.ants.cores.core(self.world.leaders[number].applied);
+        let core = self.model.cores.core(self.world.leaders[number].applied);
         let is_open = core.view.is_open_at(attempt, forager);
         let order = match self.world.foragers[forager].attempts[attempt] {
             Held::Ended(ended) if is_open || core.view.undecided == Some(attempt) => {
@@ -116,7 +116,7 @@ impl Turn<'_> {
             Held::Unknown | Held::Unstarted { .. } | Held::Running | Held::Confirmed => None,
         };
         let leader = &self.world.leaders[number];
-        if let Some(order) = order.filter(|order| self.can_propose(number) && !leader.has_under_way(order)) {
+        if let Some(order) = order.filter(|order| self.can_propose(number) && !leader.has_uncommitted(order)) {
             self.propose(number, vec![order]);
         }
     }

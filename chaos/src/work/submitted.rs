@@ -6,14 +6,14 @@ use crate::history::{Call, DecidedVerdict, GraphSpec};
 use crate::random::Random;
 
 /// Reads and resubmissions choose among this many of the latest graphs.
-const LATELY: usize = 60;
+const RECENT: usize = 60;
 
 /// Cancellations choose among this many of the latest graphs, most of which are still running.
-const JUST_NOW: usize = 4;
+const NEWEST: usize = 4;
 
 /// The graphs that clients have submitted.
 #[derive(Default)]
-pub(crate) struct Known {
+pub(crate) struct Submitted {
     pub(crate) graphs: Vec<GraphSpec>,
     /// The ids of the acknowledged graphs.
     pub(crate) acknowledged: BTreeSet<String>,
@@ -21,28 +21,28 @@ pub(crate) struct Known {
 
 /// The outcome of a request, as far as the client needs it to choose its next step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Came {
+pub(crate) enum RequestOutcome {
     Done,
     Refused,
     Unknown,
 }
 
-impl Known {
+impl Submitted {
     /// A random request about an earlier submission; `None` if there is no suitable graph yet.
     pub(crate) fn about(&self, random: &mut Random) -> Option<Call> {
         let call = match random.below(52) {
             0..10 => Call::Submit { graph: self.submitted(random)? },
-            10..13 => Call::Conflict { graph: self.acknowledged(LATELY, random)? },
-            13..19 => Call::Cancel { graph: self.acknowledged(JUST_NOW, random)? },
-            19..36 => Call::Read { graph: self.acknowledged(LATELY, random)?, stale: false },
-            _ => Call::Read { graph: self.acknowledged(LATELY, random)?, stale: true },
+            10..13 => Call::Conflict { graph: self.acknowledged(RECENT, random)? },
+            13..19 => Call::Cancel { graph: self.acknowledged(NEWEST, random)? },
+            19..36 => Call::Read { graph: self.acknowledged(RECENT, random)?, stale: false },
+            _ => Call::Read { graph: self.acknowledged(RECENT, random)?, stale: true },
         };
         Some(call)
     }
 
     /// A random recent graph, acknowledged or not.
     fn submitted(&self, random: &mut Random) -> Option<GraphSpec> {
-        let last = &self.graphs[self.graphs.len().saturating_sub(LATELY)..];
+        let last = &self.graphs[self.graphs.len().saturating_sub(RECENT)..];
         random.pick(last.len()).map(|place| last[place].clone())
     }
 

@@ -69,7 +69,7 @@ impl Summary {
             ("retried graphs", self.retries),
         ];
         for (kind, count) in kinds {
-            ensure!(count > 0, "no {kind} in all these seeds: the simulation does not show what it should");
+            ensure!(count > 0, "no {kind} in all these seeds: the simulation lacks coverage");
         }
         Ok(())
     }

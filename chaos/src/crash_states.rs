@@ -210,7 +210,7 @@ fn report(
     }
     let (all, held) = (tally.violated(), tally.violations_of(notices));
     if all > held {
-        println!("  {} of {all} are known, and not held against it: `FOUND.md`", all - held);
+        println!("  {} of {all} are known and tolerated; see `FOUND.md`", all - held);
     }
     held
 }

@@ -127,11 +127,7 @@ pub(crate) fn model(is_deep: bool) -> anyhow::Result<()> {
     for switch in &SWITCHES {
         for property in switch.breaks {
             let Some(way) = check::shortest(switch.effects, switch.scope, switch.rules, *property)? else {
-                bail!(
-                    "without {} nothing breaks {}: the model does not show what it should",
-                    switch.without,
-                    property.name()
-                )
+                bail!("without {} nothing breaks {}: the model lacks coverage", switch.without, property.name())
             };
             print!("without {}: {} is violated in {} steps\n{way}", switch.without, property.name(), way.len());
         }

@@ -112,7 +112,7 @@ pub(crate) fn real(arguments: &RealArguments) -> anyhow::Result<()> {
         }
         return Ok(());
     }
-    ensure!(arguments.all || !arguments.names.is_empty(), "name a scenario (--list shows them), or say --all");
+    ensure!(arguments.all || !arguments.names.is_empty(), "name a scenario (--list shows them), or pass --all");
     let named = arguments.names.iter().map(|name| scenario::named(name)).collect::<anyhow::Result<Vec<_>>>()?;
     let mut first = if arguments.all { SCENARIOS.iter().collect() } else { named };
     let mut session = Session::begin(arguments)?;

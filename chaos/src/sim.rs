@@ -172,7 +172,7 @@ fn many(seeds: &Seeds, threads: usize) -> anyhow::Result<()> {
     }
     if let Some(violated) = violated {
         ensure!(!seeds.keep_going, "only {} seeds were clean", report.seeds);
-        eprintln!("seed {} violates something; looking for fewer faults that do", violated.plan.seed);
+        eprintln!("seed {} has a violation; shrinking its faults", violated.plan.seed);
         return Err(say(shrink(violated))?);
     }
     let missing = report.missing(nemesis::KINDS);

@@ -22,7 +22,7 @@ pub(super) fn reached(
         let What::Reached { goal, after_ms, last_look } = &record.what else { continue };
         if *goal == wanted && after_ms.is_none_or(|after| after > within_ms) {
             let took = after_ms.map_or_else(|| "was not reached".to_owned(), |after| format!("took {after} ms"));
-            return Err(Violation::new(property, format!("it {took}, and {within_ms} ms are allowed; {last_look}")));
+            return Err(Violation::new(property, format!("it {took}, but the limit is {within_ms} ms; {last_look}")));
         }
     }
     Ok(())

@@ -26,7 +26,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     for record in &evidence.records {
         let What::Waits { graph, node, reason, ready_foragers: 0 } = &record.what else { continue };
         if !MAY_WAIT.contains(&reason.as_str()) {
-            let what = format!("without a forager {graph}/{node} waits, and the reason that is given is {reason:?}");
+            let what = format!("{graph}/{node} waits for a forager, but the reported reason is {reason:?}");
             return Err(Violation::new(PROPERTY, what));
         }
     }

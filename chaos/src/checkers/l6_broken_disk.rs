@@ -38,7 +38,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
         if let Some(since) = broken.get(&leader).filter(|since| **since + HANGS_FOR_MS * 1_000 < record.at_us) {
             let (queen, life) = leader;
             let lasted = (record.at_us - since) / 1_000;
-            let what = format!("queen-{queen} (life {life}) still leads {lasted} ms after her disk failed or stalled");
+            let what = format!("queen-{queen} (life {life}) still leads {lasted} ms after its disk failed or stalled");
             return Err(Violation::new(PROPERTY, what));
         }
     }

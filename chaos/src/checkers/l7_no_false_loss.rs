@@ -34,7 +34,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
                 _ => continue,
             };
             if is_healthy(forager, at_us) {
-                let what = format!("at index {index} {forager} {how}, and nothing had happened to it");
+                let what = format!("at index {index} {forager} {how}, although no fault affected it");
                 return Err(Violation::new("L7 no false loss", what));
             }
         }

@@ -14,11 +14,11 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
         let what = if let What::Memory { process, life, kib } = &record.what
             && *kib > MAX_KIB
         {
-            format!("{process} (life {life}) takes {kib} KiB, and at most {MAX_KIB} are expected")
+            format!("{process} (life {life}) uses {kib} KiB; the limit is {MAX_KIB}")
         } else if let What::Queue { process, queue, length, limit } = &record.what
             && length > limit
         {
-            format!("{length} wait in {queue} of {process}, whose limit is {limit}")
+            format!("{length} items are in {queue} of {process}, whose limit is {limit}")
         } else {
             continue;
         };

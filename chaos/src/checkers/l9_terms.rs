@@ -41,9 +41,8 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let (Some(first), Some(last)) = (seen.first(), seen.last()) else { return Ok(()) };
     let leaderless = last - first + 1 - led.len() as u64;
     if leaderless > allowed {
-        let what = format!(
-            "nobody led in {leaderless} of the terms from {first} to {last}, and {allowed} are allowed for these faults"
-        );
+        let what =
+            format!("{leaderless} of the terms from {first} to {last} had no leader; these faults allow {allowed}");
         return Err(Violation::new("L9 terms", what));
     }
     Ok(())

@@ -99,9 +99,9 @@ proptest! {
     fn every_mutant_is_caught_by_its_checker(seed: u64, which in 0..all().len()) {
         let mutant = all()[which];
         let history = wrong_history(mutant, seed);
-        prop_assert!(history.is_some(), "no history has anything for it: {}", mutant.what);
+        prop_assert!(history.is_some(), "no history can be mutated for: {}", mutant.what);
         if let Err(violations) = violates(history.unwrap_or_default(), mutant.property) {
-            prop_assert!(false, "{} is to be found by {}; found: {violations:?}", mutant.what, mutant.property);
+            prop_assert!(false, "{} should be caught by {}; found: {violations:?}", mutant.what, mutant.property);
         }
     }
 
@@ -121,6 +121,6 @@ proptest! {
 fn every_property_has_a_mutant() {
     let all = all();
     for property in (1..=29).map(|number| format!("S{number}")).chain((1..=9).map(|number| format!("L{number}"))) {
-        assert!(all.iter().any(|mutant| mutant.property == property), "nothing is made wrong for {property}");
+        assert!(all.iter().any(|mutant| mutant.property == property), "no mutant violates {property}");
     }
 }

@@ -6,7 +6,7 @@ use crate::history::{Evidence, What};
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     for record in &evidence.records {
         if let What::Died { process, life, status } = &record.what {
-            let what = format!("{process}, in its life {life}, ended by itself: {status}; its log says why");
+            let what = format!("{process} (life {life}) exited unexpectedly: {status}; see its log");
             return Err(Violation::new("P0 no crash", what));
         }
     }

@@ -15,7 +15,10 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
         } else if let (What::Phase { phase: Phase::Healed }, Some((_, fault))) =
             (&record.what, standing.first_key_value())
         {
-            return Err(Violation::new("P1 faults end", format!("{fault} still stands when all is said to be healed")));
+            return Err(Violation::new(
+                "P1 faults end",
+                format!("{fault} is still active after the run reported all faults healed"),
+            ));
         }
     }
     Ok(())

@@ -14,7 +14,7 @@ pub(super) fn check(facts: &[Fact]) -> Result<(), Violation> {
             }
             Fact::Started { forager, epoch, attempt, .. } => {
                 if let Some(seen) = highest.get(forager).filter(|seen| *seen > epoch) {
-                    let what = format!("{attempt} started on the word of epoch {epoch} after epoch {seen} was seen");
+                    let what = format!("{attempt} started for epoch {epoch} after epoch {seen} was seen");
                     return Err(Violation::new("S4 fencing", what));
                 }
             }

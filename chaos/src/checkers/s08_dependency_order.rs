@@ -92,7 +92,7 @@ fn in_the_ledger(evidence: &Evidence) -> Result<(), Violation> {
             if let Some(index) = (0..before.instances()).find(|index| !ended.contains(&(graph, &before.id, *index))) {
                 let what =
                     format!("{graph}/{node} (fence {}) started before {}", line.fence, before.instance_name(index));
-                return Err(Violation::new(PROPERTY, format!("{what} had ended, says the ledger")));
+                return Err(Violation::new(PROPERTY, format!("{what} had ended, according to the ledger")));
             }
         }
     }
@@ -118,7 +118,7 @@ fn in_the_log(evidence: &Evidence) -> Result<(), Violation> {
                 .find(|index| !(is_settled(*index, "succeeded") || may_expire && is_settled(*index, "expired")));
             if let Some(index) = missing {
                 let what = format!(
-                    "{}/{} was assigned at index {} before {} had succeeded, say the events",
+                    "{}/{} was assigned at index {} before {} had succeeded, according to the events",
                     change.graph,
                     change.node,
                     change.index,

@@ -17,7 +17,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
         let same = finals.get(id).zip(success.graph).map(|((last, _), first)| last.digest == first.digest);
         // A history without final reads is left to L1.
         if same != Some(true) && !finals.is_empty() {
-            let how = if same.is_some() { "another graph stands under its id" } else { "it is not there" };
+            let how = if same.is_some() { "another graph has its id" } else { "it is not there" };
             let what = format!("graph {id} was acknowledged by queen-{}, and at the end {how}", success.op.queen);
             return Err(Violation::new(PROPERTY, what));
         }
@@ -27,7 +27,8 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
             (&op.call, &op.returned)
             && since.get(graph.as_str()).is_some_and(|since| *since < op.invoked)
         {
-            let what = format!("graph {graph} was acknowledged, and queen-{} said later that there is none", op.queen);
+            let what =
+                format!("graph {graph} was acknowledged, and queen-{} later reported that it does not exist", op.queen);
             return Err(Violation::new(PROPERTY, what));
         }
     }

@@ -14,7 +14,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let mut created = BTreeMap::new();
     for success in evidence.succeeded() {
         if let Call::Conflict { graph } = &success.op.call {
-            let what = format!("another graph was taken under the id {graph} by queen-{}", success.op.queen);
+            let what = format!("a different graph was accepted with the id {graph} by queen-{}", success.op.queen);
             return Err(Violation::new(PROPERTY, what));
         }
         let Some(id) = success.op.call.submitted() else { continue };
@@ -22,7 +22,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
         let answer = (shown.number, shown.digest.as_str());
         let first = *told.entry(id).or_insert(answer);
         if first != answer {
-            let what = format!("of graph {id} one was told {first:?}, another {answer:?}");
+            let what = format!("submissions of graph {id} returned both {first:?} and {answer:?}");
             return Err(Violation::new(PROPERTY, what));
         }
         if success.status == CREATED

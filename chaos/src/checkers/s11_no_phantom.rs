@@ -16,12 +16,12 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
         };
         let is_submitted = |id: &str| evidence.graphs.contains_key(id) || evidence.workflows.contains_key(id);
         if let Some(id) = ids.into_iter().find(|id| !is_submitted(id)) {
-            return Err(Violation::new(PROPERTY, format!("{} saw a graph {id} that nobody has submitted", record.by)));
+            return Err(Violation::new(PROPERTY, format!("{} saw a graph {id} that was never submitted", record.by)));
         }
     }
     match evidence.ledger.iter().find(|line| !is_known(evidence, line)) {
         Some(Line { graph, node, index, forager, .. }) => {
-            let what = format!("{forager} ran {graph}/{node}[{index}], which stands in no submitted graph");
+            let what = format!("{forager} ran {graph}/{node}[{index}], which is in no submitted graph");
             Err(Violation::new(PROPERTY, what))
         }
         None => Ok(()),

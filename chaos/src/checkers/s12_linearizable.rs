@@ -25,7 +25,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     for (graph, calls) in &calls.by_graph {
         witness::check(evidence, graph, calls).map_err(violation)?;
         if let Err(black_box::Failure::NoOrder(what)) = black_box::check(calls) {
-            return Err(violation(format!("no order explains what was said of graph {graph}: {what}")));
+            return Err(violation(format!("no order explains the responses about graph {graph}: {what}")));
         }
     }
     Ok(())
@@ -39,9 +39,7 @@ pub(super) fn compare(evidence: &Evidence) -> Result<Agreement, String> {
     for (graph, calls) in &calls.by_graph {
         let searched = black_box::check(calls);
         if let Err(black_box::Failure::GivenUp(looked_at)) = &searched {
-            return Err(format!(
-                "the search for an order of what was said of {graph} was given up after {looked_at} looks"
-            ));
+            return Err(format!("the search for an order of the calls on {graph} stopped after {looked_at} states"));
         }
         agreement.graphs += 1;
         if !rises || !witness::sees_all_of(evidence, graph, calls) {
@@ -52,7 +50,7 @@ pub(super) fn compare(evidence: &Evidence) -> Result<Agreement, String> {
             let calls: Vec<String> = calls.iter().take(MAX_LISTED_CALLS).map(ToString::to_string).collect();
             let calls = calls.join("\n  ");
             return Err(format!(
-                "the log explains all that was said of graph {graph}, and the search finds no order: {what}\n  {calls}"
+                "the log explains all responses about graph {graph}, but the search finds no order: {what}\n  {calls}"
             ));
         }
     }

@@ -13,7 +13,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
         let Some((queen, claim, disk)) = disks::claim(&disks, &record.what) else { continue };
         if !is_covered(claim, disk) {
             let what = format!(
-                "queen-{queen} said {claim:?}, and her disk has {:?} and {:?}",
+                "queen-{queen} claimed {claim:?}, but its disk has {:?} and {:?}",
                 disk.ballot,
                 disk.log.last_key_value()
             );

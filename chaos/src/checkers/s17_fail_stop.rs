@@ -27,7 +27,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
             continue;
         };
         if failed.contains(&(queen, life)) {
-            let what = format!("queen-{queen} {said} in her life {life}, after a write to her disk had failed");
+            let what = format!("queen-{queen} {said} in life {life}, after a write to its disk had failed");
             return Err(Violation::new(PROPERTY, what));
         }
     }

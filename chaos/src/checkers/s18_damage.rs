@@ -23,11 +23,11 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
                     let former = disks.get(queen).cloned().unwrap_or_default();
                     let lost = lost(&former, *ballot, log, (*purged).max(*snapshot));
                     if let Some(lost) = lost {
-                        return Err(Violation::new(PROPERTY, format!("queen-{queen} began without {lost}")));
+                        return Err(Violation::new(PROPERTY, format!("queen-{queen} started without {lost}")));
                     }
                 }
                 DiskStep::Refused { why } if !excused.contains(queen) => {
-                    let what = format!("queen-{queen} refused to begin with a disk that nothing had damaged: {why}");
+                    let what = format!("queen-{queen} refused to start with an undamaged disk: {why}");
                     return Err(Violation::new(PROPERTY, what));
                 }
                 DiskStep::Damaged { .. } | DiskStep::Failed { .. } => drop(excused.insert(*queen)),

@@ -32,7 +32,7 @@ fn configurations_follow(evidence: &Evidence) -> Result<(), Violation> {
     }
     let seen: Vec<&Membership> = seen.into_values().collect();
     if let Some(empty) = seen.iter().find(|one| one.voters.iter().any(BTreeSet::is_empty) || one.voters.is_empty()) {
-        return Err(Violation::new(PROPERTY, format!("nobody votes at index {}", empty.index)));
+        return Err(Violation::new(PROPERTY, format!("there are no voters at index {}", empty.index)));
     }
     for pair in seen.windows(2) {
         let [one, other] = pair else { continue };
@@ -63,7 +63,7 @@ fn no_vote_after_losing_a_disk(evidence: &Evidence) -> Result<(), Violation> {
         if let Some((queen, claim @ (Claim::Voted(_) | Claim::Matched { .. }), _)) = disks::claim(&disks, &record.what)
             && amnesiac.contains(&queen)
         {
-            let what = format!("queen-{queen} said {claim:?} with an empty disk, under an id that had voted before");
+            let what = format!("queen-{queen} claimed {claim:?} with an empty disk, under an id that had voted before");
             return Err(Violation::new(PROPERTY, what));
         }
     }

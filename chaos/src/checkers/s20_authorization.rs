@@ -13,11 +13,11 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
         evidence.plan().map(|plan| (1..=plan.foragers).map(|number| format!("forager-{number}")).collect());
     for record in &evidence.records {
         if let What::Hostile { to, sent, end: HostileEnd::Accepted } = &record.what {
-            return Err(Violation::new(PROPERTY, format!("{to} took {sent} for good")));
+            return Err(Violation::new(PROPERTY, format!("{to} accepted {sent}")));
         }
         let (What::Foragers { index, foragers }, Some(expected)) = (&record.what, &expected) else { continue };
         if let Some(stranger) = foragers.iter().find(|one| !expected.contains(&one.name)) {
-            let what = format!("at index {index} there is a forager {:?}, whom nobody has started", stranger.name);
+            let what = format!("at index {index} there is a forager {:?}, which was never started", stranger.name);
             return Err(Violation::new(PROPERTY, what));
         }
     }

@@ -23,7 +23,7 @@ fn foragers_keep_what_is_not_confirmed(evidence: &Evidence) -> Result<(), Violat
             AttemptStep::Starts { .. } | AttemptStep::Ends => drop(kept.insert(attempt)),
             AttemptStep::Confirmed => drop(kept.remove(attempt)),
             AttemptStep::Forgotten if kept.contains(attempt) => {
-                let what = format!("{forager} forgot {attempt:?}, whose end nobody had confirmed");
+                let what = format!("{forager} forgot {attempt:?}, whose result was not confirmed");
                 return Err(Violation::new(PROPERTY, what));
             }
             AttemptStep::Forgotten => {}

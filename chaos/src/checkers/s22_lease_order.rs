@@ -51,7 +51,7 @@ fn programs_are_dead_when_a_loss_is_read(evidence: &Evidence) -> Result<(), Viol
         });
         if let Some(line) = alive {
             let what = format!(
-                "{forager} was lost at index {index}, which was read at {read_at_ms} ms, and its {}/{} (fence {}) gave a sign of life at {} ms",
+                "{forager} was lost at index {index}, which was read at {read_at_ms} ms, and its {}/{} (fence {}) was still running at {} ms",
                 line.graph, line.node, line.fence, line.at
             );
             return Err(Violation::new(PROPERTY, what));

@@ -269,7 +269,7 @@ impl Sample {
 
     /// The ledger position of a node's first line of this kind.
     pub(super) fn line(&self, node: &str, mark: Mark) -> usize {
-        self.ledger.iter().position(|line| line.node == node && line.event == mark).expect("it stands there")
+        self.ledger.iter().position(|line| line.node == node && line.event == mark).expect("the entry exists")
     }
 
     /// Adds another attempt of a node of `g1` to the ledger.

@@ -51,7 +51,7 @@ impl Applied {
         s13_cancel_wins::check(self)?;
         match self.differs {
             Some(index) => {
-                let what = format!("two replicas answered otherwise when they applied index {index}");
+                let what = format!("two replicas had different outcomes at index {index}");
                 Err(Violation::new("S15 deterministic apply", what))
             }
             None => Ok(()),

@@ -34,7 +34,7 @@ pub(crate) fn difference(found: &Contents, expected: &Contents) -> String {
             Some(other) => {
                 write!(text, " {name} is {} instead of {};", brief(content), brief(other)).expect("a string takes all");
             }
-            None => write!(text, " {name} ({}) is too much;", brief(content)).expect("a string takes all"),
+            None => write!(text, " {name} ({}) is unexpected;", brief(content)).expect("a string takes all"),
         }
     }
     for name in expected.keys().filter(|name| !found.contains_key(*name)) {

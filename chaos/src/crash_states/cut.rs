@@ -160,7 +160,7 @@ impl Cut {
                 self.pending.push(Change::Length { file: *file, length: *length });
             }
             Operation::Rename { from, to } => {
-                assert_eq!(from.parent(), to.parent(), "a rename between folders is not understood here");
+                assert_eq!(from.parent(), to.parent(), "a rename between directories is not supported");
                 let file = self.whole.names[from];
                 self.pending.push(Change::Rename { from: from.clone(), to: to.clone(), file });
             }

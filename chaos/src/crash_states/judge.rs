@@ -37,7 +37,7 @@ pub(crate) fn after_damage(history: &[Contents], found: &Result<Contents, Refusa
     let last = history.len() - 1;
     match found {
         Err(refusal) if refusal.damage => Verdict::Refused(refusal.text.clone()),
-        Err(refusal) => Verdict::Violation(format!("it fails without saying what is damaged: {}", refusal.text)),
+        Err(refusal) => Verdict::Violation(format!("the error does not name the damage: {}", refusal.text)),
         Ok(contents) if *contents == history[last] => Verdict::Sound(last),
         Ok(contents) => Verdict::Violation(wrong(history, last, contents)),
     }
@@ -46,11 +46,11 @@ pub(crate) fn after_damage(history: &[Contents], found: &Result<Contents, Refusa
 fn wrong(history: &[Contents], acknowledged: usize, found: &Contents) -> String {
     match history[..acknowledged].iter().rposition(|state| state == found) {
         Some(steps) => format!(
-            "{acknowledged} steps were promised, and {steps} are left: {}",
+            "{acknowledged} steps were promised, but only {steps} were recovered: {}",
             difference(found, &history[acknowledged])
         ),
         None => format!(
-            "it never held that; against what {acknowledged} promised steps make: {}",
+            "the store never had these contents; compared with the {acknowledged} promised steps: {}",
             difference(found, &history[acknowledged])
         ),
     }

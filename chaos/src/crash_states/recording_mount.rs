@@ -68,8 +68,7 @@ pub(super) fn mount(
     let mut config = fuser::Config::default();
     config.mount_options = vec![MountOption::FSName(name)];
     let mounted = Mounted { recorder, health, folders: Mutex::new(vec![PathBuf::from("/")]) };
-    fuser::spawn_mount(mounted, path, &config)
-        .context("no FUSE file system can be mounted: it takes /dev/fuse and root")
+    fuser::spawn_mount(mounted, path, &config).context("cannot mount a FUSE file system: that needs /dev/fuse and root")
 }
 
 struct Mounted {

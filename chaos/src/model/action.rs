@@ -100,24 +100,26 @@ impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Tick => write!(f, "a tick passes"),
-            Self::Elect { kept } => write!(f, "q1 is elected, and {kept} entries of q0 that were under way are kept"),
+            Self::Elect { kept } => write!(f, "q1 is elected, and keeps {kept} uncommitted entries of q0"),
             Self::Commit { leader } => write!(f, "the next entry of q{leader} is committed and applied"),
             Self::Decide { leader } => write!(f, "q{leader} decides and proposes"),
-            Self::CatchUp => write!(f, "q0, who leads no more and does not know, applies what was committed since"),
-            Self::Resume => write!(f, "q0 is restarted and resumes her term"),
-            Self::Hello { forager, leader } => write!(f, "q{leader} hears f{forager}"),
+            Self::CatchUp => write!(f, "q0, deposed without noticing, applies the entries committed since"),
+            Self::Resume => write!(f, "q0 is restarted and resumes its term"),
+            Self::Hello { forager, leader } => write!(f, "q{leader} receives a hello from f{forager}"),
             Self::Report { forager, leader, attempt } => write!(f, "f{forager} reports a{attempt} to q{leader}"),
             Self::HearAssign { leader, attempt } => write!(f, "the assignment of a{attempt} by q{leader} arrives"),
             Self::HearCancel { leader, attempt } => write!(f, "the cancel of a{attempt} by q{leader} arrives"),
             Self::HearConfirmed { leader, attempt } => write!(f, "q{leader} has confirmed the end of a{attempt}"),
             Self::HearWelcome { leader, forager } => write!(f, "a welcome of q{leader} arrives at f{forager}"),
-            Self::Finish { forager, attempt } => write!(f, "a{attempt} ends by itself at f{forager}"),
-            Self::Restart { forager, with_keeper: true } => write!(f, "f{forager} is restarted; its keeper goes on"),
+            Self::Finish { forager, attempt } => write!(f, "a{attempt} finishes at f{forager}"),
+            Self::Restart { forager, with_keeper: true } => {
+                write!(f, "f{forager} is restarted; its keeper keeps running")
+            }
             Self::Restart { forager, with_keeper: false } => {
                 write!(f, "f{forager} and its keeper are killed and restarted")
             }
             Self::Mark => write!(f, "q0 proposes to mark a forager silent"),
-            Self::Retry => write!(f, "somebody decides that the node is tried again"),
+            Self::Retry => write!(f, "an operator decides to retry the node"),
         }
     }
 }

@@ -74,7 +74,7 @@ pub(super) fn exhaust(effects: EffectClass, scope: Scope) -> anyhow::Result<Run>
                 bail!("{} is violated:\n{}", property.name, way.map(|way| way.to_string()).unwrap_or_default());
             }
             (Expectation::Sometimes, false) => {
-                bail!("never reached: {}; the model does not show what it should", property.name)
+                bail!("never reached: {}; the model lacks coverage", property.name)
             }
         }
     }

@@ -156,7 +156,7 @@ impl fmt::Display for Order {
             Self::ExpireGrace { forager, .. } => write!(f, "expire the grace at f{forager}"),
             Self::Register { forager, .. } => write!(f, "register f{forager}"),
             Self::End { forager, attempt, ended } => write!(f, "a{attempt} has ended at f{forager}: {ended:?}"),
-            Self::Retry { attempt, .. } => write!(f, "somebody retries after a{attempt}"),
+            Self::Retry { attempt, .. } => write!(f, "an operator retries after a{attempt}"),
         }
     }
 }

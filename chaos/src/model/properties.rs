@@ -72,16 +72,14 @@ pub(super) fn all(model: &ClusterModel) -> Vec<Checked<ClusterModel>> {
         Checked::sometimes("something waits for a lease", waits_for_a_lease),
     ];
     if model.scope.registrations > 0 {
-        sometimes.push(Checked::sometimes(
-            "a restarted forager goes on with what its keeper has",
-            continues_after_a_restart,
-        ));
+        sometimes
+            .push(Checked::sometimes("a restarted forager adopts its keeper's attempts", continues_after_a_restart));
     }
     if model.scope.has_successor {
         sometimes.push(Checked::sometimes("a message of a former leader is refused", a_former_leader_is_refused));
         sometimes.push(Checked::sometimes("a former leader grants a lease that counts", a_former_leader_grants));
     } else {
-        sometimes.push(Checked::sometimes("a result stands in the log behind a loss", comes_too_late));
+        sometimes.push(Checked::sometimes("a result follows a loss in the log", comes_too_late));
     }
     if model.scope.marks {
         sometimes.push(Checked::sometimes(
@@ -111,7 +109,7 @@ pub(super) fn all(model: &ClusterModel) -> Vec<Checked<ClusterModel>> {
     if model.is_irrevocable() {
         sometimes.push(Checked::sometimes("a node succeeds after a decision", succeeds_after_a_decision));
     } else {
-        sometimes.push(Checked::sometimes("a lease ends what runs", is_ended_by_its_lease));
+        sometimes.push(Checked::sometimes("a lease expiry kills a running attempt", is_ended_by_its_lease));
     }
     always.into_iter().chain(sometimes).collect()
 }

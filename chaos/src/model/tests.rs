@@ -48,17 +48,17 @@ fn without_fencing_a_forager_obeys_a_deposed_leader() {
 
 #[test]
 fn without_the_incarnation_check_at_start_attempts_overlap() {
-    breaks("the incarnation of what is held", Property::OneLiveAttempt);
+    breaks("the incarnation of held attempts", Property::OneLiveAttempt);
 }
 
 #[test]
 fn without_the_quorum_bound_on_leases_attempts_overlap() {
-    breaks("a bound on what is granted", Property::OneLiveAttempt);
+    breaks("a bound on lease grants", Property::OneLiveAttempt);
 }
 
 #[test]
 fn serving_a_forager_whose_loss_is_proposed_lets_attempts_overlap() {
-    breaks("withholding from whom is being lost", Property::OneLiveAttempt);
+    breaks("withholding work from a forager that is being lost", Property::OneLiveAttempt);
 }
 
 #[test]

@@ -52,7 +52,7 @@ pub(super) fn final_reads(harness: &Harness<'_>, records: &mut RecordWriter<'_>)
     loop {
         let page = linearizable(harness, &format!("/v1/graphs?limit={PAGE}{after}"))?;
         for graph in page["graphs"].as_array().context("a page has graphs")? {
-            let graph = GraphShown::read(graph).context("a graph is shown as ever")?;
+            let graph = GraphShown::read(graph).context("a graph has the usual fields")?;
             let results = results(harness, &graph.id)?;
             records.write(What::Final { graph, results });
         }
@@ -129,7 +129,7 @@ pub(super) fn submit(
 
 /// Succeeds once the operators have finished, so that none can still retry a graph or resume a schedule.
 fn operators_finished(harness: &Harness<'_>) -> anyhow::Result<()> {
-    ensure!(harness.working.is_closed(), "{} operators have requests under way", harness.working.receiver_count());
+    ensure!(harness.working.is_closed(), "{} operators have requests in flight", harness.working.receiver_count());
     Ok(())
 }
 

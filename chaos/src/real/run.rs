@@ -78,7 +78,7 @@ impl Run {
     /// Executes the run and writes its history to the run's directory.
     fn record(&self) -> anyhow::Result<()> {
         let _ = fs::remove_dir_all(&self.folder); // left by an earlier run with the same seed
-        fs::create_dir_all(&self.folder).with_context(|| format!("{} cannot be made", self.folder.display()))?;
+        fs::create_dir_all(&self.folder).with_context(|| format!("cannot create {}", self.folder.display()))?;
         let cluster =
             Cluster::prepare(&self.folder, self.setup, self.scenario.spare_queens(), &self.scenario.capabilities())?;
         let recorder = Recorder::create(&self.folder)?;
@@ -178,7 +178,7 @@ fn await_ready(cluster: &Cluster) -> anyhow::Result<()> {
                 bail!("{} exited during startup ({status}); see {}", process.name(), process.log(1).display());
             }
         }
-        ensure!(Instant::now() < until, "the cluster does not come up: {error:#}");
+        ensure!(Instant::now() < until, "the cluster did not start: {error:#}");
         thread::sleep(POLL_INTERVAL);
     }
     for program in &PROGRAMS {

@@ -51,7 +51,7 @@ impl Session {
         let folder = folder.canonicalize()?;
         println!("{}; seed {seed}; reports in {}", binary().display(), folder.display());
         if let Err(why) = Hosts::available() {
-            println!("no hosts can be made here, so all processes run on loopback: {why}");
+            println!("cannot create network namespaces, so all processes run on loopback: {why}");
         }
         let turn = Turn::take();
         Ok(Self {

@@ -55,13 +55,13 @@ fn missing(evidence: &Evidence, agreement: Agreement) -> Vec<String> {
     let calm = calm_submissions(evidence);
     if calm < MIN_CALM_SUBMISSIONS {
         missing
-            .push(format!("{calm} submissions before the first fault, and at least {MIN_CALM_SUBMISSIONS} are wanted"));
+            .push(format!("{calm} submissions before the first fault, but at least {MIN_CALM_SUBMISSIONS} are needed"));
     }
     let subjects =
         subjects(evidence).into_iter().chain(operators_subjects(evidence)).filter(|(_, number)| *number == 0);
-    missing.extend(subjects.map(|(subject, _)| format!("there is no {subject}, so nothing was shown about it")));
+    missing.extend(subjects.map(|(subject, _)| format!("the run has no {subject}, so that was not checked")));
     if agreement.witnessed == 0 {
-        missing.push("there is no graph for which both checks of linearizability had something to say".to_owned());
+        missing.push("no graph was covered by both linearizability checks".to_owned());
     }
     missing
 }

@@ -27,7 +27,7 @@ pub(super) fn play(seed: u64) -> Result<(), Violation> {
             Err(StorageError::Damaged { .. }) => {}
             Ok(found) => {
                 let what = format!(
-                    "byte {place} of {} was damaged, and {} of {} records are there without a word",
+                    "byte {place} of {} was damaged, and {} of {} records were returned without an error",
                     bytes.len(),
                     found.len(),
                     promised.len()

@@ -40,8 +40,7 @@ pub(super) fn play(seed: u64) -> Result<(), Violation> {
     let runtime = Builder::new_current_thread().enable_time().start_paused(true).build();
     let answers = runtime.expect("a runtime without sockets").block_on(answers(seed));
     if answers > MAX_ANSWERS {
-        let what =
-            format!("{answers} answers were kept for a forager that read none, and at most {MAX_ANSWERS} may be");
+        let what = format!("{answers} replies were buffered for a forager that read none; the limit is {MAX_ANSWERS}");
         return Err(Violation::new("L8 bounds", what));
     }
     Ok(())
@@ -86,7 +85,7 @@ async fn session(stream: DuplexStream) -> WebSocketStream<DuplexStream> {
     let mut request = format!("ws://{HTTP}/v1/forager").into_client_request().expect("it is an address");
     let subprotocol = HeaderValue::from_static(Codec::Binary.subprotocol());
     request.headers_mut().insert("Sec-WebSocket-Protocol", subprotocol);
-    client_async(request, stream).await.expect("she takes foragers").0
+    client_async(request, stream).await.expect("the queen accepts foragers").0
 }
 
 fn heartbeat(sequence: u64) -> Message {

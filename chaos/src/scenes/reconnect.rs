@@ -42,8 +42,9 @@ pub(super) fn play(seed: u64) -> Result<(), Violation> {
     }
     let (usual, highest) = (counts.iter().sum::<usize>() / windows, counts.into_iter().max().unwrap_or(0));
     if highest > MAX_PEAK_FACTOR * usual {
-        let what =
-            format!("{highest} of {FORAGERS} foragers tried to come back within {WINDOW:?}, and usually {usual} do");
+        let what = format!(
+            "{highest} of {FORAGERS} foragers tried to reconnect within {WINDOW:?}; the usual number is {usual}"
+        );
         return Err(Violation::new("L7 registrations are spread", what));
     }
     Ok(())

@@ -15,7 +15,7 @@ const PROFILE: &str = "planted";
 
 /// Builds `chaos` with planted bugs and runs its `score` command.
 pub(super) fn score(arguments: &ScoreArguments) -> anyhow::Result<()> {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().context("the package stands in the workspace")?;
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().context("the package is in the workspace")?;
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let mut command = Command::new(cargo);
     command.current_dir(root).env("RUSTFLAGS", FLAGS);

@@ -60,7 +60,7 @@ pub(super) async fn final_reads(harness: &Harness, records: &mut RecordWriter) -
     loop {
         let page = linearizable(&client, &format!("/v1/graphs?limit={PAGE}{after}")).await?;
         for graph in page["graphs"].as_array().context("a page has graphs")? {
-            let graph = GraphShown::read(graph).context("a graph is shown as ever")?;
+            let graph = GraphShown::read(graph).context("a graph has the usual fields")?;
             let results = results(&client, &graph.id).await?;
             records.write(What::Final { graph, results });
         }

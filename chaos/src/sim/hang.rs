@@ -37,7 +37,7 @@ pub(super) async fn hang(harness: &Harness, records: &mut RecordWriter) {
         let came = harness.ask(&mut asker, others[0], &Call::Submit { graph: graph.clone() }).await;
         ensure!(came == RequestOutcome::Done, "a submission is not acknowledged");
         let successor = harness.queens().iter().find(|queen| queen.leads() && queen.host != leader.host);
-        ensure!(successor.is_some() && !leader.leads(), "{} leads although her disk hangs", leader.name);
+        ensure!(successor.is_some() && !leader.leads(), "{} leads although its disk hangs", leader.name);
         Ok(())
     })
     .await;

@@ -139,7 +139,7 @@ impl Life {
         let (now, (moment, ran)) = (Some(Instant::now()), MOMENT.get());
         let ran = if moment == now { ran + 1 } else { 1 };
         MOMENT.set((now, ran));
-        assert!(ran < MAX_POLLS_PER_INSTANT, "simulated time stands still, while {self:?} turns in circles");
+        assert!(ran < MAX_POLLS_PER_INSTANT, "simulated time cannot advance: {self:?} is in a busy loop");
     }
 
     fn tasks(&self) -> MutexGuard<'_, Tasks> {

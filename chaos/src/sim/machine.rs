@@ -374,7 +374,7 @@ impl Machine {
                 Ok(forager) => {
                     *shown.lock().unwrap_or_else(PoisonError::into_inner) = Some(forager.watch());
                     match forager.wait().await {
-                        Ok(()) => "it was told to stop, and nobody did".to_owned(),
+                        Ok(()) => "it stopped without a request to stop".to_owned(),
                         Err(error) => error.to_string(),
                     }
                 }

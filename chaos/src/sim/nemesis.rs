@@ -200,7 +200,7 @@ impl Injection {
             }
             machine.resume();
         }
-        (held > 0).then(|| format!("{held} stood still for {} ms", self.fault.lasts.as_millis()))
+        (held > 0).then(|| format!("{held} paused for {} ms", self.fault.lasts.as_millis()))
     }
 
     fn jump(&self, targets: &[Arc<Machine>]) -> String {

@@ -236,7 +236,7 @@ async fn heal(harness: &Harness) -> anyhow::Result<()> {
     for queen in harness.queen_ids() {
         let client = harness.client(&[queen], TIMEOUT);
         while let Err(error) = client.ask(&antfarm_client::Ask::read("/healthz")).await {
-            ensure!(Instant::now() < until, "queen-{queen} does not come up: {error}");
+            ensure!(Instant::now() < until, "queen-{queen} did not start: {error}");
             sleep(Duration::from_millis(50)).await;
         }
     }
@@ -287,7 +287,7 @@ pub(super) async fn await_ready(harness: &Harness, plan: &Plan) -> anyhow::Resul
         if foragers.iter().filter(|one| one["state"] == "ready").count() == harness.foragers().len() {
             break;
         }
-        ensure!(Instant::now() < until, "the cluster does not come up: {page}");
+        ensure!(Instant::now() < until, "the cluster did not start: {page}");
         sleep(Duration::from_millis(50)).await;
     }
     for program in &PROGRAMS {

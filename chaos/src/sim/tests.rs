@@ -249,7 +249,7 @@ fn a_busy_loop_that_stops_virtual_time_panics() {
         sleep(Duration::from_secs(1)).await;
     });
     let heard = panics::take();
-    assert!(heard.len() == 1 && heard[0].contains("queen-1 in life 1 turns in circles"), "{heard:?}");
+    assert!(heard.len() == 1 && heard[0].contains("queen-1 in life 1 is in a busy loop"), "{heard:?}");
 }
 
 #[test]

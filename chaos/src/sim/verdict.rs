@@ -44,7 +44,7 @@ pub(super) fn judge(plan: &Plan) -> Verdict {
     let ran = run(plan);
     let panics = panics::take();
     match ran {
-        Err(error) => violated(vec![format!("the run could not be made: {error:#}")], String::new()),
+        Err(error) => violated(vec![format!("the run failed: {error:#}")], String::new()),
         Ok(finished) => {
             let panics = panics.into_iter().map(|panic| format!("P0 no crash is violated: a task panicked: {panic}"));
             let what: Vec<String> = panics.chain(wrong(&finished)).collect();

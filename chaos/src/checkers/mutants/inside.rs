@@ -25,7 +25,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             _ => false,
         })
     }),
-    mutant("S4", "an attempt starts on the word of a lower epoch", |history, random| {
+    mutant("S4", "an attempt starts for a lower epoch", |history, random| {
         history.change(random, |what| match what {
             What::Attempt { step: AttemptStep::Starts { epoch }, .. } if *epoch > 0 => {
                 *epoch -= 1;
@@ -34,14 +34,14 @@ pub(super) const MUTANTS: &[Mutant] = &[
             _ => false,
         })
     }),
-    mutant("S5", "an attempt starts twice, inside", |history, random| {
+    mutant("S5", "a forager records two starts of an attempt", |history, random| {
         let starts = |what: &What| matches!(what, What::Attempt { step: AttemptStep::Starts { .. }, .. });
         let Some(place) = history.any(random, starts) else { return false };
         let what = history.records[place].what.clone();
         history.insert(place, what);
         true
     }),
-    mutant("S14", "an entry that was applied is another one elsewhere", |history, random| {
+    mutant("S14", "two queens apply different entries at one index", |history, random| {
         let Some(place) = history.any(random, |what| matches!(what, What::Applied { .. })) else { return false };
         let mut what = history.records[place].what.clone();
         if let What::Applied { queen, digest, .. } = &mut what {
@@ -60,7 +60,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         history.insert(place, what);
         true
     }),
-    mutant("S14", "what a leader calls committed is nowhere", |history, random| {
+    mutant("S14", "a committed entry is on no disk", |history, random| {
         history.change(random, |what| match what {
             What::Claim { claim: Claim::Committed { upto }, .. } => {
                 upto.index += 1;
@@ -69,7 +69,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             _ => false,
         })
     }),
-    mutant("S14", "a commit is taken back", |history, random| {
+    mutant("S14", "a commit index decreases", |history, random| {
         let Some(place) = history.any(random, |what| matches!(what, What::Progress(it) if it.applied > 0)) else {
             return false;
         };
@@ -80,7 +80,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         history.insert(place, what);
         true
     }),
-    mutant("S16", "an entry is acknowledged without being kept", |history, random| {
+    mutant("S16", "an entry is acknowledged before it is durable", |history, random| {
         history.change(random, |what| match what {
             What::Claim { claim: Claim::Matched { upto, .. }, .. } => {
                 *upto += 1;
@@ -89,7 +89,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             _ => false,
         })
     }),
-    mutant("S16", "a vote is told without being kept", |history, random| {
+    mutant("S16", "a vote is sent before it is durable", |history, random| {
         let Some(place) = history.any(random, |what| matches!(what, What::Claim { claim: Claim::Voted(_), .. })) else {
             return false;
         };
@@ -102,13 +102,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
         });
         true
     }),
-    mutant("S17", "a disk fails, and its queen goes on", |history, random| {
+    mutant("S17", "a queen keeps running after its disk fails", |history, random| {
         let Some(place) = history.any(random, |what| matches!(what, What::Claim { .. })) else { return false };
         let What::Claim { queen, life, .. } = history.records[place].what else { return false };
         history.insert(place - 1, What::Disk { queen, life, step: DiskStep::Failed { what: "sync".into() } });
         true
     }),
-    mutant("S18", "a queen begins without the end of her log", |history, random| {
+    mutant("S18", "a queen starts without the end of its log", |history, random| {
         let queen = 1 + u16::try_from(random.below(3)).unwrap_or(0);
         let votes = history.records.iter().filter_map(|record| match &record.what {
             What::Disk { queen: by, step: DiskStep::Voted(ballot), .. } if *by == queen => Some(*ballot),
@@ -124,7 +124,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         history.push(What::Members { queen: 1, membership });
         true
     }),
-    mutant("S21", "a forager forgets what nobody has confirmed", |history, random| {
+    mutant("S21", "a forager forgets an unconfirmed result", |history, random| {
         let confirmed = |what: &What| matches!(what, What::Attempt { step: AttemptStep::Confirmed, .. });
         let Some(place) = history.any(random, confirmed) else { return false };
         history.records.remove(place);
@@ -142,7 +142,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             _ => false,
         })
     }),
-    mutant("L6", "a leader whose disk hangs keeps office", |history, random| {
+    mutant("L6", "a leader whose disk hangs does not step down", |history, random| {
         let leads = |what: &What| matches!(what, What::Status(QueenStatus { leads: true, .. }));
         let Some(place) = history.any(random, leads) else { return false };
         let What::Status(status) = history.records[place].what else { return false };

@@ -23,7 +23,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         history.ledger.insert(first + 1, start);
         true
     }),
-    mutant("S7", "a second result is taken", |history, random| {
+    mutant("S7", "a second result is accepted", |history, random| {
         let event = history.records.iter().filter_map(|record| match &record.what {
             What::Entry { events, .. } => {
                 events.iter().find(|event| event.state.as_deref() == Some("succeeded") && event.node.is_some())
@@ -44,7 +44,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         history.ledger.retain(|line| !(line.graph == graph && line.node == "work" && line.event == Mark::End));
         true
     }),
-    mutant("S11", "there is a graph that nobody has submitted", |history, random| {
+    mutant("S11", "a graph exists that was never submitted", |history, random| {
         history.change(random, |what| match what {
             What::Final { graph, .. } => {
                 graph.id = "ghost".into();
@@ -53,7 +53,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             _ => false,
         })
     }),
-    mutant("S15", "a digest of a state is another one", |history, random| {
+    mutant("S15", "two state digests differ", |history, random| {
         let Some(place) = history.any(random, |what| matches!(what, What::Position { .. })) else { return false };
         let mut what = history.records[place].what.clone();
         if let What::Position { queen, digest, .. } = &mut what {
@@ -62,7 +62,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         history.insert(place, what);
         true
     }),
-    mutant("S20", "noise is taken for good", |history, random| {
+    mutant("S20", "random bytes are accepted", |history, random| {
         history.change(random, |what| match what {
             What::Hostile { end, .. } => {
                 *end = crate::history::HostileEnd::Accepted;
@@ -71,7 +71,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             _ => false,
         })
     }),
-    mutant("S21", "a result is another one", |history, random| {
+    mutant("S21", "a result is changed", |history, random| {
         history.change(random, |what| match what {
             What::Final { results, .. } => {
                 results.values_mut().find(|result| result.is_string()).is_some_and(|result| {
@@ -82,7 +82,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             _ => false,
         })
     }),
-    mutant("S23", "an irrevocable attempt is made again", |history, random| {
+    mutant("S23", "an irrevocable attempt is repeated", |history, random| {
         let paid = |line: &Line| line.node == "pay" && line.event == Mark::Start;
         let Some(place) = history.any_line(random, paid) else { return false };
         let start = history.ledger[place].clone();
@@ -133,11 +133,9 @@ pub(super) const MUTANTS: &[Mutant] = &[
         true
     }),
     mutant("L1", "there is no leader", |history, random| is_late(history, random, Goal::Leader)),
-    mutant("L2", "a fresh submission takes for ever", |history, random| {
-        is_late(history, random, Goal::FreshSubmission)
-    }),
+    mutant("L2", "a new submission never completes", |history, random| is_late(history, random, Goal::FreshSubmission)),
     mutant("L2", "a graph does not end", |history, random| is_late(history, random, Goal::AllFinal)),
-    mutant("L3", "a graph does not go on", |history, random| is_late(history, random, Goal::Resumed)),
+    mutant("L3", "a graph makes no progress", |history, random| is_late(history, random, Goal::Resumed)),
     mutant("L3", "a node waits for no reason", |history, random| {
         history.change(random, |what| match what {
             What::Waits { reason, .. } => {
@@ -199,7 +197,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         history.push(What::Status(crate::history::QueenStatus { queen: 2, life: 1, epoch: 1_000, leads: false }));
         true
     }),
-    mutant("P0", "a process ends by itself", |history, _| {
+    mutant("P0", "a process exits unexpectedly", |history, _| {
         history.push(What::Died { process: "queen-1".into(), life: 1, status: "signal: 6".into() });
         true
     }),

@@ -6,14 +6,14 @@ use crate::random::Random;
 
 pub(super) const MUTANTS: &[Mutant] = &[
     mutant("S9", "an acknowledged graph is not there at the end", drop_a_final),
-    mutant("S10", "a retry is told of another graph", renumber),
+    mutant("S10", "a retry returns another graph", renumber),
     mutant("S10", "a graph is new twice", make_new_again),
     mutant("S12", "the answers of two reads are swapped", swap_two_reads),
     mutant("S12", "a return is moved before an invocation", return_early),
-    mutant("S12", "an answer that had been given is forgotten", answer_from_before),
+    mutant("S12", "an acknowledged change is lost", answer_from_before),
     mutant("S12", "a stale read goes back in its session", stale_goes_back),
     mutant("S12", "a graph that has ended runs again", run_again),
-    mutant("S13", "a cancelled graph is assigned something", assign_after_cancel),
+    mutant("S13", "a node of a cancelled graph is assigned", assign_after_cancel),
 ];
 
 /// The position of an operation's invocation, and its call.

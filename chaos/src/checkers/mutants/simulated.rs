@@ -59,7 +59,7 @@ const WRITTEN: &[&str] = &[
 /// and the others need records that only real runs write.
 const NOT_FOUND: &[(&str, &str)] = &[
     ("S8", "something starts before what it depends on has ended"),
-    ("L3", "a graph does not go on"),
+    ("L3", "a graph makes no progress"),
     ("L3", "a node waits for no reason"),
     ("L8", "a process grows"),
 ];
@@ -74,7 +74,7 @@ fn mutants_of_simulated_histories_are_caught() {
     }
     let written: BTreeSet<String> = histories.iter().flat_map(|history| &history.records).map(kind).collect();
     let unwritten: Vec<_> = WRITTEN.iter().filter(|kind| !written.contains(**kind)).collect();
-    assert!(unwritten.is_empty(), "nobody writes {unwritten:?}");
+    assert!(unwritten.is_empty(), "no simulated history contains {unwritten:?}");
     let expected = all().into_iter().filter(|mutant| !NOT_FOUND.contains(&(mutant.property, mutant.what)));
     let expected = expected.chain(super::schedules::MUTANTS);
     let missed = expected

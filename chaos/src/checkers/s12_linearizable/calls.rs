@@ -41,7 +41,7 @@ impl fmt::Display for Operation<'_> {
             Response::NotFound => write!(f, "; at {returned} there was none"),
             Response::Conflict => write!(f, "; at {returned} it was refused"),
             Response::Nothing { may_count } => {
-                write!(f, "; nobody knows what came of it (perhaps something: {may_count})")
+                write!(f, "; its outcome is unknown (may have taken effect: {may_count})")
             }
         }
     }

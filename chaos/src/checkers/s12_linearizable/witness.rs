@@ -19,7 +19,7 @@ pub(super) fn answers_rise(calls: &Calls<'_>) -> Result<(), String> {
             && index < made.known
         {
             return Err(format!(
-                "{} was answered at index {index}, although {} had been answered before it was asked",
+                "{} was answered at index {index}, although {} had been returned before it was sent",
                 named(made),
                 made.known
             ));
@@ -67,8 +67,9 @@ pub(super) fn check(evidence: &Evidence, graph: &str, calls: &[Operation<'_>]) -
             is_kind(made.asked, wanted) && may_have_done(made) && made.known < index && made.invoked < before
         };
         if !calls.iter().any(might) {
-            let what =
-                format!("graph {graph} changed at index {index}, and nobody had asked for it before that was known");
+            let what = format!(
+                "graph {graph} changed at index {index}, but no request for that change had been sent when it was seen"
+            );
             return Err(what);
         }
     }
@@ -96,10 +97,10 @@ fn one_graph_under_one_id(calls: &[Operation<'_>]) -> Result<(), String> {
         if let Response::Shown { graph: other, .. } = known.said
             && (other.number, &other.digest) != (graph.number, &graph.digest)
         {
-            return Err(format!("{} was shown another graph than {}", named(made), named(known)));
+            return Err(format!("{} saw a different graph from {}", named(made), named(known)));
         }
         if let Some(maker) = maker.filter(|_| new) {
-            return Err(format!("both {} and {} were told that their graph is new", named(maker), named(made)));
+            return Err(format!("both {} and {} got the response that their graph is new", named(maker), named(made)));
         }
         maker = maker.or(Some(made).filter(|_| new));
     }
@@ -145,27 +146,27 @@ impl Established<'_> {
         let was_known = created <= made.known || self.refused.is_there < made.invoked;
         let why = match (made.asked, made.said) {
             (_, Response::Nothing { .. }) | (Request::ReadStale, Response::NotFound | Response::Conflict) => None,
-            (_, Response::NotFound) => {
-                was_known.then(|| format!("it was not there; it was made at index {created}, and somebody knew that"))
-            }
+            (_, Response::NotFound) => was_known.then(|| {
+                format!("it was not there; it was created at index {created}, which had already been observed")
+            }),
             (Request::Cancel, Response::Conflict) if !self.is_retried => {
                 let cancelled = self.timeline.iter().find(|(_, state, _)| *state == CANCELLED);
-                cancelled.map(|(index, ..)| format!("it had ended by itself; it was cancelled at index {index}"))
+                cancelled.map(|(index, ..)| format!("it had already finished; it was cancelled at index {index}"))
             }
-            (Request::Read, Response::Conflict) => Some("it could not be read for what it is".to_owned()),
+            (Request::Read, Response::Conflict) => Some("it conflicts, which no read can return".to_owned()),
             (Request::Submit, Response::Conflict) if !self.has_other => {
-                Some("another graph stands under its id; nobody had asked for another one".to_owned())
+                Some("another graph has its id; no other graph had been submitted".to_owned())
             }
             (_, Response::Conflict) => None,
             (_, Response::Shown { index, .. }) if index < created => {
-                Some(format!("it was there at index {index}; it was made at index {created}"))
+                Some(format!("it was there at index {index}; it was created at index {created}"))
             }
             (Request::Submit | Request::SubmitOther, Response::Shown { new: true, .. }) if was_known => {
-                Some(format!("it was new; it was made at index {created}, and somebody knew that"))
+                Some(format!("it was new; it was created at index {created}, which had already been observed"))
             }
             (_, Response::Shown { graph, index, .. }) => self.differs(made, (&graph.state, graph.finished), index),
         };
-        why.map_or(Ok(()), |why| Err(format!("{} was told that {why}", named(made))))
+        why.map_or(Ok(()), |why| Err(format!("{} got the response that {why}", named(made))))
     }
 
     /// Describes how the state shown at `index` contradicts the log or an earlier refusal, if it does.

@@ -19,8 +19,9 @@ pub(super) fn on_a_quorum(evidence: &Evidence) -> Result<(), Violation> {
         if !disks::is_on_a_quorum(&disks, &voters, *upto) {
             let holds = |voter: &&u16| disks.get(voter).is_some_and(|disk| disk.holds(*upto));
             let on: Vec<&u16> = voters.iter().flatten().filter(holds).collect();
-            let what =
-                format!("queen-{queen} called {upto:?} committed, which stood on the disks of {on:?} of {voters:?}");
+            let what = format!(
+                "queen-{queen} reported {upto:?} as committed, but it was only on the disks of {on:?} of {voters:?}"
+            );
             return Err(violation(what));
         }
     }

@@ -39,8 +39,9 @@ fn all_match(disks: &Disks) -> Result<(), Violation> {
     for (one, left) in disks {
         for (other, right) in disks.range(one + 1..) {
             if let Some(index) = mismatch(left, right) {
-                let what =
-                    format!("the logs of queen-{one} and queen-{other} agree behind index {index}, and not there");
+                let what = format!(
+                    "the logs of queen-{one} and queen-{other} differ at index {index}, but agree at a later one"
+                );
                 return Err(violation(what));
             }
         }

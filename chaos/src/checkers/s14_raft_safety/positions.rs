@@ -30,7 +30,7 @@ pub(super) fn never_fall(evidence: &Evidence) -> Result<(), Violation> {
             || it.purged < former.purged
             || it.snapshot < former.snapshot;
         if falls {
-            return Err(violation(format!("a queen goes back: first {former:?}, then {it:?}")));
+            return Err(violation(format!("a queen's position decreased: first {former:?}, then {it:?}")));
         }
     }
     Ok(())

@@ -21,7 +21,7 @@ pub(super) fn one_in_a_term(evidence: &Evidence) -> Result<(), Violation> {
         }
         let highest = written.entry(queen).or_default();
         if is_on_disk && ballot.term < *highest {
-            let what = format!("queen-{queen} voted in term {} after she had voted in term {highest}", ballot.term);
+            let what = format!("queen-{queen} voted in term {} after it had voted in term {highest}", ballot.term);
             return Err(violation(what));
         }
         if is_on_disk {

@@ -18,7 +18,8 @@ pub(super) fn check(applied: &Applied) -> Result<(), Violation> {
                 continue;
             };
             if let Some(first) = made.insert(bytes, *index) {
-                let what = format!("the graph that was submitted at index {first} was new once more at {index}");
+                let what =
+                    format!("the graph that was submitted at index {first} was reported as new again at {index}");
                 return Err(Violation::new("S10 idempotent submission", what));
             }
         }

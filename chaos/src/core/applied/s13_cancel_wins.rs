@@ -21,7 +21,8 @@ pub(super) fn check(applied: &Applied) -> Result<(), Violation> {
         if let Command::Assign { instances, .. } = command
             && let Some(at) = cancelled.get(&instances.graph)
         {
-            let what = format!("graph {} was assigned from at index {index}, and cancelled at {at}", instances.graph);
+            let what =
+                format!("graph {} had an assignment at index {index}, but was cancelled at {at}", instances.graph);
             return Err(Violation::new("S13 cancel wins", what));
         }
     }

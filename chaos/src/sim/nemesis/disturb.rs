@@ -25,7 +25,7 @@ impl Injection {
             return None;
         }
         sleep(self.fault.lasts).await;
-        impostor.kill().then(|| format!("{} was there in its life {}", impostor.name, impostor.lives()))
+        impostor.kill().then(|| format!("{} ran (life {})", impostor.name, impostor.lives()))
     }
 
     /// Sends random bytes to a random queen's Raft or HTTP port.
@@ -42,7 +42,7 @@ impl Injection {
         }
         let to = Host(queen).address(port);
         let end = self.say(&to, &bytes).await?;
-        let (process, sent) = (format!("queen-{queen}"), format!("{} bytes that mean nothing, to {to}", bytes.len()));
+        let (process, sent) = (format!("queen-{queen}"), format!("{} random bytes sent to {to}", bytes.len()));
         self.harness.collector.writer(format!("stranger-{}", self.fault.number)).write(What::Hostile {
             to: process,
             sent,
@@ -55,7 +55,7 @@ impl Injection {
     pub(super) async fn replay(&self) -> Option<String> {
         let (to, bytes) = self.harness.fabric.overheard()?;
         self.say(&to, &bytes).await?;
-        Some(format!("{} bytes were said again to {to}", bytes.len()))
+        Some(format!("{} bytes were replayed to {to}", bytes.len()))
     }
 
     /// Sends bytes to an address and classifies the response. `None` if connecting or writing fails.

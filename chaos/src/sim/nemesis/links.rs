@@ -42,7 +42,7 @@ impl Injection {
             sleep(Duration::from_millis(1 + random.below(FLAP_MS))).await;
         }
         let chunks = held() - before;
-        (chunks > 0).then(|| format!("{chunks} messages were held up"))
+        (chunks > 0).then(|| format!("{chunks} messages were blocked"))
     }
 
     /// The directed links that the fault cuts.
@@ -83,7 +83,7 @@ impl Injection {
             fabric.set_weather(*from, *to, Weather::default());
         }
         let chunks = disturbed() - before;
-        (chunks > 0).then(|| format!("{chunks} messages came late or at the second try"))
+        (chunks > 0).then(|| format!("{chunks} messages were delayed or retransmitted"))
     }
 
     /// Breaks all connections between two machines.

@@ -113,7 +113,7 @@ impl Change {
         match (self, persistence) {
             (_, Persistence::Lost) => {}
             (Self::Write { file, offset, bytes }, Persistence::Torn(count)) => {
-                files.write(*file, *offset, &bytes[..count])
+                files.write(*file, *offset, &bytes[..count]);
             }
             (Self::Write { file, offset, bytes }, Persistence::Stretched(count)) => {
                 let end = offset + bytes.len() as u64;

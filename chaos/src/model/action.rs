@@ -24,13 +24,13 @@ pub(super) enum Action {
     /// A forager reports that an attempt has ended.
     Report { forager: usize, leader: usize, attempt: usize },
     /// `task.assign` arrives.
-    HearAssign { leader: usize, attempt: usize },
+    ReceiveAssign { leader: usize, attempt: usize },
     /// `task.cancel` arrives.
-    HearCancel { leader: usize, attempt: usize },
+    ReceiveCancel { leader: usize, attempt: usize },
     /// `task.confirmed` arrives.
-    HearConfirmed { leader: usize, attempt: usize },
+    ReceiveConfirmed { leader: usize, attempt: usize },
     /// `queen.welcome` arrives.
-    HearWelcome { leader: usize, forager: usize },
+    ReceiveWelcome { leader: usize, forager: usize },
     /// A program completes successfully.
     Finish { forager: usize, attempt: usize },
     /// A forager process is killed and restarted. Its keeper survives if `with_keeper` is set.
@@ -57,10 +57,10 @@ impl Action {
             Self::Report { forager, leader, attempt } => {
                 leads(leader) && matches!(holds(forager, attempt), Held::Ended(_))
             }
-            Self::HearAssign { leader, attempt } => world.post[leader].assigns[attempt].is_some(),
-            Self::HearCancel { leader, attempt } => world.post[leader].cancels[attempt].is_some(),
-            Self::HearConfirmed { leader, attempt } => world.post[leader].confirmed[attempt],
-            Self::HearWelcome { leader, forager } => world.post[leader].welcomes[forager].is_some(),
+            Self::ReceiveAssign { leader, attempt } => world.post[leader].assigns[attempt].is_some(),
+            Self::ReceiveCancel { leader, attempt } => world.post[leader].cancels[attempt].is_some(),
+            Self::ReceiveConfirmed { leader, attempt } => world.post[leader].confirmed[attempt],
+            Self::ReceiveWelcome { leader, forager } => world.post[leader].welcomes[forager].is_some(),
             Self::Finish { forager, attempt } => holds(forager, attempt) == Held::Running,
             Self::Restart { .. } => world.restarts < MAX_RESTARTS,
             Self::Tick | Self::Retry => true,
@@ -81,14 +81,14 @@ impl Action {
         for leader in 0..LEADERS {
             all.extend([Self::Commit { leader }, Self::Decide { leader }]);
             for forager in 0..FORAGERS {
-                all.extend([Self::Hello { forager, leader }, Self::HearWelcome { leader, forager }]);
+                all.extend([Self::Hello { forager, leader }, Self::ReceiveWelcome { leader, forager }]);
                 all.extend((0..ATTEMPTS).map(|attempt| Self::Report { forager, leader, attempt }));
             }
             for attempt in 0..ATTEMPTS {
                 all.extend([
-                    Self::HearAssign { leader, attempt },
-                    Self::HearCancel { leader, attempt },
-                    Self::HearConfirmed { leader, attempt },
+                    Self::ReceiveAssign { leader, attempt },
+                    Self::ReceiveCancel { leader, attempt },
+                    Self::ReceiveConfirmed { leader, attempt },
                 ]);
             }
         }
@@ -107,10 +107,10 @@ impl fmt::Display for Action {
             Self::Resume => write!(f, "q0 is restarted and resumes its term"),
             Self::Hello { forager, leader } => write!(f, "q{leader} receives a hello from f{forager}"),
             Self::Report { forager, leader, attempt } => write!(f, "f{forager} reports a{attempt} to q{leader}"),
-            Self::HearAssign { leader, attempt } => write!(f, "the assignment of a{attempt} by q{leader} arrives"),
-            Self::HearCancel { leader, attempt } => write!(f, "the cancel of a{attempt} by q{leader} arrives"),
-            Self::HearConfirmed { leader, attempt } => write!(f, "q{leader} has confirmed the end of a{attempt}"),
-            Self::HearWelcome { leader, forager } => write!(f, "a welcome of q{leader} arrives at f{forager}"),
+            Self::ReceiveAssign { leader, attempt } => write!(f, "the assignment of a{attempt} by q{leader} arrives"),
+            Self::ReceiveCancel { leader, attempt } => write!(f, "the cancel of a{attempt} by q{leader} arrives"),
+            Self::ReceiveConfirmed { leader, attempt } => write!(f, "q{leader} has confirmed the end of a{attempt}"),
+            Self::ReceiveWelcome { leader, forager } => write!(f, "a welcome of q{leader} arrives at f{forager}"),
             Self::Finish { forager, attempt } => write!(f, "a{attempt} finishes at f{forager}"),
             Self::Restart { forager, with_keeper: true } => {
                 write!(f, "f{forager} is restarted; its keeper keeps running")

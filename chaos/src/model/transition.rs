@@ -29,10 +29,10 @@ impl Transition<'_> {
                 self.on_heartbeat(leader, forager);
             }
             Action::Report { forager, leader, attempt } => self.on_report(leader, forager, attempt),
-            Action::HearAssign { leader, attempt } => self.on_assign(leader, attempt),
-            Action::HearCancel { leader, attempt } => self.on_cancel(leader, attempt),
-            Action::HearConfirmed { leader, attempt } => self.on_confirmed(leader, attempt),
-            Action::HearWelcome { leader, forager } => self.on_welcome(leader, forager),
+            Action::ReceiveAssign { leader, attempt } => self.on_assign(leader, attempt),
+            Action::ReceiveCancel { leader, attempt } => self.on_cancel(leader, attempt),
+            Action::ReceiveConfirmed { leader, attempt } => self.on_confirmed(leader, attempt),
+            Action::ReceiveWelcome { leader, forager } => self.on_welcome(leader, forager),
             Action::Finish { forager, attempt } => self.finish(forager, attempt),
             Action::Restart { forager, with_keeper } => self.restart(forager, with_keeper),
             Action::Retry => self.retry(),

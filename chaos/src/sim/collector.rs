@@ -12,11 +12,11 @@ use crate::history::{Record, What};
 #[derive(Debug, Clone)]
 pub(super) struct Collector {
     time: Time,
-    book: Arc<Mutex<Records>>,
+    inner: Arc<Mutex<Inner>>,
 }
 
 #[derive(Debug, Default)]
-struct Records {
+struct Inner {
     records: Vec<Record>,
     /// Log lines and records in chronological order. A record is stored as its position in `records`.
     lines: Vec<Line>,
@@ -42,7 +42,7 @@ pub(super) struct RecordWriter {
 
 impl Collector {
     pub(super) fn new(time: Time) -> Self {
-        Self { time, book: Arc::default() }
+        Self { time, inner: Arc::default() }
     }
 
     /// A writer whose records have the author `by`.
@@ -59,39 +59,39 @@ impl Collector {
     pub(super) fn say(&self, life: &Life, text: &str) {
         let at_ms = self.time.elapsed().as_millis();
         let line = format!("{at_ms:>7} {}.{} {text}", life.process(), life.number());
-        self.book().lines.push(Line::Text(line));
+        self.inner().lines.push(Line::Text(line));
     }
 
     /// Appends a record that was derived from a log line.
     pub(super) fn note(&self, what: What) {
-        let mut book = self.book();
-        let seq = book.from_logs;
-        book.from_logs += 1;
-        drop(book);
+        let mut inner = self.inner();
+        let seq = inner.from_logs;
+        inner.from_logs += 1;
+        drop(inner);
         self.write("logs", seq, what);
     }
 
     pub(super) fn mark_used(&self, feature: Feature) {
-        let mut book = self.book();
-        book.used = book.used.with([feature]);
+        let mut inner = self.inner();
+        inner.used = inner.used.with([feature]);
     }
 
     pub(super) fn used(&self) -> Features {
-        self.book().used
+        self.inner().used
     }
 
     pub(super) fn records(&self) -> Vec<Record> {
-        self.book().records.clone()
+        self.inner().records.clone()
     }
 
     /// The trace: all records and log lines in chronological order.
     pub(super) fn text(&self) -> String {
-        let book = self.book();
+        let inner = self.inner();
         let mut text = String::new();
-        for line in &book.lines {
+        for line in &inner.lines {
             let _ = match line {
                 Line::Record(place) => {
-                    writeln!(text, "{}", serde_json::to_string(&book.records[*place]).expect("a record is plain JSON"))
+                    writeln!(text, "{}", serde_json::to_string(&inner.records[*place]).expect("a record is plain JSON"))
                 }
                 Line::Text(line) => writeln!(text, "{line}"),
             }; // writing to a `String` cannot fail
@@ -101,14 +101,14 @@ impl Collector {
 
     fn write(&self, by: &str, seq: u64, what: What) {
         let at_us = self.now_us();
-        let mut book = self.book();
-        let place = book.records.len();
-        book.records.push(Record { at_us, by: by.to_owned(), seq, what });
-        book.lines.push(Line::Record(place));
+        let mut inner = self.inner();
+        let place = inner.records.len();
+        inner.records.push(Record { at_us, by: by.to_owned(), seq, what });
+        inner.lines.push(Line::Record(place));
     }
 
-    fn book(&self) -> MutexGuard<'_, Records> {
-        self.book.lock().unwrap_or_else(PoisonError::into_inner)
+    fn inner(&self) -> MutexGuard<'_, Inner> {
+        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

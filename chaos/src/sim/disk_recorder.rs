@@ -10,9 +10,9 @@ use crate::history::{Ballot, DiskStep, EntryId, Span, What};
 
 /// Records one queen's disk events across restarts. Clones share their state.
 #[derive(Clone)]
-pub(super) struct DiskRecorder(Arc<Mutex<Records>>);
+pub(super) struct DiskRecorder(Arc<Mutex<Inner>>);
 
-struct Records {
+struct Inner {
     records: RecordWriter,
     queen: u16,
     life: u32,
@@ -28,22 +28,22 @@ const READ_BYTES: usize = 1 << 20;
 impl DiskRecorder {
     pub(super) fn new(collector: &Collector, queen: u16) -> Self {
         let records = collector.writer(format!("disk-{queen}"));
-        Self(Arc::new(Mutex::new(Records { records, queen, life: 0, cast: None, snapshot: 0 })))
+        Self(Arc::new(Mutex::new(Inner { records, queen, life: 0, cast: None, snapshot: 0 })))
     }
 
     /// Notes the start of a new process, and the last index of the snapshot that it has.
     pub(super) fn begins(&self, life: u32, snapshot: u64) {
-        let mut book = self.book();
-        (book.life, book.snapshot) = (life, snapshot);
+        let mut inner = self.inner();
+        (inner.life, inner.snapshot) = (life, snapshot);
     }
 
     /// Records a durable snapshot that ends at `index`, unless there is already one as new.
     pub(super) fn has_snapshot(&self, index: u64) {
-        let mut book = self.book();
-        if index > book.snapshot {
-            book.snapshot = index;
+        let mut inner = self.inner();
+        if index > inner.snapshot {
+            inner.snapshot = index;
             // The term is stored inside the file, and no checker needs it.
-            book.write(DiskStep::Snapshot { last: EntryId { index, term: 0 } });
+            inner.write(DiskStep::Snapshot { last: EntryId { index, term: 0 } });
         }
     }
 
@@ -57,66 +57,66 @@ impl DiskRecorder {
             next = last.index + 1;
             log.extend(spans(&records));
         }
-        let mut book = self.book();
-        let ballot = engine.vote().as_deref().and_then(stored_vote).map(|vote| book.ballot(vote));
-        let (purged, snapshot) = (bounds.first.saturating_sub(1), book.snapshot);
-        book.write(DiskStep::Found { ballot, log, purged, snapshot });
+        let mut inner = self.inner();
+        let ballot = engine.vote().as_deref().and_then(stored_vote).map(|vote| inner.ballot(vote));
+        let (purged, snapshot) = (bounds.first.saturating_sub(1), inner.snapshot);
+        inner.write(DiskStep::Found { ballot, log, purged, snapshot });
     }
 
     pub(super) fn keeps(&self, records: &[Record], on_durable: OnDurable) -> OnDurable {
         let entries = spans(records);
-        self.when_durable(on_durable, move |book| book.write(DiskStep::Kept { entries }))
+        self.when_durable(on_durable, move |inner| inner.write(DiskStep::Kept { entries }))
     }
 
     pub(super) fn truncates(&self, after: Option<u64>, on_durable: OnDurable) -> OnDurable {
-        self.when_durable(on_durable, move |book| book.write(DiskStep::Truncated { after: after.unwrap_or(0) }))
+        self.when_durable(on_durable, move |inner| inner.write(DiskStep::Truncated { after: after.unwrap_or(0) }))
     }
 
     pub(super) fn purges(&self, upto: u64, on_durable: OnDurable) -> OnDurable {
-        self.when_durable(on_durable, move |book| book.write(DiskStep::Purged { upto }))
+        self.when_durable(on_durable, move |inner| inner.write(DiskStep::Purged { upto }))
     }
 
     /// Records a vote once it is durable. A stored vote that only names the leader is not recorded.
     pub(super) fn votes(&self, vote: &[u8], on_durable: OnDurable) -> OnDurable {
         let Some(vote) = stored_vote(vote).filter(|vote| !vote.leads) else { return on_durable };
-        self.when_durable(on_durable, move |book| {
-            let ballot = book.ballot(vote);
-            book.cast = Some(ballot);
-            book.write(DiskStep::Voted(ballot));
+        self.when_durable(on_durable, move |inner| {
+            let ballot = inner.ballot(vote);
+            inner.cast = Some(ballot);
+            inner.write(DiskStep::Voted(ballot));
         })
     }
 
     pub(super) fn fails(&self, error: &StorageError) {
-        self.book().write(DiskStep::Failed { what: error.to_string() });
+        self.inner().write(DiskStep::Failed { what: error.to_string() });
     }
 
     /// Records that a sync is blocked by a stalled disk.
     pub(super) fn stalls(&self) {
-        self.book().write(DiskStep::Stalled);
+        self.inner().write(DiskStep::Stalled);
     }
 
     /// Records the end of a stall.
     pub(super) fn resumes(&self) {
-        self.book().write(DiskStep::Resumed);
+        self.inner().write(DiskStep::Resumed);
     }
 
     /// Wraps `on_durable` so that `write` runs first if the operation succeeded.
-    fn when_durable(&self, on_durable: OnDurable, write: impl FnOnce(&mut Records) + Send + 'static) -> OnDurable {
+    fn when_durable(&self, on_durable: OnDurable, write: impl FnOnce(&mut Inner) + Send + 'static) -> OnDurable {
         let disk_recorder = self.clone();
         Box::new(move |result| {
             if result.is_ok() {
-                write(&mut disk_recorder.book());
+                write(&mut disk_recorder.inner());
             }
             on_durable(result);
         })
     }
 
-    fn book(&self) -> MutexGuard<'_, Records> {
+    fn inner(&self) -> MutexGuard<'_, Inner> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Records {
+impl Inner {
     /// The queen's ballot. A vote that it cast takes precedence over a stored vote that only names that term's leader.
     fn ballot(&self, vote: StoredVote) -> Ballot {
         let cast = self.cast.filter(|cast| vote.leads && cast.term == vote.term);

@@ -248,8 +248,8 @@ fn a_busy_loop_that_stops_virtual_time_panics() {
         }));
         sleep(Duration::from_secs(1)).await;
     });
-    let heard = panics::take();
-    assert!(heard.len() == 1 && heard[0].contains("queen-1 in life 1 is in a busy loop"), "{heard:?}");
+    let messages = panics::take();
+    assert!(messages.len() == 1 && messages[0].contains("queen-1 in life 1 is in a busy loop"), "{messages:?}");
 }
 
 #[test]
@@ -284,14 +284,14 @@ fn healing_a_link_delivers_held_data_in_order_or_resets_the_connection() {
             sleep(Duration::from_millis(20)).await;
             fabric.cut(HERE, THERE);
             near.write_all(b"after").await.expect("nobody knows yet");
-            let mut heard = [0; 12];
-            far.read_exact(&mut heard[..7]).await.expect("it had arrived");
-            assert!(timeout(Duration::from_mins(1), far.read(&mut heard[7..])).await.is_err(), "nothing arrives");
+            let mut messages = [0; 12];
+            far.read_exact(&mut messages[..7]).await.expect("it had arrived");
+            assert!(timeout(Duration::from_mins(1), far.read(&mut messages[7..])).await.is_err(), "nothing arrives");
             assert_eq!(fabric.held(HERE, THERE), 1);
             fabric.heal(HERE, THERE);
-            match far.read_exact(&mut heard[7..]).await {
+            match far.read_exact(&mut messages[7..]).await {
                 Ok(_) => {
-                    assert_eq!(&heard, b"before after");
+                    assert_eq!(&messages, b"before after");
                     arrived += 1;
                 }
                 Err(error) => {

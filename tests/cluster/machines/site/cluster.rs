@@ -34,7 +34,7 @@ impl Site {
     /// Waits until a queen reports that it is not the leader.
     pub(crate) fn steps_down(&self, queen: &str) {
         wait_until(&format!("{queen} to step down"), SOON, || {
-            ensure!(!self.leads(queen)?, "she leads");
+            ensure!(!self.leads(queen)?, "it is the leader");
             Ok(())
         });
     }

@@ -8,7 +8,6 @@ use antfarm_api::Operation;
 use antfarm_api::requests::RetryRequest;
 use antfarm_api::requests::{MemberRequest, Page, TransferRequest};
 use antfarm_env::{Env, Net};
-use antfarm_model::document::ManifestDocument;
 use antfarm_tls::Trust;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -27,8 +26,7 @@ use crate::transport::{Ask, Copies, Transport};
 use crate::views::{
     AttemptPage, ChangedMember, ClusterStatus, ClusterView, DecidedNode, ExplanationView, ForagerDetails,
     ForagerDetailsPage, ForagerPage, ForagerView, GraphPage, GraphView, LeaderView, LogChunkView, NodeDetails,
-    NodePage, NodeView, ResultPage, RetriedGraph, ToolDefinition, ToolDefinitionPage, ToolPage, ToolView, Transferred,
-    Upgraded,
+    NodePage, NodeView, ResultPage, RetriedGraph, Transferred, Upgraded,
 };
 
 pub(crate) const JSON: &str = "application/json";
@@ -307,49 +305,6 @@ impl Client {
     /// Ends a forager's drain or quarantine.
     pub async fn undrain(&self, name: &str) -> Result<ForagerView, ClientError> {
         self.post(path(Operation::UndrainForager, &[name]), &json!({})).await
-    }
-
-    // Tools.
-
-    /// Lists tool manifests by name.
-    pub async fn tools(&self, page: &Page) -> Result<ToolPage, ClientError> {
-        self.read(paged(page, Operation::ListTools.path())).await
-    }
-
-    /// Returns a tool's manifest.
-    pub async fn tool(&self, name: &str) -> Result<ManifestDocument, ClientError> {
-        self.read(path(Operation::ShowTool, &[name])).await.map(|ToolView(manifest)| manifest)
-    }
-
-    /// Declares a tool, or changes its manifest for graphs that are submitted later.
-    pub async fn put_tool(&self, manifest: &ManifestDocument) -> Result<ManifestDocument, ClientError> {
-        let body = encode(manifest);
-        let address = path(Operation::PutTool, &[&manifest.name]);
-        self.ask(&Ask::change(Method::PUT, address).with_body(body, JSON))
-            .await?
-            .json()
-            .map(|ToolView(manifest)| manifest)
-    }
-
-    /// Like [`tools`](Self::tools), with all fields of each manifest.
-    pub async fn tool_definitions(&self, page: &Page) -> Result<ToolDefinitionPage, ClientError> {
-        self.read(paged(page, Operation::ListTools.path())).await
-    }
-
-    /// Like [`tool`](Self::tool), with all fields of the manifest.
-    pub async fn tool_definition(&self, name: &str) -> Result<ToolDefinition, ClientError> {
-        self.read(path(Operation::ShowTool, &[name])).await
-    }
-
-    /// Like [`put_tool`](Self::put_tool), with all fields of the manifest.
-    pub async fn define_tool(&self, tool: &ToolDefinition) -> Result<ToolDefinition, ClientError> {
-        let address = path(Operation::PutTool, &[&tool.manifest.name]);
-        self.ask(&Ask::change(Method::PUT, address).with_body(encode(tool), JSON)).await?.json()
-    }
-
-    /// Deletes a tool's manifest.
-    pub async fn delete_tool(&self, name: &str) -> Result<(), ClientError> {
-        self.delete(path(Operation::DeleteTool, &[name])).await
     }
 
     // The cluster.

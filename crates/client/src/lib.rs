@@ -21,6 +21,7 @@ mod scripted;
 mod search;
 mod sse;
 mod tokens;
+mod tools;
 mod transport;
 
 pub use answer::Answer;

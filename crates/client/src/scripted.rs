@@ -33,6 +33,7 @@ struct Parts {
     lines: BTreeMap<String, VecDeque<Line>>,
     asked: Vec<String>,
     keys: Vec<String>,
+    last_body: Vec<u8>,
 }
 
 impl Line {
@@ -84,6 +85,11 @@ impl Script {
         self.with(|parts| parts.keys.clone())
     }
 
+    /// The body of the latest request.
+    pub(crate) fn last_body(&self) -> Vec<u8> {
+        self.with(|parts| parts.last_body.clone())
+    }
+
     fn with<T>(&self, f: impl FnOnce(&mut Parts) -> T) -> T {
         f(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
@@ -103,6 +109,10 @@ impl Script {
         }
         let key = head.lines().find_map(|line| line.strip_prefix("idempotency-key: "));
         self.with(|parts| (parts.asked.push(asked), parts.keys.extend(key.map(str::to_owned))));
+        let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
+        let mut body = vec![0; length.unwrap_or_default()];
+        let _ = far.read_exact(&mut body).await; // the client may have disconnected
+        self.with(|parts| parts.last_body = body);
         let _ = far.write_all(line.text.as_bytes()).await; // the client may have disconnected
         if !line.then_closes {
             let _ = tokio::io::copy(&mut far, &mut tokio::io::sink()).await; // until the client disconnects

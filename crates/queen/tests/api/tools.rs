@@ -5,7 +5,7 @@ use std::time::Duration;
 use antfarm_client::Page;
 use antfarm_client::views::ToolDefinition;
 use antfarm_model::document::ManifestDocument;
-use antfarm_model::{CostClass, FeatureLevel, Manifest, Name, Order};
+use antfarm_model::{CostClass, EffectClass, FeatureLevel, Manifest, Name, Order};
 use serde_json::json;
 use tokio::time::sleep;
 
@@ -52,8 +52,32 @@ async fn limits_are_checked_shown_and_removed() {
     let problem = refused(client.define_tool(&invalid).await).expect_err("it is invalid");
     assert_eq!(problem.faults.iter().map(|fault| fault.path.as_str()).collect::<Vec<_>>(), ["max_concurrent", "rate"]);
 
-    client.put_tool(&shown.manifest).await.expect("it is valid");
-    assert_eq!(client.tool_definition("t").await, Ok(tool(json!({"name": "t", "cost_class": "io"}))));
+    let unlimited = tool(json!({"name": "t", "cost_class": "io"}));
+    client.define_tool(&unlimited).await.expect("it is valid");
+    assert_eq!(client.tool_definition("t").await, Ok(unlimited));
+}
+
+#[tokio::test(start_paused = true)]
+async fn changing_a_manifest_keeps_the_limits_and_the_grace() {
+    let cluster = Cluster::of(1, &[]).await;
+    let client = cluster.client();
+    let tool = json!({
+        "name": "t", "cost_class": "io", "disconnect_grace": "5m", "max_concurrent": 2, "rate": "5/s", "burst": 3
+    });
+    client.define_tool(&serde_json::from_value(tool).expect("a manifest")).await.expect("it is valid");
+    let mut expected = client.tool_definition("t").await.expect("it exists");
+
+    let mut manifest = client.tool("t").await.expect("it exists");
+    manifest.retries = 7;
+    assert_eq!(client.put_tool(&manifest).await, Ok(manifest.clone()));
+    expected.manifest.retries = 7;
+    assert_eq!(client.tool_definition("t").await, Ok(expected.clone()));
+
+    // Only guarded tools have a grace.
+    manifest.effects = EffectClass::Pure;
+    client.put_tool(&manifest).await.expect("it is valid");
+    (expected.manifest, expected.disconnect_grace) = (manifest, None);
+    assert_eq!(client.tool_definition("t").await, Ok(expected));
 }
 
 #[tokio::test(start_paused = true)]

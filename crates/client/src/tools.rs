@@ -1,0 +1,114 @@
+//! Lists, declares and deletes tools.
+
+use antfarm_api::Operation;
+use antfarm_api::requests::Page;
+use antfarm_model::EffectClass;
+use antfarm_model::document::ManifestDocument;
+use hyper::Method;
+use serde_json::{Map, Value, json};
+
+use crate::address::path;
+use crate::client::{Client, JSON, encode, paged};
+use crate::error::ClientError;
+use crate::transport::Ask;
+use crate::views::{ToolDefinition, ToolDefinitionPage, ToolPage, ToolView};
+
+impl Client {
+    /// Lists tool manifests by name.
+    pub async fn tools(&self, page: &Page) -> Result<ToolPage, ClientError> {
+        self.read(paged(page, Operation::ListTools.path())).await
+    }
+
+    /// Returns a tool's manifest.
+    pub async fn tool(&self, name: &str) -> Result<ManifestDocument, ClientError> {
+        self.read(path(Operation::ShowTool, &[name])).await.map(|ToolView(manifest)| manifest)
+    }
+
+    /// Declares a tool, or changes its manifest for graphs that are submitted later.
+    ///
+    /// An existing tool keeps what a [`ManifestDocument`] cannot hold: its limits, and its disconnect grace if it stays
+    /// guarded. To change or remove those, use [`define_tool`](Self::define_tool).
+    ///
+    /// The route replaces the whole tool, so this reads it first. If another client changes the tool between the read
+    /// and the write, that change is lost.
+    pub async fn put_tool(&self, manifest: &ManifestDocument) -> Result<ManifestDocument, ClientError> {
+        // Untyped, so that the fields of newer queens are kept too. Every queen accepts its own response as a request.
+        let mut tool: Map<String, Value> = match self.read(path(Operation::ShowTool, &[&manifest.name])).await {
+            Err(error) if error.is_not_found() => Map::new(),
+            read => read?,
+        };
+        if manifest.effects != EffectClass::Guarded {
+            tool.remove("disconnect_grace");
+        }
+        let Value::Object(fields) = json!(manifest) else { unreachable!("a struct is an object") };
+        tool.extend(fields);
+        let ask = Ask::change(Method::PUT, path(Operation::PutTool, &[&manifest.name])).with_body(encode(&tool), JSON);
+        self.ask(&ask).await?.json().map(|ToolView(manifest)| manifest)
+    }
+
+    /// Like [`tools`](Self::tools), with all fields of each manifest.
+    pub async fn tool_definitions(&self, page: &Page) -> Result<ToolDefinitionPage, ClientError> {
+        self.read(paged(page, Operation::ListTools.path())).await
+    }
+
+    /// Like [`tool`](Self::tool), with all fields of the manifest.
+    pub async fn tool_definition(&self, name: &str) -> Result<ToolDefinition, ClientError> {
+        self.read(path(Operation::ShowTool, &[name])).await
+    }
+
+    /// Declares a tool, or replaces all fields of its manifest. Limits that `tool` lacks are removed.
+    pub async fn define_tool(&self, tool: &ToolDefinition) -> Result<ToolDefinition, ClientError> {
+        let address = path(Operation::PutTool, &[&tool.manifest.name]);
+        self.ask(&Ask::change(Method::PUT, address).with_body(encode(tool), JSON)).await?.json()
+    }
+
+    /// Deletes a tool's manifest.
+    pub async fn delete_tool(&self, name: &str) -> Result<(), ClientError> {
+        self.delete(path(Operation::DeleteTool, &[name])).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::scripted::{Line, Script};
+
+    fn manifest() -> ManifestDocument {
+        serde_json::from_value(json!({"name": "t", "cost_class": "io", "retries": 7})).expect("a manifest")
+    }
+
+    /// The body that `put_tool` sends to a queen of an earlier release, after this response to its read.
+    async fn body_after(read: Line) -> Value {
+        let written = Line::answer(200, "", &json!(manifest()).to_string());
+        let script = Script::default().say("a:1", read).say("a:1", not_found()).say("a:1", written);
+        assert_eq!(script.client().put_tool(&manifest()).await, Ok(manifest()));
+        assert_eq!(script.asked(), ["a:1 GET /v1/tools/t", "a:1 GET /v1/cluster/position", "a:1 PUT /v1/tools/t"]);
+        serde_json::from_slice(&script.last_body()).expect("JSON")
+    }
+
+    fn not_found() -> Line {
+        let problem = antfarm_api::Problem::new(antfarm_api::ProblemType::NotFound, "cause".into());
+        Line::answer(404, "", &json!(problem).to_string())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn put_tool_adds_no_field_that_the_queen_did_not_send() {
+        assert_eq!(body_after(not_found()).await, json!(manifest()));
+        assert_eq!(body_after(Line::answer(200, "", r#"{"name": "t", "cost_class": "cpu"}"#)).await, json!(manifest()));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn put_tool_keeps_fields_that_this_client_does_not_know() {
+        let read = Line::answer(200, "", r#"{"name": "t", "cost_class": "cpu", "rate": "5/s", "later": [1]}"#);
+        let mut expected = json!(manifest());
+        (expected["rate"], expected["later"]) = (json!("5/s"), json!([1]));
+        assert_eq!(body_after(read).await, expected);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn put_tool_writes_nothing_if_the_read_fails() {
+        let script = Script::default().say("a:1", Line::answer(200, "", "not JSON"));
+        script.client().put_tool(&manifest()).await.expect_err("the limits are unknown");
+        assert_eq!(script.asked(), ["a:1 GET /v1/tools/t"]);
+    }
+}

@@ -3,8 +3,7 @@
 use std::pin::pin;
 use std::time::Duration;
 
-use antfarm_client::{Client, ClientError, Trust};
-use antfarm_env::{Env, Net, SystemEnvironment, TcpNetwork};
+use antfarm_client::{Client, ClientError, ConnectError, ConnectOptions};
 use tokio::time::timeout;
 
 use crate::Global;
@@ -33,14 +32,11 @@ pub fn with(global: &Global, command: impl AsyncFnOnce(Client) -> anyhow::Result
 
 /// A client for `servers`. Addresses without a scheme use TLS if a CA is given.
 pub fn client(global: &Global, servers: &[String]) -> anyhow::Result<Client> {
-    let (env, net) = (Env::new(SystemEnvironment::current()), Net::new(TcpNetwork));
-    let (token, timeout) = (global.token.as_ref().map(|token| token.expose().to_owned()), global.timeout.to_std());
-    let any = |scheme: &str| servers.iter().any(|server| server.trim().starts_with(scheme));
-    if any("https://") || (global.ca.is_some() && !any("http://")) {
-        let trust = Trust::load(global.ca.as_deref()).map_err(|error| Stop::usage(format!("--ca: {error}")))?;
-        return Ok(Client::with_tls(env, (net, &trust), servers, token, timeout)?);
-    }
-    Ok(Client::new(env, net, servers, token, timeout)?)
+    let mut options = ConnectOptions::new(servers);
+    (options.token, options.ca, options.timeout) = (global.token.clone(), global.ca.clone(), global.timeout.to_std());
+    options.connect().map_err(|error| {
+        if let ConnectError::Server(error) = error { error.into() } else { Stop::usage(format!("--ca: {error}")) }
+    })
 }
 
 /// If no queen responded at all, replaces "no leader" with advice to start a cluster or select another.

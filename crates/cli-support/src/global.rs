@@ -3,6 +3,7 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
+use antfarm_client::ConnectOptions;
 use antfarm_model::{Span, TokenSecret};
 use clap::Args;
 use clap::builder::{OsStringValueParser, TypedValueParser};
@@ -15,7 +16,7 @@ const HEADING: &str = "Global options";
 pub struct Global {
     /// Queen addresses; one is enough, and more give redundancy
     #[arg(long, global = true, help_heading = HEADING, env = "ANTFARM_SERVER", value_name = "URL[,URL…]", value_delimiter = ',')]
-    #[arg(default_value = "http://127.0.0.1:7101,http://127.0.0.1:7102,http://127.0.0.1:7103")]
+    #[arg(default_value = ConnectOptions::DEFAULT_SERVERS)]
     pub server: Vec<String>,
     /// CA certificates (PEM) for https addresses [default: the system's]
     #[arg(long, global = true, help_heading = HEADING, env = "ANTFARM_CA", value_name = "FILE")]

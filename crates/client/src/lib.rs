@@ -2,11 +2,14 @@
 //!
 //! A request may be sent more than once and to several queens, but each call of a [`Client`] method takes effect at most
 //! once.
+//!
+//! Start with [`Client::connect`] or [`Client::from_env`]. `examples/submit.rs` is a complete program.
 
 mod address;
 mod answer;
 mod backup;
 mod client;
+mod connect;
 mod drills;
 mod error;
 mod events;
@@ -30,6 +33,7 @@ pub use antfarm_api::{self as api, Fault, Problem, views};
 pub use antfarm_tls::Trust;
 pub use backup::BackupStream;
 pub use client::{Client, Submitted};
+pub use connect::{ConnectError, ConnectOptions};
 pub use error::ClientError;
 pub use events::{EventStream, WatchedEvent};
 pub use graph_watch::{GraphWatch, Seen};

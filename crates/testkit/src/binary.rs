@@ -17,9 +17,10 @@ pub fn binary() -> &'static Path {
 
 /// Builds the binary. Returns `None` if that fails; cargo has then printed the errors.
 fn build() -> Option<PathBuf> {
-    // Tests run as TARGET/PROFILE/deps/NAME-HASH, other programs as TARGET/PROFILE/NAME.
+    // Tests run as TARGET/PROFILE/{deps,examples}/NAME-HASH, other programs as TARGET/PROFILE/NAME.
     let program = std::env::current_exe().expect("a process knows its program");
-    let mut folders = program.ancestors().skip(1).skip_while(|folder| folder.ends_with("deps"));
+    let mut folders =
+        program.ancestors().skip(1).skip_while(|folder| folder.ends_with("deps") || folder.ends_with("examples"));
     let profile_folder = folders.next().expect("an executable is in the directory of its profile");
     let profile = match profile_folder.file_name().and_then(|name| name.to_str()) {
         Some("debug") | None => "dev",

@@ -34,6 +34,7 @@ macro_rules! operations {
     };
 }
 
+// New operations go last, so that released ones keep their discriminants.
 operations! {
     /// Returns the dashboard.
     FrontPage: GET "/",
@@ -57,8 +58,6 @@ operations! {
     ShowOverview: GET "/v1/cluster/overview",
     /// Returns recent leaders, drills and throughput.
     ShowHistory: GET "/v1/cluster/history",
-    /// Returns the position for a new `Idempotency-Key`.
-    ShowPosition: GET "/v1/cluster/position",
     /// Adds a learner or promotes one to voter.
     PutMember: POST "/v1/cluster/members",
     /// Removes a member permanently.
@@ -67,8 +66,6 @@ operations! {
     MoveMember: PUT "/v1/cluster/members/{id}",
     /// Streams a consistent backup of the replicated state.
     Backup: GET "/v1/cluster/backup",
-    /// Returns what foragers ran between the backup and the latest restore, and what is left to decide.
-    ShowRestore: GET "/v1/cluster/restore",
     /// Transfers leadership.
     TransferLeadership: POST "/v1/cluster/transfer",
     /// Raises the feature level once every member supports it.
@@ -117,7 +114,7 @@ operations! {
     ListSchedules: GET "/v1/schedules",
     /// Returns a schedule with its graph, next times and recent runs.
     ShowSchedule: GET "/v1/schedules/{id}",
-    /// Creates or replaces a schedule; needs feature level 2.
+    /// Creates or replaces a schedule.
     PutSchedule: PUT "/v1/schedules/{id}",
     /// Deletes a schedule; its graphs remain.
     DeleteSchedule: DELETE "/v1/schedules/{id}",
@@ -133,13 +130,13 @@ operations! {
     ListForagers: GET "/v1/foragers",
     /// Returns a forager with its open attempts.
     ShowForager: GET "/v1/foragers/{name}",
-    /// Removes a lost forager; needs feature level 2.
+    /// Removes a lost forager.
     RemoveForager: DELETE "/v1/foragers/{name}",
     /// Stops assigning work to a forager.
     DrainForager: POST "/v1/foragers/{name}/drain",
     /// Ends a drain or quarantine.
     UndrainForager: POST "/v1/foragers/{name}/undrain",
-    /// Permanently revokes a forager name; needs feature level 2.
+    /// Permanently revokes a forager name.
     RevokeForager: POST "/v1/foragers/{name}/revoke",
     /// Lists all revoked forager names.
     ListRevokedForagers: GET "/v1/revoked-foragers",
@@ -155,13 +152,13 @@ operations! {
     ShowOwnToken: GET "/v1/token",
     /// Lists all tokens by name, without secrets or hashes.
     ListTokens: GET "/v1/tokens",
-    /// Creates a token from the hash of its secret; needs feature level 2.
+    /// Creates a token from the hash of its secret.
     CreateToken: PUT "/v1/tokens/{name}",
-    /// Revokes a token; needs feature level 2.
+    /// Revokes a token.
     RevokeToken: DELETE "/v1/tokens/{name}",
     /// Returns this queen's readiness for a drill, its latest fault, and the latest drill.
     ShowDrill: GET "/v1/drill",
-    /// Starts or renews a drill; needs feature level 2.
+    /// Starts or renews a drill.
     PutDrill: PUT "/v1/drills/{id}",
     /// Ends a drill, after which the leader removes its canaries.
     EndDrill: POST "/v1/drills/{id}/end",
@@ -169,4 +166,8 @@ operations! {
     InjectFault: POST "/v1/drills/{id}/fault",
     /// Ends this queen's fault early.
     HealFault: DELETE "/v1/drills/{id}/fault",
+    /// Returns the position for a new `Idempotency-Key`.
+    ShowPosition: GET "/v1/cluster/position",
+    /// Returns what foragers ran between the backup and the latest restore, and what is left to decide.
+    ShowRestore: GET "/v1/cluster/restore",
 }

@@ -43,16 +43,21 @@ pub struct Fault {
 }
 
 macro_rules! problem_types {
-    ($($variant:ident = $slug:literal, $status:literal, retry: $retry:literal, $title:literal;)+) => {
+    (
+        { $($variant:ident = $slug:literal, $status:literal, retry: $retry:literal, $title:literal;)+ }
+        added { $($added:ident = $a_slug:literal, $a_status:literal, retry: $a_retry:literal, $a_title:literal;)+ }
+    ) => {
         string_enum! {
             /// The stable identifier of a problem.
             ProblemType { $($variant = concat!("urn:antfarm:problem:", $slug),)+ }
+            added { $($added = concat!("urn:antfarm:problem:", $a_slug),)+ }
         }
 
         impl ProblemType {
             const fn row(self) -> (u16, bool, &'static str) {
                 match self {
                     $(Self::$variant => ($status, $retry, $title),)+
+                    $(Self::$added => ($a_status, $a_retry, $a_title),)+
                     Self::Unrecognized => Self::Internal.row(),
                 }
             }
@@ -61,32 +66,36 @@ macro_rules! problem_types {
 }
 
 problem_types! {
-    BadRequest = "bad-request", 400, retry: false, "The request is malformed";
-    Unauthorized = "unauthorized", 401, retry: false, "The request needs a valid token";
-    Forbidden = "forbidden", 403, retry: false, "The request is not allowed";
-    NotFound = "not-found", 404, retry: false, "The resource was not found";
-    MethodNotAllowed = "method-not-allowed", 405, retry: false, "The method is not allowed";
-    Conflict = "conflict", 409, retry: false, "The request conflicts with the current state";
-    ChangeUnderWay = "change-under-way", 409, retry: true, "Another membership change is in progress";
-    NotCaughtUp = "not-caught-up", 409, retry: true, "The member has not caught up";
-    QuorumAtRisk = "quorum-at-risk", 409, retry: false, "The cluster would lose its quorum";
-    FeatureLevelTooLow = "feature-level-too-low", 409, retry: false, "The cluster must be upgraded first";
-    AttemptsStopping = "attempts-stopping", 409, retry: true, "Cancelled attempts are still stopping";
-    ConfirmationRequired = "confirmation-required", 409, retry: false, "The request could repeat an irrevocable effect";
-    Gone = "gone", 410, retry: false, "The requested events are no longer retained";
-    RequestExpired = "request-expired", 410, retry: false, "The request is too old to be applied";
-    RequestApplied = "request-applied", 410, retry: false, "The request took effect, and its subject is gone";
-    TooLarge = "too-large", 413, retry: false, "The body is too large";
-    Invalid = "invalid", 422, retry: false, "The document has errors";
-    KeyReused = "key-reused", 422, retry: false, "The Idempotency-Key belongs to a different request";
-    UpgradeRequired = "upgrade-required", 426, retry: false, "The connection cannot be upgraded";
-    Overloaded = "overloaded", 429, retry: true, "The queen is overloaded";
-    Internal = "internal", 500, retry: false, "The queen could not produce a response";
-    NoQuorum = "no-quorum", 503, retry: true, "No quorum is reachable";
-    NoLeader = "no-leader", 503, retry: true, "This queen is not the leader";
-    OutcomeUnknown = "outcome-unknown", 503, retry: true, "The request may or may not take effect";
-    NotReady = "not-ready", 503, retry: true, "This queen is not ready";
-    OutOfCapacity = "out-of-capacity", 507, retry: false, "The cluster is short of memory or disk space";
+    {
+        BadRequest = "bad-request", 400, retry: false, "The request is malformed";
+        Unauthorized = "unauthorized", 401, retry: false, "The request needs a valid token";
+        Forbidden = "forbidden", 403, retry: false, "The request is not allowed";
+        NotFound = "not-found", 404, retry: false, "The resource was not found";
+        MethodNotAllowed = "method-not-allowed", 405, retry: false, "The method is not allowed";
+        Conflict = "conflict", 409, retry: false, "The request conflicts with the current state";
+        ChangeUnderWay = "change-under-way", 409, retry: true, "Another membership change is in progress";
+        NotCaughtUp = "not-caught-up", 409, retry: true, "The member has not caught up";
+        QuorumAtRisk = "quorum-at-risk", 409, retry: false, "The cluster would lose its quorum";
+        FeatureLevelTooLow = "feature-level-too-low", 409, retry: false, "The cluster must be upgraded first";
+        AttemptsStopping = "attempts-stopping", 409, retry: true, "Cancelled attempts are still stopping";
+        ConfirmationRequired = "confirmation-required", 409, retry: false, "The request could repeat an irrevocable effect";
+        Gone = "gone", 410, retry: false, "The requested events are no longer retained";
+        TooLarge = "too-large", 413, retry: false, "The body is too large";
+        Invalid = "invalid", 422, retry: false, "The document has errors";
+        UpgradeRequired = "upgrade-required", 426, retry: false, "The connection cannot be upgraded";
+        Overloaded = "overloaded", 429, retry: true, "The queen is overloaded";
+        Internal = "internal", 500, retry: false, "The queen could not produce a response";
+        NoQuorum = "no-quorum", 503, retry: true, "No quorum is reachable";
+        NoLeader = "no-leader", 503, retry: true, "This queen is not the leader";
+        OutcomeUnknown = "outcome-unknown", 503, retry: true, "The request may or may not take effect";
+        NotReady = "not-ready", 503, retry: true, "This queen is not ready";
+        OutOfCapacity = "out-of-capacity", 507, retry: false, "The cluster is short of memory or disk space";
+    }
+    added {
+        RequestExpired = "request-expired", 410, retry: false, "The request is too old to be applied";
+        RequestApplied = "request-applied", 410, retry: false, "The request took effect, and its subject is gone";
+        KeyReused = "key-reused", 422, retry: false, "The Idempotency-Key belongs to a different request";
+    }
 }
 
 impl ProblemType {

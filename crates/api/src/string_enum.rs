@@ -4,8 +4,13 @@ use std::fmt;
 
 use serde::de::{Error, Visitor};
 
+/// New variants of a released enum go into an `added` block. They follow `Unrecognized`, which thus keeps its
+/// discriminant.
 macro_rules! string_enum {
-    ($(#[doc = $doc:literal])+ $name:ident { $($variant:ident = $text:expr,)+ }) => {
+    (
+        $(#[doc = $doc:literal])+ $name:ident { $($variant:ident = $text:expr,)+ }
+        $(added { $($added:ident = $added_text:expr,)+ })?
+    ) => {
         $(#[doc = $doc])+
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
         #[non_exhaustive]
@@ -13,8 +18,12 @@ macro_rules! string_enum {
             $(#[doc = concat!("`", $text, "`")] $variant,)+
             /// A value that this build does not know. Queens never send it.
             Unrecognized,
+            $($(#[doc = concat!("`", $added_text, "`")] $added,)+)?
         }
 
+        $crate::string_enum::string_enum!(@impl $($doc)+ $name { $($variant = $text,)+ $($($added = $added_text,)+)? });
+    };
+    (@impl $($doc:literal)+ $name:ident { $($variant:ident = $text:expr,)+ }) => {
         impl $name {
             /// Every value that this build knows.
             pub const ALL: &[Self] = &[$(Self::$variant),+];

@@ -13,14 +13,16 @@ fn the_tables_in_the_reference_are_up_to_date() {
     let schemas = &document["components"]["schemas"];
     let states = ["GraphState", "InstanceState", "AttemptState", "ForagerState"]
         .map(|name| [format!("`{name}`"), code_list(items(&schemas[name]["enum"]).map(text))]);
-    replace_table(
-        &mut page,
-        ["Route", "Role", "Query", "Description"],
-        Operation::ALL.iter().map(|op| route(&document, *op)),
-    );
+    // Both enums list their newest variants last.
+    let (mut operations, mut problems) = (Operation::ALL.to_vec(), ProblemType::ALL.to_vec());
+    let resource = |operation: &Operation| operation.path().split('/').take(3).collect::<Vec<_>>();
+    operations.sort_by_key(|operation| Operation::ALL.iter().position(|first| resource(first) == resource(operation)));
+    problems.sort_by_key(|problem| problem.status());
+    let routes = operations.into_iter().map(|operation| route(&document, operation));
+    replace_table(&mut page, ["Route", "Role", "Query", "Description"], routes);
     replace_table(&mut page, ["Type", "Values"], states.into_iter());
     replace_table(&mut page, ["Event", "Fields", "Meaning"], items(&schemas["Change"]["oneOf"]).map(event));
-    replace_table(&mut page, ["Problem", "Status", "Retry", "Title"], ProblemType::ALL.iter().copied().map(problem));
+    replace_table(&mut page, ["Problem", "Status", "Retry", "Title"], problems.into_iter().map(problem));
     file.assert_eq(&page);
 }
 

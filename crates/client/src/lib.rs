@@ -3,7 +3,7 @@
 //! A request may be sent more than once and to several queens, but each call of a [`Client`] method takes effect at most
 //! once.
 //!
-//! Start with [`Client::connect`] or [`Client::from_env`]. `examples/submit.rs` is a complete program.
+//! Start with [`Client::connect`] or [`Client::from_env`]. `examples/submit/main.rs` is a complete program.
 
 mod address;
 mod answer;

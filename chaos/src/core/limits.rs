@@ -3,7 +3,7 @@
 use antfarm_model::{
     CostClass, EffectClass, Labels, Limits, Manifest, Name, Order, Placement, Rate, Span, ToolLimits, document,
 };
-use antfarm_scheduler::{Command, GraphSource, LimitedTool, Policy, Settings};
+use antfarm_scheduler::{Command, GraphSource, Policy, Settings, Tool};
 
 use crate::random::Random;
 use crate::work::limits::MAX_CONCURRENT;
@@ -54,5 +54,5 @@ pub(super) fn graph(number: u64) -> Vec<u8> {
 
 fn put_tool(name: &str, effects: EffectClass, limits: ToolLimits) -> Command {
     let manifest = Manifest { effects, ..Manifest::new(Name::new(name).expect("a name"), CostClass::Cpu) };
-    Command::PutLimitedTool(Box::new(LimitedTool { manifest, grace: None, limits }))
+    Command::define_tool(Tool { manifest, disconnect_grace: None, limits })
 }

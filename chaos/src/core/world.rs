@@ -6,14 +6,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use antfarm_model::{CostClass, EffectClass, Epoch, FeatureLevel, ForagerNo, GraphNo, Incarnation, Manifest, Name};
-use antfarm_scheduler::{AttemptOutcome, Command, LeaseCommand, LoadError, Registration, Reply, State};
+use antfarm_scheduler::{AttemptOutcome, Command, LeaseCommand, LoadError, Registration, Reply, Rule, State};
 
-use super::Summary;
 use super::applied::Applied;
 use super::forager::{Forager, Rules, ToForager};
 use super::leader::Leader;
-use super::limits;
 use super::log::Log;
+use super::{Summary, limits};
 use crate::checkers::{Fact, Violation, check_concurrency, check_facts, check_replicas};
 use crate::random::Random;
 
@@ -86,7 +85,7 @@ impl World {
         }
         world.elect();
         let manifests = TOOLS.map(|(tool, effects)| Manifest { effects, ..Manifest::new(name(tool), CostClass::Cpu) });
-        let mut commands = manifests.map(Command::PutTool).to_vec();
+        let mut commands = manifests.map(Command::define_tool).to_vec();
         let level = if (seed / 16).is_multiple_of(3) { FeatureLevel::V2 } else { FeatureLevel::LATEST };
         if world.has_limits {
             // Below level 3, a lost irrevocable program stops counting.
@@ -422,7 +421,7 @@ impl World {
         // The first forager runs an older version.
         let level = if self.foragers[which].name == 0 { FeatureLevel::V2 } else { FeatureLevel::LATEST };
         let state = &self.replicas[replica];
-        if !lost && state.feature_level() >= FeatureLevel::V3 && state.forager_level(no) != level {
+        if !lost && state.follows(Rule::ExplicitProtocolLevels) && state.forager_level(no) != level {
             commands.push(Command::Lease(LeaseCommand::SetLevel { forager: no, incarnation, level }));
         }
         if !commands.is_empty() {

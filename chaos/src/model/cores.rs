@@ -12,7 +12,7 @@ use antfarm_model::{
 };
 use antfarm_scheduler::{
     AttemptId, Command, Entry, Forager, GraphSource, Instance, LeaseCommand, LoadError, OpenAttempt, Position, Reply,
-    State,
+    State, Tool,
 };
 
 use super::order::{INSTANCE, Order, TOOL, forager_no, registration};
@@ -63,10 +63,8 @@ impl Cores {
         if scope.marks || scope.grace > 0 {
             apply(&mut state, 1, vec![Command::RaiseFeatureLevel { level: FeatureLevel::V2 }]);
         }
-        let put = match scope.grace {
-            0 => Command::PutTool(manifest),
-            grace => Command::Lease(LeaseCommand::PutToolWithGrace { manifest, grace: Span(grace.into()) }),
-        };
+        let disconnect_grace = (scope.grace > 0).then(|| Span(scope.grace.into()));
+        let put = Command::define_tool(Tool { disconnect_grace, ..manifest.into() });
         apply(&mut state, 1, vec![put]);
         apply(&mut state, 1, vec![Command::Submit(source)]);
         let mut known = Known::default();

@@ -21,6 +21,7 @@ mod manifest;
 pub mod pointer;
 mod policies;
 mod program;
+mod protocol_level;
 mod render;
 mod rfc3339;
 mod schedule;
@@ -47,6 +48,7 @@ pub use policies::{Order, Placement};
 pub use program::{
     InvalidVariable, MAX_ARGUMENT_BYTES, OutputFormat, PERMANENT_FAILURE, SHELL_TOOL, check_variable_name,
 };
+pub use protocol_level::ProtocolLevel;
 pub use render::{Referent, RenderError, Results, render};
 pub use rfc3339::InvalidTime;
 pub use schedule::{CatchUp, Overlap, Schedule, ScheduledTime, Timing};

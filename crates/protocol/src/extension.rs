@@ -1,6 +1,6 @@
 //! Protocol levels, and the messages that levels above 1 add. Each is one JSON text frame, under either subprotocol.
 
-use antfarm_model::{Epoch, FeatureLevel, Labels, Name, labels_fit};
+use antfarm_model::{Epoch, Labels, Name, ProtocolLevel, labels_fit};
 use serde::{Deserialize, Serialize};
 
 use crate::attempt::AttemptRef;
@@ -9,14 +9,7 @@ use crate::history::{HistoryChunk, HistoryRead, LongestLease};
 use crate::json::Typed;
 use crate::json_text::JsonText;
 
-/// The level of a session, given the peer's [`LEVEL`](crate::headers::LEVEL) header. A missing or invalid header means
-/// level 1.
-pub fn negotiate_level(own: FeatureLevel, header: Option<&str>) -> FeatureLevel {
-    let peer = header.and_then(|text| text.parse().ok()).map_or(FeatureLevel::V1, FeatureLevel);
-    own.min(peer).max(FeatureLevel::V1)
-}
-
-/// A message that may be sent only in a session of at least its [`level`](Self::level).
+/// A message that may be sent only in a session of at least its [protocol level](Self::since).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(tag = "type")]
 #[non_exhaustive]
@@ -204,7 +197,7 @@ pub struct LogChunk {
 
 impl Extension {
     /// The level that added this message.
-    pub const fn level(&self) -> FeatureLevel {
+    pub const fn since(&self) -> ProtocolLevel {
         match self {
             Self::Limits(_)
             | Self::Grace(_)
@@ -214,12 +207,12 @@ impl Extension {
             | Self::ArgsPart(_)
             | Self::UseArgs(_)
             | Self::LogRead(_)
-            | Self::LogChunk(_) => FeatureLevel::V2,
+            | Self::LogChunk(_) => ProtocolLevel::V2,
             Self::Keys(_)
             | Self::HistoryRead(_)
             | Self::HistoryChunk(_)
             | Self::LongestLease(_)
-            | Self::MaskedResult(_) => FeatureLevel::V3,
+            | Self::MaskedResult(_) => ProtocolLevel::V3,
         }
     }
 
@@ -230,7 +223,7 @@ impl Extension {
     }
 
     /// Returns `None` unless the frame is a valid extension for a session at `level`.
-    pub fn decode(frame: &[u8], level: FeatureLevel) -> Option<Self> {
+    pub fn decode_at(frame: &[u8], level: ProtocolLevel) -> Option<Self> {
         let Typed { name } = serde_json::from_slice(frame).ok()?;
         let extension = match name.as_str() {
             "queen.limits" => Self::Limits(serde_json::from_slice(frame).ok()?),
@@ -269,7 +262,7 @@ impl Extension {
             "forager.lease" => Self::LongestLease(serde_json::from_slice(frame).ok()?),
             _ => return None,
         };
-        (extension.level() <= level).then_some(extension)
+        (extension.since() <= level).then_some(extension)
     }
 }
 
@@ -296,8 +289,8 @@ pub(crate) mod tests {
         for text in GOLDEN {
             assert!(include_str!("../DESIGN.md").contains(text), "{text}");
             let level = if text.contains("task.keys") || text.contains("masked_result") { 3 } else { 2 };
-            assert_eq!(Extension::decode(text.as_bytes(), FeatureLevel(level)).expect(text).encode(), text);
-            assert_eq!(Extension::decode(text.as_bytes(), FeatureLevel(level - 1)), None);
+            assert_eq!(Extension::decode_at(text.as_bytes(), ProtocolLevel(level)).expect(text).encode(), text);
+            assert_eq!(Extension::decode_at(text.as_bytes(), ProtocolLevel(level - 1)), None);
         }
     }
 
@@ -309,8 +302,8 @@ pub(crate) mod tests {
             r#"{"type":"forager.history_chunk","request":5,"irrevocable_since":1000,"others_since":1000,"attempts":[{"attempt":{"graph":1,"node":2,"index":0,"fence":77},"effects":"irrevocable","start":{"at":2000,"graph":"payroll","node":"pay","array":false,"args":"[7]","args_digest":"9f2c41d07be35a6688c0d1e4f7a3b529"},"end":{"at":3000,"outcome":"succeeded","result":"true"}}],"more":false}"#,
         ] {
             assert!(include_str!("../DESIGN.md").contains(text), "{text}");
-            assert_eq!(Extension::decode(text.as_bytes(), FeatureLevel::V3).expect(text).encode(), text);
-            assert_eq!(Extension::decode(text.as_bytes(), FeatureLevel::V2), None);
+            assert_eq!(Extension::decode_at(text.as_bytes(), ProtocolLevel::V3).expect(text).encode(), text);
+            assert_eq!(Extension::decode_at(text.as_bytes(), ProtocolLevel::V2), None);
         }
     }
 
@@ -318,13 +311,13 @@ pub(crate) mod tests {
     fn a_key_must_fit_into_an_environment_variable() {
         for key in ["a\\u0000b".to_owned(), "k".repeat(AttemptKeys::MAX_KEY_BYTES + 1)] {
             let text = GOLDEN.iter().find(|text| text.contains("task.keys")).expect("it is there");
-            assert_eq!(Extension::decode(text.replace("9f2c", &key).as_bytes(), FeatureLevel::V3), None);
+            assert_eq!(Extension::decode_at(text.replace("9f2c", &key).as_bytes(), ProtocolLevel::V3), None);
         }
     }
 
     #[test]
     fn a_session_has_the_lower_of_both_levels() {
         let offers = [None, Some("x"), Some("0"), Some("1"), Some("2"), Some("9")];
-        assert_eq!(offers.map(|offer| negotiate_level(FeatureLevel::V2, offer).0), [1, 1, 1, 1, 2, 2]);
+        assert_eq!(offers.map(|offer| ProtocolLevel::V2.negotiate(offer).0), [1, 1, 1, 1, 2, 2]);
     }
 }

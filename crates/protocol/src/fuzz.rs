@@ -3,7 +3,7 @@
 use std::fmt::Debug;
 
 use antfarm_fuzzing::Target;
-use antfarm_model::FeatureLevel;
+use antfarm_model::ProtocolLevel;
 
 use crate::{Codec, Extension, ForagerMessage, JsonText, LARGEST_FRAME_BYTES, MAX_MESSAGES, Message, QueenMessage};
 
@@ -133,7 +133,7 @@ fn json_that_is_passed_on() {
 
 #[test]
 fn protocol_extensions() {
-    let decode = |bytes: &[u8]| Extension::decode(bytes, FeatureLevel::LATEST);
+    let decode = |bytes: &[u8]| Extension::decode_at(bytes, ProtocolLevel::LATEST);
     Target::new(FOLDER, "protocol_extensions")
         .samples(crate::extension::tests::GOLDEN)
         .tokens(TOKENS)

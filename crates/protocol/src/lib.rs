@@ -6,6 +6,7 @@
 mod attempt;
 mod bounds;
 mod codec;
+mod compat;
 mod direction;
 mod error;
 mod extension;
@@ -28,10 +29,11 @@ pub use bounds::{
     MAX_NAMES, transfer_time,
 };
 pub use codec::{Codec, Message};
+pub use compat::negotiate_level;
 pub use error::{Bounded, DecodeError, EncodeError};
 pub use extension::{
     ArgsPart, AttemptKey, AttemptKeys, ClusterLimits, Extension, ForagerLabels, Goodbye, Grace, LogChunk, LogRead,
-    MaskedResult, Prefetch, UseArgs, negotiate_level,
+    MaskedResult, Prefetch, UseArgs,
 };
 pub use forager_message::{
     Accept, Cancelled, ClassSlots, ForagerMessage, Heartbeat, Hello, Load, Log, Reject, RejectReason, Returned,

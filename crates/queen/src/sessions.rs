@@ -13,7 +13,7 @@ mod transfer;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use antfarm_model::{FeatureLevel, ForagerNo, Labels};
+use antfarm_model::{ForagerNo, Labels, ProtocolLevel};
 use antfarm_planted::{Bug, planted};
 use antfarm_protocol::{
     Extension, ForagerMessage, Goodbye, HistoryChunk, HistoryRead, LogChunk, LongestLease, MaskedResult, QueenMessage,
@@ -51,7 +51,7 @@ pub(crate) struct SessionId(u64);
 /// An input of the leader task.
 pub(crate) enum SessionEvent {
     /// A forager connected.
-    Opened(SessionId, SessionSender, FeatureLevel),
+    Opened(SessionId, SessionSender, ProtocolLevel),
     /// The forager sent its labels.
     Labels(SessionId, Labels),
     /// The forager changed how much work it takes beyond its slots.

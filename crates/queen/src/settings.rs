@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use antfarm_model::{FeatureLevel, Limits, Order, Placement};
-use antfarm_scheduler::{Policy, Settings, State};
+use antfarm_scheduler::{Policy, Rule, Settings, State};
 
 use crate::config::{QueenConfig, QueenOptions, Size};
 
@@ -78,7 +78,7 @@ impl ClusterSettings {
     pub(crate) fn pending(&self, level: FeatureLevel) -> Option<Settings> {
         let Observed { stored, has_majority } = *self.observed();
         let is_due = stored.is_none_or(|stored| stored != self.configured && has_majority);
-        (level >= FeatureLevel::V2 && is_due).then_some(self.configured)
+        (Rule::ReplicatedSettings.applies_at(level) && is_due).then_some(self.configured)
     }
 
     /// One phrase for each value in this queen's file that differs from the replicated one.

@@ -1,14 +1,14 @@
-//! Who may use the cluster: API tokens, revoked foragers, and the submitter of each graph.
+//! Who may use the cluster: API tokens and revoked foragers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
 
-use antfarm_model::{FeatureLevel, ForagerNo, GraphNo, MemberId, Name, Span, TokenHash, TokenRole, WallTime};
+use antfarm_model::{ForagerNo, GraphNo, MemberId, Name, Span, TokenHash, TokenRole, WallTime};
 use serde::{Deserialize, Serialize};
 
+use crate::levels::Rule;
 use crate::memory::{of_map, of_set};
-use crate::shared_map::SharedMap;
 use crate::state::State;
 
 /// A change to access control, or a record of who made a change. Each command is idempotent.
@@ -90,19 +90,10 @@ pub struct Stamp {
 /// The replicated access control state. Clones share unchanged data.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Access {
-    tokens: Arc<BTreeMap<TokenHash, Token>>,
+    pub(crate) tokens: Arc<BTreeMap<TokenHash, Token>>,
     /// Derived from `tokens`.
     expiries: Arc<BTreeSet<(WallTime, TokenHash)>>,
     pub(crate) revoked_foragers: Arc<BTreeMap<Name, Stamp>>,
-    pub(crate) submitters: SharedMap<GraphNo, Name>,
-}
-
-/// One snapshot record of [`Access`].
-#[derive(Debug)]
-pub(crate) enum AccessRecord {
-    Token { hash: TokenHash, token: Token },
-    RevokedForager { name: Name, revoked: Stamp },
-    Submitter { graph: GraphNo, by: Name },
 }
 
 impl AccessCommand {
@@ -166,7 +157,7 @@ impl State {
 
     /// The name of the token that submitted a graph, if one did.
     pub fn submitter(&self, graph: GraphNo) -> Option<&Name> {
-        self.core.access.submitters.get(&graph)
+        self.graph(graph)?.submitter.as_ref()
     }
 
     /// Whether moving the wall clock to `wall` would expire a token.
@@ -177,8 +168,8 @@ impl State {
 
     pub(crate) fn check_access(&self) {
         let access = &self.core.access;
-        let Access { tokens, expiries, revoked_foragers, submitters } = access;
-        assert!(self.feature_level() >= FeatureLevel::V2 || *access == Access::default(), "access needs level 2");
+        let Access { tokens, expiries, revoked_foragers } = access;
+        assert!(self.follows(Rule::AccessControl) || *access == Access::default(), "access needs level 2");
         let (bootstrap, created): (Vec<&Token>, Vec<&Token>) = tokens.values().partition(|token| token.is_bootstrap());
         assert!(created.len() <= Token::MAX_CREATED && bootstrap.len() <= Token::MAX_BOOTSTRAP, "tokens are bounded");
         assert!(bootstrap.iter().all(|token| token.revoked.is_some()), "a stored bootstrap token is revoked");
@@ -192,7 +183,6 @@ impl State {
         for forager in self.foragers().filter(|forager| revoked_foragers.contains_key(&forager.name)) {
             assert!(forager.suspect || forager.lost, "forager {}: revoked, so it takes no work", forager.name);
         }
-        assert!(submitters.iter().all(|(graph, _)| self.graph(*graph).is_some()), "a submitter of an unknown graph");
     }
 }
 
@@ -210,27 +200,8 @@ impl Access {
         }
     }
 
-    pub(crate) fn records(&self) -> impl Iterator<Item = AccessRecord> + Send + '_ {
-        let tokens = self.tokens.iter().map(|(hash, token)| AccessRecord::Token { hash: *hash, token: token.clone() });
-        let foragers = (self.revoked_foragers.iter())
-            .map(|(name, revoked)| AccessRecord::RevokedForager { name: name.clone(), revoked: revoked.clone() });
-        let submitters =
-            self.submitters.iter().map(|(graph, by)| AccessRecord::Submitter { graph: *graph, by: by.clone() });
-        tokens.chain(foragers).chain(submitters)
-    }
-
-    pub(crate) fn load(&mut self, record: AccessRecord) {
-        match record {
-            AccessRecord::Token { hash, token } => self.put_token(hash, token),
-            AccessRecord::RevokedForager { name, revoked } => {
-                Arc::make_mut(&mut self.revoked_foragers).insert(name, revoked);
-            }
-            AccessRecord::Submitter { graph, by } => self.submitters.insert(graph, by),
-        }
-    }
-
     /// Memory use in bytes, excluding the text of names.
     pub(crate) fn bytes(&self) -> usize {
-        of_map(&self.tokens) + of_set(&self.expiries) + of_map(&self.revoked_foragers) + self.submitters.bytes()
+        of_map(&self.tokens) + of_set(&self.expiries) + of_map(&self.revoked_foragers)
     }
 }

@@ -6,11 +6,12 @@ mod cancel_graph;
 mod conditions;
 mod configure;
 mod decide;
-mod delete_tool;
+mod define_tool;
 mod drain;
 mod drill;
 mod end;
 mod expand;
+mod failure;
 mod forget;
 mod graphs;
 mod hand_back;
@@ -19,7 +20,6 @@ mod limits;
 mod lose;
 mod nodes;
 mod pause_graph;
-mod put_tool;
 mod raise_feature_level;
 mod register;
 mod remove_forager;
@@ -45,9 +45,7 @@ mod tools;
 mod upload;
 mod work;
 
-use antfarm_model::{Elapsed, MemberId, ToolLimits};
-
-use step::Step;
+use antfarm_model::{Elapsed, MemberId};
 
 use crate::command::Command;
 use crate::draft::Drafts;
@@ -55,6 +53,7 @@ use crate::entry::{Entry, Position};
 use crate::instance::Ending;
 use crate::outcome::{Outcome, Refusal, Reply};
 use crate::state::State;
+use step::Step;
 
 /// The answer to one command.
 type Answer = Result<Reply, Refusal>;
@@ -130,9 +129,10 @@ impl State {
 impl Step<'_> {
     fn apply(&mut self, command: &Command) -> Answer {
         self.state.permits(command)?;
-        match command {
-            Command::PutTool(manifest) => self.put_tool(manifest, None, ToolLimits::default()),
-            Command::PutLimitedTool(tool) => self.put_tool(&tool.manifest, tool.grace, tool.limits),
+        match command.upgraded().as_ref().unwrap_or(command) {
+            #[expect(deprecated, reason = "released commands stay valid")]
+            Command::PutTool(_) | Command::PutLimitedTool(_) => unreachable!("upgraded to `DefineTool`"),
+            Command::DefineTool(tool) => Ok(self.define_tool(tool)),
             Command::Lease(command) => self.lease(command),
             Command::Drill(command) => self.drill(command),
             Command::Schedule(command) => self.schedule_command(command),

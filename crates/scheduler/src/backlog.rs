@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use antfarm_model::{FeatureLevel, GraphNo, NodeNo};
+use antfarm_model::{GraphNo, NodeNo};
 
 use crate::graph_record::GraphPhase;
+use crate::levels::Rule;
 use crate::memory::{allocated, of_map};
 use crate::state::{Core, State};
 
@@ -141,7 +142,7 @@ impl BacklogRecord {
         let Backlog { budget, served, .. } = core.backlog;
         let header = (core.backlog != Backlog::default()).then_some(Self::Header { budget, served });
         let checkpoints = (core.graphs.values())
-            .filter(|graph| core.feature_level > FeatureLevel::V1 && graph.checkpoint != Checkpoint::default())
+            .filter(|graph| core.follows(Rule::WorkBudget) && graph.checkpoint != Checkpoint::default())
             .map(|graph| Self::Checkpoint { graph: graph.no, checkpoint: graph.checkpoint.clone() });
         let tasks = core.backlog.tasks.iter().flat_map(|(graph, tasks)| {
             (0..tasks.len()).step_by(TASKS_PER_RECORD).map(|start| Self::Tasks {
@@ -155,7 +156,7 @@ impl BacklogRecord {
     /// Adds the record to a state that is being loaded. Returns `None` if it does not fit there.
     pub(crate) fn load(self, core: &mut Core) -> Option<()> {
         match self {
-            _ if core.feature_level == FeatureLevel::V1 => return None,
+            _ if !core.follows(Rule::WorkBudget) => return None,
             Self::Header { budget: 0, .. } => return None,
             Self::Header { budget, served } => (core.backlog.budget, core.backlog.served) = (budget, served),
             Self::Checkpoint { graph, checkpoint } => {

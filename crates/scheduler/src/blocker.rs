@@ -2,13 +2,12 @@
 
 use std::fmt;
 
-use antfarm_model::{EffectClass, Elapsed, FeatureLevel, Fence, GraphNo, Name, NodeNo, Overlap, Span};
-use antfarm_planted::{Bug, planted};
+use antfarm_model::{EffectClass, Elapsed, Fence, GraphNo, Name, NodeNo, Overlap, Span};
 
 use crate::forager::Forager;
 use crate::graph_record::{GraphPhase, GraphRecord};
 use crate::instances::InstanceId;
-use crate::state::{Core, State};
+use crate::state::State;
 
 /// The most blockers that are named.
 const MAX_NAMED: usize = 8;
@@ -63,13 +62,6 @@ impl fmt::Display for Blocker {
     }
 }
 
-impl Core {
-    /// Whether limits and `overlap` count programs that may outlive their attempt or their graph.
-    pub(crate) fn counts_lingering(&self) -> bool {
-        self.feature_level >= FeatureLevel::V3 && !planted(Bug::LostProgramNotCounted)
-    }
-}
-
 impl State {
     /// What keeps a schedule from starting a run now: one blocker for each of its first few active graphs.
     pub fn schedule_blockers(&self, id: &Name) -> Vec<Blocker> {
@@ -99,12 +91,8 @@ impl State {
         if !is_limited {
             return None;
         }
-        let leases = &self.core.leases;
         let guarded = shape.tools().iter().filter(|used| used.effects == EffectClass::Guarded);
-        let graces = guarded.map(|used| {
-            let of_graph = leases.graph_graces.get(&no).and_then(|graces| graces.get(&used.tool));
-            of_graph.max(leases.tool_graces.get(&used.tool)).copied().unwrap_or_default()
-        });
+        let graces = guarded.map(|used| self.longest_grace(used));
         self.previous_cluster_wait(graces.max()?, now)
     }
 

@@ -5,7 +5,17 @@
 
 mod frozen;
 mod released;
+#[expect(
+    deprecated,
+    clippy::unnested_or_patterns,
+    reason = "it stores released commands, and lists newer ones by macro"
+)]
 mod v1;
+#[expect(
+    deprecated,
+    clippy::unnested_or_patterns,
+    reason = "it stores released commands, and lists newer ones by macro"
+)]
 mod v2;
 mod v3;
 
@@ -68,11 +78,32 @@ pub enum CodecError {
     },
 }
 
-/// The newest format version for graphs.
-const GRAPH_VERSION: u16 = 2;
+/// The format version of a submitted graph.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct GraphFormat(u16);
+
+impl GraphFormat {
+    const LATEST: Self = Self(2);
+
+    /// The format of the graph that starts with these bytes. Without a graph header it is 1: all levels refuse that.
+    pub(crate) fn of(start: &[u8]) -> Self {
+        Blob::parse(Kind::Graph, start).map_or(Self(1), |blob| Self(blob.version.max(1)))
+    }
+
+    /// The feature level that may store it. A new format takes the number of the level that introduces it.
+    pub(crate) fn level(self) -> FeatureLevel {
+        FeatureLevel(self.0)
+    }
+
+    /// Fails if a newer build wrote the graph.
+    pub(crate) fn check_known(self) -> Result<(), CodecError> {
+        check_version(self.0, Self::LATEST.0)
+    }
+}
 
 /// The level of the oldest format that can express the command, not counting the graphs in it.
 pub(crate) fn command_level(command: &Command) -> FeatureLevel {
+    let command = &*command.downgraded();
     if CommandV1::fits(command) {
         FeatureLevel::V1
     } else if CommandV2::fits(command) {
@@ -83,6 +114,7 @@ pub(crate) fn command_level(command: &Command) -> FeatureLevel {
 }
 
 pub(crate) fn encode_entry(entry: &Entry) -> Vec<u8> {
+    let entry = &*entry.downgraded();
     match entry.feature_level() {
         FeatureLevel::V1 => encode(Kind::Entry, 1, &EntryV1::freeze(entry)),
         FeatureLevel::V2 => encode(Kind::Entry, 2, &EntryV2::freeze(entry)),
@@ -117,22 +149,12 @@ pub(crate) fn decode_graph(bytes: &[u8]) -> Result<Workflow, CodecError> {
     match blob.version {
         1 => blob.decode().map(GraphV1::thaw).map(Workflow::from),
         2 => blob.decode().map(WorkflowV2::thaw),
-        found => Err(CodecError::UnknownVersion { found, known: GRAPH_VERSION }),
+        found => Err(CodecError::UnknownVersion { found, known: GraphFormat::LATEST.0 }),
     }
 }
 
-/// The level needed for the graph that starts with these bytes. Without a graph header it is 1: all levels refuse that.
-pub(crate) fn graph_level(start: &[u8]) -> FeatureLevel {
-    Blob::parse(Kind::Graph, start).map_or(FeatureLevel::V1, |blob| FeatureLevel(blob.version.max(1)))
-}
-
-/// Fails if a newer build wrote the graph that starts with these bytes.
-pub(crate) fn check_graph_version(start: &[u8]) -> Result<(), CodecError> {
-    check_level(graph_level(start), FeatureLevel(GRAPH_VERSION))
-}
-
-pub(crate) fn check_level(found: FeatureLevel, known: FeatureLevel) -> Result<(), CodecError> {
-    if found <= known { Ok(()) } else { Err(CodecError::UnknownVersion { found: found.0, known: known.0 }) }
+pub(crate) fn check_version(found: u16, known: u16) -> Result<(), CodecError> {
+    if found <= known { Ok(()) } else { Err(CodecError::UnknownVersion { found, known }) }
 }
 
 pub(crate) fn encode_record(record: &Record) -> Vec<u8> {

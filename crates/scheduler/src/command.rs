@@ -18,7 +18,8 @@ use crate::settings::Settings;
 /// One change to the state. Names are resolved to numbers before proposal, unless they may not have a number yet.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Command {
-    /// Declares a tool, or changes its manifest for graphs that are submitted later.
+    /// Declares a tool without a disconnect grace or limits.
+    #[deprecated(since = "0.2.0", note = "use `Command::define_tool`")]
     PutTool(Manifest),
     /// Deletes a tool's manifest. Refused until all graphs that use it are removed.
     DeleteTool {
@@ -172,11 +173,14 @@ pub enum Command {
     /// Changes a schedule or starts one of its runs. Needs feature level 2.
     Schedule(crate::ScheduleCommand),
     /// Like `PutTool`, for a manifest with limits. Needs feature level 2.
+    #[deprecated(since = "0.2.0", note = "use `Command::define_tool`")]
     PutLimitedTool(Box<crate::LimitedTool>),
     /// Records a client's request, so that it takes effect at most once. Needs feature level 3.
     Request(Box<crate::RequestCommand>),
     /// A command of a restored cluster. Needs feature level 3.
     Restore(crate::RestoreCommand),
+    /// Declares a tool, or replaces its definition. A disconnect grace or limits need feature level 2.
+    DefineTool(Box<crate::Tool>),
 }
 
 impl Command {
@@ -185,6 +189,11 @@ impl Command {
 
     /// Maximum length of a failure message in bytes.
     pub const MAX_MESSAGE_BYTES: usize = 64 << 10;
+
+    /// A [`Command::DefineTool`].
+    pub fn define_tool(tool: impl Into<crate::Tool>) -> Self {
+        Self::DefineTool(Box::new(tool.into()))
+    }
 
     /// Merges `next` into this command if it is the same report for the adjacent attempts. Returns whether it did. The
     /// result is equivalent to applying both in order. Rejections are never merged, because their number matters.
@@ -380,6 +389,13 @@ pub enum AttemptOutcome {
         /// The result, after masking.
         result: Arc<str>,
     },
+    /// Like `Failed`, for a failure that another attempt would repeat.
+    FailedPermanently {
+        /// The kind of failure.
+        kind: FailureKind,
+        /// Details, such as the tail of the program's standard error.
+        message: Arc<str>,
+    },
 }
 
 impl AttemptOutcome {
@@ -387,8 +403,14 @@ impl AttemptOutcome {
     pub const fn result(&self) -> Option<&Arc<str>> {
         match self {
             Self::Succeeded { result } | Self::SucceededMasked { result } => Some(result),
-            Self::Failed { .. } | Self::Cancelled { .. } | Self::Interrupted => None,
+            Self::Failed { .. } | Self::FailedPermanently { .. } | Self::Cancelled { .. } | Self::Interrupted => None,
         }
+    }
+
+    /// Whether the failure is permanent, or the program succeeded with unusable output.
+    pub(crate) const fn forbids_retry(&self) -> bool {
+        use FailureKind::{BadResult, ResultTooLarge};
+        matches!(self, Self::FailedPermanently { .. } | Self::Failed { kind: BadResult | ResultTooLarge, .. })
     }
 }
 

@@ -2,9 +2,10 @@
 
 use antfarm_model::FeatureLevel;
 
-use crate::codec::{self, CodecError};
+use crate::codec::{self, CodecError, GraphFormat};
 use crate::command::{Command, GraphSource};
 use crate::entry::Entry;
+use crate::levels::Rule;
 use crate::outcome::Refusal;
 use crate::state::State;
 
@@ -12,16 +13,16 @@ impl Command {
     /// The level that a replica must support to read and apply this command.
     pub fn feature_level(&self) -> FeatureLevel {
         let raised = if let Self::RaiseFeatureLevel { level } = self { *level } else { FeatureLevel::V1 };
-        let of_graph = self.graph_start().map_or(FeatureLevel::V1, codec::graph_level);
+        let of_graph = self.graph_format().map_or(FeatureLevel::V1, GraphFormat::level);
         codec::command_level(self).max(raised).max(of_graph)
     }
 
-    /// The first bytes of the graph that this command carries.
-    fn graph_start(&self) -> Option<&[u8]> {
+    /// The format of the graph that this command carries.
+    fn graph_format(&self) -> Option<GraphFormat> {
         if let Self::Submit(GraphSource::Inline(bytes)) | Self::Upload { part: 0, bytes, .. } = self {
-            return Some(bytes);
+            return Some(GraphFormat::of(bytes));
         }
-        self.scheduled_graph().map(AsRef::as_ref)
+        self.scheduled_graph().map(|bytes| GraphFormat::of(bytes))
     }
 }
 
@@ -37,8 +38,8 @@ impl Entry {
     /// The replica must stop without applying the entry. A newer build would accept what this one would refuse, and their
     /// states would diverge.
     pub fn check_supported(&self, supported: FeatureLevel) -> Result<(), CodecError> {
-        codec::check_level(self.feature_level(), supported)?;
-        self.commands.iter().filter_map(Command::graph_start).try_for_each(codec::check_graph_version)
+        codec::check_version(self.feature_level().0, supported.0)?;
+        self.commands.iter().filter_map(Command::graph_format).try_for_each(GraphFormat::check_known)
     }
 }
 
@@ -46,6 +47,12 @@ impl State {
     /// The cluster's feature level.
     pub fn feature_level(&self) -> FeatureLevel {
         self.core.feature_level
+    }
+
+    /// Whether the cluster's level has a rule.
+    #[doc(hidden)]
+    pub fn follows(&self, rule: Rule) -> bool {
+        self.core.follows(rule)
     }
 
     /// Checks that the cluster's level allows a command. The leader calls this before it proposes, because older members

@@ -1,10 +1,12 @@
 //! The replicated record of a forager and its open attempts.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
 use antfarm_model::{
-    CostClass, Elapsed, Epoch, Fence, ForagerNo, GraphNo, Incarnation, Name, NodeNo, ToolNo, WallTime,
+    CostClass, Elapsed, Epoch, Fence, ForagerNo, GraphNo, Incarnation, Labels, Name, NodeNo, ProtocolLevel, ToolNo,
+    WallTime,
 };
 use serde::{Deserialize, Serialize};
 
@@ -84,6 +86,52 @@ impl Attempt {
         self.started_at.get_or_insert(now);
         self.times.started_at.get_or_insert(wall);
         new
+    }
+}
+
+/// Everything that the state holds about a forager. It dereferences to the part that the public API shows.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct ForagerRecord {
+    pub(crate) forager: Forager,
+    /// `None` until the leader has recorded it; see [`Rule::ExplicitProtocolLevels`](crate::Rule::ExplicitProtocolLevels).
+    pub(crate) protocol: Option<ProtocolLevel>,
+    /// `None` without labels.
+    pub(crate) labels: Option<Arc<Labels>>,
+    /// The tools that it prefetches, if it sizes its prefetch itself. A configured prefetch applies to all tools.
+    pub(crate) prefetch_tools: Option<Arc<BTreeSet<ToolNo>>>,
+    pub(crate) absence: Option<Absence>,
+}
+
+/// Why a forager gets no lease.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Absence {
+    Silent {
+        since: Elapsed,
+    },
+    /// It was lost, and still has attempts within their disconnect grace.
+    InGrace {
+        lost_at: Elapsed,
+    },
+    Stopped,
+}
+
+impl From<Forager> for ForagerRecord {
+    fn from(forager: Forager) -> Self {
+        Self { forager, protocol: None, labels: None, prefetch_tools: None, absence: None }
+    }
+}
+
+impl Deref for ForagerRecord {
+    type Target = Forager;
+
+    fn deref(&self) -> &Forager {
+        &self.forager
+    }
+}
+
+impl DerefMut for ForagerRecord {
+    fn deref_mut(&mut self) -> &mut Forager {
+        &mut self.forager
     }
 }
 

@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use antfarm_model::pointer::PointerIndex;
-use antfarm_model::{Elapsed, GraphNo, NodeNo, Results, WallTime};
+use antfarm_model::{Elapsed, GraphNo, Name, NodeNo, Results, WallTime};
 use serde::{Deserialize, Serialize};
 
 use crate::backlog::Checkpoint;
@@ -141,6 +141,12 @@ pub struct GraphRecord {
     /// Whether it got item keys at submission: see [`Self::has_item_keys`].
     pub(crate) item_keys: bool,
     pub(crate) restored: Option<Box<RestoredGraph>>,
+    /// The nodes whose arguments exceeded [`Self::MAX_ARGS_BYTES`] when they became ready.
+    pub(crate) large_arguments: SharedMap<NodeNo, ()>,
+    /// The name of the token that submitted it.
+    pub(crate) submitter: Option<Name>,
+    /// The schedule that submitted it, which may have been deleted since.
+    pub(crate) schedule: Option<Name>,
 }
 
 impl Results for GraphRecord {

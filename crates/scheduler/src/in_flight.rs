@@ -28,7 +28,7 @@ impl Tally {
     fn count(&mut self, state: &State, instances: &Instances) {
         let Some(shape) = state.graph(instances.graph).map(GraphRecord::shape) else { return };
         let used = shape.tool(instances.node);
-        if state.limiter(used.tool).is_some() {
+        if state.core.limiter(used.tool).is_some() {
             *self.tools.entry(used.tool).or_default() += instances.len;
         }
         if shape.max_parallel().is_some() || state.index.shares.is_some() {
@@ -113,8 +113,10 @@ impl InFlight {
                 Command::Access(command) => noted.foragers.extend(command.revoked_forager(state)),
                 Command::Submit(_) => noted.submits = true,
                 Command::Schedule(_) => noted.submits |= command.scheduled_graph().is_some(),
+                #[expect(deprecated, reason = "released commands stay valid")]
                 Command::PutTool(_)
                 | Command::PutLimitedTool(_)
+                | Command::DefineTool(_)
                 | Command::DeleteTool { .. }
                 | Command::Upload { .. }
                 | Command::CancelGraph { .. }

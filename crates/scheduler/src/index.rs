@@ -17,6 +17,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use antfarm_model::{ForagerNo, GraphNo, LogIndex, Name, Order, ToolNo};
 
+use crate::forager::ForagerRecord;
+use crate::limiter::ToolUsage;
+use crate::memory::{of_map, of_set};
+use crate::schedule::ScheduleIndex;
+use crate::state::Core;
 pub(crate) use free::{FreeSlots, Wanted};
 use holding::Holding;
 pub(crate) use lanes::{Head, Lane};
@@ -26,11 +31,6 @@ pub(crate) use shares::{Rank, Shares};
 use throttle::Throttle;
 pub(crate) use timers::{Timer, Timers};
 use unproven::Unproven;
-
-use crate::limiter::ToolUsage;
-use crate::memory::{of_map, of_set};
-use crate::schedule::ScheduleIndex;
-use crate::state::Core;
 
 /// All indexes.
 #[derive(Debug, Default, PartialEq)]
@@ -47,6 +47,8 @@ pub(crate) struct Index {
     pub(crate) ready: ReadyQueues,
     pub(crate) timers: Timers,
     pub(crate) free: FreeSlots,
+    /// The foragers that size their prefetch themselves.
+    pub(crate) auto_prefetching: BTreeSet<ForagerNo>,
     pub(crate) changed: Changed,
     pub(crate) throttle: Throttle,
     /// Kept only under the fair order.
@@ -72,8 +74,7 @@ impl Index {
                     index.holding.open(id.instance.graph, class, forager.no, 1);
                 }
             }
-            index.free.refresh(forager);
-            index.changed.touch(forager.no, core.applied.index);
+            index.refresh_forager(forager, core.applied.index);
             index.timers.add_forager(core, forager);
         }
         for graph in core.graphs.values() {
@@ -85,9 +86,9 @@ impl Index {
             index.timers.add_graph(graph);
         }
         index.count_lingering(core);
-        index.count_usage(core, core.limiters.keys().copied());
+        index.count_usage(core, core.limited_tools());
         index.follow_order(core);
-        index.settle(core, core.limiters.keys().copied().collect(), core.graphs.keys().copied().collect());
+        index.settle(core, core.limited_tools().collect(), core.graphs.keys().copied().collect());
         for (upload, parts) in &core.uploads {
             index.timers.at_elapsed(parts.dropped_at, Timer::Upload(*upload));
         }
@@ -95,6 +96,17 @@ impl Index {
             index.timers.at_elapsed(tombstone.until, Timer::Tombstone(name.clone()));
         }
         index
+    }
+
+    /// Updates what decisions and dispatch read about a forager that the entry at `at` has changed.
+    pub(crate) fn refresh_forager(&mut self, forager: &ForagerRecord, at: LogIndex) {
+        self.free.refresh(forager);
+        self.changed.touch(forager.no, at);
+        if forager.prefetch_tools.is_some() {
+            self.auto_prefetching.insert(forager.no);
+        } else {
+            self.auto_prefetching.remove(&forager.no);
+        }
     }
 
     /// Derives what depends on [`Core::counts_lingering`]. The caller must settle all limited tools and graphs.
@@ -138,7 +150,7 @@ impl Index {
     pub(crate) fn settle(&mut self, core: &Core, mut tools: BTreeSet<ToolNo>, mut graphs: BTreeSet<GraphNo>) {
         tools.extend(self.throttle.due(core.elapsed));
         for tool in tools {
-            if self.throttle.refresh_tool(tool, core.limiters.get(&tool).map(AsRef::as_ref), core.elapsed) {
+            if self.throttle.refresh_tool(tool, core.limiter(tool), core.elapsed) {
                 self.ready.touch_tool(tool);
             }
         }

@@ -46,7 +46,6 @@ impl State {
         self.check_access();
         self.check_requests();
         self.check_schedules();
-        assert!(core.limiters.keys().all(|tool| core.tools.contains_key(tool)), "limits of an unknown tool");
         only_active_graphs_have_tasks(core);
         self.tools_are_known_for_a_reason();
         self.indexes_are_derived();
@@ -80,6 +79,7 @@ impl State {
             ready,
             timers,
             free,
+            auto_prefetching,
             throttle,
             shares,
             changed: _,
@@ -103,6 +103,7 @@ impl State {
             "the shares of graphs are derived"
         );
         assert_eq!(*free, derived.free, "the index of free slots is derived");
+        assert_eq!(*auto_prefetching, derived.auto_prefetching, "the foragers that size their prefetch are derived");
         assert!(timers.covers(&derived.timers, self.core.elapsed), "every timer that is needed is set");
         let of_foragers = |timers: &Timers| timers.of_foragers(self.core.elapsed).cloned().collect::<Vec<_>>();
         assert_eq!(of_foragers(timers), of_foragers(&derived.timers), "foragers have no timer that is not needed");

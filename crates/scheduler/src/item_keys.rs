@@ -5,11 +5,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use antfarm_model::{EffectClass, FeatureLevel, GraphNo, NodeNo, Results, ToolNo, item_digest};
+use antfarm_model::{EffectClass, GraphNo, NodeNo, Results, ToolNo, item_digest};
 use antfarm_planted::{Bug, planted};
 
 use crate::arguments::Template;
 use crate::graph_record::GraphRecord;
+use crate::levels::{Capability, Rule};
 use crate::shape::Shape;
 use crate::state::State;
 
@@ -111,7 +112,7 @@ impl State {
     pub(crate) fn gives_item_keys(&self, shape: &Shape) -> bool {
         let lists =
             || shape.controls().iter().filter(|(node, _)| shape.expands(**node)).map(|(node, _)| shape.tool(*node));
-        if self.feature_level() < FeatureLevel::V3 || lists().next().is_none() {
+        if !self.follows(Rule::ItemKeys) || lists().next().is_none() {
             return false;
         }
         let tools: BTreeSet<ToolNo> =
@@ -119,9 +120,9 @@ impl State {
         tools.iter().all(|tool| {
             let offering = self.foragers().filter(|forager| !forager.lost && forager.tools.contains(tool));
             offering
-                .filter_map(|forager| self.recorded_forager_level(forager.no))
+                .filter_map(|forager| self.protocol_level(forager.no))
                 .max()
-                .is_none_or(|level| level >= FeatureLevel::V3)
+                .is_none_or(|level| Capability::ItemKeys.is_offered_at(level))
         })
     }
 }

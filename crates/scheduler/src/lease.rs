@@ -3,7 +3,6 @@
 //! Every instant is an argument, so tests can check both sides of each inequality. `DESIGN.md` has the proof.
 
 mod command;
-mod records;
 
 use std::time::Duration;
 
@@ -11,7 +10,6 @@ use antfarm_model::{Elapsed, Span};
 
 use crate::decide::{Liveness, Policy};
 pub use command::LeaseCommand;
-pub(crate) use records::{Absence, LeaseRecord, Leases};
 
 /// The lease settings that all queens of a cluster share.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -13,6 +13,7 @@ mod chunked;
 mod cluster_uid;
 mod codec;
 mod command;
+mod compat;
 mod decide;
 mod draft;
 mod drill;
@@ -21,6 +22,7 @@ mod event;
 mod explain;
 mod feature_level;
 mod forager;
+mod forager_queries;
 mod garbage;
 mod gate;
 mod graph_record;
@@ -31,6 +33,7 @@ mod instances;
 mod invariants;
 mod item_keys;
 mod lease;
+mod levels;
 mod limiter;
 mod memo;
 mod memory;
@@ -50,6 +53,7 @@ mod standing;
 mod state;
 mod subjects;
 mod tombstone;
+mod tool;
 mod turns;
 
 pub use access::{AccessCommand, AccessEvent, Stamp, Token};
@@ -60,6 +64,7 @@ pub use codec::CodecError;
 pub use command::{
     AttemptOutcome, Command, Decision, FailureKind, GraphSource, Registration, RejectReason, Verdict, VerdictKind,
 };
+pub use compat::LimitedTool;
 pub use decide::{Budget, Contact, Foreseen, Liveness, Now, Policy, decide, foresee, mark_silent, recalls};
 pub use draft::{Draft, Drafts};
 pub use drill::{Drill, DrillCommand, DrillOutcome};
@@ -76,7 +81,9 @@ pub use instance::{
 pub use instances::{AttemptId, Attempts, InstanceId, Instances};
 pub use item_keys::ItemKeys;
 pub use lease::{LeaseCommand, LeaseTerms, stall};
-pub use limiter::{LimitedTool, ToolUsage};
+#[doc(hidden)]
+pub use levels::{Capability, Rule};
+pub use limiter::ToolUsage;
 pub use outcome::{Outcome, Refusal, Reply};
 pub use request::{Request, RequestAnswer, RequestCommand, RequestCounts, RequestError, RequestId};
 pub use restore::{Activation, PassedDeadlines, Predecessor, RestoreCommand, RestorePause, RestorePlan};
@@ -92,3 +99,5 @@ pub use standing::{Standing, ToolStanding};
 pub use state::State;
 pub use subjects::Subjects;
 pub use tombstone::GraphSummary;
+#[doc(hidden)]
+pub use tool::Tool;

@@ -3,11 +3,8 @@
 //! A rate has two parts. Spacing is the generic cell rate algorithm, applied to assignments. Delivery can be delayed,
 //! though, so a sliding window also counts each attempt from its assignment until one period after its start is known.
 
-use std::sync::Arc;
-
-use antfarm_model::{Elapsed, GraphNo, Manifest, NodeNo, Rate, Span, ToolLimits, ToolNo};
+use antfarm_model::{Elapsed, GraphNo, NodeNo, Rate, Span, ToolLimits, ToolNo};
 use antfarm_planted::{Bug, planted};
-use serde::{Deserialize, Serialize};
 
 use crate::graph_record::GraphRecord;
 use crate::state::State;
@@ -21,17 +18,6 @@ const MAX_MARGIN: Span = Span(100);
 
 /// The window divides a period into this many parts. Starts within the same part share one entry.
 const WINDOW_PARTS: u64 = 256;
-
-/// A manifest with limits.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct LimitedTool {
-    /// The rest of the manifest.
-    pub manifest: Manifest,
-    /// Its disconnect grace.
-    pub grace: Option<Span>,
-    /// Its limits. They apply at once, also to graphs that are running.
-    pub limits: ToolLimits,
-}
 
 /// The attempt counts of a limited tool.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -150,12 +136,6 @@ fn leaves_window(started_at: Elapsed, rate: Rate) -> Elapsed {
 }
 
 impl State {
-    /// The limits in a tool's manifest.
-    pub fn tool_limits(&self, name: &str) -> ToolLimits {
-        let limiter = self.index.tools.get(name).and_then(|tool| self.limiter(*tool));
-        limiter.map(|limiter| limiter.limits).unwrap_or_default()
-    }
-
     /// The attempt counts of a tool, if it has limits.
     pub fn tool_usage(&self, name: &str) -> Option<ToolUsage> {
         self.index.throttle.usage.get(self.index.tools.get(name)?).copied()
@@ -173,10 +153,6 @@ impl State {
     }
 
     pub(crate) fn has_rate(&self, tool: ToolNo) -> bool {
-        self.limiter(tool).is_some_and(|limiter| limiter.limits.rate.is_some())
-    }
-
-    pub(crate) fn limiter(&self, tool: ToolNo) -> Option<&Limiter> {
-        self.core.limiters.get(&tool).map(Arc::as_ref)
+        self.core.limiter(tool).is_some_and(|limiter| limiter.limits.rate.is_some())
     }
 }

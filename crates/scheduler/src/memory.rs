@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::size_of;
 
-use antfarm_model::ToolNo;
+use antfarm_model::{ToolNo, label_bytes};
 
-use crate::forager::{Attempt, Forager};
+use crate::forager::{Attempt, ForagerRecord};
 use crate::gate::Gate;
 use crate::graph_record::GraphRecord;
 use crate::instance::Instance;
@@ -58,21 +58,23 @@ pub(crate) fn of_core(core: &Core) -> usize {
     let names: usize = core.tombstones.iter().map(|(name, _)| of_text(name.as_str())).sum();
     let summaries =
         core.tombstones.iter().filter(|(_, kept)| kept.summary.is_some()).count() * of_shared::<GraphSummary>();
+    let limiters = core.tools.values().filter_map(|tool| tool.limiter.as_deref());
     let maps = core.access.bytes()
         + core.schedules.bytes()
         + core.requests.bytes()
         + core.tombstones.bytes()
         + of_map(&core.graphs)
         + of_map(&core.foragers)
-        + of_map(&core.limiters)
-        + core.limiters.values().map(|limiter| size_of_val(&**limiter) + size_of_val(&*limiter.starts)).sum::<usize>()
+        + limiters.map(|limiter| size_of_val(limiter) + size_of_val(&*limiter.starts)).sum::<usize>()
         + of_map(&core.tools);
-    graphs + foragers + uploads + names + summaries + maps + core.leases.bytes() + core.backlog.bytes()
+    graphs + foragers + uploads + names + summaries + maps + core.backlog.bytes()
 }
 
-fn of_forager(forager: &Forager) -> usize {
-    let tools = of_shared::<BTreeSet<ToolNo>>() + of_set(&forager.tools);
-    of_shared::<Forager>()
+fn of_forager(forager: &ForagerRecord) -> usize {
+    let sets = forager.prefetch_tools.iter().chain([&forager.tools]);
+    let tools: usize = sets.map(|tools| of_shared::<BTreeSet<ToolNo>>() + of_set(tools)).sum();
+    of_shared::<ForagerRecord>()
+        + forager.labels.as_deref().map_or(0, label_bytes)
         + of_text(forager.name.as_str())
         + tools
         + of_entries::<(AttemptId, Attempt)>(forager.open_count() as usize)
@@ -84,6 +86,7 @@ impl GraphRecord {
         let all = self.expanded.iter().map(|(_, instances)| instances).chain([&self.instances]);
         let instances = all.map(|instances| instances.bytes(Instance::stories_bytes)).sum::<usize>()
             + self.expanded.bytes()
+            + self.large_arguments.bytes()
             + self.gates.bytes(Gate::heap_bytes)
             + self.restored.as_ref().map_or(0, |restored| restored.bytes())
             + self.results.bytes();

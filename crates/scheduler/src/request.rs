@@ -7,10 +7,11 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{Elapsed, Epoch, FeatureLevel, Name, Span};
+use antfarm_model::{Elapsed, Epoch, Name, Span};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
+use crate::levels::Rule;
 use crate::outcome::{Refusal, Reply};
 use crate::shared_map::SharedMap;
 use crate::snapshot::Record;
@@ -277,7 +278,7 @@ impl Requests {
 impl State {
     /// The position for a new [`RequestId`], from feature level 3. It never decreases, even across a restore.
     pub fn request_position(&self) -> Option<u64> {
-        (self.feature_level() >= FeatureLevel::V3).then(|| self.fence(self.applied().index).0)
+        self.follows(Rule::RequestKeys).then(|| self.fence(self.applied().index).0)
     }
 
     /// What is remembered of a request; `None` if it is new, or if this state has not reached its position yet.
@@ -303,7 +304,7 @@ impl State {
 
     pub(crate) fn check_requests(&self) {
         let (requests, counts) = (&self.core.requests, self.request_counts());
-        assert!(self.feature_level() >= FeatureLevel::V3 || *requests == Requests::default(), "requests need level 3");
+        assert!(self.follows(Rule::RequestKeys) || *requests == Requests::default(), "requests need level 3");
         assert!(counts.positioned <= Request::MAX_POSITIONED, "too many requests with a position");
         assert!(counts.keyed <= Request::MAX_KEYED, "too many requests with a caller's key");
         assert_eq!(counts.keyed, requests.expiry.len(), "every caller's key expires");

@@ -5,13 +5,15 @@
 
 mod graph;
 
-use antfarm_model::{Elapsed, FeatureLevel, Fence, ForagerNo, GraphNo, LogIndex, Span, WallTime};
+use antfarm_model::{Elapsed, Fence, ForagerNo, GraphNo, LogIndex, Span, WallTime};
 use antfarm_planted::{Bug, planted};
 use serde::{Deserialize, Serialize};
 
 use crate::instance::InstanceState;
 use crate::instances::{AttemptId, InstanceId};
 use crate::lease::LeaseTerms;
+use crate::levels::Rule;
+use crate::shape::ToolUse;
 use crate::state::State;
 pub use graph::RestorePause;
 pub(crate) use graph::{RestoredGraph, RestoredRecord};
@@ -177,9 +179,13 @@ impl State {
         if tool.effects.may_overlap() {
             return None;
         }
-        // Graphs that were submitted after the backup have the manifest's grace, which may be longer than this graph's.
-        let of_tool = self.core.leases.tool_graces.get(&tool.tool).filter(|_| self.feature_level() >= FeatureLevel::V3);
-        self.previous_cluster_wait(self.disconnect_grace(id).max(of_tool.copied()).unwrap_or_default(), now)
+        self.previous_cluster_wait(self.longest_grace(tool), now)
+    }
+
+    /// Graphs that were submitted after the backup have the tool's current grace, which may be longer than this graph's.
+    pub(crate) fn longest_grace(&self, used: &ToolUse) -> Span {
+        let tool = self.core.tools.get(&used.tool).filter(|_| self.follows(Rule::RestoreAwaitsToolGrace));
+        used.disconnect_grace.max(tool.and_then(|tool| tool.disconnect_grace)).unwrap_or_default()
     }
 
     /// How long the previous cluster's leases, extended by this disconnect grace, may still last.

@@ -24,7 +24,7 @@ pub use history::{Run, RunKind, RunOutcome, RunRecord, RunTotals, ScheduleEvent,
 pub use plan::{PendingSchedule, SchedulePlan};
 pub use record::ScheduleRecord;
 pub(crate) use record::{Next, Pause, Queued};
-pub(crate) use store::{ScheduleIndex, Schedules, SchedulesRecord};
+pub(crate) use store::{ScheduleIndex, Schedules};
 
 use crate::state::State;
 
@@ -49,7 +49,7 @@ impl State {
 
     /// The id of the schedule that submitted a graph. The schedule may have been deleted since.
     pub fn schedule_of(&self, graph: GraphNo) -> Option<&Name> {
-        self.core.schedules.owners.get(&graph)
+        self.graph(graph)?.schedule.as_ref()
     }
 
     /// The unfinished graphs of a schedule, or of a deleted one with the same id, in submission order.

@@ -1,10 +1,11 @@
 //! The settings on which all queens must agree.
 
-use antfarm_model::{Elapsed, FeatureLevel, Limits, Order, Placement};
+use antfarm_model::{Elapsed, Limits, Order, Placement};
 use serde::{Deserialize, Serialize};
 
 use crate::decide::Policy;
 use crate::graph_record::GraphRecord;
+use crate::levels::Rule;
 use crate::state::State;
 
 /// The settings that must not depend on which queen is the leader. They are replicated from feature level 2 on.
@@ -40,7 +41,7 @@ impl State {
 
     /// The size limit of the arguments of a node that becomes ready now, after references are resolved.
     pub fn args_limit(&self) -> usize {
-        if self.feature_level() == FeatureLevel::V1 {
+        if !self.follows(Rule::ArgumentLimit) {
             return GraphRecord::MAX_ARGS_BYTES;
         }
         let configured = self.core.settings.map_or(Settings::DEFAULT_ARGS_BYTES, |settings| settings.args_bytes);

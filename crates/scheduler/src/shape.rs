@@ -46,6 +46,9 @@ pub struct ToolUse {
     pub retries: u32,
     /// The backoff between retries.
     pub backoff: Backoff,
+    /// How long attempts may outlive their lease.
+    #[serde(skip)]
+    pub(crate) disconnect_grace: Option<Span>,
 }
 
 impl ToolUse {
@@ -57,6 +60,7 @@ impl ToolUse {
             timeout: manifest.timeout,
             retries: manifest.retries,
             backoff: manifest.backoff,
+            disconnect_grace: None,
         }
     }
 }
@@ -212,6 +216,11 @@ impl Shape {
     /// The graph's distinct tools.
     pub fn tools(&self) -> &[ToolUse] {
         &self.tools
+    }
+
+    /// Sets the disconnect graces of the graph's tools.
+    pub(crate) fn set_graces(&mut self, graces: &BTreeMap<ToolNo, Span>) {
+        self.tools.iter_mut().for_each(|used| used.disconnect_grace = graces.get(&used.tool).copied());
     }
 
     /// The timeout of a node's attempts.

@@ -1,5 +1,6 @@
 //! Stores the state as a sequence of records, each small enough to be written, sent and verified separately.
 
+mod additions;
 mod digest;
 mod graph;
 #[cfg(test)]
@@ -11,26 +12,26 @@ use std::sync::Arc;
 use antfarm_model::{Elapsed, FeatureLevel, ForagerNo, GraphNo, Manifest, MemberId, Name, Node, ToolNo, WallTime};
 use antfarm_planted::{Bug, planted};
 
-use crate::access::AccessRecord;
 use crate::backlog::BacklogRecord;
 use crate::cluster_uid::ClusterUid;
 use crate::codec::{self, CodecError};
 use crate::drill::Drill;
 use crate::entry::Position;
-use crate::forager::Forager;
+use crate::forager::ForagerRecord;
 use crate::graph_record::NodeProgress;
 use crate::instance::Instance;
 use crate::instances::AttemptId;
-use crate::lease::LeaseRecord;
+use crate::levels::Rule;
 use crate::limiter::Limiter;
 use crate::memory;
 use crate::request::RequestsRecord;
 use crate::restore::Restore;
-use crate::schedule::{Schedules, SchedulesRecord};
 use crate::settings::Settings;
-use crate::state::{Core, State, ToolRecord, Upload};
+use crate::state::{Core, State, Upload};
 use crate::tombstone::{GraphSummary, Tombstone};
+use crate::tool::ToolRecord;
 use crate::turns::Turns;
+pub(crate) use additions::{AccessRecord, LeaseRecord, SchedulesRecord};
 pub(crate) use graph::{GraphHead, WorkflowRecord};
 use graph::{Partial, graph_records};
 
@@ -76,7 +77,7 @@ pub(crate) enum Record {
         manifest: Option<Arc<Manifest>>,
         users: u32,
     },
-    Forager(Arc<Forager>),
+    Forager(Arc<ForagerRecord>),
     Upload {
         upload: u64,
         part: u32,
@@ -153,7 +154,7 @@ fn records(core: &Core) -> impl Iterator<Item = Record> + Send + '_ {
         .chain(core.requests.records().map(Record::Requests))
         .chain(graphs)
         .chain(BacklogRecord::all(core).map(Record::Backlog))
-        .chain(core.schedules.records().map(Record::Schedules))
+        .chain(SchedulesRecord::all(core).map(Record::Schedules))
         .chain([Record::End])
 }
 
@@ -192,13 +193,13 @@ fn leading_records(core: &Core) -> impl Iterator<Item = Record> + Send + '_ {
         .chain(core.cluster_uid.map(Record::ClusterUid))
         .chain(core.drill.clone().map(Record::Drill))
         .chain(tools)
-        .chain(core.limiters.iter().map(|(tool, limiter)| Record::Limiter(*tool, Arc::clone(limiter))))
+        .chain(core.tools.iter().filter_map(|(no, tool)| Some(Record::Limiter(*no, tool.limiter.clone()?))))
         .chain(foragers)
         .chain(uploads)
         .chain(tombstones)
         .chain(removed)
-        .chain(core.leases.records().map(Record::Lease))
-        .chain(core.access.records().map(Record::Access))
+        .chain(LeaseRecord::all(core).map(Record::Lease))
+        .chain(AccessRecord::all(core).map(Record::Access))
 }
 
 impl State {
@@ -209,6 +210,7 @@ impl State {
     pub fn load<E: From<LoadError>>(records: impl IntoIterator<Item = Result<Vec<u8>, E>>) -> Result<Self, E> {
         let mut core = Core::empty(0);
         let mut partial = None;
+        let mut additions = Vec::new();
         let mut complete = false;
         let mut count = 0;
         for (number, bytes) in records.into_iter().enumerate() {
@@ -217,8 +219,15 @@ impl State {
                 return Err(LoadError::OutOfPlace { number }.into());
             }
             complete = matches!(record, Record::End);
-            take(&mut core, &mut partial, record).ok_or(LoadError::OutOfPlace { number })?;
             count = number;
+            if matches!(record, Record::Lease(_) | Record::Access(_)) {
+                additions.push((number, record)); // they precede the graphs that they refer to
+            } else {
+                take(&mut core, &mut partial, record).ok_or(LoadError::OutOfPlace { number })?;
+            }
+        }
+        for (number, record) in additions.into_iter().filter(|_| complete) {
+            take(&mut core, &mut partial, record).ok_or(LoadError::OutOfPlace { number })?;
         }
         if complete && partial.is_none() && is_coherent(&core) {
             if planted(Bug::FollowerReaps) {
@@ -239,7 +248,7 @@ fn take(core: &mut Core, partial: &mut Option<Partial>, record: Record) -> Optio
             *core = Core { applied, wall, elapsed, turns, next_graph, next_tool, next_forager, ..empty };
         }
         Record::Tool { no, name, manifest, users } => {
-            core.tools.insert(no, ToolRecord { name, manifest, users });
+            core.tools.insert(no, ToolRecord { users, ..ToolRecord::new(name, manifest) });
         }
         Record::Forager(mut forager) => {
             if planted(Bug::OpenAttemptsNotKept) {
@@ -257,12 +266,9 @@ fn take(core: &mut Core, partial: &mut Option<Partial>, record: Record) -> Optio
         Record::RemovedGraph { name, until, summary } => {
             core.tombstones.insert(name, Tombstone { until, summary: Some(summary) });
         }
-        Record::Limiter(tool, limiter) => {
-            core.tools.get(&tool)?;
-            core.limiters.insert(tool, limiter);
-        }
-        Record::Lease(record) => core.leases.load(record),
-        Record::Access(record) => core.access.load(record),
+        Record::Limiter(tool, limiter) => core.tools.get_mut(&tool)?.limiter = Some(limiter),
+        Record::Lease(record) => record.load(core)?,
+        Record::Access(record) => record.load(core)?,
         Record::Requests(record) => core.requests.load(record),
         Record::Restore(restore) => core.restore = Some(restore),
         Record::ClusterUid(uid) => core.cluster_uid = Some(uid),
@@ -293,14 +299,14 @@ fn take(core: &mut Core, partial: &mut Option<Partial>, record: Record) -> Optio
                 partial.instances.push(one);
             }
         }
-        Record::Workflow(record) if core.feature_level > FeatureLevel::V1 => partial.as_mut()?.add(record),
+        Record::Workflow(record) if core.follows(Rule::Workflows) => partial.as_mut()?.add(record),
         Record::Workflow(_) => return None,
         Record::GraphEnd => {
             let graph = partial.take()?.complete(core)?;
             core.graphs.insert(graph.no, Arc::new(graph));
         }
         Record::Backlog(record) => record.load(core)?,
-        Record::Schedules(record) => Schedules::load(core, record)?,
+        Record::Schedules(record) => record.load(core)?,
         Record::End => {}
     }
     Some(())

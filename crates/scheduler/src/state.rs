@@ -5,21 +5,22 @@ use std::sync::{Arc, LazyLock};
 
 use antfarm_model::{
     CostClass, Elapsed, Epoch, FeatureLevel, Fence, ForagerNo, GraphNo, LogIndex, Manifest, MemberId, Name, SHELL_TOOL,
-    ToolNo, WallTime,
+    Span, ToolLimits, ToolNo, WallTime,
 };
+use antfarm_planted::{Bug, planted};
 
 use crate::access::Access;
 use crate::backlog::Backlog;
 use crate::cluster_uid::ClusterUid;
 use crate::drill::Drill;
 use crate::entry::Position;
-use crate::forager::Forager;
+use crate::forager::{Forager, ForagerRecord};
 use crate::garbage::Garbage;
 use crate::graph_record::GraphRecord;
 use crate::index::Index;
 use crate::instance::Instance;
 use crate::instances::{AttemptId, InstanceId};
-use crate::lease::Leases;
+use crate::levels::Rule;
 use crate::limiter::Limiter;
 use crate::request::Requests;
 use crate::restore::Restore;
@@ -28,19 +29,11 @@ use crate::settings::Settings;
 use crate::shared_map::SharedMap;
 use crate::snapshot::Snapshot;
 use crate::tombstone::Tombstone;
+use crate::tool::ToolRecord;
 use crate::turns::Turns;
 
 /// The bit offset of the generation in the epochs and fences of a cluster that was never restored.
 pub(crate) const GENERATION_SHIFT: u32 = 48;
-
-/// A tool that has a manifest, is used by a graph or is offered by a forager.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct ToolRecord {
-    pub(crate) name: Name,
-    pub(crate) manifest: Option<Arc<Manifest>>,
-    /// The number of graphs that use it and have not been removed.
-    pub(crate) users: u32,
-}
 
 /// A graph that is being uploaded in parts.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -63,7 +56,6 @@ pub(crate) struct Core {
     pub(crate) feature_level: FeatureLevel,
     pub(crate) settings: Option<Settings>,
     pub(crate) lease_horizon: Elapsed,
-    pub(crate) leases: Leases,
     pub(crate) restore: Option<Restore>,
     pub(crate) cluster_uid: Option<ClusterUid>,
     pub(crate) drill: Option<Drill>,
@@ -79,9 +71,7 @@ pub(crate) struct Core {
     pub(crate) next_tool: ToolNo,
     pub(crate) next_forager: ForagerNo,
     pub(crate) tools: BTreeMap<ToolNo, ToolRecord>,
-    /// Only tools with limits have one.
-    pub(crate) limiters: BTreeMap<ToolNo, Arc<Limiter>>,
-    pub(crate) foragers: BTreeMap<ForagerNo, Arc<Forager>>,
+    pub(crate) foragers: BTreeMap<ForagerNo, Arc<ForagerRecord>>,
     pub(crate) graphs: BTreeMap<GraphNo, Arc<GraphRecord>>,
     pub(crate) backlog: Backlog,
     pub(crate) uploads: BTreeMap<u64, Upload>,
@@ -91,6 +81,25 @@ pub(crate) struct Core {
 }
 
 impl Core {
+    /// Whether the cluster's level has a rule.
+    pub(crate) fn follows(&self, rule: Rule) -> bool {
+        rule.applies_at(self.feature_level)
+    }
+
+    /// Whether limits and `overlap` count programs that may outlive their attempt or their graph.
+    pub(crate) fn counts_lingering(&self) -> bool {
+        self.follows(Rule::LingeringPrograms) && !planted(Bug::LostProgramNotCounted)
+    }
+
+    pub(crate) fn limiter(&self, tool: ToolNo) -> Option<&Limiter> {
+        self.tools.get(&tool)?.limiter.as_deref()
+    }
+
+    /// The tools that have limits. O(tools).
+    pub(crate) fn limited_tools(&self) -> impl Iterator<Item = ToolNo> {
+        self.tools.iter().filter(|(_, tool)| tool.limiter.is_some()).map(|(no, _)| *no)
+    }
+
     /// An empty state, without even the built-in tools.
     pub(crate) fn empty(generation: u16) -> Self {
         Self {
@@ -98,7 +107,6 @@ impl Core {
             feature_level: FeatureLevel::V1,
             settings: None,
             lease_horizon: Elapsed::default(),
-            leases: Leases::default(),
             restore: None,
             cluster_uid: None,
             drill: None,
@@ -113,7 +121,6 @@ impl Core {
             next_tool: ToolNo(0),
             next_forager: ForagerNo(0),
             tools: BTreeMap::new(),
-            limiters: BTreeMap::new(),
             foragers: BTreeMap::new(),
             graphs: BTreeMap::new(),
             backlog: Backlog::default(),
@@ -139,11 +146,7 @@ impl State {
     /// The initial state, which contains only the manifests of the built-in tools. `generation` is the number of times
     /// that the cluster was restored from a backup.
     pub fn new(generation: u16) -> Self {
-        let built_in = Manifest::built_in().into_iter().map(|manifest| ToolRecord {
-            name: manifest.name.clone(),
-            manifest: Some(Arc::new(manifest)),
-            users: 0,
-        });
+        let built_in = Manifest::built_in().into_iter().map(|it| ToolRecord::new(it.name.clone(), Some(Arc::new(it))));
         let mut core = Core { tools: (0..).map(ToolNo).zip(built_in).collect(), ..Core::empty(generation) };
         core.next_tool = core.tools.last_key_value().map_or(ToolNo(0), |(last, _)| ToolNo(last.0 + 1));
         Self::from_core(core)
@@ -258,6 +261,10 @@ impl State {
 
     /// The forager with that number.
     pub fn forager(&self, forager: ForagerNo) -> Option<&Forager> {
+        self.forager_record(forager).map(|record| &record.forager)
+    }
+
+    pub(crate) fn forager_record(&self, forager: ForagerNo) -> Option<&ForagerRecord> {
         self.core.foragers.get(&forager).map(Arc::as_ref)
     }
 
@@ -268,12 +275,12 @@ impl State {
 
     /// All foragers in registry order.
     pub fn foragers(&self) -> impl Iterator<Item = &Forager> {
-        self.core.foragers.values().map(Arc::as_ref)
+        self.core.foragers.values().map(|record| &record.forager)
     }
 
     /// The foragers after `forager`, in registry order.
     pub fn foragers_after(&self, forager: ForagerNo) -> impl Iterator<Item = &Forager> {
-        self.core.foragers.range(ForagerNo(forager.0.saturating_add(1))..).map(|(_, forager)| forager.as_ref())
+        self.core.foragers.range(ForagerNo(forager.0.saturating_add(1))..).map(|(_, record)| &record.forager)
     }
 
     /// Foragers that changed, or whose work changed, after that entry.
@@ -290,13 +297,27 @@ impl State {
     /// The manifest of a tool. From feature level 2, the shell tool has a default one, which is not stored.
     pub fn manifest(&self, name: &str) -> Option<&Manifest> {
         static SHELL: LazyLock<Manifest> = LazyLock::new(Manifest::shell);
-        let declared = self.index.tools.get(name).and_then(|tool| self.core.tools.get(tool)?.manifest.as_deref());
-        declared.or_else(|| (name == SHELL_TOOL && self.feature_level() >= FeatureLevel::V2).then(|| &*SHELL))
+        let declared = self.tool_record(name).and_then(|tool| tool.manifest.as_deref());
+        declared.or_else(|| (name == SHELL_TOOL && self.follows(Rule::ShellTool)).then(|| &*SHELL))
     }
 
     /// All manifests, by name. The shell tool's default is among them while a forager offers it or a graph uses it.
     pub fn manifests(&self) -> impl Iterator<Item = &Manifest> {
         self.index.tools.keys().filter_map(|name| self.manifest(name.as_str()))
+    }
+
+    /// The disconnect grace of a tool.
+    pub fn tool_grace(&self, name: &str) -> Option<Span> {
+        self.tool_record(name)?.disconnect_grace
+    }
+
+    /// The limits of a tool.
+    pub fn tool_limits(&self, name: &str) -> ToolLimits {
+        self.tool_record(name).map(ToolRecord::limits).unwrap_or_default()
+    }
+
+    pub(crate) fn tool_record(&self, name: &str) -> Option<&ToolRecord> {
+        self.core.tools.get(self.index.tools.get(name)?)
     }
 
     /// The name of a tool.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use antfarm_model::{CatchUp, CostClass, FeatureLevel, Manifest, Overlap, Rate, Schedule, Span, Timing, ToolLimits};
-use antfarm_scheduler::{Command, LimitedTool, ScheduleCommand};
+use antfarm_scheduler::{Command, ScheduleCommand, Tool};
 use serde::Serialize;
 
 use super::BASELINE;
@@ -70,11 +70,8 @@ fn build(Features { tools, limited, schedules }: Features) -> Fixture {
     let all = blocked.iter().zip(TIGHT.into_iter().cycle()).chain(used.iter().map(|tool| (tool, GENEROUS)));
     let put = all.map(|(tool, limits)| {
         let manifest = Manifest::new(name(tool), CostClass::Io);
-        if limited {
-            Command::PutLimitedTool(Box::new(LimitedTool { manifest, grace: None, limits }))
-        } else {
-            Command::PutTool(manifest)
-        }
+        let limits = if limited { limits } else { ToolLimits::default() };
+        Command::define_tool(Tool { limits, ..manifest.into() })
     });
     fixture.apply(put.collect());
     if limited {

@@ -79,17 +79,18 @@ pub(super) struct Fixture {
 }
 
 impl Fixture {
-    /// A farm without graphs or foragers, in which the nodes' tool is declared.
+    /// A state without graphs or foragers, in which the nodes' tool is declared.
     pub(super) fn empty() -> Self {
         let mut fixture = Self { state: State::new(0), liveness: Liveness::default() };
-        fixture.apply(vec![Command::PutTool(Manifest::new(name("noop"), CostClass::Io))]);
+        fixture.apply(vec![Command::define_tool(Manifest::new(name("noop"), CostClass::Io))]);
         fixture
     }
 
     fn new(size: Size) -> Self {
         let mut fixture = Self::empty();
         let tools: Vec<String> = (0..size.tools).map(|tool| format!("tool-{tool}")).collect();
-        fixture.apply(tools.iter().map(|tool| Command::PutTool(Manifest::new(name(tool), CostClass::Io))).collect());
+        fixture
+            .apply(tools.iter().map(|tool| Command::define_tool(Manifest::new(name(tool), CostClass::Io))).collect());
         for forager in 0..size.foragers {
             fixture.register(forager, tools.iter().map(|tool| name(tool)).collect());
         }

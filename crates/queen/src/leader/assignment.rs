@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{Epoch, FeatureLevel, Incarnation, WallTime};
+use antfarm_model::{Epoch, Incarnation, WallTime};
 use antfarm_protocol::{Assign, JsonText, Work};
-use antfarm_scheduler::{AttemptId, GraphRecord, InstanceId, Settings, State};
+use antfarm_scheduler::{AttemptId, GraphRecord, InstanceId, Rule, Settings, State};
 
 use super::convert;
 
@@ -73,8 +73,11 @@ fn render(
     let (tool, node) = (shape.tool(no), shape.node(no));
     let (Some(name), Some(node)) = (state.tool_name(tool.tool), node) else { return Ok(None) };
     // `apply` checked the setting when the node became ready, and it may have been lowered since.
-    let is_level_1 = state.feature_level() == FeatureLevel::V1;
-    let limit = if is_level_1 { GraphRecord::MAX_ARGS_BYTES } else { Settings::MAX_ARGS_BYTES as usize };
+    let limit = if state.follows(Rule::ArgumentLimit) {
+        Settings::MAX_ARGS_BYTES as usize
+    } else {
+        GraphRecord::MAX_ARGS_BYTES
+    };
     let args = graph.arguments_within(no, Some(index), limit).map_err(|error| Arc::from(error.to_string()))?;
     Ok(Some(Work {
         graph_id: shape.graph().id.clone(),

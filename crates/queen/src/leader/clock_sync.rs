@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use antfarm_model::{FeatureLevel, MemberId, Span, WallTime};
 use antfarm_replication::Replica;
-use antfarm_scheduler::State;
+use antfarm_scheduler::{Rule, State};
 use tokio::sync::oneshot;
 
 use super::clock::Clock;
@@ -103,7 +103,7 @@ impl MajorityTime {
     /// Moves the clock to the nearer bound if it is outside. The voters read their clocks between `asked_at` and now, so a
     /// delay on the network never looks like a difference.
     fn correct(self, clock: &Clock, asked_at: WallTime, level: FeatureLevel) {
-        let can_rewind = level >= FeatureLevel::V2;
+        let can_rewind = Rule::WallRewind.applies_at(level);
         clock.hold_wall(if can_rewind { WallTime::default() } else { clock.now().wall });
         let from = clock.running_wall();
         let to = if self.at_least > from.plus(TOLERANCE) {

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
-use antfarm_model::{FeatureLevel, Labels};
+use antfarm_model::{Labels, ProtocolLevel};
 use antfarm_protocol::{
     AttemptRef, Extension, HistoryChunk, HistoryRead, LogRead, LogRequest, LongestLease, MAX_ATTEMPTS, Prefetch,
     QueenMessage,
 };
+use antfarm_scheduler::Capability;
 use tokio::sync::oneshot;
 
 use super::large_arguments::SessionArguments;
@@ -25,7 +26,7 @@ pub(super) struct Connections {
 }
 
 impl Connections {
-    pub(super) fn open(&mut self, id: SessionId, sender: SessionSender, level: FeatureLevel) {
+    pub(super) fn open(&mut self, id: SessionId, sender: SessionSender, level: ProtocolLevel) {
         let connection = Connection {
             id,
             sender,
@@ -81,7 +82,7 @@ impl Connections {
 pub(super) struct Connection {
     id: SessionId,
     sender: SessionSender,
-    level: FeatureLevel,
+    level: ProtocolLevel,
     pub(super) labels: Labels,
     /// The latest prefetch offer, until it is proposed.
     pub(super) prefetch: Option<Prefetch>,
@@ -101,13 +102,17 @@ impl Connection {
         self.id
     }
 
-    pub(super) fn level(&self) -> FeatureLevel {
+    pub(super) fn can(&self, capability: Capability) -> bool {
+        capability.is_offered_at(self.level)
+    }
+
+    pub(super) fn level(&self) -> ProtocolLevel {
         self.level
     }
 
     /// Queues an extension ahead of all unsent messages, if the session's level allows it.
     pub(super) fn offer(&mut self, extension: Extension) {
-        if extension.level() <= self.level {
+        if extension.since() <= self.level {
             self.extensions.push(extension);
         }
     }
@@ -139,10 +144,10 @@ impl Connection {
         let request = self.next_request;
         self.next_request += 1;
         self.log_requests.insert(request, answer);
-        if self.level == FeatureLevel::V1 {
-            self.unsent.push(LogRequest { request, attempt }.into());
-        } else {
+        if self.can(Capability::LogOffsets) {
             self.offer(Extension::LogRead(LogRead { request, attempt, offset }));
+        } else {
+            self.unsent.push(LogRequest { request, attempt }.into());
         }
     }
 

@@ -21,7 +21,10 @@ pub(super) fn refused(refusal: &Refusal) -> protocol::Refused {
 pub(super) fn outcome(outcome: protocol::Outcome) -> AttemptOutcome {
     match outcome {
         protocol::Outcome::Succeeded { result } => AttemptOutcome::Succeeded { result: result.into_text() },
-        protocol::Outcome::Failed { kind, message } => AttemptOutcome::Failed { kind: failure(kind), message },
+        protocol::Outcome::Failed { kind, message } => {
+            let failed = AttemptOutcome::Failed { kind: failure(kind), message };
+            failed.upgraded().unwrap_or(failed)
+        }
         protocol::Outcome::Interrupted => AttemptOutcome::Interrupted,
     }
 }

@@ -5,9 +5,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use antfarm_model::{Elapsed, Epoch, FeatureLevel, ForagerNo, LogIndex};
+use antfarm_model::{Elapsed, Epoch, ForagerNo, LogIndex};
 use antfarm_protocol::{AttemptKey, AttemptKeys, AttemptRef, Cancel, CancelReason, Extension, Grace, Hello};
-use antfarm_scheduler::{AttemptId, AttemptOutcome, Command, FailureKind, Forager, InFlight, ItemKeys, State};
+use antfarm_scheduler::{
+    AttemptId, AttemptOutcome, Capability, Command, FailureKind, Forager, InFlight, ItemKeys, State,
+};
 
 use super::assignment::AssignmentBuilder;
 use super::connections::{Connection, Connections};
@@ -273,7 +275,7 @@ impl Pass<'_> {
             return Some(Delivery::Waiting);
         }
         let (graph, node) = (self.state.graph(id.instance.graph)?, id.instance.node);
-        let takes_keys = connection.level() >= FeatureLevel::V3;
+        let takes_keys = connection.can(Capability::ItemKeys);
         if !takes_keys && graph.needs_item_keys(node) {
             // Placement avoids this, unless the forager was rolled back after it got the attempt.
             return Some(Delivery::Impossible("the keys of for_each items need a forager newer than 0.1.1".into()));
@@ -300,7 +302,8 @@ impl Pass<'_> {
         for (id, held) in attempts {
             // If the state lacks the graph, only the forager knows the effect class. Below protocol level 3 it does not
             // check that class before cancelling, so no cancellation is sent.
-            let is_spared = || self.state.is_previous_irrevocable(id).unwrap_or(connection.level() < FeatureLevel::V3);
+            let is_spared =
+                || self.state.is_previous_irrevocable(id).unwrap_or(!connection.can(Capability::RestoreReports));
             if held.is_cancellable()
                 && forager.attempt(id).is_none()
                 && !self.state.accepts_late_result(id)

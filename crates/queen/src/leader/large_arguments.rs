@@ -5,9 +5,9 @@
 
 use std::sync::{Arc, Weak};
 
-use antfarm_model::{Elapsed, FeatureLevel, Span};
+use antfarm_model::{Elapsed, Span};
 use antfarm_protocol::{Assign, Extension, JsonText, UseArgs, Work};
-use antfarm_scheduler::{AttemptId, GraphRecord};
+use antfarm_scheduler::{AttemptId, Capability, GraphRecord};
 
 use super::connections::{Connection, Connections};
 use crate::sessions::Transfer;
@@ -63,11 +63,11 @@ impl LargeArguments {
         now: Elapsed,
     ) -> Delivery {
         let bytes = assign.work.args.as_str().len();
-        let is_level_1 = connection.level() == FeatureLevel::V1;
-        if bytes <= if is_level_1 { LEVEL_1_BYTES } else { GraphRecord::MAX_ARGS_BYTES } {
+        let is_old = !connection.can(Capability::LargeArguments);
+        if bytes <= if is_old { LEVEL_1_BYTES } else { GraphRecord::MAX_ARGS_BYTES } {
             return Delivery::Ready(assign);
         }
-        if is_level_1 {
+        if is_old {
             // Placement avoids this, unless the forager was rolled back after it got the attempt.
             let why = format!("arguments of {bytes} bytes need a forager newer than 0.1.0");
             return Delivery::Impossible(why.into());

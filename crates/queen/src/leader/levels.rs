@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use antfarm_model::{FeatureLevel, ForagerNo};
+use antfarm_model::{FeatureLevel, ForagerNo, ProtocolLevel};
 use antfarm_protocol::Prefetch;
-use antfarm_scheduler::{Command, LeaseCommand, State};
+use antfarm_scheduler::{Command, LeaseCommand, Rule, State};
 
 use super::connections::Connections;
 use super::context::Context;
@@ -37,7 +37,7 @@ impl Levels {
                 self.unchecked.extend(sessions.iter().map(|session| session.forager));
             }
         }
-        if self.cluster < Some(FeatureLevel::V2) {
+        if !self.cluster.is_some_and(|level| Rule::ForagerDetails.applies_at(level)) {
             return;
         }
         for forager in std::mem::take(&mut self.unchecked) {
@@ -49,9 +49,9 @@ impl Levels {
             }
             let (level, labels) = (connection.level(), &connection.labels);
             context.read(|state| {
-                let implied = (state.feature_level() < FeatureLevel::V3).then_some(FeatureLevel::V1);
-                if state.recorded_forager_level(forager).or(implied) != Some(level) {
-                    commands.push(Command::Lease(LeaseCommand::SetLevel { forager, incarnation, level }));
+                let implied = (!state.follows(Rule::ExplicitProtocolLevels)).then_some(ProtocolLevel::V1);
+                if state.protocol_level(forager).or(implied) != Some(level) {
+                    commands.push(Command::Lease(LeaseCommand::set_protocol_level(forager, incarnation, level)));
                 }
                 if state.forager_labels(forager).map_or(!labels.is_empty(), |stored| stored != labels) {
                     commands.push(Command::Lease(LeaseCommand::SetLabels {

@@ -4,9 +4,9 @@
 
 use std::collections::BTreeMap;
 
-use antfarm_model::{EffectClass, Elapsed, FeatureLevel, ForagerNo, Span};
+use antfarm_model::{EffectClass, Elapsed, ForagerNo, Span};
 use antfarm_planted::{Bug, planted};
-use antfarm_scheduler::AttemptId;
+use antfarm_scheduler::{AttemptId, Rule};
 
 use super::context::Context;
 
@@ -45,8 +45,7 @@ impl Outages {
         let assigned_at = context.read(|state| {
             let attempt = state.forager(forager)?.attempt(&id)?;
             let effects = state.graph(id.instance.graph)?.shape().tool(id.instance.node).effects;
-            (effects == EffectClass::Guarded && state.feature_level() >= FeatureLevel::V2)
-                .then_some(attempt.assigned_at)
+            (effects == EffectClass::Guarded && state.follows(Rule::LeaseInterruptions)).then_some(attempt.assigned_at)
         });
         let (Some(assigned_at), Some(renewal)) = (assigned_at, self.0.get(&forager)) else { return false };
         let now = context.clock.now().elapsed;

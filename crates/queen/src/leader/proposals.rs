@@ -172,7 +172,10 @@ fn size_of_command(command: &Command) -> usize {
             outcome: AttemptOutcome::Succeeded { result } | AttemptOutcome::SucceededMasked { result },
             ..
         } => result.len(),
-        Command::End { outcome: AttemptOutcome::Failed { message, .. }, .. } => message.len(),
+        Command::End {
+            outcome: AttemptOutcome::Failed { message, .. } | AttemptOutcome::FailedPermanently { message, .. },
+            ..
+        } => message.len(),
         Command::Upload { bytes, .. } | Command::Submit(GraphSource::Inline(bytes)) => bytes.len(),
         Command::Register(registration) => registration.known.len() * 32 + registration.tools.len() * 130,
         Command::Decide(_) => 1 << 17,
@@ -186,8 +189,10 @@ fn size_of_command(command: &Command) -> usize {
         Command::Access(_) => Name::MAX_LENGTH,
         Command::Lease(LeaseCommand::SetLabels { labels, .. }) => antfarm_model::label_bytes(labels),
         Command::Lease(LeaseCommand::SetPrefetch { tools, .. }) => tools.len() * 130,
+        #[expect(deprecated, reason = "released commands stay valid")]
         Command::PutTool(_)
         | Command::PutLimitedTool(_)
+        | Command::DefineTool(_)
         | Command::Lease(_)
         | Command::DeleteTool { .. }
         | Command::Submit(GraphSource::Uploaded { .. })

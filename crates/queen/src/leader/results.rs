@@ -5,9 +5,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use antfarm_model::{FeatureLevel, ForagerNo};
+use antfarm_model::ForagerNo;
 use antfarm_protocol::{AttemptRef, ForagerMessage};
-use antfarm_scheduler::{AttemptId, AttemptOutcome, Command, FailureKind};
+use antfarm_scheduler::{AttemptId, AttemptOutcome, Command, FailureKind, Rule};
 
 use super::clock::Clock;
 use super::context::Context;
@@ -140,7 +140,7 @@ fn account_for_masking(context: &Context, attempt: AttemptRef, mut command: Comm
         && let AttemptOutcome::SucceededMasked { result } = outcome
     {
         context.shared.metrics.masked_result();
-        if context.read(|state| state.feature_level() < FeatureLevel::V3) {
+        if context.read(|state| !state.follows(Rule::MaskedResults)) {
             tracing::warn!(%attempt, "masking changed a result; run `antfarm cluster upgrade` to record that");
             *outcome = AttemptOutcome::Succeeded { result: result.clone() };
         }
@@ -149,13 +149,13 @@ fn account_for_masking(context: &Context, attempt: AttemptRef, mut command: Comm
 }
 
 /// Explains why a permanent failure is still retried at feature level 1.
-pub(super) fn note_feature_level(context: &Context, outcome: AttemptOutcome) -> AttemptOutcome {
+pub(super) fn note_feature_level(context: &Context, mut outcome: AttemptOutcome) -> AttemptOutcome {
     if outcome.is_permanent_failure()
-        && context.read(|state| state.feature_level() < FeatureLevel::V2)
-        && let AttemptOutcome::Failed { kind, message } = outcome
+        && context.read(|state| !state.follows(Rule::PermanentFailures))
+        && let AttemptOutcome::Failed { message, .. } | AttemptOutcome::FailedPermanently { message, .. } = &mut outcome
     {
         let note = "feature level 1 retries even this failure; run `antfarm cluster upgrade` to stop that";
-        return AttemptOutcome::Failed { kind, message: format!("{message}\n({note})").into() };
+        *message = format!("{message}\n({note})").into();
     }
     outcome
 }

@@ -6,10 +6,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use antfarm_model::{Epoch, FeatureLevel, ForagerNo, Name};
+use antfarm_model::{Epoch, ForagerNo, Name};
 use antfarm_protocol::{ForagerMessage, HeartbeatAck, HistoryRead};
 use antfarm_replication::{ConfirmedLeadership as Confirmation, Leadership as Hint, NotLeading};
-use antfarm_scheduler::Refusal;
+use antfarm_scheduler::{Capability, Refusal};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::MissedTickBehavior;
 
@@ -361,7 +361,7 @@ impl Task {
         let Some(connection) = leadership.session_of(forager).and_then(|id| self.connections.get_mut(id)) else {
             return;
         };
-        if connection.level() >= FeatureLevel::V3 {
+        if connection.can(Capability::RestoreReports) {
             connection.request_history(read, answer);
         } else {
             let _ = answer.send(ForagerHistory::OnlyRunning(leadership.running_at(forager))); // the client may be gone

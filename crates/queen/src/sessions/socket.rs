@@ -3,10 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_model::FeatureLevel;
-use antfarm_protocol::{
-    Codec, Extension, ForagerMessage, Frame, QueenMessage, headers, negotiate_level, transfer_time,
-};
+use antfarm_model::ProtocolLevel;
+use antfarm_protocol::{Codec, Extension, ForagerMessage, Frame, QueenMessage, headers, transfer_time};
 use axum::extract::ws::{CloseFrame, Message, WebSocket, WebSocketUpgrade, close_code};
 use axum::http::HeaderMap;
 use axum::response::Response;
@@ -49,7 +47,8 @@ pub(crate) fn upgrade(shared: Shared, request: &HeaderMap, name: PermittedName, 
         .and_then(Codec::choose)
         .unwrap_or(Codec::Json);
     let offer = request.get(headers::LEVEL).and_then(|level| level.to_str().ok());
-    let format = Format { codec, bytes, level: negotiate_level(shared.replica.max_level(), offer) };
+    // Each release has raised both levels, so a queen that acts as an older one also speaks its protocol.
+    let format = Format { codec, bytes, level: ProtocolLevel(shared.replica.max_level().0).negotiate(offer) };
     // axum runs this callback on a task of its own, so spawn the session on this queen's `Env`.
     let mut response = upgrade
         .on_upgrade(async move |socket| shared.env.clone().spawn(run_session(shared, socket, name, format, outdated)));
@@ -64,7 +63,7 @@ struct Format {
     codec: Codec,
     /// The size of the largest frame.
     bytes: usize,
-    level: FeatureLevel,
+    level: ProtocolLevel,
 }
 
 /// Runs a session until either side closes it or its cluster headers become outdated.
@@ -131,7 +130,7 @@ async fn receive(
                     return;
                 }
             }
-            Err(error) => match Extension::decode(frame, level) {
+            Err(error) => match Extension::decode_at(frame, level) {
                 Some(Extension::LogChunk(chunk)) => {
                     let share = shared.sessions.reserve(frame.len()).await;
                     let _ = shared.sessions.events.send(SessionEvent::LogChunk(id, chunk, share)).await; // the leader task may have ended

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::Answer;
+use super::failure::Failure;
 use super::step::Step;
 use crate::command::{Command, Decision, Verdict};
 use crate::instance::{Decided, Instance, InstanceState};
@@ -46,8 +47,7 @@ impl Step<'_> {
             }
             Verdict::Fail => {
                 self.note(decision);
-                let why = format!("{} decided that it failed: {}", decision.by, decision.why);
-                self.fail(id, why.into());
+                self.fail(id, Failure::Decided { by: &decision.by, why: &decision.why });
                 Ok(Reply::Decided { new: true })
             }
         }

@@ -2,15 +2,17 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{FeatureLevel, ForagerNo, PERMANENT_FAILURE};
+use antfarm_model::{ForagerNo, PERMANENT_FAILURE};
 use antfarm_planted::{Bug, planted};
 
 use super::Answer;
+use super::failure::Failure;
 use super::step::Step;
 use crate::command::{AttemptOutcome, Command, FailureKind};
-use crate::forager::{Attempt, CancelReason, Forager};
+use crate::forager::{Attempt, CancelReason, ForagerRecord};
 use crate::instance::{ClosedAttempt, Ending, InstanceState};
 use crate::instances::{AttemptId, Attempts, Instances};
+use crate::levels::Rule;
 use crate::outcome::{Refusal, Reply};
 use crate::state::State;
 
@@ -86,7 +88,8 @@ impl Step<'_> {
     /// Marks an interrupted attempt as started, even if its forager never reported the start.
     fn note_interruption(&mut self, id: AttemptId, forager: ForagerNo) {
         let (now, wall) = (self.elapsed(), self.wall());
-        let note = |record: &mut Forager| record.attempt_mut(&id).is_some_and(|attempt| attempt.note_start(now, wall));
+        let note =
+            |record: &mut ForagerRecord| record.attempt_mut(&id).is_some_and(|attempt| attempt.note_start(now, wall));
         if self.change_forager(forager, note) == Some(true)
             && let Some(shape) = self.shape(id.instance.graph)
         {
@@ -98,16 +101,19 @@ impl Step<'_> {
     fn follow(&mut self, id: AttemptId, outcome: &AttemptOutcome, attempt: &Attempt, irrevocable: bool) {
         let instance = id.instance;
         match outcome {
-            AttemptOutcome::Failed { .. } if self.is_attempted_elsewhere(id) => {}
-            AttemptOutcome::Failed { kind: FailureKind::Signal, message } if irrevocable => {
-                self.need_decision(instance, Arc::clone(message)); // killed, so the effect is unknown
-            }
-            AttemptOutcome::Failed { kind, message } => {
-                let retryable = !irrevocable || matches!(kind, FailureKind::Temporary | FailureKind::NotStarted);
-                self.fail_attempt(instance, retryable && !self.is_permanent(outcome), Arc::clone(message));
+            AttemptOutcome::Failed { .. } | AttemptOutcome::FailedPermanently { .. }
+                if self.is_attempted_elsewhere(id) => {}
+            AttemptOutcome::Failed { kind, message } | AttemptOutcome::FailedPermanently { kind, message } => {
+                let why = reported(outcome, message);
+                if irrevocable && *kind == FailureKind::Signal {
+                    self.need_decision(instance, why); // killed, so the effect is unknown
+                } else {
+                    let retryable = !irrevocable || matches!(kind, FailureKind::Temporary | FailureKind::NotStarted);
+                    self.fail_attempt(instance, retryable && !self.is_permanent(outcome), why);
+                }
             }
             AttemptOutcome::Cancelled { started: false } if irrevocable && attempt.started_at.is_some() => {
-                self.need_decision(instance, Self::fate_of(Ending::Cancelled).into()); // a start was reported
+                self.need_decision(instance, Failure::CancelledAfterStart); // a start was reported
             }
             AttemptOutcome::Cancelled { started: false } => {
                 if !self.is_attempted_elsewhere(id) {
@@ -115,17 +121,18 @@ impl Step<'_> {
                 }
             }
             AttemptOutcome::Cancelled { started: true } if irrevocable => {
-                let ending =
-                    if attempt.cancel == Some(CancelReason::Timeout) { Ending::TimedOut } else { Ending::Cancelled };
-                self.need_decision(instance, Self::fate_of(ending).into());
+                let timed_out = attempt.cancel == Some(CancelReason::Timeout);
+                self.need_decision(
+                    instance,
+                    if timed_out { Failure::CancelledByTimeout } else { Failure::CancelledAfterStart },
+                );
             }
             AttemptOutcome::Cancelled { started: true } => {
                 if self.is_attempted_elsewhere(id) {
                 } else if attempt.cancel == Some(CancelReason::Timeout) {
                     let timeout =
                         self.shape(instance.graph).map(|shape| shape.timeout(instance.node)).unwrap_or_default();
-                    let message = format!("it ran longer than its time-out of {timeout} and was cancelled");
-                    self.fail_attempt(instance, true, message.into());
+                    self.fail_attempt(instance, true, Failure::Timeout(timeout));
                 } else {
                     self.requeue(instance);
                 }
@@ -135,9 +142,9 @@ impl Step<'_> {
         }
     }
 
-    /// Whether a failure must not be retried. Level 1 retried these, and its logs must replay unchanged.
+    /// Whether a failure must not be retried.
     pub(super) fn is_permanent(&self, outcome: &AttemptOutcome) -> bool {
-        outcome.is_permanent_failure() && self.state.feature_level() >= FeatureLevel::V2
+        outcome.forbids_retry() && self.state.follows(Rule::PermanentFailures)
     }
 
     /// Whether the instance is ready again or has another open attempt. If so, this attempt's end does not affect it.
@@ -161,14 +168,15 @@ impl Step<'_> {
                 last.ending = ending_of(outcome, None).0;
                 self.take_result(&id.into(), forager, outcome);
             }
-            AttemptOutcome::Failed { kind: FailureKind::Signal, .. } | AttemptOutcome::Interrupted => {
+            AttemptOutcome::Failed { kind: FailureKind::Signal, .. }
+            | AttemptOutcome::FailedPermanently { kind: FailureKind::Signal, .. }
+            | AttemptOutcome::Interrupted => {
                 last.ending = Ending::Interrupted; // it has stopped, but its effect is still unknown
             }
-            AttemptOutcome::Failed { kind, message } => {
-                last.ending = Ending::Failed(*kind);
-                last.message = Some(Arc::clone(message));
+            AttemptOutcome::Failed { kind, message } | AttemptOutcome::FailedPermanently { kind, message } => {
+                (last.ending, last.message) = ending_of(outcome, None);
                 let retryable = matches!(kind, FailureKind::Temporary | FailureKind::NotStarted);
-                self.fail_attempt(id.instance, retryable && !self.is_permanent(outcome), Arc::clone(message));
+                self.fail_attempt(id.instance, retryable && !self.is_permanent(outcome), reported(outcome, message));
             }
             AttemptOutcome::Cancelled { started: false } => {
                 last.ending = Ending::Cancelled;
@@ -196,37 +204,26 @@ impl Step<'_> {
     }
 }
 
-impl AttemptOutcome {
-    /// Whether the program succeeded with unusable output, or the forager marked the failure as permanent.
-    pub fn is_permanent_failure(&self) -> bool {
-        let Self::Failed { kind, message } = self else { return false };
-        matches!(kind, FailureKind::BadResult | FailureKind::ResultTooLarge) || message.starts_with(PERMANENT_FAILURE)
-    }
+fn reported<'a>(outcome: &AttemptOutcome, message: &'a str) -> Failure<'a> {
+    let is_permanent = matches!(outcome, AttemptOutcome::FailedPermanently { .. });
+    if is_permanent { Failure::ReportedPermanent(message) } else { Failure::Reported(message) }
 }
 
 /// Turns an oversized result into a failure and truncates an oversized message. A correct forager sends neither.
 fn bounded(outcome: &AttemptOutcome) -> AttemptOutcome {
-    match outcome {
-        AttemptOutcome::Succeeded { result } | AttemptOutcome::SucceededMasked { result }
-            if result.len() > Command::MAX_RESULT_BYTES =>
-        {
-            AttemptOutcome::Failed {
-                kind: FailureKind::ResultTooLarge,
-                message: format!("a result of {} bytes, more than any may have", result.len()).into(),
-            }
-        }
-        AttemptOutcome::Failed { kind, message } if message.len() > Command::MAX_MESSAGE_BYTES => {
-            AttemptOutcome::Failed {
-                kind: *kind,
-                message: message.chars().take(Command::MAX_MESSAGE_BYTES / 4).collect::<String>().into(),
-            }
-        }
-        kept @ (AttemptOutcome::Succeeded { .. }
-        | AttemptOutcome::SucceededMasked { .. }
-        | AttemptOutcome::Failed { .. }
-        | AttemptOutcome::Cancelled { .. }
-        | AttemptOutcome::Interrupted) => kept.clone(),
+    if let Some(result) = outcome.result().filter(|result| result.len() > Command::MAX_RESULT_BYTES) {
+        let message = Failure::ResultTooLarge { bytes: result.len() }.text();
+        return AttemptOutcome::Failed { kind: FailureKind::ResultTooLarge, message };
     }
+    let mut outcome = outcome.clone();
+    // The limit is that of the stored text, which starts with the mark of a permanent failure.
+    let mark = if matches!(outcome, AttemptOutcome::FailedPermanently { .. }) { PERMANENT_FAILURE.len() } else { 0 };
+    if let AttemptOutcome::Failed { message, .. } | AttemptOutcome::FailedPermanently { message, .. } = &mut outcome
+        && mark + message.len() > Command::MAX_MESSAGE_BYTES
+    {
+        *message = message.chars().take(Command::MAX_MESSAGE_BYTES / 4 - mark).collect::<String>().into();
+    }
+    outcome
 }
 
 fn ending_of(outcome: &AttemptOutcome, cancel: Option<CancelReason>) -> (Ending, Option<Arc<str>>) {
@@ -234,6 +231,9 @@ fn ending_of(outcome: &AttemptOutcome, cancel: Option<CancelReason>) -> (Ending,
         AttemptOutcome::Succeeded { .. } => (Ending::Succeeded, None),
         AttemptOutcome::SucceededMasked { .. } => (Ending::SucceededMasked, None),
         AttemptOutcome::Failed { kind, message } => (Ending::Failed(*kind), Some(Arc::clone(message))),
+        AttemptOutcome::FailedPermanently { kind, message } => {
+            (Ending::Failed(*kind), Some(Failure::ReportedPermanent(message).text()))
+        }
         AttemptOutcome::Cancelled { .. } if cancel == Some(CancelReason::Timeout) => (Ending::TimedOut, None),
         AttemptOutcome::Cancelled { .. } => (Ending::Cancelled, None),
         AttemptOutcome::Interrupted => (Ending::Interrupted, None),

@@ -1,11 +1,9 @@
 //! Gives a `for_each` node an instance for each item, and checks the arguments of each.
 
-use std::sync::Arc;
-
 use antfarm_model::{Graph, GraphNo, NodeNo, Reference, RenderError, Variable};
 
-use super::resolve::{Metered, describe};
-use super::restore::MAY_HAVE_RUN;
+use super::failure::Failure;
+use super::resolve::Metered;
 use super::step::Step;
 use super::work::cost;
 use crate::backlog::{Change, Task};
@@ -28,10 +26,10 @@ impl Step<'_> {
             if !record.instance(node, 0).is_some_and(is_open) {
                 return;
             }
-            match self.count_items(graph, shape, node) {
-                Ok(0) => return self.succeed_without_items(&only),
-                Ok(count) => self.expand(graph, node, count),
-                Err(why) => return self.fail(only.first(), why),
+            match self.count_items(only.first(), shape) {
+                Some(0) => return self.succeed_without_items(&only),
+                Some(count) => self.expand(graph, node, count),
+                None => return,
             }
         }
         let has_items = self.state.graph(graph).is_some_and(|record| record.has_item_arguments(node));
@@ -41,9 +39,9 @@ impl Step<'_> {
         }
     }
 
-    /// The error messages are stored in the replicated state, so changing their wording needs a new feature level.
-    fn count_items(&mut self, graph: GraphNo, shape: &Shape, node: NodeNo) -> Result<u32, Arc<str>> {
-        let Some(record) = self.state.graph(graph) else { return Ok(0) };
+    /// The length of a node's list. If there is no valid list, this fails the node's one instance and returns `None`.
+    fn count_items(&mut self, only: InstanceId, shape: &Shape) -> Option<u32> {
+        let (record, node) = (self.state.graph(only.graph)?, only.node);
         let results = Metered::new(record);
         let counted = results.template(node).map_or(Ok(None), |template| template.item_count());
         let source = shape.control(node).and_then(antfarm_model::Control::list_source);
@@ -53,21 +51,16 @@ impl Step<'_> {
         let limit = limits.instances().min(Graph::MAX_INSTANCES.into());
         let others = u64::from(record.counts.total() - 1);
         self.charge((results.scanned() + read.unwrap_or(0)) / cost::BULK);
-        let Some(count) = counted.map_err(|error| describe(shape, error, self.state.feature_level()))? else {
-            let name = source.and_then(|of| shape.node(of.node)).map_or("?", |spec| spec.id);
-            let why = format!(
-                "for_each needs a list, but the value from {name} is not one (empty JSON output is null): select a list \
-                 with a JSON pointer, or use output = \"lines\""
-            );
-            return Err(why.into());
+        let why = match &counted {
+            &Ok(Some(count)) => match u32::try_from(count) {
+                Ok(count) if others + u64::from(count) <= limit => return Some(count),
+                Ok(_) | Err(_) => Failure::TooManyItems { count, limit },
+            },
+            Ok(None) => Failure::NotAList { node: source.and_then(|of| shape.node(of.node)).map_or("?", |it| it.id) },
+            Err(error) => Failure::of_arguments(shape, error, self.state.feature_level()),
         };
-        u32::try_from(count).ok().filter(|count| others + u64::from(*count) <= limit).ok_or_else(|| {
-            let why = format!(
-                "for_each has {count} items, but a graph has at most {limit} instances (ten times limits.nodes): group \
-                 the items, or raise the setting"
-            );
-            why.into()
-        })
+        self.fail(only, why);
+        None
     }
 
     /// The node stays a single instance, whose result is the empty list.
@@ -106,13 +99,13 @@ impl Step<'_> {
         let record = self.graph_mut(id.graph).filter(|record| is_restored && record.shape.is_irrevocable(id.node))?;
         record.restored_mut().listed_at.insert(id.node, fence);
         let mut only = std::mem::take(record.instance_mut(id).filter(|it| it.state == InstanceState::NeedsDecision)?);
-        only.story_mut().text = Some(MAY_HAVE_RUN.into());
+        only.story_mut().text = Some(Failure::Restored.text());
         self.recount_unproven(&Instances::one(id));
         Some(only)
     }
 
     /// Fails one instance if its item lacks a part that the arguments use, or makes them too large.
-    pub(super) fn check_item(&mut self, graph: GraphNo, shape: &Shape, node: NodeNo, index: u32, bytes: u32) {
+    pub(super) fn check_item(&mut self, graph: GraphNo, node: NodeNo, index: u32, bytes: u32) {
         let Some(record) = self.state.graph(graph).filter(|_| self.is_active(graph)) else { return };
         let Some(instance) = record.instance(node, index) else { return };
         let is_waiting = instance.state == InstanceState::Waiting && instance.held_until.is_none();
@@ -127,12 +120,10 @@ impl Step<'_> {
         self.charge((read + results.scanned()) / cost::BULK);
         self.run_next(Task::CheckItems { node, next: index + 1, bytes });
         let limit = self.state.args_limit();
-        let why = match measured {
-            Ok(size) if size <= limit => return self.note_arguments_size(graph, node, size),
-            Err(RenderError::MissingPointer { pointer, .. }) => {
-                format!("item {index} of the for_each list has nothing at {pointer}, which $item refers to").into()
-            }
-            Ok(_) | Err(_) => describe(shape, RenderError::TooLarge { limit }, self.state.feature_level()),
+        let why = match &measured {
+            &Ok(size) if size <= limit => return self.note_arguments_size(graph, node, size),
+            Err(RenderError::MissingPointer { pointer, .. }) => Failure::MissingItemPointer { index, pointer },
+            Ok(_) | Err(_) => Failure::ArgumentsTooLarge { limit },
         };
         self.charge(cost::TRANSITION);
         self.fail(InstanceId { graph, node, index }, why);

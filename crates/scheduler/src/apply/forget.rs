@@ -46,9 +46,9 @@ impl Step<'_> {
         self.forgive(forager);
         self.set_tools(forager, BTreeSet::new());
         self.state.core.foragers.remove(&forager);
-        self.state.core.leases.end_registration(forager);
         self.state.index.foragers.remove(&name);
         self.state.index.free.remove(forager);
+        self.state.index.auto_prefetching.remove(&forager);
         self.state.index.changed.forget(forager);
         self.tell(Event::ForagerForgotten { forager, name });
     }

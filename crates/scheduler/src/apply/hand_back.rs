@@ -3,6 +3,7 @@
 use antfarm_model::ForagerNo;
 
 use super::Answer;
+use super::failure::Failure;
 use super::step::Step;
 use crate::event::Event;
 use crate::instance::{Ending, InstanceState};
@@ -36,7 +37,7 @@ impl Step<'_> {
         });
         let irrevocable = self.shape(id.instance.graph).is_some_and(|shape| shape.is_irrevocable(id.instance.node));
         if waits && irrevocable && attempt.started_at.is_some() {
-            self.need_decision(id.instance, "its forager handed it back after it had said that it ran".into());
+            self.need_decision(id.instance, Failure::ReturnedAfterStart);
         } else if waits {
             self.requeue(id.instance);
         }

@@ -2,41 +2,38 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{ForagerNo, Incarnation, Name, ToolLimits};
+use antfarm_model::{ForagerNo, Incarnation, Name, ProtocolLevel};
 
 use super::Answer;
+use super::failure::Failure;
 use super::step::Step;
 use crate::event::Event;
-use crate::forager::ForagerState;
+use crate::forager::{Absence, ForagerRecord, ForagerState};
 use crate::instance::Ending;
 use crate::instances::AttemptId;
-use crate::lease::{Absence, LeaseCommand};
+use crate::lease::LeaseCommand;
 use crate::outcome::{Refusal, Reply};
 
 impl Step<'_> {
     pub(super) fn lease(&mut self, command: &LeaseCommand) -> Answer {
         match command {
-            LeaseCommand::PutToolWithGrace { manifest, grace } => {
-                self.put_tool(manifest, Some(*grace), ToolLimits::default())
-            }
+            #[expect(deprecated, reason = "released commands stay valid")]
+            LeaseCommand::PutToolWithGrace { .. } => unreachable!("upgraded to `DefineTool`"),
             LeaseCommand::SetLabels { forager, incarnation, labels } => {
-                self.incarnation(*forager, *incarnation)?;
-                let all = &mut self.state.core.leases.labels;
-                all.remove(forager);
-                all.extend((!labels.is_empty()).then(|| (*forager, Arc::new(labels.clone()))));
+                self.registration(*forager, *incarnation)?.labels = (!labels.is_empty()).then(|| labels.clone().into());
                 Ok(Reply::Done)
             }
             LeaseCommand::SetPrefetch { forager, incarnation, depth, tools } => {
                 self.set_prefetch(*forager, *incarnation, *depth, tools)
             }
             LeaseCommand::SetLevel { forager, incarnation, level } => {
-                self.incarnation(*forager, *incarnation)?;
-                self.state.core.leases.levels.insert(*forager, *level);
+                self.registration(*forager, *incarnation)?.protocol = Some(ProtocolLevel(level.0));
                 Ok(Reply::Done)
             }
             LeaseCommand::MarkSilent { forager, incarnation, since } => {
-                if !self.incarnation(*forager, *incarnation)?.lost {
-                    self.state.core.leases.absences.insert(*forager, Absence::Silent { since: *since });
+                let record = self.registration(*forager, *incarnation)?;
+                if !record.lost {
+                    record.absence = Some(Absence::Silent { since: *since });
                 }
                 Ok(Reply::Done)
             }
@@ -48,21 +45,25 @@ impl Step<'_> {
         }
     }
 
+    /// The forager, if `incarnation` is its current one, for changes that affect neither its slots nor its attempts.
+    fn registration(&mut self, forager: ForagerNo, incarnation: Incarnation) -> Result<&mut ForagerRecord, Refusal> {
+        self.incarnation(forager, incarnation)?;
+        self.state.core.foragers.get_mut(&forager).map(Arc::make_mut).ok_or(Refusal::UnknownForager)
+    }
+
     /// Attempts beyond a lowered depth stay open. The forager runs or returns them.
     fn set_prefetch(&mut self, forager: ForagerNo, incarnation: Incarnation, depth: u32, tools: &[Name]) -> Answer {
         let record = self.incarnation(forager, incarnation)?;
         let known = tools.iter().filter_map(|name| self.state.index.tools.get(name).copied());
         let tools = known.filter(|tool| record.tools.contains(tool)).collect();
-        let all = &mut self.state.core.leases.short_tools;
-        all.remove(&forager);
-        all.extend((depth > 0).then_some((forager, tools)));
-        self.change_forager(forager, |record| record.prefetch = depth);
+        self.change_forager(forager, |record| {
+            (record.prefetch, record.prefetch_tools) = (depth, (depth > 0).then(|| Arc::new(tools)));
+        });
         Ok(Reply::Done)
     }
 
     fn interrupt(&mut self, forager: ForagerNo, id: AttemptId) -> Answer {
-        let message = "stopped because its forager could not renew its lease";
-        self.close(&id.into(), forager, |_| (Ending::Interrupted, Some(message.into())))
+        self.close(&id.into(), forager, |_| (Ending::Interrupted, Some(Failure::LeaseExpired.text())))
             .ok_or(Refusal::UnknownAttempt)?;
         self.follow_unknown_end(id, Ending::Interrupted, u32::MAX);
         Ok(Reply::Done)
@@ -84,10 +85,9 @@ impl Step<'_> {
         }
         // `change_forager` would report this as a loss.
         if let Some(record) = self.state.core.foragers.get_mut(&forager).map(Arc::make_mut) {
-            (record.lost, record.suspect) = (true, false);
+            (record.lost, record.suspect, record.absence) = (true, false, Some(Absence::Stopped));
         }
         self.remember_for_a_while(forager);
-        self.state.core.leases.absences.insert(forager, Absence::Stopped);
         self.tell(Event::Forager { forager, state: ForagerState::Stopped });
         Ok(Reply::Done)
     }

@@ -15,12 +15,13 @@ impl Step<'_> {
     /// Replaces a tool's limits and returns the previous ones.
     pub(super) fn set_limits(&mut self, tool: ToolNo, limits: ToolLimits) -> ToolLimits {
         let State { core, index, .. } = &mut *self.state;
-        let former = core.limiters.get(&tool).map(|limiter| limiter.limits).unwrap_or_default();
+        let Some(record) = core.tools.get_mut(&tool) else { return ToolLimits::default() };
+        let former = record.limits();
         if limits.is_empty() {
-            core.limiters.remove(&tool);
+            record.limiter = None;
             index.throttle.usage.remove(&tool);
         } else {
-            Arc::make_mut(core.limiters.entry(tool).or_default()).set(limits, core.elapsed);
+            Arc::make_mut(record.limiter.get_or_insert_default()).set(limits, core.elapsed);
             if former.is_empty() {
                 index.count_usage(core, [tool]);
             }
@@ -32,7 +33,7 @@ impl Step<'_> {
     pub(super) fn check_limits(&self, shape: &Shape, instances: &Instances) -> Result<(), Refusal> {
         let (index, tool) = (&self.state.index, shape.tool(instances.node).tool);
         let of_tool =
-            self.state.limiter(tool).map(|limiter| limiter.permits(index.throttle.usage(tool), self.elapsed()));
+            self.state.core.limiter(tool).map(|limiter| limiter.permits(index.throttle.usage(tool), self.elapsed()));
         let of_graph = shape.max_parallel().map(|most| most.saturating_sub(index.parallel(instances.graph)));
         let is_over = of_tool.into_iter().chain(of_graph).any(|permits| permits < instances.len);
         if is_over { Err(Refusal::AtLimit) } else { Ok(()) }
@@ -78,7 +79,7 @@ impl Step<'_> {
     pub(super) fn count_lingering(&mut self) {
         let State { core, index, .. } = &mut *self.state;
         index.count_lingering(core);
-        self.metered_tools.extend(core.limiters.keys());
+        self.metered_tools.extend(core.limited_tools());
         self.metered_graphs.extend(core.graphs.keys());
     }
 
@@ -88,7 +89,7 @@ impl Step<'_> {
             self.metered_graphs.insert(instances.graph);
         }
         let tool = shape.tool(instances.node).tool;
-        if let Some(limiter) = core.limiters.get_mut(&tool) {
+        if let Some(limiter) = core.tools.get_mut(&tool).and_then(|record| record.limiter.as_mut()) {
             change(Arc::make_mut(limiter), index.throttle.usage.entry(tool).or_default());
             self.metered_tools.insert(tool);
         }

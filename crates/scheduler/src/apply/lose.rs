@@ -1,13 +1,15 @@
 //! `Lose`: closes the attempts of a forager whose lease has expired, each after its disconnect grace.
 
-use antfarm_model::{FeatureLevel, ForagerNo, Incarnation, Span};
+use antfarm_model::{ForagerNo, Incarnation, Span};
 use antfarm_planted::{Bug, planted};
 
 use super::Answer;
+use super::failure::Failure;
 use super::step::Step;
+use crate::forager::Absence;
 use crate::instance::{Ending, Instance, InstanceState};
 use crate::instances::AttemptId;
-use crate::lease::Absence;
+use crate::levels::Rule;
 use crate::outcome::Reply;
 
 impl Step<'_> {
@@ -16,14 +18,9 @@ impl Step<'_> {
         if record.lost {
             return Ok(Reply::Done);
         }
-
-        self.change_forager(forager, |record| {
-            record.lost = true;
-            record.suspect = false;
-        });
+        let absence = Some(Absence::InGrace { lost_at: self.elapsed() });
+        self.change_forager(forager, |record| (record.lost, record.suspect, record.absence) = (true, false, absence));
         self.remember_for_a_while(forager);
-        let lost_at = self.elapsed();
-        self.state.core.leases.absences.insert(forager, Absence::InGrace { lost_at });
         self.expire_grace(forager, incarnation, if planted(Bug::GraceNotAwaited) { Span::MAX } else { Span(0) })
     }
 
@@ -38,7 +35,7 @@ impl Step<'_> {
             self.close_without_end(id, forager, Ending::Lost);
         }
         if self.forager(forager)?.is_gone() {
-            self.state.core.leases.absences.remove(&forager);
+            self.change_forager(forager, |record| record.absence = None);
         }
         Ok(Reply::Done)
     }
@@ -46,7 +43,7 @@ impl Step<'_> {
     /// Undoes the loss counts of these attempts: the lost process has returned, so they did not kill it. An instance
     /// that stalls every forager must still fail eventually, so refunds stop once all its recorded attempts were lost.
     pub(super) fn refund_losses(&mut self, forager: ForagerNo, attempts: &[AttemptId]) {
-        if self.state.feature_level() < FeatureLevel::V2 {
+        if !self.state.follows(Rule::LossRefunds) {
             return;
         }
         for id in attempts {
@@ -76,7 +73,7 @@ impl Step<'_> {
         self.follow_unknown_end(id, ending, poison_limit);
     }
 
-    /// Decides what becomes of an instance whose attempt was just closed without a result.
+    /// Decides what becomes of an instance whose attempt was just closed as lost or interrupted.
     pub(super) fn follow_unknown_end(&mut self, id: AttemptId, ending: Ending, poison_limit: u32) {
         let Some(shape) = self.shape(id.instance.graph) else { return };
         let Some(instance) = self.instance(id.instance) else { return };
@@ -92,9 +89,9 @@ impl Step<'_> {
             return;
         }
         if shape.is_irrevocable(id.instance.node) {
-            self.need_decision(id.instance, Self::fate_of(ending).into());
+            self.need_decision(id.instance, if ending == Ending::Lost { Failure::Lost } else { Failure::Interrupted });
         } else if losses >= poison_limit {
-            self.fail(id.instance, format!("poison: {losses} foragers in a row were lost or died while it ran").into());
+            self.fail(id.instance, Failure::Poison { losses });
         } else if state != InstanceState::Ready {
             self.requeue(id.instance);
         }

@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use antfarm_model::{Elapsed, Fence, ForagerNo, OnDeadline, OnFailure};
 
+use super::failure::Failure;
 use super::step::Step;
 use crate::backlog::Task;
 use crate::forager::CancelReason;
 use crate::graph_record::GraphState;
 use crate::index::Timer;
-use crate::instance::{Ending, InstanceState};
+use crate::instance::InstanceState;
 use crate::instances::{Attempts, InstanceId, Instances};
 use crate::shape::Shape;
 
@@ -29,8 +30,8 @@ impl Step<'_> {
     }
 
     /// Fails an instance permanently.
-    pub(super) fn fail(&mut self, id: InstanceId, why: Arc<str>) {
-        self.fail_alike(&Instances::one(id), why);
+    pub(super) fn fail(&mut self, id: InstanceId, why: Failure<'_>) {
+        self.fail_alike(&Instances::one(id), self.stored_text(id, why));
     }
 
     /// Fails equal instances. There must be only one if anything waits for a single instance of the node.
@@ -82,7 +83,7 @@ impl Step<'_> {
     }
 
     /// Counts a failed attempt. The instance is retried after a backoff if it may be, and fails otherwise.
-    pub(super) fn fail_attempt(&mut self, id: InstanceId, retryable: bool, why: Arc<str>) {
+    pub(super) fn fail_attempt(&mut self, id: InstanceId, retryable: bool, why: Failure<'_>) {
         let Some(shape) = self.shape(id.graph) else { return };
         let now = self.elapsed();
         let Some(instance) = self.instance_mut(id) else { return };
@@ -125,11 +126,19 @@ impl Step<'_> {
     }
 
     /// Moves an instance to `needs_decision`, because it is unknown whether its attempt took effect.
-    pub(super) fn need_decision(&mut self, id: InstanceId, why: Arc<str>) {
+    pub(super) fn need_decision(&mut self, id: InstanceId, why: Failure<'_>) {
+        let why = self.stored_text(id, why);
         if let Some(instance) = self.instance_mut(id) {
             instance.story_mut().text = Some(why);
         }
         self.set(id, InstanceState::NeedsDecision, None);
+    }
+
+    /// The text of a failure. It shares the memory of the last attempt's message if they are equal.
+    fn stored_text(&self, id: InstanceId, why: Failure<'_>) -> Arc<str> {
+        let text = why.text();
+        let last = self.instance(id).and_then(|instance| instance.closed.last()?.message.as_ref());
+        last.filter(|last| **last == text).cloned().unwrap_or(text)
     }
 
     fn hold(&mut self, id: InstanceId, until: Elapsed) {
@@ -150,21 +159,6 @@ impl Step<'_> {
             for id in (Attempts { instances: *instances, fence: attempt.fence }).iter() {
                 self.cancel_attempt(id, attempt.forager, reason);
             }
-        }
-    }
-
-    /// The message for an attempt that was closed without a known outcome.
-    pub(super) fn fate_of(ending: Ending) -> &'static str {
-        match ending {
-            Ending::Interrupted => "its forager's process or lease ended while it ran",
-            Ending::Lost => "its forager was lost while it may have run",
-            Ending::TimedOut => "it was cancelled because it ran too long",
-            Ending::Cancelled => "it was cancelled after it may have taken effect",
-            Ending::Succeeded
-            | Ending::SucceededMasked
-            | Ending::Failed(_)
-            | Ending::Rejected(_)
-            | Ending::Returned => "its end is known",
         }
     }
 }

@@ -49,11 +49,11 @@ impl Step<'_> {
             record.poison_limit = registration.poison_limit;
             record.suspect = false;
             record.lost = false;
+            (record.protocol, record.labels, record.prefetch_tools, record.absence) = (None, None, None, None);
             for attempt in record.open.iter_mut().flat_map(BTreeMap::values_mut) {
                 attempt.incarnation = incarnation;
             }
         });
-        self.state.core.leases.end_registration(forager);
         self.remember(forager);
         self.forgive(forager);
         self.set_tools(forager, tools);
@@ -90,7 +90,7 @@ impl Step<'_> {
             standing: Standing::default(),
             open: <[BTreeMap<_, _>; 3]>::default(),
         };
-        core.foragers.insert(no, Arc::new(record));
+        core.foragers.insert(no, Arc::new(record.into()));
         no
     }
 

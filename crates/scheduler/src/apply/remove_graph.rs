@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{FeatureLevel, GraphNo, Span};
+use antfarm_model::{GraphNo, Span};
 
 use super::Answer;
 use super::step::Step;
 use crate::event::Event;
 use crate::index::Timer;
+use crate::levels::Rule;
 use crate::outcome::{Refusal, Reply};
 use crate::tombstone::Tombstone;
 
@@ -27,13 +28,9 @@ impl Step<'_> {
         }
         let id = record.shape().graph().id.clone();
         let until = self.elapsed().plus(dedupe_window);
-        self.state.core.leases.graph_graces.remove(&graph);
-        self.state.core.leases.large_arguments.remove(&graph);
-        self.state.core.access.submitters.remove(&graph);
-        self.state.core.schedules.owners.remove(&graph);
         self.state.index.graphs.remove(&id);
         self.state.index.finished.remove(&(finished, graph));
-        let summary = (self.state.feature_level() >= FeatureLevel::V2).then(|| Arc::new(record.summary()));
+        let summary = self.state.follows(Rule::TombstoneSummaries).then(|| Arc::new(record.summary()));
         self.state.core.tombstones.insert(id.clone(), Tombstone { until, summary });
         self.state.index.timers.at_elapsed(until, Timer::Tombstone(id.clone()));
         self.state.removed.push(record);

@@ -1,16 +1,17 @@
 //! Makes a node ready once its dependencies are settled, or fails it if its arguments cannot be rendered.
 
 use std::cell::Cell;
-use std::sync::Arc;
 
 use antfarm_model::pointer::PointerIndex;
-use antfarm_model::{FeatureLevel, GraphNo, NodeNo, Reference, Referent, RenderError, Results, When};
+use antfarm_model::{GraphNo, NodeNo, Reference, Referent, RenderError, Results, When};
 
+use super::failure::Failure;
 use super::step::Step;
 use super::work::cost;
 use crate::arguments::Template;
 use crate::backlog::{Change, Task};
 use crate::graph_record::{GraphPhase, GraphRecord};
+use crate::levels::Rule;
 use crate::shape::{NodeSpec, Shape};
 
 impl Step<'_> {
@@ -36,7 +37,7 @@ impl Step<'_> {
         let is_due = |spec: &NodeSpec<'_>| spec.not_before.is_none_or(|moment| moment <= self.wall());
         let Some(spec) = shape.node(node).filter(is_due) else { return };
         // Level 1 finds oversized literal arguments only at dispatch.
-        let is_large = self.state.feature_level() > FeatureLevel::V1 && spec.json().len() > GraphRecord::MAX_ARGS_BYTES;
+        let is_large = self.state.follows(Rule::ArgumentLimit) && spec.json().len() > GraphRecord::MAX_ARGS_BYTES;
         let task = match spec.references().len() {
             0 if !is_large && !has_template(shape, node) => Task::Sweep { node, next: 0, change: Change::Ready },
             _ => Task::CheckArguments { node, next: 0, bytes: 0 },
@@ -82,7 +83,8 @@ impl Step<'_> {
         let size = match size {
             Ok(size) => size,
             Err(error) => {
-                return self.sweep(graph, node, 0, Change::Fail(describe(shape, error, self.state.feature_level())));
+                let why = Failure::of_arguments(shape, &error, self.state.feature_level());
+                return self.sweep(graph, node, 0, Change::Fail(why.text()));
             }
         };
         self.note_arguments_size(graph, node, size);
@@ -95,8 +97,10 @@ impl Step<'_> {
 
     /// Keeps a node with large arguments away from foragers that could not receive them.
     pub(super) fn note_arguments_size(&mut self, graph: GraphNo, node: NodeNo, bytes: usize) {
-        if bytes > GraphRecord::MAX_ARGS_BYTES {
-            self.state.core.leases.large_arguments.entry(graph).or_default().insert(node);
+        if bytes > GraphRecord::MAX_ARGS_BYTES
+            && let Some(record) = self.graph_mut(graph)
+        {
+            record.large_arguments.insert(node, ());
         }
     }
 }
@@ -173,28 +177,4 @@ impl Results for Metered<'_> {
         self.count(found.map_or_else(whole, |_| PointerIndex::SCAN_BYTES));
         found
     }
-}
-
-/// The message is stored in the replicated state, so changing its wording needs a new feature level.
-pub(super) fn describe(shape: &Shape, error: RenderError, level: FeatureLevel) -> Arc<str> {
-    let name = |node| shape.node(node).map_or("?", |node| node.id);
-    let why = match error {
-        RenderError::MissingPointer { node, pointer, .. } => format!(
-            "the result of {} has nothing at {pointer}, which the arguments refer to: look at that result, and mend the reference",
-            name(node)
-        ),
-        RenderError::MissingResult { node, index, .. } => {
-            format!("{}[{index}] has no result, which the arguments refer to", name(node))
-        }
-        RenderError::TooLarge { limit } if level > FeatureLevel::V1 => format!(
-            "the arguments exceed limits.args_bytes ({limit} bytes) once references are resolved: pass large data by \
-             path or URL, refer to smaller parts of the results, or raise the setting"
-        ),
-        RenderError::TooLarge { limit } => {
-            format!(
-                "with the results that they refer to, the arguments have more than {limit} bytes: refer to smaller parts of them"
-            )
-        }
-    };
-    why.into()
 }

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{FeatureLevel, GraphNo, LogIndex, Span};
+use antfarm_model::{GraphNo, LogIndex, Span};
 
 use super::Answer;
+use super::failure::Failure;
 use super::step::Step;
 use crate::cluster_uid::ClusterUid;
 use crate::decide::Policy;
@@ -14,17 +15,13 @@ use crate::graph_record::{GraphPhase, GraphRecord};
 use crate::instance::{AttemptTimes, ClosedAttempt, Ending, Instance, InstanceState};
 use crate::instances::AttemptId;
 use crate::lease::LeaseTerms;
+use crate::levels::Rule;
 use crate::outcome::Reply;
 use crate::restore::{Activated, Activation, Predecessor, Restore, RestoreCommand, RestorePause, RestorePlan};
 use crate::state::{GENERATION_SHIFT, State};
 
 /// The log continues this far ahead, so that a client that resumes an event stream of the previous cluster gets an error.
 const INDEX_GAP: u64 = 1_000_000_000;
-
-pub(super) const MAY_HAVE_RUN: &str = "the cluster was restored, and the previous cluster may have run it";
-
-const MAY_HAVE_RUN_ITEMS: &str = "the cluster was restored, and the previous cluster may have run some of its items; resume \
-    the graph to compute the list and decide each item, or retry to run them all";
 
 impl State {
     /// Returns the first state of a cluster that replaces this one, which may have continued after this state was saved.
@@ -59,7 +56,7 @@ impl State {
         };
         let mut drafts = Drafts::default();
         let mut step = Step::new(&mut self, &mut drafts);
-        step.raise_feature_level(FeatureLevel::V3);
+        step.raise_feature_level(Rule::RestoredGraphs.since());
         step.begin_phase();
         step.lose_all_foragers();
         drop(step.finish());
@@ -124,7 +121,7 @@ impl State {
 /// Changes the graph without its indexes, which the caller rebuilds.
 fn require_decisions(graph: &mut GraphRecord, unknown: &ClosedAttempt) {
     let shape = Arc::clone(&graph.shape);
-    let [of_one, of_items] = [MAY_HAVE_RUN, MAY_HAVE_RUN_ITEMS].map(Arc::<str>::from);
+    let [of_one, of_items] = [Failure::Restored, Failure::RestoredWithoutList].map(Failure::text);
     for (node, _) in shape.nodes().filter(|(node, _)| shape.is_irrevocable(*node)) {
         let (all, why) = (graph.all_of(node), if graph.lacks_list(node) { &of_items } else { &of_one });
         for run in graph.alike(&all).collect::<Vec<_>>() {
@@ -157,9 +154,8 @@ impl Step<'_> {
     fn lose_all_foragers(&mut self) {
         let foragers: Vec<_> = self.state.foragers().filter(|one| !one.is_gone()).map(|one| one.no).collect();
         for &forager in &foragers {
-            self.change_forager(forager, |record| (record.lost, record.suspect) = (true, false));
+            self.change_forager(forager, |record| (record.lost, record.suspect, record.absence) = (true, false, None));
             self.remember_for_a_while(forager);
-            self.state.core.leases.absences.remove(&forager);
         }
         for forager in foragers {
             let open: Vec<AttemptId> =

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{FeatureLevel, GraphNo, NodeNo};
+use antfarm_model::{GraphNo, NodeNo};
 use antfarm_planted::{Bug, planted};
 
 use super::Answer;
@@ -11,6 +11,7 @@ use super::work::cost;
 use crate::backlog::Task;
 use crate::instance::InstanceState;
 use crate::instances::{InstanceId, Instances};
+use crate::levels::Rule;
 use crate::outcome::Refusal;
 use crate::restore::PassedDeadlines;
 use crate::shape::{Anchor, Shape};
@@ -19,7 +20,7 @@ use crate::state::State;
 impl Step<'_> {
     /// Whether these rules apply. Level 2 has none of them, and its logs must replay unchanged.
     pub(super) fn is_restored(&self, graph: GraphNo) -> bool {
-        self.state.restore_base().is_some_and(|base| graph.0 < base) && self.state.feature_level() >= FeatureLevel::V3
+        self.state.restore_base().is_some_and(|base| graph.0 < base) && self.state.follows(Rule::RestoredGraphs)
     }
 
     /// Whether a node waits for neither a dependency nor `not_before`.

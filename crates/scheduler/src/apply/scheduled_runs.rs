@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{FeatureLevel, GraphNo, LogIndex, Name, Schedule, WallTime};
+use antfarm_model::{GraphNo, LogIndex, Name, Schedule, WallTime};
 use antfarm_planted::{Bug, planted};
 
 use super::Answer;
 use super::step::Step;
 use crate::command::GraphSource;
 use crate::event::Event;
+use crate::levels::Rule;
 use crate::outcome::{Refusal, Reply};
 use crate::schedule::{
     Advance, Pause, Queued, Run, RunKind, RunOutcome, RunRecord, ScheduleCommand, ScheduleEvent, ScheduleRecord,
@@ -182,8 +183,10 @@ impl Step<'_> {
             Err(cause) => RunOutcome::Failed(cause[..cause.floor_char_boundary(MAX_CAUSE_BYTES)].into()),
         };
         self.record_runs(id, |record| record.dequeue(outcome));
-        if let Ok(graph) = submitted {
-            self.state.core.schedules.owners.insert(graph, id.clone());
+        if let Ok(graph) = submitted
+            && let Some(record) = self.graph_mut(graph)
+        {
+            record.schedule = Some(id.clone());
             self.update_run(graph);
         }
         Ok(Reply::Done)
@@ -216,7 +219,7 @@ impl Step<'_> {
 
     /// Refuses to retry a scheduled graph while another run of its schedule is active, unless overlap is allowed.
     pub(super) fn check_overlap(&self, no: GraphNo) -> Result<(), Refusal> {
-        let is_checked = self.state.feature_level() >= FeatureLevel::V3 && !planted(Bug::RetryIgnoresOverlap);
+        let is_checked = self.state.follows(Rule::RetryOverlap) && !planted(Bug::RetryIgnoresOverlap);
         let Some(id) = self.state.schedule_of(no).filter(|_| is_checked) else { return Ok(()) };
         match self.state.schedule_blockers(id).into_iter().next() {
             Some(blocker) => Err(Refusal::RunsWouldOverlap { schedule: id.clone(), blocker: Box::new(blocker) }),

@@ -41,11 +41,16 @@ impl Step<'_> {
                 record.standing.note_success();
                 false
             }
-            AttemptOutcome::Failed { kind: FailureKind::Exit | FailureKind::NotStarted, .. } if !is_permanent => {
+            AttemptOutcome::Failed { kind, .. } | AttemptOutcome::FailedPermanently { kind, .. }
+                if !is_permanent && matches!(kind, FailureKind::Exit | FailureKind::NotStarted) =>
+            {
                 record.standing.note_end();
                 record.tools.contains(&tool) && record.standing.note_failure(tool, instance, open_for)
             }
-            AttemptOutcome::Failed { .. } | AttemptOutcome::Cancelled { .. } | AttemptOutcome::Interrupted => {
+            AttemptOutcome::Failed { .. }
+            | AttemptOutcome::FailedPermanently { .. }
+            | AttemptOutcome::Cancelled { .. }
+            | AttemptOutcome::Interrupted => {
                 record.standing.note_end();
                 false
             }

@@ -9,7 +9,7 @@ use antfarm_planted::{Bug, noise, planted};
 use super::work::{Work, cost};
 use crate::draft::Drafts;
 use crate::event::Event;
-use crate::forager::{Attempt, CancelReason, Forager};
+use crate::forager::{Attempt, CancelReason, Forager, ForagerRecord};
 use crate::graph_record::GraphRecord;
 use crate::index::Timer;
 use crate::instance::{AttemptTimes, ClosedAttempt, Ending, Instance, InstanceState, OpenAttempt};
@@ -72,8 +72,7 @@ impl<'a> Step<'a> {
         let State { core, index, garbage, last_work, .. } = self.state;
         *last_work = self.work.spent;
         for forager in self.changed.iter().filter_map(|forager| core.foragers.get(forager)) {
-            index.free.refresh(forager);
-            index.changed.touch(forager.no, core.applied.index);
+            index.refresh_forager(forager, core.applied.index);
         }
         index.ready.advance((core.backlog.budget as usize).div_ceil(cost::MOVE), garbage);
         index.settle(core, self.metered_tools, self.metered_graphs);
@@ -232,7 +231,7 @@ impl<'a> Step<'a> {
     pub(super) fn change_forager<T>(
         &mut self,
         forager: ForagerNo,
-        change: impl FnOnce(&mut Forager) -> T,
+        change: impl FnOnce(&mut ForagerRecord) -> T,
     ) -> Option<T> {
         let record = Arc::make_mut(self.state.core.foragers.get_mut(&forager)?);
         let state = record.state();
@@ -277,7 +276,7 @@ impl<'a> Step<'a> {
         how: impl FnOnce(&Attempt) -> (Ending, Option<Arc<str>>),
     ) -> Option<Attempt> {
         let Attempts { instances, fence } = *attempts;
-        let remove = |record: &mut Forager, id| record.open.iter_mut().find_map(|open| open.remove(&id));
+        let remove = |record: &mut ForagerRecord, id| record.open.iter_mut().find_map(|open| open.remove(&id));
         let attempt =
             self.change_forager(forager, |record| attempts.iter().filter_map(|id| remove(record, id)).last())??;
         let shape = self.shape(instances.graph)?;

@@ -31,11 +31,7 @@ impl Step<'_> {
             self.state.garbage.discard(content.shape().node_count(), content);
             return answer;
         }
-        let graph = self.insert_graph(content)?;
-        if let Some(author) = &self.author {
-            self.state.core.access.submitters.insert(graph, author.clone());
-        }
-        Ok(Reply::Submitted { graph, new: true })
+        Ok(Reply::Submitted { graph: self.insert_graph(content)?, new: true })
     }
 
     /// Returns `None` if the graph's id is free.
@@ -84,7 +80,6 @@ impl Step<'_> {
         let state = &mut *self.state;
         let no = state.core.next_graph;
         state.core.next_graph = GraphNo(no.0 + 1);
-        state.core.leases.add_graph(no, &shape);
         for tool in shape.tools() {
             if let Some(record) = state.core.tools.get_mut(&tool.tool) {
                 record.users += 1;
@@ -110,6 +105,9 @@ impl Step<'_> {
             run: 1,
             item_keys: state.gives_item_keys(&shape),
             restored: None,
+            large_arguments: SharedMap::default(),
+            submitter: self.author.clone(),
+            schedule: None,
         };
         state.index.timers.set_schedule(&record);
         state.core.graphs.insert(no, Arc::new(record));
@@ -139,6 +137,7 @@ impl State {
 
     /// The settings that a new graph copies from a tool's manifest; `None` without a manifest.
     pub(crate) fn tool_use(&self, name: &str) -> Option<ToolUse> {
-        Some(ToolUse::new(*self.index.tools.get(name)?, self.manifest(name)?))
+        let copied = ToolUse::new(*self.index.tools.get(name)?, self.manifest(name)?);
+        Some(ToolUse { disconnect_grace: self.tool_grace(name), ..copied })
     }
 }

@@ -36,8 +36,7 @@ impl Step<'_> {
             return Ok(Reply::Done);
         }
         let open: Vec<_> = record.attempts().map(|(id, attempt)| (*id, attempt.started_at.is_some())).collect();
-        self.change_forager(forager, |record| record.suspect = false);
-        self.state.core.leases.absences.remove(&forager);
+        self.change_forager(forager, |record| (record.suspect, record.absence) = (false, None));
         for (id, started) in open {
             let waits = |instance: &Instance| instance.state == InstanceState::Ready && instance.open.len() == 1;
             if self.instance(id.instance).is_some_and(waits) {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use antfarm_model::{ForagerNo, Name, ToolNo};
 
 use super::step::Step;
-use crate::state::ToolRecord;
+use crate::tool::ToolRecord;
 
 impl Step<'_> {
     /// Returns a tool's number, allocating one if the name is new.
@@ -17,7 +17,7 @@ impl Step<'_> {
         let core = &mut self.state.core;
         let no = core.next_tool;
         core.next_tool = ToolNo(no.0.checked_add(1).expect("there are fewer tools than log entries of a year"));
-        core.tools.insert(no, ToolRecord { name: name.clone(), manifest: None, users: 0 });
+        core.tools.insert(no, ToolRecord::new(name.clone(), None));
         self.state.index.tools.insert(name.clone(), no);
         no
     }

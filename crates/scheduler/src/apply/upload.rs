@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use antfarm_model::{FeatureLevel, Span};
+use antfarm_model::Span;
 
 use super::Answer;
 use super::step::Step;
 use crate::command::GraphSource;
 use crate::index::Timer;
+use crate::levels::Rule;
 use crate::outcome::{Refusal, Reply};
 use crate::state::{State, Upload};
 
@@ -28,7 +29,7 @@ impl Step<'_> {
             self.state.core.uploads.insert(upload, Upload { parts: BTreeMap::new(), dropped_at });
             self.state.index.timers.at_elapsed(dropped_at, Timer::Upload(upload));
         }
-        let extends = self.state.feature_level() >= FeatureLevel::V2;
+        let extends = self.state.follows(Rule::UploadExtension);
         if let Some(kept) = self.state.core.uploads.get_mut(&upload) {
             kept.parts.insert(part, Arc::clone(bytes));
             if extends {

@@ -6,10 +6,11 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use antfarm_model::{FeatureLevel, GraphNo};
+use antfarm_model::GraphNo;
 
 use super::step::Step;
 use crate::backlog::Task;
+use crate::levels::Rule;
 use crate::outcome::Reply;
 use crate::shape::Shape;
 
@@ -52,7 +53,7 @@ impl Step<'_> {
     }
 
     pub(super) fn is_budgeted(&self) -> bool {
-        self.state.feature_level() > FeatureLevel::V1
+        self.state.follows(Rule::WorkBudget)
     }
 
     /// Starts a phase with a full budget.
@@ -170,7 +171,7 @@ impl Step<'_> {
             Task::Skip { node, edges, only_results, next } => {
                 self.skip_successor(graph, shape, node, edges, only_results, next);
             }
-            Task::CheckItems { node, next, bytes } => self.check_item(graph, shape, node, next, bytes),
+            Task::CheckItems { node, next, bytes } => self.check_item(graph, node, next, bytes),
             Task::OpenGate { node, next } => self.pass_gate(graph, shape, node, next),
             Task::Halt { next } => self.halt_node(graph, shape, next),
         }

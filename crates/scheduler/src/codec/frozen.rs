@@ -27,18 +27,21 @@ pub(super) trait Frozen<Live> {
 ///
 /// A tuple variant names its value: `Failed(kind: FailureKindV1)`. A type that has grown in memory lists what is newer after
 /// `except`: the patterns of an enum's variants, or the names of a struct's fields. Such a variant does not fit, and such a
-/// field fits only with its default value.
+/// field fits only with its default value. Fields listed after `apart` are stored by another record, and skipped here.
 macro_rules! frozen {
-    (struct $frozen:ident for $live:ident { $($field:ident: $type:ty),* $(,)? } $(except $($newer:ident),+)?) => {
+    (
+        struct $frozen:ident for $live:ident { $($field:ident: $type:ty),* $(,)? }
+        $(apart $($apart:ident),+;)? $(except $($newer:ident),+)?
+    ) => {
         #[derive(serde::Serialize, serde::Deserialize)]
         pub(in crate::codec) struct $frozen { $($field: $type),* }
 
         impl Frozen<$live> for $frozen {
-            fn fits($live { $($field,)* $($($newer),+)? }: &$live) -> bool {
+            fn fits($live { $($field,)* $($($apart: _,)+)? $($($newer),+)? }: &$live) -> bool {
                 $($($crate::codec::frozen::is_default($newer) &&)+)? $(<$type as Frozen<_>>::fits($field))&&*
             }
 
-            fn freeze($live { $($field,)* $($($newer),+)? }: &$live) -> Self {
+            fn freeze($live { $($field,)* $($($apart: _,)+)? $($($newer),+)? }: &$live) -> Self {
                 $($(assert!(
                     $crate::codec::frozen::is_default($newer),
                     concat!(stringify!($newer), " needs a newer format than ", stringify!($frozen))
@@ -47,7 +50,11 @@ macro_rules! frozen {
             }
 
             fn thaw(self) -> $live {
-                $live { $($field: self.$field.thaw(),)* $($($newer: Default::default()),+)? }
+                $live {
+                    $($field: self.$field.thaw(),)*
+                    $($($apart: Default::default(),)+)?
+                    $($($newer: Default::default()),+)?
+                }
             }
         }
     };

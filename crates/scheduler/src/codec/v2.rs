@@ -123,8 +123,7 @@ macro_rules! other_commands {
             | Command::Reject { .. }
             | Command::Return { .. }
             | Command::End { .. }
-            | Command::Request(_)
-            | Command::Restore(_)
+            | super::v3::commands_after_v2!()
     };
 }
 

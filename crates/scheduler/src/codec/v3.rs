@@ -15,6 +15,14 @@ use crate::command::{AttemptOutcome, Command};
 use crate::entry::Entry;
 use crate::snapshot::{Record, WorkflowRecord};
 
+/// The commands that versions 1 and 2 do not have. A new command is listed here, and stored below.
+macro_rules! commands_after_v2 {
+    () => {
+        Command::Request(_) | Command::Restore(_) | Command::DefineTool(_)
+    };
+}
+pub(super) use commands_after_v2;
+
 frozen! { struct EntryV3 for Entry { epoch: u64, wall: u64, elapsed: u64, commands: Vec<CommandV3> } }
 
 #[derive(Serialize, Deserialize)]

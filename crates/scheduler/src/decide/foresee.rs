@@ -159,7 +159,7 @@ impl Guess<'_> {
         let too_early = spec.not_before.is_some_and(|moment| moment > self.now.wall);
         let too_late = spec.deadline.is_some_and(|deadline| deadline <= self.now.wall);
         let (class, lane) = (shape.tool(node).class, Lane::of(shape, graph, node));
-        let is_limited = lane.capped.is_some() || self.state.limiter(lane.tool).is_some();
+        let is_limited = lane.capped.is_some() || self.state.core.limiter(lane.tool).is_some();
         if too_early || too_late || is_limited || shape.control(node).is_some() || self.others_wait(class, &lane) {
             return;
         }

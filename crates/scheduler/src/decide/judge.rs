@@ -1,12 +1,13 @@
 //! Failure detection: a silent forager first becomes suspect, and is lost once its lease has certainly expired.
 
-use antfarm_model::{Elapsed, FeatureLevel, Span};
+use antfarm_model::{Elapsed, Span};
 
 use super::{Contact, Liveness, Now, Policy};
 use crate::command::Command;
 use crate::forager::Forager;
 use crate::in_flight::InFlight;
 use crate::lease::{LeaseCommand, LeaseTerms};
+use crate::levels::Rule;
 use crate::state::State;
 
 /// A forager becomes suspect after this many missed heartbeats, even if its connection is intact.
@@ -73,7 +74,7 @@ pub fn mark_silent(
     policy: &Policy,
     is_nearby: impl Fn(&Forager) -> bool,
 ) -> Vec<Command> {
-    if state.feature_level() < FeatureLevel::V2 {
+    if !state.follows(Rule::SilenceMarks) {
         return Vec::new();
     }
     let busy = state.foragers().filter(|forager| !forager.lost && forager.open_count() > 0);

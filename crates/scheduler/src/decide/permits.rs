@@ -57,7 +57,7 @@ impl<'a> Permits<'a> {
     }
 
     fn of_tool(&mut self, tool: ToolNo) -> Option<&mut u32> {
-        let limiter = self.state.limiter(tool)?;
+        let limiter = self.state.core.limiter(tool)?;
         Some(self.of_tools.entry(tool).or_insert_with(|| {
             let of = |tally: &Tally| tally.tools.get(&tool).copied().unwrap_or(0);
             let usage = self.state.index.throttle.usage(tool);

@@ -117,7 +117,7 @@ impl<'a> Placer<'a> {
 
     /// Whether the lane's foragers prefetch only other tools, and so would never have a free slot for it.
     pub(super) fn is_crowded_out(&self, class: CostClass, lane: &Lane) -> bool {
-        if self.state.core.leases.short_tools.is_empty() {
+        if self.state.index.auto_prefetching.is_empty() {
             return false;
         }
         let pinned = lane.pin.as_ref().map(|_| self.pinned(lane));

@@ -61,7 +61,7 @@ impl View<'_> {
                 Reason::GraphBlocked { limit, blockers }
             });
         }
-        let (limiter, usage) = (self.state.limiter(tool)?, index.throttle.usage(tool));
+        let (limiter, usage) = (self.state.core.limiter(tool)?, index.throttle.usage(tool));
         if let Some(limit) = limiter.limits.max_concurrent.filter(|limit| usage.open >= *limit) {
             let uses_tool = |graph, node| self.state.graph(graph).is_some_and(|it| it.shape().tool(node).tool == tool);
             let (tool, blockers) = (name.clone(), self.state.limit_blockers(uses_tool));

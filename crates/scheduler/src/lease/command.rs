@@ -10,6 +10,7 @@ use crate::state::State;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum LeaseCommand {
     /// Like `PutTool`, for a tool whose guarded attempts may outlive their lease.
+    #[deprecated(since = "0.2.0", note = "use `Command::define_tool`")]
     PutToolWithGrace {
         /// The rest of the manifest.
         manifest: Manifest,
@@ -87,6 +88,7 @@ impl LeaseCommand {
         match self {
             Self::MarkSilent { forager, .. } | Self::ExpireGrace { forager, .. } => Some(*forager),
             Self::Leave { name, .. } => state.forager_named(name.as_str()).map(|forager| forager.no),
+            #[expect(deprecated, reason = "released commands stay valid")]
             Self::PutToolWithGrace { .. }
             | Self::SetLevel { .. }
             | Self::SetLabels { .. }

@@ -1,4 +1,4 @@
-//! All schedules, their snapshot records, and the indexes derived from them.
+//! All schedules, and the indexes derived from them.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,14 +14,6 @@ use crate::state::{Core, State};
 #[derive(Debug, Clone, PartialEq, Default)]
 pub(crate) struct Schedules {
     pub(crate) records: SharedMap<Name, Arc<ScheduleRecord>>,
-    /// The schedule that submitted each graph. An entry lasts as long as its graph, even if the schedule is deleted.
-    pub(crate) owners: SharedMap<GraphNo, Name>,
-}
-
-#[derive(Debug)]
-pub(crate) enum SchedulesRecord {
-    Schedule(Arc<ScheduleRecord>),
-    Owner { graph: GraphNo, id: Name },
 }
 
 #[derive(Debug, Default, PartialEq)]
@@ -35,28 +27,6 @@ pub(crate) struct ScheduleIndex {
 }
 
 impl Schedules {
-    pub(crate) fn records(&self) -> impl Iterator<Item = SchedulesRecord> + Send + '_ {
-        self.records.iter().map(|(_, record)| SchedulesRecord::Schedule(Arc::clone(record))).chain(self.owner_records())
-    }
-
-    pub(crate) fn owner_records(&self) -> impl Iterator<Item = SchedulesRecord> + Send + '_ {
-        self.owners.iter().map(|(graph, id)| SchedulesRecord::Owner { graph: *graph, id: id.clone() })
-    }
-
-    /// Returns `None` for a record that `apply` cannot have written.
-    pub(crate) fn load(core: &mut Core, record: SchedulesRecord) -> Option<()> {
-        match record {
-            SchedulesRecord::Schedule(record) if record.is_sound() => {
-                core.schedules.records.insert(record.definition.id.clone(), record);
-            }
-            SchedulesRecord::Owner { graph, id } if core.graphs.contains_key(&graph) => {
-                core.schedules.owners.insert(graph, id);
-            }
-            SchedulesRecord::Schedule(_) | SchedulesRecord::Owner { .. } => return None,
-        }
-        Some(())
-    }
-
     /// Pauses all schedules and empties their queues, for a restore.
     pub(crate) fn pause_all(&mut self) {
         for (id, record) in self.records.clone().iter() {
@@ -70,7 +40,7 @@ impl Schedules {
     /// Memory use in bytes. O(schedules).
     pub(crate) fn bytes(&self) -> usize {
         let records: usize = self.records.iter().map(|(_, record)| record.bytes()).sum();
-        records + self.records.bytes() + self.owners.bytes()
+        records + self.records.bytes()
     }
 }
 
@@ -90,7 +60,7 @@ impl ScheduleRecord {
             + allocated((self.triggers.capacity() + self.covered.capacity()) * size_of::<(WallTime, WallTime)>())
     }
 
-    fn is_sound(&self) -> bool {
+    pub(crate) fn is_sound(&self) -> bool {
         !matches!(self.next, Next::At(next) if next <= self.cursor)
             && self.queued(RunKind::Scheduled) <= Self::MAX_QUEUED
             && self.queued(RunKind::Backfill) <= Self::MAX_BACKFILL
@@ -103,8 +73,8 @@ impl ScheduleRecord {
 impl ScheduleIndex {
     pub(crate) fn rebuild(core: &Core, has_attempts: impl Fn(GraphNo) -> bool) -> Self {
         let mut index = Self::default();
-        for (graph, id) in core.schedules.owners.iter() {
-            index.update(core, id, *graph, has_attempts(*graph));
+        for graph in core.graphs.values() {
+            graph.schedule.iter().for_each(|id| index.update(core, id, graph.no, has_attempts(graph.no)));
         }
         core.schedules.records.iter().for_each(|(_, record)| index.insert(record));
         index
@@ -159,9 +129,6 @@ impl State {
     pub(crate) fn check_schedules(&self) {
         for (id, record) in self.core.schedules.records.iter() {
             assert!(record.is_sound(), "schedule {id}: its next time follows its cursor, and its lists are bounded");
-        }
-        for (graph, id) in self.core.schedules.owners.iter() {
-            assert!(self.core.graphs.contains_key(graph), "schedule {id}: its graph {graph} exists");
         }
     }
 }

@@ -5,13 +5,12 @@ use std::sync::Arc;
 use sha2::{Digest, Sha256};
 
 use super::graph::node_records;
-use super::{GraphHead, Record, WorkflowRecord, leading_records};
+use super::{GraphHead, Record, SchedulesRecord, WorkflowRecord, leading_records};
 use crate::backlog::BacklogRecord;
 use crate::chunked::Chunked;
 use crate::codec;
 use crate::graph_record::GraphRecord;
 use crate::instance::Instance;
-use crate::schedule::SchedulesRecord;
 use crate::state::Core;
 
 /// The digest of everything that is stored.
@@ -26,7 +25,7 @@ pub(super) fn of_core(core: &Core) -> [u8; 32] {
         let record = || Record::Schedules(SchedulesRecord::Schedule(Arc::clone(schedule)));
         hash.update(schedule.digest.of(|| sha256(&codec::encode_record(&record()))));
     }
-    core.schedules.owner_records().for_each(|record| add_record(&mut hash, &Record::Schedules(record)));
+    SchedulesRecord::owners(core).for_each(|record| add_record(&mut hash, &Record::Schedules(record)));
     hash.finalize().into()
 }
 

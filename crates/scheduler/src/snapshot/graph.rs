@@ -234,6 +234,9 @@ impl Partial {
             run: retried.map_or(1, |(run, _)| run),
             item_keys,
             restored,
+            large_arguments: SharedMap::default(),
+            submitter: None,
+            schedule: None,
         };
         for (node, instances) in expanded {
             record.expanded.insert(node, instances);

@@ -72,6 +72,6 @@ fn the_caller_can_take_a_removed_graph_until_the_next_entry() {
     apply(&mut state, Command::RemoveGraph { graph, dedupe_window: antfarm_model::Span(1) });
     state.skip(Position { index: LogIndex(state.applied().index.0 + 1), term: 1 });
     assert_eq!(state.removed.len(), 1, "an entry that is not ours changes nothing");
-    apply(&mut state, Command::PutTool(Manifest::built_in().swap_remove(0)));
+    apply(&mut state, Command::define_tool(Manifest::built_in().swap_remove(0)));
     assert!(state.take_removed().is_empty());
 }

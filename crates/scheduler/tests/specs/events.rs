@@ -145,8 +145,8 @@ fn changes_to_foragers_and_tools_emit_one_event_each() {
         Command::Suspect { forager, incarnation },
         Command::Trust { forager, incarnation },
         Command::Lose { forager, incarnation },
-        Command::PutTool(crate::farm::manifest("other", CostClass::Io, EffectClass::Pure)),
-        Command::PutTool(crate::farm::manifest("other", CostClass::Io, EffectClass::Pure)),
+        Command::define_tool(crate::farm::manifest("other", CostClass::Io, EffectClass::Pure)),
+        Command::define_tool(crate::farm::manifest("other", CostClass::Io, EffectClass::Pure)),
         Command::DeleteTool { name: crate::farm::name("other") },
     ];
     check(

@@ -75,7 +75,7 @@ impl Farm {
     }
 
     pub(crate) fn tool(&mut self, tool: &str, class: CostClass, effects: EffectClass) {
-        self.one(Command::PutTool(manifest(tool, class, effects))).expect("a manifest is never refused");
+        self.one(Command::define_tool(manifest(tool, class, effects))).expect("a manifest is never refused");
     }
 
     pub(crate) fn registration(forager: &str, slots: u32, tools: &[&str]) -> Registration {

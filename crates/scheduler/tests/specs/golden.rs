@@ -20,6 +20,7 @@ fn hex(bytes: &[u8]) -> String {
     bytes.iter().fold(String::new(), |text, byte| text + &format!("{byte:02x}"))
 }
 
+#[expect(deprecated, reason = "the golden bytes are those of the released commands")]
 pub(crate) fn commands() -> Vec<(&'static str, Command)> {
     let (graph, forager, incarnation) = (GraphNo(300), ForagerNo(2), Incarnation(7));
     let instance = InstanceId { graph, node: NodeNo(1), index: 5 };

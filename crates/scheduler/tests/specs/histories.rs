@@ -91,7 +91,7 @@ impl History {
         let mut history = Self { farm: Farm::new(), replica, one_by_one, said: Vec::new(), term: 1 };
         history.farm.now.wall = antfarm_model::WallTime(1_893_455_990_000);
         for (tool, class, effects) in TOOLS {
-            history.apply(vec![Command::PutTool(crate::farm::manifest(tool, class, effects))]);
+            history.apply(vec![Command::define_tool(crate::farm::manifest(tool, class, effects))]);
         }
         history
     }

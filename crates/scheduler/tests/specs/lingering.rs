@@ -5,8 +5,8 @@ use antfarm_model::{
     ToolLimits, WallTime,
 };
 use antfarm_scheduler::{
-    Activation, AttemptId, Command, InstanceId, Instances, LeaseCommand, LimitedTool, Refusal, Reply, RestorePlan,
-    Retry, ScheduleCommand, State, Verdict,
+    Activation, AttemptId, Command, InstanceId, Instances, LeaseCommand, Refusal, Reply, RestorePlan, Retry,
+    ScheduleCommand, State, Tool, Verdict,
 };
 use expect_test::expect;
 
@@ -52,8 +52,8 @@ fn limited(level: FeatureLevel) -> Farm {
     farm.raise(level);
     farm.limit("pay", concurrency(1));
     let manifest = manifest("call", CostClass::Cpu, EffectClass::Guarded);
-    let call = LimitedTool { manifest, grace: Some(GRACE), limits: concurrency(1) };
-    farm.one(Command::PutLimitedTool(Box::new(call))).expect("the level is high enough");
+    let call = Tool { manifest, disconnect_grace: Some(GRACE), limits: concurrency(1) };
+    farm.one(Command::define_tool(call)).expect("the level is high enough");
     farm.worker_at_level_3("f");
     farm
 }

@@ -9,6 +9,7 @@ mod attempts;
 mod back_off;
 mod backlog;
 mod black_holes;
+mod compat;
 mod conditions;
 mod deadlines;
 mod decisions;

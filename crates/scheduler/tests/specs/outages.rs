@@ -3,7 +3,7 @@
 use antfarm_model::{CostClass, EffectClass, Elapsed, Epoch, FeatureLevel, ForagerNo, Span, WallTime};
 use antfarm_scheduler::{
     AttemptId, Command, Ending, Entry, ForagerState, InFlight, Instance, InstanceState, LeaseCommand, LoadError,
-    Refusal, Registration, State, mark_silent,
+    Refusal, Registration, State, Tool, mark_silent,
 };
 use expect_test::expect;
 
@@ -15,7 +15,7 @@ const PROCESS: u64 = 7;
 
 fn put_long(grace: Span) -> Command {
     let manifest = manifest("long", CostClass::Cpu, EffectClass::Guarded);
-    Command::Lease(LeaseCommand::PutToolWithGrace { manifest, grace })
+    Command::define_tool(Tool { disconnect_grace: Some(grace), ..manifest.into() })
 }
 
 fn registration(process: u64) -> Registration {

@@ -4,7 +4,7 @@ use antfarm_model::{
     CostClass, EffectClass, FeatureLevel, ForagerNo, Limits, Order, Placement, Rate, Span, ToolLimits,
 };
 use antfarm_scheduler::{
-    AttemptId, AttemptOutcome, Command, InFlight, LeaseCommand, LimitedTool, LoadError, Registration, Settings, State,
+    AttemptId, AttemptOutcome, Command, InFlight, LeaseCommand, LoadError, Registration, Settings, State, Tool,
 };
 
 use crate::farm::{Farm, manifest, name};
@@ -22,11 +22,7 @@ pub(crate) fn per_second(count: u32, burst: u32) -> ToolLimits {
 
 pub(crate) fn put(tool: &str, limits: ToolLimits) -> Command {
     let effects = if tool == "pay" { EffectClass::Irrevocable } else { EffectClass::Guarded };
-    Command::PutLimitedTool(Box::new(LimitedTool {
-        manifest: manifest(tool, CostClass::Cpu, effects),
-        grace: None,
-        limits,
-    }))
+    Command::define_tool(Tool { manifest: manifest(tool, CostClass::Cpu, effects), disconnect_grace: None, limits })
 }
 
 impl Farm {

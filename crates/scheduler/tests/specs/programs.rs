@@ -44,7 +44,7 @@ fn the_shell_tool_has_a_default_manifest_from_level_2() {
     farm.apply(vec![RAISE]);
     let mixed = farm.submit("{id: g, nodes: {a: {run: make}, b: {tool: unknown}}}");
     assert_eq!(mixed, Err(Refusal::UnknownTools(vec![name("unknown")])));
-    farm.one(Command::PutTool(Manifest { retries: 9, ..Manifest::shell() })).expect("accepted");
+    farm.one(Command::define_tool(Manifest { retries: 9, ..Manifest::shell() })).expect("accepted");
     for _ in 0..2 {
         farm.one(Command::DeleteTool { name: name(SHELL_TOOL) }).expect("accepted");
         assert_eq!(farm.state.manifest(SHELL_TOOL), Some(&Manifest::shell()));
@@ -58,6 +58,6 @@ fn the_shell_tool_has_a_default_manifest_from_level_2() {
     assert_eq!(farm.work(), ["g/a to shell"]);
 
     let changed = Manifest { timeout: Span::from_secs(5), ..Manifest::shell() };
-    farm.one(Command::PutTool(changed.clone())).expect("accepted");
+    farm.one(Command::define_tool(changed.clone())).expect("accepted");
     assert_eq!(farm.state.manifest(SHELL_TOOL), Some(&changed));
 }

@@ -37,7 +37,7 @@ fn finish(request: Request) -> Command {
 /// Sets the effect class of the tool `pay` as a queen does for a caller with a token.
 fn put(farm: &mut Farm, request: Request, effects: EffectClass) -> Result<Reply, Refusal> {
     let (guard, author) = (RequestCommand::Guard { request, commands: 2 }, AccessCommand::Author(name("ci")));
-    let put = Command::PutTool(manifest("pay", CostClass::Io, effects));
+    let put = Command::define_tool(manifest("pay", CostClass::Io, effects));
     farm.apply(vec![record(guard), Command::Access(author), put]).remove(2)
 }
 

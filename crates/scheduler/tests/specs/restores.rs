@@ -7,7 +7,7 @@ use antfarm_model::{
 };
 use antfarm_scheduler::{
     Activation, AttemptId, AttemptOutcome, Command, Entry, GraphState, InstanceState, LeaseCommand, LoadError, Refusal,
-    Reply, RestorePlan, State, Verdict,
+    Reply, RestorePlan, State, Tool, Verdict,
 };
 use expect_test::expect;
 
@@ -199,7 +199,7 @@ fn guarded_work_waits_for_the_old_leases_and_graces() {
     let slow = manifest("slow", CostClass::Io, EffectClass::Guarded);
     old.apply(vec![
         Command::RaiseFeatureLevel { level: FeatureLevel::V2 },
-        Command::Lease(LeaseCommand::PutToolWithGrace { manifest: slow, grace: Span(5_000) }),
+        Command::define_tool(Tool { disconnect_grace: Some(Span(5_000)), ..slow.into() }),
     ]);
     let mut farm = restored(&old, NOW, 0);
     resume(&mut farm);

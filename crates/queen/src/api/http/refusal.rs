@@ -1,7 +1,7 @@
 //! Maps the state machine's refusals and failed proposals to HTTP problems.
 
 use antfarm_model::{Fault, FeatureLevel, SHELL_TOOL};
-use antfarm_scheduler::Refusal;
+use antfarm_scheduler::{Refusal, Rule};
 
 use super::problem::{Kind, Problem};
 use crate::proposal_queue::ProposeFailure;
@@ -12,7 +12,7 @@ impl From<Refusal> for Problem {
         match refusal {
             // From level 2, the shell tool always has a manifest.
             Refusal::UnknownTools(names) if names.iter().any(|name| name.as_str() == SHELL_TOOL) => {
-                let refusal = Refusal::UpgradeRequired { needed: FeatureLevel::V2, current: FeatureLevel::V1 };
+                let refusal = Refusal::UpgradeRequired { needed: Rule::ShellTool.since(), current: FeatureLevel::V1 };
                 Self::new(Kind::FeatureLevelTooLow, format!("the graph has a node with `run`: {refusal}"))
             }
             Refusal::UnknownTools(names) => {

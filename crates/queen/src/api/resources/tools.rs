@@ -4,7 +4,7 @@ use antfarm_api::requests::{NoQuery, Page};
 use antfarm_api::views::{ToolDefinition, ToolDefinitionPage};
 use antfarm_model::document::{ManifestDocument, disconnect_grace, tool_limits};
 use antfarm_model::{Fault, Manifest, SHELL_TOOL};
-use antfarm_scheduler::{Command, LeaseCommand, LimitedTool, State as Scheduler};
+use antfarm_scheduler::{Command, State as Scheduler, Tool};
 use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::{HeaderMap, StatusCode, header};
@@ -59,14 +59,9 @@ pub(crate) async fn put(
     _: Params<NoQuery>,
     body: Bytes,
 ) -> Result<Json<ToolDefinition>, Problem> {
-    let LimitedTool { manifest, grace, limits } = tool(&name, json(&body)?)?;
-    let answer = ToolDefinition::new(&manifest, grace).with_limits(limits);
-    let command = match grace {
-        _ if !limits.is_empty() => Command::PutLimitedTool(Box::new(LimitedTool { manifest, grace, limits })),
-        Some(grace) => Command::Lease(LeaseCommand::PutToolWithGrace { manifest, grace }),
-        None => Command::PutTool(manifest),
-    };
-    api.propose(command).await?;
+    let tool = tool(&name, json(&body)?)?;
+    let answer = ToolDefinition::new(&tool.manifest, tool.disconnect_grace).with_limits(tool.limits);
+    api.propose(Command::define_tool(tool)).await?;
     Ok(Json(answer))
 }
 
@@ -95,7 +90,7 @@ fn definition(state: &Scheduler, manifest: &Manifest, headers: &HeaderMap) -> To
 }
 
 /// Reads a request body. `open_attempts` is dropped, so that a response can be edited and sent back.
-pub(crate) fn tool(name: &str, mut body: Map<String, Value>) -> Result<LimitedTool, Problem> {
+pub(crate) fn tool(name: &str, mut body: Map<String, Value>) -> Result<Tool, Problem> {
     body.remove("open_attempts");
     let mut take = |key| body.remove(key).filter(|value| !value.is_null());
     let [grace, rate] = ["disconnect_grace", "rate"]
@@ -104,7 +99,7 @@ pub(crate) fn tool(name: &str, mut body: Map<String, Value>) -> Result<LimitedTo
     let manifest = manifest(name, body)?;
     let grace = disconnect_grace(grace.as_deref(), manifest.effects);
     match (grace, tool_limits(max_concurrent.as_deref(), rate.as_deref(), burst.as_deref())) {
-        (Ok(grace), Ok(limits)) => Ok(LimitedTool { manifest, grace, limits }),
+        (Ok(disconnect_grace), Ok(limits)) => Ok(Tool { manifest, disconnect_grace, limits }),
         (grace, limits) => {
             Err(Problem::invalid(grace.err().into_iter().chain(limits.err().unwrap_or_default()).collect()))
         }

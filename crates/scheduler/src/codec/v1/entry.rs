@@ -6,6 +6,7 @@ use antfarm_model::Name;
 
 use super::values::{AttemptIdV1, FailureKindV1, InstanceIdV1, ManifestV1, RejectReasonV1};
 use crate::codec::frozen::{Frozen, frozen};
+use crate::codec::v3::commands_after_v2;
 use crate::command::{AttemptOutcome, Command, Decision, GraphSource, Registration, Verdict};
 use crate::entry::Entry;
 use crate::instances::{Attempts, Instances};
@@ -42,8 +43,7 @@ frozen! {
         | Command::SetWorkBudget { .. }
         | Command::SetClusterUid(_) | Command::RewindWall | Command::Drill(_)
         | Command::Access(_) | Command::RetryGraph(_)
-        | Command::Request(_)
-        | Command::Restore(_)
+        | commands_after_v2!()
 }
 
 frozen! { enum GraphSourceV1 for GraphSource { Inline(bytes: Arc<[u8]>), Uploaded { upload: u64, parts: u32 } } }
@@ -83,5 +83,5 @@ frozen! {
         Cancelled { started: bool },
         Interrupted,
     }
-    except AttemptOutcome::SucceededMasked { .. }
+    except AttemptOutcome::SucceededMasked { .. } | AttemptOutcome::FailedPermanently { .. }
 }

@@ -11,7 +11,7 @@ use super::values::{
 use crate::codec::frozen::{Frozen, frozen, unwrapped};
 use crate::command::VerdictKind;
 use crate::entry::Position;
-use crate::forager::{Attempt, CancelReason, Forager};
+use crate::forager::{Attempt, CancelReason, Forager, ForagerRecord};
 use crate::graph_record::{Counts, GraphPhase, GraphState, NodeProgress};
 use crate::instance::{
     AttemptTimes, ClosedAttempt, Decided, Ending, Instance, InstanceState, OlderAttempts, OpenAttempt, Story,
@@ -73,6 +73,21 @@ frozen! {
         forget_at: Option<u64>,
         standing: StandingV1,
         open: [Vec<(AttemptIdV1, AttemptV1)>; 3],
+    }
+}
+
+/// Lease records store the other fields.
+impl Frozen<ForagerRecord> for ForagerV1 {
+    fn fits(ForagerRecord { forager, protocol: _, labels: _, prefetch_tools: _, absence: _ }: &ForagerRecord) -> bool {
+        Self::fits(forager)
+    }
+
+    fn freeze(record: &ForagerRecord) -> Self {
+        Self::freeze(&record.forager)
+    }
+
+    fn thaw(self) -> ForagerRecord {
+        Frozen::<Forager>::thaw(self).into()
     }
 }
 
@@ -142,6 +157,7 @@ frozen! {
         retries: u32,
         backoff: BackoffV1,
     }
+    apart disconnect_grace;
 }
 
 frozen! { struct NodeProgressV1 for NodeProgress { unresolved: u32, unsettled: u32, skipped: bool } }

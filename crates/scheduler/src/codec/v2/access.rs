@@ -2,8 +2,9 @@
 
 use antfarm_model::{Name, TokenHash, TokenRole};
 
-use crate::access::{AccessCommand, AccessRecord, Stamp, Token};
+use crate::access::{AccessCommand, Stamp, Token};
 use crate::codec::frozen::{Frozen, frozen, unwrapped};
+use crate::snapshot::AccessRecord;
 
 unwrapped!([u8; 32]: TokenHash);
 

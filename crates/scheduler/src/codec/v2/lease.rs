@@ -1,13 +1,15 @@
 //! The stored forms of lease commands and records.
 
-use antfarm_model::{FeatureLevel, Name};
+use antfarm_model::{FeatureLevel, Name, ProtocolLevel};
 
 use super::limits::LabelsV2;
 use crate::codec::frozen::{Frozen, frozen, unwrapped};
 use crate::codec::v1::values::{AttemptIdV1, ManifestV1};
-use crate::lease::{Absence, LeaseCommand, LeaseRecord};
+use crate::forager::Absence;
+use crate::lease::LeaseCommand;
+use crate::snapshot::LeaseRecord;
 
-unwrapped!(u16: FeatureLevel);
+unwrapped!(u16: FeatureLevel, ProtocolLevel);
 
 frozen! {
     enum LeaseCommandV2 for LeaseCommand {

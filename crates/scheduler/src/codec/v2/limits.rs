@@ -4,7 +4,8 @@ use antfarm_model::{Name, Order, Placement, Rate, ToolLimits};
 
 use crate::codec::frozen::{Frozen, frozen};
 use crate::codec::v1::values::ManifestV1;
-use crate::limiter::{LimitedTool, Limiter};
+use crate::compat::LimitedTool;
+use crate::limiter::Limiter;
 
 pub(super) type LabelsV2 = Vec<(Name, String)>;
 

@@ -9,8 +9,9 @@ use crate::codec::v1::snapshot::GraphStateV1;
 use crate::memo::Memo;
 use crate::schedule::{
     Advance, Next, Pause, Queued, Run, RunKind, RunOutcome, RunRecord, RunTotals, ScheduleCommand, ScheduleRecord,
-    SchedulesRecord, SkipReason, Times,
+    SkipReason, Times,
 };
+use crate::snapshot::SchedulesRecord;
 
 frozen! {
     enum ScheduleCommandV2 for ScheduleCommand {

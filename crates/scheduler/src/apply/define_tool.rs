@@ -1,0 +1,42 @@
+//! `DefineTool` and `DeleteTool`: declare a tool, or withdraw a declaration that no graph uses.
+
+use std::sync::Arc;
+
+use antfarm_model::{EffectClass, Name, ToolLimits};
+
+use super::Answer;
+use super::step::Step;
+use crate::event::Event;
+use crate::outcome::{Refusal, Reply};
+use crate::tool::Tool;
+
+impl Step<'_> {
+    pub(super) fn define_tool(&mut self, Tool { manifest, disconnect_grace, limits }: &Tool) -> Reply {
+        let no = self.tool_no(&manifest.name);
+        let former_limits = self.set_limits(no, *limits);
+        let grace = disconnect_grace.filter(|_| manifest.effects == EffectClass::Guarded);
+        if let Some(record) = self.state.core.tools.get_mut(&no)
+            && (record.manifest.as_deref(), record.disconnect_grace, former_limits) != (Some(manifest), grace, *limits)
+        {
+            (record.manifest, record.disconnect_grace) = (Some(Arc::new(manifest.clone())), grace);
+            self.tell(Event::Tool { name: manifest.name.clone() });
+        }
+        Reply::Done
+    }
+
+    pub(super) fn delete_tool(&mut self, name: &Name) -> Answer {
+        self.state.manifest(name.as_str()).ok_or_else(|| Refusal::UnknownTool(name.clone()))?;
+        let known = self.state.index.tools.get(name).and_then(|no| Some((*no, self.state.core.tools.get_mut(no)?)));
+        let Some((no, record)) = known.filter(|(_, record)| record.manifest.is_some()) else {
+            return Ok(Reply::Done); // deleting the shell tool restores its default manifest, which it already has
+        };
+        if record.users > 0 {
+            return Err(Refusal::ToolInUse(name.clone()));
+        }
+        (record.manifest, record.disconnect_grace) = (None, None);
+        self.set_limits(no, ToolLimits::default());
+        self.drop_tool_without_reason(no);
+        self.tell(Event::Tool { name: name.clone() });
+        Ok(Reply::Done)
+    }
+}

@@ -1,0 +1,127 @@
+//! Keeps the commands and functions of releases 0.1.0 and 0.1.1 working.
+//!
+//! Format versions 1 and 2 have three commands for a tool, and mark a permanent failure in its message. They are upgraded
+//! when they are read or applied, and a current command is downgraded to the oldest one that can express it when it is stored.
+
+#![expect(deprecated, reason = "this module converts the deprecated commands")]
+
+use std::borrow::Cow;
+
+use antfarm_model::{
+    FeatureLevel, ForagerNo, Incarnation, Manifest, PERMANENT_FAILURE, ProtocolLevel, Span, ToolLimits,
+};
+use serde::{Deserialize, Serialize};
+
+use crate::codec::{self, CodecError};
+use crate::command::{AttemptOutcome, Command};
+use crate::entry::Entry;
+use crate::lease::LeaseCommand;
+use crate::state::State;
+use crate::tool::Tool;
+
+/// A manifest with limits, for [`Command::PutLimitedTool`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct LimitedTool {
+    /// The rest of the manifest.
+    pub manifest: Manifest,
+    /// Its disconnect grace.
+    pub grace: Option<Span>,
+    /// Its limits. They apply at once, also to graphs that are running.
+    pub limits: ToolLimits,
+}
+
+impl Command {
+    /// The current form of a released command; `None` if it is current already.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "no newer command has a released form to upgrade")]
+    pub(crate) fn upgraded(&self) -> Option<Self> {
+        let (manifest, disconnect_grace, limits) = match self {
+            Self::PutTool(manifest) => (manifest, None, ToolLimits::default()),
+            Self::PutLimitedTool(tool) => (&tool.manifest, tool.grace, tool.limits),
+            Self::Lease(LeaseCommand::PutToolWithGrace { manifest, grace }) => {
+                (manifest, Some(*grace), ToolLimits::default())
+            }
+            Self::End { forager, attempts, outcome } => {
+                return Some(Self::End { forager: *forager, attempts: *attempts, outcome: outcome.upgraded()? });
+            }
+            _ => return None,
+        };
+        Some(Self::define_tool(Tool { manifest: manifest.clone(), disconnect_grace, limits }))
+    }
+
+    /// The oldest form that expresses the command.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "the other commands have one form")]
+    pub(crate) fn downgraded(&self) -> Cow<'_, Self> {
+        Cow::Owned(match self {
+            Self::DefineTool(tool) => match Tool::clone(tool) {
+                Tool { manifest, disconnect_grace: grace, limits } if !limits.is_empty() => {
+                    Self::PutLimitedTool(Box::new(LimitedTool { manifest, grace, limits }))
+                }
+                Tool { manifest, disconnect_grace: Some(grace), limits: _ } => {
+                    Self::Lease(LeaseCommand::PutToolWithGrace { manifest, grace })
+                }
+                Tool { manifest, disconnect_grace: None, limits: _ } => Self::PutTool(manifest),
+            },
+            Self::End { forager, attempts, outcome: AttemptOutcome::FailedPermanently { kind, message } } => {
+                let outcome =
+                    AttemptOutcome::Failed { kind: *kind, message: format!("{PERMANENT_FAILURE}{message}").into() };
+                Self::End { forager: *forager, attempts: *attempts, outcome }
+            }
+            _ => return Cow::Borrowed(self),
+        })
+    }
+}
+
+impl AttemptOutcome {
+    /// The typed form of a failure whose message marks it as permanent, as in the forager protocol and the stored formats.
+    #[doc(hidden)]
+    pub fn upgraded(&self) -> Option<Self> {
+        let Self::Failed { kind, message } = self else { return None };
+        Some(Self::FailedPermanently { kind: *kind, message: message.strip_prefix(PERMANENT_FAILURE)?.into() })
+    }
+
+    /// Whether the program succeeded with unusable output, or the forager marked the failure as permanent.
+    pub fn is_permanent_failure(&self) -> bool {
+        self.upgraded().as_ref().unwrap_or(self).forbids_retry()
+    }
+}
+
+impl Entry {
+    /// Reads what [`Entry::encode`] wrote, with each command in the form of the release that introduced it.
+    pub fn decode(bytes: &[u8]) -> Result<Self, CodecError> {
+        codec::decode_entry(bytes)
+    }
+
+    pub(crate) fn upgraded(mut self) -> Self {
+        for command in &mut self.commands {
+            if let Some(current) = command.upgraded() {
+                *command = current;
+            }
+        }
+        self
+    }
+
+    pub(crate) fn downgraded(&self) -> Cow<'_, Self> {
+        let mut entry = Cow::Borrowed(self);
+        for (at, command) in self.commands.iter().enumerate() {
+            if let Cow::Owned(released) = command.downgraded() {
+                entry.to_mut().commands[at] = released;
+            }
+        }
+        entry
+    }
+}
+
+impl LeaseCommand {
+    /// A [`LeaseCommand::SetLevel`], whose released field has the type of the cluster's level.
+    #[doc(hidden)]
+    pub const fn set_protocol_level(forager: ForagerNo, incarnation: Incarnation, level: ProtocolLevel) -> Self {
+        Self::SetLevel { forager, incarnation, level: FeatureLevel(level.0) }
+    }
+}
+
+impl State {
+    /// The recorded protocol level of a forager.
+    pub fn forager_level(&self, forager: ForagerNo) -> FeatureLevel {
+        self.protocol_level(forager).map_or(FeatureLevel::V1, |level| FeatureLevel(level.0))
+    }
+}

@@ -1,0 +1,63 @@
+//! The commands of earlier releases mean what they meant, and the current ones are stored in their form.
+
+#![expect(deprecated, reason = "the released commands are the subject")]
+
+use antfarm_model::{CostClass, EffectClass, Elapsed, Epoch, FeatureLevel, Span, ToolLimits, WallTime};
+use antfarm_scheduler::{AttemptOutcome, Command, Entry, FailureKind, LeaseCommand, LimitedTool, Tool};
+
+use crate::farm::{Farm, manifest};
+
+fn entry(command: &Command) -> Entry {
+    Entry { epoch: Epoch(1), wall: WallTime(2), elapsed: Elapsed(3), commands: vec![command.clone()] }
+}
+
+fn assert_stored_alike(released: &Command, current: &Command) {
+    let bytes = entry(released).encode();
+    assert_eq!(entry(current).encode(), bytes);
+    assert_eq!(current.feature_level(), released.feature_level());
+    assert_eq!(Entry::read(&bytes), Ok(entry(current)));
+    assert_eq!(Entry::decode(&bytes), Ok(entry(released)));
+}
+
+#[test]
+fn a_tool_is_stored_as_the_oldest_command_that_expresses_it() {
+    let manifest = || manifest("t", CostClass::Io, EffectClass::Guarded);
+    let (grace, limits) = (Span(5), ToolLimits { max_concurrent: Some(2), rate: None });
+    let limited = |grace| Command::PutLimitedTool(Box::new(LimitedTool { manifest: manifest(), grace, limits }));
+    let cases = [
+        (Command::PutTool(manifest()), None, ToolLimits::default()),
+        (
+            Command::Lease(LeaseCommand::PutToolWithGrace { manifest: manifest(), grace }),
+            Some(grace),
+            ToolLimits::default(),
+        ),
+        (limited(None), None, limits),
+        (limited(Some(grace)), Some(grace), limits),
+    ];
+    for (released, disconnect_grace, limits) in cases {
+        assert_stored_alike(&released, &Command::define_tool(Tool { manifest: manifest(), disconnect_grace, limits }));
+        let mut farm = Farm::new();
+        farm.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V2 }, released]);
+        assert_eq!((farm.state.tool_grace("t"), farm.state.tool_limits("t")), (disconnect_grace, limits));
+    }
+}
+
+#[test]
+fn a_permanent_failure_is_stored_with_a_mark_in_its_message() {
+    let mut farm = Farm::new();
+    farm.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V2 }]);
+    let forager = farm.forager("f", 1, &["noop"]);
+    farm.submit("{id: g, nodes: {a: {tool: noop, retries: 2}}}").expect("accepted");
+    farm.work();
+    let attempt = farm.open(forager)[0];
+    let end = |outcome| Command::End { forager, attempts: attempt.into(), outcome };
+    let (kind, message) = (FailureKind::Exit, "é".repeat(Command::MAX_MESSAGE_BYTES / 2));
+    let marked = format!("permanent failure: {message}");
+    let current = end(AttemptOutcome::FailedPermanently { kind, message: message.into() });
+    assert_stored_alike(&end(AttemptOutcome::Failed { kind, message: marked.as_str().into() }), &current);
+
+    farm.one(current).expect("the attempt is open");
+    let truncated: String = marked.chars().take(Command::MAX_MESSAGE_BYTES / 4).collect();
+    assert_eq!(farm.instance(attempt.instance).closed[0].message.as_deref(), Some(truncated.as_str()));
+    assert!(farm.instance(attempt.instance).state.is_final());
+}

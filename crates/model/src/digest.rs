@@ -1,19 +1,26 @@
 //! The digest that decides whether two submissions are the same graph.
 
+use std::collections::BTreeMap;
+
 use sha2::{Digest, Sha256};
 
 use crate::{
-    Constraints, Control, Dependency, ForEach, Graph, Node, OnDeadline, OnFailure, Placeholder, Variable, Workflow,
+    Constraints, Control, Dependency, ForEach, GraphDefinition, NodeDefinition, NodeNo, OnDeadline, OnFailure,
+    Placeholder, Variable,
 };
 
-impl Graph {
+impl GraphDefinition {
     /// SHA-256 of the compiled graph. Documents that differ only in format, whitespace or defaults have equal digests.
     ///
     /// The encoding must not change: digests are stored and compared between versions. Every part is length-prefixed or
     /// has a fixed length, so no two graphs have the same encoding.
     pub fn digest(&self) -> [u8; 32] {
-        // A new field must leave the digest unchanged while it has its default value.
-        let Self { id, on_failure, on_deadline, nodes } = self;
+        self.digest_with(&self.controls(), &self.constraints())
+    }
+
+    /// The digest of the fields that every release has. A newer field is added on top, unless it has its default value.
+    fn plain_digest(&self) -> [u8; 32] {
+        let Self { id, on_failure, on_deadline, max_parallel: _, nodes } = self;
         let mut form = Form(Sha256::new_with_prefix(b"antfarm graph 1\n"));
         form.text(id.as_str());
         form.number(match on_failure {
@@ -31,17 +38,14 @@ impl Graph {
         }
         form.0.finalize().into()
     }
-}
 
-impl Workflow {
-    /// Like [`Graph::digest`], and equal to it if there are no controls and no constraints.
-    pub fn digest(&self) -> [u8; 32] {
-        let Constraints { max_parallel, requires } = &self.constraints;
-        if self.constraints.is_empty() {
-            return self.digest_without_constraints();
+    pub(crate) fn digest_with(&self, controls: &BTreeMap<NodeNo, Control>, constraints: &Constraints) -> [u8; 32] {
+        let (Constraints { max_parallel, requires }, inner) = (constraints, self.digest_with_controls(controls));
+        if constraints.is_empty() {
+            return inner;
         }
         let mut form = Form(Sha256::new_with_prefix(b"antfarm graph 3\n"));
-        form.0.update(self.digest_without_constraints());
+        form.0.update(inner);
         form.optional(max_parallel.map(u64::from), Form::number);
         form.number(requires.len() as u64);
         for (node, labels) in requires {
@@ -55,13 +59,12 @@ impl Workflow {
         form.0.finalize().into()
     }
 
-    fn digest_without_constraints(&self) -> [u8; 32] {
-        let Self { graph, controls, constraints: _ } = self;
+    fn digest_with_controls(&self, controls: &BTreeMap<NodeNo, Control>) -> [u8; 32] {
         if controls.is_empty() {
-            return graph.digest();
+            return self.plain_digest();
         }
         let mut form = Form(Sha256::new_with_prefix(b"antfarm graph 2\n"));
-        form.0.update(graph.digest());
+        form.0.update(self.plain_digest());
         form.number(controls.len() as u64);
         for (node, control) in controls {
             form.number(u64::from(node.0));
@@ -74,8 +77,25 @@ impl Workflow {
 struct Form(Sha256);
 
 impl Form {
-    fn node(&mut self, node: &Node) {
-        let Node { id, tool, args, after, deadline, not_before, timeout, retries, pin, array } = node;
+    fn node(&mut self, node: &NodeDefinition) {
+        let NodeDefinition {
+            id,
+            tool,
+            args,
+            after,
+            deadline,
+            not_before,
+            timeout,
+            retries,
+            pin,
+            array,
+            placeholders: _,
+            when: _,
+            relative_deadline: _,
+            relative_not_before: _,
+            requires: _,
+            for_each: _,
+        } = node;
         self.text(id.as_str());
         self.text(tool.as_str());
         self.text(&args.json);

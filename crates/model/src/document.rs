@@ -10,6 +10,7 @@
 //! values and depth before it allocates.
 
 mod bounds;
+mod compat;
 mod duplicates;
 mod expansion;
 mod faults;
@@ -37,13 +38,13 @@ mod yaml_merge;
 mod yaml_scalar;
 
 pub use bounds::{MAX_DEPTH, VALUES_PER_NODE, may_expand};
+pub use compat::{graph, graph_from_tree, graph_with, graph_with_id, parse_ndjson_graph};
 pub use faults::MAX_FAULTS;
-pub use graph::{MAX_RETRIES, expand, graph, graph_from_tree, graph_with, graph_with_id, parse_ndjson_graph};
+pub use graph::{MAX_RETRIES, expand, read_graph};
 pub use json_string::json_string;
 pub use manifest::{BackoffDocument, ManifestDocument, disconnect_grace};
 pub use options::{Format, ReadOptions};
 pub use read::parse;
-pub(crate) use schedule::run_graph;
 pub use schedule_file::{NextTime, ScheduleFile};
 pub use suggestion::ending as did_you_mean;
 pub use tool_limits::{MAX_LIMIT, tool_limits};

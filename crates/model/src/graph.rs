@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Name, NodeNo, Span, WallTime};
+use crate::{ForEach, Labels, Name, NodeNo, Placeholder, Span, WallTime, When};
 
 /// What a failed node does to the rest of its graph.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -31,47 +31,91 @@ pub enum OnDeadline {
 }
 
 /// A checked task graph. The order of `nodes` is the submission order; a [`NodeNo`] is a position in it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Graph {
+///
+/// This is Antfarm's own record, which gains fields between releases. [`Workflow`](crate::Workflow) is the stable form.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[doc(hidden)]
+pub struct GraphDefinition {
     /// The name, which is also the submission's idempotency key.
     pub id: Name,
     /// What a failed node does to the rest.
     pub on_failure: OnFailure,
     /// What an expired node does to the rest.
     pub on_deadline: OnDeadline,
+    /// The most attempts of the graph that are open at one time; at least 1.
+    pub max_parallel: Option<u32>,
     /// At least one node; no cycle among their dependencies.
-    pub nodes: Vec<Node>,
+    pub nodes: Vec<NodeDefinition>,
 }
 
 /// A vertex: one call of a tool, or an array of them.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Node {
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[doc(hidden)]
+pub struct NodeDefinition {
     /// The name, unique in its graph.
     pub id: Name,
     /// The tool that it calls.
     pub tool: Name,
     /// The tool's arguments.
     pub args: Args,
+    /// The values that the scheduler puts into the arguments, sorted by offset.
+    pub placeholders: Vec<Placeholder>,
     /// Nodes that must have succeeded before, without duplicates; those of `args.references` are not repeated here.
     pub after: Vec<Dependency>,
+    /// The condition on the nodes before it.
+    pub when: When,
     /// After this moment the node expires.
     pub deadline: Option<WallTime>,
+    /// The deadline, counted from the submission or the latest retry.
+    pub relative_deadline: Option<Span>,
     /// Before this moment the node is not ready.
     pub not_before: Option<WallTime>,
+    /// The earliest start, counted from the submission.
+    pub relative_not_before: Option<Span>,
     /// The time limit of an attempt. `None` uses the manifest's.
     pub timeout: Option<Span>,
     /// The number of retries after the first attempt. `None` uses the manifest's.
     pub retries: Option<u32>,
     /// The only forager that may run it.
     pub pin: Option<Name>,
+    /// The labels that a forager needs to run it; never empty.
+    pub requires: Option<Arc<Labels>>,
     /// The number of instances, at least 1, if the node is an array.
     pub array: Option<u32>,
+    /// The list that has an instance for each item.
+    pub for_each: Option<Box<ForEach>>,
 }
 
-impl Node {
+impl NodeDefinition {
+    /// A node with the default for every other field.
+    pub fn new(id: Name, tool: Name, args: Args) -> Self {
+        Self {
+            id,
+            tool,
+            args,
+            placeholders: Vec::new(),
+            after: Vec::new(),
+            when: When::Success,
+            deadline: None,
+            relative_deadline: None,
+            not_before: None,
+            relative_not_before: None,
+            timeout: None,
+            retries: None,
+            pin: None,
+            requires: None,
+            array: None,
+            for_each: None,
+        }
+    }
+
     /// The number of instances: 1, unless the node is an array.
     pub fn instances(&self) -> u32 {
         self.array.unwrap_or(1)
+    }
+
+    pub(crate) fn dependencies(&self) -> impl Iterator<Item = Dependency> {
+        self.after.iter().copied().chain(self.args.references.iter().map(|reference| reference.of))
     }
 }
 

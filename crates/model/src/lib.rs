@@ -3,7 +3,8 @@
 //! The crate is pure: it uses no clock, socket, disk, thread or random number. External input is parsed into one of
 //! these types, or into a list of [`Fault`]s that locates every error by its path.
 
-mod constraints;
+mod compat;
+mod control;
 mod digest;
 pub mod document;
 mod drill_id;
@@ -16,6 +17,7 @@ mod graph;
 mod ids;
 mod instance_name;
 mod item_digest;
+mod labels;
 mod limits;
 mod manifest;
 pub mod pointer;
@@ -31,17 +33,18 @@ mod time;
 mod token;
 mod tool_limits;
 mod warnings;
-mod workflow;
 
-pub use constraints::{Constraints, Labels, MAX_LABEL_BYTES, MAX_LABELS, label_bytes, labels_fit};
+pub use compat::{Constraints, Graph, Node, Workflow};
+pub use control::{Control, ForEach, Placeholder, Variable, When};
 pub use drill_id::{DrillId, InvalidDrillId};
 pub use duration::InvalidSpan;
 pub use fault::Fault;
 pub use feature_level::FeatureLevel;
-pub use graph::{Args, Dependency, Graph, Node, OnDeadline, OnFailure, Reference};
+pub use graph::{Args, Dependency, GraphDefinition, NodeDefinition, OnDeadline, OnFailure, Reference};
 pub use ids::{Epoch, Fence, ForagerNo, GraphNo, Incarnation, InvalidName, LogIndex, MemberId, Name, NodeNo, ToolNo};
 pub use instance_name::{InstanceName, InvalidInstanceName};
 pub use item_digest::item_digest;
+pub use labels::{Labels, MAX_LABEL_BYTES, MAX_LABELS, label_bytes, labels_fit};
 pub use limits::Limits;
 pub use manifest::{Backoff, CostClass, EffectClass, Manifest};
 pub use policies::{Order, Placement};
@@ -57,4 +60,3 @@ pub use soundness::Unsound;
 pub use time::{Elapsed, Span, WallTime};
 pub use token::{InvalidTokenHash, TokenHash, TokenRole, TokenSecret};
 pub use tool_limits::{Rate, ToolLimits};
-pub use workflow::{Control, ForEach, Placeholder, Variable, When, Workflow};

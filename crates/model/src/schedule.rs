@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use jiff::tz::Offset;
 use serde::{Deserialize, Serialize};
 
-use crate::{Fault, Limits, Name, Span, WallTime, Workflow, document};
+use crate::{Name, Span, WallTime};
 
 /// A graph that the cluster submits at fixed times.
 ///
@@ -90,16 +90,6 @@ impl Schedule {
     /// The id of the graph that was triggered at `at`, such as `nightly-manual-20261201T093012.345Z`.
     pub fn manual_run_id(&self, at: WallTime) -> Name {
         self.id_with("manual-", at)
-    }
-
-    /// The graph of one run, with the id [`Self::run_id`] and values for [`Self::TIME_PARAMS`].
-    pub fn workflow(&self, time: ScheduledTime, limits: &Limits) -> Result<Workflow, Vec<Fault>> {
-        document::run_graph(self, self.run_id(time.at), time, limits)
-    }
-
-    /// Like [`Self::workflow`], with the id [`Self::manual_run_id`].
-    pub fn manual_workflow(&self, time: ScheduledTime, limits: &Limits) -> Result<Workflow, Vec<Fault>> {
-        document::run_graph(self, self.manual_run_id(time.at), time, limits)
     }
 
     fn id_with(&self, infix: &str, at: WallTime) -> Name {

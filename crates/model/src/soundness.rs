@@ -1,15 +1,15 @@
 //! Checks the invariants of a compiled graph, such as one that was decoded from stored bytes.
 
-use crate::{Dependency, Graph, Node, NodeNo, Reference};
+use crate::{Dependency, ForEach, GraphDefinition, NodeDefinition, NodeNo, Reference, Variable, labels_fit};
 
-/// Why a [`Graph`] must not be used: it was not made by this library, or its bytes are damaged.
+/// Why a graph must not be used: it was not made by this library, or its bytes are damaged.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Unsound {
     /// There is no node, or a node without an instance.
     #[error("the graph, or one of its nodes, is empty")]
     Empty,
     /// There are more instances than can be numbered.
-    #[error("the graph has more than {} instances", Graph::MAX_INSTANCES)]
+    #[error("the graph has more than {} instances", GraphDefinition::MAX_INSTANCES)]
     TooManyInstances,
     /// A node depends on a node or instance that does not exist.
     #[error("node {0} depends on a node that does not exist")]
@@ -22,13 +22,14 @@ pub enum Unsound {
     Cycle,
 }
 
-impl Graph {
+impl GraphDefinition {
     /// The hard limit on a graph's instances, regardless of configuration.
     pub const MAX_INSTANCES: u32 = 1 << 28;
 
     /// Checks the invariants that users of a graph rely on. Every parsed graph passes. O(n) in nodes and dependencies.
     pub fn check_sound(&self) -> Result<(), Unsound> {
-        if self.nodes.is_empty() || self.nodes.iter().any(|node| node.instances() == 0) {
+        if self.nodes.is_empty() || self.max_parallel == Some(0) || self.nodes.iter().any(|node| node.instances() == 0)
+        {
             return Err(Unsound::Empty);
         }
         let instances: u64 = self.nodes.iter().map(|node| u64::from(node.instances())).sum();
@@ -36,10 +37,11 @@ impl Graph {
             return Err(Unsound::TooManyInstances);
         }
         for (no, node) in (0..).map(NodeNo).zip(&self.nodes) {
-            if node.dependencies().any(|of| !self.has(of)) {
+            let has_bad_labels = node.requires.as_ref().is_some_and(|labels| labels.is_empty() || !labels_fit(labels));
+            if node.dependencies().any(|of| !self.has(of)) || !list_fits(node) || has_bad_labels {
                 return Err(Unsound::Dependency(no));
             }
-            if !places_exist(node) {
+            if !places_exist(node) || !placeholders_fit(node) {
                 return Err(Unsound::Reference(no));
             }
         }
@@ -76,14 +78,8 @@ impl Graph {
     }
 }
 
-impl Node {
-    pub(crate) fn dependencies(&self) -> impl Iterator<Item = Dependency> {
-        self.after.iter().copied().chain(self.args.references.iter().map(|reference| reference.of))
-    }
-}
-
 /// Whether the references are in order and each points to its own placeholder.
-fn places_exist(node: &Node) -> bool {
+fn places_exist(node: &NodeDefinition) -> bool {
     let mut end = 0;
     node.args.references.iter().all(|reference| {
         let at = reference.at as usize;
@@ -93,10 +89,27 @@ fn places_exist(node: &Node) -> bool {
     })
 }
 
+fn list_fits(node: &NodeDefinition) -> bool {
+    match node.for_each.as_deref() {
+        Some(ForEach::List(items)) => node.array.unwrap_or(0) as usize == items.len(),
+        Some(ForEach::Result { of, .. }) => node.array.is_none() && node.dependencies().any(|one| one == *of),
+        None => node.placeholders.iter().all(|one| one.variable != Variable::Item),
+    }
+}
+
+/// Whether each placeholder has a `null` of its own, in order.
+fn placeholders_fit(node: &NodeDefinition) -> bool {
+    let is_free = |at: u32| {
+        node.args.json.get(at as usize..).is_some_and(|rest| rest.starts_with(Reference::PLACEHOLDER))
+            && node.args.references.binary_search_by_key(&at, |reference| reference.at).is_err()
+    };
+    node.placeholders.is_sorted_by(|one, next| one.at < next.at) && node.placeholders.iter().all(|one| is_free(one.at))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Limits, document};
+    use crate::{Graph, Limits, Node, document};
 
     fn graph() -> Graph {
         let text = r#"{"id": "g", "nodes": {"a": {"tool": "t", "array": {"count": 2}},

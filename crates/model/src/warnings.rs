@@ -1,24 +1,30 @@
 //! Warnings about a valid graph: deadlines that its own timeouts could make it miss.
 
-use crate::{Fault, Graph, Node, Span, WallTime};
+use crate::{Fault, GraphDefinition, NodeDefinition, Span, WallTime};
 
-impl Graph {
+impl GraphDefinition {
     /// The most warnings that are reported for one graph.
     pub const MAX_WARNINGS: usize = 20;
 
-    /// Returns up to [`Graph::MAX_WARNINGS`] deadlines that the graph misses if every attempt uses its whole timeout
+    /// Returns up to [`Self::MAX_WARNINGS`] deadlines that the graph misses if every attempt uses its whole timeout
     /// and none is retried. A node without its own timeout takes no time, and a node with a deadline ends by then.
     /// O(nodes and dependencies).
     pub fn warnings(&self, now: WallTime) -> Vec<Fault> {
-        if self.nodes.iter().all(|node| node.deadline.is_none()) {
+        if self.nodes.iter().all(|node| node.deadline_from(now).is_none()) {
             return Vec::new();
         }
         let latest = LatestEnds::of(&self.nodes, now);
-        let warning = |(place, node): (usize, &Node)| {
-            let message = latest.warning(place, node, node.deadline?, now)?;
+        let warning = |(place, node): (usize, &NodeDefinition)| {
+            let message = latest.warning(place, node, node.deadline_from(now)?, now)?;
             Some(Fault { path: format!("nodes.{}.deadline", node.id), position: None, message })
         };
         self.nodes.iter().enumerate().filter_map(warning).take(Self::MAX_WARNINGS).collect()
+    }
+}
+
+impl NodeDefinition {
+    fn deadline_from(&self, submitted_at: WallTime) -> Option<WallTime> {
+        self.relative_deadline.map(|span| submitted_at.plus(span)).or(self.deadline)
     }
 }
 
@@ -27,7 +33,7 @@ struct LatestEnds(Vec<Option<WallTime>>);
 
 impl LatestEnds {
     /// Computes them by depth-first search with an explicit stack.
-    fn of(nodes: &[Node], now: WallTime) -> Self {
+    fn of(nodes: &[NodeDefinition], now: WallTime) -> Self {
         let mut latest = Self(vec![None; nodes.len()]);
         let mut entered = vec![false; nodes.len()];
         let mut path = Vec::new();
@@ -45,7 +51,7 @@ impl LatestEnds {
                     path.pop();
                     let node = &nodes[place];
                     let end = latest.start(node, now).plus(node.timeout.unwrap_or_default());
-                    latest.0[place] = Some(node.deadline.map_or(end, |deadline| end.min(deadline.max(now))));
+                    latest.0[place] = Some(node.deadline_from(now).map_or(end, |deadline| end.min(deadline.max(now))));
                 }
             }
         }
@@ -53,12 +59,12 @@ impl LatestEnds {
     }
 
     /// The worst-case start time of a node: after its dependencies and its `not_before`.
-    fn start(&self, node: &Node, now: WallTime) -> WallTime {
+    fn start(&self, node: &NodeDefinition, now: WallTime) -> WallTime {
         let ended = dependencies(node).filter_map(|dependency| self.0[dependency]);
-        ended.chain(node.not_before).fold(now, WallTime::max)
+        ended.chain(node.relative_not_before.map(|span| now.plus(span)).or(node.not_before)).fold(now, WallTime::max)
     }
 
-    fn warning(&self, place: usize, node: &Node, deadline: WallTime, now: WallTime) -> Option<String> {
+    fn warning(&self, place: usize, node: &NodeDefinition, deadline: WallTime, now: WallTime) -> Option<String> {
         assert!(self.0[place].is_some(), "every node was reached");
         if deadline <= now {
             return Some(format!("{deadline} has passed: the node expires at once, and never runs"));
@@ -76,7 +82,7 @@ impl LatestEnds {
     }
 }
 
-fn dependencies(node: &Node) -> impl Iterator<Item = usize> {
+fn dependencies(node: &NodeDefinition) -> impl Iterator<Item = usize> {
     let references = node.args.references.iter().map(|reference| reference.of);
     references.chain(node.after.iter().copied()).map(|dependency| dependency.node.0 as usize)
 }

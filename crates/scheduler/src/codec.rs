@@ -19,21 +19,25 @@ mod v1;
 mod v2;
 mod v3;
 
-use antfarm_model::{FeatureLevel, Graph, Workflow};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use antfarm_model::{Constraints, Control, FeatureLevel, GraphDefinition, NodeNo};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::command::Command;
+use crate::command::{Command, GraphSource};
 use crate::entry::Entry;
 use crate::gate::Gate;
 use crate::graph_record::NodeProgress;
 use crate::instance::Instance;
+use crate::outcome::Refusal;
 use crate::snapshot::Record;
 use frozen::{Frozen, FrozenSlice};
 use v1::entry::{CommandV1, EntryV1};
 use v1::graph::GraphV1;
 use v1::snapshot::{InstanceV1, NodeProgressV1, RecordV1};
-use v2::workflow::{GateV2, WorkflowV2};
+use v2::workflow::{ConstraintsV2, ControlsV2, GateV2, WorkflowV2};
 use v2::{CommandV2, EntryV2, RecordV2};
 use v3::instance::InstanceV3;
 use v3::{EntryV3, RecordV3};
@@ -132,24 +136,42 @@ pub(crate) fn decode_entry(bytes: &[u8]) -> Result<Entry, CodecError> {
     }
 }
 
-pub(crate) fn encode_graph(graph: &Graph) -> Vec<u8> {
-    encode(Kind::Graph, 1, &GraphV1::borrowed(graph))
-}
-
-pub(crate) fn encode_workflow(workflow: &Workflow) -> Vec<u8> {
-    if workflow.controls.is_empty() && workflow.constraints.is_empty() {
-        encode_graph(&workflow.graph)
+/// `controls` and `constraints` are the graph's, which version 2 stores after its nodes.
+pub(crate) fn encode_graph(
+    graph: &GraphDefinition,
+    controls: &BTreeMap<NodeNo, Control>,
+    constraints: &Constraints,
+) -> Vec<u8> {
+    let plain = GraphV1::borrowed(graph);
+    if controls.is_empty() && constraints.is_empty() {
+        encode(Kind::Graph, 1, &plain)
     } else {
-        encode(Kind::Graph, 2, &WorkflowV2::borrowed(workflow))
+        encode(Kind::Graph, 2, &(plain, ControlsV2::freeze(controls), ConstraintsV2::freeze(constraints)))
     }
 }
 
-pub(crate) fn decode_graph(bytes: &[u8]) -> Result<Workflow, CodecError> {
-    let blob = Blob::parse(Kind::Graph, bytes)?;
-    match blob.version {
-        1 => blob.decode().map(GraphV1::thaw).map(Workflow::from),
-        2 => blob.decode().map(WorkflowV2::thaw),
+/// Decodes a graph, which may still be unsound.
+pub(crate) fn decode_graph(bytes: &[u8]) -> Result<GraphDefinition, Refusal> {
+    let decode = |blob: Blob<'_>| match blob.version {
+        1 => blob.decode::<GraphV1>().map(|graph| Ok(graph.thaw())),
+        2 => blob
+            .decode()
+            .map(|(graph, controls, constraints): WorkflowV2| graph.thaw().with(controls.thaw(), constraints.thaw())),
         found => Err(CodecError::UnknownVersion { found, known: GraphFormat::LATEST.0 }),
+    };
+    Blob::parse(Kind::Graph, bytes).and_then(decode).map_err(Refusal::BadGraph)?.map_err(Refusal::UnsoundGraph)
+}
+
+impl GraphSource {
+    /// Encodes a graph for [`GraphSource::Inline`] or for an upload, in the oldest format that can express it.
+    #[doc(hidden)]
+    pub fn encode_graph(graph: &GraphDefinition) -> Vec<u8> {
+        encode_graph(graph, &graph.controls(), &graph.constraints())
+    }
+
+    /// The digest of the graph that `parts` encode, if they encode one.
+    pub fn digest(parts: &[Arc<[u8]>]) -> Option<[u8; 32]> {
+        decode_graph(&parts.concat()).ok().map(|graph| graph.digest())
     }
 }
 

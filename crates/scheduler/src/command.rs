@@ -2,13 +2,10 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{
-    CostClass, FeatureLevel, Fence, ForagerNo, Graph, GraphNo, Incarnation, Manifest, Name, Span, Workflow,
-};
+use antfarm_model::{CostClass, FeatureLevel, Fence, ForagerNo, GraphNo, Incarnation, Manifest, Name, Span};
 use serde::{Deserialize, Serialize};
 
 use crate::access::AccessCommand;
-use crate::codec::{self, CodecError};
 use crate::drill::DrillCommand;
 use crate::instances::{AttemptId, Attempts, InstanceId, Instances};
 use crate::lease::LeaseCommand;
@@ -223,22 +220,6 @@ pub enum GraphSource {
         /// How many parts it must have.
         parts: u32,
     },
-}
-
-impl GraphSource {
-    /// Encodes a graph for [`GraphSource::Inline`] or for an upload.
-    pub fn encode(graph: &Graph) -> Vec<u8> {
-        codec::encode_graph(graph)
-    }
-
-    /// Like [`encode`](Self::encode). If a node has a control, the bytes need feature level 2.
-    pub fn encode_workflow(workflow: &Workflow) -> Vec<u8> {
-        codec::encode_workflow(workflow)
-    }
-
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Workflow, CodecError> {
-        codec::decode_graph(bytes)
-    }
 }
 
 /// An operator's decision about an instance whose outcome is unknown.

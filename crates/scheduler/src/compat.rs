@@ -8,12 +8,12 @@
 use std::borrow::Cow;
 
 use antfarm_model::{
-    FeatureLevel, ForagerNo, Incarnation, Manifest, PERMANENT_FAILURE, ProtocolLevel, Span, ToolLimits,
+    FeatureLevel, ForagerNo, Graph, Incarnation, Manifest, PERMANENT_FAILURE, ProtocolLevel, Span, ToolLimits, Workflow,
 };
 use serde::{Deserialize, Serialize};
 
 use crate::codec::{self, CodecError};
-use crate::command::{AttemptOutcome, Command};
+use crate::command::{AttemptOutcome, Command, GraphSource};
 use crate::entry::Entry;
 use crate::lease::LeaseCommand;
 use crate::state::State;
@@ -82,6 +82,18 @@ impl AttemptOutcome {
     /// Whether the program succeeded with unusable output, or the forager marked the failure as permanent.
     pub fn is_permanent_failure(&self) -> bool {
         self.upgraded().as_ref().unwrap_or(self).forbids_retry()
+    }
+}
+
+impl GraphSource {
+    /// Encodes a graph for [`GraphSource::Inline`] or for an upload.
+    pub fn encode(graph: &Graph) -> Vec<u8> {
+        Self::encode_graph(&graph.clone().into())
+    }
+
+    /// Like [`encode`](Self::encode). If a node has a control, the bytes need feature level 2.
+    pub fn encode_workflow(Workflow { graph, controls, constraints }: &Workflow) -> Vec<u8> {
+        codec::encode_graph(&graph.clone().into(), controls, constraints)
     }
 }
 

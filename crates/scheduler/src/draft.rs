@@ -6,10 +6,10 @@
 use std::mem::take;
 use std::sync::Arc;
 
-use antfarm_model::{NodeNo, Workflow};
+use antfarm_model::{GraphDefinition, NodeNo};
 
 use crate::chunked::Chunked;
-use crate::command::GraphSource;
+use crate::codec;
 use crate::garbage::Garbage;
 use crate::gate::Gate;
 use crate::graph_record::{Counts, NodeProgress};
@@ -86,12 +86,12 @@ impl Drafts {
 impl Content {
     fn read(bytes: &[u8]) -> Result<Self, Refusal> {
         // A replica stops before it gets here with an unknown version: see `Entry::check_supported`.
-        let graph = GraphSource::decode(bytes).map_err(Refusal::BadGraph)?;
+        let graph = codec::decode_graph(bytes)?;
         graph.check_sound().map_err(Refusal::UnsoundGraph)?;
         Ok(Self::of(graph))
     }
 
-    fn of(graph: Workflow) -> Self {
+    fn of(graph: GraphDefinition) -> Self {
         let digest = graph.digest();
         let outline = Outline::new(graph);
         let shape = outline.shape();

@@ -12,24 +12,23 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use antfarm_model::{
-    Backoff, Control, CostClass, EffectClass, Labels, Manifest, Name, NodeNo, OnDeadline, OnFailure, Span, ToolNo,
-    WallTime, When, Workflow, label_bytes,
+    Backoff, Control, CostClass, EffectClass, GraphDefinition, Labels, Manifest, Name, NodeNo, OnDeadline, OnFailure,
+    Span, ToolNo, WallTime, When, label_bytes,
 };
 use serde::{Deserialize, Serialize};
-
-pub(crate) use kind::Anchor;
-pub(crate) use lookups::Scheduled;
-pub(crate) use outline::{Outline, QueueKey};
-pub(crate) use packed::Successor;
-pub use spec::NodeSpec;
 
 use crate::instances::Instances;
 use crate::memo::Memo;
 use crate::memory::of_text;
 use crate::rows::{Rows, Texts};
+pub(crate) use kind::Anchor;
 use kind::Kind;
 use lookups::Lookups;
+pub(crate) use lookups::Scheduled;
+pub(crate) use outline::{Outline, QueueKey};
+pub(crate) use packed::Successor;
 use packed::{PackedDependency, PackedReference, Which};
+pub use spec::NodeSpec;
 
 /// A tool's settings, copied at submission so that later changes to the manifest do not affect the graph.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -108,7 +107,10 @@ impl Shape {
     ///
     /// # Errors
     /// The sorted names of the tools for which `tool` returns `None`.
-    pub(crate) fn new(graph: impl Into<Workflow>, tool: impl Fn(&str) -> Option<ToolUse>) -> Result<Self, Vec<Name>> {
+    pub(crate) fn new(
+        graph: impl Into<GraphDefinition>,
+        tool: impl Fn(&str) -> Option<ToolUse>,
+    ) -> Result<Self, Vec<Name>> {
         Outline::new(graph.into()).using(tool)
     }
 

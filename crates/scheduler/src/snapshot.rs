@@ -9,7 +9,9 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use antfarm_model::{Elapsed, FeatureLevel, ForagerNo, GraphNo, Manifest, MemberId, Name, Node, ToolNo, WallTime};
+use antfarm_model::{
+    Elapsed, FeatureLevel, ForagerNo, GraphNo, Manifest, MemberId, Name, NodeDefinition, ToolNo, WallTime,
+};
 use antfarm_planted::{Bug, planted};
 
 use crate::backlog::BacklogRecord;
@@ -89,7 +91,7 @@ pub(crate) enum Record {
         until: Elapsed,
     },
     Graph(GraphHead),
-    Nodes(Vec<Node>),
+    Nodes(Vec<NodeDefinition>),
     Progress(Vec<NodeProgress>),
     Instances(Vec<Instance>),
     GraphEnd,

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use antfarm_model::document::{self, Key, ReadOptions, ScheduleFile, Tree, Value};
-use antfarm_model::{Fault, Limits, Manifest, WallTime, Workflow};
+use antfarm_model::{Fault, GraphDefinition, Limits, Manifest, WallTime};
 use clap::Args;
 use serde_json::json;
 
@@ -88,11 +88,11 @@ struct ValidGraph {
 }
 
 impl ValidGraph {
-    fn of(workflow: &Workflow, now: WallTime) -> Self {
+    fn of(graph: &GraphDefinition, now: WallTime) -> Self {
         Self {
-            nodes: workflow.graph.nodes.len(),
-            instances: workflow.graph.nodes.iter().map(|node| u64::from(node.instances())).sum(),
-            warnings: workflow.warnings(now),
+            nodes: graph.nodes.len(),
+            instances: graph.nodes.iter().map(|node| u64::from(node.instances())).sum(),
+            warnings: graph.warnings(now),
         }
     }
 }
@@ -109,13 +109,13 @@ fn check(
     now: WallTime,
 ) -> Result<ValidGraph, Vec<Fault>> {
     let limits = Limits::default();
-    let compiled = document::graph_with(bytes, &limits, options);
+    let compiled = document::read_graph(bytes, &limits, options);
     let unknown = match (known_tools, document::expand(bytes, &limits, options)) {
         (Some(known), Ok(tree)) => unknown_tools(&tree, known),
         _ => Vec::new(),
     };
     match compiled {
-        Ok(workflow) if unknown.is_empty() => Ok(ValidGraph::of(&workflow, now)),
+        Ok(graph) if unknown.is_empty() => Ok(ValidGraph::of(&graph, now)),
         compiled => {
             let mut faults: Vec<Fault> = compiled.err().into_iter().flatten().chain(unknown).collect();
             faults.sort_by_key(|fault| fault.position.unwrap_or((u32::MAX, u32::MAX)));
@@ -132,7 +132,7 @@ fn check_schedule(
 ) -> Result<(serde_json::Value, String), Vec<FileFault>> {
     let (file, now) = (source.parse()?, now());
     let unknown = file.graph().zip(known_tools).map(|(graph, known)| unknown_tools(graph, known)).unwrap_or_default();
-    let (schedule, workflow) = match source.check(now) {
+    let (schedule, graph) = match source.check(now) {
         Ok(checked) if unknown.is_empty() => checked,
         checked => {
             let unknown = unknown.into_iter().map(|fault| source.in_file(ScheduleFile::in_graph(fault)));
@@ -141,7 +141,7 @@ fn check_schedule(
     };
     let calendar = antfarm_calendar::Calendar::of(&schedule).expect("the schedule was checked");
     let times: Vec<_> = calendar.times_after(now).take(5).collect();
-    let sound = ValidGraph::of(&workflow, times.first().map_or(now, |time| time.at));
+    let sound = ValidGraph::of(&graph, times.first().map_or(now, |time| time.at));
     for warning in &sound.warnings {
         console.notice(&format!("antfarm: warning: {}: {warning}", source.name()));
     }

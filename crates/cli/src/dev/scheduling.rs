@@ -76,14 +76,14 @@ impl Label {
 
 /// Refuses a graph with a node that would wait forever because no forager has its labels.
 pub(super) fn check_requires(Scheduling { labels, .. }: &Scheduling, submission: &Submission) -> anyhow::Result<()> {
-    for (node, requires) in &submission.constraints.requires {
+    for (node, requires) in submission.graph.nodes.iter().filter_map(|node| Some((&node.id, node.requires.as_ref()?))) {
         let meets = |labels: &Labels| requires.iter().all(|(name, value)| labels.get(name) == Some(value));
         if !labels.is_empty() && !labels.iter().any(meets) {
             let options: Vec<_> = requires.iter().map(|(name, value)| format!("--label {name}={value}")).collect();
             return Err(Stop::usage(format!(
                 "{}: no forager has the labels that the node {} requires; add {}",
                 submission.file,
-                submission.graph.nodes[node.0 as usize].id,
+                node,
                 options.join(" ")
             )));
         }

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use antfarm_client::{Client, Submitted};
 use antfarm_model::document::{self, ReadOptions, ScheduleFile};
-use antfarm_model::{Constraints, Fault, Graph, Limits, Name, Workflow};
+use antfarm_model::{Fault, GraphDefinition, Limits, Name};
 use clap::ValueEnum;
 
 use crate::exit::Stop;
@@ -39,9 +39,7 @@ pub(crate) enum Format {
 /// A graph that is ready to be submitted.
 pub(crate) struct Submission {
     /// The validated graph.
-    pub(crate) graph: Graph,
-    /// Its `max_parallel` and `requires`.
-    pub(crate) constraints: Constraints,
+    pub(crate) graph: GraphDefinition,
     /// The file's name in messages.
     pub(crate) file: String,
     /// The file's content. `None` for a converted workflow, whose lines do not correspond to the graph.
@@ -125,13 +123,12 @@ impl Submission {
     /// The body is the expanded graph, so the cluster needs neither the options nor support for parameters and aliases.
     fn checked(name: &str, bytes: &[u8], options: ReadOptions) -> anyhow::Result<Self> {
         let invalid = |faults: Vec<Fault>| invalid_error(name, &lines(&faults));
-        let Workflow { graph, constraints, .. } =
-            document::graph_with(bytes, &LOCAL_LIMITS, &options).map_err(invalid)?;
+        let graph = document::read_graph(bytes, &LOCAL_LIMITS, &options).map_err(invalid)?;
         let tree = document::expand(bytes, &LOCAL_LIMITS, &options).map_err(invalid)?;
         let json = body::json(&tree);
         let is_ndjson = json.len() > NDJSON_FROM_BYTES;
         let body = if is_ndjson { body::ndjson(&tree) } else { json };
-        Ok(Self { graph, constraints, file: name.to_owned(), text: None, options, body, is_ndjson })
+        Ok(Self { graph, file: name.to_owned(), text: None, options, body, is_ndjson })
     }
 }
 

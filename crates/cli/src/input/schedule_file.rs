@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use antfarm_model::document::{Format, ReadOptions, ScheduleFile};
-use antfarm_model::{Fault, Limits, Schedule, Timing, WallTime, Workflow};
+use antfarm_model::{Fault, GraphDefinition, Limits, Schedule, Timing, WallTime};
 use serde_json::json;
 
 use crate::input::error_positions;
@@ -39,9 +39,9 @@ impl ScheduleSource {
     }
 
     /// The schedule and the graph of its first run after `now`. Tools are not checked.
-    pub(crate) fn check(&self, now: WallTime) -> Result<(Schedule, Workflow), Vec<FileFault>> {
+    pub(crate) fn check(&self, now: WallTime) -> Result<(Schedule, GraphDefinition), Vec<FileFault>> {
         let next_time = |timing: &Timing, zone: &str| antfarm_calendar::next_time(timing, zone, now);
-        let checked = self.parse()?.check(&Limits::default(), &self.options, &next_time);
+        let checked = self.parse()?.compile(&Limits::default(), &self.options, &next_time);
         checked.map_err(|faults| faults.into_iter().map(|fault| self.in_file(fault)).collect())
     }
 

@@ -1,4 +1,4 @@
-//! Compiles a document to a checked [`Graph`]: resolves names to numbers and reports every error.
+//! Compiles a document to a checked [`GraphDefinition`]: resolves names to numbers and reports every error.
 //!
 //! The first pass declares all nodes (name, number, size), since a node may refer to a later one. The second compiles
 //! each node against the declarations, and the last checks for cycles. The time is linear in the size of the document,
@@ -13,68 +13,30 @@ mod reference;
 mod requires;
 pub(super) mod run;
 
-use crate::{Constraints, Fault, Graph, Limits, Name, OnDeadline, OnFailure, Span, Workflow};
-
 use super::faults::Faults;
 use super::fields::Fields;
 use super::path::Path;
 use super::place::{Place, parsed};
-use super::{Format, MAX_LIMIT, ReadOptions, Tree, expansion, read};
-
+use super::{MAX_LIMIT, ReadOptions, Tree, expansion, read};
+use crate::{Fault, GraphDefinition, Limits, Name, OnDeadline, OnFailure, Span};
 use declared::Declarations;
-use node::{Compiled, Compiler};
+use node::Compiler;
 
 /// The most retries that a node or a manifest may specify.
 pub const MAX_RETRIES: u32 = 1_000;
 
 /// Reads a graph: parses, expands, compiles and checks it. It does not check that the tools exist.
-pub fn graph_with(bytes: &[u8], limits: &Limits, options: &ReadOptions) -> Result<Workflow, Vec<Fault>> {
+#[doc(hidden)]
+pub fn read_graph(bytes: &[u8], limits: &Limits, options: &ReadOptions) -> Result<GraphDefinition, Vec<Fault>> {
     let (tree, faults) = expanded(bytes, limits, options)?;
     compile(&tree, limits, faults)
 }
 
-/// The tree that [`graph_with`] compiles, with aliases, parameters and the id resolved. As JSON, it is the same graph
+/// The tree that [`graph_with`](super::graph_with) compiles, with aliases, parameters and the id resolved. As JSON, it is the same graph
 /// without any options.
 pub fn expand<'a>(bytes: &'a [u8], limits: &Limits, options: &'a ReadOptions) -> Result<Tree<'a>, Vec<Fault>> {
     let (tree, faults) = expanded(bytes, limits, options)?;
     if faults.is_empty() { Ok(tree) } else { Err(faults.finish()) }
-}
-
-/// Reads a graph in JSON or YAML, as [`graph_with`] does by default.
-pub fn graph(bytes: &[u8], limits: &Limits) -> Result<Graph, Vec<Fault>> {
-    graph_with(bytes, limits, &ReadOptions::default()).and_then(plain)
-}
-
-/// As [`graph`], but the graph gets this id, whether or not the document has one.
-pub fn graph_with_id(bytes: &[u8], limits: &Limits, id: &Name) -> Result<Graph, Vec<Fault>> {
-    graph_with(bytes, limits, &ReadOptions { id: Some(id.clone()), ..ReadOptions::default() }).and_then(plain)
-}
-
-/// Reads a graph in NDJSON: the graph without `nodes` on the first line, then one node with its `id` per line.
-pub fn parse_ndjson_graph(bytes: &[u8], limits: &Limits) -> Result<Graph, Vec<Fault>> {
-    graph_with(bytes, limits, &ReadOptions::new(Format::Ndjson)).and_then(plain)
-}
-
-/// Compiles and checks a graph that was parsed. Parameters have their defaults.
-pub fn graph_from_tree(tree: &Tree<'_>, limits: &Limits) -> Result<Graph, Vec<Fault>> {
-    let options = ReadOptions::default();
-    let (mut tree, mut faults) = (tree.clone(), Faults::default());
-    if !expansion::apply(&mut tree, limits, &options, &mut faults) {
-        return Err(faults.finish());
-    }
-    compile(&tree, limits, faults).and_then(plain)
-}
-
-/// Refuses what a [`Graph`] cannot express, instead of dropping it.
-fn plain(Workflow { graph, controls, constraints }: Workflow) -> Result<Graph, Vec<Fault>> {
-    let (path, problem) = match controls.keys().chain(constraints.requires.keys()).next() {
-        Some(node) => {
-            (format!("nodes.{}", graph.nodes[node.0 as usize].id), "has for_each, when, requires or a relative time")
-        }
-        None if constraints.max_parallel.is_some() => ("max_parallel".to_owned(), "is not part of a plain graph"),
-        None => return Ok(graph),
-    };
-    Err(vec![Fault { path, position: None, message: format!("{problem}; read this document with `graph_with`") }])
 }
 
 /// The expanded tree, with the errors that do not prevent compiling it.
@@ -97,7 +59,7 @@ const ON_DEADLINE: [(&str, OnDeadline); 3] = [
     ("continue", OnDeadline::Continue),
 ];
 
-pub(super) fn compile(tree: &Tree<'_>, limits: &Limits, mut faults: Faults) -> Result<Workflow, Vec<Fault>> {
+pub(super) fn compile(tree: &Tree<'_>, limits: &Limits, mut faults: Faults) -> Result<GraphDefinition, Vec<Fault>> {
     let place = Place { tree, path: &Path::Root };
     let Some(fields) = Fields::read(place, &FIELDS, &mut faults) else { return Err(faults.finish()) };
     let id = fields.required("id", &mut faults, parsed::<Name>);
@@ -108,20 +70,20 @@ pub(super) fn compile(tree: &Tree<'_>, limits: &Limits, mut faults: Faults) -> R
     let defaults = fields.optional("defaults", &mut faults, Defaults::read).unwrap_or_default();
     let nodes = fields.required("nodes", &mut faults, |place, faults| {
         let declared = Declarations::read(place, limits, faults)?;
-        let Compiled { mut nodes, controls, requires } = Compiler::new(&declared, defaults, limits, faults).nodes()?;
+        let mut nodes = Compiler::new(&declared, defaults, limits, faults).nodes()?;
         cycles::check(&nodes, &declared, faults);
-        if let Err(added) = control::attach_finalizers(&mut nodes, &controls, limits) {
+        if let Err(added) = control::attach_finalizers(&mut nodes, limits) {
             place.fault(faults, || {
                 let most = limits.nodes;
                 format!("the nodes with when and no after would have {added} dependencies, more than {most}; add after")
             });
         }
-        Some((nodes, controls, Constraints { max_parallel, requires }))
+        Some(nodes)
     });
     match (id, nodes) {
-        (Some(id), Some((nodes, controls, constraints))) if faults.is_empty() => {
+        (Some(id), Some(nodes)) if faults.is_empty() => {
             let (on_failure, on_deadline) = (on_failure.unwrap_or_default(), on_deadline.unwrap_or_default());
-            Ok(Workflow { graph: Graph { id, on_failure, on_deadline, nodes }, controls, constraints })
+            Ok(GraphDefinition { id, on_failure, on_deadline, max_parallel, nodes })
         }
         _ => Err(faults.finish()),
     }

@@ -2,23 +2,20 @@
 
 use std::borrow::Cow;
 
-use crate::{Fault, Limits, Name, Schedule, ScheduledTime, Workflow};
-
 use super::faults::Faults;
 use super::{Format, Key, ReadOptions, Tree, Value, expansion, graph, read};
+use crate::{Fault, GraphDefinition, Limits, Name, Schedule, ScheduledTime};
 
-/// Implements [`Schedule::workflow`].
-pub(crate) fn run_graph(
-    schedule: &Schedule,
-    id: Name,
-    time: ScheduledTime,
-    limits: &Limits,
-) -> Result<Workflow, Vec<Fault>> {
-    let reading = read::read(schedule.graph.as_bytes(), limits, Format::Detect).map_err(|fault| vec![fault])?;
-    if !reading.is_sound {
-        return Err(reading.faults.finish());
+impl Schedule {
+    /// The graph of one run, with this id and with values for [`Self::TIME_PARAMS`].
+    #[doc(hidden)]
+    pub fn run_graph(&self, id: Name, time: ScheduledTime, limits: &Limits) -> Result<GraphDefinition, Vec<Fault>> {
+        let reading = read::read(self.graph.as_bytes(), limits, Format::Detect).map_err(|fault| vec![fault])?;
+        if !reading.is_sound {
+            return Err(reading.faults.finish());
+        }
+        compile_run(self, id, reading.tree, time, limits, reading.faults)
     }
-    compile_run(schedule, id, reading.tree, time, limits, reading.faults)
 }
 
 /// Compiles `tree`, which is the schedule's graph. A time parameter that the graph mentions needs no declaration.
@@ -29,7 +26,7 @@ pub(super) fn compile_run(
     time: ScheduledTime,
     limits: &Limits,
     mut faults: Faults,
-) -> Result<Workflow, Vec<Fault>> {
+) -> Result<GraphDefinition, Vec<Fault>> {
     let mut options = ReadOptions { id: Some(id), params: schedule.params.clone(), ..ReadOptions::default() };
     let mut tree = tree;
     for (name, value) in Schedule::TIME_PARAMS.into_iter().zip(time.params()) {

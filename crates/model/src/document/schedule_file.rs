@@ -2,14 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use crate::{CatchUp, Fault, Limits, Name, Overlap, Schedule, ScheduledTime, Span, Timing, Workflow};
-
 use super::faults::Faults;
 use super::fields::Fields;
 use super::path::Path;
 use super::place::{Place, parsed};
 use super::schedule::compile_run;
 use super::{Format, ReadOptions, Tree, Value, params, read};
+use crate::{CatchUp, Fault, GraphDefinition, Limits, Name, Overlap, Schedule, ScheduledTime, Span, Timing};
 
 const FIELDS: [&str; 8] = ["id", "cron", "every", "timezone", "overlap", "catch_up", "params", "graph"];
 
@@ -82,12 +81,13 @@ impl<'a> ScheduleFile<'a> {
     /// Returns the schedule and the graph of its next run, or all errors. It does not check that the tools exist.
     ///
     /// The file may omit `options.id` but not differ from it. `options.params` override the file's.
-    pub fn check(
+    #[doc(hidden)]
+    pub fn compile(
         &self,
         limits: &Limits,
         options: &ReadOptions,
         next_time: NextTime<'_>,
-    ) -> Result<(Schedule, Workflow), Vec<Fault>> {
+    ) -> Result<(Schedule, GraphDefinition), Vec<Fault>> {
         let mut faults = Faults::default();
         let place = Place { tree: &self.tree, path: &Path::Root };
         if field(&self.tree, "nodes").is_some() && self.graph().is_none() {
@@ -127,7 +127,7 @@ impl<'a> ScheduleFile<'a> {
         let time = time.unwrap_or(ScheduledTime::utc(crate::WallTime(0)));
         let run = compile_run(&schedule, schedule.run_id(time.at), tree.clone(), time, limits, Faults::default());
         match run {
-            Ok(workflow) if faults.is_empty() => Ok((schedule, workflow)),
+            Ok(graph) if faults.is_empty() => Ok((schedule, graph)),
             run => {
                 Err(faults.finish().into_iter().chain(run.err().into_iter().flatten().map(Self::in_graph)).collect())
             }
@@ -243,6 +243,7 @@ mod tests {
 
     use super::*;
     use crate::WallTime;
+    use crate::Workflow;
 
     /// 2026-11-30T23:30:00Z, which is already December in this zone.
     const TIME: ScheduledTime = ScheduledTime { at: WallTime(1_796_081_400_000), utc_offset_seconds: 3_600 };

@@ -1,7 +1,7 @@
 //! Compares the size of the state with one queen's memory and disk. Pure.
 
 use antfarm_api::views::Resources;
-use antfarm_model::Graph;
+use antfarm_model::GraphDefinition;
 
 const MIB: u64 = 1 << 20;
 
@@ -39,7 +39,7 @@ pub(crate) struct Demand {
 
 impl Demand {
     /// What a graph needs to run to its end, not counting results.
-    pub(crate) fn of_graph(graph: &Graph, encoded_bytes: usize) -> Self {
+    pub(crate) fn of_graph(graph: &GraphDefinition, encoded_bytes: usize) -> Self {
         let nodes: u64 = graph.nodes.iter().map(|node| NODE_BYTES + INSTANCE_BYTES * u64::from(node.instances())).sum();
         Self { state_bytes: encoded_bytes as u64 + nodes, log_bytes: encoded_bytes as u64 }
     }

@@ -71,12 +71,13 @@ pub(crate) fn build_graph(
     time: ScheduledTime,
     limits: &Limits,
 ) -> Result<(Vec<u8>, Demand), String> {
-    let workflow = match kind {
-        RunKind::Scheduled | RunKind::Backfill => schedule.workflow(time, limits),
-        RunKind::Manual => schedule.manual_workflow(time, limits),
+    let id = match kind {
+        RunKind::Scheduled | RunKind::Backfill => schedule.run_id(time.at),
+        RunKind::Manual => schedule.manual_run_id(time.at),
     };
-    let workflow = workflow.map_err(|errors| errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))?;
-    let (bytes, limit) = (GraphSource::encode_workflow(&workflow), limits.entry_bytes as usize / 2);
+    let graph = schedule.run_graph(id, time, limits);
+    let graph = graph.map_err(|errors| errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))?;
+    let (bytes, limit) = (GraphSource::encode_graph(&graph), limits.entry_bytes as usize / 2);
     if bytes.len() > limit {
         let (size, limit) = (rounded(bytes.len() as u64), rounded(limit as u64));
         return Err(format!(
@@ -84,7 +85,7 @@ pub(crate) fn build_graph(
              limits.entry_bytes"
         ));
     }
-    let demand = Demand::of_graph(&workflow.graph, bytes.len());
+    let demand = Demand::of_graph(&graph, bytes.len());
     Ok((bytes, demand))
 }
 

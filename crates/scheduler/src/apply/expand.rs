@@ -1,6 +1,6 @@
 //! Gives a `for_each` node an instance for each item, and checks the arguments of each.
 
-use antfarm_model::{Graph, GraphNo, NodeNo, Reference, RenderError, Variable};
+use antfarm_model::{GraphDefinition, GraphNo, NodeNo, Reference, RenderError, Variable};
 
 use super::failure::Failure;
 use super::resolve::Metered;
@@ -48,7 +48,7 @@ impl Step<'_> {
         let read =
             source.and_then(|of| record.instance(of.node, of.index.unwrap_or(0))?.result().map(|text| text.len()));
         let limits = self.state.settings().map(|settings| settings.limits).unwrap_or_default();
-        let limit = limits.instances().min(Graph::MAX_INSTANCES.into());
+        let limit = limits.instances().min(GraphDefinition::MAX_INSTANCES.into());
         let others = u64::from(record.counts.total() - 1);
         self.charge((results.scanned() + read.unwrap_or(0)) / cost::BULK);
         let why = match &counted {

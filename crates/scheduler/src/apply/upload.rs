@@ -7,7 +7,6 @@ use antfarm_model::Span;
 
 use super::Answer;
 use super::step::Step;
-use crate::command::GraphSource;
 use crate::index::Timer;
 use crate::levels::Rule;
 use crate::outcome::{Refusal, Reply};
@@ -39,13 +38,6 @@ impl Step<'_> {
             }
         }
         Ok(Reply::Done)
-    }
-}
-
-impl GraphSource {
-    /// The digest of the graph that `parts` encode, if they encode one.
-    pub fn digest(parts: &[Arc<[u8]>]) -> Option<[u8; 32]> {
-        Self::decode(&parts.concat()).ok().map(|graph| graph.digest())
     }
 }
 

@@ -86,11 +86,11 @@ fn submitted(state: &State, commands: &[&Command]) -> Vec<Becoming> {
         if bytes.len() > MAX_GRAPH_BYTES {
             break;
         }
-        let Ok(document) = GraphSource::decode(bytes) else { break };
-        if state.is_taken(&document.graph.id) || ids.contains(&document.graph.id) {
+        let Ok(document) = crate::codec::decode_graph(bytes) else { break };
+        if state.is_taken(&document.id) || ids.contains(&document.id) {
             continue;
         }
-        ids.push(document.graph.id.clone());
+        ids.push(document.id.clone());
         let Ok(shape) = Shape::new(document, |name| state.tool_use(name)).map(Arc::new) else { continue };
         let roots = shape.nodes().map(|(node, _)| node).filter(|node| shape.dependency_count(*node) == 0);
         becoming.extend(roots.map(|node| Becoming { shape: Arc::clone(&shape), graph, node }));

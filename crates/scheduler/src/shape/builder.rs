@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use antfarm_model::{Control, Dependency, Labels, Name, Node, NodeNo, When};
+use antfarm_model::{Control, Dependency, Name, NodeDefinition, NodeNo, When};
 
 use super::kind::{Anchor, Distinct, Kind};
 use super::lookups::Lookups;
@@ -26,12 +26,7 @@ pub(super) struct Builder {
 
 impl Builder {
     /// Creates a builder with capacity for `nodes` nodes.
-    pub(super) fn new(
-        graph: GraphSpec,
-        nodes: usize,
-        controls: BTreeMap<NodeNo, Control>,
-        max_parallel: Option<u32>,
-    ) -> Self {
+    pub(super) fn new(graph: GraphSpec, nodes: usize, max_parallel: Option<u32>) -> Self {
         let shape = Shape {
             graph,
             tools: Vec::new(),
@@ -48,7 +43,7 @@ impl Builder {
             successors: Rows::with_capacity(nodes),
             dependencies: Vec::with_capacity(nodes),
             by_name: Vec::new(),
-            controls,
+            controls: BTreeMap::new(),
             max_parallel,
             anchor: Anchor::default(),
             lookups: Lookups::default(),
@@ -59,14 +54,14 @@ impl Builder {
     }
 
     /// Appends a node.
-    pub(super) fn add(&mut self, node: &Node, requires: Option<Arc<Labels>>) {
+    pub(super) fn add(&mut self, node: &NodeDefinition) {
         let shape = &mut self.shape;
         let no = NodeNo(u32::try_from(shape.names.len()).expect("a sound graph has at most 2²⁸ instances"));
         let number = self.tool_names.number(node.tool.clone());
-        let control = shape.controls.get(&no);
-        let list = control.and_then(Control::list_source);
-        let conditional = control.is_some_and(|control| control.when != When::Success);
-        shape.kind_of.push(self.kinds.number(Kind::new(number, node, control, requires)));
+        shape.controls.extend(node.control().map(|control| (no, control)));
+        let list = shape.controls.get(&no).and_then(Control::list_source);
+        let conditional = node.when != When::Success;
+        shape.kind_of.push(self.kinds.number(Kind::new(number, node)));
         shape.names.push(node.id.as_str());
         shape.args.push(&node.args.json);
         let pointers = &mut self.pointers;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use antfarm_model::{Control, Labels, Name, Node, Span, WallTime, When};
+use antfarm_model::{ForEach, Labels, Name, NodeDefinition, Span, WallTime, When};
 
 /// A node's properties other than its name, arguments and dependencies.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -34,7 +34,7 @@ pub(crate) struct Anchor {
 }
 
 impl Kind {
-    pub(super) fn new(tool: u32, node: &Node, control: Option<&Control>, requires: Option<Arc<Labels>>) -> Self {
+    pub(super) fn new(tool: u32, node: &NodeDefinition) -> Self {
         Self {
             tool,
             deadline: node.deadline,
@@ -42,13 +42,19 @@ impl Kind {
             timeout: node.timeout,
             retries: node.retries,
             pin: node.pin.clone(),
-            requires,
+            requires: node.requires.clone(),
             array: node.array,
-            when: control.map(|control| control.when).unwrap_or_default(),
-            expands: control.is_some_and(|control| control.list_source().is_some()),
-            relative_deadline: control.and_then(|control| control.deadline),
-            relative_not_before: control.and_then(|control| control.not_before),
+            when: node.when,
+            expands: matches!(node.for_each.as_deref(), Some(ForEach::Result { .. })),
+            relative_deadline: node.relative_deadline,
+            relative_not_before: node.relative_not_before,
         }
+    }
+
+    /// The inverse of [`Kind::new`] for the fields of a node record. Controls and labels have records of their own.
+    pub(super) fn stored_with(&self, node: NodeDefinition) -> NodeDefinition {
+        let Self { deadline, not_before, timeout, retries, array, .. } = *self;
+        NodeDefinition { deadline, not_before, timeout, retries, array, pin: self.pin.clone(), ..node }
     }
 
     /// A retry restarts a relative deadline, and lifts an absolute one that has passed.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{Constraints, Graph, Labels, Name, NodeNo, WallTime, Workflow};
+use antfarm_model::{GraphDefinition, Labels, Name, NodeNo, WallTime};
 
 use super::builder::Builder;
 use super::{GraphSpec, Shape, ToolUse};
@@ -16,12 +16,10 @@ pub(crate) type QueueKey = (u32, Option<Name>, Option<Arc<Labels>>, Option<WallT
 
 impl Outline {
     /// Compiles a validated graph. O(n log n) in nodes and dependencies.
-    pub(crate) fn new(Workflow { graph, controls, constraints }: Workflow) -> Self {
-        let Constraints { max_parallel, mut requires } = constraints;
-        let Graph { id, on_failure, on_deadline, nodes } = graph;
-        let mut builder = Builder::new(GraphSpec { id, on_failure, on_deadline }, nodes.len(), controls, max_parallel);
-        for (no, node) in (0..).map(NodeNo).zip(nodes) {
-            builder.add(&node, requires.remove(&no));
+    pub(crate) fn new(GraphDefinition { id, on_failure, on_deadline, max_parallel, nodes }: GraphDefinition) -> Self {
+        let mut builder = Builder::new(GraphSpec { id, on_failure, on_deadline }, nodes.len(), max_parallel);
+        for node in nodes {
+            builder.add(&node);
         }
         Self(builder.finish())
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use antfarm_model::{Args, Control, Dependency, Name, Node, NodeNo, Reference, Span, WallTime};
+use antfarm_model::{Args, Control, Dependency, Name, NodeDefinition, NodeNo, Reference, Span, WallTime};
 
 use super::Shape;
 use super::packed::PackedReference;
@@ -93,21 +93,11 @@ impl<'a> NodeSpec<'a> {
         dependencies_of(self.after(), self.references().map(|reference| reference.of).chain(list))
     }
 
-    /// Rebuilds the node in its submitted form.
-    pub(crate) fn to_node(self) -> Node {
-        let kind = self.shape.kind(self.no);
-        Node {
-            id: self.name(),
-            tool: self.tool.clone(),
-            args: Args { json: self.json().into(), references: self.references().collect() },
-            after: self.after().collect(),
-            deadline: kind.deadline,
-            not_before: kind.not_before,
-            timeout: self.timeout,
-            retries: self.retries,
-            pin: self.pin.cloned(),
-            array: self.array,
-        }
+    /// Rebuilds the node for a snapshot, without its control and its labels.
+    pub(crate) fn to_node(self) -> NodeDefinition {
+        let args = Args { json: self.json().into(), references: self.references().collect() };
+        let node = NodeDefinition::new(self.name(), self.tool.clone(), args);
+        self.shape.kind(self.no).stored_with(NodeDefinition { after: self.after().collect(), ..node })
     }
 }
 
@@ -121,7 +111,7 @@ pub(super) fn dependencies_of(
 
 #[cfg(test)]
 mod tests {
-    use antfarm_model::{Graph, Limits, Manifest, ToolNo, document};
+    use antfarm_model::{Graph, Limits, Manifest, Node, ToolNo, document};
 
     use super::*;
     use crate::shape::ToolUse;
@@ -144,7 +134,7 @@ mod tests {
     #[test]
     fn nodes_round_trip_through_a_shape() {
         let (graph, shape) = (graph(), shape());
-        assert!(shape.nodes().map(|(_, spec)| spec.to_node()).eq(graph.nodes));
+        assert!(shape.nodes().map(|(_, spec)| spec.to_node()).eq(graph.nodes.into_iter().map(NodeDefinition::from)));
         assert!(shape.node(NodeNo(4)).is_none() && shape.instances(NodeNo(4)) == 0);
     }
 

@@ -64,7 +64,7 @@ impl LeaseRecord {
         match self {
             Self::ToolGrace { tool, grace } => core.tools.get_mut(&tool)?.disconnect_grace = Some(grace),
             Self::GraphGraces { graph, graces } => {
-                Arc::make_mut(&mut graph_mut(core, graph)?.shape).set_graces(&graces)
+                Arc::make_mut(&mut graph_mut(core, graph)?.shape).set_graces(&graces);
             }
             Self::Level { forager, level } => forager_mut(core, forager)?.protocol = Some(level),
             Self::Absence { forager, absence } => forager_mut(core, forager)?.absence = Some(absence),

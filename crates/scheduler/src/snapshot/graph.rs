@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use antfarm_model::{
-    Constraints, Control, Elapsed, Graph, GraphNo, Labels, Name, Node, NodeNo, OnDeadline, OnFailure, WallTime,
-    Workflow, label_bytes,
+    Constraints, Control, Elapsed, GraphDefinition, GraphNo, Labels, Name, NodeDefinition, NodeNo, OnDeadline,
+    OnFailure, WallTime, label_bytes,
 };
 
 use super::Record;
@@ -123,7 +123,7 @@ fn pieces<T>(all: impl Iterator<Item = T>, size: fn(&T) -> usize) -> impl Iterat
 }
 
 /// The approximate size of a node in a record, in bytes.
-fn size_of_node(node: &Node) -> usize {
+fn size_of_node(node: &NodeDefinition) -> usize {
     512 + node.args.json.len() + 32 * (node.args.references.len() + node.after.len())
 }
 
@@ -135,7 +135,7 @@ fn size_of_instance(instance: &Instance) -> usize {
 /// A graph whose records are being read.
 pub(super) struct Partial {
     head: GraphHead,
-    pub(super) nodes: Vec<Node>,
+    pub(super) nodes: Vec<NodeDefinition>,
     pub(super) progress: Chunked<NodeProgress>,
     pub(super) instances: Chunked<Instance>,
     controls: BTreeMap<NodeNo, Control>,
@@ -199,14 +199,15 @@ impl Partial {
             restored,
         } = self;
         let (restored, waived_until) = RestoredGraph::load(restored);
-        let graph = Graph { id: head.id, on_failure: head.on_failure, on_deadline: head.on_deadline, nodes };
-        let workflow = Workflow { graph, controls, constraints };
+        let GraphHead { id, on_failure, on_deadline, .. } = head;
+        let graph = GraphDefinition { id, on_failure, on_deadline, max_parallel: None, nodes };
+        let graph = graph.with(controls, constraints).ok()?;
         let mut uses = BTreeMap::new();
         for tool in head.tools {
             uses.insert(core.tools.get(&tool.tool)?.name.as_str(), tool);
         }
-        workflow.check_sound().ok()?;
-        let mut shape = Shape::new(workflow, |name| uses.get(name).cloned()).ok()?;
+        graph.check_sound().ok()?;
+        let mut shape = Shape::new(graph, |name| uses.get(name).cloned()).ok()?;
         shape.set_anchor(Anchor {
             submitted_at: head.submitted_at,
             retried_at: retried.map(|(_, at)| at),

@@ -1,17 +1,16 @@
 //! Reads `for_each`, `when`, and times that may be relative.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use super::args::ArgsCompiler;
+use super::reference::Reader;
 use crate::document::faults::Faults;
 use crate::document::path::Path;
 use crate::document::place::{Place, parsed};
 use crate::document::quote::quote;
 use crate::document::{Value, literal};
-use crate::{Control, Dependency, ForEach, Limits, Node, NodeNo, Span, WallTime, When};
-
-use super::args::ArgsCompiler;
-use super::reference::Reader;
+use crate::{Dependency, ForEach, Limits, NodeDefinition, NodeNo, Span, WallTime, When};
 
 /// A literal list is stored in one snapshot record.
 const MAX_LIST_BYTES: usize = 16 << 20;
@@ -103,15 +102,10 @@ pub(super) fn for_each(place: Place<'_, '_>, reader: Reader<'_, '_, '_>, faults:
 
 /// Makes each conditional node without dependencies wait for the whole graph, except for other such nodes and what
 /// follows them. Returns the number of added dependencies as an error if it exceeds `limits.nodes`.
-pub(super) fn attach_finalizers(
-    nodes: &mut [Node],
-    controls: &BTreeMap<NodeNo, Control>,
-    limits: &Limits,
-) -> Result<(), usize> {
-    let is_finalizer = |(no, control): &(&NodeNo, &Control)| {
-        control.when != When::Success && nodes[no.0 as usize].dependencies().next().is_none()
-    };
-    let finalizers: Vec<NodeNo> = controls.iter().filter(is_finalizer).map(|(no, _)| *no).collect();
+pub(super) fn attach_finalizers(nodes: &mut [NodeDefinition], limits: &Limits) -> Result<(), usize> {
+    let is_finalizer =
+        |(_, node): &(NodeNo, &NodeDefinition)| node.when != When::Success && node.dependencies().next().is_none();
+    let finalizers: Vec<NodeNo> = (0..).map(NodeNo).zip(&*nodes).filter(is_finalizer).map(|(no, _)| no).collect();
     if finalizers.is_empty() {
         return Ok(());
     }

@@ -2,17 +2,16 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use super::declared::Declarations;
 use crate::document::faults::Faults;
 use crate::document::quote::quote;
-use crate::{Name, Node};
-
-use super::declared::Declarations;
+use crate::{Name, NodeDefinition};
 
 /// The most nodes of a cycle that its error names.
 const NAMED_NODES: usize = 10;
 
 /// Reports an error for every strongly connected component of more than one node.
-pub(super) fn check(nodes: &[Node], declared: &Declarations<'_, '_>, faults: &mut Faults) {
+pub(super) fn check(nodes: &[NodeDefinition], declared: &Declarations<'_, '_>, faults: &mut Faults) {
     for component in components(nodes) {
         let position = declared.nodes[component[0]].position;
         declared.with_path(component[0], |path| {
@@ -22,7 +21,7 @@ pub(super) fn check(nodes: &[Node], declared: &Declarations<'_, '_>, faults: &mu
 }
 
 /// The nodes that a node waits for.
-fn dependencies(node: &Node) -> impl Iterator<Item = usize> {
+fn dependencies(node: &NodeDefinition) -> impl Iterator<Item = usize> {
     let references = node.args.references.iter().map(|reference| reference.of);
     references.chain(node.after.iter().copied()).map(|dependency| dependency.node.0 as usize)
 }
@@ -39,7 +38,7 @@ struct Reached {
 /// The strongly connected components of more than one node, each in submission order.
 ///
 /// Uses Tarjan's algorithm ("Depth-first search and linear graph algorithms", 1972) with an explicit stack.
-fn components(nodes: &[Node]) -> Vec<Vec<usize>> {
+fn components(nodes: &[NodeDefinition]) -> Vec<Vec<usize>> {
     let mut found = Vec::new();
     let mut reached: Vec<Option<Reached>> = vec![None; nodes.len()];
     let mut arrivals = 0;
@@ -92,7 +91,7 @@ fn lower(reached: &mut Option<Reached>, low: usize) {
 }
 
 /// A shortest cycle through the component's first node. It starts there, and each node depends on the next.
-fn cycle(nodes: &[Node], component: &[usize]) -> Vec<usize> {
+fn cycle(nodes: &[NodeDefinition], component: &[usize]) -> Vec<usize> {
     let first = component[0];
     let mut came_from = BTreeMap::new();
     let mut queue = VecDeque::from([first]);

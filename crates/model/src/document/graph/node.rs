@@ -1,16 +1,7 @@
-//! Compiles one node of a document to a [`Node`].
+//! Compiles one node of a document to a [`NodeDefinition`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-
-use crate::document::Value;
-use crate::document::faults::Faults;
-use crate::document::fields::Fields;
-use crate::document::path::Path;
-use crate::document::place::{Place, parsed};
-use crate::{
-    Args, Control, Dependency, Labels, Limits, Manifest, Name, Node, NodeNo, Reference, SHELL_TOOL, Variable, When,
-};
 
 use super::args::ArgsCompiler;
 use super::control::{self, Moment};
@@ -18,6 +9,12 @@ use super::declared::{Declarations, Declared, Size};
 use super::reference::Reader;
 use super::run::Run;
 use super::{Defaults, requires, retries, timeout};
+use crate::document::Value;
+use crate::document::faults::Faults;
+use crate::document::fields::Fields;
+use crate::document::path::Path;
+use crate::document::place::{Place, parsed};
+use crate::{Args, Dependency, Labels, Limits, Manifest, Name, NodeDefinition, Reference, SHELL_TOOL, Variable, When};
 
 /// The fields of a node in a list. In a map the key is the id.
 const FIELDS: [&str; 15] = [
@@ -41,13 +38,6 @@ const FIELDS: [&str; 15] = [
 /// A stored node may take at most 1/N of a Raft entry, so that a graph can be replicated in chunks of whole nodes.
 const NODES_PER_ENTRY: usize = 2;
 
-/// The nodes of a graph, with the controls and labels of those that have any.
-pub(super) struct Compiled {
-    pub(super) nodes: Vec<Node>,
-    pub(super) controls: BTreeMap<NodeNo, Control>,
-    pub(super) requires: BTreeMap<NodeNo, Arc<Labels>>,
-}
-
 /// Compiles the nodes of a graph.
 ///
 /// Invalid values get placeholders, so that the rest can be checked. A graph with errors never leaves this module.
@@ -60,8 +50,6 @@ pub(super) struct Compiler<'c, 't, 'p> {
     names: BTreeMap<&'t str, Name>,
     no_args: Arc<str>,
     stand_in: Name,
-    controls: BTreeMap<NodeNo, Control>,
-    requires: BTreeMap<NodeNo, Arc<Labels>>,
     /// The distinct values of `requires`; many nodes share them.
     label_sets: BTreeSet<Arc<Labels>>,
     /// In a graph without `for_each` or `when`, `$item` or `$failures` is data.
@@ -83,8 +71,6 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
             names: BTreeMap::new(),
             no_args: "{}".into(),
             stand_in: Name::new("stand-in").expect("a valid name"),
-            controls: BTreeMap::new(),
-            requires: BTreeMap::new(),
             label_sets: BTreeSet::new(),
             variables: [("for_each", ("$item", Variable::Item)), ("when", ("$failures", Variable::Failures))]
                 .into_iter()
@@ -94,9 +80,9 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
     }
 
     /// Compiles all nodes. Returns `None` if the error limit was reached, which skips the dependency checks.
-    pub(super) fn nodes(mut self) -> Option<Compiled> {
+    pub(super) fn nodes(mut self) -> Option<Vec<NodeDefinition>> {
         let declared = self.declared;
-        // An invalid node can be two bytes of text, far less than a `Node`, so preallocate only for valid input.
+        // An invalid node can be two bytes of text, far less than a `NodeDefinition`, so preallocate only for valid input.
         let is_sound =
             self.faults.is_empty() && declared.nodes.iter().all(|node| matches!(node.tree.value, Value::Map(_)));
         let mut nodes = Vec::with_capacity(if is_sound { declared.nodes.len() } else { 0 });
@@ -108,10 +94,10 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
                 nodes.push(node);
             }
         }
-        (!self.faults.is_full()).then_some(Compiled { nodes, controls: self.controls, requires: self.requires })
+        (!self.faults.is_full()).then_some(nodes)
     }
 
-    fn node(&mut self, number: usize, path: &Path<'_>) -> Node {
+    fn node(&mut self, number: usize, path: &Path<'_>) -> NodeDefinition {
         let declared = self.declared;
         let this = &declared.nodes[number];
         let mut node = self.without_fields(this, path);
@@ -128,63 +114,52 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
             node.tool = tool;
         }
         node.pin = fields.optional("pin", faults, |place, faults| name(place, names, faults));
-        let mut control = Control {
-            when: fields
-                .optional("when", faults, |place, faults| place.one_of(&When::NAMED, faults))
-                .unwrap_or_default(),
-            for_each: fields.optional("for_each", faults, |place, faults| control::for_each(place, reader, faults)),
-            ..Control::default()
-        };
+        node.when =
+            fields.optional("when", faults, |place, faults| place.one_of(&When::NAMED, faults)).unwrap_or_default();
+        node.for_each =
+            fields.optional("for_each", faults, |place, faults| control::for_each(place, reader, faults)).map(Box::new);
         let mut has = |variable| match variable {
             Variable::Item => fields.optional("for_each", faults, |_, _| Some(())).is_some(),
-            Variable::Failures => control.when != When::Success,
+            Variable::Failures => node.when != When::Success,
         };
         let specials: Vec<_> = self.variables.iter().map(|&(name, variable)| (name, variable, has(variable))).collect();
         let args = fields
             .optional("args", faults, |place, faults| Some(ArgsCompiler::compile(place, reader, &specials, faults)));
-        (node.args, control.placeholders) = args.unwrap_or((node.args, Vec::new()));
+        (node.args, node.placeholders) = args.unwrap_or((node.args, Vec::new()));
         if let Some(run) = run {
-            run.wrap(&mut node.args, &mut control.placeholders);
+            run.wrap(&mut node.args, &mut node.placeholders);
         }
         let after = fields.optional("after", faults, |place, faults| after(place, reader, faults));
         node.after = without_implied(after.unwrap_or_default(), &node.args.references);
-        let list = control.list_source().filter(|list| node.dependencies().all(|of| of != *list));
-        node.after.extend(list);
+        let list = node.for_each.as_ref().and_then(|list| list.source());
+        node.after.extend(list.filter(|list| node.dependencies().all(|of| of != *list)));
         let deadline = fields.optional("deadline", faults, Moment::read);
         let not_before =
             fields.optional("not_before", faults, |place, faults| Moment::read_before(place, deadline, faults));
-        (node.deadline, control.deadline) = Moment::split(deadline);
-        (node.not_before, control.not_before) = Moment::split(not_before);
+        (node.deadline, node.relative_deadline) = Moment::split(deadline);
+        (node.not_before, node.relative_not_before) = Moment::split(not_before);
         node.timeout = fields.optional("timeout", faults, timeout).or(node.timeout);
         node.retries = fields.optional("retries", faults, retries).or(node.retries);
         if let Some(labels) = fields.optional("requires", faults, requires::read) {
             let shared = self.label_sets.get(&labels).cloned().unwrap_or_else(|| Arc::new(labels));
             self.label_sets.insert(Arc::clone(&shared));
-            self.requires.insert(reader.of, shared);
+            node.requires = Some(shared);
         }
         self.check_size(place, &node);
-        if control != Control::default() {
-            self.controls.insert(reader.of, control);
-        }
         node
     }
 
     /// A node with the default for every field.
-    fn without_fields(&mut self, this: &Declared<'_>, path: &Path<'_>) -> Node {
-        Node {
-            id: self.id(this, path),
-            tool: self.stand_in.clone(),
-            args: Args { json: Arc::clone(&self.no_args), references: Vec::new() },
-            after: Vec::new(),
-            deadline: None,
-            not_before: None,
+    fn without_fields(&mut self, this: &Declared<'_>, path: &Path<'_>) -> NodeDefinition {
+        let args = Args { json: Arc::clone(&self.no_args), references: Vec::new() };
+        NodeDefinition {
             timeout: self.defaults.timeout,
             retries: self.defaults.retries,
-            pin: None,
             array: match this.size {
                 Size::Array(count) => Some(count),
                 Size::Plain | Size::Unclear | Size::Dynamic => None,
             },
+            ..NodeDefinition::new(self.id(this, path), self.stand_in.clone(), args)
         }
     }
 
@@ -198,7 +173,7 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
         })
     }
 
-    fn check_size(&mut self, place: Place<'_, '_>, node: &Node) {
+    fn check_size(&mut self, place: Place<'_, '_>, node: &NodeDefinition) {
         let (size, most) = (stored_bytes(node), self.node_bytes);
         if size > most {
             place.fault(self.faults, || {
@@ -257,7 +232,7 @@ fn without_implied(mut after: Vec<Dependency>, references: &[Reference]) -> Vec<
 }
 
 /// An upper bound of a node's stored size.
-fn stored_bytes(node: &Node) -> usize {
+fn stored_bytes(node: &NodeDefinition) -> usize {
     const FIXED: usize = 64;
     const NUMBERS: usize = 24;
     let pointers: usize = node

@@ -161,14 +161,14 @@ fn read(
 ) -> Result<Checked, Vec<Fault>> {
     let file = ScheduleFile::parse(body, limits, options.format)?;
     let next_time = |timing: &Timing, zone: &str| antfarm_calendar::next_time(timing, zone, now);
-    let checked = file.check(limits, options, &next_time);
+    let checked = file.compile(limits, options, &next_time);
     let mut unknown = file.graph().map(|graph| unknown_in_tree(graph, tools)).unwrap_or_default();
-    if let Ok((_, workflow)) = &checked
+    if let Ok((_, graph)) = &checked
         && unknown.is_empty()
     {
-        unknown = unknown_in_graph(&workflow.graph, tools);
+        unknown = unknown_in_graph(graph, tools);
     }
-    let (schedule, workflow) = match checked {
+    let (schedule, graph) = match checked {
         Ok(checked) if unknown.is_empty() => checked,
         checked => {
             let unknown = unknown.into_iter().map(ScheduleFile::in_graph);
@@ -182,7 +182,6 @@ fn read(
     if bytes > most {
         return Err(invalid(format!("the schedule takes {bytes} bytes, more than {most}, half of limits.entry_bytes")));
     }
-    let run_node =
-        workflow.graph.nodes.iter().find(|node| node.tool.as_str() == SHELL_TOOL).map(|node| node.id.clone());
-    Ok(Checked { schedule, warnings: workflow.warnings(time.at), run_node })
+    let run_node = graph.nodes.iter().find(|node| node.tool.as_str() == SHELL_TOOL).map(|node| node.id.clone());
+    Ok(Checked { schedule, warnings: graph.warnings(time.at), run_node })
 }

@@ -2,29 +2,32 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{Args, Dependency, Graph, Name, Node, OnDeadline, OnFailure, Reference};
+use antfarm_model::{Args, Dependency, GraphDefinition, Name, NodeDefinition, OnDeadline, OnFailure, Reference};
 use serde::Serialize;
 
 use crate::codec::frozen::{Frozen, FrozenSlice, frozen};
 
 frozen! {
-    struct GraphV1 for Graph {
+    struct GraphV1 for GraphDefinition {
         id: Name,
         on_failure: OnFailureV1,
         on_deadline: OnDeadlineV1,
         nodes: Vec<NodeV1>,
     }
+    apart max_parallel;
 }
 
 impl GraphV1 {
     /// Serializes like `GraphV1::freeze(graph)` without copying the nodes.
-    pub(in crate::codec) fn borrowed(Graph { id, on_failure, on_deadline, nodes }: &Graph) -> impl Serialize {
+    pub(in crate::codec) fn borrowed(
+        GraphDefinition { id, on_failure, on_deadline, nodes, .. }: &GraphDefinition,
+    ) -> impl Serialize {
         (id, OnFailureV1::freeze(on_failure), OnDeadlineV1::freeze(on_deadline), FrozenSlice::<_, NodeV1>::new(nodes))
     }
 }
 
 frozen! {
-    struct NodeV1 for Node {
+    struct NodeV1 for NodeDefinition {
         id: Name,
         tool: Name,
         args: ArgsV1,
@@ -36,6 +39,7 @@ frozen! {
         pin: Option<Name>,
         array: Option<u32>,
     }
+    apart placeholders, when, relative_deadline, relative_not_before, requires, for_each;
 }
 
 frozen! { enum OnFailureV1 for OnFailure { FailGraph, Continue } }

@@ -1,10 +1,8 @@
 //! The stored forms of node controls, of the state that they add to a graph, and of a retry.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use antfarm_model::{Constraints, Control, ForEach, NodeNo, Placeholder, Variable, When, Workflow};
-use serde::Serialize;
+use antfarm_model::{Constraints, Control, ForEach, Placeholder, Variable, When};
 
 use super::limits::LabelsV2;
 use crate::codec::frozen::{Frozen, frozen};
@@ -14,16 +12,11 @@ use crate::gate::Gate;
 use crate::retry::Retry;
 use crate::snapshot::WorkflowRecord;
 
-frozen! { struct WorkflowV2 for Workflow { graph: GraphV1, controls: Vec<(u32, ControlV2)>, constraints: ConstraintsV2 } }
 frozen! { struct ConstraintsV2 for Constraints { max_parallel: Option<u32>, requires: Vec<(u32, Box<LabelsV2>)> } }
 
-impl WorkflowV2 {
-    /// Serializes like `WorkflowV2::freeze(workflow)` without copying the nodes.
-    pub(in crate::codec) fn borrowed(Workflow { graph, controls, constraints }: &Workflow) -> impl Serialize {
-        let controls = <Vec<(u32, ControlV2)> as Frozen<BTreeMap<NodeNo, Control>>>::freeze(controls);
-        (GraphV1::borrowed(graph), controls, ConstraintsV2::freeze(constraints))
-    }
-}
+/// A graph, its controls and its constraints.
+pub(in crate::codec) type WorkflowV2 = (GraphV1, ControlsV2, ConstraintsV2);
+pub(in crate::codec) type ControlsV2 = Vec<(u32, ControlV2)>;
 
 frozen! {
     struct ControlV2 for Control {

@@ -1,7 +1,7 @@
 //! Answers the resubmission of a graph that has ended and been removed.
 
 use antfarm_api::views::{GraphView, WarningView};
-use antfarm_model::{Name, Workflow};
+use antfarm_model::{GraphDefinition, Name};
 use antfarm_replication::Replica;
 
 use super::snapshot::summary_view;
@@ -10,9 +10,9 @@ use crate::api::http::indexed::Indexed;
 use crate::api::http::problem::Problem;
 
 /// Whether an identical graph was submitted and removed. It will not run again, so its tools need no manifests.
-pub(crate) fn was_removed(replica: &Replica, workflow: &Workflow) -> bool {
-    let removed = replica.read(|state| state.removed_graph(&workflow.graph.id).map(|summary| summary.digest));
-    removed.is_some_and(|digest| digest == workflow.digest())
+pub(crate) fn was_removed(replica: &Replica, graph: &GraphDefinition) -> bool {
+    let removed = replica.read(|state| state.removed_graph(&graph.id).map(|summary| summary.digest));
+    removed.is_some_and(|digest| digest == graph.digest())
 }
 
 impl Api {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use antfarm_api::views::{CountsView, WarningView};
 use antfarm_model::document::{self, Format, ReadOptions, Tree, Value};
-use antfarm_model::{Fault, Graph, Labels, Limits, Name, SHELL_TOOL, ToolNo, WallTime, Workflow};
+use antfarm_model::{Fault, GraphDefinition, Labels, Limits, Name, SHELL_TOOL, ToolNo, WallTime};
 use antfarm_planted::{Bug, planted};
 use antfarm_scheduler::{ForagerState, GraphSource};
 use axum::extract::State;
@@ -165,33 +165,32 @@ pub(crate) fn read(
     limits: &Limits,
     known: &[String],
     now: WallTime,
-    was_removed: &dyn Fn(&Workflow) -> bool,
+    was_removed: &dyn Fn(&GraphDefinition) -> bool,
 ) -> Result<ParsedGraph, Vec<Fault>> {
-    let parsed = document::graph_with(body, limits, options);
+    let parsed = document::read_graph(body, limits, options);
     let tree = || if options.format == Format::Ndjson { None } else { document::expand(body, limits, options).ok() };
     match parsed {
-        Ok(workflow) if uses_only(&workflow.graph, known) || was_removed(&workflow) => {
-            let bytes = GraphSource::encode_workflow(&workflow);
-            let demand = Demand::of_graph(&workflow.graph, bytes.len());
-            let run_node = workflow.graph.nodes.iter().find(|node| node.tool.as_str() == SHELL_TOOL);
+        Ok(graph) if uses_only(&graph, known) || was_removed(&graph) => {
+            let bytes = GraphSource::encode_graph(&graph);
+            let demand = Demand::of_graph(&graph, bytes.len());
+            let run_node = graph.nodes.iter().find(|node| node.tool.as_str() == SHELL_TOOL);
             let run_node = run_node.map(|node| node.id.clone());
             let mut requirements = BTreeMap::new();
-            for (node, labels) in &workflow.constraints.requires {
-                if requirements.len() < MAX_CHECKED_REQUIREMENTS {
-                    let id = &workflow.graph.nodes[node.0 as usize].id;
-                    requirements.entry(Arc::clone(labels)).or_insert_with(|| id.clone());
+            for node in &graph.nodes {
+                if let Some(labels) = node.requires.as_ref().filter(|_| requirements.len() < MAX_CHECKED_REQUIREMENTS) {
+                    requirements.entry(Arc::clone(labels)).or_insert_with(|| node.id.clone());
                 }
             }
             Ok(ParsedGraph {
-                id: workflow.graph.id.to_string(),
+                id: graph.id.to_string(),
                 bytes,
                 demand,
-                warnings: workflow.warnings(now),
+                warnings: graph.warnings(now),
                 run_node,
                 requirements,
             })
         }
-        Ok(Workflow { graph, .. }) => {
+        Ok(graph) => {
             let located = tree().map(|tree| unknown_in_tree(&tree, known)).filter(|faults| !faults.is_empty());
             Err(located.unwrap_or_else(|| unknown_in_graph(&graph, known)))
         }
@@ -203,7 +202,7 @@ pub(crate) fn read(
     }
 }
 
-fn uses_only(graph: &Graph, known: &[String]) -> bool {
+fn uses_only(graph: &GraphDefinition, known: &[String]) -> bool {
     graph.nodes.iter().all(|node| is_known(node.tool.as_str(), known))
 }
 
@@ -212,7 +211,7 @@ fn is_known(tool: &str, known: &[String]) -> bool {
     tool == SHELL_TOOL || known.binary_search_by(|name| name.as_str().cmp(tool)).is_ok()
 }
 
-pub(crate) fn unknown_in_graph(graph: &Graph, known: &[String]) -> Vec<Fault> {
+pub(crate) fn unknown_in_graph(graph: &GraphDefinition, known: &[String]) -> Vec<Fault> {
     let unknown = graph.nodes.iter().filter(|node| !is_known(node.tool.as_str(), known));
     unknown.take(document::MAX_FAULTS).map(|node| fault(node.id.as_str(), None, node.tool.as_str(), known)).collect()
 }

@@ -1,9 +1,8 @@
-//! A graph's scheduling constraints: `max_parallel` and `requires`.
+//! The labels that foragers have and nodes require.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
-use crate::{Name, NodeNo};
+use crate::Name;
 
 /// The labels of a forager, or those that a node requires.
 pub type Labels = BTreeMap<Name, String>;
@@ -22,20 +21,4 @@ pub fn labels_fit(labels: &Labels) -> bool {
 /// An upper bound of the stored size of labels, and about their size in memory.
 pub fn label_bytes(labels: &Labels) -> usize {
     labels.iter().map(|(name, value)| 80 + name.as_str().len() + value.len()).sum()
-}
-
-/// How many of a graph's instances may run at once, and where.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Constraints {
-    /// The most attempts of the graph that are open at one time; at least 1.
-    pub max_parallel: Option<u32>,
-    /// The labels that a forager needs to run a node. None of the sets is empty.
-    pub requires: BTreeMap<NodeNo, Arc<Labels>>,
-}
-
-impl Constraints {
-    /// Whether nothing is constrained.
-    pub fn is_empty(&self) -> bool {
-        self.max_parallel.is_none() && self.requires.is_empty()
-    }
 }

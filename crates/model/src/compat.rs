@@ -1,0 +1,215 @@
+//! The graph types of releases 0.1.0 and 0.1.1, which are frozen, and their conversions to and from [`GraphDefinition`].
+//!
+//! Format version 2 and the digest list a graph's controls and constraints apart from its nodes, as [`Workflow`] does.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Args, Control, Dependency, Fault, GraphDefinition, Labels, Limits, Name, NodeDefinition, NodeNo, OnDeadline,
+    OnFailure, Schedule, ScheduledTime, Span, Unsound, WallTime,
+};
+
+/// A checked task graph. The order of `nodes` is the submission order; a [`NodeNo`] is a position in it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Graph {
+    /// The name, which is also the submission's idempotency key.
+    pub id: Name,
+    /// What a failed node does to the rest.
+    pub on_failure: OnFailure,
+    /// What an expired node does to the rest.
+    pub on_deadline: OnDeadline,
+    /// At least one node; no cycle among their dependencies.
+    pub nodes: Vec<Node>,
+}
+
+/// A vertex: one call of a tool, or an array of them.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Node {
+    /// The name, unique in its graph.
+    pub id: Name,
+    /// The tool that it calls.
+    pub tool: Name,
+    /// The tool's arguments.
+    pub args: Args,
+    /// Nodes that must have succeeded before, without duplicates; those of `args.references` are not repeated here.
+    pub after: Vec<Dependency>,
+    /// After this moment the node expires.
+    pub deadline: Option<WallTime>,
+    /// Before this moment the node is not ready.
+    pub not_before: Option<WallTime>,
+    /// The time limit of an attempt. `None` uses the manifest's.
+    pub timeout: Option<Span>,
+    /// The number of retries after the first attempt. `None` uses the manifest's.
+    pub retries: Option<u32>,
+    /// The only forager that may run it.
+    pub pin: Option<Name>,
+    /// The number of instances, at least 1, if the node is an array.
+    pub array: Option<u32>,
+}
+
+impl Node {
+    /// The number of instances: 1, unless the node is an array.
+    pub fn instances(&self) -> u32 {
+        self.array.unwrap_or(1)
+    }
+}
+
+/// A checked graph and the controls of its nodes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Workflow {
+    /// The nodes and their dependencies.
+    pub graph: Graph,
+    /// Only nodes whose controls differ from the default have an entry.
+    pub controls: BTreeMap<NodeNo, Control>,
+    /// Its `max_parallel` and `requires`.
+    pub constraints: Constraints,
+}
+
+/// How many of a graph's instances may run at once, and where.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Constraints {
+    /// The most attempts of the graph that are open at one time; at least 1.
+    pub max_parallel: Option<u32>,
+    /// The labels that a forager needs to run a node. None of the sets is empty.
+    pub requires: BTreeMap<NodeNo, Arc<Labels>>,
+}
+
+impl Constraints {
+    /// Whether nothing is constrained.
+    pub fn is_empty(&self) -> bool {
+        self.max_parallel.is_none() && self.requires.is_empty()
+    }
+}
+
+impl From<Graph> for Workflow {
+    fn from(graph: Graph) -> Self {
+        Self { graph, controls: BTreeMap::new(), constraints: Constraints::default() }
+    }
+}
+
+impl From<Node> for NodeDefinition {
+    fn from(Node { id, tool, args, after, deadline, not_before, timeout, retries, pin, array }: Node) -> Self {
+        Self { after, deadline, not_before, timeout, retries, pin, array, ..Self::new(id, tool, args) }
+    }
+}
+
+impl From<Graph> for GraphDefinition {
+    fn from(Graph { id, on_failure, on_deadline, nodes }: Graph) -> Self {
+        Self { id, on_failure, on_deadline, max_parallel: None, nodes: nodes.into_iter().map(Into::into).collect() }
+    }
+}
+
+impl From<GraphDefinition> for Workflow {
+    fn from(graph: GraphDefinition) -> Self {
+        let (controls, constraints) = (graph.controls(), graph.constraints());
+        let GraphDefinition { id, on_failure, on_deadline, max_parallel: _, nodes } = graph;
+        // The pattern names every field, so that a new one cannot be dropped unnoticed.
+        let nodes = nodes.into_iter().map(|node| {
+            let NodeDefinition {
+                id,
+                tool,
+                args,
+                after,
+                deadline,
+                not_before,
+                timeout,
+                retries,
+                pin,
+                array,
+                placeholders: _,
+                when: _,
+                relative_deadline: _,
+                relative_not_before: _,
+                requires: _,
+                for_each: _,
+            } = node;
+            Node { id, tool, args, after, deadline, not_before, timeout, retries, pin, array }
+        });
+        Self { graph: Graph { id, on_failure, on_deadline, nodes: nodes.collect() }, controls, constraints }
+    }
+}
+
+impl GraphDefinition {
+    /// The controls of the nodes that have any.
+    pub fn controls(&self) -> BTreeMap<NodeNo, Control> {
+        (0..).map(NodeNo).zip(&self.nodes).filter_map(|(no, node)| Some((no, node.control()?))).collect()
+    }
+
+    /// Its `max_parallel`, and the labels of the nodes that require any.
+    pub fn constraints(&self) -> Constraints {
+        let requires = (0..).map(NodeNo).zip(&self.nodes).filter_map(|(no, node)| Some((no, node.requires.clone()?)));
+        Constraints { max_parallel: self.max_parallel, requires: requires.collect() }
+    }
+
+    /// Adds controls and constraints to a graph that has none. Fails if one is empty or names no node.
+    pub fn with(mut self, controls: BTreeMap<NodeNo, Control>, constraints: Constraints) -> Result<Self, Unsound> {
+        for (no, control) in controls {
+            let node = self.nodes.get_mut(no.0 as usize).filter(|_| control != Control::default());
+            node.ok_or(Unsound::Dependency(no))?.set_control(control);
+        }
+        for (no, labels) in constraints.requires {
+            self.nodes.get_mut(no.0 as usize).ok_or(Unsound::Dependency(no))?.requires = Some(labels);
+        }
+        Ok(Self { max_parallel: constraints.max_parallel, ..self })
+    }
+}
+
+impl Graph {
+    /// The hard limit on a graph's instances, regardless of configuration.
+    pub const MAX_INSTANCES: u32 = GraphDefinition::MAX_INSTANCES;
+
+    /// The most warnings that are reported for one graph.
+    pub const MAX_WARNINGS: usize = GraphDefinition::MAX_WARNINGS;
+
+    /// See [`GraphDefinition::digest`].
+    pub fn digest(&self) -> [u8; 32] {
+        GraphDefinition::from(self.clone()).digest()
+    }
+
+    /// See [`GraphDefinition::check_sound`].
+    pub fn check_sound(&self) -> Result<(), Unsound> {
+        GraphDefinition::from(self.clone()).check_sound()
+    }
+
+    /// See [`GraphDefinition::warnings`].
+    pub fn warnings(&self, now: WallTime) -> Vec<Fault> {
+        GraphDefinition::from(self.clone()).warnings(now)
+    }
+}
+
+impl Workflow {
+    /// See [`GraphDefinition::digest`].
+    pub fn digest(&self) -> [u8; 32] {
+        GraphDefinition::from(self.graph.clone()).digest_with(&self.controls, &self.constraints)
+    }
+
+    /// See [`GraphDefinition::check_sound`].
+    pub fn check_sound(&self) -> Result<(), Unsound> {
+        self.definition()?.check_sound()
+    }
+
+    /// See [`GraphDefinition::warnings`].
+    pub fn warnings(&self, now: WallTime) -> Vec<Fault> {
+        self.definition().map_or_else(|_| self.graph.warnings(now), |graph| graph.warnings(now))
+    }
+
+    fn definition(&self) -> Result<GraphDefinition, Unsound> {
+        let Self { graph, controls, constraints } = self.clone();
+        GraphDefinition::from(graph).with(controls, constraints)
+    }
+}
+
+impl Schedule {
+    /// Like [`Self::run_graph`], with the id [`Self::run_id`].
+    pub fn workflow(&self, time: ScheduledTime, limits: &Limits) -> Result<Workflow, Vec<Fault>> {
+        self.run_graph(self.run_id(time.at), time, limits).map(Workflow::from)
+    }
+
+    /// Like [`Self::run_graph`], with the id [`Self::manual_run_id`].
+    pub fn manual_workflow(&self, time: ScheduledTime, limits: &Limits) -> Result<Workflow, Vec<Fault>> {
+        self.run_graph(self.manual_run_id(time.at), time, limits).map(Workflow::from)
+    }
+}

@@ -105,7 +105,8 @@ impl Entry {
 
     pub(crate) fn upgraded(mut self) -> Self {
         for command in &mut self.commands {
-            if let Some(current) = command.upgraded() {
+            // `PutLimitedTool` without limits needs a higher level than its current form, so `apply` must see it.
+            if let Some(current) = command.upgraded().filter(|current| *current.downgraded() == *command) {
                 *command = current;
             }
         }

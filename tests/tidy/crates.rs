@@ -188,6 +188,26 @@ fn the_foragers_keeper_and_executor_do_not_import_each_other() {
 }
 
 #[test]
+fn scheduler_modules_import_only_lower_layers() {
+    let root = file("crates/scheduler/src/lib.rs");
+    let layers: Vec<&str> =
+        root.text.lines().filter_map(|line| line.strip_prefix("//! | `")?.split('`').next()).collect();
+    assert_eq!(layers.len(), root.text.matches("\nmod ").count(), "the table in lib.rs lists every module");
+    let mut wrong = Vec::new();
+    for file in files().iter().filter(|file| file.is_rust() && !file.path.ends_with("tests.rs")) {
+        let module = file.path.strip_prefix("crates/scheduler/src/").and_then(|path| path.split(['/', '.']).next());
+        let Some(own) = layers.iter().position(|layer| Some(*layer) == module) else { continue };
+        for (number, code) in production_code(file) {
+            let is_allowed = |path: &str| layers[..=own].iter().any(|layer| path.starts_with(&format!("{layer}::")));
+            if !code.split("crate::").skip(1).all(is_allowed) {
+                wrong.push(format!("{}:{number}: {code}", file.path));
+            }
+        }
+    }
+    nothing_is_wrong("name an item by the module that holds it, and move it down if a lower one needs it", wrong);
+}
+
+#[test]
 fn only_cli_has_a_binary_that_ships() {
     let with_binaries: Vec<String> = packages()
         .into_iter()

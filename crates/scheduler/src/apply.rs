@@ -7,6 +7,7 @@ mod conditions;
 mod configure;
 mod decide;
 mod define_tool;
+mod draft;
 mod drain;
 mod drill;
 mod end;
@@ -47,13 +48,12 @@ mod work;
 
 use antfarm_model::{Elapsed, MemberId};
 
-use crate::command::Command;
-use crate::draft::Drafts;
-use crate::entry::{Entry, Position};
-use crate::instance::Ending;
-use crate::outcome::{Outcome, Refusal, Reply};
-use crate::state::State;
+use crate::command::{Command, Entry, Outcome, Refusal};
+use crate::machine::State;
+use crate::state::{Ending, Position, Reply};
 use step::Step;
+
+pub use draft::{Draft, Drafts};
 
 /// The answer to one command.
 type Answer = Result<Reply, Refusal>;

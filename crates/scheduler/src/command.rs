@@ -1,16 +1,36 @@
 //! The commands in the Raft log. Their stored forms are in `codec`.
 
+mod access;
+mod blocker;
+mod drill;
+mod entry;
+mod event;
+mod lease;
+mod outcome;
+mod request;
+mod restore;
+mod schedule;
+
 use std::sync::Arc;
 
-use antfarm_model::{CostClass, FeatureLevel, Fence, ForagerNo, GraphNo, Incarnation, Manifest, Name, Span};
+use antfarm_model::{
+    CostClass, FeatureLevel, Fence, ForagerNo, GraphNo, Incarnation, Manifest, Name, NodeNo, Span, ToolLimits,
+};
 use serde::{Deserialize, Serialize};
 
-use crate::access::AccessCommand;
-use crate::drill::DrillCommand;
-use crate::instances::{AttemptId, Attempts, InstanceId, Instances};
-use crate::lease::LeaseCommand;
-use crate::restore::Activation;
-use crate::settings::Settings;
+use crate::state::{
+    AttemptId, Attempts, FailureKind, InstanceId, Instances, RejectReason, Settings, Tool, VerdictKind,
+};
+pub use access::{AccessCommand, AccessEvent};
+pub use blocker::{Blocker, BlockerState};
+pub use drill::DrillCommand;
+pub use entry::Entry;
+pub use event::Event;
+pub use lease::LeaseCommand;
+pub use outcome::{Outcome, Refusal};
+pub use request::RequestCommand;
+pub use restore::{Activation, PassedDeadlines, RestoreCommand};
+pub use schedule::{Advance, ScheduleCommand};
 
 /// One change to the state. Names are resolved to numbers before proposal, unless they may not have a number yet.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -166,18 +186,18 @@ pub enum Command {
     /// A command about tokens, revoked foragers or authorship. Needs feature level 2.
     Access(AccessCommand),
     /// Runs a finished graph again, keeping what succeeded. Needs feature level 2.
-    RetryGraph(crate::Retry),
+    RetryGraph(Retry),
     /// Changes a schedule or starts one of its runs. Needs feature level 2.
-    Schedule(crate::ScheduleCommand),
+    Schedule(ScheduleCommand),
     /// Like `PutTool`, for a manifest with limits. Needs feature level 2.
     #[deprecated(since = "0.2.0", note = "use `Command::define_tool`")]
-    PutLimitedTool(Box<crate::LimitedTool>),
+    PutLimitedTool(Box<LimitedTool>),
     /// Records a client's request, so that it takes effect at most once. Needs feature level 3.
-    Request(Box<crate::RequestCommand>),
+    Request(Box<RequestCommand>),
     /// A command of a restored cluster. Needs feature level 3.
-    Restore(crate::RestoreCommand),
+    Restore(RestoreCommand),
     /// Declares a tool, or replaces its definition. A disconnect grace or limits need feature level 2.
-    DefineTool(Box<crate::Tool>),
+    DefineTool(Box<Tool>),
 }
 
 impl Command {
@@ -188,7 +208,7 @@ impl Command {
     pub const MAX_MESSAGE_BYTES: usize = 64 << 10;
 
     /// A [`Command::DefineTool`].
-    pub fn define_tool(tool: impl Into<crate::Tool>) -> Self {
+    pub fn define_tool(tool: impl Into<Tool>) -> Self {
         Self::DefineTool(Box::new(tool.into()))
     }
 
@@ -254,29 +274,6 @@ pub enum Verdict {
     Fail,
 }
 
-/// A [`Verdict`] without its fields.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum VerdictKind {
-    /// Run the instance again.
-    Retry,
-    /// Mark the instance as succeeded.
-    Succeed,
-    /// Mark the instance as failed.
-    Fail,
-}
-
-impl VerdictKind {
-    /// The name used in JSON and text output.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Retry => "retry",
-            Self::Succeed => "succeed",
-            Self::Fail => "fail",
-        }
-    }
-}
-
 impl Verdict {
     /// The verdict without its fields.
     pub const fn kind(&self) -> VerdictKind {
@@ -312,35 +309,6 @@ pub struct Registration {
     pub tools: Vec<Name>,
     /// The number of consecutive forager losses after which an instance fails as poison.
     pub poison_limit: u32,
-}
-
-/// Why a forager rejects an attempt.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum RejectReason {
-    /// All its slots are taken.
-    NoSlot,
-    /// It does not have the tool.
-    UnknownTool,
-    /// It is draining and accepts no new work.
-    Draining,
-    /// The deadline has passed by the forager's clock.
-    DeadlinePassed,
-    /// It has seen a higher epoch.
-    StaleEpoch,
-}
-
-impl RejectReason {
-    /// The name used in JSON and text output.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::NoSlot => "no_slot",
-            Self::UnknownTool => "unknown_tool",
-            Self::Draining => "draining",
-            Self::DeadlinePassed => "deadline_passed",
-            Self::StaleEpoch => "stale_epoch",
-        }
-    }
 }
 
 /// How an attempt ended.
@@ -395,22 +363,26 @@ impl AttemptOutcome {
     }
 }
 
-/// How an attempt failed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum FailureKind {
-    /// The program exited with a failure status.
-    Exit,
-    /// The program exited with status 75, which asks for a retry.
-    Temporary,
-    /// The target refused the fence (exit code 76).
-    Fenced,
-    /// The program was killed by a signal from outside Antfarm.
-    Signal,
-    /// The program could not be started.
-    NotStarted,
-    /// The program's output is not a valid result.
-    BadResult,
-    /// The program's output exceeds the result size limit.
-    ResultTooLarge,
+/// Runs the instances of a finished graph again that did not succeed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Retry {
+    /// The graph.
+    pub graph: GraphNo,
+    /// The [run](GraphRecord::run) to retry. Once a later one has begun, the request changes nothing.
+    pub run: u32,
+    /// A node that runs again with everything after it, even if it succeeded.
+    pub from: Option<NodeNo>,
+    /// Allows repeating irrevocable instances that may have had their effect.
+    pub repeat_irrevocable: bool,
+}
+
+/// A manifest with limits, for [`Command::PutLimitedTool`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct LimitedTool {
+    /// The rest of the manifest.
+    pub manifest: Manifest,
+    /// Its disconnect grace.
+    pub grace: Option<Span>,
+    /// Its limits. They apply at once, also to graphs that are running.
+    pub limits: ToolLimits,
 }

@@ -8,27 +8,13 @@
 use std::borrow::Cow;
 
 use antfarm_model::{
-    FeatureLevel, ForagerNo, Graph, Incarnation, Manifest, PERMANENT_FAILURE, ProtocolLevel, Span, ToolLimits, Workflow,
+    FeatureLevel, ForagerNo, Graph, Incarnation, PERMANENT_FAILURE, ProtocolLevel, ToolLimits, Workflow,
 };
-use serde::{Deserialize, Serialize};
 
-use crate::codec::{self, CodecError};
-use crate::command::{AttemptOutcome, Command, GraphSource};
-use crate::entry::Entry;
-use crate::lease::LeaseCommand;
-use crate::state::State;
-use crate::tool::Tool;
-
-/// A manifest with limits, for [`Command::PutLimitedTool`].
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct LimitedTool {
-    /// The rest of the manifest.
-    pub manifest: Manifest,
-    /// Its disconnect grace.
-    pub grace: Option<Span>,
-    /// Its limits. They apply at once, also to graphs that are running.
-    pub limits: ToolLimits,
-}
+use crate::command::{AttemptOutcome, Command, Entry, GraphSource, LeaseCommand, LimitedTool};
+use crate::machine::State;
+use crate::state::Tool;
+use crate::storage::{CodecError, decode_entry, encode_graph};
 
 impl Command {
     /// The current form of a released command; `None` if it is current already.
@@ -93,14 +79,14 @@ impl GraphSource {
 
     /// Like [`encode`](Self::encode). If a node has a control, the bytes need feature level 2.
     pub fn encode_workflow(Workflow { graph, controls, constraints }: &Workflow) -> Vec<u8> {
-        codec::encode_graph(&graph.clone().into(), controls, constraints)
+        encode_graph(&graph.clone().into(), controls, constraints)
     }
 }
 
 impl Entry {
     /// Reads what [`Entry::encode`] wrote, with each command in the form of the release that introduced it.
     pub fn decode(bytes: &[u8]) -> Result<Self, CodecError> {
-        codec::decode_entry(bytes)
+        decode_entry(bytes)
     }
 
     pub(crate) fn upgraded(mut self) -> Self {

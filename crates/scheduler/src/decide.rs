@@ -7,27 +7,30 @@ mod assign;
 mod drill;
 mod fair;
 mod foresee;
+mod in_flight;
+mod item_keys;
 mod judge;
+mod liveness;
 mod permits;
 mod placer;
 mod queue;
 mod recall;
 mod retire;
+mod schedule_plan;
 
-use std::collections::BTreeMap;
-
-use antfarm_model::{Elapsed, ForagerNo, Incarnation, Span, WallTime};
+use antfarm_model::{Elapsed, ForagerNo, WallTime};
 use antfarm_planted::{Bug, planted};
-use serde::{Deserialize, Serialize};
-
-pub use foresee::{Foreseen, foresee};
-pub use judge::mark_silent;
-pub use recall::recalls;
 
 use crate::command::Command;
-use crate::forager::Forager;
-use crate::in_flight::InFlight;
-use crate::state::State;
+use crate::machine::State;
+use crate::state::Policy;
+pub use foresee::{Foreseen, foresee};
+pub use in_flight::InFlight;
+pub use item_keys::ItemKeys;
+pub use judge::mark_silent;
+pub use liveness::{Contact, Liveness, stall};
+pub use recall::recalls;
+pub use schedule_plan::{PendingSchedule, SchedulePlan};
 
 /// The time of a decision.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -36,74 +39,6 @@ pub struct Now {
     pub wall: WallTime,
     /// The cluster's monotonic clock.
     pub elapsed: Elapsed,
-}
-
-/// The leader's record of its session with a forager.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Contact {
-    /// The session's incarnation.
-    pub incarnation: Incarnation,
-    /// When the leader last received a message from the forager.
-    pub heard_at: Elapsed,
-    /// When the connection broke; `None` while it is up.
-    pub broken_at: Option<Elapsed>,
-    /// Whether the forager has announced that it accepts no new work.
-    pub draining: bool,
-}
-
-/// The leader's view of forager liveness. It is not replicated, so each leadership starts with an empty one.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Liveness {
-    /// When this leadership began. Earlier silence does not count.
-    pub since: Elapsed,
-    /// The foragers that have contacted this leader.
-    pub contacts: BTreeMap<ForagerNo, Contact>,
-}
-
-impl Liveness {
-    /// The contact with a forager, if it belongs to the current incarnation.
-    pub(crate) fn contact(&self, forager: &Forager) -> Option<&Contact> {
-        self.contacts.get(&forager.no).filter(|contact| contact.incarnation == forager.incarnation)
-    }
-
-    /// The time from which its silence counts. Without a replicated mark, that is never before this leadership began.
-    pub(crate) fn heard_at(&self, state: &State, forager: &Forager) -> Elapsed {
-        if let (None, Some(since)) = (self.contact(forager), state.silent_since(forager.no))
-            && !planted(Bug::SilenceRestarts)
-        {
-            return since;
-        }
-        let since = if planted(Bug::NoGrace) { Elapsed(0) } else { self.since };
-        let known_since = since.max(forager.registered_at);
-        self.contact(forager).map_or(known_since, |contact| contact.heard_at.max(known_since))
-    }
-}
-
-/// The settings that decisions depend on. Commands carry the values that `apply` needs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Policy {
-    /// The interval between a forager's heartbeats.
-    pub heartbeat: Span,
-    /// How long a lease lasts.
-    pub lease_ttl: Span,
-    /// By how much two clocks may differ in speed, in percent.
-    pub drift_percent: u32,
-    /// How long a finished graph is kept.
-    pub retention: Span,
-    /// How long the id of a removed graph stays reserved.
-    pub dedupe_window: Span,
-}
-
-impl Default for Policy {
-    fn default() -> Self {
-        Self {
-            heartbeat: Span::from_secs(1),
-            lease_ttl: Span::from_secs(10),
-            drift_percent: 1,
-            retention: Span::from_secs(24 * 3_600),
-            dedupe_window: Span::from_secs(7 * 24 * 3_600),
-        }
-    }
 }
 
 /// How much one decision may propose.

@@ -8,15 +8,11 @@ mod words;
 
 use antfarm_model::{Elapsed, Span, WallTime, When};
 
-pub use reason::{Cause, Obstacle, Reason};
+use crate::decide::{Liveness, Now};
+use crate::machine::State;
+use crate::state::{Forager, GraphPhase, GraphRecord, Instance, InstanceId, InstanceState, LeaseTerms, Policy};
 
-use crate::decide::{Liveness, Now, Policy};
-use crate::forager::Forager;
-use crate::graph_record::{GraphPhase, GraphRecord};
-use crate::instance::{Instance, InstanceState};
-use crate::instances::InstanceId;
-use crate::lease::LeaseTerms;
-use crate::state::State;
+pub use reason::{Cause, Obstacle, Reason};
 
 /// Maximum number of dependencies or foragers that a reason lists.
 const MAX_LISTED: usize = 8;
@@ -144,7 +140,7 @@ impl View<'_> {
     fn open(&self) -> Reason {
         let newest = self.instance.open.last().and_then(|open| Some((open.fence, self.state.forager(open.forager)?)));
         let Some((fence, forager)) = newest else { return Reason::AboutToBeAssigned };
-        let id = crate::instances::AttemptId { instance: self.id, fence };
+        let id = crate::state::AttemptId { instance: self.id, fence };
         let Some(attempt) = forager.attempt(&id) else { return Reason::AboutToBeAssigned };
         let name = forager.name.clone();
         let tool = self.graph.shape().tool(self.id.node);

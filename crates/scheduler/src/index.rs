@@ -8,6 +8,7 @@ mod holding;
 mod lanes;
 mod ready;
 mod roots;
+mod schedules;
 mod shares;
 mod throttle;
 mod timers;
@@ -17,20 +18,20 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use antfarm_model::{ForagerNo, GraphNo, LogIndex, Name, Order, ToolNo};
 
-use crate::forager::ForagerRecord;
-use crate::limiter::ToolUsage;
-use crate::memory::{of_map, of_set};
-use crate::schedule::ScheduleIndex;
-use crate::state::Core;
-pub(crate) use free::{FreeSlots, Wanted};
+use crate::collections::{of_map, of_set};
+use crate::state::{Core, ForagerRecord, ToolUsage};
+use free::FreeSlots;
 use holding::Holding;
+use ready::ReadyQueues;
+use schedules::ScheduleIndex;
+use throttle::Throttle;
+use unproven::Unproven;
+
+pub(crate) use free::Wanted;
 pub(crate) use lanes::{Head, Lane};
-pub(crate) use ready::ReadyQueues;
 pub(crate) use roots::Roots;
 pub(crate) use shares::{Rank, Shares};
-use throttle::Throttle;
 pub(crate) use timers::{Timer, Timers};
-use unproven::Unproven;
 
 /// All indexes.
 #[derive(Debug, Default, PartialEq)]

@@ -6,10 +6,9 @@ use antfarm_model::{Name, Span, TokenHash, TokenRole};
 
 use super::Answer;
 use super::step::Step;
-use crate::access::{AccessCommand, AccessEvent, Stamp, Token};
-use crate::event::Event;
-use crate::outcome::{Refusal, Reply};
-use crate::state::State;
+use crate::command::{AccessCommand, AccessEvent, Event, Refusal};
+use crate::machine::State;
+use crate::state::{Reply, Stamp, Token};
 
 impl Step<'_> {
     pub(super) fn access(&mut self, command: &AccessCommand) -> Answer {

@@ -7,11 +7,8 @@ use antfarm_planted::{Bug, planted};
 
 use super::Answer;
 use super::step::Step;
-use crate::forager::{Forager, ForagerState};
-use crate::graph_record::GraphPhase;
-use crate::instance::InstanceState;
-use crate::instances::{Attempts, Instances};
-use crate::outcome::{Refusal, Reply};
+use crate::command::Refusal;
+use crate::state::{Attempts, Forager, ForagerState, GraphPhase, InstanceState, Instances, Reply};
 
 impl Step<'_> {
     pub(super) fn assign(&mut self, forager: ForagerNo, incarnation: Incarnation, instances: &Instances) -> Answer {

@@ -4,8 +4,8 @@ use antfarm_model::GraphNo;
 
 use super::Answer;
 use super::step::Step;
-use crate::graph_record::{GraphPhase, GraphState};
-use crate::outcome::{Refusal, Reply};
+use crate::command::Refusal;
+use crate::state::{GraphPhase, GraphState, Reply};
 
 impl Step<'_> {
     pub(super) fn cancel_graph(&mut self, graph: GraphNo) -> Answer {

@@ -1,14 +1,11 @@
-//! Runs `when: failure` and `when: always` nodes: opens [gates](crate::gate), and halts a graph instead of stopping it.
+//! Runs `when: failure` and `when: always` nodes: opens [gates](crate::state::Gate), and halts a graph instead of stopping it.
 
 use antfarm_model::{GraphNo, NodeNo};
 use antfarm_planted::{Bug, planted};
 
 use super::step::Step;
 use super::work::cost;
-use crate::backlog::{Change, Edges, Task};
-use crate::instance::InstanceState;
-use crate::instances::{InstanceId, Instances};
-use crate::shape::Shape;
+use crate::state::{Change, Edges, InstanceId, InstanceState, Instances, Shape, Task};
 
 impl Step<'_> {
     /// Updates the node's gate if these equal instances have ended. Call it once per change that can end an instance.

@@ -3,9 +3,7 @@
 use antfarm_planted::{Bug, planted};
 
 use super::step::Step;
-use crate::lease::LeaseTerms;
-use crate::outcome::Reply;
-use crate::settings::Settings;
+use crate::state::{LeaseTerms, Reply, Settings};
 
 impl Step<'_> {
     pub(super) fn configure(&mut self, settings: &Settings) -> Reply {

@@ -5,10 +5,8 @@ use std::sync::Arc;
 use super::Answer;
 use super::failure::Failure;
 use super::step::Step;
-use crate::command::{Command, Decision, Verdict};
-use crate::instance::{Decided, Instance, InstanceState};
-use crate::instances::Instances;
-use crate::outcome::{Refusal, Reply};
+use crate::command::{Command, Decision, Refusal, Verdict};
+use crate::state::{Decided, Instance, InstanceState, Instances, Reply};
 
 impl Step<'_> {
     pub(super) fn decide(&mut self, decision: &Decision) -> Answer {

@@ -6,9 +6,8 @@ use antfarm_model::{EffectClass, Name, ToolLimits};
 
 use super::Answer;
 use super::step::Step;
-use crate::event::Event;
-use crate::outcome::{Refusal, Reply};
-use crate::tool::Tool;
+use crate::command::{Event, Refusal};
+use crate::state::{Reply, Tool};
 
 impl Step<'_> {
     pub(super) fn define_tool(&mut self, Tool { manifest, disconnect_grace, limits }: &Tool) -> Reply {

@@ -6,9 +6,8 @@ use antfarm_model::{DrillId, Span};
 
 use super::Answer;
 use super::step::Step;
-use crate::drill::{Drill, DrillCommand, DrillOutcome};
-use crate::event::Event;
-use crate::outcome::{Refusal, Reply};
+use crate::command::{DrillCommand, Event, Refusal};
+use crate::state::{Drill, DrillOutcome, Reply};
 
 impl Step<'_> {
     pub(super) fn drill(&mut self, command: &DrillCommand) -> Answer {

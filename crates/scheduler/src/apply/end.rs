@@ -8,13 +8,13 @@ use antfarm_planted::{Bug, planted};
 use super::Answer;
 use super::failure::Failure;
 use super::step::Step;
-use crate::command::{AttemptOutcome, Command, FailureKind};
-use crate::forager::{Attempt, CancelReason, ForagerRecord};
-use crate::instance::{ClosedAttempt, Ending, InstanceState};
-use crate::instances::{AttemptId, Attempts, Instances};
+use crate::command::{AttemptOutcome, Command, Refusal};
 use crate::levels::Rule;
-use crate::outcome::{Refusal, Reply};
-use crate::state::State;
+use crate::machine::State;
+use crate::state::{
+    Attempt, AttemptId, Attempts, CancelReason, ClosedAttempt, Ending, FailureKind, ForagerRecord, InstanceState,
+    Instances, Reply,
+};
 
 impl Step<'_> {
     pub(super) fn end(&mut self, forager: ForagerNo, attempts: &Attempts, outcome: &AttemptOutcome) -> Answer {

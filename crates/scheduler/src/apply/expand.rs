@@ -6,12 +6,9 @@ use super::failure::Failure;
 use super::resolve::Metered;
 use super::step::Step;
 use super::work::cost;
-use crate::backlog::{Change, Task};
-use crate::chunked::{CHUNK, Chunked};
-use crate::event::Event;
-use crate::instance::{Instance, InstanceState};
-use crate::instances::{InstanceId, Instances};
-use crate::shape::Shape;
+use crate::collections::{CHUNK, Chunked};
+use crate::command::Event;
+use crate::state::{Change, Instance, InstanceId, InstanceState, Instances, Shape, Task};
 
 impl Step<'_> {
     /// Makes the instances of a `for_each` node ready. `bytes` is the length of its arguments without the items.

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use antfarm_model::{FeatureLevel, NodeNo, PERMANENT_FAILURE, RenderError, Span};
 
 use crate::levels::Rule;
-use crate::shape::Shape;
+use crate::state::Shape;
 
 #[derive(Debug, Clone, Copy, thiserror::Error)]
 pub(super) enum Failure<'a> {

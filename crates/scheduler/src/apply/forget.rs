@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use antfarm_model::{Elapsed, ForagerNo, Name, Span};
 
 use super::step::Step;
-use crate::event::Event;
+use crate::command::Event;
 use crate::index::Timer;
 
 /// How long a lost forager stays registered. The period repeats while an unfinished graph pins a node to it.

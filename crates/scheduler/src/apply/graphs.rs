@@ -4,11 +4,8 @@ use antfarm_model::GraphNo;
 
 use super::step::Step;
 use super::work::cost;
-use crate::event::Event;
-use crate::forager::CancelReason;
-use crate::graph_record::{GraphPhase, GraphState};
-use crate::instance::InstanceState;
-use crate::instances::InstanceId;
+use crate::command::Event;
+use crate::state::{CancelReason, GraphPhase, GraphState, InstanceId, InstanceState};
 
 impl Step<'_> {
     /// Sets a graph's final state, stops its assignments and cancels its open attempts. Unstarted instances are not

@@ -5,10 +5,8 @@ use antfarm_model::ForagerNo;
 use super::Answer;
 use super::failure::Failure;
 use super::step::Step;
-use crate::event::Event;
-use crate::instance::{Ending, InstanceState};
-use crate::instances::{AttemptId, Attempts};
-use crate::outcome::{Refusal, Reply};
+use crate::command::{Event, Refusal};
+use crate::state::{AttemptId, Attempts, Ending, InstanceState, Reply};
 
 impl Step<'_> {
     pub(super) fn hand_back(&mut self, forager: ForagerNo, attempts: &Attempts, ending: Ending) -> Answer {

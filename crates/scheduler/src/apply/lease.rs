@@ -7,12 +7,8 @@ use antfarm_model::{ForagerNo, Incarnation, Name, ProtocolLevel};
 use super::Answer;
 use super::failure::Failure;
 use super::step::Step;
-use crate::event::Event;
-use crate::forager::{Absence, ForagerRecord, ForagerState};
-use crate::instance::Ending;
-use crate::instances::AttemptId;
-use crate::lease::LeaseCommand;
-use crate::outcome::{Refusal, Reply};
+use crate::command::{Event, LeaseCommand, Refusal};
+use crate::state::{Absence, AttemptId, Ending, ForagerRecord, ForagerState, Reply};
 
 impl Step<'_> {
     pub(super) fn lease(&mut self, command: &LeaseCommand) -> Answer {

@@ -5,11 +5,9 @@ use std::sync::Arc;
 use antfarm_model::{ToolLimits, ToolNo};
 
 use super::step::Step;
-use crate::instances::Instances;
-use crate::limiter::{Limiter, ToolUsage};
-use crate::outcome::Refusal;
-use crate::shape::Shape;
-use crate::state::State;
+use crate::command::Refusal;
+use crate::machine::State;
+use crate::state::{Instances, Limiter, Shape, ToolUsage};
 
 impl Step<'_> {
     /// Replaces a tool's limits and returns the previous ones.

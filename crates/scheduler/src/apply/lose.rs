@@ -6,11 +6,8 @@ use antfarm_planted::{Bug, planted};
 use super::Answer;
 use super::failure::Failure;
 use super::step::Step;
-use crate::forager::Absence;
-use crate::instance::{Ending, Instance, InstanceState};
-use crate::instances::AttemptId;
 use crate::levels::Rule;
-use crate::outcome::Reply;
+use crate::state::{Absence, AttemptId, Ending, Instance, InstanceState, Reply};
 
 impl Step<'_> {
     pub(super) fn lose(&mut self, forager: ForagerNo, incarnation: Incarnation) -> Answer {

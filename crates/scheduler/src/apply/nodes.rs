@@ -6,13 +6,8 @@ use antfarm_model::{Elapsed, Fence, ForagerNo, OnDeadline, OnFailure};
 
 use super::failure::Failure;
 use super::step::Step;
-use crate::backlog::Task;
-use crate::forager::CancelReason;
-use crate::graph_record::GraphState;
 use crate::index::Timer;
-use crate::instance::InstanceState;
-use crate::instances::{Attempts, InstanceId, Instances};
-use crate::shape::Shape;
+use crate::state::{Attempts, CancelReason, GraphState, InstanceId, InstanceState, Instances, Shape, Task};
 
 impl Step<'_> {
     /// Marks equal instances as succeeded with `result`, and releases their successors.

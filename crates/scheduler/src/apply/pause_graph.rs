@@ -4,10 +4,8 @@ use antfarm_model::GraphNo;
 
 use super::Answer;
 use super::step::Step;
-use crate::event::Event;
-use crate::graph_record::{GraphPhase, GraphState};
-use crate::outcome::{Refusal, Reply};
-use crate::restore::RestorePause;
+use crate::command::{Event, Refusal};
+use crate::state::{GraphPhase, GraphState, Reply, RestorePause};
 
 impl Step<'_> {
     pub(super) fn pause_graph(&mut self, graph: GraphNo) -> Answer {

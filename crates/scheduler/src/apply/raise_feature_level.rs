@@ -5,8 +5,7 @@ use std::sync::Arc;
 use antfarm_model::FeatureLevel;
 
 use super::step::Step;
-use crate::backlog::Checkpoint;
-use crate::outcome::Reply;
+use crate::state::{Checkpoint, Reply};
 
 impl Step<'_> {
     pub(super) fn raise_feature_level(&mut self, level: FeatureLevel) -> Reply {

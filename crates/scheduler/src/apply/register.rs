@@ -7,12 +7,8 @@ use antfarm_model::{ForagerNo, Incarnation, ToolNo};
 
 use super::Answer;
 use super::step::Step;
-use crate::command::Registration;
-use crate::event::Event;
-use crate::forager::{Forager, ForagerState};
-use crate::instance::Ending;
-use crate::outcome::{Refusal, Reply};
-use crate::standing::Standing;
+use crate::command::{Event, Refusal, Registration};
+use crate::state::{Ending, Forager, ForagerState, Reply, Standing};
 
 impl Step<'_> {
     pub(super) fn register(&mut self, registration: &Registration) -> Answer {

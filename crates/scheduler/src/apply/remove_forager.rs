@@ -4,7 +4,8 @@ use antfarm_model::ForagerNo;
 
 use super::Answer;
 use super::step::Step;
-use crate::outcome::{Refusal, Reply};
+use crate::command::Refusal;
+use crate::state::Reply;
 
 impl Step<'_> {
     /// Only a lost or stopped forager without open attempts can be removed.

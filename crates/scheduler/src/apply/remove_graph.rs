@@ -6,11 +6,10 @@ use antfarm_model::{GraphNo, Span};
 
 use super::Answer;
 use super::step::Step;
-use crate::event::Event;
+use crate::command::{Event, Refusal};
 use crate::index::Timer;
 use crate::levels::Rule;
-use crate::outcome::{Refusal, Reply};
-use crate::tombstone::Tombstone;
+use crate::state::{Reply, Tombstone};
 
 impl Step<'_> {
     pub(super) fn remove_graph(&mut self, graph: GraphNo, dedupe_window: Span) -> Answer {

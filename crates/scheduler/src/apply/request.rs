@@ -4,8 +4,8 @@ use antfarm_planted::{Bug, planted};
 
 use super::Answer;
 use super::step::Step;
-use crate::outcome::{Refusal, Reply};
-use crate::request::{Request, RequestAnswer, RequestCommand};
+use crate::command::{Refusal, RequestCommand};
+use crate::state::{Reply, Request, RequestAnswer};
 
 /// The commands of the entry that still belong to a [`RequestCommand::Guard`].
 pub(super) struct Guarded {

@@ -8,11 +8,8 @@ use antfarm_model::{GraphNo, NodeNo, Reference, Referent, RenderError, Results, 
 use super::failure::Failure;
 use super::step::Step;
 use super::work::cost;
-use crate::arguments::Template;
-use crate::backlog::{Change, Task};
-use crate::graph_record::{GraphPhase, GraphRecord};
 use crate::levels::Rule;
-use crate::shape::{NodeSpec, Shape};
+use crate::state::{Change, GraphPhase, GraphRecord, NodeSpec, Shape, Task, Template};
 
 impl Step<'_> {
     pub(super) fn resolve_root(&mut self, graph: GraphNo, shape: &Shape, next: u32) {

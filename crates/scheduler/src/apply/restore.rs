@@ -5,20 +5,16 @@ use std::sync::Arc;
 use antfarm_model::{GraphNo, LogIndex, Span};
 
 use super::Answer;
+use super::draft::Drafts;
 use super::failure::Failure;
 use super::step::Step;
-use crate::cluster_uid::ClusterUid;
-use crate::decide::Policy;
-use crate::draft::Drafts;
-use crate::entry::Position;
-use crate::graph_record::{GraphPhase, GraphRecord};
-use crate::instance::{AttemptTimes, ClosedAttempt, Ending, Instance, InstanceState};
-use crate::instances::AttemptId;
-use crate::lease::LeaseTerms;
+use crate::command::{Activation, RestoreCommand};
 use crate::levels::Rule;
-use crate::outcome::Reply;
-use crate::restore::{Activated, Activation, Predecessor, Restore, RestoreCommand, RestorePause, RestorePlan};
-use crate::state::{GENERATION_SHIFT, State};
+use crate::machine::State;
+use crate::state::{
+    Activated, AttemptId, AttemptTimes, ClosedAttempt, ClusterUid, Ending, GENERATION_SHIFT, GraphPhase, GraphRecord,
+    Instance, InstanceState, LeaseTerms, Policy, Position, Predecessor, Reply, Restore, RestorePause, RestorePlan,
+};
 
 /// The log continues this far ahead, so that a client that resumes an event stream of the previous cluster gets an error.
 const INDEX_GAP: u64 = 1_000_000_000;

@@ -8,14 +8,10 @@ use antfarm_planted::{Bug, planted};
 use super::Answer;
 use super::step::Step;
 use super::work::cost;
-use crate::backlog::Task;
-use crate::instance::InstanceState;
-use crate::instances::{InstanceId, Instances};
+use crate::command::{PassedDeadlines, Refusal};
 use crate::levels::Rule;
-use crate::outcome::Refusal;
-use crate::restore::PassedDeadlines;
-use crate::shape::{Anchor, Shape};
-use crate::state::State;
+use crate::machine::State;
+use crate::state::{Anchor, InstanceId, InstanceState, Instances, Shape, Task};
 
 impl Step<'_> {
     /// Whether these rules apply. Level 2 has none of them, and its logs must replay unchanged.

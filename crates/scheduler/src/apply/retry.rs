@@ -8,16 +8,12 @@ use antfarm_planted::{Bug, planted};
 
 use super::Answer;
 use super::step::Step;
-use crate::backlog::{Checkpoint, Task};
-use crate::event::Event;
-use crate::gate::Gate;
-use crate::graph_record::{GraphPhase, GraphRecord, GraphState, NodeProgress};
-use crate::instance::{Instance, InstanceState};
-use crate::outcome::{Refusal, Reply};
-use crate::result_index::ResultIndex;
-use crate::retry::{Retry, Scope};
-use crate::shape::Anchor;
-use crate::state::State;
+use crate::command::{Event, Refusal, Retry};
+use crate::machine::State;
+use crate::state::{
+    Anchor, Checkpoint, Gate, GraphPhase, GraphRecord, GraphState, Instance, InstanceState, NodeProgress, Reply,
+    ResultIndex, Scope, Task,
+};
 
 /// Maximum number of irrevocable nodes that a refusal lists.
 const MAX_NAMED: usize = 20;

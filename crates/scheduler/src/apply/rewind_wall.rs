@@ -4,9 +4,8 @@ use std::sync::Arc;
 
 use antfarm_model::WallTime;
 
-use crate::command::Command;
-use crate::entry::Entry;
-use crate::state::State;
+use crate::command::{Command, Entry};
+use crate::machine::State;
 
 impl State {
     /// Whether an entry with this wall time needs [`Command::RewindWall`] to take effect, and the feature level allows it.

@@ -4,9 +4,7 @@ use antfarm_model::GraphNo;
 
 use super::step::Step;
 use super::work::cost;
-use crate::backlog::{Change, Task};
-use crate::graph_record::GraphRecord;
-use crate::shape::{Scheduled, Shape};
+use crate::state::{Change, GraphRecord, Scheduled, Shape, Task};
 
 impl Step<'_> {
     pub(super) fn fire_schedule(&mut self, graph: GraphNo) {

@@ -7,15 +7,12 @@ use antfarm_planted::{Bug, planted};
 
 use super::Answer;
 use super::step::Step;
-use crate::command::GraphSource;
-use crate::event::Event;
+use crate::command::{Advance, Event, GraphSource, Refusal, ScheduleCommand};
 use crate::levels::Rule;
-use crate::outcome::{Refusal, Reply};
-use crate::schedule::{
-    Advance, Pause, Queued, Run, RunKind, RunOutcome, RunRecord, ScheduleCommand, ScheduleEvent, ScheduleRecord,
-    SkipReason,
+use crate::machine::State;
+use crate::state::{
+    Pause, Queued, Reply, Run, RunKind, RunOutcome, RunRecord, ScheduleEvent, ScheduleRecord, SkipReason,
 };
-use crate::state::State;
 
 /// Maximum length of a failed run's cause in the history, in bytes.
 const MAX_CAUSE_BYTES: usize = 512;

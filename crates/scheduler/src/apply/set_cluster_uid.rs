@@ -3,8 +3,7 @@
 use antfarm_model::WallTime;
 
 use super::step::Step;
-use crate::cluster_uid::ClusterUid;
-use crate::outcome::Reply;
+use crate::state::{ClusterUid, Reply};
 
 impl Step<'_> {
     pub(super) fn set_cluster_uid(&mut self, bits: [u64; 2]) -> Reply {

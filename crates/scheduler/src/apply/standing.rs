@@ -3,10 +3,9 @@
 use antfarm_model::{ForagerNo, ToolNo};
 
 use super::step::Step;
-use crate::command::{AttemptOutcome, FailureKind, RejectReason};
-use crate::forager::{Attempt, ForagerState};
+use crate::command::AttemptOutcome;
 use crate::index::Timer;
-use crate::instances::{Attempts, InstanceId};
+use crate::state::{Attempt, Attempts, FailureKind, ForagerState, InstanceId, RejectReason};
 
 impl Step<'_> {
     /// Records that a forager rejected attempts of one assignment, which may quarantine it.

@@ -4,10 +4,9 @@ use antfarm_model::{Elapsed, ForagerNo};
 
 use super::Answer;
 use super::step::Step;
+use crate::command::Refusal;
 use crate::index::Timer;
-use crate::instance::InstanceState;
-use crate::instances::Attempts;
-use crate::outcome::{Refusal, Reply};
+use crate::state::{Attempts, InstanceState, Reply};
 
 impl Step<'_> {
     pub(super) fn started(&mut self, forager: ForagerNo, attempts: &Attempts) -> Answer {

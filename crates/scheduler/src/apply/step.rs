@@ -6,17 +6,15 @@ use std::sync::Arc;
 use antfarm_model::{Elapsed, Fence, ForagerNo, GraphNo, Incarnation, Name, ToolNo, WallTime};
 use antfarm_planted::{Bug, noise, planted};
 
+use super::draft::Drafts;
 use super::work::{Work, cost};
-use crate::draft::Drafts;
-use crate::event::Event;
-use crate::forager::{Attempt, CancelReason, Forager, ForagerRecord};
-use crate::graph_record::GraphRecord;
+use crate::command::{Event, Refusal};
 use crate::index::Timer;
-use crate::instance::{AttemptTimes, ClosedAttempt, Ending, Instance, InstanceState, OpenAttempt};
-use crate::instances::{AttemptId, Attempts, InstanceId, Instances};
-use crate::outcome::Refusal;
-use crate::shape::Shape;
-use crate::state::State;
+use crate::machine::State;
+use crate::state::{
+    Attempt, AttemptId, AttemptTimes, Attempts, CancelReason, ClosedAttempt, Ending, Forager, ForagerRecord,
+    GraphRecord, Instance, InstanceId, InstanceState, Instances, OpenAttempt, Shape,
+};
 
 /// One entry being applied.
 pub(super) struct Step<'a> {

@@ -1,24 +1,22 @@
 //! `Submit`: adds a graph atomically.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use antfarm_model::{GraphNo, Manifest, Name};
+use antfarm_model::{EffectClass, GraphNo, Manifest, Name, ToolNo};
 
 use super::Answer;
+use super::draft::{Content, Draft};
 use super::step::Step;
 use super::work::cost;
-use crate::backlog::{Checkpoint, Task};
-use crate::command::GraphSource;
-use crate::draft::{Content, Draft};
-use crate::event::Event;
-use crate::graph_record::{GraphPhase, GraphRecord, GraphState};
-use crate::instance::InstanceState;
-use crate::instances::Instances;
-use crate::outcome::{Refusal, Reply};
-use crate::result_index::ResultIndex;
-use crate::shape::{Anchor, ToolUse};
-use crate::shared_map::SharedMap;
-use crate::state::State;
+use crate::collections::SharedMap;
+use crate::command::{Event, GraphSource, Refusal};
+use crate::levels::{Capability, Rule};
+use crate::machine::State;
+use crate::state::{
+    Anchor, Checkpoint, GraphPhase, GraphRecord, GraphState, InstanceState, Instances, Reply, ResultIndex, Shape, Task,
+    ToolUse,
+};
 
 impl Step<'_> {
     pub(super) fn submit(&mut self, source: &GraphSource) -> Answer {
@@ -139,5 +137,24 @@ impl State {
     pub(crate) fn tool_use(&self, name: &str) -> Option<ToolUse> {
         let copied = ToolUse::new(*self.index.tools.get(name)?, self.manifest(name)?);
         Some(ToolUse { disconnect_grace: self.tool_grace(name), ..copied })
+    }
+
+    /// Whether a new graph gets item keys. It keeps keys by index if one of its lists could otherwise run nowhere, because
+    /// only older foragers offer the tool. A forager whose level is not recorded yet does not count.
+    pub(crate) fn gives_item_keys(&self, shape: &Shape) -> bool {
+        let lists =
+            || shape.controls().iter().filter(|(node, _)| shape.expands(**node)).map(|(node, _)| shape.tool(*node));
+        if !self.follows(Rule::ItemKeys) || lists().next().is_none() {
+            return false;
+        }
+        let tools: BTreeSet<ToolNo> =
+            lists().filter(|used| used.effects != EffectClass::Pure).map(|used| used.tool).collect();
+        tools.iter().all(|tool| {
+            let offering = self.foragers().filter(|forager| !forager.lost && forager.tools.contains(tool));
+            offering
+                .filter_map(|forager| self.protocol_level(forager.no))
+                .max()
+                .is_none_or(|level| Capability::ItemKeys.is_offered_at(level))
+        })
     }
 }

@@ -3,9 +3,7 @@
 use antfarm_model::{GraphNo, NodeNo};
 
 use super::step::Step;
-use crate::backlog::{Change, Edges, Settled, Task};
-use crate::instances::Instances;
-use crate::shape::{Shape, Successor};
+use crate::state::{Change, Edges, Instances, Settled, Shape, Successor, Task};
 
 /// An array with more successors records that it has skipped them, so that further failures do not visit them again.
 const MAX_REVISITED: usize = 32;

@@ -4,9 +4,7 @@ use antfarm_model::{ForagerNo, Incarnation};
 
 use super::Answer;
 use super::step::Step;
-use crate::instance::{Instance, InstanceState};
-use crate::instances::AttemptId;
-use crate::outcome::Reply;
+use crate::state::{AttemptId, Instance, InstanceState, Reply};
 
 impl Step<'_> {
     pub(super) fn suspect(&mut self, forager: ForagerNo, incarnation: Incarnation) -> Answer {

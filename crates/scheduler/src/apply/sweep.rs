@@ -4,10 +4,8 @@ use antfarm_model::{GraphNo, NodeNo};
 
 use super::step::Step;
 use super::work::cost;
-use crate::backlog::{Change, Task};
-use crate::chunked::CHUNK;
-use crate::instance::{Instance, InstanceState};
-use crate::instances::Instances;
+use crate::collections::CHUNK;
+use crate::state::{Change, Instance, InstanceState, Instances, Task};
 
 impl Step<'_> {
     pub(super) fn sweep(&mut self, graph: GraphNo, node: NodeNo, next: u32, change: Change) {

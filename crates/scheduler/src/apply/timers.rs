@@ -4,11 +4,8 @@ use antfarm_model::GraphNo;
 
 use super::step::Step;
 use super::work::cost;
-use crate::forager::CancelReason;
-use crate::graph_record::GraphPhase;
 use crate::index::Timer;
-use crate::instance::InstanceState;
-use crate::instances::InstanceId;
+use crate::state::{CancelReason, GraphPhase, InstanceId, InstanceState};
 
 impl Step<'_> {
     /// Fires what is due. Schedules and backoffs, whose number grows with the graphs, wait once the budget is spent.

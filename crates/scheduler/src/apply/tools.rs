@@ -6,7 +6,7 @@ use std::sync::Arc;
 use antfarm_model::{ForagerNo, Name, ToolNo};
 
 use super::step::Step;
-use crate::tool::ToolRecord;
+use crate::state::ToolRecord;
 
 impl Step<'_> {
     /// Returns a tool's number, allocating one if the name is new.

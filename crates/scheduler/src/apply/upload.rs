@@ -7,10 +7,11 @@ use antfarm_model::Span;
 
 use super::Answer;
 use super::step::Step;
+use crate::command::Refusal;
 use crate::index::Timer;
 use crate::levels::Rule;
-use crate::outcome::{Refusal, Reply};
-use crate::state::{State, Upload};
+use crate::machine::State;
+use crate::state::{Reply, Upload};
 
 /// Maximum number of unfinished uploads.
 const MAX_UPLOADS: usize = 16;

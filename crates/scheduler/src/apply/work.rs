@@ -9,10 +9,9 @@ use std::sync::Arc;
 use antfarm_model::GraphNo;
 
 use super::step::Step;
-use crate::backlog::Task;
 use crate::levels::Rule;
-use crate::outcome::Reply;
-use crate::shape::Shape;
+use crate::machine::State;
+use crate::state::{Reply, Shape, Task};
 
 /// Costs in work units. Updating one dependency count costs one unit.
 pub(super) mod cost {
@@ -48,7 +47,7 @@ pub(super) struct Work {
 
 impl Step<'_> {
     pub(super) fn set_work_budget(&mut self, units: u32) -> Reply {
-        self.state.core.backlog.budget = units.clamp(1, crate::State::DEFAULT_WORK_BUDGET);
+        self.state.core.backlog.budget = units.clamp(1, State::DEFAULT_WORK_BUDGET);
         Reply::Done
     }
 

@@ -10,16 +10,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use antfarm_model::{CostClass, ForagerNo, GraphNo, Incarnation, NodeNo};
 
+use super::Now;
 use super::fair::FairQueue;
+use super::in_flight::InFlight;
+use super::liveness::Liveness;
 use super::placer::Placer;
 use super::queue::{ClassQueue, Queue};
-use super::{Liveness, Now};
 use crate::command::Command;
-use crate::in_flight::InFlight;
 use crate::index::Wanted;
-use crate::instances::{InstanceId, Instances};
-use crate::state::State;
-use crate::turns::Turns;
+use crate::machine::State;
+use crate::state::{InstanceId, Instances, Turns};
 
 const CLASSES: usize = CostClass::ALL.len();
 

@@ -1,11 +1,10 @@
 //! Expires an abandoned drill, and removes the canaries of one that has ended.
 
 use super::Now;
-use crate::command::Command;
-use crate::drill::{Drill, DrillCommand, DrillOutcome};
-use crate::graph_record::GraphPhase;
-use crate::in_flight::InFlight;
-use crate::state::State;
+use super::in_flight::InFlight;
+use crate::command::{Command, DrillCommand};
+use crate::machine::State;
+use crate::state::{Drill, DrillOutcome, GraphPhase};
 
 /// Maximum number of graphs that one decision examines.
 const MAX_GRAPHS: usize = 256;

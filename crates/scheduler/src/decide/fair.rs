@@ -12,7 +12,7 @@ use antfarm_model::{CostClass, ForagerNo, GraphNo};
 use super::placer::Placer;
 use super::queue::{ClassQueue, Queue};
 use crate::index::{Lane, Rank, Shares};
-use crate::instances::InstanceId;
+use crate::state::InstanceId;
 
 /// Turns given during a decision come after all turns in the index.
 const FIRST_NEW_TURN: u64 = u64::MAX / 2;

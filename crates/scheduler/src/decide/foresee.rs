@@ -8,16 +8,15 @@ use std::sync::Arc;
 
 use antfarm_model::{CostClass, GraphNo, Name, NodeNo};
 
+use super::Now;
 use super::assign::Runs;
+use super::in_flight::InFlight;
+use super::liveness::Liveness;
 use super::placer::{Place, Placer};
-use super::{Liveness, Now};
 use crate::command::{Command, GraphSource};
-use crate::graph_record::{GraphPhase, GraphRecord};
-use crate::in_flight::InFlight;
 use crate::index::{Head, Lane};
-use crate::instances::{InstanceId, Instances};
-use crate::shape::Shape;
-use crate::state::State;
+use crate::machine::State;
+use crate::state::{GraphPhase, GraphRecord, InstanceId, Instances, Shape};
 
 /// Larger graphs are assigned in the next entry, because decoding them takes longer than waiting for it.
 const MAX_GRAPH_BYTES: usize = 4_096;
@@ -86,7 +85,7 @@ fn submitted(state: &State, commands: &[&Command]) -> Vec<Becoming> {
         if bytes.len() > MAX_GRAPH_BYTES {
             break;
         }
-        let Ok(document) = crate::codec::decode_graph(bytes) else { break };
+        let Ok(document) = crate::storage::decode_graph(bytes) else { break };
         if state.is_taken(&document.id) || ids.contains(&document.id) {
             continue;
         }

@@ -2,13 +2,13 @@
 
 use antfarm_model::{Elapsed, Span};
 
-use super::{Contact, Liveness, Now, Policy};
-use crate::command::Command;
-use crate::forager::Forager;
-use crate::in_flight::InFlight;
-use crate::lease::{LeaseCommand, LeaseTerms};
+use super::Now;
+use super::in_flight::InFlight;
+use super::liveness::{Contact, Liveness};
+use crate::command::{Command, LeaseCommand};
 use crate::levels::Rule;
-use crate::state::State;
+use crate::machine::State;
+use crate::state::{Forager, LeaseTerms, Policy};
 
 /// A forager becomes suspect after this many missed heartbeats, even if its connection is intact.
 const MISSED_HEARTBEATS: u64 = 3;

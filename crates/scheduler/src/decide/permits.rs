@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use antfarm_model::{CostClass, Elapsed, GraphNo, ToolNo};
 
-use crate::in_flight::{InFlight, Tally};
+use super::in_flight::{InFlight, Tally};
 use crate::index::Lane;
-use crate::state::State;
+use crate::machine::State;
 
 pub(super) struct Permits<'a> {
     state: &'a State,

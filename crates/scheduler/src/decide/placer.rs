@@ -8,14 +8,13 @@ use std::sync::Arc;
 
 use antfarm_model::{CostClass, ForagerNo, Labels, Placement, ToolNo};
 
+use super::Now;
+use super::in_flight::InFlight;
+use super::liveness::Liveness;
 use super::permits::Permits;
-use super::{Liveness, Now};
-use crate::forager::{Forager, ForagerState};
-use crate::in_flight::InFlight;
 use crate::index::{Lane, Wanted};
-use crate::instance::{ClosedAttempt, Ending};
-use crate::instances::InstanceId;
-use crate::state::State;
+use crate::machine::State;
+use crate::state::{ClosedAttempt, Ending, Forager, ForagerState, InstanceId};
 
 const CLASSES: usize = CostClass::ALL.len();
 const NOBODY: ForagerNo = ForagerNo(u32::MAX);

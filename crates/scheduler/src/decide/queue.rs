@@ -11,7 +11,7 @@ use antfarm_model::{CostClass, ForagerNo, GraphNo, NodeNo, Span, WallTime};
 
 use super::placer::{Place, Placer};
 use crate::index::{Head, Lane};
-use crate::instances::InstanceId;
+use crate::state::InstanceId;
 
 /// The order of one cost class during a decision.
 pub(super) trait ClassQueue<'a> {

@@ -2,11 +2,10 @@
 
 use antfarm_model::{CostClass, ForagerNo};
 
-use super::Liveness;
-use crate::forager::{Forager, ForagerState};
+use super::liveness::Liveness;
 use crate::index::Wanted;
-use crate::instances::AttemptId;
-use crate::state::State;
+use crate::machine::State;
+use crate::state::{AttemptId, Forager, ForagerState};
 
 const CLASSES: usize = CostClass::ALL.len();
 

@@ -1,9 +1,10 @@
 //! Removes finished graphs whose retention has ended.
 
-use super::{Now, Policy};
+use super::Now;
+use super::in_flight::InFlight;
 use crate::command::Command;
-use crate::in_flight::InFlight;
-use crate::state::State;
+use crate::machine::State;
+use crate::state::Policy;
 
 /// Maximum number of graphs that one decision removes.
 const MAX_REMOVALS: usize = 256;

@@ -2,11 +2,9 @@
 
 use antfarm_model::{NodeNo, OnDeadline, When};
 
-use super::{Cause, Reason, View};
-use crate::command::VerdictKind;
-use crate::graph_record::{GraphPhase, GraphState};
-use crate::instance::InstanceState;
-use crate::instances::InstanceId;
+use super::View;
+use super::reason::{Cause, Reason};
+use crate::state::{GraphPhase, GraphState, InstanceId, InstanceState, VerdictKind};
 
 /// Maximum length of a chain of skipped nodes that is followed back to its cause.
 const MAX_STEPS: usize = 1_000;

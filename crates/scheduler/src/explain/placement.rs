@@ -2,10 +2,10 @@
 
 use antfarm_model::{CostClass, Labels, Name, ToolNo};
 
-use super::{MAX_LISTED, Obstacle, Reason, View};
-use crate::forager::{Forager, ForagerState};
-use crate::instances::InstanceId;
-use crate::state::State;
+use super::reason::{Obstacle, Reason};
+use super::{MAX_LISTED, View};
+use crate::machine::State;
+use crate::state::{Forager, ForagerState, InstanceId};
 
 /// Maximum number of instances counted ahead of an instance in its queue.
 const MAX_PLACE: usize = 10_000;

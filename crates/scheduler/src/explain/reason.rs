@@ -2,10 +2,8 @@
 
 use antfarm_model::{CostClass, EffectClass, Fence, Labels, Name, Rate, Span, WallTime, When};
 
-use crate::blocker::Blocker;
-use crate::command::RejectReason;
-use crate::forager::CancelReason;
-use crate::instance::InstanceState;
+use crate::command::Blocker;
+use crate::state::{CancelReason, InstanceState, RejectReason};
 
 /// Why an instance is in its current state.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -4,11 +4,11 @@ use std::fmt;
 
 use antfarm_model::{EffectClass, Fence, Name, SHELL_TOOL, Span, When};
 
+use super::Explanation;
+use super::reason::{Cause, Obstacle, Reason};
 use super::words::{Many, Rough};
-use super::{Cause, Explanation, Obstacle, Reason};
-use crate::blocker::{Blocker, BlockerState};
-use crate::forager::CancelReason;
-use crate::instance::InstanceState;
+use crate::command::{Blocker, BlockerState};
+use crate::state::{CancelReason, InstanceState};
 
 impl fmt::Display for Explanation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -6,9 +6,8 @@ use std::sync::Arc;
 use antfarm_model::{CostClass, ForagerNo, ToolNo};
 
 use super::forager_set::ForagerSet;
-use crate::forager::{Forager, ForagerState};
-use crate::memory::of_map;
-use crate::standing::ToolStanding;
+use crate::collections::of_map;
+use crate::state::{Forager, ForagerState, ToolStanding};
 
 const CLASSES: usize = CostClass::ALL.len();
 

@@ -5,7 +5,7 @@ use std::collections::btree_map::Entry;
 
 use antfarm_model::{CostClass, ForagerNo, GraphNo};
 
-use crate::memory;
+use crate::collections::of_map;
 
 /// The number of open attempts per graph and forager; zeros are omitted. The forager's record lists the attempts.
 #[derive(Debug, Default, PartialEq)]
@@ -56,7 +56,7 @@ impl Holding {
 
     /// Approximate memory use in bytes.
     pub(crate) fn bytes(&self) -> usize {
-        memory::of_map(&self.of) + memory::of_map(&self.by_class)
+        of_map(&self.of) + of_map(&self.by_class)
     }
 
     /// The open attempts of all graphs.

@@ -7,8 +7,7 @@ use antfarm_model::{GraphNo, Labels, Name, NodeNo, ToolNo, WallTime};
 
 use super::ready::Bucket;
 use super::throttle::Throttle;
-use crate::instances::InstanceId;
-use crate::shape::Shape;
+use crate::state::{InstanceId, Shape};
 
 /// Instances that the same foragers may run, under the same limits.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

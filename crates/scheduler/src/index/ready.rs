@@ -14,11 +14,8 @@ use antfarm_model::{CostClass, GraphNo, NodeNo, ToolNo, WallTime};
 
 use super::lanes::{Head, Lane, Lanes};
 use super::throttle::Throttle;
-use crate::graph_record::{GraphPhase, GraphRecord};
-use crate::instance::InstanceState;
-use crate::instances::{InstanceId, Instances};
-use crate::memory::{of_map, of_set};
-use crate::shape::Shape;
+use crate::collections::{of_map, of_set};
+use crate::state::{GraphPhase, GraphRecord, InstanceId, InstanceState, Instances, Shape};
 use moves::Move;
 
 const CLASSES: usize = CostClass::ALL.len();

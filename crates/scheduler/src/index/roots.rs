@@ -6,7 +6,7 @@ use antfarm_model::{GraphNo, NodeNo};
 
 use super::lanes::Lane;
 use super::ready::{Bucket, NEVER, ReadyQueues};
-use crate::shape::{Outline, QueueKey, Shape};
+use crate::state::{Outline, QueueKey, Shape};
 
 /// The nodes that are ready on submission, by queue.
 #[derive(Debug, Default)]

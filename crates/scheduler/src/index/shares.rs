@@ -9,7 +9,7 @@ use antfarm_model::{CostClass, GraphNo};
 use super::holding::Holding;
 use super::lanes::Lane;
 use super::ready::ReadyQueues;
-use crate::memory::{of_map, of_set};
+use crate::collections::{of_map, of_set};
 
 /// A graph's priority in one cost class. The lowest rank is served first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

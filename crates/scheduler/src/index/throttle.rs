@@ -6,7 +6,7 @@ use antfarm_model::{Elapsed, GraphNo, ToolNo};
 
 use super::lanes::Lane;
 use super::unproven::Unproven;
-use crate::limiter::{Limiter, ToolUsage};
+use crate::state::{Limiter, ToolUsage};
 
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Throttle {

@@ -7,13 +7,8 @@ use std::collections::BTreeSet;
 
 use antfarm_model::{Elapsed, ForagerNo, GraphNo, Name, ToolNo, WallTime};
 
-use crate::forager::Forager;
-use crate::graph_record::{GraphPhase, GraphRecord};
-use crate::instance::InstanceState;
-use crate::instances::{AttemptId, InstanceId};
-use crate::memory::of_set;
-use crate::shape::Scheduled;
-use crate::state::Core;
+use crate::collections::of_set;
+use crate::state::{AttemptId, Core, Forager, GraphPhase, GraphRecord, InstanceId, InstanceState, Scheduled};
 
 /// The event that a timer triggers.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

@@ -6,11 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use antfarm_model::{GraphNo, NodeNo, ToolNo};
 
-use crate::graph_record::GraphRecord;
-use crate::instance::{Instance, InstanceState};
-use crate::instances::{InstanceId, Instances};
-use crate::memory::{of_map, of_set};
-use crate::state::Core;
+use crate::collections::{of_map, of_set};
+use crate::state::{Core, GraphRecord, Instance, InstanceId, InstanceState, Instances};
 
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Unproven {

@@ -5,7 +5,7 @@
 use antfarm_model::GraphNo;
 
 use super::{Bucket, BucketKey, FIRST_KEY, ReadyQueues};
-use crate::garbage::Garbage;
+use crate::collections::Garbage;
 
 /// What remains to be done with a graph's buckets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

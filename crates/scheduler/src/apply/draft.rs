@@ -1,0 +1,128 @@
+//! Decodes a submitted graph before its submission is applied, outside the state lock.
+//!
+//! A draft depends only on the graph's bytes, so the outcome of a submission is the same with or without one. With a
+//! draft of the same bytes, `apply` only has to link it into the state.
+
+use std::mem::take;
+use std::sync::Arc;
+
+use antfarm_model::{GraphDefinition, NodeNo};
+
+use crate::collections::{Chunked, Garbage};
+use crate::command::Refusal;
+use crate::index::Roots;
+use crate::state::{Counts, Gate, Instance, InstanceState, NodeProgress, Outline, Shape};
+use crate::storage::decode_graph;
+
+/// A decoded graph, or the reason why its bytes are invalid.
+#[derive(Debug)]
+pub struct Draft {
+    parts: Vec<Arc<[u8]>>,
+    /// Boxed, because it is moved while the state lock is held.
+    content: Box<Result<Content, Refusal>>,
+}
+
+/// A graph laid out for insertion into the state.
+#[derive(Debug)]
+pub(crate) struct Content {
+    /// The digest of the graph's canonical form.
+    pub(crate) digest: [u8; 32],
+    pub(crate) outline: Outline,
+    pub(crate) counts: Counts,
+    pub(crate) progress: Chunked<NodeProgress>,
+    /// The instances of the nodes in `ready` are already in the ready state.
+    pub(crate) instances: Chunked<Instance>,
+    /// Nodes that are ready on submission.
+    pub(crate) ready: Vec<NodeNo>,
+    /// The same nodes, in assignment order.
+    pub(crate) roots: Roots,
+    /// Nodes without dependencies that have a `not_before` time or a control.
+    pub(crate) later: Vec<NodeNo>,
+    pub(crate) gates: Chunked<Gate>,
+}
+
+/// The drafts for an entry's submissions.
+#[derive(Debug, Default)]
+pub struct Drafts(Vec<Draft>);
+
+impl Draft {
+    /// Decodes the graph from the concatenation of `parts`. O(n log n).
+    pub fn read(parts: Vec<Arc<[u8]>>) -> Self {
+        let content = match parts.as_slice() {
+            [whole] => Content::read(whole),
+            parts => Content::read(&parts.concat()),
+        };
+        Self { parts, content: Box::new(content) }
+    }
+
+    /// The decoded graph, or the refusal for its bytes.
+    pub(crate) fn into_content(self) -> Result<Content, Refusal> {
+        *self.content
+    }
+
+    /// Whether the draft was decoded from these same allocations. They are immutable, so comparing pointers suffices.
+    fn is_of(&self, parts: &[Arc<[u8]>]) -> bool {
+        self.parts.len() == parts.len() && self.parts.iter().zip(parts).all(|(own, other)| Arc::ptr_eq(own, other))
+    }
+}
+
+impl Drafts {
+    /// Adds a draft.
+    pub fn add(&mut self, draft: Draft) {
+        self.0.push(draft);
+    }
+
+    /// Removes and returns the draft that was decoded from `parts`, if any.
+    pub(crate) fn take(&mut self, parts: &[Arc<[u8]>]) -> Option<Draft> {
+        let at = self.0.iter().position(|draft| draft.is_of(parts))?;
+        Some(self.0.swap_remove(at))
+    }
+}
+
+impl Content {
+    fn read(bytes: &[u8]) -> Result<Self, Refusal> {
+        // A replica stops before it gets here with an unknown version: see `Entry::check_supported`.
+        let graph = decode_graph(bytes)?;
+        graph.check_sound().map_err(Refusal::UnsoundGraph)?;
+        Ok(Self::of(graph))
+    }
+
+    fn of(graph: GraphDefinition) -> Self {
+        let digest = graph.digest();
+        let outline = Outline::new(graph);
+        let shape = outline.shape();
+        let (mut ready, mut later) = (Vec::new(), Vec::new());
+        let (mut counts, mut progress, mut instances) = (Counts::default(), Chunked::default(), Chunked::default());
+        for (no, node) in shape.nodes() {
+            let (unresolved, unsettled) = (shape.dependency_count(no), node.instances());
+            let state = match (unresolved, node.not_before) {
+                (0, None) if shape.control(no).is_none() => InstanceState::Ready,
+                (_, _) => InstanceState::Waiting,
+            };
+            if unresolved == 0 {
+                if state == InstanceState::Ready { &mut ready } else { &mut later }.push(no);
+            }
+            counts.add(state, unsettled);
+            progress.push(NodeProgress { unresolved, unsettled, skipped: false });
+            instances.push_copies(&Instance::new(state), unsettled as usize);
+        }
+        let roots = Roots::of(&outline, &ready);
+        let gates = Gate::all(shape);
+        Self { digest, outline, counts, progress, instances, ready, roots, later, gates }
+    }
+
+    /// Makes all instances waiting, for a graph whose roots are too many for one entry. O(chunks).
+    pub(crate) fn withhold_roots(&mut self, garbage: &mut Garbage) {
+        let total = self.counts.total();
+        let prepared = (take(&mut self.instances), take(&mut self.ready), take(&mut self.roots), take(&mut self.later));
+        garbage.discard(self.shape().node_count(), prepared);
+        self.instances.push_copies(&Instance::new(InstanceState::Waiting), total as usize);
+        self.counts = Counts::default();
+        self.counts.add(InstanceState::Waiting, total);
+    }
+
+    /// The graph's shape, without tool settings.
+    pub(crate) fn shape(&self) -> &Shape {
+        self.outline.shape()
+    }
+}

@@ -1,0 +1,33 @@
+//! Large values that `apply` has discarded, so that its caller can free them outside the state lock.
+
+use std::fmt::Debug;
+use std::panic::{RefUnwindSafe, UnwindSafe};
+
+/// Values with fewer elements are cheaper to free than to pass to another thread.
+const LARGE: usize = 1_024;
+
+/// Memory that is freed when this is dropped.
+#[derive(Debug, Default)]
+pub struct Garbage(Vec<Box<dyn Debug + Send + Sync + UnwindSafe + RefUnwindSafe>>);
+
+impl Garbage {
+    /// Whether there is nothing to free.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Keeps a value with many elements, and drops a small one.
+    pub(crate) fn discard(
+        &mut self,
+        elements: usize,
+        value: impl Debug + Send + Sync + UnwindSafe + RefUnwindSafe + 'static,
+    ) {
+        if elements >= LARGE {
+            self.keep(value);
+        }
+    }
+
+    pub(crate) fn keep(&mut self, value: impl Debug + Send + Sync + UnwindSafe + RefUnwindSafe + 'static) {
+        self.0.push(Box::new(value));
+    }
+}

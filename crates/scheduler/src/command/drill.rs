@@ -1,0 +1,36 @@
+//! The commands that start, renew and end a drill.
+
+use std::sync::Arc;
+
+use antfarm_model::{DrillId, Span};
+use serde::{Deserialize, Serialize};
+
+use crate::state::DrillOutcome;
+
+/// A change to the drill record. Each command is idempotent.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum DrillCommand {
+    /// Starts a drill, unless another is running or has left canaries.
+    Start {
+        /// The new drill.
+        id: DrillId,
+        /// A human-readable description.
+        plan: Arc<str>,
+        /// The time until it expires.
+        ttl: Span,
+    },
+    /// Postpones the expiry of the running drill.
+    Renew {
+        /// The running drill.
+        id: DrillId,
+        /// The time until it expires.
+        ttl: Span,
+    },
+    /// Ends the drill. The first outcome stands, and `Expired` applies only after the expiry time.
+    End {
+        /// The latest drill.
+        id: DrillId,
+        /// How it ended.
+        outcome: DrillOutcome,
+    },
+}

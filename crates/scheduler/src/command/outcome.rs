@@ -1,0 +1,294 @@
+//! The output of `apply`: a reply or a refusal for each command, and the events.
+
+use std::sync::Arc;
+
+use antfarm_model::{DrillId, Epoch, FeatureLevel, Name, WallTime};
+
+use super::Command;
+use super::blocker::Blocker;
+use super::event::Event;
+use crate::state::{Position, Reply, RunKind, VerdictKind};
+
+/// The result of applying an entry. It is the same on every replica.
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct Outcome {
+    /// The entry's position in the log.
+    pub position: Position,
+    /// One answer for each command, in order.
+    pub answers: Vec<Result<Reply, Refusal>>,
+    /// The events, in order.
+    pub events: Vec<Event>,
+}
+
+/// Why a command was refused. The state is unchanged, except that a refused submission discards its upload.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum Refusal {
+    /// The entry was decided in one epoch and written to the log in another.
+    #[error("decided in epoch {decided}, written in epoch {written}")]
+    StaleEpoch {
+        /// The epoch in which the commands were decided.
+        decided: Epoch,
+        /// The epoch of the entry's term.
+        written: Epoch,
+    },
+    /// The submitted bytes do not decode as a graph.
+    #[error("the submitted bytes are not a graph: {0}")]
+    BadGraph(crate::storage::CodecError),
+    /// The submitted bytes decode, but the graph fails validation.
+    #[error("the submitted graph is not valid: {0}")]
+    UnsoundGraph(antfarm_model::Unsound),
+    /// A result exceeds the hard size limit.
+    #[error("a result may have at most {} bytes", Command::MAX_RESULT_BYTES)]
+    ResultTooLarge,
+    /// Parts of the upload are missing.
+    #[error("the upload is incomplete or was dropped after waiting too long: submit again")]
+    UploadIncomplete,
+    /// There are too many unfinished uploads.
+    #[error("too many unfinished uploads: try again later")]
+    TooManyUploads,
+    /// Another graph has that id.
+    #[error(
+        "another graph with the id {0} exists, and graphs are immutable: choose another id (`antfarm submit --id`)"
+    )]
+    GraphConflict(Name),
+    /// The id is still reserved by a recently removed graph.
+    #[error("the id {0} belonged to a graph that was removed recently: choose another id (`antfarm submit --id`)")]
+    IdTaken(Name),
+    /// Nodes name tools that have no manifest.
+    #[error("{} without a manifest: declare each with `antfarm tool apply`, then submit again", tools(.0))]
+    UnknownTools(Vec<Name>),
+    /// There is no such graph.
+    #[error("there is no such graph")]
+    UnknownGraph,
+    /// The graph has ended.
+    #[error(
+        "the graph has already ended, so it cannot be paused, resumed or cancelled; `antfarm graph show` shows its state"
+    )]
+    GraphEnded,
+    /// The graph has not ended.
+    #[error("the graph has not ended: cancel it first, and wait until its attempts have stopped")]
+    GraphActive,
+    /// There is no such tool.
+    #[error("there is no tool {0}")]
+    UnknownTool(Name),
+    /// Graphs that have not been removed use the tool.
+    #[error("running or finished graphs use the tool {0}: delete them first, or wait until they are removed")]
+    ToolInUse(Name),
+    /// There is no such forager.
+    #[error("there is no such forager")]
+    UnknownForager,
+    /// The command names an earlier incarnation of the forager.
+    #[error("the forager has registered again with a newer incarnation")]
+    StaleIncarnation,
+    /// Another process holds the name, and its lease has not expired.
+    #[error(
+        "the name {0} belongs to another process, which is sending heartbeats or still holds a lease: give this one \
+         another name, start it with that process's data directory, or stop that process and wait until its lease \
+         expires"
+    )]
+    NameHeld(Name),
+    /// The attempt is not open at this forager: it was closed before, or never opened.
+    #[error("the attempt is not open at this forager")]
+    UnknownAttempt,
+    /// The instance is not ready.
+    #[error("the instance is not ready")]
+    NotReady,
+    /// The forager is not accepting work.
+    #[error("the forager is not accepting work")]
+    ForagerUnavailable,
+    /// The forager has no free slot.
+    #[error("the forager has no free slot")]
+    NoSlot,
+    /// The forager does not have the tool.
+    #[error("the forager does not have the tool")]
+    NoSuchToolThere,
+    /// The node is pinned to another forager.
+    #[error("the node is pinned to another forager")]
+    PinnedElsewhere,
+    /// The node requires labels that the forager does not have.
+    #[error("the forager lacks a label that the node requires")]
+    LabelsNotMet,
+    /// The assignment would exceed `max_concurrent`, `rate` or `max_parallel`.
+    #[error("the tool or the graph is at its limit")]
+    AtLimit,
+    /// There is no such instance.
+    #[error("there is no such instance")]
+    UnknownInstance,
+    /// The instance needs no decision.
+    #[error("the instance needs no decision")]
+    NothingToDecide,
+    /// The decision does not name the attempt whose outcome is unknown.
+    #[error("the decision does not name the attempt whose outcome is unknown: `antfarm node explain` shows its fence")]
+    WrongFence,
+    /// The previous attempt may still be running.
+    #[error("the previous attempt may still be running: make sure that it has ended, then decide with --assume-ended")]
+    EndNotProven,
+    /// The attempt already has a different decision.
+    #[error("{by} decided {} about this attempt at {at}: nothing was changed; check the node again", .verdict.as_str())]
+    AlreadyDecided {
+        /// Who made that decision.
+        by: Arc<str>,
+        /// The earlier verdict.
+        verdict: VerdictKind,
+        /// The time of that decision.
+        at: WallTime,
+    },
+    /// The forager recently rejected this node.
+    #[error("the forager recently rejected this node: it can be assigned again after a backoff")]
+    BacksOff,
+    /// The tool is quarantined at the forager.
+    #[error("the forager is quarantined for this tool after too many consecutive failures")]
+    ToolQuarantined,
+    /// The command belongs to a higher feature level than the cluster's.
+    #[error(
+        "this request needs feature level {needed}, but the cluster is at level {current}: install the new version on \
+         every queen, then run `antfarm cluster upgrade`"
+    )]
+    UpgradeRequired {
+        /// The level of the command.
+        needed: FeatureLevel,
+        /// The level of the cluster.
+        current: FeatureLevel,
+    },
+    /// The forager may still hold a lease.
+    #[error(
+        "forager {0} may still hold a lease: stop it, and wait until `antfarm forager list` shows it as stopped or lost"
+    )]
+    ForagerNotLost(Name),
+    /// Another drill is running, or its canaries are not removed yet.
+    #[error("another drill, {0}, is running or still has canaries: wait until it has ended and they are removed")]
+    DrillInProgress(DrillId),
+    /// The drill has ended, or never started.
+    #[error("{0} is not running: it has ended or expired")]
+    DrillNotRunning(DrillId),
+    /// A valid token has this name, or the name is reserved.
+    #[error("the token name {0} is in use or reserved: choose another name, or revoke that token first")]
+    TokenNameTaken(Name),
+    /// Another token has this secret, or had it until it was revoked.
+    #[error("this secret belongs to another token or was revoked: generate a new one")]
+    TokenSecretUsed,
+    /// There is no such token.
+    #[error("there is no token {0}: `antfarm token list` shows the existing ones")]
+    UnknownToken(Name),
+    /// The limit on valid tokens is reached.
+    #[error("a cluster holds at most {0} valid tokens: revoke one first")]
+    TooManyTokens(usize),
+    /// The limit on revoked bootstrap tokens is reached.
+    #[error("at most {0} bootstrap tokens can be revoked: remove this one from every queen's configuration instead")]
+    TooManyBootstrapTokens(usize),
+    /// The forager's name is revoked.
+    #[error("the forager name {0} is permanently revoked: use another name, with a new certificate")]
+    ForagerRevoked(Name),
+    /// The limit on revoked foragers is reached.
+    #[error("at most {0} forager names can be revoked: rotate the CA to exclude more")]
+    TooManyRevokedForagers(usize),
+    /// Only a finished graph can be retried.
+    #[error("the graph has not finished: it still runs, or a node needs a decision; `antfarm graph show` shows which")]
+    GraphUnfinished,
+    /// Cancelled attempts of the graph may still be running.
+    #[error("cancelled attempts of the graph are still stopping: try again when they have ended")]
+    AttemptsStopping,
+    /// The graph is a run of a schedule that forbids overlap, and another run is active.
+    #[error(
+        "the schedule {schedule} does not allow runs to overlap, and {blocker}: retry when that run has ended; \
+         `antfarm schedule pause {schedule}` keeps the next one from starting"
+    )]
+    RunsWouldOverlap {
+        /// The schedule.
+        schedule: Name,
+        /// The other run.
+        blocker: Box<Blocker>,
+    },
+    /// The request names a run that has not begun.
+    #[error("there is no such run: the graph is in run {current}")]
+    UnknownRun {
+        /// The graph's current run.
+        current: u32,
+    },
+    /// A retry would repeat irrevocable nodes.
+    #[error(
+        "a retry can repeat irrevocable nodes that may already have had their effect: {}; check them, then confirm \
+         with --repeat-irrevocable",
+        some_of(.first, *.count)
+    )]
+    RepeatsIrrevocable {
+        /// The names of the first few.
+        first: Vec<Name>,
+        /// Their total number.
+        count: usize,
+    },
+    /// A `for_each` node cannot be marked as succeeded before its list is known.
+    #[error(
+        "the list of this for_each node is not known, so it has no items that could have succeeded: resume the graph to \
+         compute the list, then decide each item"
+    )]
+    ListUnknown,
+    /// Resuming would start the graph's conditional nodes.
+    #[error(
+        "the deadline of {node} passed at {deadline}, while the restored graph was paused, and the previous cluster may \
+         have met it: resume with `--deadlines waive` to continue the graph, or with `--deadlines expire` to expire the \
+         node and run the nodes with `when`"
+    )]
+    DeadlinePassedInRestore {
+        /// The first overdue node.
+        node: Name,
+        /// Its deadline.
+        deadline: WallTime,
+    },
+    /// There is no such schedule.
+    #[error("there is no schedule {0}: `antfarm schedule list` shows the existing ones")]
+    UnknownSchedule(Name),
+    /// The command was computed from an earlier state of the schedule.
+    #[error("the schedule {0} changed during the request: try again")]
+    ScheduleChanged(Name),
+    /// The schedule's queue has no room for the requested runs.
+    #[error(
+        "a schedule queues at most {limit} {} runs: wait until earlier ones have started, or drop them with `antfarm \
+         schedule pause`",
+        .kind.as_str()
+    )]
+    ScheduleQueueFull {
+        /// The kind of the runs.
+        kind: RunKind,
+        /// Maximum number of queued runs of that kind.
+        limit: usize,
+    },
+    /// The limit on schedules is reached.
+    #[error("a cluster holds at most {0} schedules: delete one first")]
+    TooManySchedules(usize),
+    /// Times of runs are out of order or in the future.
+    #[error("the times of runs must be in ascending order and in the past")]
+    InvalidRunTimes,
+    /// An earlier copy of the request has its answer, which [`State::request`](crate::State::request) returns.
+    #[error("the request has already been answered")]
+    RequestRepeated,
+    /// The request is older than what the state remembers, or its position was never issued.
+    #[error(
+        "the request's id is too old, or was not issued by this cluster, so this copy was not applied; an earlier copy \
+         may have been"
+    )]
+    RequestExpired,
+    /// The id belongs to a request with other content.
+    #[error("this Idempotency-Key belongs to a different request: use a new key for each request")]
+    RequestIdReused,
+    /// The limit on callers' keys is reached.
+    #[error(
+        "the cluster remembers at most {0} Idempotency-Key values that callers chose: wait until older ones expire, or \
+         build the key from GET /v1/cluster/position"
+    )]
+    TooManyRequestKeys(usize),
+}
+
+fn some_of(first: &[Name], count: usize) -> String {
+    let names = first.iter().map(Name::as_str).collect::<Vec<_>>().join(", ");
+    if count > first.len() { format!("{names} and {} more", count - first.len()) } else { names }
+}
+
+fn tools(names: &[Name]) -> String {
+    let list: Vec<&str> = names.iter().map(Name::as_str).collect();
+    if let [one] = list.as_slice() {
+        format!("the tool {one} is")
+    } else {
+        format!("the tools {} are", list.join(", "))
+    }
+}

@@ -1,0 +1,103 @@
+//! The commands that change schedules.
+
+use std::sync::Arc;
+
+use antfarm_model::{LogIndex, Name, Schedule, WallTime};
+use serde::{Deserialize, Serialize};
+
+use super::Command;
+use crate::state::{Run, SkipReason, Times, definition_bytes};
+
+/// A change to one schedule. The commands that clients send are safe to resend.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub enum ScheduleCommand {
+    /// Creates a schedule or replaces its definition; the leader then computes its next time. An equal definition
+    /// changes nothing. The reply is [`Reply::SchedulePut`](crate::Reply::SchedulePut).
+    Put(Arc<Schedule>),
+    /// Removes a schedule with its queue and history. Its graphs continue.
+    Delete(Name),
+    /// Stops scheduled runs and skips all queued runs. Triggers and backfills still work.
+    Pause(Name),
+    /// Ends a pause. The times that passed during it are recorded as skipped.
+    Resume(Name),
+    /// Queues a manual run ahead of scheduled ones. The reply is [`Reply::Triggered`](crate::Reply::Triggered).
+    Trigger {
+        /// The schedule.
+        id: Name,
+        /// A number that the client chose at random. A resent request has the same one, and queues nothing.
+        request: u64,
+    },
+    /// Queues past times, except those that have a graph or are queued. The reply is
+    /// [`Reply::Backfilled`](crate::Reply::Backfilled).
+    Backfill {
+        /// The schedule.
+        id: Name,
+        /// The [`ScheduleRecord::version`](crate::ScheduleRecord::version) that the times were computed from.
+        version: LogIndex,
+        /// Consecutive scheduled times, in ascending order.
+        times: Vec<WallTime>,
+    },
+    /// The leader moves a schedule past the times that are due.
+    Advance(Advance),
+    /// The leader submits the graph of the first queued run.
+    Start {
+        /// The schedule.
+        id: Name,
+        /// The [`ScheduleRecord::version`](crate::ScheduleRecord::version) that the graph was built from.
+        version: LogIndex,
+        /// The run.
+        run: Run,
+        /// The encoded graph, or why it could not be built.
+        graph: Result<Arc<[u8]>, Arc<str>>,
+    },
+}
+
+/// A compare-and-set on a schedule's version and cursor. It accounts for every time from the cursor up to `next`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Advance {
+    pub(crate) id: Name,
+    pub(crate) version: LogIndex,
+    pub(crate) cursor: WallTime,
+    /// Times that do not run, whatever the overlap policy says. They precede `due`.
+    pub(crate) skipped: Vec<(Times, SkipReason)>,
+    /// Times to run, in ascending order.
+    pub(crate) due: Vec<WallTime>,
+    /// `None` if the timing has no further time.
+    pub(crate) next: Option<WallTime>,
+}
+
+impl ScheduleCommand {
+    /// The schedule that it changes.
+    pub fn id(&self) -> &Name {
+        match self {
+            Self::Put(schedule) => &schedule.id,
+            Self::Delete(id)
+            | Self::Pause(id)
+            | Self::Resume(id)
+            | Self::Trigger { id, .. }
+            | Self::Backfill { id, .. }
+            | Self::Advance(Advance { id, .. })
+            | Self::Start { id, .. } => id,
+        }
+    }
+
+    /// An upper bound on the encoded size of its variable-length fields.
+    pub fn size(&self) -> usize {
+        const TIME_BYTES: usize = 9;
+        let variable = match self {
+            Self::Put(schedule) => definition_bytes(schedule),
+            Self::Backfill { times, .. } => times.len() * TIME_BYTES,
+            Self::Advance(advance) => (advance.due.len() + 4 * advance.skipped.len()) * TIME_BYTES,
+            Self::Start { graph, .. } => graph.as_ref().map_or_else(|cause| cause.len(), |bytes| bytes.len()),
+            Self::Delete(_) | Self::Pause(_) | Self::Resume(_) | Self::Trigger { .. } => 0,
+        };
+        self.id().as_str().len() + variable
+    }
+}
+
+impl Command {
+    /// The encoded graph that this command submits for a schedule.
+    pub fn scheduled_graph(&self) -> Option<&Arc<[u8]>> {
+        if let Self::Schedule(ScheduleCommand::Start { graph, .. }) = self { graph.as_ref().ok() } else { None }
+    }
+}

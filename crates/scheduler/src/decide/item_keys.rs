@@ -1,0 +1,103 @@
+//! Computes the idempotency keys that follow the items of a `for_each` list.
+//!
+//! A key ends with the item's digest and the number of equal items before it. Counting those needs the list up to the item,
+//! so the leader reads each list once, a bounded part at a time. Nothing here is replicated.
+
+use std::collections::BTreeMap;
+
+use antfarm_model::{GraphNo, NodeNo, Results, item_digest};
+
+use crate::machine::State;
+use crate::state::{GraphRecord, Template};
+
+/// Bytes of items that are read between two calls of [`ItemKeys::renew_budget`].
+const BUDGET_BYTES: usize = 1 << 20;
+
+/// Finding and counting an item costs as much as reading this many bytes.
+const ITEM_BYTES: usize = 512;
+
+/// The keys of the lists that are being dispatched. They take 20 bytes for each item read, and about 40 more for each
+/// distinct one until its list is read to the end.
+#[derive(Debug, Default)]
+pub struct ItemKeys {
+    lists: BTreeMap<(GraphNo, NodeNo), List>,
+    spent_bytes: usize,
+}
+
+#[derive(Debug, Default)]
+struct List {
+    /// The graph's run. A retry may change the list.
+    run: u32,
+    /// The digest and the occurrence of each item read.
+    items: Vec<([u8; 16], u32)>,
+    occurrences: BTreeMap<[u8; 16], u32>,
+}
+
+impl ItemKeys {
+    /// The key of an instance of a node that [has item keys](GraphRecord::has_item_keys):
+    /// `graph@number/node/digest-occurrence`.
+    ///
+    /// Returns `None` if the budget ends before the item is reached. Every call reads at least one more item.
+    pub fn key(&mut self, graph: &GraphRecord, node: NodeNo, index: u32) -> Option<String> {
+        let shape = graph.shape();
+        let template =
+            Template { record: graph, node, spec: shape.node(node)?, control: shape.control(node)?, results: graph };
+        let list = self.lists.entry((graph.no, node)).or_default();
+        if list.run != graph.run {
+            *list = List { run: graph.run, ..List::default() };
+        }
+        let lookup_bytes = ITEM_BYTES + scanned_per_item(&template);
+        for next in u32::try_from(list.items.len()).ok()?..=index {
+            let item = template.item(next).unwrap_or("null");
+            list.push(item_digest(item));
+            self.spent_bytes += lookup_bytes + item.len();
+            if self.spent_bytes >= BUDGET_BYTES {
+                break;
+            }
+        }
+        if list.items.len() >= graph.instance_count(node) as usize {
+            list.occurrences.clear();
+        }
+        let (digest, occurrence) = list.items.get(index as usize)?;
+        let digest = u128::from_be_bytes(*digest);
+        Some(format!("{}@{}/{}/{digest:032x}-{occurrence}", shape.graph().id, graph.no, template.spec.id))
+    }
+
+    /// Allows reading more items.
+    pub fn renew_budget(&mut self) {
+        self.spent_bytes = 0;
+    }
+
+    /// Whether [`key`](Self::key) may have returned `None` since the budget was renewed.
+    pub fn is_spent(&self) -> bool {
+        self.spent_bytes >= BUDGET_BYTES
+    }
+
+    /// Whether it holds no list.
+    pub fn is_empty(&self) -> bool {
+        self.lists.is_empty()
+    }
+
+    /// Drops the lists whose instances will not be assigned again. O(lists).
+    pub fn release_finished(&mut self, state: &State) {
+        self.lists.retain(|(graph, node), _| {
+            let unfinished = state.graph(*graph).filter(|graph| graph.finished_at.is_none());
+            unfinished.and_then(|graph| graph.progress(*node)).is_some_and(|progress| progress.unsettled > 0)
+        });
+    }
+}
+
+impl List {
+    fn push(&mut self, digest: [u8; 16]) {
+        let before = self.occurrences.entry(digest).or_default();
+        self.items.push((digest, *before));
+        *before += 1;
+    }
+}
+
+/// A result without an index is scanned for each item.
+fn scanned_per_item(Template { record, control, .. }: &Template<'_, GraphRecord>) -> usize {
+    let source = control.list_source().map(|of| (of.node, of.index.unwrap_or(0)));
+    let unindexed = source.filter(|(node, index)| record.pointer_index(*node, *index).is_none());
+    unindexed.and_then(|(node, index)| record.result(node, index)).map_or(0, str::len)
+}

@@ -1,0 +1,28 @@
+//! Queries about the use of tool limits.
+
+use antfarm_model::{Elapsed, GraphNo, NodeNo, ToolNo};
+
+use super::State;
+use crate::state::{GraphRecord, ToolUsage};
+
+impl State {
+    /// The attempt counts of a tool, if it has limits.
+    pub fn tool_usage(&self, name: &str) -> Option<ToolUsage> {
+        self.index.throttle.usage.get(self.index.tools.get(name)?).copied()
+    }
+
+    /// The first time after `now` at which a rate permits an attempt that it does not permit now.
+    pub fn next_permit_after(&self, now: Elapsed) -> Option<Elapsed> {
+        self.index.throttle.next_after(now)
+    }
+
+    /// Whether attempts of a node must start when they arrive, and so are never prefetched.
+    pub fn needs_slot(&self, graph: GraphNo, node: NodeNo) -> bool {
+        let shape = self.graph(graph).map(GraphRecord::shape);
+        shape.is_some_and(|shape| shape.is_irrevocable(node) || self.has_rate(shape.tool(node).tool))
+    }
+
+    pub(crate) fn has_rate(&self, tool: ToolNo) -> bool {
+        self.core.limiter(tool).is_some_and(|limiter| limiter.limits.rate.is_some())
+    }
+}

@@ -1,0 +1,40 @@
+//! Queries about remembered requests.
+
+use super::State;
+use crate::command::Refusal;
+use crate::levels::Rule;
+use crate::state::{Request, RequestAnswer, RequestCounts, Requests};
+
+impl State {
+    /// The position for a new [`RequestId`], from feature level 3. It never decreases, even across a restore.
+    pub fn request_position(&self) -> Option<u64> {
+        self.follows(Rule::RequestKeys).then(|| self.fence(self.applied().index).0)
+    }
+
+    /// What is remembered of a request; `None` if it is new, or if this state has not reached its position yet.
+    ///
+    /// # Errors
+    /// The id belongs to a different request, or the state cannot tell whether the request is new.
+    pub fn request(&self, request: &Request) -> Result<Option<&RequestAnswer>, Refusal> {
+        let requests = &self.core.requests;
+        if let Some(known) = requests.get(&request.id) {
+            let is_copy = known.fingerprint == request.fingerprint;
+            return if is_copy { Ok(Some(&known.answer)) } else { Err(Refusal::RequestIdReused) };
+        }
+        // The cluster before a restore may have applied it after the backup.
+        let floor = requests.floor.max(self.restore_base().unwrap_or(0));
+        let may_be_forgotten = |position| position < floor || self.request_position().is_none();
+        if request.id.position.is_some_and(may_be_forgotten) { Err(Refusal::RequestExpired) } else { Ok(None) }
+    }
+
+    /// How many requests are remembered.
+    pub fn request_counts(&self) -> RequestCounts {
+        self.core.requests.counts()
+    }
+
+    pub(crate) fn check_requests(&self) {
+        let requests = &self.core.requests;
+        assert!(self.follows(Rule::RequestKeys) || *requests == Requests::default(), "requests need level 3");
+        requests.check();
+    }
+}

@@ -1,0 +1,97 @@
+//! Queries about the latest restore and the cluster that it replaced.
+
+use antfarm_model::{Elapsed, Fence, Span, WallTime};
+use antfarm_planted::{Bug, planted};
+
+use super::State;
+use crate::levels::Rule;
+use crate::state::{Activated, AttemptId, InstanceId, InstanceState, LeaseTerms, Predecessor, ToolUse};
+
+impl State {
+    /// Identifies the latest restore; `None` if the cluster was never restored.
+    pub fn restore_seed(&self) -> Option<[u64; 2]> {
+        self.core.restore.map(|restore| restore.seed)
+    }
+
+    /// Whether the state was restored and no leader has committed an [`Activation`] yet.
+    pub fn awaits_activation(&self) -> bool {
+        self.core.restore.is_some_and(|restore| restore.activated.is_none())
+    }
+
+    /// The number above which all epochs and fences since the latest restore lie.
+    pub fn restore_base(&self) -> Option<u64> {
+        self.activated().map(|activated| activated.base)
+    }
+
+    /// When the restored cluster started, or a later time if the plan's `fence_above` has raised the base.
+    pub(crate) fn restored_at(&self) -> Option<WallTime> {
+        self.restore_base().map(|base| WallTime(base / 1_000))
+    }
+
+    /// Whether a fence was issued before the latest restore.
+    pub fn precedes_restore(&self, fence: Fence) -> bool {
+        self.restore_base().is_some_and(|base| fence.0 < base)
+    }
+
+    /// What is known about the cluster that the latest restore replaced.
+    pub fn predecessor(&self) -> Option<Predecessor> {
+        self.core.restore?.predecessor
+    }
+
+    /// When the last lease of the previous cluster ends, not counting disconnect graces.
+    pub fn previous_leases_end(&self) -> Option<Elapsed> {
+        self.activated().map(|activated| activated.leases_end)
+    }
+
+    /// Whether the attempt is a previous cluster's and its tool is irrevocable; `None` if the state lacks its node.
+    pub fn is_previous_irrevocable(&self, attempt: &AttemptId) -> Option<bool> {
+        if !self.precedes_restore(attempt.fence) {
+            return Some(false);
+        }
+        let (shape, node) = (self.graph(attempt.instance.graph)?.shape(), attempt.instance.node);
+        shape.node(node).map(|_| shape.is_irrevocable(node))
+    }
+
+    /// Whether a result of a closed attempt can still count, because its instance waits for a decision about it.
+    pub fn accepts_late_result(&self, attempt: &AttemptId) -> bool {
+        let is_same_item = || self.graph(attempt.instance.graph).is_some_and(|graph| graph.had_same_item(attempt));
+        self.awaits_decision_about(attempt) && (is_same_item() || planted(Bug::ReportSettlesUnknownList))
+    }
+
+    /// Whether the instance at the attempt's index needs a decision about it. All attempts before a restore count as one.
+    pub(crate) fn awaits_decision_about(&self, attempt: &AttemptId) -> bool {
+        let is_about =
+            |fence| fence == attempt.fence || [fence, attempt.fence].map(|it| self.precedes_restore(it)) == [true; 2];
+        self.instance(attempt.instance).is_some_and(|(_, instance)| {
+            instance.state == InstanceState::NeedsDecision
+                && instance.closed.last().is_some_and(|last| is_about(last.fence))
+        })
+    }
+
+    /// How long an instance must still wait, because the previous cluster may be running it and it must not overlap.
+    pub(crate) fn restore_wait(&self, id: InstanceId, now: Elapsed) -> Option<Span> {
+        self.activated()?;
+        let tool = self.graph(id.graph)?.shape().tool(id.node);
+        if tool.effects.may_overlap() {
+            return None;
+        }
+        self.previous_cluster_wait(self.longest_grace(tool), now)
+    }
+
+    /// Graphs that were submitted after the backup have the tool's current grace, which may be longer than this graph's.
+    pub(crate) fn longest_grace(&self, used: &ToolUse) -> Span {
+        let tool = self.core.tools.get(&used.tool).filter(|_| self.follows(Rule::RestoreAwaitsToolGrace));
+        used.disconnect_grace.max(tool.and_then(|tool| tool.disconnect_grace)).unwrap_or_default()
+    }
+
+    /// How long the previous cluster's leases, extended by this disconnect grace, may still last.
+    pub(crate) fn previous_cluster_wait(&self, grace: Span, now: Elapsed) -> Option<Span> {
+        let drift_percent = self.settings().map_or(0, |settings| settings.policy.drift_percent);
+        let until = self.activated()?.leases_end.plus(LeaseTerms { ttl: grace, drift_percent }.patience());
+        (now <= until).then(|| until.since(now))
+    }
+
+    pub(crate) fn activated(&self) -> Option<Activated> {
+        self.core.restore?.activated
+    }
+}

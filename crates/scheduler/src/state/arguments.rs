@@ -1,0 +1,164 @@
+//! Builds an instance's arguments from results, its `for_each` item and the failures before it.
+
+use std::fmt::Write as _;
+
+use antfarm_model::pointer::{self, PointerIndex};
+use antfarm_model::{
+    Control, ForEach, NodeNo, Placeholder, Reference, Referent, RenderError, Results, Variable, When, document, render,
+};
+
+use super::graph::GraphRecord;
+use super::shape::NodeSpec;
+
+/// Maximum characters per error in `$failures`, so that the whole list fits into an environment variable.
+const MAX_ERROR_CHARS: usize = 1_000;
+
+impl GraphRecord {
+    /// The arguments of a node as JSON, with each reference replaced by its result.
+    ///
+    /// # Errors
+    /// A result is missing, a pointer matches nothing, or the arguments exceed [`GraphRecord::MAX_ARGS_BYTES`].
+    pub fn arguments(&self, node: NodeNo) -> Result<String, RenderError> {
+        self.arguments_within(node, None, Self::MAX_ARGS_BYTES)
+    }
+
+    /// Like [`arguments`](Self::arguments), for one instance and with a size limit of `max_bytes`. Without an `index`,
+    /// every `$item` is null.
+    pub fn arguments_within(&self, node: NodeNo, index: Option<u32>, max_bytes: usize) -> Result<String, RenderError> {
+        let Some(spec) = self.shape.node(node) else { return Ok("null".into()) };
+        match self.shape.control(node) {
+            None => render(spec.json(), spec.references(), self, max_bytes),
+            Some(control) => Template { record: self, node, spec, control, results: self }.render(index, max_bytes),
+        }
+    }
+
+    /// Whether the instances of a node differ in their arguments.
+    pub fn has_item_arguments(&self, node: NodeNo) -> bool {
+        self.shape
+            .control(node)
+            .is_some_and(|control| control.placeholders.iter().any(|one| one.variable == Variable::Item))
+    }
+
+    /// The value of `$failures`.
+    fn failures_before(&self, node: NodeNo) -> String {
+        let gate = self.gates.get(node.0 as usize);
+        let mut json = String::from("[");
+        for &(of, index) in gate.iter().flat_map(|gate| &gate.failures).filter(|(of, _)| *of != node) {
+            let (Some(spec), Some(instance)) = (self.shape.node(of), self.instance(of, index)) else { continue };
+            let comma = if json.len() > 1 { "," } else { "" };
+            let index = self.array_len(of).map(|_| format!("[{index}]")).unwrap_or_default();
+            let error = instance.text.as_deref().unwrap_or("its deadline passed");
+            let error = document::json_string(&error.chars().take(MAX_ERROR_CHARS).collect::<String>());
+            let _ =
+                write!(json, r#"{comma}{{"node":"{}{index}","state":"{}","error":{error}}}"#, spec.id, instance.state);
+        }
+        json + "]"
+    }
+}
+
+/// The arguments of a node that has a control.
+pub(crate) struct Template<'a, R> {
+    pub(crate) record: &'a GraphRecord,
+    pub(crate) node: NodeNo,
+    pub(crate) spec: NodeSpec<'a>,
+    pub(crate) control: &'a Control,
+    pub(crate) results: &'a R,
+}
+
+impl<'a, R: Results> Template<'a, R> {
+    pub(crate) fn render(&self, index: Option<u32>, limit: usize) -> Result<String, RenderError> {
+        let placeholders = &self.control.placeholders;
+        let has_failures = placeholders.iter().any(|one| one.variable == Variable::Failures);
+        let failures = if has_failures { self.record.failures_before(self.node) } else { String::new() };
+        // A conditional node gets null for a missing result, and the placeholder text is already null.
+        let exists = |reference: &Reference| !self.is_optional() || !self.lacks_result(reference);
+        let mut references = self.spec.references().filter(exists).peekable();
+        let item = index.map(|index| self.item(index));
+        let (source, mut done) = (self.spec.json(), 0);
+        let (mut json, mut moved) = (String::with_capacity(source.len()), Vec::new());
+        let ends = placeholders.iter().map(|one| (one.at as usize, Some(one))).chain([(source.len(), None)]);
+        for (end, placeholder) in ends {
+            while let Some(reference) = references.next_if(|reference| (reference.at as usize) < end) {
+                let at = u32::try_from(json.len() + (reference.at as usize - done));
+                moved.push(Reference { at: at.map_err(|_| RenderError::TooLarge { limit })?, ..reference });
+            }
+            json.push_str(&source[done..end]);
+            let Some(placeholder) = placeholder else { break };
+            json.push_str(match (placeholder.variable, item) {
+                (Variable::Failures, _) => pointer::find(&failures, &placeholder.pointer).unwrap_or("null"),
+                (Variable::Item, Some(item)) => self.part_of(item, placeholder)?,
+                (Variable::Item, None) => "null",
+            });
+            if json.len() > limit.saturating_add(source.len()) {
+                return Err(RenderError::TooLarge { limit });
+            }
+            done = end + Reference::PLACEHOLDER.len();
+        }
+        render(&json, moved, &OrNull { results: self.results, enabled: self.is_optional() }, limit)
+    }
+
+    /// The number of items; `None` if the value that `for_each` names is not a list.
+    pub(crate) fn item_count(&self) -> Result<Option<usize>, RenderError> {
+        let list = match &self.control.for_each {
+            Some(ForEach::Result { of, pointer }) => Reference { at: 0, of: *of, pointer: Some(pointer.clone()) },
+            Some(ForEach::List(items)) => return Ok(Some(items.len())),
+            None => return Ok(None),
+        };
+        if self.is_optional() && self.lacks_result(&list) {
+            return Ok(Some(0));
+        }
+        Ok(match list.resolve(0, self.results)? {
+            Referent::List(count) => Some(count as usize),
+            Referent::Text(text) => pointer::list_len(text),
+        })
+    }
+
+    /// An item; `None` if it is a result that does not exist.
+    pub(crate) fn item(&self, index: u32) -> Option<&'a str> {
+        match self.control.for_each.as_ref()? {
+            ForEach::List(items) => items.get(index as usize).map(AsRef::as_ref),
+            ForEach::Result { of, pointer } => {
+                let item = Reference { at: 0, of: *of, pointer: Some(format!("{pointer}/{index}").into()) };
+                match item.resolve(0, self.results).ok()? {
+                    Referent::Text(text) => Some(text),
+                    Referent::List(_) => None,
+                }
+            }
+        }
+    }
+
+    /// The part of an item that a placeholder selects. The error names the node itself.
+    pub(crate) fn part_of(&self, item: Option<&'a str>, placeholder: &Placeholder) -> Result<&'a str, RenderError> {
+        let Placeholder { pointer, .. } = placeholder;
+        let part = item.map_or(self.is_optional().then_some("null"), |item| pointer::find(item, pointer));
+        part.ok_or_else(|| RenderError::MissingPointer { reference: 0, node: self.node, pointer: pointer.to_string() })
+    }
+
+    fn is_optional(&self) -> bool {
+        self.control.when != When::Success
+    }
+
+    fn lacks_result(&self, reference: &Reference) -> bool {
+        matches!(reference.resolve(0, self.results), Err(RenderError::MissingResult { .. }))
+    }
+}
+
+/// A view of results that returns null for a missing one, if `enabled`.
+struct OrNull<'a, R> {
+    results: &'a R,
+    enabled: bool,
+}
+
+impl<R: Results> Results for OrNull<'_, R> {
+    fn array(&self, node: NodeNo) -> Option<u32> {
+        self.results.array(node)
+    }
+
+    fn result(&self, node: NodeNo, index: u32) -> Option<&str> {
+        self.results.result(node, index).or(self.enabled.then_some("null"))
+    }
+
+    fn pointer_index(&self, node: NodeNo, index: u32) -> Option<&PointerIndex> {
+        self.results.pointer_index(node, index)
+    }
+}

@@ -1,0 +1,109 @@
+//! Work that did not fit into an entry's budget, stored for later entries to continue.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+
+use antfarm_model::{GraphNo, NodeNo};
+
+use crate::collections::{allocated, of_map};
+use crate::machine::State;
+
+/// The unfinished tasks of all graphs. Empty at feature level 1.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Backlog {
+    /// Work units for each phase of an entry.
+    pub(crate) budget: u32,
+    /// The round robin continues after this graph.
+    pub(crate) served: GraphNo,
+    /// In execution order. No queue is empty, and a stopped graph has none.
+    pub(crate) tasks: BTreeMap<GraphNo, Arc<VecDeque<Task>>>,
+}
+
+/// A resumable loop over a part of one graph. `next` is the position at which it continues.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Task {
+    /// Resolves the nodes that have no dependencies.
+    Roots { next: u32 },
+    /// Fires a part of the graph's schedule.
+    Schedule { next: u32, end: u32 },
+    /// Expires the nodes of a kind.
+    Deadline { kind: u32, next: u32 },
+    /// Decrements the dependency counts of successors. `Release` follows.
+    Settle { settled: Settled, next: u32 },
+    /// Resolves the successors whose count has reached zero.
+    Release { settled: Settled, next: u32 },
+    /// Checks the references of a node. `bytes` is the length of the values found so far.
+    CheckArguments { node: NodeNo, next: u32, bytes: u32 },
+    /// Changes the instances of a node.
+    Sweep { node: NodeNo, next: u32, change: Change },
+    /// Starts skipping the dependents of an instance that has no result.
+    SkipDependents { node: NodeNo, index: u32, only_results: bool },
+    /// Skips these successors and theirs, depth first. `next` counts from the end of the list.
+    Skip { node: NodeNo, edges: Edges, only_results: bool, next: u32 },
+    /// Checks the arguments of each instance of a `for_each` node. `bytes` is their length without the items.
+    CheckItems { node: NodeNo, next: u32, bytes: u32 },
+    /// Passes the opening of a node's gate on to its successors.
+    OpenGate { node: NodeNo, next: u32 },
+    /// Skips the nodes of a halted graph that are not handlers.
+    Halt { next: u32 },
+}
+
+/// An instance that has stopped blocking its successors.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Settled {
+    pub(crate) node: NodeNo,
+    pub(crate) index: u32,
+    /// It was the node's last unsettled instance.
+    pub(crate) last: bool,
+    pub(crate) with_result: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Change {
+    Ready,
+    Fail(Arc<str>),
+    Skip,
+    Expire,
+    /// Skips ready instances too.
+    Halt,
+}
+
+/// A selection of a node's successors, by what they wait for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Edges {
+    Any,
+    WholeNode,
+    Instance(u32),
+}
+
+/// Work that a graph need not repeat.
+///
+/// Repeating it changes nothing but the work spent. Level 1 has no budget and does not store this, so replicas may differ
+/// in it there. Raising the level resets it.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(crate) struct Checkpoint {
+    /// How many items of the schedule have fired or are in a task.
+    pub(crate) fired: u32,
+    /// Array nodes with many successors that were skipped, each with the value of `only_results`.
+    pub(crate) skipped: BTreeSet<(NodeNo, bool)>,
+}
+
+impl Default for Backlog {
+    fn default() -> Self {
+        Self { budget: State::DEFAULT_WORK_BUDGET, served: GraphNo(0), tasks: BTreeMap::new() }
+    }
+}
+
+impl Backlog {
+    /// Removes and returns the tasks of the next graph in the round robin.
+    pub(crate) fn take_next(&mut self) -> Option<(GraphNo, VecDeque<Task>)> {
+        let later = self.tasks.range(GraphNo(self.served.0.saturating_add(1))..);
+        self.served = *later.chain(&self.tasks).next()?.0;
+        Some((self.served, Arc::unwrap_or_clone(self.tasks.remove(&self.served)?)))
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        let queues = self.tasks.values().map(|tasks| allocated(tasks.capacity() * size_of::<Task>()));
+        of_map(&self.tasks) + queues.sum::<usize>()
+    }
+}

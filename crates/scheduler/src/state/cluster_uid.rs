@@ -1,0 +1,20 @@
+//! The unique id that distinguishes clusters with the same name.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+/// A cluster's unique id. It is set once, in the entry that raises the cluster to feature level 2.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClusterUid {
+    /// 128 random bits, displayed as 32 hexadecimal digits.
+    pub bits: [u64; 2],
+    /// Whether the cluster had the id before its first write. If so, no forager can have served it without the id.
+    pub from_bootstrap: bool,
+}
+
+impl fmt::Display for ClusterUid {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:016x}{:016x}", self.bits[0], self.bits[1])
+    }
+}

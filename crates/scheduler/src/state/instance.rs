@@ -1,0 +1,330 @@
+//! The state and attempt history of one instance of a node.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::ops::Deref;
+use std::sync::Arc;
+
+use antfarm_model::{Elapsed, Epoch, Fence, ForagerNo, WallTime};
+use serde::{Deserialize, Serialize};
+
+use super::kinds::{FailureKind, RejectReason, VerdictKind};
+use crate::collections::{COUNTERS, allocated, of_text};
+
+/// The state of an instance.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum InstanceState {
+    /// It waits for dependencies, `not_before` or a retry backoff.
+    #[default]
+    Waiting,
+    /// It waits for a forager.
+    Ready,
+    /// It is assigned to a forager that has not reported its start.
+    Assigned,
+    /// It is running on a forager.
+    Running,
+    /// It has a result.
+    Succeeded,
+    /// It failed and will not be retried.
+    Failed,
+    /// Its deadline passed before it had a result.
+    Expired,
+    /// Its graph was cancelled or failed while it ran.
+    Cancelled,
+    /// It never ran, because a dependency did not succeed or its `when` condition was not met.
+    Skipped,
+    /// It is unknown whether the attempt took effect, so an operator must decide.
+    NeedsDecision,
+}
+
+impl InstanceState {
+    /// All states, in discriminant order.
+    pub const ALL: [Self; 10] = [
+        Self::Waiting,
+        Self::Ready,
+        Self::Assigned,
+        Self::Running,
+        Self::Succeeded,
+        Self::Failed,
+        Self::Expired,
+        Self::Cancelled,
+        Self::Skipped,
+        Self::NeedsDecision,
+    ];
+
+    /// Whether the state is final. Only a retry of the graph leaves a final state.
+    pub const fn is_final(self) -> bool {
+        matches!(self, Self::Succeeded | Self::Failed | Self::Expired | Self::Cancelled | Self::Skipped)
+    }
+
+    /// The name used in JSON and text output.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Waiting => "waiting",
+            Self::Ready => "ready",
+            Self::Assigned => "assigned",
+            Self::Running => "running",
+            Self::Succeeded => "succeeded",
+            Self::Failed => "failed",
+            Self::Expired => "expired",
+            Self::Cancelled => "cancelled",
+            Self::Skipped => "skipped",
+            Self::NeedsDecision => "needs_decision",
+        }
+    }
+
+    /// Whether the transition from this state to `next` is legal.
+    pub const fn may_become(self, next: Self) -> bool {
+        match self {
+            Self::Waiting => !matches!(next, Self::Assigned | Self::Running | Self::Succeeded | Self::NeedsDecision),
+            Self::Ready => !matches!(next, Self::Running | Self::Skipped),
+            Self::Assigned | Self::Running => !matches!(next, Self::Skipped),
+            Self::NeedsDecision => {
+                !matches!(next, Self::Assigned | Self::Running | Self::Skipped | Self::NeedsDecision)
+            }
+            Self::Succeeded | Self::Failed | Self::Expired | Self::Cancelled | Self::Skipped => false,
+        }
+    }
+}
+
+impl fmt::Display for InstanceState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self.as_str())
+    }
+}
+
+/// An instance's link to an open attempt. The forager's record holds the details.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OpenAttempt {
+    /// The attempt's fence.
+    pub fence: Fence,
+    /// The forager that holds the attempt.
+    pub forager: ForagerNo,
+}
+
+/// How an attempt was closed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Ending {
+    /// The program returned a result.
+    Succeeded,
+    /// The program failed or could not be started.
+    Failed(FailureKind),
+    /// Cancelled: its graph was stopped, its deadline passed, or another attempt won.
+    Cancelled,
+    /// Cancelled because it exceeded its timeout.
+    TimedOut,
+    /// Stopped by the end of its forager's process, lease or machine.
+    Interrupted,
+    /// Its forager was lost, so it may still be running.
+    Lost,
+    /// The forager rejected it.
+    Rejected(RejectReason),
+    /// The forager returned it unstarted.
+    Returned,
+    /// The program returned a result in which masking replaced a secret.
+    SucceededMasked,
+}
+
+impl Ending {
+    /// Whether the attempt returned a result.
+    pub const fn is_success(self) -> bool {
+        matches!(self, Self::Succeeded | Self::SucceededMasked)
+    }
+
+    /// Whether the attempt may have taken effect without reporting a result.
+    pub const fn fate_unknown(self) -> bool {
+        matches!(self, Self::Interrupted | Self::Lost | Self::TimedOut | Self::Cancelled)
+    }
+
+    /// Whether the attempt has certainly stopped.
+    pub const fn is_proven(self) -> bool {
+        !matches!(self, Self::Lost)
+    }
+}
+
+/// When an attempt was assigned and started, by the cluster's wall clock.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AttemptTimes {
+    /// When it was assigned.
+    pub assigned_at: WallTime,
+    /// When its start was committed, if it was.
+    pub started_at: Option<WallTime>,
+}
+
+/// The record of a closed attempt.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClosedAttempt {
+    /// The attempt's fence.
+    pub fence: Fence,
+    /// The forager that it was assigned to.
+    pub forager: ForagerNo,
+    /// The epoch of the leader that assigned it.
+    pub epoch: Epoch,
+    /// When it was assigned and started.
+    pub times: AttemptTimes,
+    /// When it was closed, by the cluster's wall clock.
+    pub closed_at: WallTime,
+    /// How it ended.
+    pub ending: Ending,
+    /// Details, such as the tail of the program's standard error.
+    pub message: Option<Arc<str>>,
+    /// The operator's decision, if the outcome was unknown.
+    pub decided: Option<Box<Decided>>,
+}
+
+/// An operator's decision about an attempt with an unknown outcome.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Decided {
+    /// The operator's verdict.
+    pub verdict: VerdictKind,
+    /// Who decided.
+    pub by: Arc<str>,
+    /// The operator's reason.
+    pub why: Arc<str>,
+    /// The time of the decision, by the cluster's wall clock.
+    pub at: WallTime,
+}
+
+/// Counts, by ending, of the attempts that are too old to be kept individually.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct OlderAttempts(pub(crate) BTreeMap<Ending, u32>);
+
+impl OlderAttempts {
+    /// Each ending with its count.
+    pub fn endings(&self) -> impl Iterator<Item = (Ending, u32)> {
+        self.0.iter().map(|(ending, number)| (*ending, *number))
+    }
+}
+
+/// One instance: its state and, once it has one, its history. It dereferences to the history ([`Story`]).
+///
+/// Most instances of a large graph are waiting and have no history, so they take only 16 bytes.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct Instance {
+    /// The stored state. A stopped or paused graph reports some states differently: see
+    /// [`GraphRecord::state_of`](crate::GraphRecord::state_of).
+    pub state: InstanceState,
+    pub(crate) story: Option<Arc<Story>>,
+    /// Whether masking changed its result. The closed attempts cannot show this: several of them may have succeeded.
+    #[serde(default)]
+    pub(crate) masked: bool,
+}
+
+/// The attempt history and result of an instance.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct Story {
+    /// How many attempts were opened.
+    pub attempts: u32,
+    /// How many failed attempts count against its retries.
+    pub failures: u32,
+    /// How many consecutive foragers were lost or died while it ran.
+    pub losses: u32,
+    /// The end of its retry backoff, if it is in one.
+    pub held_until: Option<Elapsed>,
+    /// Its open attempts: at most one, or two if its tool allows it.
+    pub open: Vec<OpenAttempt>,
+    /// Its most recent closed attempts, the newest last. Earlier ones are only counted, in `older`.
+    pub closed: Vec<ClosedAttempt>,
+    /// The closed attempts before those, if there are any.
+    pub older: Option<Box<OlderAttempts>>,
+    /// The result as JSON if it succeeded, otherwise the reason why it did not.
+    pub text: Option<Arc<str>>,
+}
+
+/// The empty history, for instances that have none.
+static NO_STORY: Story = Story {
+    attempts: 0,
+    failures: 0,
+    losses: 0,
+    held_until: None,
+    open: Vec::new(),
+    closed: Vec::new(),
+    older: None,
+    text: None,
+};
+
+impl Deref for Instance {
+    type Target = Story;
+
+    fn deref(&self) -> &Story {
+        self.story.as_deref().unwrap_or(&NO_STORY)
+    }
+}
+
+impl Instance {
+    /// An instance in `state` without a history.
+    pub(crate) const fn new(state: InstanceState) -> Self {
+        Self { state, story: None, masked: false }
+    }
+
+    /// Maximum number of closed attempts that are kept individually.
+    pub const MAX_CLOSED: usize = 16;
+
+    /// The result as JSON, if it succeeded.
+    pub fn result(&self) -> Option<&Arc<str>> {
+        if self.state == InstanceState::Succeeded { self.text.as_ref() } else { None }
+    }
+
+    /// Whether it has a result in which masking replaced a secret.
+    pub const fn has_masked_result(&self) -> bool {
+        self.masked
+    }
+
+    /// Mutable access to the history. This allocates one if needed, so call it only to make a change.
+    pub fn story_mut(&mut self) -> &mut Story {
+        Arc::make_mut(self.story.get_or_insert_default())
+    }
+
+    /// Memory use of its history in bytes.
+    pub(crate) fn story_bytes(&self) -> usize {
+        self.story.as_deref().map_or(0, Story::bytes)
+    }
+
+    /// Memory use of the instances' histories in bytes. A history that adjacent instances share counts once.
+    pub(crate) fn stories_bytes(all: &[Self]) -> usize {
+        let is_shared = |one: &Self, other: &Self| match (&one.story, &other.story) {
+            (Some(one), Some(other)) => Arc::ptr_eq(one, other),
+            (Some(_), None) | (None, Some(_) | None) => false,
+        };
+        all.chunk_by(is_shared).filter_map(|sharing| sharing.first()).map(Self::story_bytes).sum()
+    }
+}
+
+impl Story {
+    pub(crate) fn remember(&mut self, attempt: ClosedAttempt) {
+        if self.closed.len() >= Instance::MAX_CLOSED {
+            let oldest = self.closed.remove(0);
+            let older = self.older.get_or_insert_default();
+            let number = older.0.entry(oldest.ending).or_default();
+            *number = number.saturating_add(1);
+        } else {
+            self.closed.reserve_exact(1); // most instances have one attempt, and there are many instances
+        }
+        self.closed.push(attempt);
+    }
+
+    /// Memory use in bytes.
+    fn bytes(&self) -> usize {
+        let texts = self.closed.iter().filter_map(|closed| closed.message.as_ref()).chain(&self.text);
+        allocated(COUNTERS + size_of::<Self>())
+            + allocated(self.open.capacity() * size_of::<OpenAttempt>())
+            + allocated(self.closed.capacity() * size_of::<ClosedAttempt>())
+            + texts.map(|text| of_text(text)).sum::<usize>()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_instance_allocates_its_history_on_the_first_change() {
+        let mut instance = Instance::default();
+        assert_eq!((instance.story_bytes(), instance.attempts, &instance.text), (0, 0, &None));
+        instance.story_mut().attempts = 1;
+        assert!(instance.story_bytes() > 0 && instance.attempts == 1);
+        assert_eq!(size_of::<Instance>(), 16);
+    }
+}

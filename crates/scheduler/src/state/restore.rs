@@ -1,0 +1,61 @@
+//! What a cluster remembers of its restore from a backup, or of its recovery.
+//!
+//! A restore has two steps. [`State::into_restored`] runs offline, and gives the same state on every queen. The first leader
+//! then commits an [`Activation`], which holds what only one queen can choose: the time and the unique id.
+
+mod graph;
+
+use antfarm_model::{Elapsed, Fence, LogIndex, Span, WallTime};
+pub use graph::RestorePause;
+pub(crate) use graph::{RestoredGraph, RestoredRecord};
+
+/// The latest restore of a cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Restore {
+    pub(crate) seed: [u64; 2],
+    /// The first half of the unique id, which a restore keeps. Zero if the original cluster had no id.
+    pub(crate) family: u64,
+    /// The highest epoch or fence that is known to be in use.
+    pub(crate) floor: u64,
+    pub(crate) activated: Option<Activated>,
+    /// `None` if version 0.1.1 made the restore.
+    pub(crate) predecessor: Option<Predecessor>,
+}
+
+/// What a restored cluster knows about the cluster that it replaced.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Predecessor {
+    /// Attempts from this fence on were assigned after the backup.
+    pub first_lost: Fence,
+    /// No attempt with a lower fence was open in the backup.
+    pub oldest_open: Fence,
+    /// The time of the last entry in the backup.
+    pub written_at: WallTime,
+    /// The longest lease that it is known or assumed to have granted, without the drift allowance.
+    pub lease: Span,
+    /// When the new cluster was activated. The predecessor granted no lease after that.
+    pub(crate) replaced_at: Elapsed,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Activated {
+    /// Epochs, fences and graph numbers count from here.
+    pub(crate) base: u64,
+    pub(crate) index: LogIndex,
+    /// When the last lease of the previous cluster ends.
+    pub(crate) leases_end: Elapsed,
+}
+
+/// The inputs of [`State::into_restored`], which must be equal on all queens of one restore.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct RestorePlan {
+    /// Identifies the restore until the cluster has its unique id.
+    pub seed: [u64; 2],
+    /// Epochs and fences will exceed this, whatever the clocks read. At most [`RestorePlan::MAX_FENCE_ABOVE`].
+    pub fence_above: u64,
+}
+
+impl RestorePlan {
+    /// Leaves room below the largest signed 64-bit integer, which is what SQL stores.
+    pub const MAX_FENCE_ABOVE: u64 = 1 << 62;
+}

@@ -1,0 +1,159 @@
+//! What a graph from before a restore remembers, so that it keeps the rules of any other graph.
+
+use antfarm_model::{Fence, NodeNo, WallTime};
+
+use crate::collections::{SharedMap, allocated};
+use crate::command::Activation;
+use crate::state::graph::{GraphPhase, GraphRecord};
+use crate::state::ids::{AttemptId, InstanceId};
+use crate::state::instance::{ClosedAttempt, InstanceState};
+use crate::state::shape::Scheduled;
+
+/// The most indexes or nodes in one snapshot record.
+const PER_RECORD: usize = 65_536;
+
+/// Exists only from feature level 3 on.
+#[derive(Debug, Clone, PartialEq, Default)]
+pub(crate) struct RestoredGraph {
+    /// Set until the graph is resumed.
+    pub(crate) pause: Option<RestorePause>,
+    /// The instances that succeeded before their node could have started. They count as settled once it could.
+    pub(crate) unreleased: SharedMap<NodeNo, SharedMap<u32, ()>>,
+    /// For each irrevocable `for_each` node whose list was computed after a restore, the fence of that entry. An earlier
+    /// attempt may have had another item at the same index.
+    pub(crate) listed_at: SharedMap<NodeNo, Fence>,
+}
+
+/// Why a restored graph is paused.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RestorePause {
+    /// It was running in the backup.
+    ByRestore,
+    /// An operator paused it, before the backup or after the restore.
+    ByOperator,
+}
+
+/// A part of a [`RestoredGraph`] in a snapshot. `Head` comes first.
+#[derive(Debug)]
+pub(crate) enum RestoredRecord {
+    Head { pause: Option<RestorePause>, waived_until: Option<WallTime> },
+    Unreleased { node: NodeNo, indexes: Vec<u32> },
+    ListedAt(Vec<(NodeNo, Fence)>),
+}
+
+impl GraphRecord {
+    /// `Some` from a restore until the graph is resumed or stopped.
+    pub fn restore_pause(&self) -> Option<RestorePause> {
+        self.restored.as_ref()?.pause.filter(|_| self.phase == GraphPhase::Paused)
+    }
+
+    /// Whether its deadlines wait for the operator. The previous cluster may have met them, so they must start no undo step.
+    pub(crate) fn holds_deadlines(&self) -> bool {
+        self.restore_pause().is_some() && self.shape.has_conditions()
+    }
+
+    /// The first deadline of an unfinished node that has passed and waits for the operator.
+    pub fn held_deadline(&self, now: WallTime) -> Option<(NodeNo, WallTime)> {
+        let passed = self.shape.schedule().iter().take_while(|(moment, _)| self.holds_deadlines() && *moment <= now);
+        let mut deadlines = passed.filter_map(|(moment, item)| match *item {
+            Scheduled::Deadline(kind) => Some((kind, *moment)),
+            Scheduled::NotBefore(_) => None,
+        });
+        let is_unfinished = |node: &&NodeNo| self.distinct_instances(**node).any(|one| !one.state.is_final());
+        deadlines.find_map(|(kind, moment)| Some((*self.shape.with_deadline(kind).iter().find(is_unfinished)?, moment)))
+    }
+
+    /// Whether the node is a `for_each` whose one instance stands for a list that has not been computed.
+    pub fn lacks_list(&self, node: NodeNo) -> bool {
+        self.shape.node(node).is_some() && self.shape.expands(node) && self.array_len(node).is_none()
+    }
+
+    /// Whether the attempt is known to have had the item that its instance has now.
+    ///
+    /// After the backup, the previous cluster may have retried the graph and computed another list. So for a list that
+    /// comes from a result, the index identifies the item only in attempts that the instance has on record.
+    pub fn had_same_item(&self, AttemptId { instance: InstanceId { node, index, .. }, fence }: &AttemptId) -> bool {
+        let is_it = |closed: &ClosedAttempt| closed.fence == *fence && closed.forager != Activation::UNKNOWN_FORAGER;
+        let is_on_record = || self.instance(*node, *index).is_some_and(|instance| instance.closed.iter().any(is_it));
+        self.had_list_before(*node, *fence) && (self.expanded.get(node).is_none() || is_on_record())
+    }
+
+    /// Whether the node's present list, if it has one, is older than an attempt with this fence.
+    pub fn had_list_before(&self, node: NodeNo, fence: Fence) -> bool {
+        let listed_at = self.restored.as_ref().and_then(|restored| restored.listed_at.get(&node));
+        !self.lacks_list(node) && listed_at.is_none_or(|listed_at| fence >= *listed_at)
+    }
+
+    /// The instances that need a decision, in order. O(runs of equal instances), plus the instances returned.
+    pub fn undecided(&self) -> impl Iterator<Item = InstanceId> {
+        let any = self.counts.of(InstanceState::NeedsDecision) > 0;
+        let nodes = (0..).map(NodeNo).take(if any { self.shape.node_count() } else { 0 });
+        let runs = nodes.flat_map(|node| self.alike(&self.all_of(node)));
+        runs.filter(|run| self.instance(run.node, run.start).is_some_and(|it| it.state == InstanceState::NeedsDecision))
+            .flat_map(|run| run.iter())
+    }
+
+    pub(crate) fn restored_mut(&mut self) -> &mut RestoredGraph {
+        self.restored.get_or_insert_default()
+    }
+
+    pub(crate) fn is_unreleased(&self, node: NodeNo, index: u32) -> bool {
+        self.unreleased(node).is_some_and(|indexes| indexes.contains_key(&index))
+    }
+
+    pub(crate) fn unreleased_count(&self, node: NodeNo) -> u32 {
+        self.unreleased(node).map_or(0, |indexes| u32::try_from(indexes.len()).unwrap_or(u32::MAX))
+    }
+
+    fn unreleased(&self, node: NodeNo) -> Option<&SharedMap<u32, ()>> {
+        self.restored.as_ref()?.unreleased.get(&node)
+    }
+
+    pub(crate) fn restored_records(&self) -> Vec<RestoredRecord> {
+        let Some(restored) = &self.restored else { return Vec::new() };
+        let mut records =
+            vec![RestoredRecord::Head { pause: restored.pause, waived_until: self.shape.anchor().waived_until }];
+        for (&node, indexes) in restored.unreleased.iter() {
+            let indexes: Vec<u32> = indexes.iter().map(|(index, ())| *index).collect();
+            let record = |part: &[u32]| RestoredRecord::Unreleased { node, indexes: part.to_vec() };
+            records.extend(indexes.chunks(PER_RECORD).map(record));
+        }
+        let listed_at: Vec<_> = restored.listed_at.iter().map(|(node, fence)| (*node, *fence)).collect();
+        records.extend(listed_at.chunks(PER_RECORD).map(|part| RestoredRecord::ListedAt(part.to_vec())));
+        records
+    }
+}
+
+impl RestoredGraph {
+    /// Reverses [`GraphRecord::restored_records`]. Also returns the time up to which deadlines are waived.
+    pub(crate) fn load(records: Vec<RestoredRecord>) -> (Option<Box<Self>>, Option<WallTime>) {
+        let (mut loaded, mut waived) = (None::<Box<Self>>, None);
+        for record in records {
+            let restored = loaded.get_or_insert_default();
+            match record {
+                RestoredRecord::Head { pause, waived_until } => (restored.pause, waived) = (pause, waived_until),
+                RestoredRecord::Unreleased { node, indexes } => restored.withhold(node, indexes),
+                RestoredRecord::ListedAt(nodes) => {
+                    for (node, fence) in nodes {
+                        restored.listed_at.insert(node, fence);
+                    }
+                }
+            }
+        }
+        (loaded, waived)
+    }
+
+    pub(crate) fn withhold(&mut self, node: NodeNo, indexes: impl IntoIterator<Item = u32>) {
+        if !self.unreleased.contains_key(&node) {
+            self.unreleased.insert(node, SharedMap::default());
+        }
+        if let Some(unreleased) = self.unreleased.get_mut(&node) {
+            indexes.into_iter().for_each(|index| unreleased.insert(index, ()));
+        }
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        let indexes: usize = self.unreleased.iter().map(|(_, indexes)| indexes.bytes()).sum();
+        allocated(size_of::<Self>()) + self.unreleased.bytes() + indexes + self.listed_at.bytes()
+    }
+}

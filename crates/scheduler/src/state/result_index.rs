@@ -1,0 +1,87 @@
+//! Indexes of a graph's results, which make the cost of a reference independent of the size of what it refers to.
+//!
+//! They are a function of the results: built when a result is applied, and rebuilt when a snapshot is loaded. A work charge
+//! may therefore depend on them.
+
+use std::sync::Arc;
+
+use antfarm_model::NodeNo;
+use antfarm_model::pointer::PointerIndex;
+
+use super::graph::GraphRecord;
+use super::instance::Instance;
+use super::shape::Shape;
+use crate::collections::{COUNTERS, SharedMap, allocated};
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct ResultIndex {
+    /// A pointer index for each large result that a JSON pointer refers into.
+    pointers: SharedMap<(NodeNo, u32), Arc<PointerIndex>>,
+    /// For each array node that is referenced as a list: the number of its results, and their total length.
+    lists: SharedMap<NodeNo, (u32, usize)>,
+    /// The result indexed last. One `End` can give it to thousands of instances, which then share the index.
+    last: Option<(Arc<str>, Option<Arc<PointerIndex>>)>,
+    pointer_bytes: usize,
+    /// The number of results that masking changed.
+    pub(crate) masked: usize,
+}
+
+impl ResultIndex {
+    /// Indexes all results of a graph.
+    pub(crate) fn of(graph: &GraphRecord) -> Self {
+        let (mut index, shape) = (Self::default(), graph.shape());
+        for (node, _) in shape.nodes().filter(|(node, _)| shape.is_listed(*node) || shape.is_pointed_into(*node)) {
+            for at in 0..graph.instance_count(node) {
+                if let Some(result) = graph.instance(node, at).and_then(Instance::result) {
+                    index.add(shape, node, at..at + 1, result);
+                }
+            }
+        }
+        let expanded = graph.expanded.iter().flat_map(|(_, instances)| instances.iter());
+        index.masked = graph.instances.iter().chain(expanded).filter(|instance| instance.masked).count();
+        index
+    }
+
+    /// Records that these instances have succeeded with `result`.
+    pub(crate) fn add(&mut self, shape: &Shape, node: NodeNo, indices: std::ops::Range<u32>, result: &Arc<str>) {
+        if shape.is_listed(node) {
+            let (count, bytes) = self.lists.get(&node).copied().unwrap_or_default();
+            let added = result.trim_ascii().len().saturating_mul(indices.len());
+            self.lists.insert(node, (count + indices.end - indices.start, bytes.saturating_add(added)));
+        }
+        if result.len() <= PointerIndex::SCAN_BYTES || !shape.is_pointed_into(node) {
+            return;
+        }
+        if !self.last.as_ref().is_some_and(|(last, _)| Arc::ptr_eq(last, result) || last == result) {
+            let built = PointerIndex::new(result);
+            let bytes = |built: &PointerIndex| allocated(COUNTERS + size_of::<PointerIndex>()) + built.bytes();
+            self.pointer_bytes += built.as_ref().map_or(0, bytes);
+            self.last = Some((Arc::clone(result), built.map(Arc::new)));
+        }
+        if let Some((last, Some(built))) = &mut self.last {
+            last.clone_from(result);
+            indices.for_each(|index| self.pointers.insert((node, index), Arc::clone(built)));
+        }
+    }
+
+    pub(crate) fn pointers(&self, node: NodeNo, index: u32) -> Option<&PointerIndex> {
+        self.pointers.get(&(node, index)).map(Arc::as_ref)
+    }
+
+    /// The length of the JSON list of an array node's results, if all `count` of them exist.
+    pub(crate) fn list_len(&self, node: NodeNo, count: u32) -> Option<usize> {
+        let (_, bytes) = self.lists.get(&node).filter(|(found, _)| *found == count)?;
+        Some(bytes.saturating_add(count as usize + 1)) // commas and brackets
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.pointers.bytes() + self.lists.bytes() + self.pointer_bytes
+    }
+}
+
+/// Ignores which indexes share memory, which depends on the order of the results.
+impl PartialEq for ResultIndex {
+    fn eq(&self, other: &Self) -> bool {
+        self.pointers == other.pointers && self.lists == other.lists && self.masked == other.masked
+    }
+}

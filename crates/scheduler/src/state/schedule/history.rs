@@ -1,0 +1,168 @@
+//! The runs of a schedule, and the bounded record of their outcomes.
+
+use std::sync::Arc;
+
+use antfarm_model::{GraphNo, Name, Schedule, WallTime};
+use serde::{Deserialize, Serialize};
+
+use crate::state::graph::GraphState;
+
+/// One execution of a schedule's graph.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Run {
+    /// The scheduled time, or the time of the trigger.
+    pub time: WallTime,
+    /// What requested it.
+    pub kind: RunKind,
+}
+
+/// What requested a run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RunKind {
+    /// The schedule's timing.
+    Scheduled,
+    /// A backfill. The graph has the id that the scheduled run would have had.
+    Backfill,
+    /// A manual trigger.
+    Manual,
+}
+
+/// One time, or a range of times with the same outcome.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Times {
+    /// The first time.
+    pub first: WallTime,
+    /// The last time.
+    pub last: WallTime,
+    /// The number of times.
+    pub count: u64,
+    /// If false, the range was too long to count, and `count` is a lower bound.
+    pub is_exact: bool,
+}
+
+/// An entry of a schedule's history.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RunRecord {
+    /// The times. Only skipped runs form ranges.
+    pub times: Times,
+    /// What requested them.
+    pub kind: RunKind,
+    /// The outcome that they share.
+    pub outcome: RunOutcome,
+}
+
+/// The outcome of a run.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum RunOutcome {
+    /// Its graph was submitted.
+    Started {
+        /// The graph's number.
+        graph: GraphNo,
+        /// The graph's id.
+        id: Name,
+        /// The time of submission.
+        at: WallTime,
+        /// How and when the graph ended; `None` while it is unfinished. This outlives the graph.
+        end: Option<(GraphState, WallTime)>,
+    },
+    /// It has no graph, by policy.
+    Skipped(SkipReason),
+    /// Its graph could not be built or was refused, for this cause.
+    Failed(Arc<str>),
+}
+
+/// Why a run was skipped.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum SkipReason {
+    /// `overlap` is `skip`, and an earlier run was queued or unfinished.
+    Overlap,
+    /// The queue had no room.
+    QueueFull,
+    /// The cluster was unavailable at that time, and `catch_up` excludes it.
+    Missed,
+    /// The schedule was paused.
+    Paused,
+    /// It was queued in a backup, or due between the backup and the restore. The previous cluster may have run it.
+    Restored,
+}
+
+/// The numbers of runs since a schedule was created.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct RunTotals {
+    /// Runs whose graph was submitted.
+    pub started: u64,
+    /// Skipped runs. A range that was too long to count adds its lower bound.
+    pub skipped: u64,
+    /// Runs whose graph could not be built or was refused.
+    pub failed: u64,
+}
+
+/// A change of a schedule, for watchers.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ScheduleEvent {
+    /// It was created, or its definition changed.
+    Applied,
+    /// It was paused.
+    Paused,
+    /// It was resumed.
+    Resumed,
+    /// It was deleted.
+    Deleted,
+    /// Runs were started, skipped or failed.
+    Run(Box<RunRecord>),
+}
+
+impl Times {
+    /// A single time.
+    pub const fn one(time: WallTime) -> Self {
+        Self { first: time, last: time, count: 1, is_exact: true }
+    }
+
+    /// Extends the range by later times.
+    pub(crate) fn extend(&mut self, later: Self) {
+        self.last = later.last;
+        self.count = self.count.saturating_add(later.count);
+        self.is_exact &= later.is_exact;
+    }
+}
+
+impl Run {
+    /// The id of its graph.
+    pub fn graph_id(self, schedule: &Schedule) -> Name {
+        match self.kind {
+            RunKind::Scheduled | RunKind::Backfill => schedule.run_id(self.time),
+            RunKind::Manual => schedule.manual_run_id(self.time),
+        }
+    }
+
+    pub(crate) fn with(self, outcome: RunOutcome) -> RunRecord {
+        RunRecord { times: Times::one(self.time), kind: self.kind, outcome }
+    }
+}
+
+impl RunKind {
+    /// The name used in JSON and text output.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Scheduled => "scheduled",
+            Self::Backfill => "backfill",
+            Self::Manual => "manual",
+        }
+    }
+}
+
+impl SkipReason {
+    /// All reasons.
+    pub const ALL: [Self; 5] = [Self::Overlap, Self::QueueFull, Self::Missed, Self::Paused, Self::Restored];
+
+    /// The name used in JSON and text output.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Overlap => "overlap",
+            Self::QueueFull => "queue_full",
+            Self::Missed => "missed",
+            Self::Paused => "paused",
+            Self::Restored => "restored",
+        }
+    }
+}

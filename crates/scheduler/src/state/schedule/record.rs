@@ -1,0 +1,318 @@
+//! The stored state of one schedule, and the transitions that concern it alone.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use antfarm_model::{GraphNo, LogIndex, Overlap, Schedule, Span, WallTime};
+use antfarm_planted::{Bug, planted};
+
+use super::history::{Run, RunKind, RunOutcome, RunRecord, RunTotals, SkipReason};
+use crate::collections::Memo;
+use crate::command::Advance;
+
+/// A schedule with its cursor, queue and history.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ScheduleRecord {
+    pub(crate) definition: Arc<Schedule>,
+    pub(crate) revision: u64,
+    pub(crate) version: LogIndex,
+    pub(crate) created_at: WallTime,
+    pub(crate) updated_at: WallTime,
+    pub(crate) pause: Pause,
+    /// Every time up to this one is queued, has an outcome, or precedes the schedule. It never goes back.
+    pub(crate) cursor: WallTime,
+    pub(crate) next: Next,
+    /// A replaced definition, whose timing still applies up to the time of its replacement.
+    pub(crate) former: Option<(Arc<Schedule>, WallTime)>,
+    /// The end of a pause whose times are not recorded yet.
+    pub(crate) resumed_at: Option<WallTime>,
+    pub(crate) queue: VecDeque<Queued>,
+    pub(crate) history: VecDeque<RunRecord>,
+    pub(crate) totals: RunTotals,
+    /// The latest trigger requests, with the times of their runs.
+    pub(crate) triggers: VecDeque<(u64, WallTime)>,
+    /// Sorted intervals `(after, last]` in which every scheduled time has had a graph. They outlast the graphs' ids.
+    pub(crate) covered: Vec<(WallTime, WallTime)>,
+    pub(crate) digest: Memo<[u8; 32]>,
+}
+
+/// Why a schedule is paused.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Pause {
+    None,
+    Requested,
+    /// It was active until a restore.
+    Restore,
+}
+
+/// The first time after the cursor.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Next {
+    /// The leader has yet to compute it.
+    Unknown,
+    At(WallTime),
+    Never,
+}
+
+/// A queued run, whose graph is not submitted yet.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Queued {
+    pub(crate) run: Run,
+    /// No scheduled time lies between this one and the run's.
+    pub(crate) after: WallTime,
+}
+
+impl ScheduleRecord {
+    /// With `catch_up: none`, a time still runs if the leader notices it within this delay and no later time is due.
+    pub const GRACE: Span = Span::from_secs(60);
+
+    /// Maximum number of queued scheduled runs. `catch_up: all` runs at most this many after an outage.
+    pub const MAX_QUEUED: usize = 100;
+
+    /// Maximum number of queued backfill runs, and so of times in one backfill.
+    pub const MAX_BACKFILL: usize = 1_000;
+
+    /// Maximum number of queued manual runs, and of remembered trigger requests.
+    pub const MAX_TRIGGERS: usize = 100;
+
+    /// Maximum number of history entries.
+    pub const MAX_HISTORY: usize = 50;
+
+    pub(crate) const MAX_COVERED: usize = 64;
+
+    /// The definition that was applied last.
+    pub fn definition(&self) -> &Arc<Schedule> {
+        &self.definition
+    }
+
+    /// 1, plus the number of changes of the definition.
+    pub fn revision(&self) -> u64 {
+        self.revision
+    }
+
+    /// The entry that last changed the definition, or paused or resumed the schedule.
+    pub fn version(&self) -> LogIndex {
+        self.version
+    }
+
+    /// The time of its creation.
+    pub fn created_at(&self) -> WallTime {
+        self.created_at
+    }
+
+    /// The time at which the definition last changed.
+    pub fn updated_at(&self) -> WallTime {
+        self.updated_at
+    }
+
+    /// Whether it is paused.
+    pub fn is_paused(&self) -> bool {
+        self.pause != Pause::None
+    }
+
+    /// Whether only a restore has paused it.
+    pub fn is_paused_by_restore(&self) -> bool {
+        self.pause == Pause::Restore
+    }
+
+    /// No time up to this one will be scheduled again, even if the wall clock is set back.
+    pub fn cursor(&self) -> WallTime {
+        self.cursor
+    }
+
+    /// The next time. `None` if it is paused or has no further time, and for a moment after a change.
+    pub fn next(&self) -> Option<WallTime> {
+        match self.next {
+            Next::At(time) if !self.is_paused() && self.resumed_at.is_none() => Some(time),
+            Next::At(_) | Next::Unknown | Next::Never => None,
+        }
+    }
+
+    /// The runs that wait, in the order in which they will start.
+    pub fn queue(&self) -> impl ExactSizeIterator<Item = Run> {
+        self.queue.iter().map(|queued| queued.run)
+    }
+
+    /// The latest outcomes, in the order in which they were recorded.
+    pub fn history(&self) -> impl DoubleEndedIterator<Item = &RunRecord> + ExactSizeIterator {
+        self.history.iter()
+    }
+
+    /// The numbers of runs since its creation.
+    pub fn totals(&self) -> RunTotals {
+        self.totals
+    }
+
+    pub(crate) fn new(definition: Arc<Schedule>, version: LogIndex, now: WallTime) -> Self {
+        Self {
+            definition,
+            revision: 1,
+            version,
+            created_at: now,
+            updated_at: now,
+            pause: Pause::None,
+            cursor: now,
+            next: Next::Unknown,
+            former: None,
+            resumed_at: None,
+            queue: VecDeque::new(),
+            history: VecDeque::new(),
+            totals: RunTotals::default(),
+            triggers: VecDeque::new(),
+            covered: Vec::new(),
+            digest: Memo::default(),
+        }
+    }
+
+    /// The time at which the leader must advance it, unless it is paused.
+    pub(crate) fn due_at(&self) -> Option<WallTime> {
+        match self.next {
+            Next::Unknown => Some(WallTime(0)),
+            Next::At(time) => Some(time),
+            Next::Never => None,
+        }
+    }
+
+    /// The first queued run, if the overlap policy lets it start.
+    pub(crate) fn startable(&self, is_running: bool) -> Option<Run> {
+        let must_wait = is_running && self.definition.overlap != Overlap::Allow && !planted(Bug::QueuedRunStartsEarly);
+        self.queue().next().filter(|_| !must_wait)
+    }
+
+    pub(crate) fn redefine(&mut self, definition: Arc<Schedule>, now: WallTime) {
+        let old = std::mem::replace(&mut self.definition, definition);
+        (self.revision, self.updated_at) = (self.revision.saturating_add(1), now);
+        if (&old.timing, &old.timezone) == (&self.definition.timing, &self.definition.timezone) {
+            return;
+        }
+        // The new timing may have times between those that ran.
+        self.covered.clear();
+        self.queue.iter_mut().for_each(|queued| *queued = Queued::alone(queued.run));
+        if self.due_at().is_some_and(|due| due <= now) {
+            self.former = Some((self.former.take().map_or(old, |(oldest, _)| oldest), now));
+        } else {
+            (self.cursor, self.next, self.former) = (self.cursor.max(now), Next::Unknown, None);
+        }
+    }
+
+    /// Moves the cursor, and queues or skips the times that it passes. Returns the new history entries.
+    pub(crate) fn advance(&mut self, advance: &Advance, blocking: &[GraphNo]) -> Vec<RunRecord> {
+        let mut skipped = Vec::new();
+        for &(times, reason) in &advance.skipped {
+            skipped.push(RunRecord { times, kind: RunKind::Scheduled, outcome: RunOutcome::Skipped(reason) });
+            self.cursor = times.last;
+        }
+        // Times that are due together do not skip each other: none of them was running when the next one came.
+        let skips = self.definition.overlap == Overlap::Skip;
+        let overlaps = skips && self.has_run_besides_backfill(blocking);
+        for &time in &advance.due {
+            let run = Run { time, kind: RunKind::Scheduled };
+            let after = std::mem::replace(&mut self.cursor, time);
+            if self.has_run_for(time) {
+                continue; // a backfill already covers this time
+            }
+            if overlaps {
+                skipped.push(run.with(RunOutcome::Skipped(SkipReason::Overlap)));
+            } else if self.queued(RunKind::Scheduled) >= Self::MAX_QUEUED {
+                skipped.push(run.with(RunOutcome::Skipped(SkipReason::QueueFull)));
+            } else {
+                // Behind a long backfill, it would make the following times overlap.
+                let ahead = self.queue().take_while(|queued| !skips || queued.kind != RunKind::Backfill).count();
+                self.queue
+                    .insert(ahead, if self.former.is_some() { Queued::alone(run) } else { Queued { run, after } });
+            }
+        }
+        self.next = advance.next.map_or(Next::Never, Next::At);
+        self.resumed_at = None;
+        if let Some((_, until)) = self.former.take_if(|(_, until)| advance.next.is_none_or(|next| next > *until)) {
+            self.cursor = self.cursor.max(until);
+        }
+        self.record_all(skipped)
+    }
+
+    fn has_run_besides_backfill(&self, blocking: &[GraphNo]) -> bool {
+        let mut active = self.history.iter().filter(
+            |run| matches!(&run.outcome, RunOutcome::Started { graph, .. } if blocking.binary_search(graph).is_ok()),
+        );
+        let only_backfill_runs =
+            active.next().is_some_and(|run| run.kind == RunKind::Backfill) && active.next().is_none();
+        (!blocking.is_empty() && !only_backfill_runs) || self.queue().any(|run| run.kind != RunKind::Backfill)
+    }
+
+    /// Empties the queue. Returns the new history entries.
+    pub(crate) fn skip_queue(&mut self, reason: SkipReason) -> Vec<RunRecord> {
+        let queue = std::mem::take(&mut self.queue);
+        self.record_all(queue.into_iter().map(|queued| queued.run.with(RunOutcome::Skipped(reason))))
+    }
+
+    /// Removes the first queued run and records its outcome.
+    pub(crate) fn dequeue(&mut self, outcome: RunOutcome) -> Vec<RunRecord> {
+        let Some(Queued { run, after }) = self.queue.pop_front() else { return Vec::new() };
+        if matches!(outcome, RunOutcome::Started { .. }) && run.kind != RunKind::Manual {
+            self.cover(after, run.time);
+        }
+        self.record_all([run.with(outcome)])
+    }
+
+    pub(crate) fn queued(&self, kind: RunKind) -> usize {
+        self.queue().filter(|run| run.kind == kind).count()
+    }
+
+    /// Whether a scheduled time is queued or is known to have had a graph.
+    pub(crate) fn has_run_for(&self, time: WallTime) -> bool {
+        self.covered.iter().any(|(after, last)| *after < time && time <= *last)
+            || self.queue().any(|run| run.time == time && run.kind != RunKind::Manual)
+    }
+
+    fn cover(&mut self, after: WallTime, last: WallTime) {
+        self.covered.insert(self.covered.partition_point(|(other, _)| *other <= after), (after, last));
+        self.covered.dedup_by(|later, earlier| {
+            let touches = later.0 <= earlier.1;
+            if touches {
+                earlier.1 = earlier.1.max(later.1);
+            }
+            touches
+        });
+        if self.covered.len() > Self::MAX_COVERED {
+            self.covered.remove(0);
+        }
+    }
+
+    /// Adds outcomes to the history and the totals. Returns them with adjacent skips merged.
+    fn record_all(&mut self, records: impl IntoIterator<Item = RunRecord>) -> Vec<RunRecord> {
+        let mut merged = VecDeque::new();
+        for record in records {
+            let total = match record.outcome {
+                RunOutcome::Started { .. } => &mut self.totals.started,
+                RunOutcome::Skipped(_) => &mut self.totals.skipped,
+                RunOutcome::Failed(_) => &mut self.totals.failed,
+            };
+            *total = total.saturating_add(record.times.count);
+            append(&mut self.history, record.clone());
+            append(&mut merged, record);
+        }
+        self.history.drain(..self.history.len().saturating_sub(Self::MAX_HISTORY));
+        merged.into()
+    }
+}
+
+impl Queued {
+    /// A run whose preceding time is unknown.
+    pub(crate) fn alone(run: Run) -> Self {
+        Self { run, after: WallTime(run.time.0.saturating_sub(1)) }
+    }
+}
+
+/// Appends a record, or extends the last one if both are skips of the same kind and reason.
+fn append(records: &mut VecDeque<RunRecord>, record: RunRecord) {
+    match records.back_mut() {
+        Some(last)
+            if matches!(record.outcome, RunOutcome::Skipped(_))
+                && (last.kind, &last.outcome) == (record.kind, &record.outcome)
+                && last.times.last < record.times.first =>
+        {
+            last.times.extend(record.times);
+        }
+        Some(_) | None => records.push_back(record),
+    }
+}

@@ -1,0 +1,9 @@
+//! The stored forms of entries, graphs and snapshots, and the feature level that each needs.
+
+mod codec;
+mod feature_level;
+mod snapshot;
+
+pub use codec::CodecError;
+pub(crate) use codec::{decode_entry, decode_graph, encode_graph};
+pub use snapshot::{LoadError, Snapshot};

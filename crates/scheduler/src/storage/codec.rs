@@ -1,0 +1,242 @@
+//! Stored formats: `[kind u8][version u16, little endian][bincode payload]`.
+//!
+//! Payloads are the frozen types of [`v1`], [`v2`] and [`v3`], never the in-memory types. Each value is written in the oldest
+//! version that can express it, so a cluster writes exactly the bytes of the release that introduced its feature level.
+
+mod frozen;
+mod released;
+#[expect(
+    deprecated,
+    clippy::unnested_or_patterns,
+    reason = "it stores released commands, and lists newer ones by macro"
+)]
+mod v1;
+#[expect(
+    deprecated,
+    clippy::unnested_or_patterns,
+    reason = "it stores released commands, and lists newer ones by macro"
+)]
+mod v2;
+mod v3;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use antfarm_model::{Constraints, Control, FeatureLevel, GraphDefinition, NodeNo};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use super::snapshot::Record;
+use crate::command::{Command, Entry, GraphSource, Refusal};
+use crate::state::{Gate, Instance, NodeProgress};
+use frozen::{Frozen, FrozenSlice};
+use v1::entry::{CommandV1, EntryV1};
+use v1::graph::GraphV1;
+use v1::snapshot::{InstanceV1, NodeProgressV1, RecordV1};
+use v2::workflow::{ConstraintsV2, ControlsV2, GateV2, WorkflowV2};
+use v2::{CommandV2, EntryV2, RecordV2};
+use v3::instance::InstanceV3;
+use v3::{EntryV3, RecordV3};
+
+/// The type tag in a blob's header. Variants are appended, never renumbered.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[repr(u8)]
+enum Kind {
+    Entry = 1,
+    SnapshotRecord = 2,
+    Graph = 3,
+}
+
+/// Why stored bytes could not be decoded.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum CodecError {
+    /// The header has another kind than expected.
+    #[error("the data is of kind {found}, not of kind {expected}: it was stored or sent by something else")]
+    WrongKind {
+        /// The expected kind.
+        expected: u8,
+        /// The kind in the header, 0 if there is none.
+        found: u8,
+    },
+    /// A newer build wrote the data.
+    #[error(
+        "the data has format version {found}, but this build reads up to version {known}: run a newer version of antfarm"
+    )]
+    UnknownVersion {
+        /// The version in the header.
+        found: u16,
+        /// The newest version that this build reads.
+        known: u16,
+    },
+    /// The payload does not decode.
+    #[error("cannot decode the data as kind {kind}, version {version}: it is damaged or truncated")]
+    Malformed {
+        /// The kind in the header.
+        kind: u8,
+        /// The version in the header.
+        version: u16,
+    },
+}
+
+/// The format version of a submitted graph.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct GraphFormat(u16);
+
+impl GraphFormat {
+    const LATEST: Self = Self(2);
+
+    /// The format of the graph that starts with these bytes. Without a graph header it is 1: all levels refuse that.
+    pub(crate) fn of(start: &[u8]) -> Self {
+        Blob::parse(Kind::Graph, start).map_or(Self(1), |blob| Self(blob.version.max(1)))
+    }
+
+    /// The feature level that may store it. A new format takes the number of the level that introduces it.
+    pub(crate) fn level(self) -> FeatureLevel {
+        FeatureLevel(self.0)
+    }
+
+    /// Fails if a newer build wrote the graph.
+    pub(crate) fn check_known(self) -> Result<(), CodecError> {
+        check_version(self.0, Self::LATEST.0)
+    }
+}
+
+/// The level of the oldest format that can express the command, not counting the graphs in it.
+pub(crate) fn command_level(command: &Command) -> FeatureLevel {
+    let command = &*command.downgraded();
+    if CommandV1::fits(command) {
+        FeatureLevel::V1
+    } else if CommandV2::fits(command) {
+        FeatureLevel::V2
+    } else {
+        FeatureLevel::V3
+    }
+}
+
+pub(crate) fn encode_entry(entry: &Entry) -> Vec<u8> {
+    let entry = &*entry.downgraded();
+    match entry.feature_level() {
+        FeatureLevel::V1 => encode(Kind::Entry, 1, &EntryV1::freeze(entry)),
+        FeatureLevel::V2 => encode(Kind::Entry, 2, &EntryV2::freeze(entry)),
+        _ => encode(Kind::Entry, 3, &EntryV3::freeze(entry)),
+    }
+}
+
+pub(crate) fn decode_entry(bytes: &[u8]) -> Result<Entry, CodecError> {
+    let blob = Blob::parse(Kind::Entry, bytes)?;
+    match blob.version {
+        1 => blob.decode().map(EntryV1::thaw),
+        2 => blob.decode().map(EntryV2::thaw),
+        3 => blob.decode().map(EntryV3::thaw),
+        found => Err(CodecError::UnknownVersion { found, known: 3 }),
+    }
+}
+
+/// `controls` and `constraints` are the graph's, which version 2 stores after its nodes.
+pub(crate) fn encode_graph(
+    graph: &GraphDefinition,
+    controls: &BTreeMap<NodeNo, Control>,
+    constraints: &Constraints,
+) -> Vec<u8> {
+    let plain = GraphV1::borrowed(graph);
+    if controls.is_empty() && constraints.is_empty() {
+        encode(Kind::Graph, 1, &plain)
+    } else {
+        encode(Kind::Graph, 2, &(plain, ControlsV2::freeze(controls), ConstraintsV2::freeze(constraints)))
+    }
+}
+
+/// Decodes a graph, which may still be unsound.
+pub(crate) fn decode_graph(bytes: &[u8]) -> Result<GraphDefinition, Refusal> {
+    let decode = |blob: Blob<'_>| match blob.version {
+        1 => blob.decode::<GraphV1>().map(|graph| Ok(graph.thaw())),
+        2 => blob
+            .decode()
+            .map(|(graph, controls, constraints): WorkflowV2| graph.thaw().with(controls.thaw(), constraints.thaw())),
+        found => Err(CodecError::UnknownVersion { found, known: GraphFormat::LATEST.0 }),
+    };
+    Blob::parse(Kind::Graph, bytes).and_then(decode).map_err(Refusal::BadGraph)?.map_err(Refusal::UnsoundGraph)
+}
+
+impl GraphSource {
+    /// Encodes a graph for [`GraphSource::Inline`] or for an upload, in the oldest format that can express it.
+    #[doc(hidden)]
+    pub fn encode_graph(graph: &GraphDefinition) -> Vec<u8> {
+        encode_graph(graph, &graph.controls(), &graph.constraints())
+    }
+
+    /// The digest of the graph that `parts` encode, if they encode one.
+    pub fn digest(parts: &[Arc<[u8]>]) -> Option<[u8; 32]> {
+        decode_graph(&parts.concat()).ok().map(|graph| graph.digest())
+    }
+}
+
+pub(crate) fn check_version(found: u16, known: u16) -> Result<(), CodecError> {
+    if found <= known { Ok(()) } else { Err(CodecError::UnknownVersion { found, known }) }
+}
+
+pub(crate) fn encode_record(record: &Record) -> Vec<u8> {
+    if RecordV1::fits(record) {
+        encode(Kind::SnapshotRecord, 1, &RecordV1::freeze(record))
+    } else if RecordV2::fits(record) {
+        encode(Kind::SnapshotRecord, 2, &RecordV2::freeze(record))
+    } else {
+        encode(Kind::SnapshotRecord, 3, &RecordV3::freeze(record))
+    }
+}
+
+pub(crate) fn decode_record(bytes: &[u8]) -> Result<Record, CodecError> {
+    let blob = Blob::parse(Kind::SnapshotRecord, bytes)?;
+    match blob.version {
+        1 => blob.decode().map(RecordV1::thaw),
+        2 => blob.decode().map(RecordV2::thaw),
+        3 => blob.decode().map(RecordV3::thaw),
+        found => Err(CodecError::UnknownVersion { found, known: 3 }),
+    }
+}
+
+/// The bytes that the state digest covers for a chunk of instances.
+pub(crate) fn instance_bytes(instances: &[Instance]) -> Vec<u8> {
+    if instances.iter().all(InstanceV1::fits) {
+        antfarm_binary::encode(&FrozenSlice::<_, InstanceV1>::new(instances))
+    } else {
+        encode(Kind::SnapshotRecord, 3, &FrozenSlice::<_, InstanceV3>::new(instances))
+    }
+}
+
+/// The bytes that the state digest covers for a chunk of node progress.
+pub(crate) fn progress_bytes(progress: &[NodeProgress]) -> Vec<u8> {
+    antfarm_binary::encode(&FrozenSlice::<_, NodeProgressV1>::new(progress))
+}
+
+/// The bytes that the state digest covers for a chunk of gates.
+pub(crate) fn gate_bytes(gates: &[Gate]) -> Vec<u8> {
+    antfarm_binary::encode(&FrozenSlice::<_, GateV2>::new(gates))
+}
+
+fn encode(kind: Kind, version: u16, payload: &impl Serialize) -> Vec<u8> {
+    antfarm_binary::encode(&(kind as u8, version.to_le_bytes(), payload))
+}
+
+/// Stored bytes whose header has been read.
+struct Blob<'a> {
+    kind: Kind,
+    version: u16,
+    payload: &'a [u8],
+}
+
+impl<'a> Blob<'a> {
+    fn parse(kind: Kind, bytes: &'a [u8]) -> Result<Self, CodecError> {
+        match bytes {
+            [found, low, high, payload @ ..] if *found == kind as u8 => {
+                Ok(Self { kind, version: u16::from_le_bytes([*low, *high]), payload })
+            }
+            _ => Err(CodecError::WrongKind { expected: kind as u8, found: bytes.first().copied().unwrap_or(0) }),
+        }
+    }
+
+    fn decode<T: DeserializeOwned>(&self) -> Result<T, CodecError> {
+        antfarm_binary::decode(self.payload)
+            .ok_or(CodecError::Malformed { kind: self.kind as u8, version: self.version })
+    }
+}

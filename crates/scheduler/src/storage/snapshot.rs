@@ -1,0 +1,341 @@
+//! Stores the state as a sequence of records, each small enough to be written, sent and verified separately.
+
+mod additions;
+mod backlog;
+mod digest;
+mod graph;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use antfarm_model::{
+    Elapsed, FeatureLevel, ForagerNo, GraphNo, Manifest, MemberId, Name, NodeDefinition, ToolNo, WallTime,
+};
+use antfarm_planted::{Bug, planted};
+
+use super::codec::CodecError;
+use crate::levels::Rule;
+use crate::machine::State;
+use crate::state::{
+    AttemptId, ClusterUid, Core, Drill, ForagerRecord, GraphSummary, Instance, Limiter, NodeProgress, Position,
+    RequestsRecord, Restore, Settings, Tombstone, ToolRecord, Turns, Upload, of_core,
+};
+use crate::storage::codec;
+pub(crate) use additions::{AccessRecord, LeaseRecord, SchedulesRecord};
+pub(crate) use backlog::BacklogRecord;
+pub(crate) use graph::{GraphHead, WorkflowRecord};
+use graph::{Partial, graph_records};
+
+/// A copy-on-write copy of the state, which later entries do not change.
+#[derive(Debug, Clone)]
+pub struct Snapshot(Core);
+
+/// Why a snapshot could not be loaded.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum LoadError {
+    /// A record does not decode.
+    #[error("record {number} of the snapshot: {error}")]
+    BadRecord {
+        /// The record's number, from 0.
+        number: usize,
+        /// The decoding error.
+        error: CodecError,
+    },
+    /// A record is out of order or inconsistent with the others, or the end record is missing.
+    #[error("record {number} of the snapshot is out of place, or the snapshot ends too early")]
+    OutOfPlace {
+        /// The record's number, from 0.
+        number: usize,
+    },
+}
+
+/// A record in memory. The stored forms are in `codec`.
+#[derive(Debug)]
+pub(crate) enum Record {
+    Header {
+        generation: u16,
+        applied: Position,
+        wall: WallTime,
+        elapsed: Elapsed,
+        turns: Turns,
+        next_graph: GraphNo,
+        next_tool: ToolNo,
+        next_forager: ForagerNo,
+    },
+    Tool {
+        no: ToolNo,
+        name: Name,
+        manifest: Option<Arc<Manifest>>,
+        users: u32,
+    },
+    Forager(Arc<ForagerRecord>),
+    Upload {
+        upload: u64,
+        part: u32,
+        bytes: Arc<[u8]>,
+        dropped_at: Elapsed,
+    },
+    Tombstone {
+        name: Name,
+        until: Elapsed,
+    },
+    Graph(GraphHead),
+    Nodes(Vec<NodeDefinition>),
+    Progress(Vec<NodeProgress>),
+    Instances(Vec<Instance>),
+    GraphEnd,
+    End,
+    RemovedMembers(BTreeSet<MemberId>),
+    /// Follows the header from level 2 on.
+    FeatureLevel(FeatureLevel),
+    Settings {
+        settings: Settings,
+        lease_horizon: Elapsed,
+    },
+    Backlog(BacklogRecord),
+    Lease(LeaseRecord),
+    Restore(Restore),
+    ClusterUid(ClusterUid),
+    Drill(Drill),
+    /// Follows the graphs.
+    Schedules(SchedulesRecord),
+    Access(AccessRecord),
+    Requests(RequestsRecord),
+    Limiter(ToolNo, Arc<Limiter>),
+    /// Precedes `GraphEnd`.
+    Workflow(WorkflowRecord),
+    /// A tombstone with a summary.
+    RemovedGraph {
+        name: Name,
+        until: Elapsed,
+        summary: Arc<GraphSummary>,
+    },
+}
+
+impl Snapshot {
+    pub(crate) fn new(core: Core) -> Self {
+        Self(core)
+    }
+
+    /// The last entry that it contains.
+    pub fn position(&self) -> Position {
+        self.0.applied
+    }
+
+    /// Memory use of the state in bytes, excluding indexes. O(chunks), plus the changes since the last call.
+    pub fn bytes(&self) -> usize {
+        of_core(&self.0)
+    }
+
+    /// The encoded records, in the order that [`State::load`] expects.
+    pub fn records(&self) -> impl Iterator<Item = Vec<u8>> + Send + '_ {
+        records(&self.0).map(|record| codec::encode_record(&record))
+    }
+
+    /// A digest of the whole state, equal on replicas that applied the same entries. O(chunks), plus the changes since
+    /// the last digest of the state or of any copy of it.
+    pub fn digest(&self) -> [u8; 32] {
+        digest::of_core(&self.0)
+    }
+}
+
+fn records(core: &Core) -> impl Iterator<Item = Record> + Send + '_ {
+    let graphs = core.graphs.values().flat_map(|graph| graph_records(graph));
+    leading_records(core)
+        .chain(core.requests.records().map(Record::Requests))
+        .chain(graphs)
+        .chain(BacklogRecord::all(core).map(Record::Backlog))
+        .chain(SchedulesRecord::all(core).map(Record::Schedules))
+        .chain([Record::End])
+}
+
+fn leading_records(core: &Core) -> impl Iterator<Item = Record> + Send + '_ {
+    let Core { generation, applied, wall, elapsed, turns, next_graph, next_tool, next_forager, .. } = *core;
+    let header = Record::Header { generation, applied, wall, elapsed, turns, next_graph, next_tool, next_forager };
+    let tools = core.tools.iter().map(|(no, tool)| Record::Tool {
+        no: *no,
+        name: tool.name.clone(),
+        manifest: tool.manifest.clone(),
+        users: tool.users,
+    });
+    let foragers = core.foragers.values().map(|forager| Record::Forager(Arc::clone(forager)));
+    let uploads = core.uploads.iter().flat_map(|(upload, kept)| {
+        kept.parts.iter().map(|(part, bytes)| Record::Upload {
+            upload: *upload,
+            part: *part,
+            bytes: Arc::clone(bytes),
+            dropped_at: kept.dropped_at,
+        })
+    });
+    let tombstones = core.tombstones.iter().filter(|_| !planted(Bug::TombstonesNotKept)).map(|(name, kept)| match kept
+        .summary
+        .clone()
+    {
+        Some(summary) => Record::RemovedGraph { name: name.clone(), until: kept.until, summary },
+        None => Record::Tombstone { name: name.clone(), until: kept.until },
+    });
+    let removed = (!core.removed_members.is_empty()).then(|| Record::RemovedMembers(core.removed_members.clone()));
+    let level = (core.feature_level > FeatureLevel::V1).then_some(Record::FeatureLevel(core.feature_level));
+    let settings = core.settings.map(|settings| Record::Settings { settings, lease_horizon: core.lease_horizon });
+    std::iter::once(header)
+        .chain(level)
+        .chain(settings)
+        .chain(core.restore.map(Record::Restore))
+        .chain(core.cluster_uid.map(Record::ClusterUid))
+        .chain(core.drill.clone().map(Record::Drill))
+        .chain(tools)
+        .chain(core.tools.iter().filter_map(|(no, tool)| Some(Record::Limiter(*no, tool.limiter.clone()?))))
+        .chain(foragers)
+        .chain(uploads)
+        .chain(tombstones)
+        .chain(removed)
+        .chain(LeaseRecord::all(core).map(Record::Lease))
+        .chain(AccessRecord::all(core).map(Record::Access))
+}
+
+impl State {
+    /// Builds the state that [`Snapshot::records`] wrote.
+    ///
+    /// # Errors
+    /// The first error of `records`, or what is wrong with the first bad record.
+    pub fn load<E: From<LoadError>>(records: impl IntoIterator<Item = Result<Vec<u8>, E>>) -> Result<Self, E> {
+        let mut core = Core::empty(0);
+        let mut partial = None;
+        let mut additions = Vec::new();
+        let mut complete = false;
+        let mut count = 0;
+        for (number, bytes) in records.into_iter().enumerate() {
+            let record = codec::decode_record(&bytes?).map_err(|error| LoadError::BadRecord { number, error })?;
+            if complete || (number == 0) != matches!(record, Record::Header { .. }) {
+                return Err(LoadError::OutOfPlace { number }.into());
+            }
+            complete = matches!(record, Record::End);
+            count = number;
+            if matches!(record, Record::Lease(_) | Record::Access(_)) {
+                additions.push((number, record)); // they precede the graphs that they refer to
+            } else {
+                take(&mut core, &mut partial, record).ok_or(LoadError::OutOfPlace { number })?;
+            }
+        }
+        for (number, record) in additions.into_iter().filter(|_| complete) {
+            take(&mut core, &mut partial, record).ok_or(LoadError::OutOfPlace { number })?;
+        }
+        if complete && partial.is_none() && is_coherent(&core) {
+            if planted(Bug::FollowerReaps) {
+                core.foragers.retain(|_, forager| !forager.lost);
+            }
+            Ok(Self::from_core(core))
+        } else {
+            Err(LoadError::OutOfPlace { number: count }.into())
+        }
+    }
+
+    /// A copy that later entries do not change. O(chunks).
+    pub fn snapshot(&self) -> Snapshot {
+        Snapshot::new(self.core.clone())
+    }
+}
+
+/// Adds one record to the state being loaded. Returns `None` if the record is out of place.
+fn take(core: &mut Core, partial: &mut Option<Partial>, record: Record) -> Option<()> {
+    match record {
+        Record::Header { generation, applied, wall, elapsed, turns, next_graph, next_tool, next_forager } => {
+            let empty = Core::empty(generation);
+            *core = Core { applied, wall, elapsed, turns, next_graph, next_tool, next_forager, ..empty };
+        }
+        Record::Tool { no, name, manifest, users } => {
+            core.tools.insert(no, ToolRecord { users, ..ToolRecord::new(name, manifest) });
+        }
+        Record::Forager(mut forager) => {
+            if planted(Bug::OpenAttemptsNotKept) {
+                Arc::make_mut(&mut forager).open = <[BTreeMap<_, _>; 3]>::default();
+            }
+            core.foragers.insert(forager.no, forager);
+        }
+        Record::Upload { upload, part, bytes, dropped_at } => {
+            let kept = core.uploads.entry(upload).or_insert(Upload { parts: BTreeMap::new(), dropped_at });
+            kept.parts.insert(part, bytes);
+        }
+        Record::Tombstone { name, until } => {
+            core.tombstones.insert(name, Tombstone { until, summary: None });
+        }
+        Record::RemovedGraph { name, until, summary } => {
+            core.tombstones.insert(name, Tombstone { until, summary: Some(summary) });
+        }
+        Record::Limiter(tool, limiter) => core.tools.get_mut(&tool)?.limiter = Some(limiter),
+        Record::Lease(record) => record.load(core)?,
+        Record::Access(record) => record.load(core)?,
+        Record::Requests(record) => core.requests.load(record),
+        Record::Restore(restore) => core.restore = Some(restore),
+        Record::ClusterUid(uid) => core.cluster_uid = Some(uid),
+        Record::Drill(drill) => core.drill = Some(drill),
+        Record::RemovedMembers(removed) => core.removed_members = removed,
+        Record::Settings { settings, lease_horizon } => {
+            (core.settings, core.lease_horizon) = (Some(settings), lease_horizon);
+        }
+        Record::FeatureLevel(level) => core.feature_level = core.feature_level.max(level),
+        Record::Graph(head) => {
+            if partial.replace(Partial::new(head)).is_some() {
+                return None;
+            }
+        }
+        Record::Nodes(nodes) => partial.as_mut()?.nodes.extend(nodes),
+        Record::Progress(progress) => {
+            let partial = partial.as_mut()?;
+            for one in progress {
+                partial.progress.push(one);
+            }
+        }
+        Record::Instances(instances) => {
+            let partial = partial.as_mut()?;
+            for mut one in instances {
+                if planted(Bug::OpenAttemptsNotKept) {
+                    one.story_mut().open.clear();
+                }
+                partial.instances.push(one);
+            }
+        }
+        Record::Workflow(record) if core.follows(Rule::Workflows) => partial.as_mut()?.add(record),
+        Record::Workflow(_) => return None,
+        Record::GraphEnd => {
+            let graph = partial.take()?.complete(core)?;
+            core.graphs.insert(graph.no, Arc::new(graph));
+        }
+        Record::Backlog(record) => record.load(core)?,
+        Record::Schedules(record) => record.load(core)?,
+        Record::End => {}
+    }
+    Some(())
+}
+
+/// Whether a loaded state is consistent, so that later lookups between its records cannot fail.
+fn is_coherent(core: &Core) -> bool {
+    let known = |tool: &ToolNo| core.tools.contains_key(tool);
+    let foragers = core.foragers.values().all(|forager| forager.tools.iter().all(known));
+    let numbers = core.graphs.keys().all(|graph| *graph < core.next_graph)
+        && core.tools.keys().all(|tool| *tool < core.next_tool)
+        && core.foragers.keys().all(|forager| *forager < core.next_forager);
+    let mut users: BTreeMap<ToolNo, u32> = core.tools.keys().map(|tool| (*tool, 0)).collect();
+    for tool in core.graphs.values().flat_map(|graph| graph.shape.tools()) {
+        *users.entry(tool.tool).or_default() += 1;
+    }
+    let used = core.tools.values().map(|tool| tool.users).eq(users.into_values());
+    foragers && numbers && used && core.elapsed <= Elapsed::LAST && attempts_agree(core)
+}
+
+/// Whether instances and foragers agree on the open attempts.
+fn attempts_agree(core: &Core) -> bool {
+    let mut at_instances = 0;
+    let known = core.graphs.values().flat_map(|graph| graph.each_instance()).all(|(instance, record)| {
+        at_instances += record.open.len();
+        record.open.iter().all(|open| {
+            let id = AttemptId { instance, fence: open.fence };
+            let forager = core.foragers.get(&open.forager);
+            let attempt = forager.and_then(|forager| Some((forager, forager.attempt(&id)?)));
+            attempt.is_some_and(|(forager, attempt)| attempt.incarnation == forager.incarnation)
+        })
+    });
+    known && at_instances == core.foragers.values().map(|forager| forager.attempts().count()).sum::<usize>()
+}

@@ -1,0 +1,244 @@
+//! The snapshot records of one graph.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use antfarm_model::{
+    Constraints, Control, Elapsed, GraphDefinition, GraphNo, Labels, Name, NodeDefinition, NodeNo, OnDeadline,
+    OnFailure, WallTime, label_bytes,
+};
+
+use super::Record;
+use crate::collections::{Chunked, SharedMap};
+use crate::state::{
+    Anchor, Checkpoint, Core, Counts, Gate, GraphPhase, GraphRecord, Instance, InstanceId, NodeProgress, RestoredGraph,
+    RestoredRecord, ResultIndex, Shape, ToolUse,
+};
+
+/// The approximate size limit of a record. A single element may exceed it.
+const RECORD_BYTES: usize = 1 << 20;
+
+#[derive(Debug)]
+pub(crate) struct GraphHead {
+    pub(crate) no: GraphNo,
+    pub(crate) submitted_at: WallTime,
+    pub(crate) finished_at: Option<(WallTime, Elapsed)>,
+    pub(crate) digest: [u8; 32],
+    pub(crate) phase: GraphPhase,
+    pub(crate) stopped_by: Option<InstanceId>,
+    pub(crate) counts: Counts,
+    pub(crate) id: Name,
+    pub(crate) on_failure: OnFailure,
+    pub(crate) on_deadline: OnDeadline,
+    pub(crate) tools: Vec<ToolUse>,
+}
+
+/// The parts of a graph that feature levels 2 and 3 add.
+#[derive(Debug)]
+pub(crate) enum WorkflowRecord {
+    Controls(Vec<(NodeNo, Control)>),
+    Retried { run: u32, at: WallTime },
+    Expanded { node: NodeNo, instances: Vec<Instance> },
+    Gates(Vec<Gate>),
+    MaxParallel(u32),
+    Requires(Vec<(NodeNo, Arc<Labels>)>),
+    ItemKeys,
+    Restored(RestoredRecord),
+}
+
+impl WorkflowRecord {
+    /// The records that extend a graph's head.
+    pub(super) fn of_head(graph: &GraphRecord) -> impl Iterator<Item = Self> {
+        let retried = graph.shape.anchor().retried_at.map(|at| Self::Retried { run: graph.run, at });
+        retried.into_iter().chain(graph.item_keys.then_some(Self::ItemKeys))
+    }
+
+    pub(super) fn restored(graph: &GraphRecord) -> impl Iterator<Item = Record> + use<> {
+        graph.restored_records().into_iter().map(|record| Record::Workflow(Self::Restored(record)))
+    }
+}
+
+pub(super) fn graph_records(graph: &GraphRecord) -> impl Iterator<Item = Record> + Send + '_ {
+    let expanded = graph.expanded.iter().flat_map(|(&node, all)| {
+        pieces(all.iter().cloned(), size_of_instance).map(move |instances| WorkflowRecord::Expanded { node, instances })
+    });
+    let gates = pieces(graph.gates.iter().cloned(), |gate| 8 + 10 * gate.failures.len()).map(WorkflowRecord::Gates);
+    std::iter::once(Record::Graph(GraphHead::of(graph)))
+        .chain(node_records(&graph.shape))
+        .chain(pieces(graph.progress.iter().copied(), |_| size_of::<NodeProgress>()).map(Record::Progress))
+        .chain(pieces(graph.instances.iter().cloned(), size_of_instance).map(Record::Instances))
+        .chain(WorkflowRecord::of_head(graph).chain(expanded).chain(gates).map(Record::Workflow))
+        .chain(WorkflowRecord::restored(graph))
+        .chain(std::iter::once(Record::GraphEnd))
+}
+
+pub(super) fn node_records(shape: &Shape) -> impl Iterator<Item = Record> + Send + '_ {
+    let controls = shape.controls().iter().map(|(node, control)| (*node, control.clone()));
+    let controls = pieces(controls, |(_, control)| control.bytes()).map(WorkflowRecord::Controls);
+    let requires = pieces(shape.requirements(), |(_, labels)| label_bytes(labels)).map(WorkflowRecord::Requires);
+    let added = controls.chain(shape.max_parallel().map(WorkflowRecord::MaxParallel)).chain(requires);
+    pieces(shape.nodes().map(|(_, spec)| spec.to_node()), size_of_node)
+        .map(Record::Nodes)
+        .chain(added.map(Record::Workflow))
+}
+
+impl GraphHead {
+    pub(super) fn of(graph: &GraphRecord) -> Self {
+        let spec = graph.shape.graph();
+        Self {
+            no: graph.no,
+            submitted_at: graph.submitted_at,
+            finished_at: graph.finished_at,
+            digest: graph.digest,
+            phase: graph.phase,
+            stopped_by: graph.stopped_by,
+            counts: graph.counts,
+            id: spec.id.clone(),
+            on_failure: spec.on_failure,
+            on_deadline: spec.on_deadline,
+            tools: graph.shape.tools().to_vec(),
+        }
+    }
+}
+
+/// Groups elements into non-empty batches of about [`RECORD_BYTES`].
+fn pieces<T>(all: impl Iterator<Item = T>, size: fn(&T) -> usize) -> impl Iterator<Item = Vec<T>> {
+    let mut all = all.peekable();
+    std::iter::from_fn(move || {
+        let first = all.next()?;
+        let mut bytes = size(&first);
+        let mut piece = vec![first];
+        while let Some(element) = all.next_if(|next| bytes + size(next) <= RECORD_BYTES) {
+            bytes += size(&element);
+            piece.push(element);
+        }
+        Some(piece)
+    })
+}
+
+/// The approximate size of a node in a record, in bytes.
+fn size_of_node(node: &NodeDefinition) -> usize {
+    512 + node.args.json.len() + 32 * (node.args.references.len() + node.after.len())
+}
+
+/// The approximate size of an instance in a record, in bytes.
+fn size_of_instance(instance: &Instance) -> usize {
+    16 + instance.story_bytes()
+}
+
+/// A graph whose records are being read.
+pub(super) struct Partial {
+    head: GraphHead,
+    pub(super) nodes: Vec<NodeDefinition>,
+    pub(super) progress: Chunked<NodeProgress>,
+    pub(super) instances: Chunked<Instance>,
+    controls: BTreeMap<NodeNo, Control>,
+    constraints: Constraints,
+    retried: Option<(u32, WallTime)>,
+    expanded: BTreeMap<NodeNo, Chunked<Instance>>,
+    gates: Chunked<Gate>,
+    item_keys: bool,
+    restored: Vec<RestoredRecord>,
+}
+
+impl Partial {
+    pub(super) fn new(head: GraphHead) -> Self {
+        let (nodes, progress, instances, controls, constraints, retried, expanded, gates, restored) =
+            Default::default();
+        Self {
+            head,
+            nodes,
+            progress,
+            instances,
+            controls,
+            constraints,
+            retried,
+            expanded,
+            gates,
+            item_keys: false,
+            restored,
+        }
+    }
+
+    pub(super) fn add(&mut self, record: WorkflowRecord) {
+        match record {
+            WorkflowRecord::Controls(controls) => self.controls.extend(controls),
+            WorkflowRecord::ItemKeys => self.item_keys = true,
+            WorkflowRecord::MaxParallel(most) => self.constraints.max_parallel = Some(most),
+            WorkflowRecord::Requires(requires) => self.constraints.requires.extend(requires),
+            WorkflowRecord::Retried { run, at } => self.retried = Some((run, at)),
+            WorkflowRecord::Expanded { node, instances } => {
+                for instance in instances {
+                    self.expanded.entry(node).or_default().push(instance);
+                }
+            }
+            WorkflowRecord::Restored(record) => self.restored.push(record),
+            WorkflowRecord::Gates(gates) => gates.into_iter().for_each(|gate| self.gates.push(gate)),
+        }
+    }
+
+    /// Returns `None` if the records do not fit together.
+    pub(super) fn complete(self, core: &Core) -> Option<GraphRecord> {
+        let Self {
+            head,
+            nodes,
+            progress,
+            instances,
+            controls,
+            constraints,
+            retried,
+            expanded,
+            gates,
+            item_keys,
+            restored,
+        } = self;
+        let (restored, waived_until) = RestoredGraph::load(restored);
+        let GraphHead { id, on_failure, on_deadline, .. } = head;
+        let graph = GraphDefinition { id, on_failure, on_deadline, max_parallel: None, nodes };
+        let graph = graph.with(controls, constraints).ok()?;
+        let mut uses = BTreeMap::new();
+        for tool in head.tools {
+            uses.insert(core.tools.get(&tool.tool)?.name.as_str(), tool);
+        }
+        graph.check_sound().ok()?;
+        let mut shape = Shape::new(graph, |name| uses.get(name).cloned()).ok()?;
+        shape.set_anchor(Anchor {
+            submitted_at: head.submitted_at,
+            retried_at: retried.map(|(_, at)| at),
+            waived_until,
+        });
+        let fits = progress.len() == shape.node_count()
+            && instances.len() == shape.instance_count() as usize
+            && gates.len() == if shape.has_conditions() { shape.node_count() } else { 0 }
+            && expanded.keys().all(|node| shape.node(*node).is_some() && shape.expands(*node));
+        let mut record = GraphRecord {
+            no: head.no,
+            submitted_at: head.submitted_at,
+            finished_at: head.finished_at,
+            digest: head.digest,
+            phase: head.phase,
+            stopped_by: head.stopped_by,
+            checkpoint: Checkpoint::default(),
+            results: ResultIndex::default(),
+            shape: fits.then(|| Arc::new(shape))?,
+            counts: Counts::default(),
+            progress,
+            instances,
+            expanded: SharedMap::default(),
+            gates,
+            run: retried.map_or(1, |(run, _)| run),
+            item_keys,
+            restored,
+            large_arguments: SharedMap::default(),
+            submitter: None,
+            schedule: None,
+        };
+        for (node, instances) in expanded {
+            record.expanded.insert(node, instances);
+        }
+        let mut counts = Counts::default();
+        record.each_instance().for_each(|(_, instance)| counts.add(instance.state, 1));
+        (record.counts, record.results) = (counts, ResultIndex::of(&record));
+        (counts == head.counts).then_some(record)
+    }
+}

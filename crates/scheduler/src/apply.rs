@@ -15,12 +15,12 @@ mod expand;
 mod failure;
 mod forget;
 mod graphs;
-mod hand_back;
 mod lease;
 mod limits;
 mod lose;
 mod nodes;
 mod pause_graph;
+mod quarantine;
 mod raise_feature_level;
 mod register;
 mod remove_forager;
@@ -30,11 +30,11 @@ mod resolve;
 mod restore;
 mod restored_graph;
 mod retry;
+mod return_attempts;
 mod rewind_wall;
 mod schedule;
 mod scheduled_runs;
 mod set_cluster_uid;
-mod standing;
 mod started;
 mod step;
 mod submit;
@@ -157,9 +157,9 @@ impl Step<'_> {
             Command::Assign { forager, incarnation, instances } => self.assign(*forager, *incarnation, instances),
             Command::Started { forager, attempts } => self.started(*forager, attempts),
             Command::Reject { forager, attempts, reason } => {
-                self.hand_back(*forager, attempts, Ending::Rejected(*reason))
+                self.return_attempts(*forager, attempts, Ending::Rejected(*reason))
             }
-            Command::Return { forager, attempts } => self.hand_back(*forager, attempts, Ending::Returned),
+            Command::Return { forager, attempts } => self.return_attempts(*forager, attempts, Ending::Returned),
             Command::End { forager, attempts, outcome } => self.end(*forager, attempts, outcome),
             Command::RaiseFeatureLevel { level } => Ok(self.raise_feature_level(*level)),
             Command::Configure(settings) => Ok(self.configure(settings)),

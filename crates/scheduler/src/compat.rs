@@ -13,8 +13,18 @@ use antfarm_model::{
 
 use crate::command::{AttemptOutcome, Command, Entry, GraphSource, LeaseCommand, LimitedTool};
 use crate::machine::State;
-use crate::state::Tool;
+use crate::state::{AttemptHistory, Instance, Tool};
 use crate::storage::{CodecError, decode_entry, encode_graph};
+
+pub use crate::state::{AttemptHistory as Story, Penalties as Standing, ToolQuarantine as ToolStanding};
+
+impl Instance {
+    /// The released name of [`Instance::history_mut`].
+    #[deprecated(since = "0.2.0", note = "use `history_mut`")]
+    pub fn story_mut(&mut self) -> &mut AttemptHistory {
+        self.history_mut()
+    }
+}
 
 impl Command {
     /// The current form of a released command; `None` if it is current already.

@@ -5,17 +5,17 @@
 
 mod assign;
 mod drill;
+mod failure_detector;
 mod fair;
 mod foresee;
 mod in_flight;
 mod item_keys;
-mod judge;
 mod liveness;
 mod permits;
 mod placer;
 mod queue;
 mod recall;
-mod retire;
+mod retention;
 mod schedule_plan;
 
 use antfarm_model::{Elapsed, ForagerNo, WallTime};
@@ -24,10 +24,10 @@ use antfarm_planted::{Bug, planted};
 use crate::command::Command;
 use crate::machine::State;
 use crate::state::Policy;
+pub use failure_detector::mark_silent;
 pub use foresee::{Foreseen, foresee};
 pub use in_flight::InFlight;
 pub use item_keys::ItemKeys;
-pub use judge::mark_silent;
 pub use liveness::{Contact, Liveness, stall};
 pub use recall::recalls;
 pub use schedule_plan::{PendingSchedule, SchedulePlan};
@@ -67,22 +67,22 @@ pub fn decide(
 ) -> Vec<Command> {
     let mut commands = Vec::new();
     if budget.sweep {
-        commands.extend(judge::judge(state, in_flight, now, liveness, policy));
+        commands.extend(failure_detector::detect_failures(state, in_flight, now, liveness, policy));
         commands.extend(drill::clean_up(state, in_flight, now));
     }
-    commands.extend(retire::retire(state, in_flight, now, policy, budget.sweep));
+    commands.extend(retention::retire(state, in_flight, now, policy, budget.sweep));
     if planted(Bug::WorkTakenBack) {
         let open = state.foragers().flat_map(|forager| forager.attempts().map(|(id, open)| (forager.no, *id, open)));
         let former = open.filter(|(_, _, open)| open.assigned_at < liveness.since);
         commands.extend(former.map(|(forager, id, _)| Command::Return { forager, attempts: id.into() }));
     }
-    let judged = commands.iter().filter_map(judged_forager).collect();
+    let judged = commands.iter().filter_map(liveness_subject).collect();
     commands.extend(assign::assign(state, in_flight, now, liveness, &judged, budget.instances));
     commands
 }
 
 /// The forager that a `Suspect`, `Trust` or `Lose` command names.
-fn judged_forager(command: &Command) -> Option<ForagerNo> {
+fn liveness_subject(command: &Command) -> Option<ForagerNo> {
     if let Command::Suspect { forager, .. } | Command::Trust { forager, .. } | Command::Lose { forager, .. } = command {
         Some(*forager)
     } else {

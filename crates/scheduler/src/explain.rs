@@ -1,6 +1,6 @@
 //! Explains an instance's state and what would change it, as a pure function of the state and forager liveness.
 
-mod over;
+mod ended;
 mod placement;
 mod reason;
 mod text;
@@ -145,14 +145,14 @@ impl View<'_> {
         let name = forager.name.clone();
         let tool = self.graph.shape().tool(self.id.node);
         if let Some(grace) = self.state.disconnect_grace(self.id)
-            && (forager.lost || forager.suspect || !self.hears(forager))
+            && (forager.lost || forager.suspect || !self.has_contact(forager))
         {
             let lost_at =
                 self.state.in_grace_since(forager.no).unwrap_or(self.now.elapsed.plus(self.lease_left(forager)));
             let over_at = lost_at.plus(LeaseTerms { ttl: grace, ..self.policy.lease() }.patience());
             return Reason::DisconnectGrace { forager: name, grace, left: over_at.since(self.now.elapsed) };
         }
-        if !self.hears(forager) {
+        if !self.has_contact(forager) {
             return Reason::ForagerSilent {
                 forager: name,
                 lease_left: self.lease_left(forager),
@@ -190,7 +190,7 @@ impl View<'_> {
         over_at.since(self.now.elapsed)
     }
 
-    fn hears(&self, forager: &Forager) -> bool {
+    fn has_contact(&self, forager: &Forager) -> bool {
         self.liveness.contact(forager).is_some_and(|contact| contact.broken_at.is_none())
     }
 

@@ -4,8 +4,8 @@
 
 mod forager_set;
 mod free;
-mod holding;
 mod lanes;
+mod open_attempts;
 mod ready;
 mod roots;
 mod schedules;
@@ -21,7 +21,7 @@ use antfarm_model::{ForagerNo, GraphNo, LogIndex, Name, Order, ToolNo};
 use crate::collections::{of_map, of_set};
 use crate::state::{Core, ForagerRecord, ToolUsage};
 use free::FreeSlots;
-use holding::Holding;
+use open_attempts::OpenAttempts;
 use ready::ReadyQueues;
 use schedules::ScheduleIndex;
 use throttle::Throttle;
@@ -42,7 +42,7 @@ pub(crate) struct Index {
     pub(crate) foragers: BTreeMap<Name, ForagerNo>,
     pub(crate) graphs: BTreeMap<Name, GraphNo>,
     pub(crate) schedules: ScheduleIndex,
-    pub(crate) holding: Holding,
+    pub(crate) open_attempts: OpenAttempts,
     /// Finished graphs, ordered by finish time.
     pub(crate) finished: BTreeSet<(antfarm_model::Elapsed, GraphNo)>,
     pub(crate) ready: ReadyQueues,
@@ -72,7 +72,7 @@ impl Index {
             index.foragers.insert(forager.name.clone(), forager.no);
             for (class, open) in forager.open.iter().enumerate() {
                 for id in open.keys() {
-                    index.holding.open(id.instance.graph, class, forager.no, 1);
+                    index.open_attempts.open(id.instance.graph, class, forager.no, 1);
                 }
             }
             index.refresh_forager(forager, core.applied.index);
@@ -112,13 +112,13 @@ impl Index {
 
     /// Derives what depends on [`Core::counts_lingering`]. The caller must settle all limited tools and graphs.
     pub(crate) fn count_lingering(&mut self, core: &Core) {
-        self.schedules = ScheduleIndex::rebuild(core, |graph| self.holding.open_of(graph) > 0);
+        self.schedules = ScheduleIndex::rebuild(core, |graph| self.open_attempts.open_of(graph) > 0);
         self.throttle.unproven = Unproven::rebuild(core);
     }
 
     /// The number of open attempts and unproven instances that count against a graph's `max_parallel`.
     pub(crate) fn parallel(&self, graph: GraphNo) -> u32 {
-        self.holding.open_of(graph) + self.throttle.unproven.of_graph(graph)
+        self.open_attempts.open_of(graph) + self.throttle.unproven.of_graph(graph)
     }
 
     /// Counts the attempts of newly limited tools. O(open attempts).
@@ -162,11 +162,11 @@ impl Index {
                 self.ready.touch_graph(graph);
             }
         }
-        let Self { ready, throttle, holding, shares, .. } = self;
+        let Self { ready, throttle, open_attempts, shares, .. } = self;
         if let Some(shares) = shares {
             graphs.extend(&ready.changed);
             for graph in graphs {
-                shares.refresh(graph, ready, holding);
+                shares.refresh(graph, ready, open_attempts);
             }
         }
         ready.settle(throttle);
@@ -180,7 +180,7 @@ impl Index {
         let limits = of_map(&self.throttle.usage)
             + self.throttle.unproven.bytes()
             + self.shares.as_ref().map_or(0, Shares::bytes);
-        graphs + foragers + limits + self.holding.bytes() + self.ready.bytes() + self.timers.bytes()
+        graphs + foragers + limits + self.open_attempts.bytes() + self.ready.bytes() + self.timers.bytes()
     }
 }
 

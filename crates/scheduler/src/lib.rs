@@ -38,6 +38,7 @@ pub use command::{
     AccessCommand, AccessEvent, Activation, Advance, AttemptOutcome, Command, Decision, DrillCommand, Entry, Event,
     GraphSource, LeaseCommand, LimitedTool, Outcome, Refusal, Registration, Retry, ScheduleCommand, Verdict,
 };
+pub use compat::{Standing, Story, ToolStanding};
 pub use decide::{
     Budget, Contact, Foreseen, InFlight, Liveness, Now, PendingSchedule, SchedulePlan, decide, foresee, mark_silent,
     recalls, stall,
@@ -45,12 +46,12 @@ pub use decide::{
 pub use explain::{Cause, Explanation, Obstacle, Reason, explain, explain_dependencies};
 pub use machine::State;
 pub use state::{
-    Attempt, AttemptId, AttemptTimes, Attempts, CancelReason, ClosedAttempt, ClusterUid, Counts, Decided, Drill,
-    DrillOutcome, Ending, FailureKind, Forager, ForagerState, GraphPhase, GraphRecord, GraphSpec, GraphState,
-    GraphSummary, Instance, InstanceId, InstanceState, Instances, LeaseTerms, NodeSpec, OlderAttempts, OpenAttempt,
-    Policy, Position, RejectReason, Reply, RestorePlan, Run, RunKind, RunOutcome, RunRecord, RunTotals, ScheduleEvent,
-    ScheduleRecord, Settings, Shape, SkipReason, Stamp, Standing, Story, Times, Token, ToolStanding, ToolUsage,
-    VerdictKind,
+    Attempt, AttemptHistory, AttemptId, AttemptTimes, Attempts, CancelReason, ClosedAttempt, ClusterUid, Counts,
+    Decided, Drill, DrillOutcome, Ending, FailureKind, Forager, ForagerState, GraphPhase, GraphRecord, GraphSpec,
+    GraphState, GraphSummary, Instance, InstanceId, InstanceState, Instances, LeaseTerms, NodeSpec, OlderAttempts,
+    OpenAttempt, Penalties, Policy, Position, RejectReason, Reply, RestorePlan, Run, RunKind, RunOutcome, RunRecord,
+    RunTotals, ScheduleEvent, ScheduleRecord, Settings, Shape, SkipReason, Stamp, Times, Token, ToolQuarantine,
+    ToolUsage, VerdictKind,
 };
 pub use storage::{CodecError, LoadError, Snapshot};
 

@@ -227,7 +227,7 @@ impl State {
 
     /// The number of open attempts.
     pub fn open_count(&self) -> usize {
-        self.index.holding.total()
+        self.index.open_attempts.total()
     }
 
     /// The number of graphs.
@@ -237,7 +237,7 @@ impl State {
 
     /// The open attempts of a graph.
     pub fn open_attempts(&self, graph: GraphNo) -> impl Iterator<Item = (&AttemptId, ForagerNo)> {
-        let holders = self.index.holding.holders(graph).filter_map(|forager| self.forager(forager));
+        let holders = self.index.open_attempts.holders(graph).filter_map(|forager| self.forager(forager));
         holders.flat_map(move |forager| forager.attempts_of(graph).map(|id| (id, forager.no)))
     }
 

@@ -14,6 +14,7 @@ mod kinds;
 mod lease;
 mod limiter;
 mod memory;
+mod quarantine;
 mod reply;
 mod request;
 mod restore;
@@ -22,7 +23,6 @@ mod retry;
 mod schedule;
 mod settings;
 mod shape;
-mod standing;
 mod tombstone;
 mod tool;
 mod turns;
@@ -49,13 +49,15 @@ pub(crate) use graph::NodeProgress;
 pub use graph::{Counts, GraphPhase, GraphRecord, GraphState};
 pub use ids::{AttemptId, Attempts, InstanceId, Instances};
 pub use instance::{
-    AttemptTimes, ClosedAttempt, Decided, Ending, Instance, InstanceState, OlderAttempts, OpenAttempt, Story,
+    AttemptHistory, AttemptTimes, ClosedAttempt, Decided, Ending, Instance, InstanceState, OlderAttempts, OpenAttempt,
 };
 pub use kinds::{FailureKind, RejectReason, VerdictKind};
 pub use lease::LeaseTerms;
 pub(crate) use limiter::Limiter;
 pub use limiter::ToolUsage;
 pub(crate) use memory::of_core;
+pub(crate) use quarantine::Backoff;
+pub use quarantine::{Penalties, ToolQuarantine};
 pub use reply::Reply;
 pub(crate) use request::{Remembered, Requests, RequestsRecord, hash_pair};
 pub use request::{Request, RequestAnswer, RequestCounts, RequestError, RequestId};
@@ -68,8 +70,6 @@ pub use schedule::{Run, RunKind, RunOutcome, RunRecord, RunTotals, ScheduleEvent
 pub use settings::{Policy, Settings};
 pub(crate) use shape::{Anchor, Outline, QueueKey, Scheduled, Successor, ToolUse};
 pub use shape::{GraphSpec, NodeSpec, Shape};
-pub(crate) use standing::Backoff;
-pub use standing::{Standing, ToolStanding};
 pub use tombstone::GraphSummary;
 pub(crate) use tombstone::Tombstone;
 pub use tool::Tool;

@@ -19,7 +19,7 @@ impl Step<'_> {
             AccessCommand::RevokeBootstrapToken(hash) => self.revoke_bootstrap_token(*hash)?,
             AccessCommand::RevokeForager(name) => self.revoke_forager(name)?,
             AccessCommand::Announce { action, member } => {
-                self.tell(Event::Access(AccessEvent::Announced { action: action.clone(), member: *member }));
+                self.emit(Event::Access(AccessEvent::Announced { action: action.clone(), member: *member }));
             }
         }
         Ok(Reply::Done)
@@ -51,7 +51,7 @@ impl Step<'_> {
         let expires_at = ttl.map(|ttl| self.wall().plus(ttl));
         let token = Token { name: name.clone(), role, expires_at, created: Some(self.stamp()), revoked: None };
         self.state.core.access.put_token(hash, token);
-        self.tell(Event::Access(AccessEvent::Token { name: name.clone(), revoked: false }));
+        self.emit(Event::Access(AccessEvent::Token { name: name.clone(), revoked: false }));
         Ok(())
     }
 
@@ -89,7 +89,7 @@ impl Step<'_> {
     }
 
     fn store_revoked(&mut self, hash: TokenHash, token: Token) {
-        self.tell(Event::Access(AccessEvent::Token { name: token.name.clone(), revoked: true }));
+        self.emit(Event::Access(AccessEvent::Token { name: token.name.clone(), revoked: true }));
         let revoked = Some(self.stamp());
         self.state.core.access.put_token(hash, Token { revoked, ..token });
     }
@@ -109,7 +109,7 @@ impl Step<'_> {
         }
         let stamp = self.stamp();
         Arc::make_mut(&mut self.state.core.access.revoked_foragers).insert(name.clone(), stamp);
-        self.tell(Event::Access(AccessEvent::ForagerRevoked(name.clone())));
+        self.emit(Event::Access(AccessEvent::ForagerRevoked(name.clone())));
         if let Some(record) = self.state.forager_named(name.as_str()) {
             self.suspect(record.no, record.incarnation)?;
         }

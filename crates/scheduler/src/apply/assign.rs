@@ -16,7 +16,7 @@ impl Step<'_> {
         let fence = self.fence();
         let graph = self.graph(instances.graph)?;
         let shape = Arc::clone(&graph.shape);
-        let alike: Vec<Instances> = graph.alike(instances).collect();
+        let alike: Vec<Instances> = graph.equal_runs(instances).collect();
         for instances in alike {
             self.open(&Attempts { instances, fence }, forager, &shape);
         }
@@ -65,10 +65,10 @@ impl Step<'_> {
         }
         self.check_limits(shape, instances)?;
         let expired = node.deadline.is_some_and(|deadline| deadline <= self.wall());
-        let running =
-            (graph.phase == GraphPhase::Running && !graph.bars(instances.node)) || planted(Bug::CancelNotChecked);
+        let running = (graph.phase == GraphPhase::Running && !graph.forbids_start(instances.node))
+            || planted(Bug::CancelNotChecked);
         let fence = self.fence();
-        let ready = graph.alike(instances).all(|alike| {
+        let ready = graph.equal_runs(instances).all(|alike| {
             graph.instance(alike.node, alike.start).is_some_and(|instance| {
                 instance.state == InstanceState::Ready
                     && instance.closed.iter().all(|closed| closed.fence != fence)

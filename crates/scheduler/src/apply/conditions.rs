@@ -18,7 +18,8 @@ impl Step<'_> {
         };
         let failed = matches!(state, InstanceState::Failed | InstanceState::Expired);
         let own = instances.range().take_while(|_| failed).map(|index| (node, index));
-        let halted_by = record.stopped_by.filter(|_| !failed && state != InstanceState::Succeeded && record.bars(node));
+        let halted_by =
+            record.stopped_by.filter(|_| !failed && state != InstanceState::Succeeded && record.forbids_start(node));
         self.advance_gate(graph, node, len, own.chain(halted_by.map(|id| (id.node, id.index))));
     }
 

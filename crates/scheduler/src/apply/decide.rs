@@ -56,7 +56,7 @@ impl Step<'_> {
         let Decision { by, why, verdict, .. } = decision;
         let decided = Decided { verdict: verdict.kind(), by: Arc::clone(by), why: Arc::clone(why), at: self.wall() };
         if let Some(last) =
-            self.instance_mut(decision.instance).and_then(|instance| instance.story_mut().closed.last_mut())
+            self.instance_mut(decision.instance).and_then(|instance| instance.history_mut().closed.last_mut())
         {
             last.decided = Some(Box::new(decided));
         }

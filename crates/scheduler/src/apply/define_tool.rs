@@ -18,7 +18,7 @@ impl Step<'_> {
             && (record.manifest.as_deref(), record.disconnect_grace, former_limits) != (Some(manifest), grace, *limits)
         {
             (record.manifest, record.disconnect_grace) = (Some(Arc::new(manifest.clone())), grace);
-            self.tell(Event::Tool { name: manifest.name.clone() });
+            self.emit(Event::Tool { name: manifest.name.clone() });
         }
         Reply::Done
     }
@@ -34,8 +34,8 @@ impl Step<'_> {
         }
         (record.manifest, record.disconnect_grace) = (None, None);
         self.set_limits(no, ToolLimits::default());
-        self.drop_tool_without_reason(no);
-        self.tell(Event::Tool { name: name.clone() });
+        self.drop_tool_if_unused(no);
+        self.emit(Event::Tool { name: name.clone() });
         Ok(Reply::Done)
     }
 }

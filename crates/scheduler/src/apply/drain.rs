@@ -15,7 +15,7 @@ impl Step<'_> {
 
     pub(super) fn undrain(&mut self, forager: ForagerNo) -> Answer {
         self.change_forager(forager, |record| record.draining = false).ok_or(Refusal::UnknownForager)?;
-        self.forgive(forager);
+        self.clear_quarantines(forager);
         Ok(Reply::Done)
     }
 }

@@ -28,7 +28,7 @@ impl Step<'_> {
         }
         let expires_at = self.elapsed().plus(ttl);
         self.state.core.drill = Some(Drill { id, plan: plan.clone(), expires_at, outcome: None });
-        self.tell(Event::Drill { id, plan: plan.clone(), outcome: None });
+        self.emit(Event::Drill { id, plan: plan.clone(), outcome: None });
         Ok(Reply::Done)
     }
 
@@ -48,7 +48,7 @@ impl Step<'_> {
         if drill.outcome.is_none() && !was_renewed {
             drill.outcome = Some(outcome);
             let plan = drill.plan.clone();
-            self.tell(Event::Drill { id, plan, outcome: Some(outcome) });
+            self.emit(Event::Drill { id, plan, outcome: Some(outcome) });
         }
         Ok(Reply::Done)
     }

@@ -30,19 +30,19 @@ impl Step<'_> {
         while left.instances.len > 0 {
             // Successes of equal instances are applied together, unless a successor waits for a single instance: then
             // one success can affect the next instance. All other outcomes are applied one by one.
-            let alike = if succeeded && !is_awaited_singly && !overdue { self.alike(&left, forager) } else { 1 };
+            let alike = if succeeded && !is_awaited_singly && !overdue { self.count_equal(&left, forager) } else { 1 };
             let run = Attempts { instances: left.instances.take_first(alike), ..left };
             if overdue && self.state.holder(&run.first()) == Some(forager) {
                 self.expire(&run.instances); // a late result must not overtake an expiry that waits for budget
             }
-            any |= self.end_alike(run, forager, outcome, irrevocable)
+            any |= self.end_equal(run, forager, outcome, irrevocable)
                 || ((irrevocable || planted(Bug::LateResultTaken)) && self.take_late(run.first(), forager, outcome));
         }
         if any { Ok(Reply::Done) } else { Err(Refusal::UnknownAttempt) }
     }
 
     /// Ends one attempt, or several equal ones that succeeded. Returns whether they were open.
-    fn end_alike(
+    fn end_equal(
         &mut self,
         mut attempts: Attempts,
         forager: ForagerNo,
@@ -62,7 +62,7 @@ impl Step<'_> {
         }
         let how = |attempt: &Attempt| ending_of(outcome, attempt.cancel);
         let Some(attempt) = self.close(&attempts, forager, how) else { return false };
-        self.judge_end(id.instance, forager, outcome, &attempt);
+        self.record_end(id.instance, forager, outcome, &attempt);
         if self.instance(id.instance).is_some_and(|instance| instance.state.is_final()) {
             self.finish_graph(id.instance.graph);
         } else if outcome.result().is_some() {
@@ -79,7 +79,7 @@ impl Step<'_> {
         if matches!(outcome, AttemptOutcome::SucceededMasked { .. })
             && let Some(graph) = self.graph_mut(instances.graph)
         {
-            graph.change_alike(instances, |instance| instance.masked = true);
+            graph.change_equal(instances, |instance| instance.masked = true);
             graph.results.masked += instances.len as usize;
         }
         self.succeed(instances, result, Some((forager, *fence)));
@@ -162,7 +162,7 @@ impl Step<'_> {
         let undecided = instance.state == InstanceState::NeedsDecision
             || (planted(Bug::LateResultTaken) && !instance.state.is_final());
         let awaited = |last: &&mut ClosedAttempt| undecided && last.fence == id.fence && last.forager == forager;
-        let Some(last) = instance.story_mut().closed.last_mut().filter(awaited) else { return false };
+        let Some(last) = instance.history_mut().closed.last_mut().filter(awaited) else { return false };
         match outcome {
             AttemptOutcome::Succeeded { .. } | AttemptOutcome::SucceededMasked { .. } => {
                 last.ending = ending_of(outcome, None).0;
@@ -196,7 +196,8 @@ impl Step<'_> {
         if outcome.result().is_none() || !accepts(self.state, &id) {
             return false;
         }
-        if let Some(last) = self.instance_mut(id.instance).and_then(|instance| instance.story_mut().closed.last_mut()) {
+        if let Some(last) = self.instance_mut(id.instance).and_then(|instance| instance.history_mut().closed.last_mut())
+        {
             (last.fence, last.forager, last.ending) = (id.fence, forager, ending_of(outcome, None).0);
         }
         self.take_result(&id.into(), forager, outcome);

@@ -84,7 +84,7 @@ impl Step<'_> {
         }
         // The graph's counts have changed without a transition, so watchers must read them again.
         let state = record.state();
-        self.tell(Event::Graph { graph, state, finished: false });
+        self.emit(Event::Graph { graph, state, finished: false });
         if each.state == InstanceState::NeedsDecision {
             self.recount_unproven(&Instances { graph, node, start: 0, len: count });
         }
@@ -96,7 +96,7 @@ impl Step<'_> {
         let record = self.graph_mut(id.graph).filter(|record| is_restored && record.shape.is_irrevocable(id.node))?;
         record.restored_mut().listed_at.insert(id.node, fence);
         let mut only = std::mem::take(record.instance_mut(id).filter(|it| it.state == InstanceState::NeedsDecision)?);
-        only.story_mut().text = Some(Failure::Restored.text());
+        only.history_mut().text = Some(Failure::Restored.text());
         self.recount_unproven(&Instances::one(id));
         Some(only)
     }

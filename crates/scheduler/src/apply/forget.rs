@@ -9,19 +9,19 @@ use crate::command::Event;
 use crate::index::Timer;
 
 /// How long a lost forager stays registered. The period repeats while an unfinished graph pins a node to it.
-const REMEMBERED: Span = Span::from_secs(7 * 24 * 3_600);
+const LOST_FORAGER_RETENTION: Span = Span::from_secs(7 * 24 * 3_600);
 
 impl Step<'_> {
     /// Schedules the removal of a lost forager.
-    pub(super) fn remember_for_a_while(&mut self, forager: ForagerNo) {
-        self.remember(forager);
-        let until = self.elapsed().plus(REMEMBERED);
+    pub(super) fn schedule_removal(&mut self, forager: ForagerNo) {
+        self.cancel_removal(forager);
+        let until = self.elapsed().plus(LOST_FORAGER_RETENTION);
         self.change_forager(forager, |record| record.forget_at = Some(until));
         self.state.index.timers.at_elapsed(until, Timer::Forget(forager));
     }
 
     /// Cancels the scheduled removal of a forager, if any.
-    pub(super) fn remember(&mut self, forager: ForagerNo) {
+    pub(super) fn cancel_removal(&mut self, forager: ForagerNo) {
         let before = self.change_forager(forager, |record| record.forget_at.take());
         if let Some(Some(at)) = before {
             self.state.index.timers.forget_elapsed(at, Timer::Forget(forager));
@@ -35,7 +35,7 @@ impl Step<'_> {
         let Some(record) = self.state.forager(forager).filter(|record| due(record.forget_at)) else { return };
         let name = record.name.clone();
         if !record.is_gone() || self.is_waited_for(&name) {
-            self.remember_for_a_while(forager);
+            self.schedule_removal(forager);
             return;
         }
         self.unregister(forager, name);
@@ -43,14 +43,14 @@ impl Step<'_> {
 
     /// Removes a lost forager from the state and its indexes.
     pub(super) fn unregister(&mut self, forager: ForagerNo, name: Name) {
-        self.forgive(forager);
+        self.clear_quarantines(forager);
         self.set_tools(forager, BTreeSet::new());
         self.state.core.foragers.remove(&forager);
         self.state.index.foragers.remove(&name);
         self.state.index.free.remove(forager);
         self.state.index.auto_prefetching.remove(&forager);
         self.state.index.changed.forget(forager);
-        self.tell(Event::ForagerForgotten { forager, name });
+        self.emit(Event::ForagerForgotten { forager, name });
     }
 
     fn is_waited_for(&self, name: &Name) -> bool {

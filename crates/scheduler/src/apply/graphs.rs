@@ -19,14 +19,14 @@ impl Step<'_> {
         record.stopped_by = by;
         self.drop_pending_work(graph);
         self.cancel_barred(graph);
-        self.tell(Event::Graph { graph, state: fate, finished: false });
+        self.emit(Event::Graph { graph, state: fate, finished: false });
         self.finish_graph(graph);
     }
 
     /// Cancels the attempts of the nodes that may no longer run.
     pub(super) fn cancel_barred(&mut self, graph: GraphNo) {
         let Some(record) = self.state.graph(graph) else { return };
-        let open = self.state.open_attempts(graph).filter(|(id, _)| record.bars(id.instance.node));
+        let open = self.state.open_attempts(graph).filter(|(id, _)| record.forbids_start(id.instance.node));
         let open: Vec<_> = open.map(|(id, forager)| (*id, forager)).collect();
         for (id, forager) in open {
             self.charge(cost::TRANSITION);
@@ -68,7 +68,7 @@ impl Step<'_> {
         record.finished_at = Some((wall, elapsed));
         self.drop_pending_work(graph);
         self.state.index.finished.insert((elapsed, graph));
-        self.tell(Event::Graph { graph, state: fate, finished: true });
+        self.emit(Event::Graph { graph, state: fate, finished: true });
         self.update_run(graph);
     }
 }

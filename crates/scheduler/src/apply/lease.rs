@@ -77,14 +77,14 @@ impl Step<'_> {
         let forager = record.no;
         let unstarted: Vec<AttemptId> = record.attempts().map(|(id, _)| *id).collect();
         for id in unstarted {
-            self.hand_back(forager, &id.into(), Ending::Returned)?;
+            self.return_attempts(forager, &id.into(), Ending::Returned)?;
         }
         // `change_forager` would report this as a loss.
         if let Some(record) = self.state.core.foragers.get_mut(&forager).map(Arc::make_mut) {
             (record.lost, record.suspect, record.absence) = (true, false, Some(Absence::Stopped));
         }
-        self.remember_for_a_while(forager);
-        self.tell(Event::Forager { forager, state: ForagerState::Stopped });
+        self.schedule_removal(forager);
+        self.emit(Event::Forager { forager, state: ForagerState::Stopped });
         Ok(Reply::Done)
     }
 }

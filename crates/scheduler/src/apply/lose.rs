@@ -17,7 +17,7 @@ impl Step<'_> {
         }
         let absence = Some(Absence::InGrace { lost_at: self.elapsed() });
         self.change_forager(forager, |record| (record.lost, record.suspect, record.absence) = (true, false, absence));
-        self.remember_for_a_while(forager);
+        self.schedule_removal(forager);
         self.expire_grace(forager, incarnation, if planted(Bug::GraceNotAwaited) { Span::MAX } else { Span(0) })
     }
 
@@ -53,7 +53,7 @@ impl Step<'_> {
                     })
             });
             if is_owed && let Some(instance) = self.instance_mut(id.instance) {
-                instance.story_mut().losses -= 1;
+                instance.history_mut().losses -= 1;
             }
         }
     }
@@ -64,7 +64,7 @@ impl Step<'_> {
         if attempt.started_at.is_some()
             && let Some(instance) = self.instance_mut(id.instance)
         {
-            instance.story_mut().losses += 1;
+            instance.history_mut().losses += 1;
         }
         let poison_limit = self.forager(forager).map_or(u32::MAX, |record| record.poison_limit);
         self.follow_unknown_end(id, ending, poison_limit);

@@ -12,8 +12,8 @@ use crate::state::{Attempts, CancelReason, GraphState, InstanceId, InstanceState
 impl Step<'_> {
     /// Marks equal instances as succeeded with `result`, and releases their successors.
     pub(super) fn succeed(&mut self, instances: &Instances, result: &Arc<str>, attempt: Option<(ForagerNo, Fence)>) {
-        self.set_alike(instances, InstanceState::Succeeded, attempt, |instance| {
-            instance.story_mut().text = Some(Arc::clone(result));
+        self.set_equal(instances, InstanceState::Succeeded, attempt, |instance| {
+            instance.history_mut().text = Some(Arc::clone(result));
         });
         if let Some(graph) = self.graph_mut(instances.graph) {
             graph.results.add(&graph.shape, instances.node, instances.range(), result);
@@ -26,14 +26,14 @@ impl Step<'_> {
 
     /// Fails an instance permanently.
     pub(super) fn fail(&mut self, id: InstanceId, why: Failure<'_>) {
-        self.fail_alike(&Instances::one(id), self.stored_text(id, why));
+        self.fail_equal(&Instances::one(id), self.stored_text(id, why));
     }
 
     /// Fails equal instances. There must be only one if anything waits for a single instance of the node.
-    pub(super) fn fail_alike(&mut self, instances: &Instances, why: Arc<str>) {
+    pub(super) fn fail_equal(&mut self, instances: &Instances, why: Arc<str>) {
         let id = instances.first();
         let Some(shape) = self.shape(id.graph) else { return };
-        self.set_alike(instances, InstanceState::Failed, None, |instance| instance.story_mut().text = Some(why));
+        self.set_equal(instances, InstanceState::Failed, None, |instance| instance.history_mut().text = Some(why));
         self.cancel_open(instances, CancelReason::Superseded);
         match shape.graph().on_failure {
             OnFailure::FailGraph => self.fail_graph(&shape, id, GraphState::Failed),
@@ -42,7 +42,7 @@ impl Step<'_> {
         self.finish_graph(id.graph);
     }
 
-    /// Expires equal instances, under the same condition as [`Step::fail_alike`].
+    /// Expires equal instances, under the same condition as [`Step::fail_equal`].
     pub(super) fn expire(&mut self, instances: &Instances) {
         let id = instances.first();
         let Some(shape) = self.shape(id.graph) else { return };
@@ -55,7 +55,7 @@ impl Step<'_> {
         if is_attempted && shape.is_irrevocable(id.node) {
             return; // the program's exit or an operator's decision sets the final state
         }
-        self.set_alike(instances, InstanceState::Expired, None, |_| {});
+        self.set_equal(instances, InstanceState::Expired, None, |_| {});
         match shape.graph().on_deadline {
             OnDeadline::FailGraph => self.fail_graph(&shape, id, GraphState::Expired),
             OnDeadline::SkipSuccessors => self.spawn(id.graph, [skip_task(&shape, id, false)]),
@@ -82,10 +82,10 @@ impl Step<'_> {
         let Some(shape) = self.shape(id.graph) else { return };
         let now = self.elapsed();
         let Some(instance) = self.instance_mut(id) else { return };
-        let story = instance.story_mut();
-        story.losses = 0;
-        story.failures += 1;
-        let failures = story.failures;
+        let history = instance.history_mut();
+        history.losses = 0;
+        history.failures += 1;
+        let failures = history.failures;
         if retryable && failures <= shape.retries(id.node) {
             let wait = shape.tool(id.node).backoff.after(failures);
             self.hold(id, now.plus(wait));
@@ -99,7 +99,7 @@ impl Step<'_> {
         if !self.is_over(id) {
             self.set(id, InstanceState::Ready, None);
             if let Some(instance) = self.instance_mut(id) {
-                instance.story_mut().text = None;
+                instance.history_mut().text = None;
             }
         }
     }
@@ -108,7 +108,7 @@ impl Step<'_> {
     pub(super) fn is_over(&mut self, id: InstanceId) -> bool {
         let Some(graph) = self.state.graph(id.graph) else { return true };
         let deadline = graph.shape().node(id.node).and_then(|node| node.deadline).filter(|_| !graph.holds_deadlines());
-        if graph.bars(id.node) {
+        if graph.forbids_start(id.node) {
             self.set(id, InstanceState::Cancelled, None);
             self.finish_graph(id.graph);
             true
@@ -124,7 +124,7 @@ impl Step<'_> {
     pub(super) fn need_decision(&mut self, id: InstanceId, why: Failure<'_>) {
         let why = self.stored_text(id, why);
         if let Some(instance) = self.instance_mut(id) {
-            instance.story_mut().text = Some(why);
+            instance.history_mut().text = Some(why);
         }
         self.set(id, InstanceState::NeedsDecision, None);
     }
@@ -142,7 +142,7 @@ impl Step<'_> {
         }
         self.set(id, InstanceState::Waiting, None);
         if let Some(instance) = self.instance_mut(id) {
-            instance.story_mut().held_until = Some(until);
+            instance.history_mut().held_until = Some(until);
         }
         self.state.index.timers.at_elapsed(until, Timer::Hold(id));
     }

@@ -43,6 +43,6 @@ impl Step<'_> {
         if let Some(record) = self.graph_mut(graph) {
             record.phase = phase;
         }
-        self.tell(Event::Graph { graph, state, finished: false });
+        self.emit(Event::Graph { graph, state, finished: false });
     }
 }

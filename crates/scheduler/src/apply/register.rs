@@ -8,7 +8,7 @@ use antfarm_model::{ForagerNo, Incarnation, ToolNo};
 use super::Answer;
 use super::step::Step;
 use crate::command::{Event, Refusal, Registration};
-use crate::state::{Ending, Forager, ForagerState, Reply, Standing};
+use crate::state::{Ending, Forager, ForagerState, Penalties, Reply};
 
 impl Step<'_> {
     pub(super) fn register(&mut self, registration: &Registration) -> Answer {
@@ -50,12 +50,12 @@ impl Step<'_> {
                 attempt.incarnation = incarnation;
             }
         });
-        self.remember(forager);
-        self.forgive(forager);
+        self.cancel_removal(forager);
+        self.clear_quarantines(forager);
         self.set_tools(forager, tools);
         let state = self.forager(forager).map_or(ForagerState::Ready, Forager::state);
         if before == Ok(state) {
-            self.tell(Event::Forager { forager, state });
+            self.emit(Event::Forager { forager, state });
         }
         Ok(Reply::Registered { forager, incarnation })
     }
@@ -83,7 +83,7 @@ impl Step<'_> {
             suspect: false,
             lost: false,
             forget_at: None,
-            standing: Standing::default(),
+            standing: Penalties::default(),
             open: <[BTreeMap<_, _>; 3]>::default(),
         };
         core.foragers.insert(no, Arc::new(record.into()));

@@ -15,7 +15,7 @@ impl Step<'_> {
         if !record.is_gone() {
             return Err(Refusal::ForagerNotLost(name));
         }
-        self.remember(forager);
+        self.cancel_removal(forager);
         self.unregister(forager, name);
         Ok(Reply::Done)
     }

@@ -23,7 +23,7 @@ impl Step<'_> {
             if let Some(used) = self.state.core.tools.get_mut(&tool.tool) {
                 used.users = used.users.saturating_sub(1);
             }
-            self.drop_tool_without_reason(tool.tool);
+            self.drop_tool_if_unused(tool.tool);
         }
         let id = record.shape().graph().id.clone();
         let until = self.elapsed().plus(dedupe_window);
@@ -33,7 +33,7 @@ impl Step<'_> {
         self.state.core.tombstones.insert(id.clone(), Tombstone { until, summary });
         self.state.index.timers.at_elapsed(until, Timer::Tombstone(id.clone()));
         self.state.removed.push(record);
-        self.tell(Event::GraphRemoved { graph, id });
+        self.emit(Event::GraphRemoved { graph, id });
         Ok(Reply::Done)
     }
 }

@@ -120,19 +120,19 @@ fn require_decisions(graph: &mut GraphRecord, unknown: &ClosedAttempt) {
     let [of_one, of_items] = [Failure::Restored, Failure::RestoredWithoutList].map(Failure::text);
     for (node, _) in shape.nodes().filter(|(node, _)| shape.is_irrevocable(*node)) {
         let (all, why) = (graph.all_of(node), if graph.lacks_list(node) { &of_items } else { &of_one });
-        for run in graph.alike(&all).collect::<Vec<_>>() {
+        for run in graph.equal_runs(&all).collect::<Vec<_>>() {
             let Some(before) = graph.instance(node, run.start).map(|first| first.state) else { continue };
             if before.is_final() {
                 continue;
             }
-            graph.change_alike(&run, |instance| {
+            graph.change_equal(&run, |instance| {
                 let is_recorded = awaits_unproven_end(instance);
                 instance.state = InstanceState::NeedsDecision;
-                let story = instance.story_mut();
-                story.held_until = None;
-                story.text = Some(Arc::clone(why));
+                let history = instance.history_mut();
+                history.held_until = None;
+                history.text = Some(Arc::clone(why));
                 if !is_recorded {
-                    story.remember(unknown.clone());
+                    history.remember(unknown.clone());
                 }
             });
             graph.counts.shift(before, InstanceState::NeedsDecision, run.len);
@@ -151,7 +151,7 @@ impl Step<'_> {
         let foragers: Vec<_> = self.state.foragers().filter(|one| !one.is_gone()).map(|one| one.no).collect();
         for &forager in &foragers {
             self.change_forager(forager, |record| (record.lost, record.suspect, record.absence) = (true, false, None));
-            self.remember_for_a_while(forager);
+            self.schedule_removal(forager);
         }
         for forager in foragers {
             let open: Vec<AttemptId> =

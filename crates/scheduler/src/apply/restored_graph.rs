@@ -64,7 +64,9 @@ impl Step<'_> {
         if self.is_over(id) {
             return;
         }
-        self.set_alike(&Instances::one(id), InstanceState::Waiting, None, |instance| instance.story_mut().text = None);
+        self.set_equal(&Instances::one(id), InstanceState::Waiting, None, |instance| {
+            instance.history_mut().text = None;
+        });
         if progress.skipped {
             self.set(id, InstanceState::Skipped, None);
             self.finish_graph(id.graph);

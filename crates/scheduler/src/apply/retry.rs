@@ -69,7 +69,7 @@ impl Step<'_> {
         record.run = record.run.saturating_add(1);
         index.ready.finish_removal(graph, garbage);
         index.timers.set_schedule(record);
-        self.tell(Event::Graph { graph, state: GraphState::Running, finished: false });
+        self.emit(Event::Graph { graph, state: GraphState::Running, finished: false });
         self.update_run(graph);
         self.spawn(graph, [Some(Task::Roots { next: 0 })]);
     }
@@ -110,18 +110,18 @@ fn reset_instances(record: &mut GraphRecord, node: NodeNo, scope: Scope) -> u32 
         return 1;
     }
     let (all, mut reset) = (record.all_of(node), 0);
-    for run in record.alike(&all).collect::<Vec<_>>() {
+    for run in record.equal_runs(&all).collect::<Vec<_>>() {
         let Some(first) = record.instance(node, run.start).filter(|first| scope.includes(first)) else { continue };
         reset += run.len;
         if *first == Instance::default() {
             continue; // writing would unshare its chunks
         }
         record.counts.shift(first.state, InstanceState::Waiting, run.len);
-        record.change_alike(&run, |instance| {
+        record.change_equal(&run, |instance| {
             (instance.state, instance.masked) = (InstanceState::Waiting, false);
-            if instance.story.is_some() {
-                let story = instance.story_mut();
-                (story.failures, story.losses, story.held_until, story.text) = (0, 0, None, None);
+            if instance.history.is_some() {
+                let history = instance.history_mut();
+                (history.failures, history.losses, history.held_until, history.text) = (0, 0, None, None);
             }
         });
     }

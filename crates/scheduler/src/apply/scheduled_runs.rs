@@ -54,7 +54,7 @@ impl Step<'_> {
                 true
             }
         };
-        self.tell(Event::Schedule { id: id.clone(), change: ScheduleEvent::Applied });
+        self.emit(Event::Schedule { id: id.clone(), change: ScheduleEvent::Applied });
         Ok(Reply::SchedulePut { created, changed: true })
     }
 
@@ -62,7 +62,7 @@ impl Step<'_> {
         let State { core, index, .. } = &mut *self.state;
         index.schedules.remove(core.schedules.records.get(id).ok_or_else(|| Refusal::UnknownSchedule(id.clone()))?);
         core.schedules.records.remove(id);
-        self.tell(Event::Schedule { id: id.clone(), change: ScheduleEvent::Deleted });
+        self.emit(Event::Schedule { id: id.clone(), change: ScheduleEvent::Deleted });
         Ok(Reply::Done)
     }
 
@@ -70,7 +70,7 @@ impl Step<'_> {
         let version = self.state.applied().index;
         if self.known_schedule(id)?.pause != Pause::Requested {
             self.change_schedule(id, |record| (record.pause, record.version) = (Pause::Requested, version));
-            self.tell(Event::Schedule { id: id.clone(), change: ScheduleEvent::Paused });
+            self.emit(Event::Schedule { id: id.clone(), change: ScheduleEvent::Paused });
         }
         self.record_runs(id, |record| record.skip_queue(SkipReason::Paused));
         Ok(Reply::Done)
@@ -83,7 +83,7 @@ impl Step<'_> {
                 (record.pause, record.version) = (Pause::None, version);
                 record.resumed_at = record.due_at().filter(|due| *due <= now).map(|_| now);
             });
-            self.tell(Event::Schedule { id: id.clone(), change: ScheduleEvent::Resumed });
+            self.emit(Event::Schedule { id: id.clone(), change: ScheduleEvent::Resumed });
         }
         Ok(Reply::Done)
     }
@@ -194,7 +194,7 @@ impl Step<'_> {
         let (Some(id), Some(graph)) = (self.state.schedule_of(no).cloned(), self.state.graph(no)) else { return };
         let ended = graph.finished_at.map(|(wall, _)| (graph.state(), wall));
         let State { core, index, .. } = &mut *self.state;
-        index.schedules.update(core, &id, no, index.holding.open_of(no) > 0);
+        index.schedules.update(core, &id, no, index.open_attempts.open_of(no) > 0);
         self.change_schedule(&id, |record| {
             for entry in &mut record.history {
                 if let RunOutcome::Started { graph, end, .. } = &mut entry.outcome
@@ -209,7 +209,7 @@ impl Step<'_> {
     /// Lets the next run start once a finished graph has no open attempt left.
     pub(super) fn release_run(&mut self, no: GraphNo) {
         let has_finished = self.state.graph(no).is_some_and(|graph| graph.finished_at.is_some());
-        if has_finished && self.state.index.holding.open_of(no) == 0 {
+        if has_finished && self.state.index.open_attempts.open_of(no) == 0 {
             self.update_run(no);
         }
     }
@@ -236,7 +236,7 @@ impl Step<'_> {
     /// Changes a schedule, and emits an event for each history entry that the change returns.
     fn record_runs(&mut self, id: &Name, change: impl FnOnce(&mut ScheduleRecord) -> Vec<RunRecord>) {
         for record in self.change_schedule(id, change).unwrap_or_default() {
-            self.tell(Event::Schedule { id: id.clone(), change: ScheduleEvent::Run(Box::new(record)) });
+            self.emit(Event::Schedule { id: id.clone(), change: ScheduleEvent::Run(Box::new(record)) });
         }
     }
 

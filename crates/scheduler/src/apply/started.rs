@@ -15,7 +15,7 @@ impl Step<'_> {
         let mut any = false;
         let mut left = *attempts;
         while left.instances.len > 0 {
-            let run = Attempts { instances: left.instances.take_first(self.alike(&left, forager)), ..left };
+            let run = Attempts { instances: left.instances.take_first(self.count_equal(&left, forager)), ..left };
             if self.state.holder(&run.first()) == Some(forager) {
                 any = true;
                 if self.note_start(&run, forager, timeout_at) {
@@ -38,7 +38,7 @@ impl Step<'_> {
             }
         });
         if self.instance(instances.first()).is_some_and(|instance| instance.state == InstanceState::Assigned) {
-            self.set_alike(instances, InstanceState::Running, Some((forager, *fence)), |_| {});
+            self.set_equal(instances, InstanceState::Running, Some((forager, *fence)), |_| {});
         }
         if new {
             let timers = &mut self.state.index.timers;

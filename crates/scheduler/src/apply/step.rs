@@ -91,7 +91,7 @@ impl<'a> Step<'a> {
     }
 
     /// Emits an event. It is merged into the previous one if both report the same transition of adjacent instances.
-    pub(super) fn tell(&mut self, event: Event) {
+    pub(super) fn emit(&mut self, event: Event) {
         if let (
             Some(Event::Instances { instances: last, from: last_from, state: last_state, attempt: last_attempt }),
             Event::Instances { instances, from, state, attempt },
@@ -138,7 +138,7 @@ impl<'a> Step<'a> {
 
     /// Counts the leading attempts that are equal and belong to equal instances. Returns 1 if the first is not open on
     /// the forager. It examines at most one more attempt than it counts.
-    pub(super) fn alike(&self, attempts: &Attempts, forager: ForagerNo) -> u32 {
+    pub(super) fn count_equal(&self, attempts: &Attempts, forager: ForagerNo) -> u32 {
         if attempts.instances.len == 1 {
             return 1;
         }
@@ -152,12 +152,12 @@ impl<'a> Step<'a> {
 
     /// Moves an instance to another state.
     pub(super) fn set(&mut self, id: InstanceId, next: InstanceState, attempt: Option<(ForagerNo, Fence)>) {
-        self.set_alike(&Instances::one(id), next, attempt, |_| {});
+        self.set_equal(&Instances::one(id), next, attempt, |_| {});
     }
 
     /// Moves equal instances to `next`, applies `change` to them, updates the counts and the ready queue, and emits an
     /// event. Does nothing if they are already in that state.
-    pub(super) fn set_alike(
+    pub(super) fn set_equal(
         &mut self,
         instances: &Instances,
         next: InstanceState,
@@ -171,10 +171,10 @@ impl<'a> Step<'a> {
             return;
         }
         assert!(before.may_become(next), "{instances:?}: {before} must not become {next}");
-        graph.change_alike(instances, |instance| {
+        graph.change_equal(instances, |instance| {
             instance.state = next;
             if next != InstanceState::Waiting && instance.held_until.is_some() {
-                instance.story_mut().held_until = None;
+                instance.history_mut().held_until = None;
             }
             change(instance);
         });
@@ -186,7 +186,7 @@ impl<'a> Step<'a> {
             index.ready.add(&graph.shape, *instances);
         }
         let has_gates = graph.shape.has_conditions();
-        self.tell(Event::Instances { instances: *instances, from: before, state: next, attempt });
+        self.emit(Event::Instances { instances: *instances, from: before, state: next, attempt });
         if [before, next].contains(&InstanceState::NeedsDecision) {
             self.recount_unproven(instances);
         }
@@ -208,7 +208,7 @@ impl<'a> Step<'a> {
         if next == InstanceState::Ready {
             index.ready.add(&graph.shape, instances);
         }
-        self.tell(Event::Instances { instances, from, state: next, attempt: None });
+        self.emit(Event::Instances { instances, from, state: next, attempt: None });
         self.note_if_ended(&instances);
         true
     }
@@ -237,7 +237,7 @@ impl<'a> Step<'a> {
         let now = record.state();
         self.changed.insert(forager);
         if now != state {
-            self.tell(Event::Forager { forager, state: now });
+            self.emit(Event::Forager { forager, state: now });
         }
         Some(result)
     }
@@ -251,18 +251,18 @@ impl<'a> Step<'a> {
         let assigned_at = self.elapsed();
         let epoch = self.state.epoch(self.state.core.applied.term);
         let times = AttemptTimes { assigned_at: self.wall(), started_at: None };
-        self.state.index.holding.open(instances.graph, class, forager, instances.len);
+        self.state.index.open_attempts.open(instances.graph, class, forager, instances.len);
         self.meter_open(shape, instances);
         self.change_forager(forager, |record| {
             let incarnation = record.incarnation;
             let attempt = Attempt { incarnation, epoch, assigned_at, started_at: None, cancel: None, times };
             record.open[class].extend(attempts.iter().map(|id| (id, attempt)));
         });
-        self.set_alike(instances, InstanceState::Assigned, Some((forager, *fence)), |instance| {
-            let story = instance.story_mut();
-            story.open.reserve_exact(1);
-            story.open.push(OpenAttempt { fence: *fence, forager });
-            story.attempts += 1;
+        self.set_equal(instances, InstanceState::Assigned, Some((forager, *fence)), |instance| {
+            let history = instance.history_mut();
+            history.open.reserve_exact(1);
+            history.open.push(OpenAttempt { fence: *fence, forager });
+            history.attempts += 1;
         });
     }
 
@@ -279,7 +279,7 @@ impl<'a> Step<'a> {
             self.change_forager(forager, |record| attempts.iter().filter_map(|id| remove(record, id)).last())??;
         let shape = self.shape(instances.graph)?;
         let class = shape.tool(instances.node).class.index();
-        self.state.index.holding.close(instances.graph, class, forager, instances.len);
+        self.state.index.open_attempts.close(instances.graph, class, forager, instances.len);
         self.meter_close(&shape, &instances);
         let (ending, message) = how(&attempt);
         if let Some(started_at) = attempt.started_at {
@@ -290,12 +290,12 @@ impl<'a> Step<'a> {
         }
         let closed_at = if planted(Bug::ClockInApply) { WallTime(noise()) } else { self.wall() };
         if let Some(graph) = self.graph_mut(instances.graph) {
-            graph.change_alike(&instances, |instance| {
-                let story = instance.story_mut();
-                story.open.retain(|open| open.fence != fence);
-                story.open.shrink_to_fit();
+            graph.change_equal(&instances, |instance| {
+                let history = instance.history_mut();
+                history.open.retain(|open| open.fence != fence);
+                history.open.shrink_to_fit();
                 let Attempt { epoch, times, .. } = attempt;
-                story.remember(ClosedAttempt {
+                history.remember(ClosedAttempt {
                     fence,
                     forager,
                     epoch,

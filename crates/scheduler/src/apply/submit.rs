@@ -109,11 +109,11 @@ impl Step<'_> {
         };
         state.index.timers.set_schedule(&record);
         state.core.graphs.insert(no, Arc::new(record));
-        self.tell(Event::Graph { graph: no, state: GraphState::Running, finished: false });
+        self.emit(Event::Graph { graph: no, state: GraphState::Running, finished: false });
         for node in ready {
             let instances = Instances { graph: no, node, start: 0, len: shape.instances(node) };
             let (from, state) = (InstanceState::Waiting, InstanceState::Ready);
-            self.tell(Event::Instances { instances, from, state, attempt: None });
+            self.emit(Event::Instances { instances, from, state, attempt: None });
         }
         if at_once {
             self.charge(units);

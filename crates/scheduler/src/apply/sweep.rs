@@ -28,12 +28,12 @@ impl Step<'_> {
         }
         if self.instance(run.first()).is_some_and(|first| change.applies_to(first)) {
             match change {
-                Change::Ready | Change::Skip => self.set_alike(&run, change.target(), None, |_| {}),
-                Change::Fail(why) => self.fail_alike(&run, why),
+                Change::Ready | Change::Skip => self.set_equal(&run, change.target(), None, |_| {}),
+                Change::Fail(why) => self.fail_equal(&run, why),
                 Change::Expire => self.expire(&run),
                 Change::Halt => {
-                    self.set_alike(&run, InstanceState::Waiting, None, |_| {});
-                    self.set_alike(&run, InstanceState::Skipped, None, |_| {});
+                    self.set_equal(&run, InstanceState::Waiting, None, |_| {});
+                    self.set_equal(&run, InstanceState::Skipped, None, |_| {});
                 }
             }
         }
@@ -59,7 +59,7 @@ impl Step<'_> {
             let is_final = |index: &u32| graph.instance(rest.node, *index).is_some_and(|one| one.state.is_final());
             return batch.range().take_while(is_final).last().map(|last| last + 1 - rest.start);
         }
-        graph.alike(&batch).next().map(|run| run.len)
+        graph.equal_runs(&batch).next().map(|run| run.len)
     }
 }
 

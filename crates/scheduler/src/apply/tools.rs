@@ -30,7 +30,7 @@ impl Step<'_> {
         }
         let lost: Vec<ToolNo> = before.difference(&tools).copied().collect();
         for tool in &lost {
-            self.forgive_tool(forager, *tool);
+            self.clear_tool_quarantine(forager, *tool);
         }
         self.change_forager(forager, |record| record.tools = Arc::new(tools));
         for tool in lost {
@@ -40,12 +40,12 @@ impl Step<'_> {
                     self.state.index.holders.remove(&tool);
                 }
             }
-            self.drop_tool_without_reason(tool);
+            self.drop_tool_if_unused(tool);
         }
     }
 
     /// Removes a tool if it has no manifest, no graph uses it and no forager offers it.
-    pub(super) fn drop_tool_without_reason(&mut self, tool: ToolNo) {
+    pub(super) fn drop_tool_if_unused(&mut self, tool: ToolNo) {
         let Some(record) = self.state.core.tools.get(&tool) else { return };
         let reason = record.manifest.is_some() || record.users > 0 || self.state.index.holders.contains_key(&tool);
         if !reason {

@@ -209,7 +209,7 @@ pub enum Refusal {
     #[error(
         "a retry can repeat irrevocable nodes that may already have had their effect: {}; check them, then confirm \
          with --repeat-irrevocable",
-        some_of(.first, *.count)
+        abbreviated_list(.first, *.count)
     )]
     RepeatsIrrevocable {
         /// The names of the first few.
@@ -279,7 +279,7 @@ pub enum Refusal {
     TooManyRequestKeys(usize),
 }
 
-fn some_of(first: &[Name], count: usize) -> String {
+fn abbreviated_list(first: &[Name], count: usize) -> String {
     let names = first.iter().map(Name::as_str).collect::<Vec<_>>().join(", ");
     if count > first.len() { format!("{names} and {} more", count - first.len()) } else { names }
 }

@@ -35,14 +35,14 @@ pub(super) fn assign(
     let runs = match &state.index.shares {
         Some(shares) => {
             let queues = CostClass::ALL.map(|class| FairQueue::new(shares, &mut placer, class));
-            give_all(queues, placer, budget)
+            assign_all(queues, placer, budget)
         }
-        None => give_all(CostClass::ALL.map(|class| Queue::of_class(&mut placer, class)), placer, budget),
+        None => assign_all(CostClass::ALL.map(|class| Queue::of_class(&mut placer, class)), placer, budget),
     };
     runs.into_commands(state)
 }
 
-fn give_all<'a>(mut queues: [impl ClassQueue<'a>; CLASSES], mut placer: Placer<'a>, budget: usize) -> Runs {
+fn assign_all<'a>(mut queues: [impl ClassQueue<'a>; CLASSES], mut placer: Placer<'a>, budget: usize) -> Runs {
     let mut turns = placer.in_flight.turns().unwrap_or(placer.state.core.turns);
     let mut runs = Runs::default();
     fill(&mut runs, budget, &mut queues, &mut placer, &mut turns);
@@ -65,7 +65,7 @@ fn fill<'a>(
     turns: &mut Turns,
 ) {
     while runs.instances < budget {
-        if queues.iter().any(ClassQueue::holds_up_prefetching) {
+        if queues.iter().any(ClassQueue::blocks_prefetching) {
             return;
         }
         let next = turns.order().into_iter().find_map(|class| {

@@ -32,15 +32,15 @@ pub(super) struct FairQueue<'a> {
     active: BTreeSet<Rank>,
     next_turn: u64,
     gives_room: bool,
-    holds_up_prefetching: bool,
+    blocks_prefetching: bool,
 }
 
 impl<'a> FairQueue<'a> {
     pub(super) fn new(shares: &'a Shares, placer: &mut Placer<'a>, class: CostClass) -> Self {
         let (lanes, fronts, queues, active) = Default::default();
-        let (next_turn, gives_room, holds_up_prefetching) = (FIRST_NEW_TURN, false, false);
+        let (next_turn, gives_room, blocks_prefetching) = (FIRST_NEW_TURN, false, false);
         let mut queue =
-            Self { shares, class, lanes, fronts, queues, active, next_turn, gives_room, holds_up_prefetching };
+            Self { shares, class, lanes, fronts, queues, active, next_turn, gives_room, blocks_prefetching };
         if !placer.has_room_anywhere() {
             return queue;
         }
@@ -64,7 +64,7 @@ impl<'a> FairQueue<'a> {
     }
 
     /// Opens the graphs that may come before all active ones.
-    fn let_in(&mut self, placer: &mut Placer<'a>) {
+    fn admit(&mut self, placer: &mut Placer<'a>) {
         while let Some(&Reverse((rank, at))) = self.fronts.peek() {
             if self.active.first().is_some_and(|first| *first <= rank) {
                 return;
@@ -90,7 +90,7 @@ impl<'a> FairQueue<'a> {
         let mut queue = Queue::of_graph(placer, self.class, graph, lanes);
         if self.gives_room {
             queue.enter_again(placer);
-            self.holds_up_prefetching |= queue.holds_up_prefetching();
+            self.blocks_prefetching |= queue.blocks_prefetching();
         }
         self.queues.insert(graph, (rank, queue));
         self.active.insert(rank);
@@ -100,13 +100,13 @@ impl<'a> FairQueue<'a> {
 impl<'a> ClassQueue<'a> for FairQueue<'a> {
     fn next(&mut self, placer: &mut Placer<'a>) -> Option<(ForagerNo, InstanceId)> {
         while placer.has_left(self.class) {
-            self.let_in(placer);
-            if self.holds_up_prefetching {
+            self.admit(placer);
+            if self.blocks_prefetching {
                 break;
             }
             let (rank, queue) = self.queues.get_mut(&self.active.pop_first()?.graph)?;
             let next = queue.next(placer);
-            self.holds_up_prefetching |= queue.holds_up_prefetching();
+            self.blocks_prefetching |= queue.blocks_prefetching();
             if next.is_some() {
                 (rank.open, rank.turn) = (rank.open + 1, self.next_turn);
                 self.next_turn += 1;
@@ -121,14 +121,14 @@ impl<'a> ClassQueue<'a> for FairQueue<'a> {
         self.gives_room = true;
         for (rank, queue) in self.queues.values_mut() {
             queue.enter_again(placer);
-            self.holds_up_prefetching |= queue.holds_up_prefetching();
+            self.blocks_prefetching |= queue.blocks_prefetching();
             self.active.insert(*rank);
         }
         self.fronts.clear();
         (0..self.lanes.len()).for_each(|at| self.open_first(placer, at));
     }
 
-    fn holds_up_prefetching(&self) -> bool {
-        self.holds_up_prefetching
+    fn blocks_prefetching(&self) -> bool {
+        self.blocks_prefetching
     }
 }

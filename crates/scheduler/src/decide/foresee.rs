@@ -40,7 +40,7 @@ pub struct Foreseen {
 }
 
 /// A node that becomes ready with the entry.
-struct Becoming {
+struct PendingNode {
     shape: Arc<Shape>,
     graph: GraphNo,
     node: NodeNo,
@@ -61,19 +61,20 @@ pub fn foresee(
     if !CostClass::ALL.into_iter().any(|class| placer.has_left(class)) {
         return Foreseen::default();
     }
-    let mut becoming = if in_flight.submits_beside(proposal) { Vec::new() } else { submitted(state, commands) };
-    becoming.extend(released(state, commands));
-    let mut guess = Guess { state, in_flight, now, placer, runs: Runs::default(), classes: BTreeMap::new() };
-    for node in &becoming {
-        guess.give(node);
+    let mut pending = if in_flight.submits_beside(proposal) { Vec::new() } else { submitted(state, commands) };
+    pending.extend(released(state, commands));
+    let mut speculation =
+        Speculation { state, in_flight, now, placer, runs: Runs::default(), classes: BTreeMap::new() };
+    for node in &pending {
+        speculation.assign(node);
     }
-    let Guess { runs, classes, .. } = guess;
+    let Speculation { runs, classes, .. } = speculation;
     Foreseen { commands: runs.into_commands(state), classes }
 }
 
 /// The roots of small new graphs. Graph numbers are predicted from the order of the submissions.
-fn submitted(state: &State, commands: &[&Command]) -> Vec<Becoming> {
-    let mut becoming = Vec::new();
+fn submitted(state: &State, commands: &[&Command]) -> Vec<PendingNode> {
+    let mut pending = Vec::new();
     let mut graph = state.core.next_graph;
     let mut ids: Vec<Name> = Vec::new();
     for command in commands {
@@ -92,15 +93,15 @@ fn submitted(state: &State, commands: &[&Command]) -> Vec<Becoming> {
         ids.push(document.id.clone());
         let Ok(shape) = Shape::new(document, |name| state.tool_use(name)).map(Arc::new) else { continue };
         let roots = shape.nodes().map(|(node, _)| node).filter(|node| shape.dependency_count(*node) == 0);
-        becoming.extend(roots.map(|node| Becoming { shape: Arc::clone(&shape), graph, node }));
+        pending.extend(roots.map(|node| PendingNode { shape: Arc::clone(&shape), graph, node }));
         graph = GraphNo(graph.0 + 1);
     }
-    becoming
+    pending
 }
 
 /// The nodes that wait only for instances that succeed in this entry.
-fn released(state: &State, commands: &[&Command]) -> Vec<Becoming> {
-    let mut becoming = Vec::new();
+fn released(state: &State, commands: &[&Command]) -> Vec<PendingNode> {
+    let mut pending = Vec::new();
     let mut settled: BTreeMap<(GraphNo, NodeNo), u32> = BTreeMap::new();
     let mut resolved: BTreeMap<(GraphNo, NodeNo), u32> = BTreeMap::new();
     let mut edges_left = MAX_EDGES;
@@ -118,11 +119,11 @@ fn released(state: &State, commands: &[&Command]) -> Vec<Becoming> {
             *resolved += 1;
             let progress = graph.progress(successor.node);
             if progress.is_some_and(|progress| !progress.skipped && progress.unresolved == *resolved) {
-                becoming.push(Becoming { shape: Arc::clone(&graph.shape), graph: id.graph, node: successor.node });
+                pending.push(PendingNode { shape: Arc::clone(&graph.shape), graph: id.graph, node: successor.node });
             }
         }
     }
-    becoming
+    pending
 }
 
 /// The instances that have successors and whose success `apply` will accept, with their graphs.
@@ -141,7 +142,7 @@ fn succeeded<'a>(state: &'a State, commands: &'a [&Command]) -> impl Iterator<It
     })
 }
 
-struct Guess<'a> {
+struct Speculation<'a> {
     state: &'a State,
     in_flight: &'a InFlight,
     now: Now,
@@ -150,9 +151,9 @@ struct Guess<'a> {
     classes: BTreeMap<(GraphNo, NodeNo), CostClass>,
 }
 
-impl Guess<'_> {
-    fn give(&mut self, becoming: &Becoming) {
-        let Becoming { shape, graph, node } = becoming;
+impl Speculation<'_> {
+    fn assign(&mut self, pending: &PendingNode) {
+        let PendingNode { shape, graph, node } = pending;
         let (graph, node) = (*graph, *node);
         let Some(spec) = shape.node(node) else { return };
         let too_early = spec.not_before.is_some_and(|moment| moment > self.now.wall);

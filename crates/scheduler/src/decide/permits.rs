@@ -53,7 +53,8 @@ impl<'a> Permits<'a> {
     /// The open attempts that a graph has in a class once everything in flight is applied.
     pub(super) fn open_in(&self, graph: GraphNo, class: CostClass) -> u32 {
         let of = |tally: &Tally| tally.graphs.get(&graph).map_or(0, |counts| counts[class.index()]);
-        (self.state.index.holding.open_in(graph)[class.index()] + of(&self.opened)).saturating_sub(of(&self.closed))
+        (self.state.index.open_attempts.open_in(graph)[class.index()] + of(&self.opened))
+            .saturating_sub(of(&self.closed))
     }
 
     fn of_tool(&mut self, tool: ToolNo) -> Option<&mut u32> {

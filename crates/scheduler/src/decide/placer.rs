@@ -198,7 +198,7 @@ impl<'a> Placer<'a> {
         first: ForagerNo,
         foragers: impl Iterator<Item = ForagerNo>,
     ) -> Place {
-        let story = self.state.instance(id).map(|(_, instance)| instance);
+        let history = self.state.instance(id).map(|(_, instance)| instance);
         let mut all_back_off = true;
         let eligible = foragers.filter(|&no| {
             let fits =
@@ -207,9 +207,9 @@ impl<'a> Placer<'a> {
                 return false;
             }
             all_back_off = false;
-            !story.is_some_and(|story| story.open.iter().any(|open| open.forager == no))
+            !history.is_some_and(|history| history.open.iter().any(|open| open.forager == no))
         });
-        match with_fewest_failures(eligible, story.map_or(&[], |story| &story.closed)) {
+        match with_fewest_failures(eligible, history.map_or(&[], |history| &history.closed)) {
             Some(no) => Place::At(no),
             None if all_back_off => Place::NotThisNode,
             None => Place::NotThisOne,

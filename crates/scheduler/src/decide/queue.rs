@@ -22,7 +22,7 @@ pub(super) trait ClassQueue<'a> {
     fn enter_again(&mut self, placer: &mut Placer<'a>);
 
     /// Whether the next instance of some lane cannot be prefetched and waits for a slot.
-    fn holds_up_prefetching(&self) -> bool;
+    fn blocks_prefetching(&self) -> bool;
 }
 
 /// The ready instances of one lane.
@@ -68,7 +68,7 @@ impl<'a> Queue<'a> {
     }
 
     /// Adds to the merge each lane whose first instance precedes all current heads, while capacity remains.
-    fn let_in(&mut self, placer: &mut Placer<'a>) {
+    fn admit(&mut self, placer: &mut Placer<'a>) {
         while let Some(&(front, lane)) = self.behind.peek() {
             let is_next = self.heads.peek().is_none_or(|Reverse((head, _))| front < head);
             if !is_next || !placer.has_left(self.class) {
@@ -134,7 +134,7 @@ impl<'a> Queue<'a> {
 
 impl<'a> ClassQueue<'a> for Queue<'a> {
     fn next(&mut self, placer: &mut Placer<'a>) -> Option<(ForagerNo, InstanceId)> {
-        self.let_in(placer);
+        self.admit(placer);
         while let Some(Reverse((head, at))) = self.heads.pop() {
             let lane = self.lanes[at].0;
             match placer.place(self.class, lane, head.instance) {
@@ -155,10 +155,10 @@ impl<'a> ClassQueue<'a> for Queue<'a> {
                 Place::Full if !placer.has_left(self.class) => return None,
                 Place::Full => {}
             }
-            if self.holds_up_prefetching() {
+            if self.blocks_prefetching() {
                 return None;
             }
-            self.let_in(placer);
+            self.admit(placer);
         }
         None
     }
@@ -172,7 +172,7 @@ impl<'a> ClassQueue<'a> for Queue<'a> {
         }
     }
 
-    fn holds_up_prefetching(&self) -> bool {
+    fn blocks_prefetching(&self) -> bool {
         self.need_slots.as_ref().is_some_and(|lanes| !lanes.is_empty())
     }
 }

@@ -17,7 +17,7 @@ pub fn recalls(state: &State, liveness: &Liveness) -> Vec<(ForagerNo, AttemptId)
     let keeps = |forager: &&Forager| {
         // A forager with automatic prefetch returns attempts that it cannot start soon without being asked.
         let is_configured = forager.prefetch > 0 && !state.prefetches_automatically(forager.no);
-        is_configured && forager.open_count() > forager.slots && is_heard(forager, liveness)
+        is_configured && forager.open_count() > forager.slots && is_connected(forager, liveness)
     };
     let keepers: Vec<&Forager> = state.foragers().filter(keeps).collect();
     let mut recalled = Vec::new();
@@ -25,8 +25,11 @@ pub fn recalls(state: &State, liveness: &Liveness) -> Vec<(ForagerNo, AttemptId)
         return recalled;
     }
     for class in CostClass::ALL.into_iter().filter(|class| state.index.ready.lanes(*class).next().is_none()) {
-        let mut idle: Vec<(&Forager, u32)> =
-            state.foragers().filter(|forager| is_heard(forager, liveness)).filter_map(|f| slots_of(f, class)).collect();
+        let mut idle: Vec<(&Forager, u32)> = state
+            .foragers()
+            .filter(|forager| is_connected(forager, liveness))
+            .filter_map(|f| slots_of(f, class))
+            .collect();
         for keeper in &keepers {
             if idle.is_empty() {
                 break;
@@ -67,7 +70,7 @@ fn recall_from(
     }
 }
 
-fn is_heard(forager: &Forager, liveness: &Liveness) -> bool {
+fn is_connected(forager: &Forager, liveness: &Liveness) -> bool {
     let contact = liveness.contact(forager);
     forager.state() == ForagerState::Ready
         && contact.is_some_and(|contact| contact.broken_at.is_none() && !contact.draining)

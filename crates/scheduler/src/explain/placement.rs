@@ -108,7 +108,7 @@ impl View<'_> {
         }
         let graphs = self.state.index.shares.as_ref().map_or(0, |shares| shares.waiting(tool.class));
         if graphs > 1 {
-            let open = self.state.index.holding.open_in(self.id.graph)[tool.class.index()];
+            let open = self.state.index.open_attempts.open_in(self.id.graph)[tool.class.index()];
             return Reason::FairShare { class: tool.class, open, others: graphs - 1 };
         }
         let before = self.state.index.ready.place(shape, self.id, MAX_PLACE);
@@ -143,7 +143,7 @@ impl View<'_> {
             ForagerState::Draining => return Some(Obstacle::Draining),
             ForagerState::Ready => {}
         }
-        if !self.hears(forager) {
+        if !self.has_contact(forager) {
             return Some(Obstacle::NotConnected);
         }
         if self.liveness.contacts.get(&forager.no).is_some_and(|contact| contact.draining) {

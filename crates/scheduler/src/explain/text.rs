@@ -6,7 +6,7 @@ use antfarm_model::{EffectClass, Fence, Name, SHELL_TOOL, Span, When};
 
 use super::Explanation;
 use super::reason::{Cause, Obstacle, Reason};
-use super::words::{Many, Rough};
+use super::words::{Plural, RoundedSpan};
 use crate::command::{Blocker, BlockerState};
 use crate::state::{CancelReason, InstanceState};
 
@@ -25,10 +25,14 @@ impl fmt::Display for Reason {
             }
             Self::NotBefore(moment) => write!(f, "it must not start before {moment}"),
             Self::HeldBack { left, failures, tries } => {
-                write!(f, "{failures} of its {tries} allowed attempts failed; the next starts in {}", Rough(*left))
+                write!(
+                    f,
+                    "{failures} of its {tries} allowed attempts failed; the next starts in {}",
+                    RoundedSpan(*left)
+                )
             }
             Self::PreviousCluster { left } => {
-                write!(f, "an attempt from before the restore may still run; its lease ends in {}", Rough(*left))
+                write!(f, "an attempt from before the restore may still run; its lease ends in {}", RoundedSpan(*left))
             }
             Self::Paused => f.write_str("its graph is paused"),
             Self::DeadlineHeld => f.write_str("its graph is paused since a restore, and a deadline has passed"),
@@ -44,7 +48,7 @@ impl fmt::Display for Reason {
             }
             Self::NoFreeSlot { tool, full, others } => no_free_slot(f, tool, *full, others),
             Self::InQueue { class, before, full } => {
-                let (before, full) = (Many(*before, "instance"), Many(*full, "forager"));
+                let (before, full) = (Plural(*before, "instance"), Plural(*full, "forager"));
                 write!(
                     f,
                     "it is queued behind {before} of class {class}, and all slots of {full} that could run it are in \
@@ -65,16 +69,20 @@ impl fmt::Display for Reason {
                 requires.iter().try_for_each(|(name, value)| write!(f, " {name}={value:?}"))
             }
             Self::FairShare { class, open, others } => {
-                let (others, open) = (Many(*others, "other graph"), Many(*open as usize, "open attempt"));
+                let (others, open) = (Plural(*others, "other graph"), Plural(*open as usize, "open attempt"));
                 write!(f, "all slots are in use, and its graph shares class {class} with {others}; it has {open} there")
             }
             Self::AboutToBeAssigned => f.write_str("it is about to be assigned"),
             Self::Assigned { forager, fence, ago } => {
-                write!(f, "it was assigned to forager {forager} {} ago (fencing token {fence})", Rough(*ago))?;
+                write!(f, "it was assigned to forager {forager} {} ago (fencing token {fence})", RoundedSpan(*ago))?;
                 f.write_str(", which has not reported its start")
             }
             Self::Runs { forager, fence, ran_for, .. } => {
-                write!(f, "it has been running on forager {forager} for {} (fencing token {fence})", Rough(*ran_for))
+                write!(
+                    f,
+                    "it has been running on forager {forager} for {} (fencing token {fence})",
+                    RoundedSpan(*ran_for)
+                )
             }
             Self::BeingCancelled { forager, fence, why } => {
                 write!(
@@ -94,7 +102,7 @@ impl fmt::Display for Reason {
             Self::Succeeded { decided_by: Some(by), .. } => write!(f, "{by} decided that it succeeded"),
             Self::Succeeded { forager: Some(forager), .. } => write!(f, "it ran on forager {forager}"),
             Self::Succeeded { forager: None, .. } => f.write_str("it has a result"),
-            Self::Failed { why, attempts } => write!(f, "after {}: {why}", Many(*attempts as usize, "attempt")),
+            Self::Failed { why, attempts } => write!(f, "after {}: {why}", Plural(*attempts as usize, "attempt")),
             Self::Expired { deadline, attempts } => {
                 let deadline = deadline.map(|deadline| format!(" {deadline}")).unwrap_or_default();
                 let before = if *attempts > 0 { "it had a result" } else { "it could start" };
@@ -116,7 +124,7 @@ fn no_forager_with(f: &mut fmt::Formatter<'_>, tool: &Name, lost: &[Name]) -> fm
 }
 
 fn no_free_slot(f: &mut fmt::Formatter<'_>, tool: &Name, full: usize, others: &[(Name, Obstacle)]) -> fmt::Result {
-    let full = Many(full, "forager");
+    let full = Plural(full, "forager");
     write!(f, "it is next in its class, and all slots of {full} with the tool {tool} are in use")?;
     if others.is_empty() { Ok(()) } else { f.write_str("; ").and_then(|()| list(f, others)) }
 }
@@ -144,9 +152,9 @@ impl Explanation {
             Reason::NoForagerWithTool { tool, .. } => {
                 format!("add {tool} to the tools of a forager and restart it, or start a forager that has it")
             }
-            Reason::PinNotMet { forager, obstacle } => obstacle.way_out(forager),
+            Reason::PinNotMet { forager, obstacle } => obstacle.remedy(forager),
             Reason::NoForagerAvailable { obstacles, .. } => {
-                obstacles.first().map(|(forager, obstacle)| obstacle.way_out(forager))?
+                obstacles.first().map(|(forager, obstacle)| obstacle.remedy(forager))?
             }
             Reason::NoFreeSlot { .. } => "a free slot, or another forager with the tool".into(),
             Reason::InQueue { .. } => "free slots, more foragers, or an earlier deadline".into(),
@@ -154,7 +162,7 @@ impl Explanation {
                 "an attempt of the tool ends, or `antfarm tool apply` raises the limit".into()
             }
             Reason::RateLimited { left: Some(left), .. } => {
-                format!("the tool's next attempt starts in {}", Rough(*left))
+                format!("the tool's next attempt starts in {}", RoundedSpan(*left))
             }
             Reason::RateLimited { left: None, .. } => "the tool's assigned attempts start, and a period passes".into(),
             Reason::GraphAtLimit { .. } => "an attempt of the graph ends".into(),
@@ -166,10 +174,10 @@ impl Explanation {
             Reason::Assigned { .. } => {
                 "the forager starts it when a slot is free, or returns it; a lost assignment is resent".into()
             }
-            Reason::Runs { left, .. } => format!("it finishes, or times out in {}", Rough(*left)),
+            Reason::Runs { left, .. } => format!("it finishes, or times out in {}", RoundedSpan(*left)),
             Reason::BeingCancelled { .. } => "the forager confirms that it has stopped, or is lost".into(),
             Reason::DisconnectGrace { left, .. } => {
-                format!("it continues if the forager returns; otherwise it is reissued in {}", Rough(*left))
+                format!("it continues if the forager returns; otherwise it is reissued in {}", RoundedSpan(*left))
             }
             Reason::ForagerSilent { lease_left, effects, .. } => silent(*effects, *lease_left),
             Reason::NeedsDecision { fence, proven, .. } => decide_command(&self.path, *fence, *proven),
@@ -203,7 +211,7 @@ fn release(blocker: &Blocker) -> String {
 
 /// Describes what will happen to an attempt whose forager is silent.
 fn silent(effects: EffectClass, lease_left: Span) -> String {
-    let lease = Rough(lease_left);
+    let lease = RoundedSpan(lease_left);
     match effects {
         EffectClass::Pure | EffectClass::Idempotent => {
             format!(
@@ -272,13 +280,13 @@ impl fmt::Display for Obstacle {
             Self::NotConnected => f.write_str("is not connected to the leader"),
             Self::Draining => f.write_str("is draining"),
             Self::Quarantined { left, reason } => {
-                write!(f, "is quarantined for {} after too many consecutive rejections", Rough(*left))?;
+                write!(f, "is quarantined for {} after too many consecutive rejections", RoundedSpan(*left))?;
                 reason.map_or(Ok(()), |reason| write!(f, " (last: {})", reason.as_str()))
             }
             Self::ToolQuarantined { left } => {
-                write!(f, "is quarantined for this tool for {} after too many immediate failures", Rough(*left))
+                write!(f, "is quarantined for this tool for {} after too many immediate failures", RoundedSpan(*left))
             }
-            Self::BacksOff { left } => write!(f, "rejected it, and can be assigned it again in {}", Rough(*left)),
+            Self::BacksOff { left } => write!(f, "rejected it, and can be assigned it again in {}", RoundedSpan(*left)),
             Self::HasAttempt => f.write_str("already has an attempt of it"),
             Self::Full => f.write_str("has no free slot"),
         }
@@ -287,7 +295,7 @@ impl fmt::Display for Obstacle {
 
 impl Obstacle {
     /// Describes how to remove the obstacle.
-    fn way_out(self, forager: &Name) -> String {
+    fn remedy(self, forager: &Name) -> String {
         match self {
             Self::Unknown => format!("start a forager named {forager}"),
             Self::LacksTool => format!("add the tool to the configuration of {forager} and restart it"),

@@ -7,7 +7,7 @@ use antfarm_model::{CostClass, ForagerNo, ToolNo};
 
 use super::forager_set::ForagerSet;
 use crate::collections::of_map;
-use crate::state::{Forager, ForagerState, ToolStanding};
+use crate::state::{Forager, ForagerState, ToolQuarantine};
 
 const CLASSES: usize = CostClass::ALL.len();
 
@@ -41,22 +41,22 @@ pub(crate) struct FreeSlots {
     /// For each tool, the foragers that offer it and are not quarantined for it, whether or not they are ready.
     running: BTreeMap<ToolNo, ForagerSet>,
     /// The last indexed values of each forager, so that a refresh updates only the differences.
-    entered: BTreeMap<ForagerNo, Entered>,
+    entered: BTreeMap<ForagerNo, IndexedForager>,
 }
 
 /// The indexed values of one forager.
 #[derive(Debug, Default, PartialEq)]
-struct Entered {
+struct IndexedForager {
     tools: Arc<BTreeSet<ToolNo>>,
     /// The tools that are quarantined on this forager, and so are left out of `running`.
     quarantined: Vec<ToolNo>,
     free: [[bool; CLASSES]; Wanted::ALL.len()],
 }
 
-impl Entered {
+impl IndexedForager {
     fn new(forager: &Forager) -> Self {
         let takes_work = forager.state() == ForagerState::Ready;
-        let is_quarantined = |(tool, standing): (ToolNo, &ToolStanding)| standing.quarantined_until.map(|_| tool);
+        let is_quarantined = |(tool, standing): (ToolNo, &ToolQuarantine)| standing.quarantined_until.map(|_| tool);
         Self {
             tools: Arc::clone(&forager.tools),
             quarantined: forager.standing.tools().filter_map(is_quarantined).collect(),
@@ -65,7 +65,7 @@ impl Entered {
         }
     }
 
-    fn runs_the_same(&self, other: &Self) -> bool {
+    fn has_same_tools(&self, other: &Self) -> bool {
         self.quarantined == other.quarantined && Arc::ptr_eq(&self.tools, &other.tools)
     }
 
@@ -82,16 +82,16 @@ impl FreeSlots {
 
     /// Updates a forager's entries. O(log n) unless its tools changed.
     pub(crate) fn refresh(&mut self, forager: &Forager) {
-        self.enter(forager.no, Entered::new(forager));
+        self.enter(forager.no, IndexedForager::new(forager));
     }
 
     /// Removes a forager's entries.
     pub(crate) fn remove(&mut self, forager: ForagerNo) {
-        self.enter(forager, Entered::default());
+        self.enter(forager, IndexedForager::default());
         self.entered.remove(&forager);
     }
 
-    fn enter(&mut self, no: ForagerNo, entered: Entered) {
+    fn enter(&mut self, no: ForagerNo, entered: IndexedForager) {
         let before = self.entered.entry(no).or_default();
         for (wanted, class) in (0..Wanted::ALL.len()).flat_map(|wanted| (0..CLASSES).map(move |class| (wanted, class)))
         {
@@ -101,7 +101,7 @@ impl FreeSlots {
                 (true, true) | (false, false) => {}
             }
         }
-        if !before.runs_the_same(&entered) {
+        if !before.has_same_tools(&entered) {
             before.running().for_each(|tool| leave(&mut self.running, tool, no));
             entered.running().for_each(|tool| self.running.entry(tool).or_default().insert(no));
         }

@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use antfarm_model::{CostClass, GraphNo};
 
-use super::holding::Holding;
 use super::lanes::Lane;
+use super::open_attempts::OpenAttempts;
 use super::ready::ReadyQueues;
 use crate::collections::{of_map, of_set};
 
@@ -43,7 +43,7 @@ impl Shares {
     }
 
     /// Recomputes a graph's rank and lanes. O(log n) for each lane of the graph.
-    pub(super) fn refresh(&mut self, graph: GraphNo, ready: &ReadyQueues, holding: &Holding) {
+    pub(super) fn refresh(&mut self, graph: GraphNo, ready: &ReadyQueues, open_attempts: &OpenAttempts) {
         for class in CostClass::ALL {
             let own = &mut self.classes[class.index()];
             let (served, before) = (own.served.remove(&graph), own.remove(graph));
@@ -53,7 +53,7 @@ impl Shares {
             }
             let turn = served.or(before.map(|rank| rank.turn)).unwrap_or(self.next_turn);
             self.next_turn += 1;
-            let rank = Rank { open: holding.open_in(graph)[class.index()], turn, graph };
+            let rank = Rank { open: open_attempts.open_in(graph)[class.index()], turn, graph };
             for lane in &lanes {
                 own.lanes.entry(lane.clone()).or_default().insert(rank);
             }

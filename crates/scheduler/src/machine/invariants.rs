@@ -28,12 +28,12 @@ impl State {
     pub fn check(&self) {
         let core = &self.core;
         for graph in core.graphs.values() {
-            counts_are_true(graph);
+            counts_match_instances(graph);
             let most = graph.shape.max_parallel().unwrap_or(u32::MAX);
-            assert!(self.index.holding.open_of(graph.no) <= most, "graph {}: exceeds max_parallel", graph.no);
+            assert!(self.index.open_attempts.open_of(graph.no) <= most, "graph {}: exceeds max_parallel", graph.no);
             open_attempts_have_open_states(graph);
             only_some_effects_overlap(graph);
-            progress_is_true(graph);
+            progress_matches_instances(graph);
             gates_wait_for_everything_before(graph);
             results_are_indexed(graph);
             finished_graphs_are_finished(graph);
@@ -46,19 +46,19 @@ impl State {
         self.check_requests();
         self.check_schedules();
         only_active_graphs_have_tasks(core);
-        self.tools_are_known_for_a_reason();
+        self.tools_are_in_use();
         self.indexes_are_derived();
     }
 
     #[cfg(checked_state)]
     pub(crate) fn check_after_apply(&self) {
         let instances: usize = self.core.graphs.values().map(|graph| graph.counts.total() as usize).sum();
-        if instances + self.index.holding.total() < SMALL || self.core.applied.index.0.is_multiple_of(EVERY) {
+        if instances + self.index.open_attempts.total() < SMALL || self.core.applied.index.0.is_multiple_of(EVERY) {
             self.check();
         }
     }
 
-    fn tools_are_known_for_a_reason(&self) {
+    fn tools_are_in_use(&self) {
         for (no, tool) in &self.core.tools {
             let reason = tool.manifest.is_some() || tool.users > 0 || self.index.holders.contains_key(no);
             assert!(reason, "tool {}: without a manifest, in no graph and at no forager", tool.name);
@@ -73,7 +73,7 @@ impl State {
             foragers,
             graphs,
             schedules,
-            holding,
+            open_attempts,
             finished,
             ready,
             timers,
@@ -89,7 +89,7 @@ impl State {
         assert_eq!(*foragers, derived.foragers, "the index of foragers is derived");
         assert_eq!(*graphs, derived.graphs, "the index of graphs is derived");
         assert_eq!(*schedules, derived.schedules, "the index of schedules is derived");
-        assert_eq!(*holding, derived.holding, "who holds attempts of which graph is derived");
+        assert_eq!(*open_attempts, derived.open_attempts, "who holds attempts of which graph is derived");
         assert_eq!(*finished, derived.finished, "the index of finished graphs is derived");
         let mut ready = ready.clone();
         ready.advance(usize::MAX, &mut Garbage::default());
@@ -109,7 +109,7 @@ impl State {
     }
 }
 
-fn counts_are_true(graph: &GraphRecord) {
+fn counts_match_instances(graph: &GraphRecord) {
     let mut counts = Counts::default();
     graph.each_instance().for_each(|(_, instance)| counts.add(instance.state, 1));
     assert_eq!(counts, graph.counts, "graph {}: the counts of its instances are true", graph.no);
@@ -139,7 +139,7 @@ fn only_some_effects_overlap(graph: &GraphRecord) {
     }
 }
 
-fn progress_is_true(graph: &GraphRecord) {
+fn progress_matches_instances(graph: &GraphRecord) {
     for (node, _) in graph.shape.nodes() {
         let progress = graph.progress(node).expect("every node has its progress");
         let succeeded = (0..graph.instance_count(node))

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::ids::{AttemptId, InstanceId};
 use super::instance::AttemptTimes;
-use super::standing::Standing;
+use super::quarantine::Penalties;
 
 const CLASSES: usize = CostClass::ALL.len();
 
@@ -167,7 +167,7 @@ pub struct Forager {
     /// If it is lost: when it will be removed from the registry.
     pub forget_at: Option<Elapsed>,
     /// Its backoffs and quarantines.
-    pub standing: Standing,
+    pub standing: Penalties,
     /// Its open attempts, by cost class. Free slots are derived from them.
     pub open: [BTreeMap<AttemptId, Attempt>; CLASSES],
 }

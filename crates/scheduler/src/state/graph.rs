@@ -94,7 +94,7 @@ impl Counts {
         self.0[to as usize] += number;
     }
 
-    fn pour(&mut self, from: InstanceState, to: InstanceState) {
+    fn move_all(&mut self, from: InstanceState, to: InstanceState) {
         self.0[to as usize] += std::mem::take(&mut self.0[from as usize]);
     }
 }
@@ -188,7 +188,7 @@ impl GraphRecord {
         for from in [InstanceState::Waiting, InstanceState::Ready] {
             let to = self.shown(from);
             if to != from {
-                counts.pour(from, to);
+                counts.move_all(from, to);
             }
         }
         counts
@@ -228,7 +228,7 @@ impl GraphRecord {
     }
 
     /// Whether a failure or a cancellation keeps the node from starting.
-    pub(crate) fn bars(&self, node: NodeNo) -> bool {
+    pub(crate) fn forbids_start(&self, node: NodeNo) -> bool {
         matches!(self.phase, GraphPhase::Stopped(_)) || (self.stopped_by.is_some() && !self.shape.is_handler(node))
     }
 
@@ -293,7 +293,7 @@ impl GraphRecord {
     }
 
     /// Splits a run into runs of equal instances, which have the same state and history.
-    pub(crate) fn alike<'a>(&'a self, instances: &Instances) -> impl Iterator<Item = Instances> + use<'a> {
+    pub(crate) fn equal_runs<'a>(&'a self, instances: &Instances) -> impl Iterator<Item = Instances> + use<'a> {
         let mut left = *instances;
         std::iter::from_fn(move || {
             let (all, positions) = self.locate(&left)?;
@@ -303,7 +303,7 @@ impl GraphRecord {
     }
 
     /// Modifies equal instances together, so that they stay equal and share one history.
-    pub(crate) fn change_alike(&mut self, instances: &Instances, change: impl FnOnce(&mut Instance)) {
+    pub(crate) fn change_equal(&mut self, instances: &Instances, change: impl FnOnce(&mut Instance)) {
         if let Some((all, positions)) = self.locate_mut(instances) {
             all.change_equal(positions, change);
         }

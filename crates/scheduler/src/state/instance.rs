@@ -198,7 +198,7 @@ impl OlderAttempts {
     }
 }
 
-/// One instance: its state and, once it has one, its history. It dereferences to the history ([`Story`]).
+/// One instance: its state and, once it has one, its history. It dereferences to the history ([`AttemptHistory`]).
 ///
 /// Most instances of a large graph are waiting and have no history, so they take only 16 bytes.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -206,7 +206,7 @@ pub struct Instance {
     /// The stored state. A stopped or paused graph reports some states differently: see
     /// [`GraphRecord::state_of`](crate::GraphRecord::state_of).
     pub state: InstanceState,
-    pub(crate) story: Option<Arc<Story>>,
+    pub(crate) history: Option<Arc<AttemptHistory>>,
     /// Whether masking changed its result. The closed attempts cannot show this: several of them may have succeeded.
     #[serde(default)]
     pub(crate) masked: bool,
@@ -214,7 +214,7 @@ pub struct Instance {
 
 /// The attempt history and result of an instance.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct Story {
+pub struct AttemptHistory {
     /// How many attempts were opened.
     pub attempts: u32,
     /// How many failed attempts count against its retries.
@@ -234,7 +234,7 @@ pub struct Story {
 }
 
 /// The empty history, for instances that have none.
-static NO_STORY: Story = Story {
+static NO_HISTORY: AttemptHistory = AttemptHistory {
     attempts: 0,
     failures: 0,
     losses: 0,
@@ -246,17 +246,17 @@ static NO_STORY: Story = Story {
 };
 
 impl Deref for Instance {
-    type Target = Story;
+    type Target = AttemptHistory;
 
-    fn deref(&self) -> &Story {
-        self.story.as_deref().unwrap_or(&NO_STORY)
+    fn deref(&self) -> &AttemptHistory {
+        self.history.as_deref().unwrap_or(&NO_HISTORY)
     }
 }
 
 impl Instance {
     /// An instance in `state` without a history.
     pub(crate) const fn new(state: InstanceState) -> Self {
-        Self { state, story: None, masked: false }
+        Self { state, history: None, masked: false }
     }
 
     /// Maximum number of closed attempts that are kept individually.
@@ -273,26 +273,26 @@ impl Instance {
     }
 
     /// Mutable access to the history. This allocates one if needed, so call it only to make a change.
-    pub fn story_mut(&mut self) -> &mut Story {
-        Arc::make_mut(self.story.get_or_insert_default())
+    pub fn history_mut(&mut self) -> &mut AttemptHistory {
+        Arc::make_mut(self.history.get_or_insert_default())
     }
 
     /// Memory use of its history in bytes.
-    pub(crate) fn story_bytes(&self) -> usize {
-        self.story.as_deref().map_or(0, Story::bytes)
+    pub(crate) fn history_bytes(&self) -> usize {
+        self.history.as_deref().map_or(0, AttemptHistory::bytes)
     }
 
     /// Memory use of the instances' histories in bytes. A history that adjacent instances share counts once.
-    pub(crate) fn stories_bytes(all: &[Self]) -> usize {
-        let is_shared = |one: &Self, other: &Self| match (&one.story, &other.story) {
+    pub(crate) fn histories_bytes(all: &[Self]) -> usize {
+        let is_shared = |one: &Self, other: &Self| match (&one.history, &other.history) {
             (Some(one), Some(other)) => Arc::ptr_eq(one, other),
             (Some(_), None) | (None, Some(_) | None) => false,
         };
-        all.chunk_by(is_shared).filter_map(|sharing| sharing.first()).map(Self::story_bytes).sum()
+        all.chunk_by(is_shared).filter_map(|sharing| sharing.first()).map(Self::history_bytes).sum()
     }
 }
 
-impl Story {
+impl AttemptHistory {
     pub(crate) fn remember(&mut self, attempt: ClosedAttempt) {
         if self.closed.len() >= Instance::MAX_CLOSED {
             let oldest = self.closed.remove(0);
@@ -322,9 +322,9 @@ mod tests {
     #[test]
     fn an_instance_allocates_its_history_on_the_first_change() {
         let mut instance = Instance::default();
-        assert_eq!((instance.story_bytes(), instance.attempts, &instance.text), (0, 0, &None));
-        instance.story_mut().attempts = 1;
-        assert!(instance.story_bytes() > 0 && instance.attempts == 1);
+        assert_eq!((instance.history_bytes(), instance.attempts, &instance.text), (0, 0, &None));
+        instance.history_mut().attempts = 1;
+        assert!(instance.history_bytes() > 0 && instance.attempts == 1);
         assert_eq!(size_of::<Instance>(), 16);
     }
 }

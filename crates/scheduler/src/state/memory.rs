@@ -49,7 +49,7 @@ impl GraphRecord {
     /// Memory use in bytes. O(chunks), plus the changes since the last call.
     fn bytes(&self) -> usize {
         let all = self.expanded.iter().map(|(_, instances)| instances).chain([&self.instances]);
-        let instances = all.map(|instances| instances.bytes(Instance::stories_bytes)).sum::<usize>()
+        let instances = all.map(|instances| instances.bytes(Instance::histories_bytes)).sum::<usize>()
             + self.expanded.bytes()
             + self.large_arguments.bytes()
             + self.gates.bytes(Gate::heap_bytes)

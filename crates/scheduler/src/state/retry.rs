@@ -60,7 +60,7 @@ impl GraphRecord {
 
     /// The first instance of each run of equal instances.
     pub(crate) fn distinct_instances(&self, node: NodeNo) -> impl Iterator<Item = &Instance> {
-        self.alike(&self.all_of(node)).filter_map(move |run| self.instance(node, run.start))
+        self.equal_runs(&self.all_of(node)).filter_map(move |run| self.instance(node, run.start))
     }
 }
 

@@ -21,7 +21,7 @@ use super::ids::Instances;
 use crate::collections::{Memo, Rows, Texts, of_text};
 use kind::Kind;
 use lookups::Lookups;
-use packed::{PackedDependency, PackedReference, Which};
+use packed::{InstanceSelector, PackedDependency, PackedReference};
 
 pub(crate) use kind::Anchor;
 pub(crate) use lookups::Scheduled;
@@ -277,17 +277,17 @@ impl Shape {
     /// The successors that wait for all instances of a node.
     pub(crate) fn successors_of_all(&self, node: NodeNo) -> &[Successor] {
         let all = self.successors.get(node.0 as usize);
-        &all[..all.partition_point(|successor| successor.which == Which::ALL)]
+        &all[..all.partition_point(|successor| successor.which == InstanceSelector::ALL)]
     }
 
     /// Whether anything waits for one instance of a node.
     pub(crate) fn has_successors_of_one(&self, node: NodeNo) -> bool {
-        self.successors.get(node.0 as usize).last().is_some_and(|last| last.which != Which::ALL)
+        self.successors.get(node.0 as usize).last().is_some_and(|last| last.which != InstanceSelector::ALL)
     }
 
     /// The successors that wait for one instance of a node.
     pub(crate) fn successors_of_one(&self, node: NodeNo, index: u32) -> &[Successor] {
-        let (all, one) = (self.successors.get(node.0 as usize), Which::from(Some(index)));
+        let (all, one) = (self.successors.get(node.0 as usize), InstanceSelector::from(Some(index)));
         let from = all.partition_point(|successor| successor.which < one);
         let to = all.partition_point(|successor| successor.which <= one);
         &all[from..to]

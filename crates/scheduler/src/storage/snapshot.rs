@@ -292,7 +292,7 @@ fn take(core: &mut Core, partial: &mut Option<Partial>, record: Record) -> Optio
             let partial = partial.as_mut()?;
             for mut one in instances {
                 if planted(Bug::OpenAttemptsNotKept) {
-                    one.story_mut().open.clear();
+                    one.history_mut().open.clear();
                 }
                 partial.instances.push(one);
             }

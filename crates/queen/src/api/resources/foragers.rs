@@ -9,7 +9,7 @@ use antfarm_api::views::{
     RevokedForagerList, ToolQuarantineView,
 };
 use antfarm_model::{Elapsed, ForagerNo, Name};
-use antfarm_scheduler::{AccessCommand, Command, Forager, Liveness, Now, Stamp, Standing, State as Scheduler};
+use antfarm_scheduler::{AccessCommand, Command, Forager, Liveness, Now, Penalties, Stamp, State as Scheduler};
 use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
@@ -194,7 +194,7 @@ fn view(state: &Scheduler, forager: &Forager, liveness: Option<&(Liveness, Now)>
     }
 }
 
-fn tool_quarantines(state: &Scheduler, standing: &Standing, now: Elapsed) -> Vec<ToolQuarantineView> {
+fn tool_quarantines(state: &Scheduler, standing: &Penalties, now: Elapsed) -> Vec<ToolQuarantineView> {
     let quarantined = standing.tools().filter_map(|(tool, standing)| {
         let left_ms = standing.quarantined_until?.since(now).0;
         Some(ToolQuarantineView { tool: state.tool_name(tool)?.to_string(), left_ms, failures: standing.failures })
@@ -202,7 +202,7 @@ fn tool_quarantines(state: &Scheduler, standing: &Standing, now: Elapsed) -> Vec
     quarantined.collect()
 }
 
-fn backoffs(state: &Scheduler, standing: &Standing, now: Elapsed) -> Vec<BackoffView> {
+fn backoffs(state: &Scheduler, standing: &Penalties, now: Elapsed) -> Vec<BackoffView> {
     let waiting = standing.backoffs(now).filter_map(|(graph, node, until)| {
         let shape = state.graph(graph)?.shape();
         let (graph, node) = (shape.graph().id.to_string(), shape.node(node)?.id.to_string());

@@ -7,7 +7,7 @@ use antfarm_model::{Control, Dependency, Name, NodeDefinition, NodeNo, When};
 
 use super::kind::{Anchor, Distinct, Kind};
 use super::lookups::Lookups;
-use super::packed::{PackedReference, Successor, Which};
+use super::packed::{InstanceSelector, PackedReference, Successor};
 use super::spec::dependencies_of;
 use super::{GraphSpec, Shape};
 use crate::collections::{Memo, Rows, Texts};
@@ -76,7 +76,7 @@ impl Builder {
         let wanted = dependencies_of(node.after.iter().copied(), references.chain(list));
         shape.dependencies.push(u32::try_from(wanted.len()).expect("a graph's text is bounded"));
         let waits = |(of, needs_result): (Dependency, bool)| {
-            (of.node, Successor { which: Which::from(of.index), node: no, needs_result, conditional })
+            (of.node, Successor { which: InstanceSelector::from(of.index), node: no, needs_result, conditional })
         };
         self.edges.extend(wanted.into_iter().map(waits));
     }

@@ -6,9 +6,9 @@ use antfarm_model::{Dependency, NodeNo};
 
 /// One instance of a node, or all of them, in four bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Which(Option<NonZeroU32>);
+pub(crate) struct InstanceSelector(Option<NonZeroU32>);
 
-impl Which {
+impl InstanceSelector {
     /// All instances. Sorts before every single instance.
     pub(super) const ALL: Self = Self(None);
 
@@ -18,7 +18,7 @@ impl Which {
     }
 }
 
-impl From<Option<u32>> for Which {
+impl From<Option<u32>> for InstanceSelector {
     /// Stores the index plus one. That cannot overflow, because a graph has at most 2²⁸ instances.
     fn from(index: Option<u32>) -> Self {
         Self(index.map(|index| NonZeroU32::MIN.saturating_add(index)))
@@ -29,7 +29,7 @@ impl From<Option<u32>> for Which {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct PackedDependency {
     node: NodeNo,
-    which: Which,
+    which: InstanceSelector,
 }
 
 impl From<Dependency> for PackedDependency {
@@ -50,14 +50,14 @@ pub(super) struct PackedReference {
     pub(super) at: u32,
     pub(super) of: PackedDependency,
     /// The row in the table of pointers.
-    pub(super) pointer: Which,
+    pub(super) pointer: InstanceSelector,
 }
 
 /// A node that waits for another one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Successor {
     /// The instances that it waits for.
-    pub(super) which: Which,
+    pub(super) which: InstanceSelector,
     /// The node that waits.
     pub(crate) node: NodeNo,
     /// Whether it needs the result, or only the order.
@@ -76,7 +76,10 @@ mod tests {
             let of = Dependency { node: NodeNo(3), index };
             assert_eq!(Dependency::from(PackedDependency::from(of)), of);
         }
-        assert!(Which::ALL < Which::from(Some(0)) && Which::from(Some(0)) < Which::from(Some(1)));
+        assert!(
+            InstanceSelector::ALL < InstanceSelector::from(Some(0))
+                && InstanceSelector::from(Some(0)) < InstanceSelector::from(Some(1))
+        );
         let sizes = (size_of::<PackedDependency>(), size_of::<PackedReference>(), size_of::<Successor>());
         assert_eq!(sizes, (8, 16, 12));
     }

@@ -123,7 +123,7 @@ fn size_of_node(node: &NodeDefinition) -> usize {
 
 /// The approximate size of an instance in a record, in bytes.
 fn size_of_instance(instance: &Instance) -> usize {
-    16 + instance.story_bytes()
+    16 + instance.history_bytes()
 }
 
 /// A graph whose records are being read.

@@ -32,7 +32,7 @@ fn a_snapshot_shares_every_graph_and_a_change_then_copies_one_chunk() {
     assert!(Arc::ptr_eq(&snapshot.0.graphs[&graph], &state.core.graphs[&graph]), "nothing was copied");
     let id = InstanceId { graph, node: NodeNo(0), index: 5_000 };
     let record = state.core.graphs.get_mut(&graph).map(Arc::make_mut).expect("it is there");
-    record.instance_mut(id).expect("it is there").story_mut().attempts = 1;
+    record.instance_mut(id).expect("it is there").history_mut().attempts = 1;
     let (then, now) = (&snapshot.0.graphs[&graph], &state.core.graphs[&graph]);
     assert!(Arc::ptr_eq(&then.shape, &now.shape));
     assert_eq!((now.instances.unshared_with(&then.instances), now.progress.unshared_with(&then.progress)), (1, 0));
@@ -49,7 +49,7 @@ fn the_reported_size_grows_and_shrinks_with_the_state() {
     for index in (0..10_000).step_by(256) {
         let record = state.core.graphs.get_mut(&graph).map(Arc::make_mut).expect("it is there");
         let instance = record.instance_mut(InstanceId { graph, node: NodeNo(0), index }).expect("it is there");
-        instance.story_mut().text = Some("x".into());
+        instance.history_mut().text = Some("x".into());
     }
     let touched = bytes(&state);
     assert!((160_000..200_000).contains(&(touched - empty)), "10,000 instances of 16 bytes: {}", touched - empty);

@@ -9,9 +9,9 @@ use super::values::{
     AttemptIdV1, BackoffV1, CostClassV1, EffectClassV1, FailureKindV1, InstanceIdV1, ManifestV1, RejectReasonV1,
 };
 use crate::state::{
-    Attempt, AttemptTimes, Backoff as NodeBackoff, CancelReason, ClosedAttempt, Counts, Decided, Ending, Forager,
-    ForagerRecord, GraphPhase, GraphState, Instance, InstanceState, NodeProgress, OlderAttempts, OpenAttempt, Position,
-    Standing, Story, ToolStanding, ToolUse, Turns, VerdictKind,
+    Attempt, AttemptHistory, AttemptTimes, Backoff as NodeBackoff, CancelReason, ClosedAttempt, Counts, Decided,
+    Ending, Forager, ForagerRecord, GraphPhase, GraphState, Instance, InstanceState, NodeProgress, OlderAttempts,
+    OpenAttempt, Penalties, Position, ToolQuarantine, ToolUse, Turns, VerdictKind,
 };
 use crate::storage::codec::frozen::{Frozen, frozen, unwrapped};
 use crate::storage::snapshot::{GraphHead, Record};
@@ -66,7 +66,7 @@ frozen! {
         suspect: bool,
         lost: bool,
         forget_at: Option<u64>,
-        standing: StandingV1,
+        standing: PenaltiesV1,
         open: [Vec<(AttemptIdV1, AttemptV1)>; 3],
     }
 }
@@ -87,21 +87,21 @@ impl Frozen<ForagerRecord> for ForagerV1 {
 }
 
 frozen! {
-    struct StandingV1 for Standing {
+    struct PenaltiesV1 for Penalties {
         rejects: u32,
         last_reject: Option<RejectReasonV1>,
         quarantined_until: Option<u64>,
         rejected: u64,
         quarantines: u32,
         backoffs: Vec<((u64, u32), NodeBackoffV1)>,
-        tools: Vec<(u32, ToolStandingV1)>,
+        tools: Vec<(u32, ToolQuarantineV1)>,
     }
 }
 
 frozen! { struct NodeBackoffV1 for NodeBackoff { rejects: u32, until: u64 } }
 
 frozen! {
-    struct ToolStandingV1 for ToolStanding {
+    struct ToolQuarantineV1 for ToolQuarantine {
         failures: u32,
         quarantined_until: Option<u64>,
         last: InstanceIdV1,
@@ -156,7 +156,7 @@ frozen! {
 }
 
 frozen! { struct NodeProgressV1 for NodeProgress { unresolved: u32, unsettled: u32, skipped: bool } }
-frozen! { struct InstanceV1 for Instance { state: InstanceStateV1, story: Option<Box<StoryV1>> } except masked }
+frozen! { struct InstanceV1 for Instance { state: InstanceStateV1, history: Option<Box<AttemptHistoryV1>> } except masked }
 
 frozen! {
     enum InstanceStateV1 for InstanceState {
@@ -174,7 +174,7 @@ frozen! {
 }
 
 frozen! {
-    struct StoryV1 for Story {
+    struct AttemptHistoryV1 for AttemptHistory {
         attempts: u32,
         failures: u32,
         losses: u32,

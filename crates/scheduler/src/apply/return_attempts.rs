@@ -9,7 +9,7 @@ use crate::command::{Event, Refusal};
 use crate::state::{AttemptId, Attempts, Ending, InstanceState, Reply};
 
 impl Step<'_> {
-    pub(super) fn hand_back(&mut self, forager: ForagerNo, attempts: &Attempts, ending: Ending) -> Answer {
+    pub(super) fn return_attempts(&mut self, forager: ForagerNo, attempts: &Attempts, ending: Ending) -> Answer {
         let shape = self.shape_with(&attempts.instances)?;
         let open: Vec<AttemptId> = attempts.iter().filter(|id| self.state.holder(id) == Some(forager)).collect();
         if open.is_empty() {
@@ -17,18 +17,18 @@ impl Step<'_> {
         }
         if let Ending::Rejected(reason) = ending {
             let number = u32::try_from(open.len()).unwrap_or(u32::MAX);
-            self.tell(Event::Rejected { forager, attempts: *attempts, number, reason });
+            self.emit(Event::Rejected { forager, attempts: *attempts, number, reason });
         }
         for id in open {
-            self.hand_back_one(id, forager, ending);
+            self.return_attempt(id, forager, ending);
         }
         if let Ending::Rejected(reason) = ending {
-            self.judge_reject(forager, attempts, reason, shape.tool(attempts.instances.node).tool);
+            self.record_rejection(forager, attempts, reason, shape.tool(attempts.instances.node).tool);
         }
         Ok(Reply::Done)
     }
 
-    fn hand_back_one(&mut self, id: AttemptId, forager: ForagerNo, ending: Ending) {
+    fn return_attempt(&mut self, id: AttemptId, forager: ForagerNo, ending: Ending) {
         let Some(attempt) = self.close(&id.into(), forager, |_| (ending, None)) else { return };
         let waits = self.instance(id.instance).is_some_and(|instance| {
             matches!(instance.state, InstanceState::Assigned | InstanceState::Running) && instance.open.is_empty()

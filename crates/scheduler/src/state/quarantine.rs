@@ -34,7 +34,7 @@ const QUARANTINE_MAX: Span = Span::from_secs(600);
 
 /// The backoffs, quarantines and failure counts of one forager.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct Standing {
+pub struct Penalties {
     /// The number of consecutive assignments from which it rejected work.
     pub rejects: u32,
     /// The reason for its last rejection.
@@ -48,7 +48,7 @@ pub struct Standing {
     /// The backoffs of the nodes that it rejected.
     pub(crate) backoffs: BTreeMap<(GraphNo, NodeNo), Backoff>,
     /// The tools with a quick failure since their last success.
-    pub(crate) tools: BTreeMap<ToolNo, ToolStanding>,
+    pub(crate) tools: BTreeMap<ToolNo, ToolQuarantine>,
 }
 
 /// The backoff of a node that a forager rejected.
@@ -60,7 +60,7 @@ pub(crate) struct Backoff {
 
 /// The recent quick failures of a tool on one forager.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ToolStanding {
+pub struct ToolQuarantine {
     /// The number of consecutive quick failures on different instances.
     pub failures: u32,
     /// The end of the tool's quarantine, if it is quarantined.
@@ -71,7 +71,7 @@ pub struct ToolStanding {
     pub(crate) quarantines: u32,
 }
 
-impl Standing {
+impl Penalties {
     /// The end of the forager's backoff for a node, if one is active.
     pub fn backs_off(&self, graph: GraphNo, node: NodeNo, now: Elapsed) -> Option<Elapsed> {
         self.backoffs.get(&(graph, node)).map(|backoff| backoff.until).filter(|until| *until > now)
@@ -87,7 +87,7 @@ impl Standing {
     }
 
     /// The tools with a quick failure since their last success.
-    pub fn tools(&self) -> impl Iterator<Item = (ToolNo, &ToolStanding)> {
+    pub fn tools(&self) -> impl Iterator<Item = (ToolNo, &ToolQuarantine)> {
         self.tools.iter().map(|(tool, standing)| (*tool, standing))
     }
 
@@ -97,7 +97,7 @@ impl Standing {
     }
 
     /// Whether the tool has had no quick failure since its last success.
-    pub(crate) fn is_well_with(&self, tool: ToolNo) -> bool {
+    pub(crate) fn has_no_failures_with(&self, tool: ToolNo) -> bool {
         !self.tools.contains_key(&tool)
     }
 
@@ -156,7 +156,7 @@ impl Standing {
         if open_for > QUICK {
             return false;
         }
-        let fresh = ToolStanding { failures: 0, quarantined_until: None, last: instance, quarantines: 0 };
+        let fresh = ToolQuarantine { failures: 0, quarantined_until: None, last: instance, quarantines: 0 };
         let standing = self.tools.entry(tool).or_insert(fresh);
         if standing.failures > 0 && standing.last == instance {
             return false;
@@ -222,7 +222,7 @@ mod tests {
 
     #[test]
     fn beyond_the_limit_the_backoff_that_ends_first_is_dropped() {
-        let mut standing = Standing::default();
+        let mut standing = Penalties::default();
         for node in 0..100 {
             standing.note_reject(
                 (GraphNo(1), NodeNo(node)),

@@ -13,7 +13,7 @@ use crate::state::{Forager, LeaseTerms, Policy};
 /// A forager becomes suspect after this many missed heartbeats, even if its connection is intact.
 const MISSED_HEARTBEATS: u64 = 3;
 
-pub(super) fn judge(
+pub(super) fn detect_failures(
     state: &State,
     in_flight: &InFlight,
     now: Now,

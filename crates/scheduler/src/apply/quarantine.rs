@@ -9,7 +9,13 @@ use crate::state::{Attempt, Attempts, FailureKind, ForagerState, InstanceId, Rej
 
 impl Step<'_> {
     /// Records that a forager rejected attempts of one assignment, which may quarantine it.
-    pub(super) fn judge_reject(&mut self, forager: ForagerNo, attempts: &Attempts, reason: RejectReason, tool: ToolNo) {
+    pub(super) fn record_rejection(
+        &mut self,
+        forager: ForagerNo,
+        attempts: &Attempts,
+        reason: RejectReason,
+        tool: ToolNo,
+    ) {
         let now = self.elapsed();
         let node = (attempts.instances.graph, attempts.instances.node);
         if let (RejectReason::UnknownTool, Some(record)) = (reason, self.state.forager(forager)) {
@@ -24,7 +30,7 @@ impl Step<'_> {
     }
 
     /// Records a reported end. Repeated quick failures may quarantine the tool on this forager.
-    pub(super) fn judge_end(
+    pub(super) fn record_end(
         &mut self,
         instance: InstanceId,
         forager: ForagerNo,
@@ -55,20 +61,20 @@ impl Step<'_> {
             }
         });
         if outcome.result().is_some() {
-            self.forgive_tool(forager, tool);
+            self.clear_tool_quarantine(forager, tool);
         }
-        if suspicious == Some(true) && self.may_go_well_elsewhere(tool, forager) {
+        if suspicious == Some(true) && self.works_elsewhere(tool, forager) {
             self.quarantine_tool(forager, tool);
         }
     }
 
     /// Whether another ready forager has the tool and no recent quick failure with it. O(foragers).
-    fn may_go_well_elsewhere(&self, tool: ToolNo, forager: ForagerNo) -> bool {
+    fn works_elsewhere(&self, tool: ToolNo, forager: ForagerNo) -> bool {
         self.state.foragers().any(|other| {
             other.no != forager
                 && other.state() == ForagerState::Ready
                 && other.tools.contains(&tool)
-                && other.standing.is_well_with(tool)
+                && other.standing.has_no_failures_with(tool)
         })
     }
 
@@ -81,11 +87,11 @@ impl Step<'_> {
     }
 
     /// Clears a forager's backoffs, quarantines and failure counts, and their timers.
-    pub(super) fn forgive(&mut self, forager: ForagerNo) {
+    pub(super) fn clear_quarantines(&mut self, forager: ForagerNo) {
         let Some(record) = self.state.forager(forager) else { return };
         let tools: Vec<ToolNo> = record.standing.tools().map(|(tool, _)| tool).collect();
         for tool in tools {
-            self.forgive_tool(forager, tool);
+            self.clear_tool_quarantine(forager, tool);
         }
         let before = self.change_forager(forager, |record| std::mem::take(&mut record.standing));
         if let Some(until) = before.and_then(|before| before.quarantined_until) {
@@ -94,8 +100,8 @@ impl Step<'_> {
     }
 
     /// Clears a tool's failure count and quarantine on a forager.
-    pub(super) fn forgive_tool(&mut self, forager: ForagerNo, tool: ToolNo) {
-        if self.state.forager(forager).is_none_or(|record| record.standing.is_well_with(tool)) {
+    pub(super) fn clear_tool_quarantine(&mut self, forager: ForagerNo, tool: ToolNo) {
+        if self.state.forager(forager).is_none_or(|record| record.standing.has_no_failures_with(tool)) {
             return;
         }
         let before = self.change_forager(forager, |record| record.standing.forget_tool(tool));

@@ -9,13 +9,13 @@ use crate::collections::of_map;
 
 /// The number of open attempts per graph and forager; zeros are omitted. The forager's record lists the attempts.
 #[derive(Debug, Default, PartialEq)]
-pub(crate) struct Holding {
+pub(crate) struct OpenAttempts {
     of: BTreeMap<(GraphNo, ForagerNo), usize>,
     by_class: BTreeMap<GraphNo, [u32; CostClass::ALL.len()]>,
     total: usize,
 }
 
-impl Holding {
+impl OpenAttempts {
     /// Counts `number` attempts as opened.
     pub(crate) fn open(&mut self, graph: GraphNo, class: usize, forager: ForagerNo, number: u32) {
         self.by_class.entry(graph).or_default()[class] += number;

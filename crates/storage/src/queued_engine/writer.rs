@@ -33,8 +33,9 @@ impl WriteLoop {
         }
     }
 
-    /// Writes the queued changes as one group, then removes some purged data. Waits for a change unless `has_other_work` is
-    /// set. Continues with whether purged data remains, or breaks if the queue is closed or the engine has failed.
+    /// Writes the queued changes as one group, then removes some purged data. Waits for a change unless
+    /// `has_other_work` is set. Continues with whether purged data remains, or breaks if the queue is closed or the
+    /// engine has failed.
     pub(super) fn step(&mut self, queue: &Queue, has_other_work: bool) -> ControlFlow<(), bool> {
         match queue.take(has_other_work) {
             Work::Nothing => {}

@@ -72,13 +72,13 @@ impl Writer {
     }
 
     /// Writes the changes in as many groups as they need, and returns the updates for the index of locations.
-    fn write_steps(
+    fn write_changes(
         &mut self,
         current: &mut Current,
         changes: &[Change],
         durable: u64,
     ) -> Result<Vec<LocationUpdate>, StorageError> {
-        let mut steps = Vec::new();
+        let mut updates = Vec::new();
         let mut group = Group::new(self.end, self.chain);
         if durable < self.end {
             // This is a new segment with only its header, so it starts with the log's metadata.
@@ -92,11 +92,11 @@ impl Writer {
                 group = Group::new(self.end, self.chain);
             }
             let location = group.add(&content);
-            steps.extend(LocationUpdate::of(&content, location));
+            updates.extend(LocationUpdate::of(&content, location));
             self.metadata.apply(&content);
         }
         self.write_group(current, group, durable)?;
-        Ok(steps)
+        Ok(updates)
     }
 }
 
@@ -108,7 +108,7 @@ impl GroupWriter for Writer {
             Some(current) => (current, false),
             None => (self.begin_segment()?, true),
         };
-        let steps = self.write_steps(&mut current, changes, durable)?;
+        let updates = self.write_changes(&mut current, changes, durable)?;
         self.syncs.time(self.end - durable, || {
             current.segment.file.sync()?;
             if is_new { self.disk.sync_folder(&self.folder) } else { Ok(()) }
@@ -117,7 +117,7 @@ impl GroupWriter for Writer {
         if is_new {
             locations.add_segment(Arc::clone(&current.segment));
         }
-        for update in &steps {
+        for update in &updates {
             locations.apply(update);
         }
         self.current = Some(current);

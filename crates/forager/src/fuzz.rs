@@ -5,7 +5,7 @@ use antfarm_model::{CostClass, EffectClass, Fence, GraphNo, Incarnation, NodeNo}
 use antfarm_protocol::{AttemptRef, FailureKind, ForagerMessage, JsonText, MAX_ATTEMPTS, Outcome, RejectReason};
 
 use crate::config::{ForagerConfig, QueenAddress};
-use crate::journal::{JournalState, Record, decode, encode};
+use crate::journal::{JournalState, Record, Registration, decode, encode};
 use crate::process::ProcessMark;
 use crate::report::Report;
 use crate::{binding_file, epoch_file};
@@ -29,7 +29,7 @@ fn records() -> Vec<Record> {
     let succeeded = Outcome::Succeeded { result: JsonText::new("[1, {}]").expect("it is JSON") };
     let failed = Outcome::Failed { kind: FailureKind::Exit, message: "exit code 1".into() };
     vec![
-        Record::Registered { incarnation: Incarnation(4), boot_id: "0000-aaaa".into() },
+        Record::Registered(Registration { incarnation: Incarnation(4), boot_id: "0000-aaaa".into() }),
         Record::Started { attempt: attempt(1), mark: 1 << 60, class: CostClass::Io, effects: EffectClass::Guarded },
         Record::Process { attempt: attempt(1), process: ProcessMark { id: 7, started_ticks: 9 } },
         Record::Ended(vec![Report::result(attempt(1), succeeded)]),
@@ -51,7 +51,7 @@ fn written(records: &[Record]) -> Vec<u8> {
 
 #[test]
 fn records_of_the_journal() {
-    let registered = |_| Record::Registered { incarnation: Incarnation(0), boot_id: "".into() };
+    let registered = |_| Record::Registered(Registration { incarnation: Incarnation(0), boot_id: "".into() });
     Target::new(FOLDER, "records_of_the_journal")
         .samples(records().iter().map(|record| written(std::slice::from_ref(record))))
         .sample(written(&records()))

@@ -1,7 +1,7 @@
 //! A bounded record of the attempts that this forager started, for the review after a restore.
 //!
-//! The journal forgets an attempt once a leader confirms its end, but a restore can lose that confirmation. This is a file of
-//! its own, so that older versions can still read the journal.
+//! The journal forgets an attempt once a leader confirms its end, but a restore can lose that confirmation. The
+//! history has its own file, so that older versions can still read the journal.
 
 #[cfg(test)]
 mod tests;

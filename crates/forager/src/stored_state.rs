@@ -40,7 +40,7 @@ mod tests {
     use antfarm_storage::{MemoryDisk, StorageError};
 
     use super::*;
-    use crate::journal::Record;
+    use crate::journal::{Record, Registration};
 
     #[test]
     fn missing_journal_or_epoch_file_is_detected() {
@@ -68,7 +68,9 @@ mod tests {
         disk.create_folders(data)?;
         let mut state = StoredState::open(disk, data).expect("it is empty");
         state.epoch.raise(Epoch(3))?;
-        state.journal.append_synced(&Record::Registered { incarnation: Incarnation(1), boot_id: "boot".into() })?;
+        state
+            .journal
+            .append_synced(&Record::Registered(Registration { incarnation: Incarnation(1), boot_id: "boot".into() }))?;
         state.journal.commit()
     }
 }

@@ -6,6 +6,7 @@ use antfarm_model::{CostClass, EffectClass, Fence, GraphNo, Incarnation, NodeNo}
 use antfarm_protocol::{AttemptRef, MAX_ATTEMPTS};
 use serde::{Deserialize, Serialize};
 
+use crate::journal::Registration;
 use crate::process::ProcessMark;
 use crate::report::Report;
 
@@ -20,7 +21,7 @@ pub(super) const MAX_REPORTS: usize = MAX_ATTEMPTS;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Record {
     /// A leader gave the process an incarnation, on this boot of the machine.
-    Registered { incarnation: Incarnation, boot_id: Arc<str> },
+    Registered(Registration),
     /// An attempt is about to start. Its processes carry `mark` in their environment, and the next forager process
     /// needs the other fields to resume it.
     Started { attempt: AttemptRef, mark: u64, class: CostClass, effects: EffectClass },
@@ -88,7 +89,7 @@ pub(crate) fn encode(record: &Record, batch: &mut Vec<u8>) {
             }
             return;
         }
-        Record::Registered { incarnation, boot_id } => {
+        Record::Registered(Registration { incarnation, boot_id }) => {
             RecordV1::Registered { incarnation: incarnation.0, boot_id: boot_id.clone() }
         }
         Record::Started { attempt, mark, class, effects } => RecordV1::Started {
@@ -117,7 +118,7 @@ pub(crate) fn decode(batch: &[u8]) -> Option<Vec<Record>> {
         rest = &rest[consumed..];
         let record = match frozen {
             RecordV1::Registered { incarnation, boot_id } => {
-                Record::Registered { incarnation: Incarnation(incarnation), boot_id }
+                Record::Registered(Registration { incarnation: Incarnation(incarnation), boot_id })
             }
             RecordV1::Started { attempt, mark, class, effects } => {
                 Record::Started { attempt: from_stored(attempt), mark, class: class.into(), effects: effects.into() }

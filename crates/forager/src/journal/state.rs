@@ -44,9 +44,7 @@ impl JournalState {
     /// Applies the next record. Returns `None` if it contradicts earlier ones.
     pub(crate) fn apply(&mut self, record: Record) -> Option<()> {
         match record {
-            Record::Registered { incarnation, boot_id } => {
-                self.registered = Some(Registration { incarnation, boot_id });
-            }
+            Record::Registered(registration) => self.registered = Some(registration),
             Record::Started { attempt, mark, class, effects } => {
                 self.open.insert(attempt, OpenAttempt { mark, class, effects, process: None });
             }

@@ -30,7 +30,7 @@ fn started(fence: u64, mark: u64) -> Record {
 
 fn all() -> Vec<Record> {
     vec![
-        Record::Registered { incarnation: Incarnation(5), boot_id: "boot".into() },
+        Record::Registered(Registration { incarnation: Incarnation(5), boot_id: "boot".into() }),
         started(1, 9),
         Record::Process { attempt: attempt(1), process: ProcessMark { id: 300, started_ticks: 70_000 } },
         started(2, 10),

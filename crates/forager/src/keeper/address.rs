@@ -13,32 +13,24 @@ use crate::keeper::KeeperError;
 /// The socket's name in the keeper's directory.
 const SOCKET: &str = "socket";
 
-/// Addresses the socket through a descriptor of its directory, because the full path may not fit in a socket address.
-pub(super) struct Address {
-    dir: File,
+/// Connects to the socket in `dir`.
+pub(super) async fn connect(dir: &Path) -> io::Result<UnixStream> {
+    let dir = File::open(dir)?;
+    UnixStream::connect(socket_path(&dir)).await
 }
 
-impl Address {
-    pub(super) fn in_dir(dir: &Path) -> io::Result<Self> {
-        Ok(Self { dir: File::open(dir)? })
+/// Binds the socket in `dir`, replacing one that a previous keeper left.
+pub(super) fn listen(dir: &Path) -> io::Result<UnixListener> {
+    let dir = File::open(dir)?;
+    match fs::remove_file(socket_path(&dir)) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+        Ok(()) | Err(_) => UnixListener::bind(socket_path(&dir)),
     }
+}
 
-    pub(super) async fn connect(&self) -> io::Result<UnixStream> {
-        UnixStream::connect(self.path()).await
-    }
-
-    /// Binds the socket, replacing one that a previous keeper left.
-    pub(super) fn listen(&self) -> io::Result<UnixListener> {
-        match fs::remove_file(self.path()) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-            Ok(()) | Err(_) => {}
-        }
-        UnixListener::bind(self.path())
-    }
-
-    fn path(&self) -> PathBuf {
-        format!("/proc/self/fd/{}/{SOCKET}", self.dir.as_raw_fd()).into()
-    }
+/// A path through the directory's descriptor, because the full path may not fit in a socket address.
+fn socket_path(dir: &File) -> PathBuf {
+    format!("/proc/self/fd/{}/{SOCKET}", dir.as_raw_fd()).into()
 }
 
 /// Creates the keeper's directory with mode 0700.

@@ -19,7 +19,7 @@ use crate::attempt::{
     StopCause, interpret_exit,
 };
 use crate::config::OnMasked;
-use crate::keeper::protocol::{KeeperEvent, KeeperRequest};
+use crate::keeper::protocol::{HeldAttempt, KeeperEvent, KeeperRequest};
 use crate::keeper::{Deadlines, KeeperKind};
 use crate::process::{Leftover, ProcessMark};
 
@@ -63,8 +63,7 @@ pub(crate) struct KeeperClient {
 /// Not `Debug`, because a start holds secrets.
 enum Command {
     Start(Box<(Start, StartOptions)>, Span),
-    Stop { attempt: AttemptRef, grace: Duration, cause: StopCause },
-    Forget(Vec<AttemptRef>),
+    Send(Box<KeeperRequest>),
     Log { attempt: AttemptRef, request: LogRequest },
     Shutdown(oneshot::Sender<()>),
 }
@@ -77,21 +76,16 @@ impl KeeperClient {
         let (lease, deadlines) = watch::channel(lease);
         let mut pings = interval(PING_INTERVAL);
         pings.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let held = found.iter().flat_map(|found| &found.inventory.held);
-        let programs = held.map(|held| {
-            let grace = found.as_ref().and_then(|found| found.inventory.graces.get(&held.attempt)).copied();
-            let rules = found.as_ref().and_then(|found| found.inventory.rules.get(&held.attempt)).cloned();
-            let program = Program {
-                mark: held.mark,
-                grace: grace.unwrap_or_default(),
-                guarded: held.guarded,
-                process: held.program,
-                rules: rules.unwrap_or_default(),
-            };
-            (held.attempt, program)
-        });
+        let mut programs = BTreeMap::new();
+        if let Some(Connection { inventory, .. }) = &found {
+            for &HeldAttempt { attempt, mark, guarded, program: process, .. } in &inventory.held {
+                let grace = inventory.graces.get(&attempt).copied().unwrap_or_default();
+                let rules = inventory.rules.get(&attempt).cloned().unwrap_or_default();
+                programs.insert(attempt, Program { mark, guarded, grace, process, rules });
+            }
+        }
         let client = Client {
-            programs: programs.collect(),
+            programs,
             connection: found,
             commands: receiver,
             lease: deadlines,
@@ -114,12 +108,13 @@ impl KeeperClient {
 
     /// Stops a program.
     pub(crate) fn stop(&self, attempt: AttemptRef, grace: Duration, cause: StopCause) {
-        self.submit(Command::Stop { attempt, grace, cause });
+        let grace_ms = u64::try_from(grace.as_millis()).unwrap_or(u64::MAX);
+        self.submit(Command::Send(Box::new(KeeperRequest::Stop { attempt, grace_ms, cause })));
     }
 
     /// Lets the keeper discard these attempts, whose outcomes are in the journal.
     pub(crate) fn forget(&self, attempts: Vec<AttemptRef>) {
-        self.submit(Command::Forget(attempts));
+        self.submit(Command::Send(Box::new(KeeperRequest::Forget { attempts })));
     }
 
     /// Requests a program's log. The reply arrives as an `AttemptEvent::LiveLog`.
@@ -189,12 +184,13 @@ impl Client {
         loop {
             match self.next().await {
                 Input::Command(None) => return,
-                Input::Command(Some(command)) => {
-                    if let Some(done) = self.execute(command).await {
-                        self.shut_down().await;
-                        let _ = done.send(()); // the caller may have timed out
-                        return;
-                    }
+                Input::Command(Some(Command::Start(start, grace))) => self.start(*start, grace).await,
+                Input::Command(Some(Command::Send(request))) => self.send(&request),
+                Input::Command(Some(Command::Log { attempt, request })) => self.read_log(attempt, request).await,
+                Input::Command(Some(Command::Shutdown(done))) => {
+                    self.shut_down().await;
+                    let _ = done.send(()); // the caller may have timed out
+                    return;
                 }
                 Input::Event(Some(event)) => self.handle_event(event).await,
                 Input::Event(None) => self.handle_loss().await,
@@ -227,31 +223,17 @@ impl Client {
         }
     }
 
-    /// Executes a request. For a shutdown request, returns the sender that signals its completion.
-    async fn execute(&mut self, command: Command) -> Option<oneshot::Sender<()>> {
-        match command {
-            Command::Start(start, grace) => self.start(*start, grace).await,
-            Command::Stop { attempt, grace, cause } => {
-                let grace_ms = u64::try_from(grace.as_millis()).unwrap_or(u64::MAX);
-                self.send(&KeeperRequest::Stop { attempt, grace_ms, cause });
-            }
-            Command::Forget(attempts) => self.send(&KeeperRequest::Forget { attempts }),
-            Command::Log { attempt, request } => {
-                if self.connection.is_none() || self.log_reads.len() >= MAX_LOG_READS {
-                    self.emit(attempt, AttemptEvent::LiveLog { request, slice: None }).await;
-                } else {
-                    let number = self.next_log_read;
-                    self.next_log_read += 1;
-                    self.log_reads.insert(number, (attempt, request));
-                    self.send(&match request.offset {
-                        Some(offset) => KeeperRequest::ReadLog { request: number, attempt, offset },
-                        None => KeeperRequest::Log { request: number, attempt },
-                    });
-                }
-            }
-            Command::Shutdown(done) => return Some(done),
+    async fn read_log(&mut self, attempt: AttemptRef, request: LogRequest) {
+        if self.connection.is_none() || self.log_reads.len() >= MAX_LOG_READS {
+            return self.emit(attempt, AttemptEvent::LiveLog { request, slice: None }).await;
         }
-        None
+        let number = self.next_log_read;
+        self.next_log_read += 1;
+        self.log_reads.insert(number, (attempt, request));
+        self.send(&match request.offset {
+            Some(offset) => KeeperRequest::ReadLog { request: number, attempt, offset },
+            None => KeeperRequest::Log { request: number, attempt },
+        });
     }
 
     async fn start(&mut self, (start, options): (Start, StartOptions), grace: Span) {
@@ -387,8 +369,7 @@ impl Client {
             self.emit(attempt, AttemptEvent::LiveLog { request, slice: None }).await;
         }
         for attempt in programs.into_keys() {
-            let (exit, stopped) = (Exit::Unknown, Some(StopCause::Interrupted));
-            let ended = ExitReport::without_output(exit, stopped);
+            let ended = ExitReport::without_output(Exit::Unknown, Some(StopCause::Interrupted));
             self.ended(attempt, &ended, &ExitRules::default()).await;
         }
     }

@@ -15,8 +15,8 @@ use crate::process::ProcessMark;
 /// Environment variables, which need not be UTF-8. A `CString` is decoded in one piece, not byte by byte.
 pub(crate) type Environment = Vec<(CString, CString)>;
 
-/// The variable in [`KeeperRequest::Attach`] by which a forager offers a protocol level. A 0.1.0 keeper accepts it there, but
-/// would close the connection on an unknown message.
+/// The variable in [`KeeperRequest::Attach`] by which a forager offers a protocol level. A 0.1.0 keeper accepts it
+/// there, but would close the connection on an unknown message.
 pub(super) const LEVEL_VARIABLE: &CStr = c"ANTFARM_KEEPER_LEVEL";
 
 /// From a forager to its keeper.

@@ -21,9 +21,9 @@ use antfarm_protocol::{AttemptRef, MAX_ATTEMPTS};
 use antfarm_storage::{DataFolderLock, StorageError, SystemDisk};
 use futures_util::future::BoxFuture;
 use rustix::process::{getpid, set_child_subreaper, setsid};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::mpsc;
 
-use crate::attempt::{ExitReport, ExitRules, Log, Start, StartOptions, StopCause};
+use crate::attempt::{ExitReport, ExitRules, Start, StartOptions, StopCause};
 use crate::keeper::channel::Channel;
 use crate::keeper::command::SentryMark;
 use crate::keeper::protocol::{Environment, KeeperEvent, KeeperRequest, LEVEL_VARIABLE};
@@ -31,7 +31,7 @@ use crate::keeper::simulated::ProgramSimulator;
 use crate::keeper::{Deadlines, KEEPER_DIR, KeeperError, Suspension, WORK_DIR, reusable_sentry_mark};
 use crate::keeper_level::KeeperLevel;
 use crate::process::{PinnedProcess, ProcessMark, open_files};
-use attempt::{Attempt, StopSchedule};
+use attempt::Attempt;
 use exit_batch::ExitBatch;
 use idle_sentries::IdleSentries;
 use listener::Listener;
@@ -92,7 +92,7 @@ async fn run(env: Env, data: PathBuf, exit_with: Option<ProcessMark>) -> Result<
     }
 }
 
-/// Runs a keeper whose programs `simulator` simulates, until it is idle or shut down. Connections arrive on `connections`.
+/// Runs a keeper with simulated programs until it is idle or shut down.
 pub(super) async fn run_simulated_keeper(
     env: Env,
     simulator: Arc<dyn ProgramSimulator>,
@@ -300,8 +300,7 @@ impl Server {
         if self.attempts.contains_key(&attempt) {
             return;
         }
-        let (entry, deadlines) = Attempt::new(&start, options.rules.clone(), grace, self.lease, self.env.monotonic());
-        let log = entry.log.clone();
+        let entry = Attempt::new(&start, options.rules.clone(), grace, self.lease, self.env.monotonic());
         self.attempts.insert(attempt, entry);
         if self.attempts.len() > MAX_ATTEMPTS {
             let reason = "the keeper holds too many attempts".to_owned();
@@ -311,37 +310,27 @@ impl Server {
             let reason = "the lease expired before the program started".to_owned();
             return self.report(attempt, Report::Ended(ExitReport::not_started(reason, Some(StopCause::Interrupted))));
         }
-        self.run(start, options, grace, log, deadlines);
+        self.run(start, options, &self.attempts[&attempt]);
     }
 
-    fn run(
-        &self,
-        start: Start,
-        options: StartOptions,
-        grace: Span,
-        log: watch::Sender<Log>,
-        deadlines: watch::Receiver<StopSchedule>,
-    ) {
-        let (env, reports) = (self.env.clone(), self.reports.clone());
+    fn run(&self, start: Start, options: StartOptions, entry: &Attempt) {
+        let (env, reports, deadlines) = (self.env.clone(), self.reports.clone(), entry.watch_deadlines());
         match &self.backend {
             Backend::Programs { work_dirs, mark } => {
-                let work_dirs = work_dirs.clone();
-                let (environment, sentries) = (Arc::clone(&self.environment), self.sentries.clone());
                 let mark = match start.guarded {
                     false => SentryMark::Unguarded(*mark),
-                    true if grace == Span(0) && self.level.shares_guarded_sentries() => SentryMark::Lease(*mark),
+                    true if entry.grace == Span(0) && self.level.shares_guarded_sentries() => SentryMark::Lease(*mark),
                     true => SentryMark::Attempt(start.mark),
                 };
-                let idle_sentries = self.idle_sentries.clone();
                 let context = Context {
                     env,
-                    work_dirs,
-                    environment,
-                    sentries,
-                    idle_sentries,
+                    work_dirs: work_dirs.clone(),
+                    environment: Arc::clone(&self.environment),
+                    sentries: self.sentries.clone(),
+                    idle_sentries: self.idle_sentries.clone(),
                     mark,
                     reports,
-                    log,
+                    log: entry.log.clone(),
                     deadlines,
                     options,
                 };

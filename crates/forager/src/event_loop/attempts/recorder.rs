@@ -25,12 +25,9 @@ impl Recorder {
     }
 
     /// A registration is durable before any work of its incarnation starts.
-    pub(crate) fn registered(
-        &mut self,
-        Registration { incarnation, boot_id }: Registration,
-    ) -> Result<(), StorageError> {
-        self.history.registered(incarnation);
-        self.journal.append_synced(&Record::Registered { incarnation, boot_id })
+    pub(crate) fn registered(&mut self, registration: Registration) -> Result<(), StorageError> {
+        self.history.registered(registration.incarnation);
+        self.journal.append_synced(&Record::Registered(registration))
     }
 
     /// Synced for guarded and irrevocable attempts, which must not run twice unnoticed even after a power cut.
@@ -64,8 +61,7 @@ impl Recorder {
     pub(super) fn commit(&mut self, identity: &Identity, table: &AttemptTable) -> Result<(), StorageError> {
         if self.journal.wants_compaction() {
             self.journal.commit()?;
-            let record = |Registration { incarnation, boot_id }| Record::Registered { incarnation, boot_id };
-            self.journal.compact(identity.registration().map(record).into_iter().chain(table.records()))?;
+            self.journal.compact(identity.registration().map(Record::Registered).into_iter().chain(table.records()))?;
         }
         self.journal.commit()?;
         self.history.commit()

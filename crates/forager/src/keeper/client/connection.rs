@@ -16,7 +16,7 @@ use tokio::process::Child;
 
 use super::Context;
 use crate::attempt::ExitRules;
-use crate::keeper::address::{Address, create_private_dir};
+use crate::keeper::address::{self, create_private_dir};
 use crate::keeper::channel::Channel;
 use crate::keeper::protocol::{Environment, HeldAttempt, KeeperEvent, KeeperRequest, LEVEL_VARIABLE};
 use crate::keeper::{Deadlines, KEEPER_DIR, KeeperCommand, KeeperError, KeeperKind, SimulatedKeeper};
@@ -200,12 +200,7 @@ fn open_log(log: &Path, dir: &Path) -> Result<File, KeeperError> {
 
 /// Connects to the socket. `None` proves that no keeper is running, because the socket closes only when it exits.
 async fn connect(dir: &Path) -> Result<Option<UnixStream>, KeeperError> {
-    let address = Address::in_dir(dir);
-    let connected = match address {
-        Ok(address) => address.connect().await,
-        Err(error) => Err(error),
-    };
-    match connected {
+    match address::connect(dir).await {
         Ok(stream) => Ok(Some(stream)),
         Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused) => Ok(None),
         Err(source) => Err(KeeperError::Folder { folder: dir.to_owned(), source }),

@@ -57,32 +57,24 @@ impl StopSchedule {
 }
 
 impl Attempt {
-    /// Creates the record of a new attempt, and a receiver for its deadlines.
-    pub(super) fn new(
-        start: &Start,
-        rules: ExitRules,
-        grace: Span,
-        lease: Deadlines,
-        received_at: Duration,
-    ) -> (Self, watch::Receiver<StopSchedule>) {
+    pub(super) fn new(start: &Start, rules: ExitRules, grace: Span, lease: Deadlines, received_at: Duration) -> Self {
         let lease = if start.guarded { lease.extended(grace.to_std()) } else { Deadlines::NEVER };
-        let (schedule, deadlines) = watch::channel(StopSchedule { lease, stop: Deadlines::NEVER, cause: None });
-        let (mark, guarded) = (start.mark, start.guarded);
-        (
-            Self {
-                mark,
-                guarded,
-                grace,
-                rules,
-                received_at,
-                program: None,
-                log: watch::Sender::default(),
-                checkpoint: Checkpoint::new(received_at),
-                ended: None,
-                schedule,
-            },
-            deadlines,
-        )
+        Self {
+            mark: start.mark,
+            guarded: start.guarded,
+            grace,
+            rules,
+            received_at,
+            program: None,
+            log: watch::Sender::default(),
+            checkpoint: Checkpoint::new(received_at),
+            ended: None,
+            schedule: watch::Sender::new(StopSchedule { lease, stop: Deadlines::NEVER, cause: None }),
+        }
+    }
+
+    pub(super) fn watch_deadlines(&self) -> watch::Receiver<StopSchedule> {
+        self.schedule.subscribe()
     }
 
     pub(super) fn is_running(&self) -> bool {

@@ -9,7 +9,7 @@ use tokio::net::UnixStream;
 use tokio::sync::mpsc;
 
 use crate::keeper::KeeperError;
-use crate::keeper::address::{Address, create_private_dir};
+use crate::keeper::address::{self, create_private_dir};
 use crate::keeper::channel::Channel;
 use crate::keeper::protocol::{Environment, KeeperRequest};
 
@@ -26,7 +26,7 @@ impl Listener {
     /// Starts listening. The caller must hold the directory's lock.
     pub(super) fn open(env: &Env, dir: &Path) -> Result<Self, KeeperError> {
         create_private_dir(dir)?;
-        let listener = Address::in_dir(dir).and_then(|address| address.listen());
+        let listener = address::listen(dir);
         let listener = listener.map_err(|source| KeeperError::Folder { folder: dir.to_owned(), source })?;
         let (sender, connections) = mpsc::channel(1);
         let task_env = env.clone();

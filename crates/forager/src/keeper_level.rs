@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use antfarm_model::FeatureLevel;
+use antfarm_model::ProtocolLevel;
 use serde::{Deserialize, Serialize};
 
 use crate::config::OnMasked;
@@ -59,8 +59,8 @@ impl KeeperLevel {
     }
 
     /// The highest level that a forager with this keeper may offer the queens.
-    pub(crate) fn protocol_level(self) -> FeatureLevel {
-        if self.is_outdated() { FeatureLevel(self.0) } else { FeatureLevel::LATEST }
+    pub(crate) fn protocol_level(self) -> ProtocolLevel {
+        if self.is_outdated() { ProtocolLevel(self.0) } else { ProtocolLevel::LATEST }
     }
 }
 

@@ -29,6 +29,7 @@ pub use bounds::{
     MAX_NAMES, transfer_time,
 };
 pub use codec::{Codec, Message};
+#[expect(deprecated, reason = "a released name")]
 pub use compat::negotiate_level;
 pub use error::{Bounded, DecodeError, EncodeError};
 pub use extension::{

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use antfarm_env::{Env, Net};
-use antfarm_model::{FeatureLevel, TokenSecret};
+use antfarm_model::{ProtocolLevel, TokenSecret};
 use antfarm_planted::{Bug, planted};
 use antfarm_protocol::{Extension, Goodbye};
 use tokio::sync::{Notify, mpsc, oneshot};
@@ -53,7 +53,7 @@ pub(crate) struct Context {
     /// Notified to make tasks that are backing off retry at once.
     pub(crate) retry_now: Notify,
     /// The highest protocol level to offer.
-    pub(crate) level: FeatureLevel,
+    pub(crate) level: ProtocolLevel,
     /// The first message of every session, if the forager has labels.
     pub(crate) labels: Option<Extension>,
     /// The last message of every session, once the forager has stopped cleanly.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use antfarm_model::FeatureLevel;
+use antfarm_model::ProtocolLevel;
 use antfarm_protocol::{Codec, DecodeError, EncodeError, Extension, ForagerMessage, Frame, MAX_MESSAGES};
 use futures_util::stream::{SplitSink, SplitStream};
 use futures_util::{SinkExt, StreamExt};
@@ -53,7 +53,7 @@ pub(super) enum CloseReason {
 #[derive(Clone, Copy)]
 pub(super) struct Pump<'a> {
     pub(super) session: SessionNo,
-    pub(super) level: FeatureLevel,
+    pub(super) level: ProtocolLevel,
     pub(super) watchdog: &'a Watchdog,
     pub(super) context: &'a Context,
 }
@@ -87,7 +87,7 @@ async fn receive(stream: &mut SplitStream<Socket>, pump: Pump<'_>) -> CloseReaso
             Ok(Some(Ok(frame))) => frame,
         };
         if let Message::Text(text) = &frame
-            && let Some(extension) = Extension::decode(text.as_bytes(), level)
+            && let Some(extension) = Extension::decode_at(text.as_bytes(), level)
         {
             let taken = if let Extension::ArgsPart(part) = &extension {
                 arguments.add(part).map_err(CloseReason::from)
@@ -131,7 +131,7 @@ async fn send(
     Pump { level, watchdog, context, .. }: Pump<'_>,
 ) -> CloseReason {
     let (mut queued, mut messages) = (Vec::new(), Vec::new());
-    if let Some(labels) = context.labels.as_ref().filter(|labels| labels.level() <= level)
+    if let Some(labels) = context.labels.as_ref().filter(|labels| labels.since() <= level)
         && let Err(error) = sink.send(Message::text(labels.encode())).await
     {
         return error.into();
@@ -144,7 +144,7 @@ async fn send(
                 _ => encode(&mut queued, &mut messages, level, context.frame_bytes),
             },
             Some(extension) = extensions.recv() => {
-                if extension.level() > level {
+                if extension.since() > level {
                     continue;
                 }
                 Ok(vec![Frame::Text(extension.encode())])
@@ -170,7 +170,7 @@ async fn send(
         }
         watchdog.end_write();
     }
-    let goodbye = context.goodbye.get().cloned().map(Extension::Goodbye).filter(|goodbye| goodbye.level() <= level);
+    let goodbye = context.goodbye.get().cloned().map(Extension::Goodbye).filter(|goodbye| goodbye.since() <= level);
     if let Some(goodbye) = goodbye
         && sink.send(Message::text(goodbye.encode())).await.is_ok()
     {
@@ -184,12 +184,12 @@ async fn send(
 fn encode(
     queued: &mut Vec<Queued>,
     messages: &mut Vec<ForagerMessage>,
-    level: FeatureLevel,
+    level: ProtocolLevel,
     frame_bytes: usize,
 ) -> Result<Vec<Frame>, EncodeError> {
     let (mut frames, mut encoded) = (Vec::new(), messages.len());
     for next in queued.drain(..) {
-        if let Some(extension) = next.as_extension().filter(|extension| extension.level() <= level) {
+        if let Some(extension) = next.as_extension().filter(|extension| extension.since() <= level) {
             frames.extend(Codec::Binary.encode_small(&messages[encoded..], frame_bytes)?);
             frames.push(Frame::Text(extension.encode()));
             encoded = messages.len() + 1;

@@ -3,8 +3,8 @@
 use std::io;
 
 use antfarm_env::{Env, Identity, Net, Stream};
-use antfarm_model::{FeatureLevel, Name};
-use antfarm_protocol::{Codec, headers, negotiate_level};
+use antfarm_model::{Name, ProtocolLevel};
+use antfarm_protocol::{Codec, headers};
 use antfarm_tls::{LoadError, Tls, Trust};
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 use tokio_tungstenite::tungstenite::http::HeaderValue;
@@ -47,7 +47,7 @@ pub(super) enum ConnectError {
 pub(super) struct Connection {
     pub(super) socket: Socket,
     pub(super) cluster: ClusterIdentity,
-    pub(super) level: FeatureLevel,
+    pub(super) level: ProtocolLevel,
     pub(super) watchdog: Watchdog,
 }
 
@@ -85,8 +85,7 @@ pub(super) async fn connect(address: &QueenAddress, context: &Context) -> Result
         .write_buffer_size(0)
         .max_write_buffer_size(frame_bytes + WRITE_BUFFER_BYTES);
     let (socket, response) = client_async_with_config(request, stream, Some(config)).await.map_err(websocket)?;
-    let level =
-        negotiate_level(context.level, response.headers().get(headers::LEVEL).and_then(|level| level.to_str().ok()));
+    let level = context.level.negotiate(response.headers().get(headers::LEVEL).and_then(|level| level.to_str().ok()));
     Ok(Connection { socket, cluster: ClusterIdentity::from_headers(response.headers()), level, watchdog })
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use antfarm_model::{Epoch, FeatureLevel};
+use antfarm_model::{Epoch, FeatureLevel, ProtocolLevel};
 use antfarm_protocol::{Accept, Extension, Heartbeat, Hello, JsonText, Load, Outcome, QueenMessage, TaskResult};
 use serde_json::json;
 
@@ -37,7 +37,7 @@ async fn one_transfer_serves_an_array_and_does_not_hold_up_heartbeats() {
     let explained = cluster.client().explain("g", "all[0]").await.expect("it exists");
     assert_eq!(explained.foragers[0].obstacle, "outdated");
 
-    let mut forager = Forager::connect_at_level(&cluster, 1, FeatureLevel::V2).await;
+    let mut forager = Forager::connect_at_level(&cluster, 1, ProtocolLevel::V2).await;
     forager.say(Hello { slots: 3, epoch_seen: old.beat().await.0.epoch.expect("it leads"), ..hello("new") }).await;
     let (mut received, mut announced, mut assigned) = (String::new(), 0, 0);
     let (mut sent, mut acknowledged) = (0, 0);

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use antfarm_env::{Net, Stream};
-use antfarm_model::{Epoch, FeatureLevel, Incarnation, Name};
+use antfarm_model::{Epoch, Incarnation, Name, ProtocolLevel};
 use antfarm_protocol::{
     Codec, Extension, ForagerMessage, Frame, Heartbeat, HeartbeatAck, Hello, Load, QueenMessage, Refused, Welcome,
 };
@@ -64,11 +64,11 @@ impl Forager {
 
     /// Opens a session with a queen.
     pub(crate) async fn connect_to(cluster: &Cluster, queen: usize) -> Self {
-        Self::connect_at_level(cluster, queen, FeatureLevel::V1).await
+        Self::connect_at_level(cluster, queen, ProtocolLevel::V1).await
     }
 
     /// Opens a session at this protocol level. Above level 1, read with [`frame`](Self::frame).
-    pub(crate) async fn connect_at_level(cluster: &Cluster, queen: usize, level: FeatureLevel) -> Self {
+    pub(crate) async fn connect_at_level(cluster: &Cluster, queen: usize, level: ProtocolLevel) -> Self {
         let address = http(queen);
         let stream = Net::new(cluster.network.clone()).connect(&address).await.expect("a queen listens");
         let mut request = format!("ws://{address}/v1/forager").into_client_request().expect("it is valid");
@@ -121,7 +121,7 @@ impl Forager {
                     return (None, Codec::Binary.decode(&bytes, FRAME_BYTES).expect("a frame"));
                 }
                 Some(Ok(Message::Text(text))) => {
-                    return (Extension::decode(text.as_bytes(), FeatureLevel::LATEST), Vec::new());
+                    return (Extension::decode_at(text.as_bytes(), ProtocolLevel::LATEST), Vec::new());
                 }
                 Some(Ok(Message::Ping(_))) => {}
                 other => panic!("no frame, but {other:?}"),

@@ -1,6 +1,6 @@
 //! A masked result is accepted at every feature level, and recorded as such from level 3.
 
-use antfarm_model::FeatureLevel;
+use antfarm_model::{FeatureLevel, ProtocolLevel};
 use antfarm_protocol::{Extension, Hello, JsonText, MaskedResult, QueenMessage};
 
 use crate::cluster::{Cluster, read, tick};
@@ -17,7 +17,7 @@ async fn a_cluster_below_level_3_counts_a_masked_result_but_does_not_record_the_
         let client = cluster.client_of(&[1, 2]);
         client.graph("g").await.expect("two queens are a quorum");
         let leader = cluster.leader().await;
-        let mut forager = Forager::connect_at_level(&cluster, leader, FeatureLevel::V3).await;
+        let mut forager = Forager::connect_at_level(&cluster, leader, ProtocolLevel::V3).await;
         forager.say(Hello { slots: 7, ..hello("f") }).await;
         let mut attempts = Vec::new();
         while attempts.len() < 7 {

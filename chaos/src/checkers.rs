@@ -86,7 +86,7 @@ impl Violation {
         Self { property, what }
     }
 
-    /// The property, by its number and name.
+    /// The number and name of the violated property.
     pub(crate) fn property(&self) -> &'static str {
         self.property
     }
@@ -156,7 +156,7 @@ const CHECKERS: &[Checker] = &[
     l12_maintenance::check,
 ];
 
-/// The properties that also hold for the attempts that a restore has lost.
+/// The checkers that run over all clusters together, including the attempts that a restore has lost.
 const ACROSS_CLUSTERS: &[Checker] = &[
     s02_epoch_order::check,
     FENCING,
@@ -172,7 +172,7 @@ const ACROSS_CLUSTERS: &[Checker] = &[
 const FENCING: Checker = |evidence| both(evidence, s04_fencing::check, facts::fencing);
 const SINGLE_START: Checker = |evidence| both(evidence, s05_single_start::check, facts::runs);
 
-/// Uses only the ledger, because a forager records no end for the attempts on a machine that loses power.
+/// Checks S6 on the ledger only, because a forager records no end for the attempts on a machine that loses power.
 const NO_OVERLAP: Checker = |evidence| facts::in_names(evidence, s06_no_overlap::check(&facts::runs(evidence)));
 
 /// Runs `check` on the facts from the ledger, and then on those observed inside foragers.
@@ -209,8 +209,8 @@ pub(crate) fn check_evidence(evidence: &Evidence) -> Vec<Violation> {
     in_each.chain(check(ACROSS_CLUSTERS, &clusters.together)).collect()
 }
 
-/// Cross-checks the two linearizability checkers. Returns how much both covered in the last cluster, or describes
-/// their disagreement, which means that the harness is broken.
+/// Cross-checks the two linearizability checkers. Returns how many graphs each covered in the last cluster, or
+/// describes their disagreement, which means that the harness is broken.
 pub(crate) fn compare_linearizability(evidence: &Evidence) -> Result<Agreement, String> {
     match Clusters::of(evidence) {
         Some(clusters) => clusters.each.iter().try_fold(Agreement::default(), |_, one| s12_linearizable::compare(one)),

@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn disabling_the_journal_violates_s5() {
+    fn disabling_the_forager_journal_violates_s5() {
         is_found(Rules { journal: false, ..Rules::default() }, "S5");
     }
 
@@ -140,7 +140,7 @@ mod tests {
 
         #[test]
         #[ignore = "long: few seeds reach the violation"]
-        fn dispatching_to_a_forager_whose_loss_is_proposed_violates_s6() {
+        fn dispatching_to_a_forager_that_is_being_declared_lost_violates_s6() {
             is_found(Rules { withholding: false, ..Rules::default() }, "S6");
         }
     }

@@ -31,7 +31,8 @@ pub(super) fn note(disks: &mut Disks, what: &What) {
     }
 }
 
-/// A claim, with its queen and that queen's disk. `None` for other records, or if the queen has no disk records.
+/// Returns the queen, the claim and the queen's disk for a `Claim` record. `None` for other records, or if the queen
+/// has no disk records.
 pub(super) fn claim<'a>(disks: &'a Disks, what: &'a What) -> Option<(u16, &'a Claim, &'a Disk)> {
     let What::Claim { queen, claim, .. } = what else { return None };
     Some((*queen, claim, disks.get(queen)?))
@@ -51,8 +52,8 @@ pub(super) fn all_configurations(evidence: &Evidence) -> Configurations {
     first.into_iter().chain(seen.flatten()).collect()
 }
 
-/// Whether a quorum of any configuration holds an entry. A leader uses a configuration as soon as it appends it, which
-/// is before it is recorded, so the one in effect is not known.
+/// Whether a quorum of any configuration holds an entry. The configuration in effect is unknown, because a leader uses
+/// a new one as soon as it appends it, before the history records it.
 pub(super) fn is_on_a_quorum(disks: &Disks, voters: &Configurations, entry: EntryId) -> bool {
     let holds = |voter: &&u16| disks.get(voter).is_some_and(|disk| disk.holds(entry));
     voters.is_empty() || voters.iter().any(|set| set.iter().filter(holds).count() > set.len() / 2)
@@ -99,7 +100,7 @@ impl Disk {
         self.snapshot.max(self.purged)
     }
 
-    /// Whether it holds an entry, in the log or in its snapshot.
+    /// Whether the disk holds an entry, in its log or its snapshot.
     pub(super) fn holds(&self, entry: EntryId) -> bool {
         entry.index <= self.compacted() || self.log.get(&entry.index) == Some(&entry.term)
     }
@@ -110,7 +111,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn replay_applies_appends_truncations_and_purges() {
+    fn replaying_disk_records_applies_appends_truncations_and_purges() {
         let mut disk = Disk::default();
         let kept = |term, first, last| DiskStep::Kept { entries: vec![Span { term, first, last }] };
         for step in [kept(1, 1, 9), DiskStep::Truncated { after: 6 }, kept(2, 7, 8), DiskStep::Purged { upto: 3 }] {

@@ -1,4 +1,4 @@
-//! Facts: the starts and ends of attempts in a form that all tiers share, and their extraction from `Evidence`.
+//! Extracts facts from `Evidence`: the starts and ends of attempts, in a form that real and simulated runs share.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -138,8 +138,8 @@ pub(super) fn inside(evidence: &Evidence) -> Vec<Fact> {
     facts.collect()
 }
 
-/// The attempts that an operator declared ended by allowing a new one, as graph, node, index and fence. That is a
-/// decision to retry, or any decision that is followed by a confirmed retry of the graph.
+/// The attempts that an operator declared ended by allowing a new attempt, as graph, node, index and fence. The
+/// operator does so by a decision to retry, or by any decision followed by a confirmed retry of the graph.
 fn declared_ended(evidence: &Evidence) -> BTreeSet<(&str, &str, u32, u64)> {
     let vouching = evidence.decisions().filter(|one| {
         let is_confirmed = |workflow: &WorkflowHistory| {
@@ -150,8 +150,8 @@ fn declared_ended(evidence: &Evidence) -> BTreeSet<(&str, &str, u32, u64)> {
     vouching.map(|one| (one.graph, one.node, one.index, one.fence)).collect()
 }
 
-/// Starts and ends in ledger order. An attempt ends at its last line or, if an operator declared it ended, at the
-/// latest when the next one starts.
+/// The starts and ends of attempts, in ledger order. An attempt ends at its last line or, if an operator declared it
+/// ended, at the latest when the instance's next attempt starts.
 pub(super) fn runs(evidence: &Evidence) -> Vec<Fact> {
     let mut names = Names::of(evidence);
     let declared_ended = declared_ended(evidence);
@@ -175,7 +175,8 @@ pub(super) fn runs(evidence: &Evidence) -> Vec<Fact> {
     facts.collect()
 }
 
-/// One fact per start whose fence the event log covers. It is committed if the entry at that index assigned it.
+/// One `Dispatched` fact per ledger start whose fence the event log covers. The dispatch counts as committed if the log
+/// entry at the fence's index assigned that attempt.
 pub(super) fn dispatches(evidence: &Evidence) -> Vec<Fact> {
     let assigned: BTreeSet<_> = evidence
         .log
@@ -193,7 +194,7 @@ pub(super) fn dispatches(evidence: &Evidence) -> Vec<Fact> {
     facts.collect()
 }
 
-/// Starts with their epochs. Each also implies that its forager has seen the epoch `START_SLACK_MS` later.
+/// The facts for S4: each ledger start with its epoch, and an `EpochSeen` for its forager `START_SLACK_MS` later.
 pub(super) fn fencing(evidence: &Evidence) -> Vec<Fact> {
     let mut names = Names::of(evidence);
     let mut facts = Vec::new();

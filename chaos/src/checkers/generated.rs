@@ -30,7 +30,7 @@ const BEGAN_MS: u64 = 1_000_000;
 /// An incarnation of forager-2 that is declared lost during the history, long after its lease has expired.
 const LOST_INCARNATION: u64 = 7;
 
-/// Records and ledger in a form that mutants can change.
+/// The records and ledger of a history, in a form that mutation tests can change.
 #[derive(Debug, Clone, Default)]
 pub(super) struct History {
     pub(super) records: Vec<Record>,
@@ -62,10 +62,10 @@ struct World {
     leader: u16,
     /// Terms and events of all entries, from index 1 on; all are committed.
     log: Vec<(u64, Vec<Event>)>,
-    /// Each queen's last durable index. `applied` has its last applied one.
+    /// Each queen's last durable log index.
     kept: [u64; QUEENS as usize],
     applied: [u64; QUEENS as usize],
-    /// The index that each of the two readers has reached.
+    /// The log index that each of the two event stream readers has reached.
     read: [u64; 2],
     faults: u64,
     work: Work,

@@ -4,13 +4,13 @@ use super::Violation;
 use super::l1_leader::reached;
 use crate::history::{Evidence, Goal};
 
-/// The limit for all steps of `sim/slow.rs` together.
+/// The time limit for all steps of `sim/slow.rs` together.
 const STEPS_WITHIN_MS: u64 = 180_000;
 
-/// From the failure to an acknowledged write. It allows for two split votes.
+/// The time limit from the leader's failure to an acknowledged write. It allows for two split votes.
 const FAILOVER_WITHIN_MS: u64 = 15_000;
 
-/// Allows for a restart and up to two snapshots of about 1.3 MB.
+/// The time limit for a returning queen to catch up. It allows for a restart and two snapshots of about 1.3 MB.
 const CATCH_UP_WITHIN_MS: u64 = 30_000;
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
@@ -25,7 +25,7 @@ mod tests {
     use crate::history::{Goal, What};
 
     #[test]
-    fn a_missed_or_late_goal_is_found() {
+    fn a_missed_or_late_goal_on_slow_links_violates_l10() {
         for (goal, after_ms) in
             [(Goal::SlowStable, None), (Goal::SlowFailover, Some(15_001)), (Goal::SlowCatchUp, None)]
         {

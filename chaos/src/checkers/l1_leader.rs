@@ -34,7 +34,7 @@ mod tests {
     use crate::history::{Goal, What};
 
     #[test]
-    fn a_cluster_without_a_leader_is_found() {
+    fn no_leader_after_healing_violates_l1() {
         finds(
             "L1",
             &with(|sample| {

@@ -26,7 +26,7 @@ mod tests {
     }
 
     #[test]
-    fn a_late_submission_violates_l2() {
+    fn a_submission_acknowledged_too_late_violates_l2() {
         finds("L2 a fresh submission", &late(Goal::FreshSubmission, super::SUBMIT_WITHIN_MS + 1));
     }
 

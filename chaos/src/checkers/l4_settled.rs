@@ -4,8 +4,8 @@ use super::Violation;
 use super::l1_leader::reached;
 use crate::history::{Evidence, Goal};
 
-/// The limit from the end of the last graph. It allows for a cancelled attempt to close (a lease of 3 s plus the drift
-/// allowance), a lost forager to register again, and a lagging queen to catch up.
+/// The time limit for settling, from the end of the last graph. It allows for a cancelled attempt to close (a lease of
+/// 3 s plus the drift allowance), a lost forager to register again, and a lagging queen to catch up.
 const WITHIN_MS: u64 = 15_000;
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
@@ -18,7 +18,7 @@ mod tests {
     use crate::history::{Goal, What};
 
     #[test]
-    fn a_cluster_that_does_not_settle_is_found() {
+    fn a_cluster_that_never_settles_after_its_last_graph_violates_l4() {
         finds(
             "L4",
             &with(|sample| {

@@ -1,4 +1,4 @@
-//! L5: soon after healing, every queen reaches the highest index applied before it, and needs few snapshots to do so.
+//! L5: soon after all faults end, every queen reaches the highest index applied until then, using few snapshots.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,8 +7,8 @@ use crate::history::{Evidence, Phase, What};
 
 const PROPERTY: &str = "L5 catch-up";
 
-/// The limit from the end of all faults. It allows for an election, and for syncing a snapshot or a few thousand
-/// entries under load.
+/// The time limit for catching up, from the end of all faults. It allows for an election, and for syncing a snapshot or
+/// a few thousand entries under load.
 const WITHIN_MS: u64 = 10_000;
 
 /// The maximum number of snapshots that one queen process may install after healing.

@@ -20,7 +20,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
                 DiskStep::Failed { .. } => {
                     broken.entry((*queen, *life)).or_insert(record.at_us);
                 }
-                // A repeated record restarts the timer, because the queen itself was paused meanwhile.
+                // A repeated `Stalled` record restarts the timer, because the queen itself was paused meanwhile.
                 DiskStep::Stalled => drop(broken.insert((*queen, *life), record.at_us)),
                 DiskStep::Resumed => drop(broken.remove(&(*queen, *life))),
                 DiskStep::Found { .. }
@@ -45,7 +45,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     reached(evidence, Goal::ServesAgain, l1_leader::WITHIN_MS + HANGS_FOR_MS, PROPERTY)
 }
 
-/// The queen and life, if the record shows a queen that acts as leader or reports that it leads.
+/// The queen's id and start count (`life`), if the record shows that it acts as leader or reports that it leads.
 fn leader(what: &What) -> Option<(u16, u32)> {
     if let What::Status(QueenStatus { queen, life, leads: true, .. }) = what {
         Some((*queen, *life))
@@ -62,7 +62,7 @@ mod tests {
     use crate::history::{DiskStep, Goal, QueenStatus, What};
 
     #[test]
-    fn a_leader_that_stays_despite_a_stalled_disk_violates_l6() {
+    fn keeping_leadership_with_a_stalled_disk_violates_l6() {
         finds(
             "L6",
             &with(|sample| {
@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn no_service_after_a_disk_failure_violates_l6() {
+    fn a_cluster_that_stays_unavailable_after_a_disk_failure_violates_l6() {
         finds(
             "L6",
             &with(|sample| {

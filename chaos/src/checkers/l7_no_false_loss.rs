@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use super::Violation;
 use crate::history::{Evidence, What};
 
-/// A forager is healthy again this long after the last fault that named it. This covers its lease, clock drift,
-/// an election, and committing and reading the loss. An election within this time restarts it, because each leader
-/// measures silence anew. Also, if a power loss interrupted a registration, the name is free only after a leader has
-/// declared that incarnation lost.
+/// A forager counts as healthy again this long after the last fault that named it. The window covers its lease, clock
+/// drift, an election, and committing and reading the loss.
+///
+/// An election restarts the window, because each leader restarts the heartbeat timeout. Also, if a power loss
+/// interrupted a registration, the name is free only after a leader has declared that incarnation lost.
 const RECOVERS_WITHIN_US: u64 = 10_000_000;
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
@@ -85,12 +86,12 @@ mod tests {
     }
 
     #[test]
-    fn a_healthy_forager_that_registers_again_is_found() {
+    fn a_healthy_forager_that_registers_again_violates_l7() {
         finds("L7", &with(|sample| sample.everyone_reads(25, &registered("forager-1"))));
     }
 
     #[test]
-    fn a_new_leader_extends_a_foragers_recovery_window() {
+    fn an_election_extends_the_time_in_which_a_killed_forager_may_be_declared_lost() {
         let recovers = |sample: &mut Sample, leads: bool| {
             let on = "Kill(Forager) forager-1".to_owned();
             sample.add("nemesis-1", What::FaultOn { fault: 1, kind: FaultKind::Kill, on, confirmed_by: None });

@@ -39,7 +39,7 @@ mod tests {
     }
 
     #[test]
-    fn a_queue_beyond_its_limit_is_found() {
+    fn a_queue_longer_than_its_limit_violates_l8() {
         let queue = What::Queue { process: "queen-1".into(), queue: "peer 2".into(), length: 9, limit: 8 };
         finds("L8", &with(|sample| sample.add("poll-1", queue)));
     }

@@ -11,8 +11,8 @@ const TERMS_PER_FAULT: u64 = 1;
 /// A flapping link counts as this many faults, because it breaks and heals every second or two.
 const FLAPS: u64 = 5;
 
-/// Message loss counts as one more fault per this interval. A retransmitted vote arrives after its election has timed
-/// out, and the next election may lose messages too.
+/// Message loss counts as one more fault for each interval of this length. A retransmitted vote arrives after its
+/// election has timed out, and the next election may lose messages too.
 const LOSS_US: u64 = 500_000;
 
 /// The leaderless terms allowed for the first election, which needs no fault.
@@ -54,7 +54,7 @@ mod tests {
     use crate::history::{QueenStatus, What};
 
     #[test]
-    fn terms_that_rise_without_a_leader_are_found() {
+    fn terms_that_rise_without_a_fault_or_a_leader_violate_l9() {
         finds(
             "L9",
             &with(|sample| {

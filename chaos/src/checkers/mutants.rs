@@ -118,7 +118,7 @@ proptest! {
 }
 
 #[test]
-fn every_property_has_a_mutant() {
+fn properties_s1_to_s29_and_l1_to_l9_each_have_a_mutant() {
     let all = all();
     for property in (1..=29).map(|number| format!("S{number}")).chain((1..=9).map(|number| format!("L{number}"))) {
         assert!(all.iter().any(|mutant| mutant.property == property), "no mutant violates {property}");

@@ -12,7 +12,7 @@ pub(super) struct Run<'a> {
     pub(super) from: Option<&'a str>,
     pub(super) previous: Option<&'a RunEnd>,
     pub(super) end: &'a RunEnd,
-    /// The lines of this run and earlier ones, in the order of the ledger.
+    /// The ledger lines of this run and earlier runs, in ledger order.
     pub(super) lines: Vec<&'a Line>,
 }
 
@@ -43,7 +43,7 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// Whether an attempt was assigned in this run.
+    /// Whether the attempt with this fence was assigned in this run.
     pub(super) fn has(&self, fence: u64) -> bool {
         self.previous.is_none_or(|previous| previous.index < fence)
     }
@@ -54,7 +54,8 @@ impl<'a> Run<'a> {
         starts.filter(move |line| line.node == node)
     }
 
-    /// The instance index and arguments of each of a node's starts in this run, and of its results, which may be older.
+    /// The instance index and arguments of each start of a node in this run, and of each of the node's results, which
+    /// may come from an earlier run.
     pub(super) fn arguments(&self, node: &str) -> impl Iterator<Item = (u32, &Value)> {
         let started = self.starts(node).filter_map(|line| Some((line.index, &line.invocation.as_ref()?.args)));
         let kept = self.end.instances_of(node).filter_map(|instance| {

@@ -1,4 +1,4 @@
-//! S1: each epoch has at most one leader, and a restarted queen counts as a different one.
+//! S1: each epoch has at most one leader. A restarted queen counts as a different leader.
 
 use std::collections::BTreeMap;
 
@@ -36,7 +36,7 @@ mod tests {
     use crate::history::{QueenStatus, What};
 
     #[test]
-    fn a_second_leader_of_an_epoch_is_found() {
+    fn two_leaders_in_one_epoch_violate_s1() {
         finds(
             "S1",
             &with(|sample| {
@@ -46,7 +46,7 @@ mod tests {
     }
 
     #[test]
-    fn a_queen_that_dispatches_in_the_epoch_of_another_is_found() {
+    fn dispatching_in_another_leaders_epoch_violates_s1() {
         let dispatched = crate::history::Claim::Dispatched { epoch: 2, fence: 10 };
         finds("S1", &with(|sample| sample.add("queen-2", claim(2, dispatched))));
     }

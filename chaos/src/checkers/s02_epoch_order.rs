@@ -57,7 +57,7 @@ mod tests {
     use crate::history::{QueenStatus, What};
 
     #[test]
-    fn a_queen_whose_epoch_falls_is_found() {
+    fn a_queen_whose_epoch_decreases_violates_s2() {
         finds(
             "S2",
             &with(|sample| {
@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn terms_that_fall_along_the_log_are_found() {
+    fn terms_that_decrease_along_the_log_violate_s2() {
         finds(
             "S2",
             &with(|sample| {
@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn a_forager_that_forgets_an_epoch_is_found() {
+    fn a_forager_whose_epoch_decreases_after_a_restart_violates_s2() {
         finds(
             "S2",
             &with(|sample| {

@@ -16,7 +16,7 @@ pub(super) fn check_claims(evidence: &Evidence) -> Result<(), Violation> {
         disks::note(&mut disks, &record.what);
         let Some((queen, Claim::Dispatched { epoch, fence }, _)) = disks::claim(&disks, &record.what) else { continue };
         let index = fence & ((1 << INDEX_BITS) - 1);
-        // Accept any term. Term 0 covers an entry that is left only in snapshots.
+        // A fence has no term, so try each term stored at its index. Term 0 covers an entry that is only in snapshots.
         let terms: BTreeSet<u64> = disks.values().filter_map(|disk| disk.log.get(&index).copied()).chain([0]).collect();
         if !terms.into_iter().any(|term| disks::is_on_a_quorum(&disks, &voters, EntryId { index, term })) {
             let what =
@@ -46,7 +46,7 @@ mod tests {
     use crate::checkers::sample::{claim, finds, with};
 
     #[test]
-    fn an_early_dispatch_is_found() {
+    fn dispatching_an_uncommitted_assignment_violates_s3() {
         let sent = |committed| Fact::Dispatched { epoch: antfarm_model::Epoch(1), attempt: attempt(0, 1), committed };
         assert!(check(&[sent(true)]).is_ok());
         assert!(check(&[sent(true), sent(false)]).is_err());

@@ -34,14 +34,14 @@ mod tests {
     use crate::history::{AttemptStep, Line, Mark};
 
     #[test]
-    fn a_start_in_a_lower_epoch_is_found() {
+    fn starting_an_attempt_of_an_older_epoch_violates_s4() {
         let seen = |epoch| Fact::EpochSeen { forager: ForagerNo(0), epoch: Epoch(epoch) };
         assert!(check(&[seen(1), started(0, 1, 0)]).is_ok());
         assert!(check(&[seen(2), seen(1), started(0, 1, 0)]).is_err());
     }
 
     #[test]
-    fn a_logged_start_in_a_lower_epoch_violates_s4() {
+    fn a_forager_that_logs_a_start_in_an_older_epoch_violates_s4() {
         finds(
             "S4",
             &with(|sample| {
@@ -51,7 +51,7 @@ mod tests {
     }
 
     #[test]
-    fn a_ledger_start_long_after_a_higher_epoch_violates_s4() {
+    fn a_ledger_start_in_an_old_epoch_long_after_a_newer_epoch_violates_s4() {
         finds(
             "S4",
             &with(|sample| {

@@ -35,7 +35,7 @@ mod tests {
     use crate::history::{Call, DecidedVerdict, Line, Mark, What};
 
     #[test]
-    fn an_overlap_is_found() {
+    fn overlapping_attempts_of_one_instance_violate_s6() {
         let ended = |fence, at| Fact::Ended { attempt: attempt(0, fence), at };
         assert!(check(&[started(0, 1, 0), ended(1, 5), started(0, 2, 6)]).is_ok());
         assert!(check(&[started(0, 1, 0), started(0, 2, 4), ended(1, 5)]).is_err());
@@ -54,7 +54,7 @@ mod tests {
     }
 
     #[test]
-    fn an_overlap_is_allowed_after_a_decision_to_retry() {
+    fn attempts_may_overlap_after_an_operator_decides_to_retry() {
         let evidence = with(|sample| {
             let (start, end) = (sample.line("pay", Mark::Start), sample.line("pay", Mark::End));
             let fence = sample.ledger[start].fence;

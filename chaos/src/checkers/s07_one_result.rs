@@ -58,7 +58,7 @@ mod tests {
     use crate::checkers::sample::{change, finds, with};
 
     #[test]
-    fn a_second_result_is_found() {
+    fn a_second_result_for_one_instance_violates_s7() {
         finds(
             "S7",
             &with(|sample| {

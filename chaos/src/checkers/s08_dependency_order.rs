@@ -23,7 +23,7 @@ fn through_all_ancestors(evidence: &Evidence) -> Result<(), Violation> {
     let starts = starts.map(|line| (line.fence, true, line.instance()));
     let changes = evidence.log.changes().filter(|change| matches!(change.state, "assigned" | "succeeded"));
     let changes = changes.map(|it| (it.index, it.state == "assigned", (it.graph, it.node, it.instance)));
-    // In the order of the log. Within an entry, a success precedes an assignment.
+    // Sort in log order. Within an entry, a success precedes an assignment.
     let steps: BTreeSet<_> = starts.chain(changes).collect();
     let (mut first_assigned, mut last_active, mut succeeded) = (BTreeMap::new(), BTreeMap::new(), BTreeSet::new());
     for (index, is_assignment, (graph, node, instance)) in steps {
@@ -136,7 +136,7 @@ mod tests {
     use crate::checkers::sample::{finds, with};
 
     #[test]
-    fn a_start_before_a_dependency_ended_is_found() {
+    fn starting_before_a_dependency_has_ended_violates_s8() {
         finds(
             "S8",
             &with(|sample| {
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn an_assignment_before_a_dependency_succeeded_is_found() {
+    fn assigning_before_a_dependency_has_succeeded_violates_s8() {
         finds(
             "S8",
             &with(|sample| {

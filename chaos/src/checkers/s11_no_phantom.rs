@@ -42,7 +42,7 @@ mod tests {
     use crate::history::What;
 
     #[test]
-    fn a_graph_that_nobody_submitted_is_found() {
+    fn a_graph_that_nobody_submitted_violates_s11() {
         finds(
             "S11",
             &with(|sample| {

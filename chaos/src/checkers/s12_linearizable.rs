@@ -62,7 +62,7 @@ pub(super) fn compare(evidence: &Evidence) -> Result<Agreement, String> {
 pub(crate) struct Agreement {
     /// The graphs that `black_box` searched.
     pub(crate) graphs: usize,
-    /// Those that `witness` could check completely too.
+    /// How many of the searched graphs `witness` could also check completely.
     pub(crate) witnessed: usize,
 }
 
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stale_read_that_goes_back_in_its_session_is_found() {
+    fn non_monotonic_stale_reads_in_one_session_violate_s12() {
         finds("S12", &read(true, 2, "running"));
     }
 
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stale_read_that_contradicts_its_index_violates_s12() {
+    fn a_stale_read_that_contradicts_the_log_at_its_index_violates_s12() {
         finds(
             "S12",
             &with(|sample| {
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn both_checks_cover_all_graphs_of_a_valid_history() {
+    fn both_linearizability_checks_cover_all_graphs_of_a_valid_history() {
         let agreement = compare(&with(|_| {})).expect("they agree");
         assert_eq!((agreement.graphs, agreement.witnessed), (3, 3));
     }

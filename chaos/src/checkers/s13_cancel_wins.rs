@@ -7,7 +7,8 @@ use crate::history::{Call, Evidence, Mark};
 
 const PROPERTY: &str = "S13 cancel wins";
 
-/// A fence is the log index of its assignment, and the index in a cancel's response is not below that of the cancel.
+/// Compares each assignment's log index (its fence) with the index in the cancel's response, which is never below the
+/// index of the cancellation itself.
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let mut cancelled: BTreeMap<(&str, usize), u64> = BTreeMap::new();
     for success in evidence.succeeded() {
@@ -38,7 +39,7 @@ mod tests {
     use crate::checkers::sample::{change, finds, with};
 
     #[test]
-    fn an_assignment_after_the_cancellation_is_found() {
+    fn an_assignment_after_an_acknowledged_cancellation_violates_s13() {
         finds(
             "S13",
             &with(|sample| {

@@ -10,7 +10,7 @@ use crate::history::Evidence;
 
 const PROPERTY: &str = "S14 Raft safety";
 
-/// Runs each part in turn. A part passes if the history lacks the internal records that it needs.
+/// Checks each Raft property in turn. A check passes if the history lacks the internal records that it needs.
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     votes::one_in_a_term(evidence)?;
     positions::in_order(evidence)?;

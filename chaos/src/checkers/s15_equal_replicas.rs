@@ -41,7 +41,7 @@ mod tests {
     use crate::history::What;
 
     #[test]
-    fn another_digest_at_the_same_index_is_found() {
+    fn different_state_digests_at_one_index_violate_s15() {
         finds(
             "S15",
             &with(|sample| {

@@ -45,7 +45,7 @@ mod tests {
     }
 
     #[test]
-    fn an_entry_that_is_acknowledged_before_it_is_durable_is_found() {
+    fn acknowledging_an_entry_before_it_is_durable_violates_s16() {
         finds("S16", &with(|sample| sample.add("queen-2", claim(2, Claim::Matched { term: 2, upto: 31 }))));
     }
 }

@@ -8,7 +8,7 @@ use crate::history::{DiskStep, Evidence, Goal, What};
 
 const PROPERTY: &str = "S17 fail-stop";
 
-/// From a failed write to the exit of a real process, on a loaded machine.
+/// The time limit from a failed write to the exit of a real process, on a loaded machine.
 const EXITS_WITHIN_MS: u64 = 10_000;
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
@@ -40,7 +40,7 @@ mod tests {
     use crate::history::{Claim, DiskStep, Goal, What};
 
     #[test]
-    fn a_process_that_does_not_exit_after_a_failed_write_is_found() {
+    fn not_exiting_after_a_failed_write_violates_s17() {
         let missed = What::Reached { goal: Goal::FailStop, after_ms: None, last_look: String::new() };
         finds("S17", &with(|sample| sample.add("fault-1", missed)));
     }

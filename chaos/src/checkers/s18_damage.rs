@@ -9,7 +9,7 @@ use crate::history::{Ballot, DiskStep, Evidence, Goal, Span, What};
 
 const PROPERTY: &str = "S18 damage is detected";
 
-/// From the start of a real process on damaged data to its exit, on a loaded machine.
+/// The time limit from the start of a real process on damaged data to its exit, on a loaded machine.
 const REFUSES_WITHIN_MS: u64 = 15_000;
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
@@ -68,7 +68,7 @@ mod tests {
     use crate::history::{Ballot, DiskStep, Goal, Span, What};
 
     #[test]
-    fn a_process_that_runs_on_damaged_data_is_found() {
+    fn running_on_damaged_data_violates_s18() {
         let missed = What::Reached { goal: Goal::DamageRefused, after_ms: None, last_look: String::new() };
         finds("S18", &with(|sample| sample.add("fault-1", missed)));
     }

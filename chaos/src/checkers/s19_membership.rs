@@ -81,12 +81,12 @@ mod tests {
     }
 
     #[test]
-    fn two_configurations_at_an_index_are_found() {
+    fn different_voter_sets_at_one_index_violate_s19() {
         finds("S19", &with(|sample| sample.add("queen-2", members(1, &[1, 2]))));
     }
 
     #[test]
-    fn a_change_of_two_members_at_once_is_found() {
+    fn changing_several_voters_in_one_step_violates_s19() {
         finds("S19", &with(|sample| sample.add("queen-2", members(30, &[1, 4]))));
     }
 

@@ -41,7 +41,7 @@ mod tests {
     }
 
     #[test]
-    fn a_forager_that_nobody_started_is_found() {
+    fn a_forager_that_the_harness_never_started_violates_s20() {
         finds(
             "S20",
             &with(|sample| {

@@ -14,7 +14,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     foragers_keep_what_is_not_confirmed(evidence)
 }
 
-/// Checks that a forager forgets an attempt only after the leader confirmed its result. Needs `Attempt` records.
+/// Checks that a forager discards an attempt only after the leader confirmed its result. Needs `Attempt` records.
 fn foragers_keep_what_is_not_confirmed(evidence: &Evidence) -> Result<(), Violation> {
     let mut kept = BTreeSet::new();
     for record in &evidence.records {
@@ -40,7 +40,7 @@ fn results_are_there_at_the_end(evidence: &Evidence) -> Result<(), Violation> {
         let (results, name) = if let Some((workflow, step)) =
             evidence.workflows.get(graph).zip(evidence.step(graph, node))
         {
-            // Without a fence, it may be a node with an empty list, which S30 checks.
+            // A success without a fence may be a `for_each` node with an empty list, which S30 checks.
             let end = workflow.ends().nth(workflow.run_at(change.index)).filter(|_| change.fence.is_some());
             let name = if step.for_each.is_some() { format!("{node}[{}]", change.instance) } else { node.to_owned() };
             (end.map(|end| &end.results), Some(name))
@@ -65,7 +65,8 @@ fn results_are_there_at_the_end(evidence: &Evidence) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Whether a result matches this tool and the accepted attempt. An operator's decision may give a payment a null one.
+/// Whether a result matches this tool and the accepted attempt. An operator's decision may give an irrevocable tool a
+/// null result.
 fn is_its_own(tool: &Tool, result: &Value, fence: Option<u64>) -> bool {
     match tool {
         Tool::Echo { word } => result == word,
@@ -97,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn forgetting_an_unconfirmed_result_violates_s21() {
+    fn discarding_an_unconfirmed_result_violates_s21() {
         finds(
             "S21",
             &with(|sample| {

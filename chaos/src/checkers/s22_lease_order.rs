@@ -60,14 +60,16 @@ fn programs_are_dead_when_a_loss_is_read(evidence: &Evidence) -> Result<(), Viol
     Ok(())
 }
 
-/// A program with a grace may run that much longer after the loss, and continues if its forager registers again.
+/// Whether the program must have been dead when it wrote `line`. A program with a disconnect grace may run that much
+/// longer after the loss, and continues if its forager registers again.
 fn must_be_dead(evidence: &Evidence, line: &Line, lost_at_ms: u64, lost_index: u64) -> bool {
     let tool = evidence.tool(&line.graph, &line.node);
     if tool != Some(&Tool::Graced) {
         return matches!(tool, Some(Tool::Work | Tool::Labour | Tool::Capped | Tool::Paced));
     }
     let mut grants = evidence.records.iter().filter(|record| matches!(record.what, What::Granted { .. })).peekable();
-    // Only simulations record grants, and by forager number: any later incarnation may be this forager's.
+    // Only simulations record lease grants. They name foragers by number, so any later incarnation may be this
+    // forager's.
     line.at > lost_at_ms + GRACE_MS + CLOCK_SLACK_MS
         && grants.peek().is_some()
         && !grants.any(|record| {
@@ -96,7 +98,7 @@ mod tests {
     use crate::history::{FaultKind, Mark, What};
 
     #[test]
-    fn a_lease_that_outlives_the_loss_is_found() {
+    fn a_lease_still_valid_after_its_forager_is_lost_violates_s22() {
         finds(
             "S22",
             &with(|sample| {
@@ -109,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn a_guarded_program_that_outlives_the_loss_is_found() {
+    fn a_guarded_program_still_running_after_its_forager_is_lost_violates_s22() {
         finds(
             "S22",
             &with(|sample| {

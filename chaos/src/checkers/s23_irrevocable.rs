@@ -1,4 +1,4 @@
-//! S23: an irrevocable instance starts once, and again only for each decision to retry, exit with 75 or confirmed retry.
+//! S23: an irrevocable instance restarts only after a decision to retry, exit status 75 or a confirmed graph retry.
 
 use std::collections::BTreeMap;
 

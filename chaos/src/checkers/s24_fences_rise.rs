@@ -41,7 +41,7 @@ mod tests {
     use crate::checkers::sample::{change, finds, with};
 
     #[test]
-    fn a_start_with_a_lower_fence_is_found() {
+    fn a_later_start_with_a_lower_fence_violates_s24() {
         finds(
             "S24",
             &with(|sample| {

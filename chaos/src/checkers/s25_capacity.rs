@@ -1,4 +1,4 @@
-//! S25: a forager never has more open attempts than slots plus prefetch, of all classes and of each.
+//! S25: a forager's open attempts never exceed its slots plus prefetch, in total or in any cost class.
 
 use antfarm_protocol::Prefetch;
 
@@ -7,7 +7,7 @@ use crate::history::{Evidence, What};
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let model_slots = evidence.plan().map_or(u32::MAX, |plan| plan.model_slots);
-    // Attempts stay open when a forager lowers its own prefetch, so only the largest one bounds them.
+    // Attempts stay open when a forager lowers its automatic prefetch, so only the maximum prefetch bounds them.
     let automatic = if evidence.plan().is_some_and(|plan| plan.auto_prefetch) { Prefetch::MAX_DEPTH } else { 0 };
     for record in &evidence.records {
         let What::Foragers { index, foragers } = &record.what else { continue };

@@ -108,7 +108,7 @@ fn nothing_starts_early(evidence: &Evidence) -> Result<(), Violation> {
     Ok(())
 }
 
-/// A relative deadline counts from a time between the first request for the run and the run's first start.
+/// Checks relative deadlines. Each counts from a time between the first request for the run and the run's first start.
 fn relative_deadlines_hold(evidence: &Evidence) -> Result<(), Violation> {
     // The clock is read twice, perhaps by different leaders.
     let error_ms = 2 * (evidence.clock_error_ms() + MEASURING_ERROR_MS);
@@ -144,7 +144,7 @@ mod tests {
     use crate::history::Mark;
 
     #[test]
-    fn a_node_that_expires_early_is_found() {
+    fn expiring_before_the_deadline_violates_s26() {
         finds("S26", &with(|sample| sample.everyone_reads(40, &change("g2", "write", "expired", None))));
     }
 
@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn a_start_after_the_deadline_is_found() {
+    fn starting_after_the_deadline_violates_s26() {
         finds(
             "S26",
             &with(|sample| {

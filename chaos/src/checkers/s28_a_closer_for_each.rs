@@ -74,7 +74,7 @@ mod tests {
     use crate::history::{AttemptName, OpenAttempt, What};
 
     #[test]
-    fn an_attempt_that_nothing_will_close_is_found() {
+    fn an_open_attempt_that_nothing_will_close_violates_s28() {
         finds(
             "S28",
             &with(|sample| {

@@ -40,12 +40,12 @@ mod tests {
     use crate::checkers::sample::{finds, with};
 
     #[test]
-    fn a_false_report_of_a_regression_is_found() {
+    fn falsely_reporting_that_a_queen_lost_entries_violates_s29() {
         finds("S29", &with(|sample| sample.add("logs", What::Regressed { queen: 2 })));
     }
 
     #[test]
-    fn a_missed_goal_is_found() {
+    fn a_missed_identity_or_time_goal_violates_s29() {
         for goal in GOALS {
             finds(
                 "S29",

@@ -27,7 +27,8 @@ fn check_items(run: &Run<'_>, step: &Step) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A node gets the current result of its input, or null if it is conditional and there is none.
+/// Checks that a node gets the current result of its input node, or null if it is conditional and that result is
+/// missing.
 fn check_input(run: &Run<'_>, step: &Step) -> anyhow::Result<()> {
     let Some(input) = step.input.as_ref().and_then(|input| run.spec.step(input)) else { return Ok(()) };
     let result = result(run, input);

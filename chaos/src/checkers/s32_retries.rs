@@ -22,8 +22,8 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     })
 }
 
-/// Checks that a retry of run `n` leads to run `n + 1`, and that a resent one is not new. An operator stops resending
-/// when it retries the next run.
+/// Checks that a retry of run `n` leads to run `n + 1`, and that a resent request is not reported as new. An operator
+/// stops resending when it retries the next run.
 fn check_requests(evidence: &Evidence) -> anyhow::Result<()> {
     let mut acknowledged = BTreeSet::new();
     for record in &evidence.records {
@@ -36,8 +36,9 @@ fn check_requests(evidence: &Evidence) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A key belongs to one node, and within a run to one instance. Between runs it follows the item if the graph was submitted
-/// at level 3. A graph that may be older can keep the index instead, but then in all its runs.
+/// Checks that an idempotency key belongs to one node, and within a run to one instance. Between runs, the key follows
+/// the `for_each` item if the graph was submitted at feature level 3. A graph that may be older can keep its keys by
+/// index instead, but then in all its runs.
 fn check_keys(evidence: &Evidence) -> anyhow::Result<()> {
     let mut owners = BTreeMap::new();
     for (line, key) in keyed(evidence.ledger.iter()) {
@@ -88,7 +89,7 @@ fn one_to_one<'a, T: Ord + Clone + Debug>(pairs: impl Iterator<Item = (T, &'a st
     Ok(())
 }
 
-/// Unless a retry was requested, nothing runs after a run's end, and its results survive.
+/// Checks that nothing runs after a workflow's last run ends, and that the run's results survive.
 fn check_last_runs(evidence: &Evidence) -> anyhow::Result<()> {
     let finals = evidence.finals();
     for (id, workflow) in &evidence.workflows {

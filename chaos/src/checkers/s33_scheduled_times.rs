@@ -1,4 +1,4 @@
-//! S33: each time of a schedule has at most one graph, and exactly one unless it is recorded as skipped by a policy.
+//! S33: each scheduled time has at most one graph, and exactly one unless it is recorded as skipped by a policy.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,7 +20,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
 }
 
 fn check_none_doubled(evidence: &Evidence, schedule: &ScheduleHistory<'_>, end: &ScheduleEnd) -> anyhow::Result<()> {
-    // A second graph for one time would be refused for its id.
+    // A second graph for one scheduled time would be refused as a duplicate id.
     ensure!(end.refused == 0, "{} runs were refused", end.refused);
     let count = schedule.graphs.len();
     ensure!(count as u64 == end.started, "{} runs were started, but there are {count} graphs", end.started);
@@ -44,7 +44,7 @@ fn check_none_doubled(evidence: &Evidence, schedule: &ScheduleHistory<'_>, end: 
 
 fn check_none_missed(schedule: &ScheduleHistory<'_>, end: &ScheduleEnd) -> anyhow::Result<()> {
     let every = schedule.every_ms;
-    // Inclusive ranges of times that have an outcome.
+    // Inclusive ranges of the scheduled times that have a graph or were skipped.
     let mut ranges: BTreeMap<u64, u64> =
         schedule.graphs.iter().filter_map(|graph| schedule.time_of(&graph.id)).map(|time| (time, time)).collect();
     for skip in &end.skips {

@@ -21,7 +21,8 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Checks that each graph starts after the previous one finished, unless that was retried. Gaps in the log do no harm.
+/// Checks that each graph starts after the previous graph finished, unless the previous graph was retried. Gaps in the
+/// event log cause no false violation.
 fn check_submissions(evidence: &Evidence, schedule: &ScheduleHistory<'_>) -> anyhow::Result<()> {
     let beginnings = evidence.log.beginnings();
     let is_retried = |id| evidence.ops.iter().any(|op| matches!(&op.call, Call::Retry { graph, .. } if graph == id));

@@ -43,8 +43,8 @@ fn at_most<'a>(most: usize, limit: &str, lines: impl Iterator<Item = &'a Line> +
     Ok(())
 }
 
-/// The check for the core simulation. In its runs with limits, all attempts that may not overlap use one limited tool.
-/// That tool is irrevocable in some runs, so its programs outlive their forager's lease.
+/// Checks S35 for the core simulation. In its runs with limits, all attempts that must not overlap use one limited
+/// tool. That tool is irrevocable in some runs, so its programs outlive their forager's lease.
 pub(crate) fn check_facts(facts: &[Fact], max_parallel: &BTreeMap<GraphNo, u32>) -> Result<(), Violation> {
     let mut running = BTreeSet::new();
     for fact in facts {

@@ -43,7 +43,7 @@ impl<'a> Causes<'a> {
         Self { items: items.collect(), completed, decided }
     }
 
-    /// The fences of an instance's causes.
+    /// The fences of an instance's attempts that completed, or that an operator declared succeeded.
     fn fences(&self, graph: &'a str, node: &'a str, index: u32) -> impl Iterator<Item = u64> {
         let range = (graph, node, index, 0)..=(graph, node, index, u64::MAX);
         self.completed.range(range.clone()).chain(self.decided.range(range)).map(|(.., fence)| *fence)
@@ -124,18 +124,18 @@ mod tests {
     }
 
     #[test]
-    fn a_success_without_an_effect_is_found() {
+    fn a_success_without_a_completed_program_violates_s39() {
         finds("S39", &with(interrupt_payment));
     }
 
     #[test]
-    fn a_decision_to_succeed_replaces_the_effect() {
+    fn a_success_decided_by_an_operator_needs_no_completed_program() {
         let violations = check_evidence(&with(|sample| decide(sample, DecidedVerdict::Succeed, unknown)));
         assert!(violations.is_empty(), "{violations:?}");
     }
 
     #[test]
-    fn a_refused_decision_or_another_verdict_does_not_replace_the_effect() {
+    fn a_success_backed_only_by_a_refused_or_failing_decision_violates_s39() {
         let refused = |op| What::Fail { op, status: 409, index: 0, problem: "conflict".into() };
         finds("S39", &with(|sample| decide(sample, DecidedVerdict::Succeed, refused)));
         finds("S39", &with(|sample| decide(sample, DecidedVerdict::Fail, unknown)));

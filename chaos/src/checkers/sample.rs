@@ -31,7 +31,7 @@ pub(super) struct Sample {
     pub(super) ledger: Vec<Line>,
     /// What each reader of events saw.
     pub(super) readers: [BTreeMap<u64, Vec<Event>>; 2],
-    /// The records that follow the readers' records, each with its time in milliseconds and its author.
+    /// The records that come after those of the event readers, each with its time in milliseconds and its author.
     late: Vec<(u64, String, What)>,
     clock_ms: u64,
     /// The index up to which the readers have read.

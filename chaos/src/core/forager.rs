@@ -38,7 +38,7 @@ pub(super) struct Forager {
     pub(super) rules: Rules,
     /// The index of the forager's name. Two processes compete for each name.
     pub(super) name: usize,
-    /// The random process id that it chose at startup.
+    /// The random process id that the forager chose at startup.
     pub(super) process: u64,
     /// The previous process's incarnation, inherited through the journal.
     pub(super) former: Option<Incarnation>,
@@ -57,7 +57,7 @@ pub(super) struct Forager {
 }
 
 impl Forager {
-    /// Whether it is cut off from the leader of a term.
+    /// Whether the forager is cut off from the leader of `term`.
     pub(super) fn is_cut_from(&self, term: u64, now: u64) -> bool {
         now < self.cut_until && self.cut_from.is_none_or(|from| from == term)
     }

@@ -11,7 +11,8 @@ pub(super) fn plain_graph(number: u64, tool: &str) -> Vec<u8> {
     GraphSource::encode(&graph)
 }
 
-/// Every result is a list. Model foragers never fail, so the deadline triggers the alert.
+/// A graph with `for_each` and conditional nodes. Model foragers never fail, so only a missed deadline triggers its
+/// `when: failure` node.
 pub(super) fn workflow(number: u64, tool: &str) -> Vec<u8> {
     let policy = if number.is_multiple_of(2) { "fail_graph" } else { "skip_successors" };
     let text = format!(

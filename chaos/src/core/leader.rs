@@ -10,10 +10,10 @@ pub(super) struct Leader {
     pub(super) term: u64,
     pub(super) replica: usize,
     pub(super) in_flight: InFlight,
-    /// Log indices of its own entries that it has not seen applied.
+    /// The log indexes of the entries that this leader appended and has not seen applied.
     pub(super) under_way: Vec<u64>,
     pub(super) liveness: Liveness,
-    /// When it last sent a message that a quorum acknowledged. This stops advancing once it is deposed.
+    /// When this leader last sent a message that a quorum acknowledged. It stops advancing once the leader is deposed.
     pub(super) quorum_asked_at: u64,
 }
 

@@ -1,4 +1,4 @@
-//! The limits, labels and policies of the core simulation's runs that have them.
+//! Limits, labels and scheduling policies, for the core simulation runs that use them.
 
 use antfarm_model::{
     CostClass, EffectClass, Labels, Limits, Manifest, Name, Order, Placement, Rate, Span, ToolLimits, document,
@@ -8,7 +8,7 @@ use antfarm_scheduler::{Command, GraphSource, Policy, Settings, Tool};
 use crate::random::Random;
 use crate::work::limits::MAX_CONCURRENT;
 
-/// Limits the tool `write`, which must not overlap.
+/// The command that limits the concurrency of the tool `write`, whose attempts must not overlap.
 pub(super) fn cap(effects: EffectClass) -> Command {
     let max_concurrent = u32::try_from(MAX_CONCURRENT).ok();
     put_tool("write", effects, ToolLimits { max_concurrent, rate: None })

@@ -29,7 +29,7 @@ const MAX_MESSAGES: usize = 64;
 const TOOLS: [(&str, EffectClass); 3] =
     [("pure", EffectClass::Pure), ("write", EffectClass::Guarded), ("pay", EffectClass::Irrevocable)];
 
-/// A message in flight. It is delivered only to its incarnation, because a session belongs to one incarnation.
+/// A message in flight. Like a real session, it reaches only the forager incarnation that it was sent to.
 struct Message {
     incarnation: Incarnation,
     term: u64,
@@ -47,9 +47,9 @@ pub(super) struct World {
     foragers: Vec<Forager>,
     messages: Vec<Message>,
     submitted: u64,
-    /// Whether it submits graphs with controls and retries graphs, which needs feature level 2.
+    /// Whether this run submits workflows and retries graphs, which needs feature level 2.
     has_workflows: bool,
-    /// Whether it has limits, labels and changing policies.
+    /// Whether this run has limits, labels and changing policies.
     has_limits: bool,
     /// The `max_parallel` of each graph that has had one.
     max_parallel: BTreeMap<GraphNo, u32>,
@@ -88,9 +88,10 @@ impl World {
         let mut commands = manifests.map(Command::define_tool).to_vec();
         let level = if (seed / 16).is_multiple_of(3) { FeatureLevel::V2 } else { FeatureLevel::LATEST };
         if world.has_limits {
-            // Below level 3, a lost irrevocable program stops counting.
+            // Irrevocable only at feature level 3: below it, a lost irrevocable program stops counting toward the
+            // limits.
             let effects = if seed / 16 % 3 == 1 { EffectClass::Irrevocable } else { EffectClass::Guarded };
-            // In the same entry, so that an election cannot keep the tool and lose its limit.
+            // Define the limit in the same entry as the tool, so that an election cannot keep one and lose the other.
             commands.extend([Command::RaiseFeatureLevel { level }, limits::cap(effects)]);
         }
         world.propose(0, &commands);
@@ -255,7 +256,7 @@ impl World {
         }
         self.dispatch(which);
         if self.leaders[which].term < self.log.term() && self.random.percent(2) {
-            self.leaders.remove(which); // it learns of the newer term
+            self.leaders.remove(which); // the deposed leader learns of the newer term
         }
     }
 

@@ -46,7 +46,7 @@ impl Health {
         }
     }
 
-    /// Decides on a write or sync that makes the files `growth` bytes longer.
+    /// Allows or fails a write or sync that makes the files `growth` bytes longer.
     pub(super) fn admit(&self, files: &Files, growth: u64) -> Result<(), Errno> {
         let (condition, failures) = &mut *self.lock();
         let error = match *condition {

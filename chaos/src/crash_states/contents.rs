@@ -8,7 +8,7 @@ use antfarm_storage::{Fact, LogEngine, StorageError};
 /// Everything that can be read back from a store.
 pub(crate) type Contents = BTreeMap<String, Vec<u8>>;
 
-/// The facts that the workloads save.
+/// The metadata values (`Fact`s) that the workloads store in a log engine.
 pub(crate) const FACTS: [Fact; 4] = [Fact::Committed, Fact::Purged, Fact::Identity, Fact::PeerDisk(7)];
 
 /// Reads a log engine's bounds, size, records, vote and facts.

@@ -81,7 +81,7 @@ impl fmt::Display for Persistence {
 }
 
 impl Change {
-    /// The file whose content it changes.
+    /// The file whose content this change affects.
     fn file(&self) -> Option<FileNo> {
         match self {
             Self::Length { file, .. } | Self::Write { file, .. } => Some(*file),
@@ -89,7 +89,7 @@ impl Change {
         }
     }
 
-    /// The directory whose entries it changes.
+    /// The directory whose entries this change affects.
     fn folder(&self) -> Option<&Path> {
         match self {
             Self::Folder { path } | Self::Name { path, .. } | Self::Removal { path, .. } => path.parent(),
@@ -181,7 +181,7 @@ impl Cut {
         &self.durable
     }
 
-    /// The files on disk, given one fate for each pending change.
+    /// The files on disk after a power loss. `fates` says whether each pending change is kept, lost or torn.
     pub(crate) fn files(&self, fates: &[Persistence]) -> Files {
         let mut files = self.durable.clone();
         for (change, persistence) in self.pending.iter().zip(fates) {

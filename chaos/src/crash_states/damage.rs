@@ -9,8 +9,8 @@ use crate::crash_states::files::Files;
 use crate::crash_states::subject::RecordedRun;
 use crate::random::Random;
 
-/// Up to this file size, every byte is damaged and every truncation is tried. A larger file gets this many random
-/// positions, and all positions near its start and end.
+/// Up to this file size, every byte is damaged and every truncation is tried. A larger file is damaged at this many
+/// random positions, and at all positions near its start and end.
 const EVERY_BYTE_BELOW: usize = 16 << 10;
 
 /// A kind of damage.

@@ -114,7 +114,7 @@ impl Enumeration {
     }
 }
 
-/// Converts `kept` to fates. A write that a later kept write overwrites counts as lost.
+/// Converts `kept` to a `Persistence` for each change. A write that a later kept write overwrites counts as lost.
 fn latest(pending: &[Change], kept: &[bool]) -> Vec<Persistence> {
     let mut fates: Vec<_> = kept.iter().map(|kept| if *kept { Persistence::Kept } else { Persistence::Lost }).collect();
     for (number, change) in pending.iter().enumerate() {
@@ -191,8 +191,8 @@ fn torn(pending: &[Change], kept: &[Persistence], most: usize, random: &mut Rand
     found
 }
 
-/// The ways to tear a write within one page: after 1 byte, after 512, and at its first and last sector boundary.
-/// Each is also tried with the file already extended, as is a write of which no byte arrived.
+/// The ways to tear a write within one page: after 1 byte, after 512, and at its first and last sector boundary. Each
+/// tear is also tried with the file already extended, and so is a write of which no byte reached the disk.
 fn partly(offset: u64, length: usize) -> Vec<Persistence> {
     let sector = usize::try_from(SECTOR_BYTES).expect("a sector fits into memory");
     let in_sector = usize::try_from(offset % SECTOR_BYTES).expect("a sector fits into memory");

@@ -35,7 +35,8 @@ pub(crate) struct Scope {
 /// Creates a store for one worker thread.
 pub(crate) type MakeStore<'a> = &'a (dyn Fn() -> Box<dyn Store> + Sync);
 
-/// Examines a workload's crash states, then damage of the kinds in `notices` to its final files.
+/// Examines a workload's crash states, then damages its final files in the ways that `notices` lists and examines
+/// those.
 pub(crate) fn examine(
     recorded_run: &RecordedRun,
     scope: Scope,
@@ -160,7 +161,7 @@ impl Examiner<'_> {
         let nested = Enumeration::of(&whole, from, IN_RECOVERY, &mut Random::new(from as u64));
         for state in &nested.states {
             let cut = &nested.cuts[state.cut];
-            // `Began` is marked before `Acknowledged`, and can briefly be the smaller of the two.
+            // The workload marks `Began` before `Acknowledged`, but the `began` count can briefly be the smaller one.
             let latest = cut.began.max(cut.acknowledged);
             let began = Instant::now();
             let found = self.store.recover(&nested.files(state));

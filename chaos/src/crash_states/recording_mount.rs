@@ -25,7 +25,7 @@ use crate::crash_states::recorder::{Recorded, Recorder};
 /// How long the kernel may cache entries and attributes. This is safe because every change goes through the kernel.
 const CACHE_TTL: Duration = Duration::from_hours(1);
 
-/// Inode numbers of folders are odd, of files even; number 1 is the root.
+/// The inode number of the first file. Files have even numbers and directories odd ones; 1 is the root.
 const FIRST_FILE: u64 = 2;
 
 const BLOCK_BYTES: u32 = 4096;

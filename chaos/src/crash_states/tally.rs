@@ -15,7 +15,7 @@ const SHOWN_VIOLATIONS: usize = 3;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Row {
     Crash(Class),
-    /// A second recovery, on the files that the first one left.
+    /// A second recovery, on the files that the first recovery left.
     Again,
     /// A crash during a recovery or after it.
     InRecovery,

@@ -15,7 +15,7 @@ use crate::crash_states::recorder::Recorder;
 use crate::crash_states::recording_mount::mount;
 use crate::random::Random;
 
-/// Followed by the owner's pid, this is the name of a volume in the mount table.
+/// A volume's name in the mount table is this prefix followed by the owner's pid.
 const NAME_PREFIX: &str = "antfarm-chaos-";
 
 /// A recording mount at a given path. Dropping it unmounts it and removes the mount point.
@@ -75,7 +75,7 @@ impl Volume {
             .map(|change| if loses_all { Persistence::Lost } else { persistence(change, random) })
             .collect();
         if let Some(last_write) = cut.pending.iter().rposition(|change| length(change) > 0) {
-            fates[last_write] = Persistence::Lost; // a power loss that keeps everything would only be a kill
+            fates[last_write] = Persistence::Lost; // without a lost write, this would only be a process kill
         }
         let lost = cut.pending.iter().zip(&fates).map(|(change, persistence)| match persistence {
             Persistence::Lost => length(change),
@@ -99,8 +99,8 @@ impl Volume {
 }
 
 impl Drop for Volume {
-    /// Every `ip netns exec` on this machine copies the mount into a new mount namespace, so the session is not joined.
-    /// Removing the mount point detaches those copies, which ends it.
+    /// Does not join the FUSE session, because every `ip netns exec` on this machine copies the mount into a new mount
+    /// namespace. Removing the mount point detaches those copies, which ends the session.
     fn drop(&mut self) {
         detach(&self.path);
         if let Err(error) = fs::remove_dir(&self.path) {

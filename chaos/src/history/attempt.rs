@@ -34,11 +34,11 @@ impl FromStr for AttemptName {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum AttemptStep {
-    /// The forager starts it for a leader of this epoch.
+    /// The forager starts the attempt for a leader of this epoch.
     Starts { epoch: u64 },
-    /// It stops running.
+    /// The attempt stops running.
     Ends,
-    /// The leader has confirmed that its result is committed or discarded.
+    /// The leader has confirmed that the attempt's result is committed or discarded.
     Confirmed,
     /// The forager has dropped all its state for the attempt.
     Forgotten,
@@ -50,7 +50,7 @@ pub(crate) struct OpenAttempt {
     #[serde(flatten)]
     pub(crate) attempt: AttemptName,
     pub(crate) forager: String,
-    /// `None` if nothing will ever close it.
+    /// What will close the attempt; `None` if nothing ever will.
     pub(crate) closer: Option<Closer>,
 }
 
@@ -58,9 +58,9 @@ pub(crate) struct OpenAttempt {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Closer {
-    /// The forager's process, which is running it or holds its result.
+    /// The forager's process, which is running the attempt or holds its result.
     Process,
-    /// A timer on the leader, which resends or cancels it.
+    /// A timer on the leader, which resends or cancels the attempt.
     Timer,
     /// The expiry of its forager's lease.
     Lease,
@@ -70,10 +70,10 @@ pub(crate) enum Closer {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum HostileEnd {
-    /// It responded with an error.
+    /// The process responded with an error.
     Refused,
-    /// It closed the connection or ignored the message.
+    /// The process closed the connection or ignored the message.
     Ignored,
-    /// It accepted the message as valid.
+    /// The process accepted the message as valid.
     Accepted,
 }

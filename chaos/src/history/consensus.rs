@@ -58,11 +58,11 @@ pub(crate) enum DiskStep {
     Resumed,
     /// The harness damaged a file while the queen was stopped.
     Damaged { file: String, how: String },
-    /// An old copy with the same vote replaced the log and the snapshots.
+    /// An old copy of the queen's data, with the same vote, replaced its log and snapshots.
     RolledBack,
 }
 
-/// A statement by a queen that its recipient relies on, recorded when it is sent.
+/// A message from a queen that its recipient relies on, such as a vote or an acknowledgement. It is recorded when sent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Claim {

@@ -18,16 +18,16 @@ use super::workflow::{Step, WorkflowHistory};
 pub(crate) struct Evidence {
     pub(crate) records: Vec<Record>,
     pub(crate) ledger: Vec<Line>,
-    /// The lines of attempts whose assignment a restore has lost.
+    /// The ledger lines of attempts whose assignment was lost in a restore.
     pub(crate) lost: Vec<Line>,
     /// The client operations, in invocation order.
     pub(crate) ops: Vec<Op>,
     /// All graphs that a client tried to submit or a schedule submitted.
     pub(crate) graphs: BTreeMap<String, GraphSpec>,
-    /// The graphs that can be retried, which are not in `graphs`.
+    /// The workflows, by id. These graphs can be retried, and are not in `graphs`.
     pub(crate) workflows: BTreeMap<String, WorkflowHistory>,
     pub(crate) log: EventLog,
-    /// For each retried graph and run, the highest index that was known when its retry was first requested.
+    /// For each retried graph and run, the highest log index that was known when the retry was first requested.
     retries: BTreeMap<String, BTreeMap<u32, u64>>,
     clock: Option<Clock>,
 }
@@ -185,12 +185,13 @@ pub(crate) struct Decision<'a> {
     pub(crate) index: u32,
     pub(crate) fence: u64,
     pub(crate) verdict: Verdict,
-    /// Whether it names a node and no instance. For a `for_each` node without a list, it is about all items.
+    /// Whether the request names a node but no instance. For a `for_each` node without a list, it then covers all
+    /// items.
     pub(crate) is_whole: bool,
     pub(crate) is_refused: bool,
 }
 
-/// A copy of its schedule's template for each scheduled graph that appears anywhere.
+/// The specs of all scheduled graphs that the history mentions, each a copy of its schedule's template.
 fn scheduled_graphs(records: &[Record], ledger: &[Line], log: &EventLog) -> Vec<(String, GraphSpec)> {
     let mut ids: BTreeSet<&str> = ledger.iter().map(|line| line.graph.as_str()).collect();
     ids.extend(log.entries.values().flatten().filter_map(|event| event.graph.as_deref()));

@@ -25,13 +25,13 @@ pub(crate) struct NodeSpec {
     pub(crate) count: Option<u32>,
     /// The nodes that must succeed first.
     pub(crate) after: Vec<String>,
-    /// In milliseconds since 1970.
+    /// The node's deadline, in milliseconds since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) deadline_ms: Option<u64>,
-    /// In milliseconds since 1970.
+    /// The node's earliest start, in milliseconds since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) not_before_ms: Option<u64>,
-    /// The value of the label `zone` that it requires.
+    /// The value of the label `zone` that the node requires.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) zone: Option<String>,
 }
@@ -54,7 +54,7 @@ pub(crate) enum Tool {
     Graced,
     /// A guarded program with `max_concurrent`.
     Capped,
-    /// A guarded program with a rate.
+    /// A guarded program with a rate limit.
     Paced,
     /// An irrevocable program.
     Pay,
@@ -78,7 +78,7 @@ impl Tool {
         }
     }
 
-    /// Whether its attempts write to the ledger.
+    /// Whether the tool's attempts write to the ledger.
     pub(crate) fn leaves_marks(&self) -> bool {
         !matches!(self, Self::Echo { .. } | Self::Sleep { .. })
     }
@@ -147,7 +147,7 @@ impl NodeSpec {
         Self { id: id.to_owned(), tool, count: None, after, deadline_ms: None, not_before_ms: None, zone: None }
     }
 
-    /// How many instances it has.
+    /// The node's number of instances.
     pub(crate) fn instances(&self) -> u32 {
         self.count.unwrap_or(1)
     }

@@ -12,12 +12,12 @@ pub(crate) struct Line {
     pub(crate) fence: u64,
     pub(crate) epoch: u64,
     pub(crate) forager: String,
-    /// Milliseconds since 1970.
+    /// When the line was written, in milliseconds since 1970.
     pub(crate) at: u64,
     /// The program's exit status, on its `End` line.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) exit: Option<i32>,
-    /// Only at the start of a workflow's program.
+    /// The program's inputs. Set only on the `Start` line of a workflow's program.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) invocation: Option<Invocation>,
 }

@@ -1,7 +1,7 @@
 //! The records that make up a history, one per line.
 //!
-//! Both `real` and `sim` write histories; only `sim` can see inside processes. A variant names its tier unless both
-//! write it. A checker passes if the history has no records of the kind that it reads.
+//! Both `real` and `sim` write histories; only `sim` can see inside processes. A variant that only one of them writes
+//! says which. A checker passes if the history has no records of the kind that it reads.
 //!
 //! A `life` field counts the starts of a process, so it distinguishes a restarted process from its predecessor.
 
@@ -46,7 +46,7 @@ pub(crate) enum What {
     Died { process: String, life: u32, status: String },
     /// A client sends a request to a queen.
     Invoke { op: u64, queen: u16, call: Call },
-    /// The request succeeded. `life` is the queen's, or `None` if the queen restarted during the request.
+    /// The request succeeded. `life` is the queen's start count, or `None` if the queen restarted during the request.
     Ok { op: u64, status: u16, index: u64, life: Option<u32>, graph: Option<GraphShown> },
     /// The request was refused and had no effect.
     Fail { op: u64, status: u16, index: u64, problem: String },
@@ -87,7 +87,7 @@ pub(crate) enum What {
     Members { queen: u16, membership: Membership },
     /// An event on a queen's disk. `real` records only faults.
     Disk { queen: u16, life: u32, step: DiskStep },
-    /// `sim`: a queen makes a statement that its recipient relies on.
+    /// `sim`: a queen sends a message that its recipient relies on, such as a vote or an acknowledgement.
     Claim { queen: u16, life: u32, claim: Claim },
     /// `sim`: a queen applies an entry; the digest is that of its bytes.
     Applied { queen: u16, life: u32, index: u64, term: u64, digest: String },
@@ -118,15 +118,15 @@ pub(crate) enum What {
     Regressed { queen: u16 },
     /// `real`: a queen was removed from the cluster, and another took its place.
     Replaced { queen: u16, successor: u16 },
-    /// The operator of a workflow did or saw something.
+    /// An action or observation of a workflow's operator.
     Workflow { graph: String, event: WorkflowEvent },
-    /// The operator of a schedule did or saw something.
+    /// An action or observation of a schedule's operator.
     Schedule { id: String, event: ScheduleEvent },
-    /// The graph that a schedule submits. Its id is the schedule's.
+    /// The graph template that a schedule submits. The template has the schedule's id.
     Template { graph: GraphSpec },
-    /// `sim`: the cluster and its clients are gone. Later records are about its successor.
+    /// `sim`: the cluster and its clients were destroyed. Later records are about the rebuilt cluster.
     Destroyed,
-    /// `sim`: the successor has been activated.
+    /// `sim`: the rebuilt cluster has been activated.
     Restored(Restored),
 }
 
@@ -140,7 +140,7 @@ pub(crate) struct Plan {
     pub(crate) queens: u16,
     pub(crate) foragers: u16,
     pub(crate) slots: u32,
-    /// The limit of the class `model`.
+    /// Each forager's slots for the cost class `model`.
     pub(crate) model_slots: u32,
     /// Whether foragers size their own prefetch.
     #[serde(default)]
@@ -177,12 +177,12 @@ pub(crate) enum FaultKind {
     OneWay,
     /// A link goes down and up repeatedly.
     Flapping,
-    /// Messages are lost. The next three delay, duplicate and reorder them.
+    /// Messages are lost. The next three variants delay, duplicate and reorder them.
     Loss,
     Delay,
     Duplication,
     Reordering,
-    /// A disk stops responding. The next two make it return errors or run out of space.
+    /// A disk stops responding. The next two variants make it return errors or run out of space.
     DiskStall,
     DiskError,
     DiskFull,
@@ -200,7 +200,7 @@ pub(crate) enum FaultKind {
     Transfer,
     /// A snapshot and a log purge are forced.
     Snapshot,
-    /// A second forager of the same name.
+    /// A second forager starts under a name that is in use.
     Impostor,
     /// Unauthorized, malformed or long outdated messages.
     Hostile,
@@ -286,7 +286,7 @@ pub(crate) enum Call {
     },
     Decide {
         graph: String,
-        /// As in the path: `pay`, or `each[3]`.
+        /// The node or instance as the URL path names it: `pay`, or `each[3]`.
         node: String,
         index: u32,
         fence: u64,
@@ -295,7 +295,7 @@ pub(crate) enum Call {
 }
 
 impl Call {
-    /// The id of the graph that it submits.
+    /// The id of the graph that this call submits, if any.
     pub(crate) fn submitted(&self) -> Option<&str> {
         match self {
             Self::Submit { graph } => Some(&graph.id),
@@ -349,9 +349,9 @@ impl Verdict {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct GraphShown {
     pub(crate) id: String,
-    /// Its position in submission order.
+    /// The graph's position in submission order.
     pub(crate) number: u64,
-    /// The digest of its canonical form.
+    /// The digest of the graph's canonical form.
     pub(crate) digest: String,
     pub(crate) state: String,
     pub(crate) finished: bool,
@@ -404,7 +404,7 @@ pub(crate) enum Goal {
     SlowCatchUp,
     /// A follower that started from an old copy has caught up, and the leader has reported it.
     LogRepaired,
-    /// A cluster of the same name has been kept apart.
+    /// A second cluster with the same name has been refused.
     ForeignRefused,
     /// Cluster time agrees with a majority of the queens' clocks.
     ClusterTime,

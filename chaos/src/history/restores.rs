@@ -18,11 +18,11 @@ use super::workflow::WorkflowEvent;
 /// How a cluster was rebuilt from a backup or a survivor.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Restored {
-    /// The cluster whose state it continues, counted from 0.
+    /// The number of the earlier cluster whose state was restored, counted from 0.
     pub(crate) source: usize,
-    /// The fence of the last entry in that state.
+    /// The fence of the last entry in the restored state.
     pub(crate) kept: u64,
-    /// The current run of each graph in that state.
+    /// The current run of each graph in the restored state.
     pub(crate) runs: BTreeMap<String, u32>,
     /// The graphs that the restore paused.
     pub(crate) paused: BTreeSet<String>,
@@ -30,9 +30,9 @@ pub(crate) struct Restored {
     pub(crate) changes: Vec<Event>,
     /// The log index of the new cluster's first state.
     pub(crate) first_index: u64,
-    /// Its epochs and fences count from here.
+    /// The base from which the rebuilt cluster's epochs and fences count.
     pub(crate) base: u64,
-    /// The fence of one of its entries, minus the entry's index.
+    /// What to add to a log index of the rebuilt cluster to get that entry's fence.
     pub(crate) offset: u64,
 }
 
@@ -44,7 +44,7 @@ pub(crate) struct Clusters {
     pub(crate) together: Evidence,
 }
 
-/// The records that one cluster knows of, and the fences of its attempts.
+/// A cluster's own and inherited records, and the fence ranges of its attempts.
 #[derive(Default)]
 struct Lineage {
     records: Vec<Record>,
@@ -52,7 +52,7 @@ struct Lineage {
 }
 
 impl Clusters {
-    /// `None` if the cluster was never replaced.
+    /// Splits a history at its restores. Returns `None` if the cluster was never replaced.
     pub(crate) fn of(evidence: &Evidence) -> Option<Self> {
         let eras: Vec<&[Record]> = evidence.records.split(|record| record.what == What::Destroyed).collect();
         let restores: Vec<&Restored> = evidence.restores().collect();
@@ -76,7 +76,8 @@ impl Clusters {
 }
 
 impl Lineage {
-    /// The part that is in a backup. A request that may be in it remains, with an unknown outcome.
+    /// The part of this history that the restored backup contains. A request that may be in the backup remains, with an
+    /// unknown outcome.
     #[expect(
         clippy::wildcard_enum_match_arm,
         reason = "other records are about processes, which a backup does not hold"
@@ -166,7 +167,7 @@ fn is_about_work(what: &What) -> bool {
     )
 }
 
-/// Replaces log indexes by fences, and leaves out the pause, which the operator of the restore checks.
+/// Replaces log indexes by fences, and hides that the restore paused graphs. The restore's operator checks the pause.
 #[expect(clippy::wildcard_enum_match_arm, reason = "no checker compares the indexes of other records with fences")]
 fn translate(era: &[Record], cluster: usize, restored: &Restored) -> Vec<Record> {
     let resumed = resumptions(era, restored);
@@ -198,7 +199,7 @@ fn is_start(event: &Event) -> bool {
     event.r#type == "graph" && event.state.as_deref() == Some("running")
 }
 
-/// The index of each paused graph's next change.
+/// For each graph that the restore paused, the log index of its next state change.
 fn resumptions<'a>(era: &'a [Record], restored: &Restored) -> BTreeMap<&'a str, u64> {
     let mut first = BTreeMap::new();
     for record in era {

@@ -1,4 +1,4 @@
-//! What the operator of a schedule did and saw, and the graphs that belong to the schedule.
+//! The actions and observations of a schedule's operator, and the graphs that belong to the schedule.
 
 use antfarm_model::WallTime;
 use serde::{Deserialize, Serialize};
@@ -10,11 +10,11 @@ use super::record::{GraphShown, What};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum ScheduleEvent {
-    /// It is about to apply the schedule for the first time. These fields never change.
+    /// The operator is about to apply the schedule for the first time. These fields never change.
     Applying { every_ms: u64, overlap: String },
-    /// It is about to send a new trigger request, perhaps several times.
+    /// The operator is about to send a new trigger request, perhaps several times.
     Triggering,
-    /// It has paused the schedule for the last time and read its final state.
+    /// The operator has paused the schedule for the last time and read its final state.
     Closed(ScheduleEnd),
 }
 
@@ -22,11 +22,11 @@ pub(crate) enum ScheduleEvent {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ScheduleEnd {
     pub(crate) created_at: u64,
-    /// The cluster's clock had passed this time well before the final pause.
+    /// Every time up to this one was due: cluster time had passed it well before the final pause.
     pub(crate) due_until: u64,
     pub(crate) started: u64,
     pub(crate) refused: u64,
-    /// Skipped runs that have left the bounded history.
+    /// The number of skipped runs that the schedule's bounded history no longer lists.
     pub(crate) forgotten_skips: u64,
     /// The scheduled times that the history shows as skipped.
     pub(crate) skips: Vec<Skip>,
@@ -48,7 +48,7 @@ pub(crate) struct ScheduleHistory<'a> {
     pub(crate) overlap: &'a str,
     pub(crate) triggers: usize,
     pub(crate) end: Option<&'a ScheduleEnd>,
-    /// Its graphs in the final reads, in submission order.
+    /// The schedule's graphs in the final reads, in submission order.
     pub(crate) graphs: Vec<&'a GraphShown>,
 }
 
@@ -80,12 +80,12 @@ impl Evidence {
 }
 
 impl ScheduleHistory<'_> {
-    /// Whether this is the id of one of its graphs.
+    /// Whether `graph` is the id of one of this schedule's graphs.
     pub(crate) fn owns(&self, graph: &str) -> bool {
         graph.strip_prefix(self.id).is_some_and(|rest| rest.starts_with('-'))
     }
 
-    /// The scheduled time in the id of one of its graphs; `None` for a manual run.
+    /// The scheduled time in the id of one of this schedule's graphs; `None` for a manual run.
     pub(crate) fn time_of(&self, graph: &str) -> Option<u64> {
         let basic = graph.get(self.id.len() + 1..)?;
         let [year, month, day_and_hour, minute, second] = [0..4, 4..6, 6..11, 11..13, 13..16].map(|at| basic.get(at));

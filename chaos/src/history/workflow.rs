@@ -25,12 +25,12 @@ pub(crate) struct Step {
     pub(crate) tool: Tool,
     pub(crate) when: When,
     pub(crate) after: Vec<String>,
-    /// The node in `after` whose result is `args.input`. A `when: failure` node gets `$failures` there.
+    /// The dependency whose result this node gets as `args.input`. A `when: failure` node gets `$failures` there.
     pub(crate) input: Option<String>,
     pub(crate) for_each: Option<Items>,
     /// Instances with an even index fail up to this attempt number.
     pub(crate) failing_attempts: u64,
-    /// From the submission or the latest retry.
+    /// The node's deadline, relative to the submission or the latest retry.
     pub(crate) deadline_ms: Option<u64>,
 }
 
@@ -46,16 +46,16 @@ pub(crate) enum When {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Items {
     Literal(Vec<Value>),
-    /// The `list` in the result of this node in `after`.
+    /// The items are the `list` field in the result of the named dependency.
     From(String),
 }
 
-/// What the operator of a workflow did or saw.
+/// An action or observation of a workflow's operator.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) enum WorkflowEvent {
     /// Recorded before the first submission request.
     Submitting(Workflow),
-    /// Recorded before the first retry request with these options. It retries the run that finished last.
+    /// Recorded before the first retry request with these options. The request retries the run that finished last.
     Retrying {
         from: Option<String>,
         confirmed: bool,
@@ -79,7 +79,7 @@ pub(crate) struct RunEnd {
     pub(crate) index: u64,
     pub(crate) state: String,
     pub(crate) instances: Vec<InstanceEnd>,
-    /// By instance id.
+    /// The run's results, by instance id.
     pub(crate) results: BTreeMap<String, Value>,
 }
 
@@ -122,7 +122,8 @@ impl Workflow {
         self.steps.iter().find(|step| step.id == id)
     }
 
-    /// All nodes before a node. A conditional node without `after` follows all but such nodes and their successors.
+    /// All ancestors of a node. A conditional node without `after` follows every node, except other such nodes and
+    /// their successors.
     pub(crate) fn ancestors<'a>(&'a self, step: &'a Step) -> BTreeSet<&'a str> {
         if step.is_finalizer() {
             let others = self.steps.iter().filter(|other| !self.is_or_follows(other, Step::is_finalizer));

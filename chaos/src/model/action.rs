@@ -37,7 +37,7 @@ pub(super) enum Action {
     Restart { forager: usize, with_keeper: bool },
     /// An operator decides to retry the node.
     Retry,
-    /// The first leader marks a silent forager.
+    /// The first leader records in the log that a forager is silent.
     Mark,
 }
 

@@ -23,7 +23,7 @@ use super::world::{ATTEMPTS, FORAGERS};
 /// The index of a state in the cache.
 pub(super) type CoreNo = u32;
 
-/// The base for placeholder fences and incarnations, which match none in any state.
+/// Placeholder fences and incarnations count from here, so that they match no real one.
 const UNKNOWN: u64 = 1 << 40;
 
 /// A state of the state machine, with the mapping from the model's small ids to its fences and incarnations.

@@ -108,12 +108,12 @@ impl Transition<'_> {
     pub(super) fn propose(&mut self, number: usize, orders: Vec<Order>) {
         self.world.leaders[number].uncommitted.push(orders);
         if number > 0 {
-            // The second leader commits at once, because the first one already covers entries in flight.
+            // The second leader commits at once, because the first leader already exercises entries in flight.
             self.commit(number);
         }
     }
 
-    /// Advances a leader to the committed state, and drops its contacts with replaced or lost incarnations.
+    /// Advances a leader to the committed state, and drops its sessions with replaced or lost incarnations.
     fn see_applied(&mut self, number: usize) {
         let leader = &mut self.world.leaders[number];
         let before = self.model.cores.core(leader.applied);

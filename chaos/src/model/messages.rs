@@ -15,9 +15,9 @@ pub(super) struct Welcome {
 /// What one leader has sent.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct Sent {
-    /// To which incarnation each attempt was assigned.
+    /// For each attempt, the incarnation to which its assignment was sent.
     pub(super) assigns: [Option<u8>; ATTEMPTS],
-    /// At which incarnation each attempt was cancelled.
+    /// For each attempt, the incarnation to which its cancellation was sent.
     pub(super) cancels: [Option<u8>; ATTEMPTS],
     pub(super) confirmed: [bool; ATTEMPTS],
     pub(super) welcomes: [Option<Welcome>; FORAGERS],

@@ -52,7 +52,7 @@ pub(super) enum Order {
         incarnation: u8,
         up_to: Span,
     },
-    /// `held` is what the hello listed as unstarted, and `running` what it listed as running.
+    /// Registers a forager. `held` and `running` are the attempts that its hello listed as unstarted and as running.
     Register {
         forager: usize,
         process: u8,
@@ -98,7 +98,7 @@ pub(super) fn registration(forager: usize, process: u8) -> Registration {
 }
 
 impl Order {
-    /// Converts it to a scheduler command, with the fences and incarnations of `core`.
+    /// Converts this order to a scheduler command, with the fences and incarnations of `core`.
     pub(super) fn command(self, core: &Core) -> Command {
         let id = |attempt| AttemptId { instance: INSTANCE, fence: core.fence(attempt) };
         match self {

@@ -78,7 +78,8 @@ impl Transition<'_> {
             && own.seen <= Self::epoch(number)
     }
 
-    /// Handles a heartbeat without delay, because a later one would grant less. The lease counts from the send time.
+    /// Handles a heartbeat without delay, because a later response would grant a shorter lease. The lease counts from
+    /// the send time.
     pub(super) fn on_heartbeat(&mut self, number: usize, forager: usize) {
         if !self.accepts_reports(number, forager) {
             return;

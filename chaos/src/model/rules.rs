@@ -14,9 +14,10 @@ pub(super) struct Rules {
     pub(super) journal: bool,
     /// A forager ignores messages with a lower epoch than the highest it has seen.
     pub(super) fencing: bool,
-    /// An attempt assigned to a former incarnation does not start under the next one's lease (scheduler, step 10).
+    /// An attempt assigned to a former incarnation does not start under the next incarnation's lease (scheduler design,
+    /// step 10).
     pub(super) addressed_holdings: bool,
-    /// A leader's grants are bounded by its last quorum acknowledgement (scheduler design, step 2).
+    /// A leader's lease grants are bounded by its last quorum acknowledgement (scheduler design, step 2).
     pub(super) bounded_grants: bool,
     /// An incarnation gets no work or lease once its loss or replacement is proposed (scheduler design, step 8).
     pub(super) withholding: bool,

@@ -11,7 +11,7 @@ pub(super) struct Scope {
     pub(super) uncommitted: usize,
     /// The maximum number of registrations after each forager's first. With 0, no forager restarts.
     pub(super) registrations: u8,
-    /// Whether the first leader may mark foragers silent.
+    /// Whether the first leader may record in the log that a forager is silent.
     pub(super) marks: bool,
     /// The disconnect grace of the tool, in the units of the lease.
     pub(super) grace: u8,
@@ -35,7 +35,7 @@ impl Scope {
         ..Self::SUCCESSION
     };
 
-    /// With silence marks, the second leader continues the first one's wait for a lease to expire.
+    /// The first leader logs that a forager is silent, so the second leader continues the wait for its lease to expire.
     pub(super) const SILENCE: Self =
         Self { name: "two leaders and silence marks", marks: true, registrations: 0, ..Self::SUCCESSION };
 

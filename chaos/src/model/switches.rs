@@ -13,7 +13,8 @@ pub(super) struct Switch {
     pub(super) rules: Rules,
     pub(super) effects: EffectClass,
     pub(super) scope: Scope,
-    /// The properties that must be violated: first the one that restates the rule, then the one that it protects.
+    /// The properties that must be violated: first the property that restates the rule, then the one that the rule
+    /// protects.
     pub(super) breaks: &'static [Property],
 }
 

@@ -47,17 +47,17 @@ fn without_fencing_a_forager_obeys_a_deposed_leader() {
 }
 
 #[test]
-fn without_the_incarnation_check_at_start_attempts_overlap() {
+fn if_a_new_incarnation_may_start_its_predecessors_assignments_attempts_overlap() {
     breaks("the incarnation of held attempts", Property::OneLiveAttempt);
 }
 
 #[test]
-fn without_the_quorum_bound_on_leases_attempts_overlap() {
+fn if_leases_may_outlast_the_last_quorum_acknowledgement_attempts_overlap() {
     breaks("a bound on lease grants", Property::OneLiveAttempt);
 }
 
 #[test]
-fn serving_a_forager_whose_loss_is_proposed_lets_attempts_overlap() {
+fn serving_a_forager_that_is_being_declared_lost_lets_attempts_overlap() {
     breaks("withholding work from a forager that is being lost", Property::OneLiveAttempt);
 }
 
@@ -83,7 +83,7 @@ mod long_check {
 
     #[test]
     #[ignore = "long: visits every state of the model"]
-    fn all_properties_hold_with_silence_marks() {
+    fn all_properties_hold_when_the_leader_marks_foragers_silent() {
         holds(EffectClass::Guarded, Scope::SILENCE);
     }
 

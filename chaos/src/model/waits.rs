@@ -1,7 +1,8 @@
-//! The waits that outlast a leadership: silence marks and disconnect graces.
+//! Models the waits that continue across a leader change: for a silent forager's lease, and for a disconnect grace.
 //!
-//! To keep the states finite, every mark stores `NOW` and every loss zero. The world counts the ticks since then, and the
-//! product's `decide` is called with the stored time plus those ticks. No time is lost in an election, which is the worst case.
+//! To keep the states finite, every silence mark stores the time `NOW`, and every loss stores zero. The world counts
+//! the ticks since then, and the product's `decide` is called with the stored time plus those ticks. No time is lost in
+//! an election, which is the worst case.
 
 use antfarm_model::{Elapsed, Span, WallTime};
 use antfarm_scheduler::{Budget, Command, InFlight, LeaseCommand, Liveness, Now, Policy, decide, mark_silent};
@@ -14,7 +15,7 @@ use super::transition::Transition;
 use super::world::{FORAGERS, Role};
 
 impl Transition<'_> {
-    /// The first leader marks a forager that has been silent for any time at all.
+    /// The first leader marks a forager as silent, however short the silence has been.
     pub(super) fn mark(&mut self) {
         let leader = &self.world.leaders[0];
         let core = self.model.cores.core(leader.applied);
@@ -47,7 +48,7 @@ impl Transition<'_> {
         (0..FORAGERS).filter_map(verdict).collect()
     }
 
-    /// Resets the counters that nothing will read.
+    /// Resets the tick counters that no later step reads, so that equivalent states compare equal.
     pub(super) fn forget_waits(&mut self) {
         let state = &self.model.cores.core(self.world.committed).state;
         for number in 0..FORAGERS {

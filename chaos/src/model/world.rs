@@ -57,14 +57,14 @@ pub(super) struct Leader {
     pub(super) role: Role,
     /// The state that this queen has applied.
     pub(super) applied: CoreNo,
-    /// Its proposed entries that it has not applied yet.
+    /// The entries that this queen has proposed and not applied yet.
     pub(super) uncommitted: Vec<Vec<Order>>,
-    /// How many entries at the start of `uncommitted` it proposed before restarting in the same term.
+    /// How many entries at the start of `uncommitted` this queen proposed before restarting in the same term.
     pub(super) of_former_life: usize,
     /// How many entries at the start of `uncommitted` survived the election.
     pub(super) kept: usize,
     pub(super) life: u8,
-    /// Ticks since it became leader, capped at `LONG_AGO`.
+    /// Ticks since this queen became leader, capped at `LONG_AGO`.
     pub(super) since: u8,
     /// Ticks since each forager's last heartbeat, or `None` if its current incarnation has not contacted this leader.
     pub(super) contacts: [Option<u8>; FORAGERS],
@@ -73,11 +73,11 @@ pub(super) struct Leader {
 /// The status of an attempt on a forager and its keeper.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Held {
-    /// The forager has no record of it.
+    /// The forager has no record of the attempt.
     Unknown,
     /// Assigned in this epoch to this incarnation, and waiting for a lease.
     Unstarted { epoch: u8, incarnation: u8 },
-    /// Its program is running.
+    /// The attempt's program is running.
     Running,
     /// Ended, and no queen has confirmed the result yet.
     Ended(Ended),
@@ -94,7 +94,7 @@ pub(super) struct Forager {
     pub(super) is_registered: bool,
     /// The incarnation recorded in the journal.
     pub(super) journal: u8,
-    /// The highest epoch that it has seen.
+    /// The highest epoch that the forager has seen.
     pub(super) seen: u8,
     /// The remaining lease time on the forager's clock.
     pub(super) lease: u8,

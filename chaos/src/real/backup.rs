@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn restoring_undoes_changed_added_and_removed_files() -> anyhow::Result<()> {
+    fn restoring_a_backup_undoes_changed_added_and_removed_files() -> anyhow::Result<()> {
         let directory = tempfile::tempdir()?;
         let path = |name| directory.path().join(name);
         fs::create_dir(path("log"))?;

@@ -1,4 +1,4 @@
-//! What faults need from the machine. Each requirement is tried once, on a scratch namespace or directory.
+//! The machine capabilities that faults need. Each is probed once, on a scratch namespace or directory.
 
 use std::collections::BTreeMap;
 use std::net::{TcpListener, TcpStream};
@@ -29,7 +29,7 @@ pub(super) enum Capability {
 }
 
 impl Capability {
-    /// Succeeds if this machine has it; the error says what is missing.
+    /// Succeeds if this machine has the capability; the error says what is missing.
     pub(super) fn check(self) -> Result<(), String> {
         static RESULTS: Mutex<BTreeMap<Capability, Result<(), String>>> = Mutex::new(BTreeMap::new());
         let mut results = RESULTS.lock().unwrap_or_else(PoisonError::into_inner);

@@ -24,7 +24,7 @@ pub(super) struct Cluster {
     pub(super) setup: Setup,
     /// Founding queens, spare queens, then foragers.
     processes: Vec<Process>,
-    /// One for each queen, in the same order.
+    /// The disk and clock of each queen, in the order of `processes`.
     machines: Vec<Machine>,
     members: Mutex<Vec<u16>>,
     has_alternative_settings: AtomicBool,

@@ -16,7 +16,7 @@ pub(super) const SLOTS: u32 = 8;
 /// The slots of each forager for the cost class `model`.
 pub(super) const MODEL_SLOTS: u32 = 2;
 
-/// Short, so that foragers are lost within a run.
+/// The lease is short, so that foragers can be declared lost within a run.
 const LEASE_TTL: &str = "3s";
 const LEASE_HEARTBEAT: &str = "300ms";
 const KILL_GRACE: &str = "500ms";
@@ -89,8 +89,8 @@ fn script(program: &Program, forager: &str, ledger: &str) -> String {
     } else {
         ""
     };
-    // A rate limits when processes start, and a busy machine can take longer than its margin to reach the first line.
-    // Field 22 is the start in hundredths of a second since the boot.
+    // A rate limit applies to process starts, and on a busy machine the first ledger line can lag by more than the
+    // limit's margin. So use the kernel's start time: field 22, in hundredths of a second since boot.
     let started = if program.name == Tool::Paced.name() {
         format!("read -r stat < /proc/$$/stat; set -- $stat; started=$(({} + ${{22}} * 10))\n", boot_wall_ms())
     } else {
@@ -117,7 +117,7 @@ case $args in *'"failing_attempts":'*)
   failing=${args#*'"failing_attempts":'}; failing=${failing%%[!0-9]*}
 esac"#;
 
-/// Lets a step fail, or sets the rest of its `result`.
+/// The end of a workflow step's script: fails the attempt if `failing` requires it, or sets the rest of `result`.
 const END_STEP: &str = r#"if [ -n "$invocation" ]; then
   if [ $((${ANTFARM_ARRAY_INDEX:-0} % 2)) = 0 ] && [ "$ANTFARM_ATTEMPT" -le "$failing" ]; then mark end ',"exit":1'; exit 1; fi
   set -- a "$ANTFARM_FENCE" a b a "$ANTFARM_FENCE" a b; shift $((ANTFARM_FENCE / 5 % 4))

@@ -10,7 +10,7 @@ use anyhow::Context;
 const ROOT_V1: &str = "/sys/fs/cgroup/cpu";
 const ROOT_V2: &str = "/sys/fs/cgroup";
 
-/// Followed by the owner's pid, this is the name of the cgroup.
+/// The cgroup's name is this prefix followed by the owner's pid.
 const NAME_PREFIX: &str = "antfarm-chaos-";
 
 /// The kernel's default period, to which the quota applies.

@@ -23,7 +23,7 @@ pub(super) struct Harness<'a> {
     ///
     /// A queen shows the voters of the last entry that it has appended, which may be ahead of its applied index.
     pub(super) voters_stable_from: AtomicU64,
-    /// Each operator holds a receiver while it has requests in flight.
+    /// Tracks busy operators: each holds a receiver while it has requests in flight.
     pub(super) working: watch::Sender<()>,
     ops: AtomicU64,
     phase: AtomicU8,

@@ -65,7 +65,7 @@ impl<'a> Host<'a> {
         Ok(parse_connections(&self.run("ss", &format!("--tcp --numeric --no-header state established {filter}"))?))
     }
 
-    /// Destroys those connections, which sends a reset to each peer, and returns them.
+    /// Destroys the connections that match `filter`, which sends a reset to each peer, and returns them.
     pub(super) fn destroy_connections(self, filter: &str) -> anyhow::Result<Vec<Connection>> {
         let arguments = format!("--kill --tcp --numeric --no-header state established {filter}");
         Ok(parse_connections(&self.run("ss", &arguments)?))

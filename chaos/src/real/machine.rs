@@ -1,4 +1,4 @@
-//! The disk and wall clock of one queen, with the attachments that the run's faults need.
+//! The disk and wall clock of one queen, with the mounts and preloaded libraries that the run's faults need.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -12,7 +12,7 @@ use super::slow_disk::SlowDisk;
 use super::wall_clock::WallClock;
 use crate::crash_states::Volume;
 
-/// What surrounds a queen's process and outlasts its restarts.
+/// The disk and wall clock of a queen, which outlast restarts of its process.
 pub(super) struct Machine {
     pub(super) data: PathBuf,
     volume: Option<Volume>,

@@ -53,7 +53,7 @@ const MAX_REST: Duration = Duration::from_millis(2_500);
 /// The percentage of rounds that add a second fault, if the scenario and the first fault allow that.
 const PAIR_PERCENT: u64 = 35;
 
-/// Injects faults for `lasting`, and undoes each. Without `in_pairs`, continues until every move has run once.
+/// Injects faults for `lasting`, and undoes each. Without `in_pairs`, continues until each of `moves` has run once.
 pub(super) fn inject_all(
     harness: &Harness<'_>,
     records: &mut RecordWriter<'_>,
@@ -103,7 +103,7 @@ fn inject(fault: &Fault, mut injection: Injection<'_>) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Draws one move, or a network fault together with a process fault.
+/// Draws one fault, or a network fault together with a process fault.
 fn draw(moves: &[TargetedFault], random: &mut Random) -> Vec<TargetedFault> {
     let first = pick(moves, random);
     let partner = match first.map(|first| first.fault.overlap) {
@@ -116,7 +116,7 @@ fn draw(moves: &[TargetedFault], random: &mut Random) -> Vec<TargetedFault> {
     first.into_iter().chain(second).collect()
 }
 
-/// Every kind of fault is equally likely, however many moves it has.
+/// Picks a random fault and target. Every kind of fault is equally likely, however often it appears in `moves`.
 fn pick(moves: &[TargetedFault], random: &mut Random) -> Option<TargetedFault> {
     let kinds: BTreeSet<FaultKind> = moves.iter().map(|one| one.fault.kind).collect();
     let kind = *kinds.iter().nth(random.pick(kinds.len())?)?;
@@ -135,7 +135,7 @@ mod tests {
     use crate::real::scenario;
 
     #[test]
-    fn random_rounds_reach_every_kind_and_pair_only_a_network_fault_with_a_process_fault() {
+    fn random_draws_cover_every_fault_kind_and_pair_only_network_with_process_faults() {
         let (moves, mut random) = (scenario::random().moves(), Random::new(1));
         let rounds: Vec<Vec<TargetedFault>> = (0..2_000).map(|_| draw(&moves, &mut random)).collect();
         let kinds = |moves: &[TargetedFault]| moves.iter().map(|one| one.fault.kind).collect::<BTreeSet<_>>();

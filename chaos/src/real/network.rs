@@ -9,7 +9,7 @@ use antfarm_testkit::{Hosts, Ports, binary};
 pub(super) const HTTP_PORT: u16 = 7_101;
 const RAFT_PORT: u16 = 7_201;
 
-/// Queens in one block of loopback ports.
+/// The number of queens that share one block of loopback ports.
 const BLOCK: u16 = 4;
 
 /// The host on which clients and event readers run. No fault cuts it off.
@@ -19,7 +19,7 @@ pub(super) const CLIENTS: &str = "clients";
 pub(super) enum Network {
     /// Each process has its own network namespace.
     Hosts(Hosts),
-    /// All on loopback.
+    /// All processes share the loopback interface.
     Loopback([Ports; 2]),
 }
 

@@ -15,7 +15,7 @@ pub(super) struct Occurrence {
     pub(super) on: String,
     pub(super) time: Range<Duration>,
     pub(super) confirmed_by: Option<String>,
-    /// The longest write gap that overlaps it.
+    /// The longest write gap (a time in which no submission was acknowledged) that overlaps the fault.
     pub(super) gap: Option<Range<Duration>>,
 }
 
@@ -43,7 +43,8 @@ pub(super) fn occurrences(evidence: &Evidence) -> Vec<Occurrence> {
     faults.into_values().map(|fault| Occurrence { gap: longest_gap(&writes, &fault.time), ..fault }).collect()
 }
 
-/// The acknowledged submissions of new graphs. A client waits from its first unanswered one until one succeeds.
+/// The acknowledged submissions of new graphs. A client's wait lasts from its first unanswered submission until one
+/// succeeds.
 pub(super) fn writes(evidence: &Evidence) -> Vec<Write> {
     let (mut waiting_since, mut acknowledged, mut writes) = (BTreeMap::new(), BTreeSet::new(), Vec::new());
     for op in &evidence.ops {
@@ -76,7 +77,7 @@ mod tests {
     use crate::real::closing::fresh_graph;
 
     #[test]
-    fn a_write_gap_spans_abandoned_submissions_and_ignores_resubmissions() {
+    fn a_write_outage_spans_abandoned_submissions_and_is_not_ended_by_resubmissions() {
         let submit = |op, id| What::Invoke { op, queen: 1, call: Call::Submit { graph: fresh_graph(id) } };
         let ok = |op| What::Ok { op, status: 200, index: 0, life: None, graph: None };
         let history = [

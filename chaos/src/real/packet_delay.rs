@@ -25,10 +25,10 @@ const COMMAND_BIND: [u8; 4] = [1, 0, 0, 0];
 const COPY_METADATA_ONLY: [u8; 5] = [0, 0, 0, 0, 1];
 const VERDICT_ACCEPT: [u8; 4] = [0, 0, 0, 1];
 
-/// The netlink header, after which an acknowledgement has its error number.
+/// The size of the netlink header. In an acknowledgement, the error number follows it.
 const NETLINK_HEADER_BYTES: usize = 16;
 
-/// The netlink, netfilter and attribute headers, after which a packet message has its id.
+/// The total size of the netlink, netfilter and attribute headers. In a packet message, the packet id follows them.
 const HEADER_BYTES: usize = 24;
 
 /// The longest wait before the stop flag is checked.

@@ -38,7 +38,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(30);
 pub(super) struct Phases {
     calm: Duration,
     faults: Duration,
-    /// Workflows, schedules and limits add load, and need a full run to cover their properties.
+    /// Whether operators run workflows, schedules and limits. They add load, and need a full run to cover their
+    /// properties.
     has_operators: bool,
 }
 
@@ -47,7 +48,7 @@ impl Phases {
         Self { calm: Duration::from_secs(3), faults: Duration::from_secs(20), has_operators: true };
     pub(super) const QUICK: Self =
         Self { calm: Duration::from_secs(2), faults: Duration::from_secs(12), has_operators: false };
-    /// Runs each move of the scenario once.
+    /// Injects each of the scenario's faults once on each target.
     pub(super) const ONCE: Self = Self { calm: Duration::from_secs(2), faults: Duration::ZERO, has_operators: false };
 }
 

@@ -10,7 +10,7 @@ use super::nemesis::TargetedFault;
 use super::nemesis::faults::{self, Fault};
 use crate::history::FaultKind;
 
-/// Queens that can replace others in one run.
+/// The number of spare queens, which can replace members during a run.
 const SPARE_QUEENS: u16 = 2;
 
 /// A named set of moves. A move is a fault and its target.
@@ -20,16 +20,16 @@ pub(super) struct Scenario {
     /// The description that `--list` prints.
     pub(super) about: &'static str,
     source: Source,
-    /// Whether moves are drawn at random, some in pairs. Otherwise they take turns.
+    /// Whether faults are drawn at random, some in pairs. Otherwise they take turns.
     pub(super) in_pairs: bool,
 }
 
-/// Where the moves of a scenario come from.
+/// How a scenario's faults and targets are listed.
 #[derive(Debug)]
 enum Source {
     /// Each fault on each target.
     Product(&'static [&'static Fault], &'static [Target]),
-    /// The moves of all scenarios without `in_pairs` that pass this filter.
+    /// The targeted faults that pass this filter, from all scenarios without `in_pairs`.
     Others(fn(&TargetedFault) -> bool),
 }
 
@@ -98,13 +98,13 @@ pub(super) fn named(name: &str) -> anyhow::Result<&'static Scenario> {
     found.ok_or_else(|| anyhow::anyhow!("there is no scenario {name:?}: --list shows them"))
 }
 
-/// The `random` scenario, which draws from the moves of all others.
+/// The `random` scenario, which draws from the faults of all other scenarios.
 pub(super) fn random() -> &'static Scenario {
     &SCENARIOS[SCENARIOS.len() - 1]
 }
 
 impl Scenario {
-    /// All of its moves, including those that this machine cannot inject.
+    /// All of the scenario's targeted faults, including those that this machine cannot inject.
     pub(super) fn moves(&self) -> Vec<TargetedFault> {
         match self.source {
             Source::Product(faults, targets) => targets
@@ -117,7 +117,7 @@ impl Scenario {
         }
     }
 
-    /// The moves that this machine can inject.
+    /// The targeted faults that this machine can inject.
     pub(super) fn possible_moves(&self) -> Vec<TargetedFault> {
         self.moves().into_iter().filter(|one| lacks(one).is_none()).collect()
     }
@@ -127,7 +127,7 @@ impl Scenario {
         self.moves().iter().filter_map(|one| Some((one.fault.kind, lacks(one)?))).collect()
     }
 
-    /// The machine capabilities that its possible moves need.
+    /// The machine capabilities that the faults from `possible_moves` need.
     pub(super) fn capabilities(&self) -> Vec<Capability> {
         self.possible_moves().iter().flat_map(|one| one.fault.capabilities).copied().collect()
     }
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn random_draws_from_the_moves_of_every_scenario() {
+    fn the_random_scenario_includes_the_faults_of_every_other_scenario() {
         let key = |one: TargetedFault| (one.fault.kind, one.target);
         let all: Vec<_> = random().moves().into_iter().map(key).collect();
         assert_eq!(random().name, "random");

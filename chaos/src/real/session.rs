@@ -36,7 +36,7 @@ pub(super) struct Session {
     summary: Summary,
     /// The number of runs by cluster size and engine.
     setups: BTreeMap<String, usize>,
-    /// The part of the session's page that shows each run.
+    /// The blocks of the HTML report that show the individual runs.
     runs: Vec<Block>,
     bad: Vec<String>,
     _turn: Turn,
@@ -90,7 +90,7 @@ impl Session {
         can_run
     }
 
-    /// Runs an admitted scenario with the next seed, on the cluster that `setup` chooses for that seed.
+    /// Runs a scenario that `admit` accepted with the next seed, on the cluster that `setup` chooses for that seed.
     pub(super) fn play(
         &mut self,
         scenario: &'static Scenario,

@@ -18,7 +18,7 @@ impl Setup {
     pub(super) const DEFAULT: Self = Self { queens: 3, engine: Engine::Segments, snapshots_often: false };
 
     pub(super) fn draw(seed: u64) -> Self {
-        let mut random = Random::new(!seed); // independent of the run's own numbers
+        let mut random = Random::new(!seed); // invert the seed, to be independent of the run's own draws
         Self {
             queens: if random.percent(50) { 3 } else { 5 },
             engine: if random.percent(50) { Engine::Segments } else { Engine::Sled },

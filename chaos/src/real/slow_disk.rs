@@ -15,7 +15,7 @@ pub(super) struct SlowDisk {
 }
 
 impl SlowDisk {
-    /// Longer than any fault: syncs wait until the delay is lowered.
+    /// A delay longer than any fault, so that syncs wait until it is lowered.
     pub(super) const STALL: Duration = Duration::from_mins(10);
 
     /// Compiles the library into `folder`. `name` distinguishes the delays in one folder.

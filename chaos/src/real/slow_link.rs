@@ -10,14 +10,14 @@ use rustix::net::sockopt::set_socket_linger;
 
 const SEGMENT_BYTES: usize = 16 << 10;
 
-/// Segments in flight in one direction of a connection.
+/// The maximum number of segments in flight in one direction of a connection.
 const WINDOW: usize = 256;
 
-/// What a link does to its traffic.
+/// The delay and bandwidth limit of a link.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Shape {
     pub(super) round_trip: Duration,
-    /// In each direction, shared by all connections.
+    /// The bandwidth limit in each direction, shared by all connections.
     pub(super) mbit_per_s: Option<u32>,
 }
 
@@ -29,13 +29,13 @@ pub(super) struct SlowLink {
 
 struct State {
     shape: Shape,
-    /// When each direction has sent what is queued.
+    /// For each direction, when the queued data will have been sent.
     free_at: [Instant; 2],
     is_closed: bool,
 }
 
 impl SlowLink {
-    /// Starts without delay or limit.
+    /// Starts a relay to `target`, with no delay or bandwidth limit.
     pub(super) fn to(target: SocketAddr) -> io::Result<Self> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         let state =
@@ -128,7 +128,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bytes_arrive_intact_and_no_sooner_than_the_shape_allows() -> io::Result<()> {
+    fn relayed_bytes_arrive_intact_and_no_sooner_than_delay_and_bandwidth_allow() -> io::Result<()> {
         let server = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         let link = SlowLink::to(server.local_addr()?)?;
         link.set(Shape { round_trip: Duration::from_millis(40), mbit_per_s: Some(4) });

@@ -18,15 +18,15 @@ struct Row {
     not_run: Option<String>,
     injected: usize,
     confirmed: usize,
-    /// Runs in which it was confirmed at least once.
+    /// The number of runs in which the fault was confirmed at least once.
     confirmed_runs: usize,
-    /// Runs that contained it and violated a property.
+    /// The number of runs that contained the fault and violated a property.
     violations: usize,
     gaps: Vec<Duration>,
 }
 
 impl Summary {
-    /// Gives a kind its row, even if no run draws it.
+    /// Adds a table row for a kind of fault, even if no run injects it.
     pub(super) fn plan(&mut self, kind: FaultKind, not_run: Option<String>) {
         self.0.entry(kind).or_default().not_run = not_run;
     }
@@ -83,7 +83,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_table_separates_confirmed_unconfirmed_and_impossible_faults() {
+    fn the_summary_table_separates_confirmed_unconfirmed_and_impossible_faults() {
         let fault = |kind, is_confirmed: bool| Occurrence {
             kind,
             on: String::new(),

@@ -1,4 +1,4 @@
-//! Runs the system programs that faults are made with.
+//! Runs the system programs that inject faults.
 
 use std::process::{Command, Stdio};
 

@@ -9,7 +9,7 @@ use super::tally::Tally;
 use crate::checkers::{Agreement, Violation, check_evidence, compare_linearizability};
 use crate::history::{Call, Evidence, Line, Mark, Phase, Step, Tool, What, When};
 
-/// This many submissions must be acknowledged before the first fault, so that it has something to break.
+/// This many submissions must be acknowledged before the first fault, so that the fault has something to break.
 pub(super) const MIN_CALM_SUBMISSIONS: usize = 12;
 
 /// The result of a run.

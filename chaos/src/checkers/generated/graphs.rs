@@ -29,7 +29,7 @@ pub(super) struct Graph {
     spec: GraphSpec,
     number: u64,
     nodes: Vec<Node>,
-    /// Its changes: the log index, the new state, and whether it has finished.
+    /// The graph's state changes: the log index, the new state, and whether the graph has finished.
     timeline: Vec<(u64, String, bool)>,
 }
 

@@ -1,4 +1,4 @@
-//! Mutations of the limited graphs in simulated histories.
+//! Mutations of the graphs with concurrency limits, rate limits or required labels in simulated histories.
 
 use super::{History, Mutant, mutant};
 use crate::history::{Call, Mark, What};

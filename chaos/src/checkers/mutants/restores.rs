@@ -32,7 +32,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
     }),
 ];
 
-/// The ledger position of a random start of `node` after a restore, in a payroll that the first cluster accepted.
+/// The ledger position of a random start of `node` after a restore, in a `payroll` workflow that the first cluster
+/// accepted.
 fn any_restored(history: &History, random: &mut Random, node: &str) -> Option<usize> {
     let base = history.records.iter().find_map(|record| match &record.what {
         What::Restored(restored) => Some(restored.base),

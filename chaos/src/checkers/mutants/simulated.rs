@@ -10,8 +10,8 @@ use crate::sim;
 /// The seeds whose histories are mutated.
 const SEEDS: [u64; 4] = [1, 2, 3, 4];
 
-/// In a busy history, not every mutation causes a violation. One of this many tries must be caught.
-/// Large, because histories change with the code and some mutants rarely apply. The search stops at the first hit.
+/// How often a mutant is applied before one of its mutations must have been caught; in a busy history, not every
+/// mutation causes a violation. Large, because histories change with the code and some mutants rarely apply.
 const TRIES: u64 = 1_000;
 
 /// The kinds of record that checkers read, and that some simulated run must therefore write.
@@ -65,7 +65,7 @@ const NOT_FOUND: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn mutants_of_simulated_histories_are_caught() {
+fn checkers_catch_mutations_of_simulated_histories() {
     let runs = SEEDS.map(sim::history).into_iter().chain([sim::history_with_snapshot()]);
     let histories: Vec<_> =
         runs.map(|evidence| History { records: evidence.records, ledger: evidence.ledger }).collect();
@@ -86,7 +86,7 @@ fn mutants_of_simulated_histories_are_caught() {
 }
 
 #[test]
-fn mutants_of_histories_with_restores_are_caught() {
+fn checkers_catch_mutations_of_histories_with_restores() {
     let evidence = sim::restores::history();
     let violations = check_evidence(&evidence);
     assert!(violations.is_empty(), "{violations:?}");

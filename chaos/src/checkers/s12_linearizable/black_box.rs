@@ -8,8 +8,8 @@ use std::collections::BTreeSet;
 
 use super::calls::{Operation, Request, Response, is_scheduled};
 
-/// The limit on search states per graph. A few per operation are usual, so a history that reaches it is one that this
-/// search is not designed for.
+/// The limit on search states per graph. A few states per operation are usual, so the search is not designed for a
+/// history that reaches this limit.
 const MAX_STATES: usize = 2_000_000;
 
 /// Why the search found no order.
@@ -28,9 +28,9 @@ enum Graph<'a> {
     Present {
         /// Whether it is the graph that clients normally submit under this id, as opposed to a conflicting one.
         own: bool,
-        /// Its number and digest, once a response has shown them.
+        /// The graph's number and digest, once a response has shown them.
         identity: Option<(u64, &'a str)>,
-        /// Counted from 1.
+        /// The graph's current run, counted from 1.
         run: u32,
         fate: GraphEnd<'a>,
     },
@@ -39,9 +39,9 @@ enum Graph<'a> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum GraphEnd<'a> {
     Runs,
-    /// It has ended without being cancelled, and no response has shown its state yet.
+    /// The graph has ended without being cancelled, and no response has shown its state yet.
     Ended,
-    /// It stays in this state until a retry. The flag is whether it has finished.
+    /// The graph stays in this state until a retry. The flag is whether it has finished.
     Is(&'a str, bool),
 }
 
@@ -164,7 +164,8 @@ impl<'a> Graph<'a> {
     fn answers(self, made: &Operation<'a>) -> Option<Self> {
         match (self, made.said) {
             (Self::Absent, Response::NotFound) => Some(self),
-            // The creator may get "already exists", because a queen forwards again if it loses the leader's response.
+            // Even the request that creates the graph may get "already exists", because a queen forwards it again if
+            // the leader's response is lost.
             (Self::Absent, Response::Shown { graph, .. }) => {
                 let identity = Some((graph.number, graph.digest.as_str()));
                 let own = match made.asked {
@@ -178,7 +179,8 @@ impl<'a> Graph<'a> {
                 let shown = (graph.number, graph.digest.as_str());
                 let fate = match made.asked {
                     Request::Submit | Request::SubmitOther if own != (made.asked == Request::Submit) => return None,
-                    // The response's state is read after the lookup, so it is not checked here.
+                    // A submission's response reads the graph's state after looking up the id, so that state is not
+                    // checked.
                     Request::Submit | Request::SubmitOther => fate,
                     Request::Cancel => fate.cancelled()?,
                     Request::Retry(retried) if retried < run => fate,
@@ -208,7 +210,7 @@ impl<'a> Graph<'a> {
 }
 
 impl<'a> GraphEnd<'a> {
-    /// The state after a successful cancellation; `None` if it could not succeed.
+    /// The state after a successful cancellation; `None` if a cancellation cannot succeed in this state.
     fn cancelled(self) -> Option<Self> {
         match self {
             Self::Runs => Some(Self::Is(CANCELLED, false)),
@@ -217,7 +219,7 @@ impl<'a> GraphEnd<'a> {
         }
     }
 
-    /// The state after a cancellation that was refused because the graph had ended; `None` if it could not be refused.
+    /// The state after a cancellation was refused because the graph had ended; `None` if that refusal is impossible.
     fn ended(self) -> Option<Self> {
         match self {
             Self::Runs => Some(Self::Ended),
@@ -226,7 +228,8 @@ impl<'a> GraphEnd<'a> {
         }
     }
 
-    /// The state after a read showed `state`; `None` if it could not. A graph may end by itself, but not as cancelled.
+    /// The state after a read showed `state`; `None` if that read is impossible. A graph may end by itself, but not as
+    /// cancelled.
     fn shown(self, state: &'a str, finished: bool) -> Option<Self> {
         let runs = matches!(state, "running" | "paused");
         match self {

@@ -11,7 +11,7 @@ const CONFLICT: u16 = 409;
 
 /// All graph operations of a history.
 pub(super) struct Calls<'a> {
-    /// In the order in which they were invoked.
+    /// Each graph's operations, in invocation order.
     pub(super) by_graph: BTreeMap<&'a str, Vec<Operation<'a>>>,
 }
 
@@ -22,11 +22,12 @@ pub(super) struct Operation<'a> {
     pub(super) asked: Request,
     pub(super) said: Response<'a>,
     pub(super) invoked: usize,
-    /// The position of the response. `usize::MAX` if the outcome is unknown, because it may take effect at any time.
+    /// The response's position in the history. `usize::MAX` if the outcome is unknown, because the request may then
+    /// take effect at any time.
     pub(super) returned: usize,
     /// The highest log index in any response that preceded the invocation.
     pub(super) known: u64,
-    /// Whether a schedule submits its graph, at a time that no client knows.
+    /// Whether a schedule submits this operation's graph, at a time that no client knows.
     is_scheduled: bool,
 }
 
@@ -50,15 +51,15 @@ impl fmt::Display for Operation<'_> {
 /// The kind of request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Request {
-    /// To submit the graph that clients normally submit under this id.
+    /// Submits the graph that clients normally submit under this id.
     Submit,
-    /// To submit a conflicting graph under the same id.
+    /// Submits a conflicting graph under the same id.
     SubmitOther,
     Cancel,
-    /// To retry this run.
+    /// Retries the run with this number.
     Retry(u32),
     Read,
-    /// To read one queen's local state, however old.
+    /// Reads one queen's local state, however old.
     ReadStale,
 }
 
@@ -111,7 +112,8 @@ pub(super) fn is_scheduled(calls: &[Operation<'_>]) -> bool {
 }
 
 fn said<'a>(evidence: &Evidence, op: &'a Op, asked: Request) -> Response<'a> {
-    // A feature level that is too low has the same status as a conflict.
+    // A refusal for too low a feature level has the same HTTP status as a conflict, but reveals nothing about the
+    // graph.
     let is_about_graph = |place: usize| !matches!(&evidence.records[place].what, What::Fail { problem, .. } if problem == "feature-level-too-low");
     let submits = matches!(asked, Request::Submit | Request::SubmitOther);
     match &op.returned {

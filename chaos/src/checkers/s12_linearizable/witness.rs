@@ -107,11 +107,12 @@ fn one_graph_under_one_id(calls: &[Operation<'_>]) -> Result<(), String> {
     Ok(())
 }
 
-/// The history positions from which a refusal, which has no index, proves a fact about the graph.
+/// The history positions of a graph's first refusals. A refusal has no log index, but still proves a fact about the
+/// graph.
 struct Refused {
-    /// The graph exists from here on.
+    /// The graph exists from this history position on.
     is_there: usize,
-    /// The graph has ended without being cancelled from here on.
+    /// From this history position on, the graph has ended without being cancelled.
     has_ended: usize,
 }
 

@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_without_a_committed_entry_is_found() {
+    fn a_new_leader_that_lacks_a_committed_entry_violates_s14() {
         finds(
             "S14",
             &with(|sample| {

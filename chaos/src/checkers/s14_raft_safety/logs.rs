@@ -7,7 +7,7 @@ use super::super::disks::{self, Disk, Disks};
 use super::violation;
 use crate::history::{DiskStep, Evidence, What};
 
-/// State machine safety.
+/// Checks Raft's state machine safety: all queens apply the same entry at each index.
 pub(super) fn one_entry_at_an_index(evidence: &Evidence) -> Result<(), Violation> {
     let mut applied = BTreeMap::new();
     for record in &evidence.records {
@@ -23,7 +23,7 @@ pub(super) fn one_entry_at_an_index(evidence: &Evidence) -> Result<(), Violation
     Ok(())
 }
 
-/// Log matching, checked whenever a queen starts and at the end of the history.
+/// Checks Raft's log matching property whenever a queen starts, and at the end of the history.
 pub(super) fn match_each_other(evidence: &Evidence) -> Result<(), Violation> {
     let mut disks = Disks::new();
     for record in &evidence.records {

@@ -42,7 +42,7 @@ mod tests {
     use crate::history::What;
 
     #[test]
-    fn more_applied_than_committed_is_found() {
+    fn an_applied_index_above_the_commit_index_violates_s14() {
         finds("S14", &with(|sample| sample.add("poll-1", What::Progress(progress(2, 31, 30)))));
     }
 

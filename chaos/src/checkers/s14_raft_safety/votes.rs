@@ -48,12 +48,12 @@ mod tests {
     use crate::history::{Ballot, DiskStep};
 
     #[test]
-    fn two_votes_in_a_term_are_found() {
+    fn two_votes_in_one_term_violate_s14() {
         finds("S14", &with(|sample| sample.add("queen-2", disk(2, DiskStep::Voted(Ballot { term: 2, candidate: 2 })))));
     }
 
     #[test]
-    fn a_vote_in_a_lower_term_is_found() {
+    fn voting_in_a_lower_term_than_before_violates_s14() {
         finds("S14", &with(|sample| sample.add("queen-2", disk(2, DiskStep::Voted(Ballot { term: 1, candidate: 3 })))));
     }
 }

@@ -16,7 +16,7 @@ pub(in crate::checkers) fn disk(queen: u16, step: DiskStep) -> What {
     What::Disk { queen, life: 1, step }
 }
 
-/// A claim by a queen's first process.
+/// A `Claim` record of a queen's first process.
 pub(in crate::checkers) fn claim(queen: u16, claim: Claim) -> What {
     What::Claim { queen, life: 1, claim }
 }

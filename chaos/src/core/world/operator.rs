@@ -62,7 +62,7 @@ impl World {
         self.propose_anywhere(&[Command::RaiseFeatureLevel { level: FeatureLevel::LATEST }]);
     }
 
-    /// Decides an attempt of unknown outcome, after checking on its host that the program no longer runs.
+    /// Resolves an attempt with an unknown outcome, after checking on its host that the program no longer runs.
     pub(super) fn decide(&mut self) {
         let Some(replica) = self.random.pick(REPLICAS) else { return };
         let runs = |attempt: &AttemptId| self.foragers.iter().any(|forager| forager.running.contains_key(attempt));

@@ -10,7 +10,7 @@ use crate::crash_states::damage::DamageClass;
 use crate::crash_states::subject::{FOLDER, Refusal, Subject, WorkloadDisk};
 use crate::crash_states::subjects::log;
 
-/// Every engine operation, across several segments.
+/// The workload that uses every engine operation, across several segments.
 pub(crate) const SEGMENTS: Subject = Subject { name: "segments", work: work_varied, open, notices: &DamageClass::ALL };
 
 /// Appends and purges of large records, across many segments.

@@ -18,7 +18,7 @@ pub(crate) const SNAPSHOTS: Subject = Subject {
     notices: &[DamageClass::BitOfContent, DamageClass::BitOfFrame, DamageClass::CutShort],
 };
 
-/// Index and size of each snapshot; the same index twice replaces the first.
+/// The log index and size of each snapshot. A repeated index replaces the earlier snapshot.
 const SAVED: [(u64, usize); 5] = [(3, 100), (9, 0), (9, 5000), (20, (256 << 10) + 3000), (31, 700)];
 
 fn folder() -> PathBuf {

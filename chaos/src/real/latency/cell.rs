@@ -26,7 +26,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Pause before a failure, so that the last one has no effect on it.
+/// The pause before each failure, so that the previous failure does not affect the measurement.
 const SETTLE: Duration = Duration::from_secs(2);
 
 /// Pause after a failure, so that the returning queen takes no CPU from another cluster's trial.
@@ -86,7 +86,8 @@ impl Cell {
         Ok(term()? - before)
     }
 
-    /// Time from the leader's failure until a follower acknowledges a submission. Holds `turn` meanwhile.
+    /// The time from the leader's failure until a follower acknowledges a submission. Locks `turn`, so that clusters
+    /// measure one at a time.
     pub(super) fn failover_ms(&self, failure: Failure, turn: &Mutex<()>) -> anyhow::Result<u64> {
         self.leader()?;
         sleep(SETTLE);

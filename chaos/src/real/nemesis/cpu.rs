@@ -7,7 +7,7 @@ use anyhow::Context;
 use super::injection::{Confirmation, Injection};
 use crate::real::cpu_quota::{CpuQuota, PERIOD};
 
-/// The kernel's minimum is 1 ms.
+/// The CPU quotas per period to choose from. The kernel's minimum is 1 ms.
 const QUOTAS_MS: [u64; 2] = [1, 2];
 
 pub(super) fn starve(injection: &mut Injection<'_>) -> Confirmation {

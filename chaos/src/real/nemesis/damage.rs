@@ -12,7 +12,7 @@ use crate::crash_states::Engine;
 use crate::history::{DiskStep, Goal};
 use crate::real::backup::Backup;
 
-/// In a segment, a byte of the first record.
+/// The offset of a byte within the first record of a segment file.
 const FIRST_RECORD: usize = 550;
 
 /// Part of the error with which a queen refuses its data. An exit without it is a crash.
@@ -22,7 +22,7 @@ const REFUSAL: &str = " is damaged: ";
 enum Damage {
     LogRemoved,
     LogTruncated,
-    /// Only on segments: sled does not detect every flipped bit.
+    /// Only for the segment engine, because sled does not detect every flipped bit.
     LogBitFlipped,
     SnapshotBitFlipped,
 }
@@ -30,7 +30,7 @@ enum Damage {
 pub(super) fn damage(injection: &mut Injection<'_>) -> Confirmation {
     let victim = injection.victim();
     let data = &injection.cluster.machine(&victim)?.data;
-    // Each process starts a new segment. Damage to it matters only once it holds an acknowledged entry.
+    // Each process starts a new segment, whose damage matters only once it holds an acknowledged entry.
     let (cluster, queen) = (injection.cluster, injection.queen()?);
     let Some(last) = await_effect(|| Ok(last_index(cluster, queen).unwrap_or(0)))? else { return Ok(None) };
     if await_effect(|| Ok(applied(cluster, queen).unwrap_or(0).saturating_sub(last + 1)))?.is_none() {
@@ -45,7 +45,7 @@ pub(super) fn damage(injection: &mut Injection<'_>) -> Confirmation {
 
     injection.cluster.start(&victim)?;
     let Some(status) = injection.expect_exit(Goal::DamageRefused, &victim)? else {
-        // It has run on the damaged data, so the copy is out of date.
+        // The queen has run on the damaged data, so the intact copy is out of date.
         injection.cluster.start(&victim)?;
         return Ok(Some(format!("{damage:?} in {}", file.display())));
     };

@@ -42,7 +42,7 @@ pub(super) fn fill(injection: &mut Injection<'_>) -> Confirmation {
     Ok(noticed.map(|_| "the low_disk alarm".to_owned()))
 }
 
-/// The queen must exit. Confirmed by the failed operations.
+/// Makes every write fail, after which the queen must exit. Confirmed by the failed operations.
 fn refuse_writes(injection: &mut Injection<'_>, condition: Condition, error: &str) -> Confirmation {
     let health = &injection.cluster.machine(&injection.victim())?.volume()?.health;
     health.set(condition);
@@ -53,13 +53,14 @@ fn refuse_writes(injection: &mut Injection<'_>, condition: Condition, error: &st
     restart_after_failure(injection, &format!("{failures} operations failed with {error}"))
 }
 
-/// Waits for the exit and starts the queen on a repaired disk. Linux may discard data whose sync failed, so this does too.
+/// Waits for the queen to exit, and restarts it on a repaired disk. Unsynced data may be dropped, as Linux may do after
+/// a failed sync.
 fn restart_after_failure(injection: &mut Injection<'_>, failure: &str) -> Confirmation {
     let victim = injection.victim();
     let machine = injection.cluster.machine(&victim)?;
     injection.record_disk(DiskStep::Failed { what: failure.to_owned() })?;
     let status = injection.expect_exit(Goal::FailStop, &victim)?;
-    // A supervisor does not restart a queen that reports success.
+    // The exit status must be nonzero, because a supervisor does not restart a queen that reports success.
     if let Some(status) = status.filter(|status| status.success() || status.code().is_none()) {
         injection.record_crash(&victim, status)?;
     }

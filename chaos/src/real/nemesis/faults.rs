@@ -25,7 +25,7 @@ pub(in crate::real) struct Fault {
 pub(super) enum Overlap {
     Network,
     Process,
-    /// It expects a certain reaction, so it starts on a healthy cluster and runs alone.
+    /// The fault expects a specific reaction, so it starts on a healthy cluster and runs alone.
     Never,
 }
 

@@ -13,7 +13,7 @@ use crate::real::closing::goal;
 use crate::real::cluster::{Cluster, queen_id};
 use crate::real::harness::Harness;
 
-/// How long a fault is extended while it has had no measurable effect. The other fault of a pair can hide it.
+/// How long a fault is extended while it has had no measurable effect, which a concurrent fault can hide.
 const EFFECT_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -65,7 +65,7 @@ impl<'a> Injection<'a> {
         values[self.random.pick(values.len()).unwrap_or(0)]
     }
 
-    /// Holds the fault, then extends it until `count` is positive. Returns the count.
+    /// Keeps the fault active for its planned duration, then until `count` is positive. Returns the count.
     pub(super) fn hold_and_count(&self, count: impl FnMut() -> anyhow::Result<u64>) -> anyhow::Result<Option<u64>> {
         sleep(self.hold);
         await_effect(count)

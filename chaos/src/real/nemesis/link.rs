@@ -8,16 +8,16 @@ use crate::real::cluster::queen_name;
 use crate::real::host::Host;
 use crate::real::packet_delay::PacketDelay;
 
-/// In each direction. 75 ms is the supported limit.
+/// The delays to choose from, in each direction. 75 ms is the supported limit.
 const DELAYS_MS: [u64; 4] = [10, 40, 75, 200];
 
-/// In each direction. 1 % is the supported limit.
+/// The loss rates to choose from, in each direction. 1 % is the supported limit.
 const LOSS_PERCENT: [u32; 3] = [1, 10, 30];
 
-/// Around and below what a leader sends under this workload.
+/// The bandwidth limits to choose from: around and below what a leader sends under this workload.
 const RATES_KBIT_PER_S: [u64; 3] = [100, 250, 500];
 
-/// Confirmed by the packets that were held and released.
+/// Delays the packets on the links. Confirmed by the packets that were held and released.
 pub(super) fn delay(injection: &mut Injection<'_>) -> Confirmation {
     let (hosts, victim, delay_ms) = (injection.hosts()?, injection.victim(), injection.choose(&DELAYS_MS));
     let host = Host::of(hosts, &victim);
@@ -33,7 +33,7 @@ pub(super) fn delay(injection: &mut Injection<'_>) -> Confirmation {
     Ok(delayed.map(|delayed| format!("{delayed} packets delayed by {delay_ms} ms")))
 }
 
-/// Confirmed by the packets that the rules dropped.
+/// Drops random packets on the links. Confirmed by the firewall's count of dropped packets.
 pub(super) fn lose(injection: &mut Injection<'_>) -> Confirmation {
     let (hosts, victim, percent) = (injection.hosts()?, injection.victim(), injection.choose(&LOSS_PERCENT));
     // The receivers drop the packets: a sender would notice a local drop and repeat the packet at once.

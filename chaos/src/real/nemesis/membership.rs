@@ -44,7 +44,7 @@ fn add(injection: &mut Injection<'_>, new: u16) -> anyhow::Result<Option<u64>> {
     Ok(await_voters(injection, members))
 }
 
-/// The removed queen must exit with status 0.
+/// Removes a queen from the cluster. The queen must then exit with status 0.
 fn remove(injection: &mut Injection<'_>, old: u16) -> anyhow::Result<Option<u64>> {
     let mut members = injection.cluster.queens();
     members.retain(|queen| *queen != old);

@@ -33,7 +33,8 @@ pub(super) fn cut(injection: &mut Injection<'_>) -> Confirmation {
     Ok((bytes > 0 && files > 0).then(|| format!("{bytes} unsynced bytes dropped from {files} files")))
 }
 
-/// Stalls the victims' disks and returns how many hold unsynced data. If none does, as in a sync at startup, they resume.
+/// Stalls the victims' disks and returns how many hold unsynced data. If none does, as in a sync at startup, resumes
+/// the disks.
 fn stall_on_unsynced_data(injection: &Injection<'_>) -> anyhow::Result<u64> {
     begin_stall(injection)?;
     sleep(LAST_SYNC);

@@ -12,7 +12,7 @@ use crate::real::backup::Backup;
 use crate::real::closing::linearizable;
 use crate::real::cluster::queen_name;
 
-/// An election between the copy and the rollback spoils an attempt.
+/// How often the rollback is tried. A try fails if there is an election between the copy and the rollback.
 const ATTEMPTS: usize = 8;
 
 pub(super) fn roll_back(injection: &mut Injection<'_>) -> Confirmation {

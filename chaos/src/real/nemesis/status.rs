@@ -1,4 +1,4 @@
-//! Reads what queens report about the cluster, to confirm faults and to see their end.
+//! Reads what queens report about the cluster, to confirm that faults took effect and that they ended.
 
 use anyhow::{Context, ensure};
 use serde_json::Value;

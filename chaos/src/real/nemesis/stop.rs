@@ -1,4 +1,4 @@
-//! SIGSTOP and SIGCONT. Confirmed by the state `T` in `/proc`.
+//! Pauses and resumes processes with SIGSTOP and SIGCONT. Confirmed by the state `T` in `/proc`.
 
 use super::injection::{Confirmation, Injection};
 

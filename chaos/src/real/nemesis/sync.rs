@@ -7,7 +7,7 @@ use crate::history::{DiskStep, Goal};
 use crate::real::closing::{fresh_graph, submit};
 use crate::real::slow_disk::SlowDisk;
 
-/// 250 ms is the supported limit.
+/// The sync delays to choose from. 250 ms is the supported limit.
 const DELAYS_MS: [u64; 4] = [20, 100, 250, 600];
 
 /// Longer than L6 allows a leader with a stalled disk to keep leadership.
@@ -22,7 +22,7 @@ pub(super) fn slow(injection: &mut Injection<'_>) -> Confirmation {
     Ok(delayed.map(|delayed| format!("{delayed} syncs delayed by {delay_ms} ms")))
 }
 
-/// No sync returns. The other queens must accept a submission meanwhile, and a leader must step down.
+/// Blocks every sync. The other queens must accept a submission meanwhile, and a stalled leader must step down.
 pub(super) fn stall(injection: &mut Injection<'_>) -> Confirmation {
     let stalled = begin_stall(injection)?;
     if stalled.is_some() {
@@ -39,7 +39,7 @@ pub(super) fn stall(injection: &mut Injection<'_>) -> Confirmation {
     Ok(stalled.map(|stalled| format!("{stalled} syncs held for {STALL_DURATION:?}")))
 }
 
-/// Stalls the victims' disks and waits until a sync hangs. Returns how many do.
+/// Stalls the victims' disks and waits until a sync hangs. Returns the number of hanging syncs.
 pub(super) fn begin_stall(injection: &Injection<'_>) -> anyhow::Result<Option<u64>> {
     let before = delayed_syncs(injection)?;
     set_delay(injection, SlowDisk::STALL)?;

@@ -177,13 +177,13 @@ fn manifest_body() -> Value {
 }
 
 #[test]
-fn the_served_document_is_up_to_date() {
+fn the_served_openapi_document_is_up_to_date() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/openapi.json");
     expect_test::expect_file![path].assert_eq(&format!("{:#}\n", document()));
 }
 
 #[test]
-fn every_reference_resolves() {
+fn every_openapi_schema_reference_resolves() {
     let document = document();
     let text = document.to_string();
     let pointers: Vec<&str> = text.split(r#""$ref":""#).skip(1).filter_map(|rest| rest.split('"').next()).collect();

@@ -57,7 +57,7 @@ mod tests {
     }
 
     #[test]
-    fn triggers_retries_and_definitions_are_not_safe_to_repeat() {
+    fn schedule_triggers_graph_retries_and_tool_updates_are_not_safe_to_repeat() {
         // During run 2 this succeeds without effect, but a copy that arrives after the run would start run 3.
         assert!(!Operation::RetryGraph.is_safe_to_repeat(br#"{"run": 2}"#));
         for operation in [Operation::TriggerSchedule, Operation::RetryGraph, Operation::PutTool] {

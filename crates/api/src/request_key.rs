@@ -83,7 +83,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_and_its_position_round_trip_through_the_header() {
+    fn an_idempotency_key_and_its_position_round_trip_through_the_header() {
         let key = RequestKey::at(u64::MAX, [1, 2]);
         assert_eq!(key.as_str().parse(), Ok(key.clone()));
         assert_eq!(format!("\"{}\"", key.as_str()).parse(), Ok(key));
@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn malformed_keys_are_refused() {
+    fn malformed_idempotency_keys_are_refused() {
         for text in ["", "\"\"", "é", "a\tb", &"k".repeat(256)] {
             assert_eq!(text.parse::<RequestKey>(), Err(InvalidRequestKey::Characters), "{text:?}");
         }

@@ -31,7 +31,7 @@ fn events_may_have_unknown_types_states_and_fields() {
 }
 
 #[test]
-fn a_response_keeps_the_name_of_an_unknown_value() {
+fn a_response_with_an_unknown_enum_value_keeps_the_original_string() {
     let view: TroubleView = serde_json::from_str(r#"{"id":"a","state":"future","future":1}"#).expect("a view");
     assert_eq!((view.state(), view.state.as_str()), (InstanceState::Unrecognized, "future"));
     let problem: Problem =
@@ -48,7 +48,7 @@ fn a_manifest_in_a_response_may_have_unknown_fields() {
 }
 
 #[test]
-fn shared_json_is_written_unchanged_unless_it_is_invalid() {
+fn json_text_is_serialized_unchanged_and_invalid_text_is_an_error() {
     let write = |text: &str| serde_json::to_string(&JsonText::shared(text.into())).ok();
     let text = r#"{"b": 1.000000000000000000001, "a": 2}"#;
     assert_eq!(write(text).as_deref(), Some(text));

@@ -6,7 +6,7 @@ use super::document;
 use crate::{Access, Operation, ProblemType};
 
 #[test]
-fn the_tables_in_the_reference_are_up_to_date() {
+fn the_tables_in_the_api_reference_are_up_to_date() {
     let file = expect_test::expect_file![concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/api.md")];
     let mut page = file.data();
     let document = document();

@@ -24,7 +24,7 @@ fn knows_tool(farm: &Farm, tool: &str) -> bool {
 }
 
 #[test]
-fn a_forager_that_was_lost_for_a_week_is_forgotten_with_the_tools_that_only_it_had() {
+fn a_forager_lost_for_a_week_is_removed_along_with_tool_names_that_only_it_offered() {
     let (mut farm, forager) = farm();
     lose(&mut farm, forager);
     farm.pass(Span(WEEK.0 - 1));
@@ -75,7 +75,7 @@ fn the_largest_timestamp_is_clamped_so_timers_do_not_fire_forever() {
     let (mut farm, forager) = farm();
     farm.submit("{id: g, nodes: {a: {tool: work, pin: f}}}").expect("accepted");
     lose(&mut farm, forager);
-    // If the clock could reach its maximum, the timer for another week would be due at once and fire forever.
+    // If the clock could reach its maximum, the timer that retries the removal a week later would always be due.
     farm.pass(Span(u64::MAX));
     assert!(farm.state.forager_named("f").is_some());
     assert_eq!(farm.state.elapsed(), antfarm_model::Elapsed::LAST);

@@ -69,7 +69,7 @@ fn apply(state: &mut State, mut entry: Entry) {
     state.apply(position, &entry);
 }
 
-/// Checks the invariants before and after applying all sample commands, then checks a snapshot round trip.
+/// Checks the state's invariants before and after applying all sample commands, then checks a snapshot round trip.
 fn is_sound(mut state: State) {
     state.check();
     for command in commands() {
@@ -144,8 +144,8 @@ fn records_of_snapshots() {
         .sample(framed(&State::new(1)))
         .takes(100)
         .run(load, |_, state| {
-            // Bytes that no replica wrote may load as a state that violates invariants. The only guarantee for them
-            // is that loading is safe; snapshot files have checksums.
+            // Corrupted bytes may load as a state that violates invariants. Snapshot files have checksums against
+            // corruption, so here the only guarantee is that loading is safe.
             if std::panic::catch_unwind(|| state.check()).is_ok() {
                 is_sound(state);
             }

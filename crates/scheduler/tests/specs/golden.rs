@@ -63,7 +63,7 @@ pub(crate) fn commands() -> Vec<(&'static str, Command)> {
 }
 
 #[test]
-fn every_command_keeps_its_bytes() {
+fn every_command_encodes_to_its_golden_bytes() {
     let entry = |command| Entry { epoch: Epoch(1), wall: WallTime(2), elapsed: Elapsed(3), commands: vec![command] };
     let line = |(what, command)| {
         let entry = entry(command);
@@ -132,7 +132,7 @@ pub(crate) fn farm() -> Farm {
 }
 
 #[test]
-fn every_record_of_a_snapshot_keeps_its_bytes() {
+fn every_snapshot_record_encodes_to_its_golden_bytes() {
     let farm = farm();
     let built_in = antfarm_model::Manifest::built_in().len();
     let snapshot = farm.state.snapshot();

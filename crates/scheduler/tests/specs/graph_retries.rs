@@ -22,7 +22,7 @@ fn repeats(node: &str) -> Result<Reply, Refusal> {
 }
 
 #[test]
-fn succeeded_instances_keep_their_results_and_fences_keep_rising() {
+fn a_graph_retry_keeps_succeeded_results_and_issues_higher_fences() {
     let mut pipeline = Pipeline::new(CHAIN);
     let before = pipeline.succeed("a", "1").succeed("b[0]", "2").attempt("b[1]");
     assert_eq!(pipeline.fail("b[1]").retry(None).running(), ["b[1] 1"]);
@@ -36,7 +36,7 @@ fn succeeded_instances_keep_their_results_and_fences_keep_rising() {
 }
 
 #[test]
-fn a_repeated_request_changes_nothing_even_after_the_next_failure() {
+fn a_duplicate_retry_request_changes_nothing_even_after_the_graph_fails_again() {
     let mut pipeline = Pipeline::new(CHAIN);
     pipeline.fail("a");
     let request = Retry { repeat_irrevocable: true, ..pipeline.request(None) };
@@ -48,7 +48,7 @@ fn a_repeated_request_changes_nothing_even_after_the_next_failure() {
 }
 
 #[test]
-fn a_retry_waits_until_nothing_of_the_graph_can_be_running() {
+fn a_graph_retry_is_refused_until_the_graph_and_all_its_attempts_have_ended() {
     let mut pipeline = Pipeline::new(CHAIN);
     let request = pipeline.request(None);
     assert_eq!(pipeline.send(request), Err(Refusal::GraphUnfinished));
@@ -57,7 +57,7 @@ fn a_retry_waits_until_nothing_of_the_graph_can_be_running() {
 }
 
 #[test]
-fn an_irrevocable_node_needs_confirmation_only_if_it_may_have_had_its_effect() {
+fn retrying_an_irrevocable_node_needs_confirmation_only_if_its_side_effect_may_have_happened() {
     for (kind, answer) in
         [(FailureKind::Exit, repeats("a")), (FailureKind::Temporary, Ok(Reply::Retried { new: true }))]
     {
@@ -84,7 +84,7 @@ fn after_a_restore_every_irrevocable_node_of_an_older_graph_needs_confirmation()
 }
 
 #[test]
-fn from_reruns_a_node_and_everything_after_it() {
+fn a_retry_from_a_node_reruns_that_node_and_its_descendants() {
     let mut pipeline = Pipeline::new(
         r#"nodes: {a: {tool: pay}, list: {tool: work, after: [a]}, other: {tool: work},
             map: {tool: work, for_each: {$ref: list}, args: {$item: ""}}, sum: {tool: work, args: {$ref: map}}}"#,
@@ -98,7 +98,7 @@ fn from_reruns_a_node_and_everything_after_it() {
 }
 
 #[test]
-fn handlers_run_again_if_an_upstream_node_does() {
+fn conditional_nodes_are_reevaluated_when_an_upstream_node_is_retried() {
     let mut pipeline = Pipeline::new(
         "on_failure: continue, nodes: {a: {tool: work}, b: {tool: work}, alert: {tool: work, when: failure},
             clean_a: {tool: work, when: always, after: [a]}, clean_b: {tool: work, when: always, after: [b]},
@@ -112,7 +112,7 @@ fn handlers_run_again_if_an_upstream_node_does() {
 }
 
 #[test]
-fn a_retry_restarts_relative_deadlines_and_lifts_absolute_ones_that_have_passed() {
+fn a_retry_restarts_relative_deadlines_and_drops_absolute_deadlines_that_have_passed() {
     let mut pipeline = Pipeline::new(
         "nodes: {a: {tool: work, deadline: 1970-01-01T00:16:41Z}, b: {tool: work, deadline: 5s},
             c: {tool: work, deadline: 1970-01-01T00:16:50Z}}",
@@ -128,7 +128,7 @@ fn a_retry_restarts_relative_deadlines_and_lifts_absolute_ones_that_have_passed(
 }
 
 #[test]
-fn the_commands_and_records_keep_their_bytes() {
+fn graph_retry_commands_and_records_encode_to_their_golden_bytes() {
     let nodes = r#"nodes: {a: {tool: work, for_each: [7], not_before: 0s, deadline: 1s},
         b: {tool: work, when: always, for_each: {$ref: a}, args: [{$item: ""}, {$failures: /0}]}}"#;
     let mut pipeline = Pipeline::new(nodes);
@@ -150,7 +150,8 @@ fn the_commands_and_records_keep_their_bytes() {
         .assert_eq(&hex(pipeline.graph().digest.to_vec()));
 }
 
-/// A node: its condition, its kind, and for each of two dependencies a choice among the earlier nodes.
+/// A randomly generated node: its condition, its kind, and two numbers that select its dependencies among earlier
+/// nodes.
 type Drawn = (usize, usize, [usize; 2]);
 
 fn node_text(at: usize, &(when, kind, needs): &Drawn) -> String {
@@ -168,7 +169,8 @@ fn node_text(at: usize, &(when, kind, needs): &Drawn) -> String {
     format!("n{at}: {{tool: work, {}}}", fields.into_iter().flatten().collect::<Vec<_>>().join(", "))
 }
 
-/// Checks the conditions under which each open attempt was started, without using the scheduler's own counts.
+/// Checks that the dependencies and `when` condition of each open attempt are met, without using the scheduler's
+/// counts.
 fn check_open_attempts(pipeline: &Pipeline) {
     let graph = pipeline.graph();
     let instances = |node| (0..graph.instance_count(node)).filter_map(move |index| graph.instance(node, index));
@@ -232,7 +234,8 @@ proptest! {
         for _ in 0..32 {
             finish(&mut pipeline, &mut choices);
             let graph = pipeline.graph();
-            // Nodes before the first conditional one depend on none, so nothing discards their results.
+            // A node before the first conditional node cannot depend on a conditional node, so retries keep its
+            // results.
             for (node, _) in graph.shape().nodes().take_while(|(node, _)| graph.shape().when(*node) == When::Success) {
                 for index in 0..graph.instance_count(node) {
                     let one = graph.instance(node, index).expect("it exists");

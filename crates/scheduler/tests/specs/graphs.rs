@@ -45,7 +45,7 @@ fn a_failed_node_fails_its_graph() {
 }
 
 #[test]
-fn under_continue_only_successors_are_skipped() {
+fn on_failure_continue_skips_only_the_descendants_of_the_failed_node() {
     let mut farm = farm();
     let text = format!(
         "{{id: g, on_failure: continue, {NO_RETRIES}, nodes: {{a: {{tool: work}}, b: {{tool: work}}, c: {{tool: work, after: [a]}}, d: {{tool: work, after: [c]}}, e: {{tool: work, after: [b]}}}}}}"
@@ -68,7 +68,7 @@ fn under_continue_only_successors_are_skipped() {
 }
 
 #[test]
-fn a_cancelled_graph_starts_nothing_more_and_keeps_its_slots_until_the_processes_are_gone() {
+fn a_cancelled_graph_starts_no_attempts_and_holds_its_slots_until_its_attempts_end() {
     let mut farm = farm();
     farm.submit("{id: g, nodes: {n: {tool: work, array: {count: 5}}}}").expect("accepted");
     farm.submit("{id: h, nodes: {n: {tool: work}}}").expect("accepted");

@@ -75,8 +75,8 @@ fn happening() -> impl Strategy<Value = Happening> {
     ]
 }
 
-/// The farm, a second replica that follows its log, a third that gets each range as single instances, and all commands
-/// so far.
+/// The test cluster and its command history. A second replica applies the same log, and a third gets each range command
+/// split into single instances.
 struct History {
     farm: Farm,
     replica: State,
@@ -363,7 +363,7 @@ impl History {
         }
     }
 
-    /// The second replica restarts from a snapshot of the first.
+    /// Restarts the second replica from a snapshot of the first.
     fn restart(&mut self) {
         let snapshot = self.farm.state.snapshot();
         let records = snapshot.records().map(Ok::<_, LoadError>);

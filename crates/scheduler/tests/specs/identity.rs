@@ -21,7 +21,7 @@ fn submit_and_remove(farm: &mut Farm) {
 }
 
 #[test]
-fn the_unique_id_needs_level_2_and_is_set_once() {
+fn the_unique_cluster_id_requires_feature_level_2_and_is_set_only_once() {
     for (wall, from_bootstrap) in [(0, true), (1, false)] {
         let mut farm = Farm::new();
         farm.now.wall = WallTime(wall);
@@ -33,7 +33,7 @@ fn the_unique_id_needs_level_2_and_is_set_once() {
 }
 
 #[test]
-fn a_removed_graph_is_recognized_until_its_id_is_free() {
+fn resubmitting_a_removed_graph_is_deduplicated_until_the_dedupe_window_ends() {
     let mut farm = Farm::new();
     farm.apply(vec![RAISE]);
     submit_and_remove(&mut farm);
@@ -47,7 +47,7 @@ fn a_removed_graph_is_recognized_until_its_id_is_free() {
 }
 
 #[test]
-fn a_graph_removed_at_level_1_leaves_only_its_id() {
+fn resubmitting_a_graph_removed_at_feature_level_1_is_refused_as_id_taken() {
     let mut farm = Farm::new();
     submit_and_remove(&mut farm);
     farm.apply(vec![RAISE]);

@@ -12,7 +12,7 @@ const GRAPH: &str = "{id: g, nodes: {list: {tool: read}, send: {tool: send, for_
 const SEND: NodeNo = NodeNo(1);
 const OLD: ForagerNo = ForagerNo(0);
 
-/// A cluster whose only forager has protocol level 2, and registers after the submission.
+/// A cluster with `graph` submitted. Its only forager has protocol level 2 and registers after the submission.
 fn farm(level: FeatureLevel, graph: &str) -> Farm {
     let mut farm = with_tools(level);
     farm.submit(graph).expect("it is valid");
@@ -50,11 +50,11 @@ fn all_keys(farm: &Farm, keys: &mut ItemKeys) -> Vec<String> {
 }
 
 #[test]
-fn keys_follow_items_and_occurrences_through_a_retry_and_a_failover() {
+fn an_item_keeps_its_idempotency_key_through_a_reordering_retry_and_a_failover() {
     let (mut farm, mut keys) = (farm(FeatureLevel::V3, GRAPH), ItemKeys::default());
     list(&mut farm, r#"["m", {"a": 1, "b": [true]}, "m"]"#);
     let first = all_keys(&farm, &mut keys);
-    // Targets store these, so they never change.
+    // External systems store these keys, so the format must never change.
     expect![[r"
         g@1/send/4dd3c605a9113182be2cb04bb10bc67f-0
         g@1/send/37c180837a30f74d674fb605cba67996-0
@@ -79,7 +79,7 @@ fn keys_follow_items_and_occurrences_through_a_retry_and_a_failover() {
 }
 
 #[test]
-fn a_graph_from_a_lower_level_keeps_its_keys_its_foragers_and_its_digest() {
+fn a_graph_submitted_below_level_3_keeps_index_keys_and_its_digest_after_the_upgrade() {
     let mut older = farm(FeatureLevel::V2, GRAPH);
     older.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V3 }]);
     assert_eq!(older.submit(GRAPH), Ok(Reply::Submitted { graph: GraphNo(1), new: false }));
@@ -91,7 +91,7 @@ fn a_graph_from_a_lower_level_keeps_its_keys_its_foragers_and_its_digest() {
 }
 
 #[test]
-fn a_graph_keeps_keys_by_index_if_only_older_foragers_offer_its_tool() {
+fn a_graph_uses_index_keys_if_only_older_foragers_offer_its_tool() {
     for has_new_forager in [false, true] {
         let mut farm = with_tools(FeatureLevel::V3);
         add_forager(&mut farm, "old", FeatureLevel::V2);
@@ -116,7 +116,7 @@ fn a_graph_submitted_before_a_foragers_level_is_recorded_gets_item_keys() {
 }
 
 #[test]
-fn older_foragers_get_only_pure_tools_and_literal_lists() {
+fn older_foragers_get_for_each_instances_only_if_the_tool_is_pure_or_the_list_is_literal() {
     for document in [GRAPH.replace("tool: send", "tool: read"), GRAPH.replace("{$ref: list}", "[1, 2], after: [list]")]
     {
         let mut farm = farm(FeatureLevel::V3, &document);
@@ -132,7 +132,7 @@ fn older_foragers_get_only_pure_tools_and_literal_lists() {
 }
 
 #[test]
-fn a_long_list_is_read_once_and_in_bounded_parts() {
+fn computing_item_keys_reads_a_long_list_once_in_bounded_steps() {
     const ITEMS: u32 = 20_000;
     let (mut farm, mut keys) = (farm(FeatureLevel::V3, GRAPH), ItemKeys::default());
     list(&mut farm, &format!("{:?}", (0..ITEMS).map(|item| item % 1_000).collect::<Vec<_>>()));

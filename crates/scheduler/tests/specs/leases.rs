@@ -1,4 +1,5 @@
-//! A lease ends at most `ttl` after the leader's last quorum contact, and no forager is lost while it may hold one.
+//! A lease ends at most `ttl` after the leader's last quorum contact, and no forager is declared lost while its lease
+//! may still be valid.
 
 use std::time::Duration;
 
@@ -43,7 +44,7 @@ fn a_lease_ends_one_ttl_after_the_last_quorum_contact() {
 }
 
 #[test]
-fn a_leader_waits_for_the_whole_lease_plus_clock_drift() {
+fn a_leader_expires_a_lease_only_after_the_ttl_plus_the_drift_allowance() {
     assert_eq!(TERMS.patience(), Span(10_100));
     assert_eq!(LeaseTerms { ttl: Span(333), ..TERMS }.patience(), Span(337), "rounded up");
     assert_eq!(LeaseTerms { drift_percent: 0, ..TERMS }.patience(), Span(10_000));
@@ -55,7 +56,7 @@ fn a_leader_waits_for_the_whole_lease_plus_clock_drift() {
 }
 
 #[test]
-fn a_forager_is_lost_one_millisecond_after_the_wait_and_not_before() {
+fn a_forager_is_declared_lost_exactly_one_millisecond_after_the_lease_timeout() {
     let (mut farm, _) = farm();
     farm.pass(Span(10_100));
     assert_eq!(farm.work(), ["suspect"]);
@@ -63,7 +64,7 @@ fn a_forager_is_lost_one_millisecond_after_the_wait_and_not_before() {
 }
 
 #[test]
-fn a_new_leader_counts_silence_from_its_own_start() {
+fn a_new_leader_restarts_the_heartbeat_timeout_at_its_election() {
     let (mut farm, forager) = farm();
     farm.pass(Span(10_050));
     farm.elect();
@@ -108,7 +109,7 @@ fn a_stall_never_moves_a_heartbeat_into_the_future() {
 }
 
 #[test]
-fn only_a_loop_gap_above_the_bound_is_a_stall() {
+fn only_an_event_loop_gap_above_the_threshold_counts_as_a_stall() {
     let bound = micros(1_250_000);
     let gap = |gap: u64| stall(micros(5), micros(5 + gap), bound);
     assert_eq!(gap(1_249_999), None);
@@ -119,7 +120,7 @@ fn only_a_loop_gap_above_the_bound_is_a_stall() {
 }
 
 #[test]
-fn a_forager_gets_no_work_while_its_loss_is_in_flight() {
+fn a_forager_gets_no_work_while_the_proposal_to_declare_it_lost_is_in_flight() {
     let (mut farm, forager) = farm();
     farm.submit("{id: h, nodes: {a: {tool: work}}}").expect("accepted");
     let incarnation = farm.incarnation(forager);
@@ -267,7 +268,7 @@ fn drift_beyond_the_allowance_expires_a_lease_too_early() {
 }
 
 #[test]
-fn a_forager_is_suspect_after_three_missed_heartbeats_or_one_if_disconnected() {
+fn a_forager_is_suspect_after_three_missed_heartbeats_or_one_interval_disconnected() {
     let (mut farm, forager) = farm();
     farm.elect();
     assert_eq!(farm.pass_and_work(Span(3_000)), Vec::<String>::new());

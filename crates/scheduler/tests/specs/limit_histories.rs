@@ -18,10 +18,10 @@ struct History {
     in_flight: InFlight,
     proposals: VecDeque<(u64, Vec<Command>)>,
     next: u64,
-    /// Attempts that have really started, whether or not the state knows it.
+    /// Attempts that a forager has started, even if the scheduler has not recorded the start yet.
     started: BTreeSet<AttemptId>,
     ended: BTreeSet<AttemptId>,
-    /// When attempts of `call` started.
+    /// The start times of attempts of the rate-limited tool `call`.
     calls: Vec<u64>,
 }
 
@@ -82,7 +82,7 @@ impl History {
         }
     }
 
-    /// Once everything is decided, no ready instance has a free slot and a permit.
+    /// Commits all proposals and assigns work, then checks that no ready instance is left that could be assigned.
     fn check_nothing_waits_in_vain(&mut self) {
         while !self.proposals.is_empty() {
             self.commit();
@@ -108,7 +108,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 60, rng_seed: RngSeed::Fixed(17), ..ProptestConfig::default() })]
 
     #[test]
-    fn limits_hold_no_decision_is_refused_and_no_slot_is_wasted(
+    fn random_histories_respect_limits_without_refused_decisions_or_wasted_slots(
         policies in 0..6_usize,
         prefetch in 0..3_u32,
         steps in prop::collection::vec((0..20_u8, 0..162_usize), 50..250),

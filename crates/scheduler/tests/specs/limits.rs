@@ -1,4 +1,4 @@
-//! `max_concurrent`, `rate` and `max_parallel`.
+//! Tests the limits `max_concurrent`, `rate` and `max_parallel`.
 
 use std::fmt::Write as _;
 
@@ -23,7 +23,8 @@ fn force(farm: &mut Farm, graph: &str, start: u32) -> Option<Refusal> {
     farm.one(Command::Assign { forager: F, incarnation: farm.incarnation(F), instances }).err()
 }
 
-/// Runs for a while, waking as the leader does. Attempts end at once. Returns the time of each assignment.
+/// Simulates `span` of time, assigning work whenever the rate limit allows. Attempts succeed at once. Returns the time
+/// of each assignment.
 fn pace(farm: &mut Farm, span: Span) -> Vec<u64> {
     let (end, mut times) = (farm.now.elapsed.plus(span), Vec::new());
     loop {
@@ -81,7 +82,7 @@ fn assignments_in_flight_count_against_limits() {
 }
 
 #[test]
-fn max_parallel_spans_tools_and_classes_and_outlasts_a_pause() {
+fn max_parallel_applies_across_tools_and_cost_classes_and_after_a_pause() {
     let mut farm = farm(9, 0);
     farm.tool("call", CostClass::Io, EffectClass::Pure);
     farm.submit("{id: g, max_parallel: 1, nodes: {a: {tool: work}, b: {tool: call}, c: {tool: pay}}}").expect("valid");
@@ -107,7 +108,7 @@ fn a_changed_limit_applies_to_running_graphs() {
 }
 
 #[test]
-fn a_rate_spaces_assignments_evenly() {
+fn a_rate_limit_spaces_assignments_evenly() {
     let mut farm = farm(9, 0);
     farm.limit("call", per_second(5, 1));
     farm.array("g", "call", 8, "");
@@ -124,7 +125,7 @@ fn a_burst_is_assigned_at_once_and_does_not_grow_while_idle() {
 }
 
 #[test]
-fn a_rate_above_one_per_millisecond_is_reached() {
+fn a_rate_limit_above_one_start_per_millisecond_can_be_reached() {
     let mut farm = farm(50, 0);
     farm.limit("call", per_second(2_500, 1));
     farm.array("g", "call", 200, "");
@@ -132,7 +133,7 @@ fn a_rate_above_one_per_millisecond_is_reached() {
 }
 
 #[test]
-fn undelivered_assignments_stay_in_the_window() {
+fn assignments_that_have_not_started_keep_counting_against_the_rate_limit() {
     let mut farm = farm(9, 0);
     farm.limit("call", per_second(2, 1));
     farm.array("g", "call", 9, "");
@@ -149,7 +150,7 @@ fn undelivered_assignments_stay_in_the_window() {
 }
 
 #[test]
-fn a_rejected_attempt_leaves_the_window() {
+fn a_rejected_attempt_stops_counting_against_the_rate_limit() {
     let mut farm = farm(9, 0);
     farm.worker("other", 9, 0);
     farm.limit("call", per_second(1, 1));
@@ -161,7 +162,7 @@ fn a_rejected_attempt_leaves_the_window() {
 }
 
 #[test]
-fn an_interrupted_attempt_counts_as_a_start_for_one_period() {
+fn an_interrupted_attempt_counts_against_the_rate_limit_for_one_period() {
     let mut farm = farm(9, 0);
     farm.limit("call", per_second(1, 1));
     farm.array("g", "call", 1, "");
@@ -172,7 +173,7 @@ fn an_interrupted_attempt_counts_as_a_start_for_one_period() {
 }
 
 #[test]
-fn rate_limited_work_is_never_prefetched_and_blocks_prefetching_only_with_a_permit() {
+fn rate_limited_work_is_never_prefetched_and_blocks_prefetching_only_when_its_rate_allows_a_start() {
     for order in [Order::Deadline, Order::Fair] {
         let mut farm = farm(1, 2);
         farm.set_policies(order, Placement::RegistryOrder);
@@ -198,7 +199,7 @@ fn irrevocable_work_at_its_limit_does_not_hold_up_prefetching() {
 }
 
 #[test]
-fn explain_names_the_limit() {
+fn explain_names_the_limit_that_blocks_an_instance() {
     let mut farm = farm(9, 0);
     farm.limit("call", concurrency(1));
     farm.limit("pay", per_second(5, 1));
@@ -219,14 +220,14 @@ fn explain_names_the_limit() {
 }
 
 #[test]
-fn limits_need_level_2() {
+fn limits_require_feature_level_2() {
     assert!(matches!(Farm::new().one(put("call", concurrency(1))), Err(Refusal::UpgradeRequired { .. })));
     let capped = Farm::new().submit("{id: g, max_parallel: 1, nodes: {a: {tool: noop}}}");
     assert!(matches!(capped, Err(Refusal::UpgradeRequired { .. })));
 }
 
 #[test]
-fn the_stored_forms_keep_their_bytes() {
+fn limit_commands_and_records_encode_to_their_golden_bytes() {
     let mut farm = Farm::with_policies(Order::Fair, Placement::Spread);
     let limit = put("call", ToolLimits { max_concurrent: Some(7), ..per_second(5, 2) });
     farm.apply(vec![limit.clone()]);

@@ -1,4 +1,4 @@
-//! Limits and `overlap` count a program for as long as it may still run.
+//! A program counts against concurrency limits and a schedule's `overlap` policy for as long as it may still run.
 
 use antfarm_model::{
     CatchUp, CostClass, EffectClass, FeatureLevel, ForagerNo, GraphNo, Order, Overlap, Placement, Schedule, Span,
@@ -25,7 +25,7 @@ impl Farm {
         self.one(Command::RaiseFeatureLevel { level }).expect("a raise is never refused");
     }
 
-    /// Runs the first instance on `f`, loses that forager, and registers `spare`.
+    /// Runs the first instance on the forager `f`, declares `f` lost, and registers the forager `spare`.
     fn lose_first(&mut self) -> AttemptId {
         self.work();
         let attempt = self.open(F)[0];
@@ -46,7 +46,8 @@ impl Farm {
     }
 }
 
-/// `pay` is irrevocable, and `call` is guarded with a grace. Each allows one attempt.
+/// A cluster with two tools that each have `max_concurrent: 1`: `pay` is irrevocable, and `call` is guarded with a
+/// disconnect grace.
 fn limited(level: FeatureLevel) -> Farm {
     let mut farm = Farm::with_policies(Order::Deadline, Placement::RegistryOrder);
     farm.raise(level);
@@ -58,7 +59,7 @@ fn limited(level: FeatureLevel) -> Farm {
     farm
 }
 
-/// `g/a[0]` was lost while it ran, and `h/a[0]` waits for the same tool.
+/// A cluster in which the forager running `g/a[0]` was lost, and `h/a[0]` waits for the same tool.
 fn lost(tool: &str, level: FeatureLevel) -> (Farm, AttemptId) {
     let mut farm = limited(level);
     farm.array("g", tool, 1, "");
@@ -68,7 +69,7 @@ fn lost(tool: &str, level: FeatureLevel) -> (Farm, AttemptId) {
 }
 
 #[test]
-fn a_lost_irrevocable_program_counts_until_its_end_is_reported_or_decided() {
+fn a_lost_irrevocable_attempt_counts_against_limits_until_its_outcome_is_reported_or_decided() {
     type Release = fn(&mut Farm, AttemptId) -> Result<Reply, Refusal>;
     let releases: [Release; 7] = [
         |farm, attempt| farm.succeed(F, attempt, "1"),
@@ -94,7 +95,7 @@ fn a_lost_irrevocable_program_counts_until_its_end_is_reported_or_decided() {
 }
 
 #[test]
-fn a_lost_program_still_counts_after_its_graph_is_cancelled_or_its_forager_removed() {
+fn a_lost_attempt_counts_against_limits_after_its_graph_is_cancelled_and_its_forager_removed() {
     let (mut farm, attempt) = lost("pay", FeatureLevel::V3);
     farm.one(Command::CancelGraph { graph: FIRST }).expect("it runs");
     assert_eq!(farm.one(Command::RemoveGraph { graph: FIRST, dedupe_window: Span(0) }), Err(Refusal::GraphActive));
@@ -115,7 +116,7 @@ fn a_lost_program_counts_against_a_limit_that_is_set_later() {
 }
 
 #[test]
-fn a_lost_program_counts_once_the_level_is_raised_to_3() {
+fn a_lost_attempt_counts_against_limits_only_from_feature_level_3() {
     assert_eq!(lost("pay", FeatureLevel::V2).0.work(), ["h/a to spare"]);
     let (mut farm, _) = lost("pay", FeatureLevel::V2);
     farm.raise(FeatureLevel::V3);
@@ -135,7 +136,7 @@ fn a_lost_program_counts_against_max_parallel() {
 }
 
 #[test]
-fn a_guarded_program_of_a_cancelled_graph_counts_until_its_grace_ends() {
+fn a_lost_guarded_attempt_of_a_cancelled_graph_counts_against_limits_until_its_grace_ends() {
     let (mut farm, _) = lost("call", FeatureLevel::V3);
     farm.one(Command::CancelGraph { graph: FIRST }).expect("it runs");
     assert_eq!(farm.work(), NOTHING);
@@ -166,7 +167,7 @@ fn scheduled(tool: &str, overlap: Overlap, level: FeatureLevel) -> Farm {
 }
 
 #[test]
-fn a_cancelled_run_holds_back_the_next_until_its_programs_have_ended() {
+fn a_cancelled_scheduled_run_blocks_the_next_run_until_its_programs_have_ended() {
     for (overlap, level, waiting, after) in [
         (Overlap::Skip, FeatureLevel::V3, "10 cancelled, 20 overlap", "10 cancelled, 20 overlap"),
         (Overlap::Queue, FeatureLevel::V3, "10 cancelled, 20 queued", "10 cancelled, 20 running"),
@@ -197,7 +198,7 @@ fn a_scheduled_run_waits_for_a_cancelled_backfill_instead_of_being_skipped() {
 }
 
 #[test]
-fn a_schedule_names_the_program_that_it_waits_for() {
+fn a_blocked_schedule_reports_which_program_may_still_be_running() {
     let mut named = Vec::new();
     for tool in ["call", "pay"] {
         let mut farm = scheduled(tool, Overlap::Queue, FeatureLevel::V3);
@@ -225,7 +226,7 @@ fn a_schedule_names_the_program_that_it_waits_for() {
     .assert_eq(&named.join("\n"));
 }
 
-/// The first run was cancelled, and the second is unfinished.
+/// A schedule whose first run was cancelled and whose second run is unfinished.
 fn second_run(overlap: Overlap, level: FeatureLevel) -> Farm {
     let mut farm = scheduled("work", overlap, level);
     farm.one(Command::CancelGraph { graph: FIRST }).expect("it runs");
@@ -255,7 +256,7 @@ fn a_retry_is_refused_while_another_run_of_the_schedule_may_run() {
 }
 
 #[test]
-fn a_retry_may_overlap_under_allow_without_the_schedule_and_below_level_3() {
+fn a_retry_may_overlap_another_run_if_overlap_is_allow_the_schedule_is_deleted_or_level_is_2() {
     let mut deleted = second_run(Overlap::Skip, FeatureLevel::V3);
     deleted.one(on_s(ScheduleCommand::Delete)).expect("it exists");
     for mut farm in [deleted, second_run(Overlap::Allow, FeatureLevel::V3), second_run(Overlap::Skip, FeatureLevel::V2)]
@@ -283,7 +284,7 @@ impl Farm {
 }
 
 #[test]
-fn after_a_restore_every_irrevocable_instance_counts_until_it_is_decided() {
+fn after_a_restore_undecided_irrevocable_instances_count_against_limits() {
     let mut farm = limited(FeatureLevel::V2);
     farm.submit("{id: g, nodes: {list: {tool: work}, a: {tool: pay, for_each: {$ref: list}}}}").expect("it is valid");
     restore(&mut farm);
@@ -301,7 +302,7 @@ fn after_a_restore_every_irrevocable_instance_counts_until_it_is_decided() {
 }
 
 #[test]
-fn after_a_restore_max_parallel_and_overlap_wait_out_guarded_programs() {
+fn after_a_restore_graphs_with_max_parallel_or_overlap_limits_wait_for_old_leases_to_expire() {
     let nodes = r#""nodes": {"a": {"tool": "call"}, "b": {"tool": "pure"}}"#;
     let mut farm = limited(FeatureLevel::V3);
     farm.tool("pure", CostClass::Cpu, EffectClass::Pure);

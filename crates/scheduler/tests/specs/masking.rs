@@ -9,7 +9,7 @@ fn masked(result: &str) -> AttemptOutcome {
     AttemptOutcome::SucceededMasked { result: result.into() }
 }
 
-/// Each of its steps continues from a snapshot.
+/// A pipeline at feature level 3. It reloads the state from a snapshot at each step.
 fn at_level_3(fields: &str) -> Pipeline {
     let mut pipeline = Pipeline::new(fields);
     pipeline.farm.one(Command::RaiseFeatureLevel { level: FeatureLevel::V3 }).expect("it is supported");
@@ -52,7 +52,7 @@ fn the_masked_flag_is_part_of_the_digest() {
 }
 
 #[test]
-fn a_late_result_of_an_irrevocable_attempt_keeps_the_flag() {
+fn a_late_result_of_an_irrevocable_attempt_keeps_its_masked_flag() {
     let mut pipeline = at_level_3("nodes: {a: {tool: pay}}");
     let (attempt, incarnation) = (pipeline.attempt("a"), pipeline.farm.incarnation(FORAGER));
     pipeline.farm.one(Command::Lose { forager: FORAGER, incarnation }).expect("it is registered");
@@ -61,7 +61,7 @@ fn a_late_result_of_an_irrevocable_attempt_keeps_the_flag() {
 }
 
 #[test]
-fn only_the_result_that_wins_decides_the_flag() {
+fn only_the_winning_attempt_sets_the_masked_flag() {
     let mut farm = at_level_3("nodes: {a: {tool: work}}").farm;
     farm.tool("note", CostClass::Cpu, EffectClass::Pure);
     let slow = farm.forager("slow", 1, &["note"]);

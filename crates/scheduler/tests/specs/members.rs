@@ -1,4 +1,4 @@
-//! Members of the cluster that were removed.
+//! The state records which members were removed from the cluster.
 
 use std::collections::BTreeSet;
 

@@ -85,7 +85,7 @@ fn the_reported_size_is_close_to_the_allocated_size() {
 }
 
 #[test]
-fn a_result_is_held_once() {
+fn each_result_is_stored_only_once_in_memory() {
     let more = |farm: fn() -> Farm| held(succeeded(farm(), 1_008)) - held(succeeded(farm(), 8));
     assert_eq!(more(listed_nodes), u64::from(MANY) * 1_000);
     let array = || farm([format!("{{id: g, nodes: {{a: {{tool: work, array: {{count: {MANY}}}}}}}}}")]);
@@ -93,7 +93,7 @@ fn a_result_is_held_once() {
 }
 
 #[test]
-fn full_batches_of_due_graphs_are_removed_between_ticks_past_a_busy_graph() {
+fn graphs_past_retention_are_removed_in_full_batches_between_ticks_despite_a_busy_graph() {
     let mut farm = small_graphs();
     farm.policy.retention = Span(100);
     farm.forager("f", 1, &["work"]);

@@ -30,7 +30,7 @@ fn leave(process: u64, unconfirmed: Vec<AttemptId>) -> Command {
     Command::Lease(LeaseCommand::Leave { name: name("f"), process, unconfirmed })
 }
 
-/// A level 1 forager, with the nodes submitted but not assigned.
+/// A cluster with one level 1 forager, and with `nodes` submitted but not assigned.
 fn farm_with(nodes: &str) -> (Farm, ForagerNo) {
     let mut farm = Farm::new();
     farm.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V2 }, put_long(GRACE)]);
@@ -39,7 +39,7 @@ fn farm_with(nodes: &str) -> (Farm, ForagerNo) {
     (farm, forager)
 }
 
-/// A forager that was just lost while it ran `a`, which has a grace, and `b`, which has none.
+/// A cluster whose forager was just lost while it ran two nodes: `a` has a disconnect grace, and `b` has none.
 fn lost() -> (Farm, ForagerNo, AttemptId) {
     let (mut farm, forager) = farm_with("a: {tool: long}, b: {tool: append}");
     farm.apply(vec![set_level(&farm, forager)]);
@@ -59,7 +59,7 @@ fn state(farm: &Farm, node: &str) -> InstanceState {
     farm.instance(farm.id("g", node)).state
 }
 
-/// A new leader that starts from a snapshot.
+/// Elects a new leader that starts from a snapshot.
 fn fail_over(farm: &mut Farm) {
     farm.state = State::load(farm.state.snapshot().records().map(Ok::<_, LoadError>)).expect("it loads");
     farm.elect();
@@ -70,13 +70,13 @@ fn marks(farm: &Farm, is_nearby: bool) -> Vec<Command> {
 }
 
 #[test]
-fn a_grace_needs_feature_level_2() {
+fn a_disconnect_grace_requires_feature_level_2() {
     let refusal = Farm::new().one(put_long(GRACE)).expect_err("the level is 1");
     assert!(refusal.to_string().contains("cluster upgrade"), "{refusal}");
 }
 
 #[test]
-fn an_old_forager_gets_no_attempt_with_a_grace() {
+fn a_level_1_forager_is_not_assigned_tools_with_a_disconnect_grace() {
     let (mut farm, forager) = farm_with("a: {tool: long}, b: {tool: append}");
     assert_eq!(farm.work(), ["g/b to f"]);
     assert!(farm.explain("g", "a").contains("too old"));
@@ -85,7 +85,7 @@ fn an_old_forager_gets_no_attempt_with_a_grace() {
 }
 
 #[test]
-fn only_the_attempt_with_a_grace_waits_beyond_the_loss() {
+fn only_attempts_with_a_disconnect_grace_stay_open_after_their_forager_is_lost() {
     let (mut farm, ..) = lost();
     assert_eq!((state(&farm, "a"), state(&farm, "b")), (InstanceState::Running, InstanceState::Ready));
     expect![[r#"
@@ -102,7 +102,7 @@ fn only_the_attempt_with_a_grace_waits_beyond_the_loss() {
 }
 
 #[test]
-fn changing_the_manifest_does_not_shorten_the_wait() {
+fn changing_the_manifest_does_not_shorten_the_disconnect_grace_of_an_open_attempt() {
     let (mut farm, forager, attempt) = lost();
     farm.tool("long", CostClass::Cpu, EffectClass::Guarded);
     assert_eq!(farm.state.tool_grace("long"), None);
@@ -137,7 +137,7 @@ fn a_dead_forager_is_lost_within_two_leases_while_leaders_keep_changing() {
 }
 
 #[test]
-fn a_silence_mark_is_cleared_when_the_forager_returns() {
+fn a_forager_marked_as_silent_is_trusted_again_after_a_heartbeat_even_by_the_next_leader() {
     let (mut farm, forager) = farm_with("a: {tool: append}");
     run(&mut farm, forager);
     farm.elect();
@@ -162,7 +162,7 @@ fn outages_neither_add_to_nor_reset_the_poison_count() {
 }
 
 #[test]
-fn a_loss_is_refunded_if_the_same_process_returns_but_not_for_ever() {
+fn a_bounded_number_of_losses_do_not_count_as_poison_if_the_same_forager_process_returns() {
     for (restarts, expected) in [(true, 3), (false, Instance::MAX_CLOSED as u64 + 2)] {
         let (mut farm, forager) = farm_with("a: {tool: append}");
         for round in 1..=expected {
@@ -192,7 +192,7 @@ fn a_clean_stop_returns_unstarted_work_and_frees_the_name() {
 }
 
 #[test]
-fn lease_commands_and_records_keep_their_bytes() {
+fn lease_commands_and_records_encode_to_their_golden_bytes() {
     let (mut farm, forager, attempt) = lost();
     let incarnation = farm.incarnation(forager);
     let (silent, since) = (farm.forager("silent", 1, &[]), Elapsed(5));

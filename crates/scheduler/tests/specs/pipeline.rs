@@ -108,7 +108,7 @@ impl Pipeline {
         self
     }
 
-    /// The graph's state, and that of each instance.
+    /// The state of the graph and of each instance, as text.
     pub(crate) fn states(&self) -> String {
         let graph = self.graph();
         let mut text = format!("{}:", graph.state());

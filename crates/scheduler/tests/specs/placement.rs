@@ -1,4 +1,4 @@
-//! The placement policies, and `requires`.
+//! Tests the placement policies and the `requires` field of nodes.
 
 use antfarm_model::{Order, Placement, Span};
 use antfarm_scheduler::{Command, Instances, Refusal, recalls};
@@ -33,7 +33,7 @@ fn each_placement_policy_distributes_an_array_differently() {
 }
 
 #[test]
-fn spread_takes_turns_across_decisions_even_when_all_are_idle() {
+fn spread_placement_rotates_among_idle_foragers_across_scheduling_rounds() {
     let mut farm = farm(Placement::Spread, &[1, 1, 1]);
     let assigned = ["g", "h", "i", "j"].map(|graph| {
         farm.array(graph, "work", 1, "");
@@ -45,7 +45,7 @@ fn spread_takes_turns_across_decisions_even_when_all_are_idle() {
 }
 
 #[test]
-fn every_policy_retries_elsewhere_and_only_where_the_tool_is() {
+fn every_placement_policy_retries_on_another_forager_that_has_the_tool() {
     for placement in ALL {
         let mut farm = Farm::with_policies(Order::Deadline, placement);
         farm.forager("idle", 99, &["call"]);
@@ -59,7 +59,7 @@ fn every_policy_retries_elsewhere_and_only_where_the_tool_is() {
 }
 
 #[test]
-fn a_node_waits_for_all_its_labels_without_blocking_others() {
+fn a_node_waits_for_a_forager_with_all_required_labels_without_blocking_other_nodes() {
     for placement in ALL {
         let mut farm = farm(placement, &[1, 1, 1]);
         let [x, y, z] = ["x", "y", "z"].map(|name| farm.state.forager_named(name).expect("it registered").no);
@@ -78,7 +78,7 @@ fn a_node_waits_for_all_its_labels_without_blocking_others() {
 }
 
 #[test]
-fn labels_end_with_their_registration() {
+fn a_new_registration_clears_the_foragers_labels() {
     let mut farm = Farm::with_policies(Order::Deadline, Placement::RegistryOrder);
     let x = farm.worker("x", 1, 0);
     farm.label(x, &[("gpu", "a100")]);
@@ -87,7 +87,7 @@ fn labels_end_with_their_registration() {
 }
 
 #[test]
-fn prefetched_work_is_recalled_only_for_a_forager_with_its_labels() {
+fn prefetched_work_is_recalled_only_if_another_forager_has_the_required_labels() {
     let mut farm = Farm::with_policies(Order::Deadline, Placement::RegistryOrder);
     let (x, y) = (farm.worker("x", 1, 1), farm.worker("y", 1, 0));
     farm.label(x, &[("gpu", "a100")]);

@@ -68,7 +68,8 @@ impl Farm {
         self.hear_all();
     }
 
-    /// Ends an attempt, and assigns in the same entry as the leader does.
+    /// Ends an attempt with a success and assigns new work in the same log entry, as the leader does. Returns the
+    /// assignments.
     pub(crate) fn end_and_assign(&mut self, forager: ForagerNo, attempt: AttemptId) -> Vec<String> {
         let outcome = AttemptOutcome::Succeeded { result: "1".into() };
         let mut commands = vec![Command::End { forager, attempts: attempt.into(), outcome }];

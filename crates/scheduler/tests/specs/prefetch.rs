@@ -1,4 +1,5 @@
-//! A forager prefetches attempts beyond its slots only if no forager could start them now, and returns them if one can.
+//! A forager prefetches attempts beyond its slots only if no forager could start them now, and returns them when
+//! another forager has a free slot.
 
 use antfarm_model::{CostClass, EffectClass, FeatureLevel, ForagerNo, Name};
 use antfarm_scheduler::{AttemptOutcome, Command, Instances, LeaseCommand, Refusal, Registration, recalls};
@@ -124,7 +125,7 @@ fn offer(farm: &mut Farm, forager: ForagerNo, depth: u32, tools: &[&str]) {
 }
 
 #[test]
-fn a_prefetch_offer_applies_to_its_forager_until_it_is_withdrawn() {
+fn a_prefetch_offer_applies_only_to_the_offering_forager_until_withdrawn() {
     let (mut farm, foragers) = automatic(&["one", "two"]);
     offer(&mut farm, foragers[1], 2, &["short", "unknown"]);
     submit(&mut farm, "g", "short", 9);
@@ -138,7 +139,7 @@ fn a_prefetch_offer_applies_to_its_forager_until_it_is_withdrawn() {
 }
 
 #[test]
-fn a_long_tool_is_not_prefetched_and_does_not_starve_behind_a_short_one() {
+fn a_slow_tool_is_not_prefetched_and_does_not_starve_behind_a_prefetched_fast_tool() {
     let (mut farm, foragers) = automatic(&["one"]);
     let one = foragers[0];
     offer(&mut farm, one, 4, &["short"]);
@@ -157,7 +158,7 @@ fn a_long_tool_is_not_prefetched_and_does_not_starve_behind_a_short_one() {
 }
 
 #[test]
-fn a_tool_is_prefetched_only_where_it_is_short_and_is_not_recalled() {
+fn automatic_prefetch_covers_only_the_tools_a_forager_offers_and_is_not_recalled() {
     let (mut farm, foragers) = automatic(&["one", "two"]);
     offer(&mut farm, foragers[0], 2, &["short"]);
     offer(&mut farm, foragers[1], 2, &["short", "long"]);

@@ -1,4 +1,5 @@
-//! A forager that keeps rejecting work is quarantined, for longer each time, until a success or `Undrain` resets it.
+//! A forager that keeps rejecting work is quarantined, for longer each time, until a success or `Undrain` resets the
+//! counts.
 
 use antfarm_model::{CostClass, EffectClass, ForagerNo, Span};
 use antfarm_scheduler::{Command, ForagerState, RejectReason};
@@ -49,7 +50,7 @@ fn rejections_from_one_assignment_count_once() {
 }
 
 #[test]
-fn each_quarantine_in_a_row_comes_sooner_and_lasts_longer() {
+fn consecutive_quarantines_start_after_fewer_rejections_and_last_longer() {
     let (mut farm, forager) = farm();
     assert_eq!(reject_all(&mut farm, forager), 8);
     is_quarantined_for(&mut farm, forager, 30);
@@ -94,7 +95,7 @@ fn undrain_or_a_new_registration_ends_a_quarantine() {
 }
 
 #[test]
-fn the_end_of_a_quarantine_does_not_end_a_later_one() {
+fn the_timer_of_an_earlier_quarantine_does_not_end_a_later_quarantine() {
     let (mut farm, forager) = farm();
     reject_all(&mut farm, forager);
     farm.one(Command::Undrain { forager }).expect("it is there");

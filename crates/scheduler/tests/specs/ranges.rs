@@ -7,7 +7,7 @@ use antfarm_scheduler::{
 
 use crate::farm::Farm;
 
-/// Ten instances, all assigned by one entry.
+/// A cluster with ten instances, all assigned by one log entry.
 fn farm() -> (Farm, ForagerNo, Fence) {
     let mut farm = Farm::new();
     farm.tool("work", CostClass::Cpu, EffectClass::Guarded);
@@ -92,7 +92,7 @@ fn a_returned_part_of_a_range_is_assigned_again() {
 }
 
 #[test]
-fn a_part_that_is_rejected_counts_as_one_rejection() {
+fn rejecting_part_of_a_range_counts_as_one_rejection() {
     let (mut farm, forager, fence) = farm();
     let attempts = range(&farm, fence, 0, 4);
     farm.one(Command::Reject { forager, attempts, reason: RejectReason::NoSlot }).expect("open");
@@ -116,7 +116,7 @@ fn an_array_continues_after_a_failure_and_its_dependents_are_skipped() {
 }
 
 #[test]
-fn a_range_whose_first_result_stops_the_graph_means_the_same_as_its_instances() {
+fn a_range_report_equals_per_instance_reports_even_if_the_first_result_fails_the_graph() {
     let results = |one_by_one: bool| {
         let mut farm = Farm::new();
         farm.tool("work", CostClass::Cpu, EffectClass::Pure);

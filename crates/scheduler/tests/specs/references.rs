@@ -1,4 +1,5 @@
-//! A node is ready when all nodes that it refers to have succeeded. A reference that cannot be resolved fails it.
+//! A node is ready when all nodes that it refers to have succeeded. A node fails if one of its references cannot be
+//! resolved.
 
 use antfarm_model::{CostClass, EffectClass, Limits, NodeNo, document};
 use expect_test::expect;
@@ -33,7 +34,7 @@ fn children_wait_for_their_parents() {
 }
 
 #[test]
-fn a_reference_to_one_instance_waits_for_that_one_only() {
+fn a_node_that_refers_to_one_array_instance_waits_only_for_that_instance() {
     let mut farm = farm();
     let text = r#"{"id": "g", "nodes": {"fan": {"tool": "work", "array": {"count": 3}},
         "one": {"tool": "work", "args": {"$ref": "fan[1]"}}, "all": {"tool": "work", "args": {"$ref": "fan"}}}}"#;
@@ -68,7 +69,7 @@ fn a_pointer_that_matches_nothing_fails_the_node_with_a_message() {
 }
 
 #[test]
-fn a_node_that_fails_its_graph_while_others_resolve_leaves_none_of_them_ready() {
+fn when_an_unresolvable_reference_fails_the_graph_sibling_nodes_are_skipped() {
     let mut farm = farm();
     let text = r#"{"id": "g", "nodes": {"a": {"tool": "work"}, "b": {"tool": "work", "args": {"$ref": "a#/x"}},
         "c": {"tool": "work", "after": ["a"]}, "d": {"tool": "work", "args": {"$ref": "a"}}}}"#;

@@ -1,4 +1,5 @@
-//! A restarted forager takes over its attempts only with its journal. Without it, the name is held for the lease.
+//! A restarted forager takes over its attempts only if it has its journal. Otherwise its name stays reserved until the
+//! old lease expires.
 
 use antfarm_model::{CostClass, EffectClass, Incarnation};
 use antfarm_scheduler::{AttemptId, Command, Refusal, Registration};
@@ -21,7 +22,7 @@ fn again(former: Option<Incarnation>, known: Vec<AttemptId>, rebooted: bool) -> 
 }
 
 #[test]
-fn a_process_with_the_journal_takes_over_the_open_attempts() {
+fn a_restarted_forager_with_its_journal_takes_over_its_open_attempts() {
     let (mut farm, attempt, incarnation) = farm(EffectClass::Guarded);
     let forager = farm.register(again(Some(incarnation), vec![attempt], false)).expect("it has the proof");
     assert!(farm.incarnation(forager) > incarnation);
@@ -30,7 +31,7 @@ fn a_process_with_the_journal_takes_over_the_open_attempts() {
 }
 
 #[test]
-fn without_the_journal_the_name_is_held_until_the_lease_is_over() {
+fn a_forager_without_its_journal_cannot_reuse_its_name_until_the_old_lease_expires() {
     let (mut farm, attempt, incarnation) = farm(EffectClass::Guarded);
     assert_eq!(farm.register(again(None, vec![], false)), Err(Refusal::NameHeld(name("f"))));
     assert_eq!(farm.register(again(Some(Incarnation(0)), vec![], false)), Err(Refusal::NameHeld(name("f"))));
@@ -68,7 +69,7 @@ fn assignments_to_a_former_incarnation_are_refused() {
 }
 
 #[test]
-fn an_idle_incarnation_still_holds_its_name() {
+fn the_name_of_an_idle_forager_cannot_be_taken_by_another_process() {
     let mut farm = Farm::new();
     let forager = farm.forager("f", 1, &["work"]);
     let incarnation = farm.incarnation(forager);
@@ -79,14 +80,15 @@ fn an_idle_incarnation_still_holds_its_name() {
 }
 
 #[test]
-fn two_processes_with_one_name_never_take_it_from_each_other() {
+fn a_second_process_cannot_take_the_name_of_a_live_forager_with_a_missing_or_stale_journal() {
     let (mut farm, attempt, first) = farm(EffectClass::Guarded);
     let forager = farm.state.forager_named("f").expect("registered").no;
     let of = |process, former| Registration { process: Some(process), ..again(former, vec![], false) };
     assert_eq!(farm.register(of(2, None)), Err(Refusal::NameHeld(name("f"))));
     farm.register(of(1, Some(first))).expect("it has the proof");
     let second = farm.incarnation(forager);
-    // A third process presents the same journal, for example from a copied directory. It is too late.
+    // A third process presents the same journal, for example from a copied directory. The incarnation in that journal
+    // is now stale.
     assert_eq!(farm.register(of(3, Some(first))), Err(Refusal::NameHeld(name("f"))));
     assert_eq!(farm.incarnation(forager), second);
     farm.one(Command::Lose { forager, incarnation: second }).expect("it is the one that counts");
@@ -113,7 +115,7 @@ fn a_repeated_registration_returns_the_same_incarnation() {
 }
 
 #[test]
-fn silence_counts_only_from_the_registration() {
+fn the_heartbeat_timeout_starts_at_registration() {
     let mut farm = Farm::new();
     farm.tool("work", CostClass::Cpu, EffectClass::Guarded);
     farm.pass(antfarm_model::Span::from_secs(3_600));
@@ -125,7 +127,7 @@ fn silence_counts_only_from_the_registration() {
 }
 
 #[test]
-fn a_refused_registration_leaves_nothing_behind() {
+fn a_refused_registration_leaves_the_state_unchanged() {
     let (mut farm, ..) = farm(EffectClass::Guarded);
     let digest = |farm: &Farm| farm.state.snapshot().records().skip(1).collect::<Vec<_>>();
     let before = digest(&farm);

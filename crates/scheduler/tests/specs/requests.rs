@@ -52,7 +52,7 @@ fn reload(farm: &mut Farm) {
 }
 
 #[test]
-fn a_late_copy_changes_nothing_even_after_a_snapshot() {
+fn a_late_duplicate_request_changes_nothing_even_after_a_snapshot() {
     let mut farm = upgraded();
     for first in [positioned(&farm, 1), request(None, 1)] {
         assert_eq!(put(&mut farm, first, EffectClass::Pure), DONE);
@@ -67,7 +67,7 @@ fn a_late_copy_changes_nothing_even_after_a_snapshot() {
 }
 
 #[test]
-fn a_copy_in_the_same_entry_skips_only_its_own_commands() {
+fn a_duplicate_request_in_the_same_entry_skips_only_its_own_commands() {
     let mut farm = upgraded();
     let guard = record(RequestCommand::Guard { request: positioned(&farm, 1), commands: 1 });
     let graph = |id| submission(&format!("{{id: {id}, nodes: {{a: {{tool: noop}}}}}}"));
@@ -77,7 +77,7 @@ fn a_copy_in_the_same_entry_skips_only_its_own_commands() {
 }
 
 #[test]
-fn a_logged_refusal_stops_later_copies_but_does_not_replace_a_success() {
+fn a_logged_refusal_blocks_later_duplicates_but_does_not_overwrite_a_success() {
     let mut farm = upgraded();
     let error = Arc::new(RequestError { kind: "conflict".into(), detail: "no".into() });
     let refuse = |request| record(RequestCommand::Finish { request, error: Some(Arc::clone(&error)) });
@@ -91,7 +91,7 @@ fn a_logged_refusal_stops_later_copies_but_does_not_replace_a_success() {
 }
 
 #[test]
-fn a_forgotten_position_is_refused_and_a_forgotten_key_is_new() {
+fn after_its_record_expires_a_positioned_key_is_refused_and_a_caller_chosen_key_is_new() {
     let mut farm = upgraded();
     let (old, key) = (positioned(&farm, 1), request(None, 1));
     farm.apply(vec![finish(old), finish(key)]);
@@ -110,7 +110,7 @@ fn a_forgotten_position_is_refused_and_a_forgotten_key_is_new() {
 }
 
 #[test]
-fn a_replica_that_lags_does_not_take_a_later_position_for_a_forgotten_one() {
+fn a_lagging_replica_does_not_treat_a_key_with_a_future_position_as_expired() {
     let farm = upgraded();
     let ahead = request(farm.state.request_position().map(|now| now + 1), 1);
     assert_eq!(farm.state.request(&ahead), Ok(None));
@@ -118,7 +118,7 @@ fn a_replica_that_lags_does_not_take_a_later_position_for_a_forgotten_one() {
 }
 
 #[test]
-fn the_digest_covers_each_remembered_answer() {
+fn the_state_digest_covers_each_stored_request_answer() {
     let digest = |key, detail: &str| {
         let (mut farm, request) = (upgraded(), request(None, key));
         let error = Some(Arc::new(RequestError { kind: "conflict".into(), detail: detail.into() }));
@@ -132,7 +132,7 @@ fn the_digest_covers_each_remembered_answer() {
 }
 
 #[test]
-fn a_full_table_forgets_the_lowest_position_and_refuses_new_keys() {
+fn a_full_request_table_evicts_the_oldest_positioned_key_and_refuses_new_caller_chosen_keys() {
     let mut farm = upgraded();
     let oldest = positioned(&farm, 0);
     farm.apply(vec![finish(oldest)]);
@@ -149,7 +149,7 @@ fn a_full_table_forgets_the_lowest_position_and_refuses_new_keys() {
 }
 
 #[test]
-fn a_started_request_starts_again_only_until_another_has_started() {
+fn a_started_request_can_be_restarted_only_until_another_request_starts() {
     let mut farm = upgraded();
     let [first, second] = [1, 2].map(|key| positioned(&farm, key));
     let start = |request| record(RequestCommand::Start(request));
@@ -163,7 +163,7 @@ fn a_started_request_starts_again_only_until_another_has_started() {
 }
 
 #[test]
-fn a_restored_cluster_refuses_what_its_predecessor_may_have_applied() {
+fn a_restored_cluster_refuses_requests_that_the_old_cluster_may_have_applied() {
     let mut farm = upgraded();
     let [before, after] = [1, 2].map(|key| positioned(&farm, key));
     farm.apply(vec![finish(before)]);
@@ -177,7 +177,7 @@ fn a_restored_cluster_refuses_what_its_predecessor_may_have_applied() {
 }
 
 #[test]
-fn requests_need_level_3() {
+fn request_deduplication_requires_feature_level_3() {
     let mut farm = Farm::new();
     farm.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V2 }]);
     assert_eq!(farm.state.request_position(), None);

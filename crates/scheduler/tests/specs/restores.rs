@@ -1,4 +1,5 @@
-//! A restored state continues above its predecessor, and repeats nothing that must not run twice.
+//! A restored cluster issues higher epochs and fences than the old cluster, and repeats no work that must not run
+//! twice.
 
 mod rules;
 
@@ -18,7 +19,7 @@ const LEASE: Span = Span(10_000);
 const NOW: u64 = 1_800_000_000_000;
 const RETRY: Verdict = Verdict::Retry { assume_ended: true };
 
-/// A level 1 cluster that runs whatever it can of a graph.
+/// A level 1 cluster with a graph of `nodes`, whose ready nodes are assigned.
 fn running(nodes: &str) -> (Farm, ForagerNo) {
     running_at(FeatureLevel::V1, nodes)
 }
@@ -46,7 +47,7 @@ fn restored(old: &Farm, now: u64, fence_above: u64) -> Farm {
     activated(old, &copy(&old.state).into_restored(RestorePlan { seed: [1, 2], fence_above }), now)
 }
 
-/// Like [`restored`], with the records that version 0.1.1 wrote: level 2, and its record of the restore.
+/// Like [`restored`], but as version 0.1.1 did it: at feature level 2, with that version's restore record.
 fn restored_by_0_1_1(old: &Farm) -> Farm {
     let (level_2, level_3) = ([2, 2, 0, 0, 2], [2, 2, 0, 0, 3]);
     let restore = [2, 2, 0, 8, 1, 2, 0, 0xfd, 0, 0, 0, 0, 0, 0, 1, 0, 0];
@@ -93,7 +94,7 @@ fn work_after(farm: &mut Farm, span: Span) -> usize {
 }
 
 #[test]
-fn each_restore_continues_above_every_earlier_cluster() {
+fn each_restore_issues_higher_epochs_fences_and_graph_numbers_than_every_earlier_cluster() {
     let numbers = |farm: &mut Farm, id: &str| {
         let Ok(Reply::Submitted { graph, .. }) = farm.submit(&format!("{{id: {id}, nodes: {{a: {{tool: note}}}}}}"))
         else {
@@ -106,7 +107,7 @@ fn each_restore_continues_above_every_earlier_cluster() {
     let mut first = restored(&older, NOW, 0);
     let mut highest = numbers(&mut first, "first");
     assert!(highest.iter().all(|number| (1 << 48..1 << 53).contains(number)), "{highest:?}");
-    // The same backup, a backup of the restored cluster, and the older backup after that one.
+    // Restore the same backup again, then a backup of the restored cluster, then the older backup once more.
     for (step, source) in (1..).zip([&older, &first, &older]) {
         let next = numbers(&mut restored(source, NOW + step, 0), "next");
         assert!(next.iter().min() > highest.iter().max(), "{next:?} after {highest:?}");
@@ -115,7 +116,7 @@ fn each_restore_continues_above_every_earlier_cluster() {
 }
 
 #[test]
-fn with_a_wrong_clock_fences_still_exceed_the_backup_and_the_given_floor() {
+fn with_a_wrong_clock_restored_fences_still_exceed_the_backups_fences_and_the_given_floor() {
     let (old, _) = running("a: {tool: note}");
     let first = restored(&old, NOW, 0);
     assert!(restored(&old, 5, 0).state.restore_base() > Some(1 << 48));
@@ -124,7 +125,7 @@ fn with_a_wrong_clock_fences_still_exceed_the_backup_and_the_given_floor() {
 }
 
 #[test]
-fn a_restore_keeps_half_of_the_unique_id_and_is_activated_once() {
+fn a_restore_keeps_half_of_the_unique_cluster_id_and_ignores_a_second_activation() {
     let (mut old, _) = running("a: {tool: note}");
     assert_eq!(restored(&old, NOW, 0).state.cluster_uid().map(|uid| uid.bits), Some([0, NOW]));
     old.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V2 }, Command::SetClusterUid([7, 8])]);
@@ -155,7 +156,7 @@ fn open_graphs_are_paused_and_every_unfinished_irrevocable_instance_needs_a_deci
 }
 
 #[test]
-fn a_retry_is_skipped_if_a_dependency_has_failed_meanwhile() {
+fn an_instance_decided_as_retry_is_skipped_if_its_dependency_has_failed() {
     let (old, _) = running("a: {tool: pay}, b: {tool: pay, after: [a]}");
     let mut farm = restored(&old, NOW, 0);
     decide(&mut farm, "a", Verdict::Fail).expect("it needs one");
@@ -176,7 +177,7 @@ fn masked_results_keep_their_flag_whether_they_arrived_before_or_after_the_backu
 }
 
 #[test]
-fn only_a_success_of_an_old_irrevocable_attempt_is_taken() {
+fn a_restored_cluster_accepts_reports_on_old_attempts_only_for_irrevocable_successes() {
     let (old, forager) = running("a: {tool: note}, b: {tool: pay, after: [a]}");
     let pure = old.open(forager)[0];
     let after_backup = AttemptId { instance: old.id("g", "b"), fence: old.state.fence(LogIndex(900)) };
@@ -194,7 +195,7 @@ fn only_a_success_of_an_old_irrevocable_attempt_is_taken() {
 }
 
 #[test]
-fn guarded_work_waits_for_the_old_leases_and_graces() {
+fn after_a_restore_guarded_work_waits_for_old_leases_and_disconnect_graces_to_expire() {
     let (mut old, _) = running("a: {tool: note}, b: {tool: lock}");
     let slow = manifest("slow", CostClass::Io, EffectClass::Guarded);
     old.apply(vec![
@@ -212,7 +213,7 @@ fn guarded_work_waits_for_the_old_leases_and_graces() {
 }
 
 #[test]
-fn the_command_and_the_record_keep_their_bytes() {
+fn the_activate_command_and_the_restore_record_encode_to_their_golden_bytes() {
     let commands = vec![Command::Activate(Activation { now: WallTime(4), random: 5, lease_wait: Span(6) })];
     let entry = Entry { epoch: Epoch(1), wall: WallTime(2), elapsed: Elapsed(3), commands };
     let snapshot = restored_by_0_1_1(&Farm::new()).state.snapshot();

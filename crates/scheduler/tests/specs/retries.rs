@@ -15,7 +15,7 @@ fn farm() -> Farm {
 }
 
 #[test]
-fn retries_come_after_a_back_off_that_doubles() {
+fn the_retry_backoff_doubles_after_each_failure() {
     let mut farm = farm();
     farm.submit("{id: g, nodes: {a: {tool: work, retries: 2}}}").expect("accepted");
     let forager = farm.state.forager_named("f").expect("registered").no;
@@ -39,7 +39,7 @@ fn retries_come_after_a_back_off_that_doubles() {
 }
 
 #[test]
-fn a_run_beyond_its_time_out_is_cancelled_and_counts_as_a_failure() {
+fn an_attempt_that_exceeds_its_timeout_is_cancelled_and_counts_as_a_failure() {
     let mut farm = farm();
     farm.submit("{id: g, nodes: {a: {tool: work, retries: 0, timeout: 5s}}}").expect("accepted");
     let forager = farm.state.forager_named("f").expect("registered").no;
@@ -120,7 +120,7 @@ fn a_returned_instance_is_ready_at_once() {
 }
 
 #[test]
-fn a_node_that_kills_its_foragers_is_poison() {
+fn a_node_fails_as_poison_after_three_forager_crashes_in_a_row() {
     let mut farm = farm();
     farm.submit("{id: g, nodes: {a: {tool: work, retries: 9}}}").expect("accepted");
     let forager = farm.state.forager_named("f").expect("registered").no;
@@ -138,7 +138,7 @@ fn a_node_that_kills_its_foragers_is_poison() {
 }
 
 #[test]
-fn only_exit_75_repeats_an_irrevocable_tool() {
+fn an_irrevocable_tool_is_retried_only_after_exit_status_75() {
     let mut farm = Farm::new();
     farm.tool("pay", CostClass::Io, EffectClass::Irrevocable);
     let forager = farm.forager("f", 1, &["pay"]);
@@ -156,7 +156,7 @@ fn only_exit_75_repeats_an_irrevocable_tool() {
 }
 
 #[test]
-fn failed_programs_and_lost_foragers_are_counted_apart() {
+fn program_failures_and_forager_losses_are_counted_separately() {
     let mut farm = farm();
     farm.submit("{id: g, nodes: {a: {tool: work, retries: 2}}}").expect("accepted");
     let forager = farm.state.forager_named("f").expect("registered").no;

@@ -16,7 +16,7 @@ fn farm_with_classes() -> Farm {
 }
 
 #[test]
-fn a_flood_of_io_does_not_starve_model_calls() {
+fn a_flood_of_io_nodes_does_not_starve_the_model_cost_class() {
     let mut farm = farm_with_classes();
     let forager = farm.forager("f", 4, &["fetch", "ask"]);
     farm.submit("{id: flood, nodes: {n: {tool: fetch, array: {count: 100000}}}}").expect("accepted");
@@ -45,7 +45,7 @@ fn every_window_of_k_assignments_serves_every_class_that_waits() {
 }
 
 #[test]
-fn a_class_that_only_some_foragers_serve_gets_its_turn_there() {
+fn a_cost_class_gets_its_round_robin_share_on_the_only_forager_that_serves_it() {
     let mut farm = farm_with_classes();
     let one = farm.forager("one", 1, &["count"]);
     let two = farm.forager("two", 1, &["fetch", "ask"]);
@@ -68,7 +68,7 @@ fn a_class_that_only_some_foragers_serve_gets_its_turn_there() {
 }
 
 #[test]
-fn the_round_robin_continues_across_decisions() {
+fn the_round_robin_over_cost_classes_continues_across_scheduling_rounds() {
     let mut farm = farm_with_classes();
     let forager = farm.forager("f", 1, &["fetch", "ask"]);
     farm.submit("{id: b, nodes: {n: {tool: fetch, array: {count: 3}}}}").expect("accepted");
@@ -170,7 +170,7 @@ fn ends(farm: &Farm, forager: ForagerNo) -> Vec<Command> {
 }
 
 #[test]
-fn a_slot_freed_by_an_end_in_flight_is_reused_in_the_same_entry() {
+fn a_slot_freed_by_an_uncommitted_result_is_reused_in_the_same_entry() {
     let mut farm = farm_with_classes();
     let forager = farm.forager("f", 2, &["count"]);
     farm.submit("{id: g, nodes: {n: {tool: count, array: {count: 9}}}}").expect("accepted");
@@ -213,7 +213,7 @@ fn a_slot_that_becomes_free_keeps_its_place_in_the_registry_order() {
 }
 
 #[test]
-fn a_silent_forager_gets_nothing() {
+fn a_forager_gets_no_assignments_until_the_leader_receives_its_heartbeat() {
     let mut farm = farm_with_classes();
     let forager = farm.forager("f", 4, &["count"]);
     farm.submit("{id: g, nodes: {n: {tool: count}}}").expect("accepted");
@@ -224,7 +224,7 @@ fn a_silent_forager_gets_nothing() {
 }
 
 #[test]
-fn a_thousand_urgent_model_nodes_without_a_slot_hold_up_no_cpu_node() {
+fn urgent_nodes_waiting_for_a_model_class_slot_do_not_block_cpu_nodes() {
     let mut farm = farm_with_classes();
     let mut registration = Farm::registration("f", 101, &["count", "ask"]);
     registration.class_slots[CostClass::Model.index()] = Some(1);

@@ -26,7 +26,7 @@ impl Farm {
 }
 
 #[test]
-fn overlap_skips_queues_or_starts_a_run_while_the_previous_one_is_unfinished() {
+fn the_overlap_policy_skips_queues_or_starts_a_run_while_the_previous_run_is_unfinished() {
     let outcomes = |overlap| {
         let mut farm = farm(overlap);
         (0..3).for_each(|_| farm.fire_after(10));
@@ -39,14 +39,14 @@ fn overlap_skips_queues_or_starts_a_run_while_the_previous_one_is_unfinished() {
 }
 
 #[test]
-fn times_that_are_caught_up_together_run_one_after_another_under_skip() {
+fn catch_up_runs_are_queued_instead_of_skipped_under_overlap_skip() {
     let mut farm = farm(Overlap::Skip);
     farm.fire_after(20);
     assert_eq!(farm.outcomes(), "10 running, 20 queued");
 }
 
 #[test]
-fn the_queue_and_the_history_are_bounded() {
+fn a_schedules_queue_and_history_are_bounded() {
     let mut farm = farm(Overlap::Queue);
     farm.fire_after(1_000);
     farm.fire_after(30);
@@ -58,7 +58,7 @@ fn the_queue_and_the_history_are_bounded() {
 }
 
 #[test]
-fn a_retried_graph_blocks_the_next_run_and_its_outcome_outlives_it() {
+fn a_retried_graph_blocks_the_next_run_and_its_outcome_stays_in_the_history_after_removal() {
     let mut farm = farm(Overlap::Skip);
     farm.fire_after(10);
     farm.one(Command::CancelGraph { graph: FIRST }).expect("it runs");
@@ -86,7 +86,7 @@ fn a_schedule_that_is_deleted_and_applied_again_waits_for_its_old_graph() {
 }
 
 #[test]
-fn a_run_without_a_graph_is_recorded_with_its_cause_and_the_schedule_continues() {
+fn a_run_whose_graph_is_refused_is_recorded_with_the_cause_and_the_schedule_continues() {
     let mut farm = farm(Overlap::Skip);
     farm.submit("{id: s-19700101T001650Z, nodes: {mine: {tool: noop}}}").expect("it is valid");
     for graph in [
@@ -103,7 +103,7 @@ fn a_run_without_a_graph_is_recorded_with_its_cause_and_the_schedule_continues()
 }
 
 #[test]
-fn a_trigger_runs_once_goes_first_and_works_while_paused() {
+fn a_manual_trigger_is_deduplicated_jumps_the_queue_and_works_while_paused() {
     let trigger = |request| Command::Schedule(ScheduleCommand::Trigger { id: name("s"), request });
     let mut farm = farm(Overlap::Queue);
     farm.fire_after(20);
@@ -121,7 +121,7 @@ fn a_trigger_runs_once_goes_first_and_works_while_paused() {
 }
 
 #[test]
-fn a_backfill_skips_times_that_had_a_graph_even_after_their_ids_are_free() {
+fn a_backfill_skips_times_that_already_ran_even_after_their_graphs_are_removed() {
     let mut farm = farm(Overlap::Skip);
     farm.fire_after(10);
     farm.finish_runs();
@@ -146,7 +146,7 @@ fn a_backfill_delays_a_scheduled_run_by_one_graph_and_does_not_skip_it() {
 }
 
 #[test]
-fn a_backfill_is_bounded_and_in_the_past_and_a_pause_ends_it() {
+fn a_backfill_refuses_future_or_too_many_times_and_a_pause_skips_its_queued_runs() {
     let mut farm = farm(Overlap::Skip);
     assert_eq!(farm.one(farm.backfill([1_010])), Err(Refusal::InvalidRunTimes));
     farm.one(farm.backfill(1..=1_000)).expect("it fits");
@@ -157,7 +157,7 @@ fn a_backfill_is_bounded_and_in_the_past_and_a_pause_ends_it() {
 }
 
 #[test]
-fn foresight_does_not_guess_the_number_of_a_graph_that_follows_a_run() {
+fn speculative_assignment_skips_a_graph_submitted_after_an_uncommitted_scheduled_run() {
     let mut farm = farm(Overlap::Skip);
     farm.pass(Span::from_secs(10));
     let (fire, submit) = (farm.schedule_commands(), submission("{id: g, nodes: {a: {tool: noop}}}"));

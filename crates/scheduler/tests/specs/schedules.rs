@@ -1,4 +1,4 @@
-//! Every time of a schedule gets exactly one outcome, through outages, pauses, changes and restores.
+//! Every scheduled time gets exactly one outcome, through outages, pauses, changes and restores.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -65,7 +65,7 @@ impl Farm {
         pending.iter().flat_map(|pending| commands(pending, self.now.wall)).map(Command::Schedule).collect()
     }
 
-    /// Lets time pass, then fires until nothing is left to do. Every entry is followed by a restart from a snapshot.
+    /// Advances time, then fires due schedules until none is left. Restarts from a snapshot after every entry.
     pub(crate) fn fire_after(&mut self, seconds: u64) {
         self.pass(Span::from_secs(seconds));
         while let commands @ [_, ..] = self.schedule_commands().as_slice() {
@@ -111,13 +111,13 @@ fn describe(RunRecord { times, kind, outcome }: &RunRecord) -> String {
 }
 
 #[test]
-fn schedules_need_level_2() {
+fn schedules_require_feature_level_2() {
     let answer = Farm::new().one(put(every(1, Overlap::Skip, CatchUp::Latest)));
     assert!(matches!(answer, Err(Refusal::UpgradeRequired { .. })));
 }
 
 #[test]
-fn the_next_leader_cannot_fire_a_time_again() {
+fn a_new_leader_cannot_fire_the_same_scheduled_time_again() {
     let mut farm = Farm::with_schedule(every(10, Overlap::Allow, CatchUp::All));
     farm.pass(Span(9_999));
     assert_eq!(farm.schedule_commands(), []);
@@ -144,7 +144,7 @@ fn catch_up_selects_which_missed_times_run_after_an_outage() {
 }
 
 #[test]
-fn a_year_of_missed_seconds_is_one_range_and_a_bounded_catch_up() {
+fn a_year_of_missed_runs_is_recorded_as_one_range_and_catch_up_is_bounded() {
     for (timing, range) in [(Timing::Every(Span(1_000)), "31535900"), (Timing::Cron("1".into()), "1001+")] {
         let mut farm = Farm::with_schedule(Schedule { timing, ..every(1, Overlap::Queue, CatchUp::All) });
         farm.fire_after(31_536_000);
@@ -156,7 +156,7 @@ fn a_year_of_missed_seconds_is_one_range_and_a_bounded_catch_up() {
 }
 
 #[test]
-fn times_during_a_pause_are_skipped_and_plans_from_before_it_are_refused() {
+fn a_pause_skips_scheduled_times_and_invalidates_runs_proposed_before_it() {
     let mut farm = Farm::with_schedule(every(10, Overlap::Queue, CatchUp::All));
     farm.fire_after(20);
     farm.pass(Span::from_secs(10));
@@ -170,7 +170,7 @@ fn times_during_a_pause_are_skipped_and_plans_from_before_it_are_refused() {
 }
 
 #[test]
-fn a_new_timing_applies_from_its_entry_on_and_an_equal_one_changes_nothing() {
+fn a_changed_timing_applies_from_its_log_entry_and_an_unchanged_timing_is_a_no_op() {
     let (old, new) = (every(10, Overlap::Allow, CatchUp::All), every(4, Overlap::Allow, CatchUp::All));
     let mut farm = Farm::with_schedule(old.clone());
     farm.pass(Span::from_secs(25));
@@ -186,7 +186,7 @@ fn a_new_timing_applies_from_its_entry_on_and_an_equal_one_changes_nothing() {
 }
 
 #[test]
-fn no_time_repeats_or_fires_early_when_the_wall_clock_is_set_back() {
+fn no_scheduled_time_repeats_or_fires_early_when_the_wall_clock_is_set_back() {
     let mut farm = Farm::with_schedule(every(10, Overlap::Allow, CatchUp::All));
     farm.fire_after(10);
     farm.pass(Span::from_secs(10));
@@ -203,7 +203,7 @@ fn no_time_repeats_or_fires_early_when_the_wall_clock_is_set_back() {
 #[test]
 fn a_restored_schedule_is_paused_and_repeats_nothing_that_the_old_cluster_may_have_run() {
     let mut farm = Farm::new();
-    farm.pass(Span::from_secs(300_000_000)); // past the old fences, so that the restore base is the time
+    farm.pass(Span::from_secs(300_000_000)); // so that the clock, not the old fences, sets the restore base
     farm.apply(vec![
         Command::RaiseFeatureLevel { level: FeatureLevel::V2 },
         put(every(10, Overlap::Queue, CatchUp::All)),
@@ -227,7 +227,7 @@ fn a_restored_schedule_is_paused_and_repeats_nothing_that_the_old_cluster_may_ha
 }
 
 #[test]
-fn a_requested_pause_outranks_a_restore() {
+fn a_schedule_paused_by_an_operator_is_not_marked_as_paused_by_a_restore() {
     for requests_first in [true, false] {
         let mut farm = Farm::with_schedule(every(10, Overlap::Queue, CatchUp::All));
         if requests_first {

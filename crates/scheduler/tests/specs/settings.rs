@@ -1,4 +1,5 @@
-//! Replicated settings survive snapshots, and a shorter lease never cuts short one that was already granted.
+//! Replicated settings survive snapshots, and reducing the lease duration never shortens a lease that was already
+//! granted.
 
 use antfarm_model::{Elapsed, Epoch, FeatureLevel, Limits, Span, WallTime};
 use antfarm_scheduler::{Command, Entry, LoadError, Policy, Refusal, Settings, State};
@@ -41,7 +42,7 @@ fn a_forager_is_lost_only_after_the_longest_lease_that_may_have_been_granted() {
 }
 
 #[test]
-fn a_snapshot_keeps_the_settings_and_the_horizon() {
+fn a_snapshot_keeps_the_settings_and_the_latest_possible_expiry_of_earlier_leases() {
     let farm = farm(&[30, 10]);
     let loaded = State::load(farm.state.snapshot().records().map(Ok::<_, LoadError>)).expect("it loads");
     assert_eq!(loaded.settings().map(|settings| settings.policy), Some(Policy::default()));
@@ -49,12 +50,12 @@ fn a_snapshot_keeps_the_settings_and_the_horizon() {
 }
 
 #[test]
-fn settings_need_level_2() {
+fn replicated_settings_require_feature_level_2() {
     assert!(matches!(Farm::new().one(configure(10)), Err(Refusal::UpgradeRequired { .. })));
 }
 
 #[test]
-fn the_command_keeps_its_bytes() {
+fn the_settings_command_encodes_to_its_golden_bytes() {
     let policy =
         Policy { heartbeat: Span(4), lease_ttl: Span(5), drift_percent: 6, retention: Span(7), dedupe_window: Span(8) };
     let limits = Limits { graph_bytes: 9, nodes: 10, entry_bytes: 11, result_bytes: 12, frame_bytes: 13 };

@@ -32,7 +32,7 @@ fn another_graph_under_the_same_id_is_a_conflict() {
 }
 
 #[test]
-fn the_id_of_a_removed_graph_stays_taken_for_a_while() {
+fn the_id_of_a_removed_graph_stays_taken_during_the_dedupe_window() {
     let mut farm = farm();
     let text = "{id: g, nodes: {a: {tool: work}}}";
     farm.submit(text).expect("accepted");
@@ -46,7 +46,7 @@ fn the_id_of_a_removed_graph_stays_taken_for_a_while() {
 }
 
 #[test]
-fn finished_graphs_are_kept_for_the_retention() {
+fn finished_graphs_are_removed_after_the_retention_period() {
     let mut farm = farm();
     farm.policy.retention = Span(1_000);
     farm.submit("{id: g, nodes: {a: {tool: work}}}").expect("accepted");
@@ -61,13 +61,13 @@ fn finished_graphs_are_kept_for_the_retention() {
 }
 
 #[test]
-fn unknown_tools_are_named_all_at_once() {
+fn a_refused_submission_names_all_unknown_tools() {
     let refused = farm().submit("{id: g, nodes: {a: {tool: x}, b: {tool: work}, c: {tool: y}}}");
     assert_eq!(refused, Err(Refusal::UnknownTools(vec![name("x"), name("y")])));
 }
 
 #[test]
-fn an_upload_appears_whole_or_not_at_all() {
+fn a_multipart_upload_is_submitted_atomically() {
     let mut farm = farm();
     let graph = document::graph(b"{id: g, nodes: {a: {tool: work}}}", &Limits::default()).expect("a good graph");
     let bytes = GraphSource::encode(&graph);
@@ -84,7 +84,7 @@ fn an_upload_appears_whole_or_not_at_all() {
 }
 
 #[test]
-fn from_level_2_each_part_extends_an_upload() {
+fn from_feature_level_2_each_uploaded_part_resets_the_upload_timeout() {
     for (level, is_kept) in [(FeatureLevel::V1, false), (FeatureLevel::V2, true)] {
         let mut farm = farm();
         farm.apply(vec![Command::RaiseFeatureLevel { level }]);
@@ -118,7 +118,7 @@ fn a_tool_in_use_cannot_be_deleted() {
 }
 
 #[test]
-fn an_unsound_graph_is_refused() {
+fn an_encoded_graph_with_an_oversized_array_is_refused() {
     let mut farm = farm();
     let mut graph = document::graph(b"{id: g, nodes: {a: {tool: work}}}", &Limits::default()).expect("a good graph");
     graph.nodes[0].array = Some(u32::MAX);
@@ -147,13 +147,13 @@ fn a_snapshot_with_a_missing_or_truncated_record_is_refused() {
     }
 }
 
-/// Records 1 to 6 are the built-in tools. A snapshot still loads without one of them, because nothing refers to it.
+/// Records 1 to 6 are the built-in tools. Nothing refers to them, so a snapshot still loads if one is missing.
 fn is_tool_nobody_uses(record: usize) -> bool {
     (1..=6).contains(&record)
 }
 
 #[test]
-fn large_results_make_several_records() {
+fn large_results_are_split_across_several_snapshot_records() {
     let mut farm = farm();
     farm.submit("{id: g, nodes: {a: {tool: work, array: {count: 40}}}}").expect("accepted");
     let count = |farm: &Farm| farm.state.snapshot().records().count();

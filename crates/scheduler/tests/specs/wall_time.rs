@@ -9,7 +9,7 @@ const RAISE: Command = Command::RaiseFeatureLevel { level: FeatureLevel::V2 };
 const YEAR: Span = Span::from_secs(365 * 86_400);
 
 #[test]
-fn wall_time_goes_back_only_on_command_at_level_2() {
+fn wall_time_goes_back_only_with_the_rewind_command_at_feature_level_2() {
     let mut farm = Farm::new();
     let today = farm.now.wall;
     farm.pass(YEAR);
@@ -23,7 +23,7 @@ fn wall_time_goes_back_only_on_command_at_level_2() {
 }
 
 #[test]
-fn a_deadline_that_lies_ahead_again_fires_again_with_or_without_a_snapshot() {
+fn a_passed_deadline_fires_again_after_a_clock_rewind_with_or_without_a_snapshot() {
     let digests = [false, true].map(|reloads| {
         let mut farm = Farm::new();
         farm.apply(vec![RAISE]);

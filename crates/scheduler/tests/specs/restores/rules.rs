@@ -18,7 +18,7 @@ const CHAIN: &str = "a: {tool: note}, pay: {tool: pay, after: [a]}, c: {tool: no
 const UNDO: &str = "a: {tool: note, deadline: 1m}, b: {tool: note, after: [a], deadline: 1h}, \
                     undo: {tool: note, after: [b], when: failure}";
 
-/// The old cluster at its backup, and the new one after the old leases.
+/// The old cluster at the time of its backup, and the restored cluster after the old leases have expired.
 fn both(nodes: &str) -> (Farm, Farm, ForagerNo) {
     let (old, forager) = running_at(FeatureLevel::V2, nodes);
     let mut farm = restored(&old, NOW, 0);
@@ -46,7 +46,7 @@ fn decide_item(farm: &mut Farm, node: &str, index: u32, verdict: Verdict) {
     farm.decide(AttemptId { instance, fence }, verdict).expect("it needs one");
 }
 
-/// Reloads the state, which must change nothing.
+/// Reloads the state from a snapshot, which must change nothing.
 fn reload(farm: &mut Farm) {
     let digest = farm.state.snapshot().digest();
     farm.state = copy(&farm.state);
@@ -62,7 +62,7 @@ fn resume_with(farm: &mut Farm, deadlines: PassedDeadlines) {
 }
 
 #[test]
-fn a_list_that_was_unknown_at_the_backup_needs_a_decision_for_each_item() {
+fn a_for_each_list_computed_after_the_backup_needs_a_decision_for_each_item() {
     let (old, mut farm, forager) = both(FOR_EACH);
     let report = later(&old, "pay", 0);
     assert_eq!(farm.succeed(forager, report, "\"ann\""), Err(Refusal::UnknownAttempt));
@@ -93,7 +93,7 @@ fn a_list_that_was_unknown_at_the_backup_needs_a_decision_for_each_item() {
 }
 
 #[test]
-fn an_unknown_list_does_not_keep_its_graph_from_computing_it_under_max_parallel() {
+fn an_undecided_for_each_node_does_not_block_computing_its_list_under_max_parallel() {
     let (mut old, _) = running_at(FeatureLevel::V2, "a: {tool: note}");
     old.run_all("1");
     old.submit(&format!("{{id: one, max_parallel: 1, nodes: {{{FOR_EACH}}}}}")).expect("it is valid");
@@ -105,7 +105,7 @@ fn an_unknown_list_does_not_keep_its_graph_from_computing_it_under_max_parallel(
 }
 
 #[test]
-fn a_report_settles_an_item_of_a_computed_list_only_if_the_backup_has_its_attempt() {
+fn a_late_result_resolves_an_item_of_a_computed_list_only_if_the_backup_has_the_attempt() {
     let (mut old, forager) = running_at(FeatureLevel::V2, FOR_EACH);
     old.succeed(forager, old.open(forager)[0], "[1, 2, 3]").expect("it is open");
     old.work();
@@ -121,14 +121,14 @@ fn a_report_settles_an_item_of_a_computed_list_only_if_the_backup_has_its_attemp
 }
 
 #[test]
-fn any_report_settles_its_item_of_a_literal_list() {
+fn a_late_result_resolves_an_item_of_a_literal_list_even_if_the_backup_lacks_the_attempt() {
     let (old, mut farm, forager) = both("pay: {tool: pay, for_each: [1, 2, 3], args: {$item: ''}}");
     farm.succeed(forager, later(&old, "pay", 1), "2").expect("a literal list never changes");
     assert_eq!(states(&farm, "pay"), [NeedsDecision, Succeeded, NeedsDecision]);
 }
 
 #[test]
-fn retrying_an_unknown_list_runs_every_item_and_an_empty_one_needs_no_decision() {
+fn retrying_an_uncomputed_list_runs_every_item_and_an_empty_list_needs_no_decision() {
     for (list, retries) in [("[1, 2]", true), ("[]", false)] {
         let (_, mut farm, _) = both(FOR_EACH);
         if retries {
@@ -141,7 +141,7 @@ fn retrying_an_unknown_list_runs_every_item_and_an_empty_one_needs_no_decision()
 }
 
 #[test]
-fn a_success_releases_no_successor_before_its_own_dependencies_end() {
+fn successors_of_a_node_resolved_as_succeeded_still_wait_for_that_nodes_dependencies() {
     let longer = "a: {tool: note}, pay: {tool: pay, after: [a]}, more: {tool: pay, after: [pay]}, \
                   c: {tool: note, after: [more]}";
     let single = "a: {tool: note}, pay: {tool: pay, after: [a], array: {count: 2}}, c: {tool: note, after: ['pay[0]']}";
@@ -165,7 +165,7 @@ fn a_success_releases_no_successor_before_its_own_dependencies_end() {
 }
 
 #[test]
-fn a_success_releases_no_successor_before_its_not_before() {
+fn successors_of_a_node_resolved_as_succeeded_still_wait_for_that_nodes_not_before() {
     let (_, mut farm, _) = both("pay: {tool: pay, not_before: 1h}, c: {tool: note, after: [pay]}");
     decide(&mut farm, "pay", succeed("1")).expect("it needs one");
     resume(&mut farm);
@@ -173,7 +173,7 @@ fn a_success_releases_no_successor_before_its_not_before() {
 }
 
 #[test]
-fn the_order_also_holds_when_a_dependency_fails_and_the_graph_is_retried() {
+fn a_restored_graph_keeps_dependency_order_when_a_dependency_fails_and_the_graph_is_retried() {
     for nodes in [CHAIN.to_owned(), format!("{CHAIN}, tidy: {{tool: note, after: [c], when: always}}")] {
         let (_, mut farm, forager) = both(&nodes);
         decide(&mut farm, "pay", succeed("1")).expect("it needs one");
@@ -196,7 +196,7 @@ fn the_order_also_holds_when_a_dependency_fails_and_the_graph_is_retried() {
 }
 
 #[test]
-fn a_deadline_that_passes_during_the_pause_waits_for_the_operator() {
+fn a_deadline_that_passes_during_the_restore_pause_must_be_waived_or_expired_by_the_operator() {
     for (choice, fate_then, undo) in [
         (PassedDeadlines::Waive, GraphState::Succeeded, Skipped),
         (PassedDeadlines::Expire, GraphState::Expired, Succeeded),
@@ -218,7 +218,7 @@ fn a_deadline_that_passes_during_the_pause_waits_for_the_operator() {
 }
 
 #[test]
-fn later_deadlines_still_apply_after_the_pause() {
+fn waiving_passed_deadlines_on_resume_keeps_future_deadlines() {
     for (pause, overdue) in [(Span(1), "a"), (Span(120_000), "b")] {
         let (_, mut farm, _) = both(UNDO);
         farm.pass(pause);
@@ -229,7 +229,7 @@ fn later_deadlines_still_apply_after_the_pause() {
 }
 
 #[test]
-fn a_retry_decision_does_not_expire_a_held_deadline() {
+fn a_retry_decision_does_not_expire_a_node_whose_deadline_passed_during_the_restore_pause() {
     let (_, mut farm, _) = both("pay: {tool: pay, deadline: 1m}, undo: {tool: note, after: [pay], when: failure}");
     farm.pass(Span(120_000));
     decide(&mut farm, "pay", RETRY).expect("it needs one");
@@ -239,14 +239,14 @@ fn a_retry_decision_does_not_expire_a_held_deadline() {
 }
 
 #[test]
-fn a_graph_without_conditional_nodes_expires_during_the_pause() {
+fn a_graph_without_conditional_nodes_expires_during_the_restore_pause() {
     let (_, mut farm, _) = both("a: {tool: note, deadline: 1m}");
     farm.pass(Span(120_000));
     assert_eq!(fate(&farm), GraphState::Expired);
 }
 
 #[test]
-fn a_graph_remembers_who_paused_it() {
+fn a_graph_records_whether_the_restore_or_an_operator_paused_it() {
     let pause = |farm: &Farm| farm.state.graph(G).and_then(antfarm_scheduler::GraphRecord::restore_pause);
     let (mut old, mut farm, _) = both(CHAIN);
     assert_eq!([pause(&farm), pause(&restored(&farm, NOW + 1, 0))], [Some(RestorePause::ByRestore); 2]);
@@ -260,7 +260,7 @@ fn a_graph_remembers_who_paused_it() {
 }
 
 #[test]
-fn guarded_work_waits_for_the_longest_lease_that_anyone_names() {
+fn after_a_restore_guarded_work_waits_for_the_longest_assumed_or_reported_old_lease() {
     let (old, _) = running_at(FeatureLevel::V2, "a: {tool: lock}");
     let plan = RestorePlan { seed: [1, 2], fence_above: 0 };
     let corrected = activated(&old, &copy(&old.state).into_restored_assuming(plan, Span(100_000)), NOW);
@@ -275,7 +275,7 @@ fn guarded_work_waits_for_the_longest_lease_that_anyone_names() {
 }
 
 #[test]
-fn the_log_of_a_cluster_that_0_1_1_restored_replays_under_its_rules_until_level_3() {
+fn a_cluster_restored_by_0_1_1_follows_the_0_1_1_restore_rules_until_feature_level_3() {
     for (level, pay, c) in [(FeatureLevel::V2, Succeeded, Ready), (FeatureLevel::V3, NeedsDecision, Waiting)] {
         let (old, forager) = running_at(FeatureLevel::V2, &format!("{FOR_EACH}, c: {{tool: note, after: [pay]}}"));
         let mut farm = restored_by_0_1_1(&old);

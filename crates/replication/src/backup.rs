@@ -51,7 +51,7 @@ struct HeaderV1 {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Verified {
-    /// Its header.
+    /// The backup's header.
     pub header: Header,
     /// The size of the file.
     pub bytes: u64,
@@ -78,10 +78,10 @@ pub enum BackupError {
     /// The file has bytes after the checksum.
     #[error("the backup is damaged: there is data after its checksum")]
     TrailingData,
-    /// It is intact, but its header cannot be decoded.
+    /// The checksum matches, but the header cannot be decoded.
     #[error("cannot decode the backup's header; a newer version may have written it")]
     Header,
-    /// It is intact, but its state cannot be decoded.
+    /// The checksum matches, but the state cannot be decoded.
     #[error("cannot load the backup's state; a newer version may have written it: {0}")]
     State(#[from] LoadError),
     /// Reading failed.

@@ -1,7 +1,7 @@
-//! Computes state digests at log positions that all replicas choose alike, so that busy replicas can be compared.
+//! Computes state digests at the same log positions on every replica, so that busy replicas can be compared.
 //!
-//! A checkpoint follows the first entry of each interval of cluster time. A replica whose digests are expensive doubles
-//! its interval as often as needed, so its checkpoints remain a subset of those of a faster replica.
+//! A checkpoint is the digest after the first entry of each interval of cluster time. A replica whose digests are
+//! expensive doubles its interval as often as needed, so its checkpoints remain a subset of those of a faster replica.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -15,7 +15,7 @@ use crate::feed::Feed;
 
 const MIN_INTERVAL_MS: u64 = 10_000;
 
-/// The interval is at least this many times as long as the last digest took.
+/// The checkpoint interval is at least this multiple of the time that the last digest took.
 const COST_FACTOR: u32 = 100;
 
 const MAX_DIGESTS: usize = 8;
@@ -104,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_slow_replica_takes_a_subset_of_the_checkpoints() {
+    fn a_replica_with_slow_digests_takes_a_subset_of_a_fast_replicas_checkpoints() {
         let chosen = |cost_ms| -> Vec<u64> {
             let cost = Duration::from_millis(cost_ms);
             (1..30)

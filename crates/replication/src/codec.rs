@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn another_kind_and_a_newer_version_are_refused() {
+    fn decoding_refuses_a_wrong_type_tag_or_an_unknown_version() {
         let bytes = encode(Kind::Vote, &7_u64);
         let other = CodecError::WrongKind { expected: Kind::LogId, found: 1 };
         assert_eq!(decode::<u64>(Kind::LogId, &bytes), Err(other));

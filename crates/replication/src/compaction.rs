@@ -62,9 +62,9 @@ impl Compaction {
         self.progress().usage
     }
 
-    /// Starts the next step, a snapshot or a purge. Repeat the request for as long as space is wanted.
+    /// Requests one compaction step: a snapshot or a log purge. Call it repeatedly until enough space is free.
     ///
-    /// The purge ignores `entries_kept`, so a follower that lags needs a snapshot.
+    /// The purge ignores `entries_kept`, so a lagging follower then needs a snapshot.
     pub fn request(&self) {
         self.0.requests.notify_one();
     }
@@ -113,7 +113,7 @@ impl Compaction {
         (progress.snapshot_requested, progress.not_before) = (false, Duration::MAX);
     }
 
-    /// `written` is `None` if the snapshot was skipped because it does not fit.
+    /// Records the end of a snapshot. `written` is its size, or `None` if it was skipped for lack of disk space.
     pub(crate) fn on_snapshot_ended(&self, written: Option<u64>, took: Duration) {
         let mut progress = self.progress();
         progress.not_before = self.0.env.monotonic() + took * PAUSE_FACTOR;

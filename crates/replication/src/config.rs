@@ -19,7 +19,7 @@ pub struct ReplicaConfig {
     pub generation: u16,
     /// This replica's member id.
     pub member: MemberId,
-    /// The address on which it accepts peer connections (`host:port`).
+    /// The address on which this replica accepts peer connections (`host:port`).
     pub raft_listen: String,
     /// The founding members, including this one. Empty if this replica joins an existing cluster.
     pub initial_members: BTreeMap<MemberId, Member>,
@@ -29,8 +29,8 @@ pub struct ReplicaConfig {
     pub heartbeat: Duration,
     /// The minimum time without a leader before a follower campaigns. Must be at least three heartbeat intervals.
     pub election_timeout_min: Duration,
-    /// The maximum election timeout, and how long a leader counts as alive after its last message. Measured latency is
-    /// added to both.
+    /// The maximum election timeout, and how long a leader counts as alive after its last message. Measured latency
+    /// extends both periods.
     pub election_timeout_max: Duration,
     /// The minimum size of the entries applied between two automatic snapshots.
     pub snapshot_floor_bytes: u64,
@@ -146,7 +146,8 @@ impl ReplicaConfig {
         BATCH_BYTES.min(self.limits.frame_bytes - FRAME_OVERHEAD_BYTES) as usize
     }
 
-    /// Entries between checks for a due snapshot. Scales with `entries_kept`, so the log does not grow far beyond that.
+    /// The number of entries between checks of whether a snapshot is due. It scales with `entries_kept`, so that the
+    /// log stays close to that length.
     fn entries_between_checks(&self) -> u64 {
         if planted(Bug::PurgedAtOnce) {
             return 1;
@@ -182,15 +183,16 @@ impl ReplicaConfig {
     }
 }
 
-/// With ticks off, openraft uses these two only as request deadlines and as its leader lease. `election/` and the
-/// transport enforce shorter, measured ones.
+/// With its own timers disabled, openraft uses these two constants only as request deadlines and as its leader lease.
+/// `election/` and the transport enforce shorter timeouts, based on measured latency.
 const OPENRAFT_HEARTBEAT_MS: u64 = 10 * 1000;
 const OPENRAFT_ELECTION_MS: u64 = 60 * 60 * 1000;
 
 /// The timeout for a whole snapshot transfer. Each chunk also has its own deadline.
 const SNAPSHOT_TIMEOUT_MS: u64 = 10 * 60 * 1000;
 
-/// openraft checks at least this often whether a snapshot is due. The state machine decides by the bytes applied.
+/// The most entries between two checks of whether a snapshot is due. The state machine decides that from the bytes
+/// applied.
 const MAX_ENTRIES_BETWEEN_CHECKS: u64 = 256;
 
 const PURGE_BATCH_ENTRIES: u64 = 64;

@@ -42,18 +42,19 @@ pub(crate) type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 /// A proposal in flight. Resolves to its outcome.
 pub(crate) type Proposal = BoxFuture<'static, Result<Arc<Outcome>, ProposeError>>;
 
-/// How often a quorum read is retried. A new leader refuses reads until a quorum has responded to it once.
+/// The maximum number of retries of a quorum read. A new leader refuses reads until a quorum has responded to it once.
 const LEASE_RETRIES: u32 = 250;
 const LEASE_RETRY_PAUSE: Duration = Duration::from_millis(1);
 
-/// The limit for each step of a quorum read while a quorum keeps responding: the heartbeat round, and applying the log.
+/// The timeout for each step of a quorum read (the heartbeat round, then applying the log) while a quorum keeps
+/// responding.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The minimum timeout of a leadership transfer. It covers syncs that have become slow since the last write.
 const TRANSFER_TIMEOUT: Duration = Duration::from_millis(1_500);
 
-/// The operations behind the handle. The futures are boxed because the body of an `async fn` is compiled in every crate
-/// that awaits it, along with the openraft code that it calls.
+/// The operations that `Replica` delegates to. The futures are boxed because the body of an `async fn` is compiled in
+/// every crate that awaits it, along with the openraft code that it calls.
 pub(crate) trait Core: Send + Sync {
     fn leadership(&self) -> watch::Receiver<Leadership>;
     fn members(&self) -> watch::Receiver<BTreeMap<MemberId, Member>>;
@@ -170,7 +171,7 @@ impl Core for RaftCore {
             let env = &self.context.env;
             let read = async |(id, member)| (id, self.wall_clock(id, &member, within).await, env.monotonic());
             let readings = join_all(voters.into_iter().map(read)).await;
-            // Early readings have aged while the slowest voter was awaited.
+            // Advance each clock reading by the time since spent waiting for slower voters.
             let age = |read_at| Span(u64::try_from(env.monotonic().saturating_sub(read_at).as_millis()).unwrap_or(0));
             readings.into_iter().map(|(id, clock, read_at)| (id, clock.map(|clock| clock.plus(age(read_at))))).collect()
         })
@@ -282,7 +283,8 @@ impl RaftCore {
         let bytes = entry.encode();
         let mut limit = self.config.limits.entry_bytes;
         if bytes.len() > limit as usize {
-            // The replicated limit may be higher. Reading it waits for `apply`, so ordinary entries skip this.
+            // The replicated limit may be higher than the local one. Reading it waits for `apply`, so only oversized
+            // entries do.
             limit = self.feed.read(|state| state.settings().map_or(limit, |settings| settings.limits.entry_bytes));
         }
         if bytes.len() > limit as usize {
@@ -290,7 +292,7 @@ impl RaftCore {
         }
         let timing = &self.context.timing;
         if self.seems_to_lead() && timing.quorum_silence() > timing.contact_timeout() {
-            // Appending would only turn a certain refusal into an unknown outcome.
+            // No quorum responds. Refuse now, because an appended entry would have an unknown outcome.
             return Ok(Box::pin(std::future::ready(Err(ProposeError::NotLeading { leader: None }))));
         }
         let (responder, wait) = OneshotResponder::new_pair();
@@ -319,7 +321,7 @@ impl RaftCore {
         if id == self.config.member {
             return Some(WallTime(self.context.env.wall_ms()));
         }
-        // Waiting for the leader whose silence caused the election would prolong the failover.
+        // Skip a former leader that has stopped responding: waiting for its clock would prolong the failover.
         let (timing, now) = (&self.context.timing, self.context.env.monotonic());
         if self.context.leader_contact.leader() == Some(id)
             && timing.seen_at(id).is_some_and(|at| now > at + timing.election_min)

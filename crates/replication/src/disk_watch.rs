@@ -17,7 +17,7 @@ use tokio::time::sleep;
 /// A disk counts as stalled after this many maximum election timeouts without a completed write.
 pub(crate) const STALL_TIMEOUTS: u32 = 10;
 
-/// The number of checks per stall limit.
+/// How many times the disk is checked within one stall timeout.
 const CHECKS_PER_LIMIT: u32 = 6;
 
 /// Tracks pending writes and when they last made progress. Clones share the state.
@@ -57,7 +57,7 @@ impl DiskWatch {
         queue.moved_at = now;
     }
 
-    /// How long the pending writes have made no progress. Zero if there are none.
+    /// How long the pending writes have made no progress. Zero if no write is pending.
     pub(crate) fn stalled_for(&self) -> Duration {
         let now = self.env.monotonic();
         let queue = self.queue();

@@ -80,7 +80,7 @@ impl Drafting {
             GraphSource::Uploaded { upload, parts } => {
                 let started = self.started().remove(upload);
                 if let Some(mut pending) = started {
-                    let _ = pending.ready.changed().await; // only ever closed, never sent to
+                    let _ = pending.ready.changed().await; // returns when the sender is dropped
                     return pending.draft.lock().unwrap_or_else(PoisonError::into_inner).take();
                 }
                 // No draft was started because the parts came from a snapshot. `apply` reports missing parts.
@@ -90,7 +90,8 @@ impl Drafting {
         Some(self.env.blocking(move || Draft::read(parts)).await)
     }
 
-    /// Call after applying `entry`. Starts drafts for the uploads that it completed, and drops those of removed ones.
+    /// Starts drafts for the uploads that `entry` completed, and drops the drafts of removed uploads. Call after
+    /// applying `entry`.
     pub(crate) fn follow(&self, index: LogIndex, entry: &Entry) {
         let mut started = self.started();
         if !started.is_empty() {
@@ -123,7 +124,7 @@ impl Drafting {
     pub(crate) async fn drafted(&self, upload: u64) {
         let started = self.started().get(&upload).cloned();
         if let Some(mut pending) = started {
-            let _ = pending.ready.changed().await; // only ever closed, never sent to
+            let _ = pending.ready.changed().await; // returns when the sender is dropped
         }
     }
 
@@ -170,7 +171,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_draft_is_ready_only_after_its_last_part_is_applied_and_it_is_built() {
+    async fn a_draft_is_ready_only_after_the_upload_is_complete_and_the_build_has_finished() {
         let feed = Feed::new(State::new(0), 8);
         let drafting = Drafting::new(Env::new(SystemEnvironment::current()), feed.clone());
         let query = DraftQueryV1 { upload: 7, applied: 2 };

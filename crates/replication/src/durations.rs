@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reports_the_count_total_and_maximum_duration() {
+    fn timing_statistics_report_the_count_total_and_maximum_duration() {
         let durations = Durations::default();
         for ms in [3, 9, 4] {
             durations.add(Duration::from_millis(ms));

@@ -75,7 +75,7 @@ pub enum NotLeading {
 /// Why a proposal returned no outcome.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
-    /// Nothing was appended: this member does not lead in that epoch.
+    /// Nothing was appended: this member is not the leader in the entry's epoch.
     #[error("this member is not the leader in that epoch{}; nothing was appended", leader_hint(.leader.as_ref()))]
     NotLeading {
         /// The presumed leader, if known.
@@ -131,7 +131,7 @@ pub enum ChangeError {
         "another membership change is in progress: wait for it to finish, check the cluster status, then try again"
     )]
     UnderWay,
-    /// A member with that id already exists at different addresses.
+    /// A member with the requested id already exists at different addresses.
     #[error(
         "member {id} already exists, at {} (http) and {} (raft): use those addresses, or another id",
         .member.http,
@@ -143,23 +143,23 @@ pub enum ChangeError {
         /// The existing member's addresses.
         member: Member,
     },
-    /// A member with that id was removed.
+    /// The requested id belongs to a removed member.
     #[error(
         "member {0} was removed, and its id is never used again: give the queen an empty data directory and a new id"
     )]
     WasRemoved(MemberId),
-    /// Another member has that address.
+    /// Another member already uses the requested address.
     #[error("{address} is an address of member {id}: each member needs two distinct addresses of its own")]
     AddressTaken {
         /// The conflicting address.
         address: String,
-        /// The member that has it.
+        /// The member that uses the address.
         id: MemberId,
     },
     /// The cluster already has the maximum number of members.
     #[error("the cluster already has the maximum of {0} members: remove one first")]
     TooMany(usize),
-    /// No current or removed member has that id.
+    /// No current or removed member has the requested id.
     #[error("there is no member {0}: `antfarm cluster status` lists the members")]
     Unknown(MemberId),
     /// The learner lacks committed entries.
@@ -170,7 +170,7 @@ pub enum ChangeError {
     NotCaughtUp {
         /// The learner.
         id: MemberId,
-        /// How many entries it lacks.
+        /// How many entries the learner lacks.
         behind: u64,
     },
     /// The learner does not respond.
@@ -183,7 +183,7 @@ pub enum ChangeError {
         list(.silent)
     )]
     NoQuorumLeft {
-        /// How many voters there would be.
+        /// The number of voters after the change.
         voters: usize,
         /// The voters that do not respond.
         silent: Vec<MemberId>,

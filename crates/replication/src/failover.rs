@@ -51,11 +51,12 @@ const PROBES: u32 = 5;
 /// The pause between two probes.
 const PROBE_DELAY: Duration = Duration::from_millis(2);
 
-/// How long a successor waits for its log to be complete and durable, not counting measured latency.
+/// How long the target of a leadership transfer waits for its log to be complete and durable, not counting measured
+/// latency.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Passes a leadership transfer to openraft. If it names this member, it campaigns once the request's last entry is
-/// durable.
+/// Passes a leadership transfer to openraft. If this member is the target, it campaigns once the request's last entry
+/// is durable.
 pub(crate) async fn take_over(
     context: &Context,
     raft: &Raft<Types, StateMachine>,
@@ -79,7 +80,7 @@ pub(crate) struct Failover {
     probed: Option<(Vote, LinkState)>,
     /// The vote whose leader was last reported to the peers, and when.
     last_report: Option<(Vote, Duration)>,
-    /// The silence on which this member's report rests, if it has no proof.
+    /// The leader's unresponsiveness, if this member's failure report is based on that rather than on proof of a crash.
     silence: Option<Silence>,
 }
 
@@ -112,7 +113,7 @@ impl Failover {
     /// Runs until the replica has stopped.
     pub(crate) async fn run(mut self) {
         let mut links = self.context.links.changes();
-        // The rate limit counts from when a leadership is first seen, so wake at each new vote, not only at a failure.
+        // The failover rate limit starts when a leader is first seen, so wake at every new vote, not only at a failure.
         let mut votes = self.raft.server_metrics();
         let (found, mut silences) = watch::channel(None);
         self.context.tasks.spawn(silence::watch_leader(self.context.clone(), self.peers.clone(), found));
@@ -136,7 +137,7 @@ impl Failover {
         }
     }
 
-    /// Reports a silence that was just found, and withdraws the report when the leader responds.
+    /// Records a newly unresponsive leader as failed, and withdraws the failure report when the leader responds.
     fn follow_silence(&mut self, view: &View, found: Option<Silence>) {
         let holds = |silence: &Silence| view.leader() == Some(silence.leader.0) && silence.continues(&self.context);
         if self.silence.take_if(|silence| !holds(silence)).is_some() {
@@ -183,7 +184,7 @@ impl Failover {
         Some(next.saturating_sub(now))
     }
 
-    /// Sends this member's report if it is due. Returns when the next one is due.
+    /// Sends this member's failure report if it is due. Returns when the next report is due.
     fn report_if_due(&mut self, view: &View, members: &BTreeMap<u64, Member>, now: Duration) -> Duration {
         let due = self.last_report.filter(|(of, _)| *of == view.vote).map_or(now, |(_, at)| at + REPORT_INTERVAL);
         if now < due {
@@ -227,7 +228,7 @@ impl Failover {
         for (id, member) in others {
             let (peers, id, address) = (self.peers.clone(), MemberId(*id), member.raft.clone());
             self.context.tasks.spawn(async move {
-                // Errors are ignored: the report is repeated for as long as it holds.
+                // Errors are ignored, because the report is resent for as long as the leader counts as failed.
                 let _ =
                     peers.call(id, &address, Purpose::Control, &Request::LeaderFailed(report), REPORT_TIMEOUT).await;
             });

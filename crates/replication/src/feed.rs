@@ -88,7 +88,8 @@ impl Feed {
         self.state.with(f)
     }
 
-    /// Applies an entry with its drafts and publishes the outcome. The caller frees the returned garbage.
+    /// Applies an entry with its drafts and publishes the outcome. Returns the removed data too, for the caller to
+    /// free.
     pub(crate) fn apply(&self, position: Position, entry: &Entry, drafts: &mut Drafts) -> (Arc<Outcome>, Garbage) {
         let (subjects, outcome, garbage) = self.write(|state| {
             let outcome = state.apply_drafted(position, entry, drafts);
@@ -124,7 +125,7 @@ impl Feed {
         Epoch(self.epoch_base.load(Ordering::Acquire) + term)
     }
 
-    /// Returns `None` for an epoch of another generation.
+    /// The Raft term of `epoch`, or `None` if the epoch belongs to another generation.
     pub(crate) fn term(&self, epoch: Epoch) -> Option<u64> {
         epoch.0.checked_sub(self.epoch_base.load(Ordering::Acquire)).filter(|term| *term < TERM_LIMIT)
     }

@@ -26,7 +26,7 @@ pub(crate) const FOLDER: &str = env!("CARGO_MANIFEST_DIR");
 /// Peak memory factor of a growing `Vec`: the old buffer plus a new one of twice the size.
 pub(crate) const GROWTH: usize = 3;
 
-/// Memory per small B-tree element, with its eleven-slot nodes half full, including pointers.
+/// The memory per small B-tree element, including pointers, if the eleven-slot nodes are half full.
 const TREE_ELEMENT_BYTES: usize = 64;
 
 pub(crate) fn decode<T: DeserializeOwned>(kind: Kind) -> impl Fn(&[u8]) -> Option<T> + Sync {
@@ -140,7 +140,7 @@ fn contents_of_snapshots() {
     };
     Target::new(FOLDER, "contents_of_snapshots")
         .sample(State::new(0).snapshot().records().flat_map(framed).collect::<Vec<u8>>())
-        // The limits of snapshot files: the content is copied to a memory disk, and a chunk is allocated whole.
+        // The memory bounds allow for copying the content to an in-memory disk and for allocating one whole chunk.
         .takes(8)
         .beside(1 << 20)
         .dense(|elements| vec![0xff; elements])

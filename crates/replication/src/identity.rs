@@ -64,7 +64,8 @@ pub(crate) struct PeerDisks {
     seen: Mutex<BTreeMap<MemberId, u64>>,
 }
 
-/// The most disk ids that a process records. Far above any cluster's size; it bounds a flood of unknown member ids.
+/// The maximum number of disk ids that a process records. It far exceeds any cluster's size, and guards against a flood
+/// of unknown member ids.
 const MEMBERS_REMEMBERED: usize = 64;
 
 /// Why the disk of a peer was not accepted.
@@ -92,7 +93,7 @@ impl PeerDisks {
         codec::decode(Kind::PeerDisk, &self.engine.fact(Fact::PeerDisk(member.0))?).ok()
     }
 
-    /// Refuses a removed member or a changed disk, and records nothing.
+    /// Refuses a removed member or a changed disk id, without recording the id.
     pub(crate) fn verify(&self, member: MemberId, disk: u64) -> Result<(), DiskRefused> {
         if self.removed.contains(member) {
             Err(DiskRefused::Removed(member))
@@ -116,7 +117,7 @@ impl PeerDisks {
         Ok(())
     }
 
-    /// Queues a write of the disk id, unless a different one is already recorded.
+    /// Queues a write of the member's disk id, unless a different id is already recorded.
     fn record_disk(&self, member: MemberId, disk: u64, on_durable: OnDurable) -> Result<(), DiskRefused> {
         let seen = self.seen();
         let noted = match self.engine.fact(Fact::PeerDisk(member.0)) {

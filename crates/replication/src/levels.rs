@@ -15,11 +15,11 @@ use crate::transport::{Context, Request, request_level};
 /// The highest level that each member supports; `None` for a member that did not respond.
 pub type SupportedLevels = BTreeMap<MemberId, Option<FeatureLevel>>;
 
-/// Where the level agreed at bootstrap is stored. Released versions refuse a new kind of fact, and a cluster below
-/// level 3 may be rolled back to one, so this is the slot of a member id that no configuration file can express.
+/// The storage key of the feature level agreed at bootstrap. It reuses the `PeerDisk` key of an impossible member id,
+/// because a cluster below level 3 may be rolled back to a release that refuses new kinds of `Fact`.
 const INITIAL_LEVEL: Fact = Fact::PeerDisk(u64::MAX);
 
-/// What this replica knows about levels outside the replicated state.
+/// What this replica knows about feature levels, apart from the replicated state.
 pub(crate) struct Levels {
     pub(crate) supported: FeatureLevel,
     engine: Arc<dyn LogEngine>,
@@ -30,7 +30,8 @@ impl Levels {
         Self { supported: supported.clamp(FeatureLevel::V1, FeatureLevel::LATEST), engine }
     }
 
-    /// The level agreed at bootstrap, or level 1 if this replica took no part in it or ran an older version then.
+    /// The feature level agreed at bootstrap, or level 1 if this replica joined later or was bootstrapped by an older
+    /// version.
     pub(crate) fn initial(&self) -> FeatureLevel {
         let stored = self.engine.fact(INITIAL_LEVEL).and_then(|bytes| codec::decode(Kind::InitialLevel, &bytes).ok());
         stored.map_or(FeatureLevel::V1, FeatureLevel).min(self.supported)
@@ -47,8 +48,8 @@ pub(crate) async fn supported_by(context: &Context, members: &BTreeMap<MemberId,
     send_to_all(context, members, &Request::SupportedLevel).await
 }
 
-/// Picks the highest level that all initial members support and sends it to them, because any of them may become the
-/// first leader. Returns `None` if one does not respond or cannot store it.
+/// Picks the highest feature level that all initial members support and sends it to them, because any of them may
+/// become the first leader. Returns `None` if a member does not respond or cannot store the level.
 pub(crate) async fn agree_on_initial(context: &Context, members: &BTreeMap<MemberId, Member>) -> Option<FeatureLevel> {
     let common = |levels: SupportedLevels| levels.into_values().min().flatten(); // `None` sorts first
     let level = common(supported_by(context, members).await)?;

@@ -1,8 +1,8 @@
-//! Decides whether two replicas of the same cluster name hold the same log.
+//! Decides whether two replicas with the same cluster name hold the same log.
 //!
-//! Unique cluster ids decide when both have one. A restored replica that has none yet matches only those of the same
-//! restore. Otherwise the replicas compare the members that their logs name, and the
-//! random disk ids that they have seen for those members. Neither needs stored data that 0.1.0 cannot read.
+//! If both have a unique cluster id, the ids decide. A restored replica that has no id yet matches only replicas from
+//! the same restore. Otherwise the replicas compare the members that their logs name, and the random disk ids that they
+//! have seen for those members. No comparison needs stored data that 0.1.0 cannot read.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -14,7 +14,7 @@ use tokio::sync::watch;
 
 use crate::identity::{Identity, PeerDisks};
 
-/// Keeps a description within the handshake's frame limit.
+/// The most members that a handshake lists, so that it stays within the frame size limit.
 const MAX_DESCRIBED_MEMBERS: usize = 128;
 
 /// What this replica knows about the origin of its log. Clones share it, so a handshake never waits for `apply`.
@@ -26,9 +26,10 @@ pub(crate) struct Lineage {
 
 #[derive(Default)]
 struct Known {
-    /// The applied id, or else that of the first cluster that began to replicate to this replica.
+    /// The unique cluster id from the applied state, or else the id of the first cluster that began to replicate to
+    /// this replica.
     uid: Option<[u64; 2]>,
-    /// Identifies the latest restore. It is adopted like `uid`.
+    /// Identifies the latest restore. An empty replica takes it from the first cluster that replicates to it.
     seed: Option<[u64; 2]>,
     /// Current and former members. Empty if there is no log.
     members: BTreeSet<MemberId>,
@@ -36,7 +37,7 @@ struct Known {
     source: Option<MemberId>,
 }
 
-/// A lineage as the handshake sends it.
+/// The origin of a replica's log, as sent in the handshake.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LineageV2 {
     uid: Option<[u64; 2]>,
@@ -78,8 +79,8 @@ impl Lineage {
         self.known().source = Some(member);
     }
 
-    /// Ties an empty replica to the sender's cluster, so that two clusters cannot fill one log. Returns false if
-    /// another cluster came first.
+    /// Binds an empty replica to the sender's cluster, so that two clusters cannot write to one log. Returns false if
+    /// the replica is already bound to another cluster.
     pub(crate) fn adopt(&self, sender: &LineageV2) -> bool {
         let mut known = self.known();
         let agree = [known.uid.zip(sender.uid), known.seed.zip(sender.seed)].iter().flatten().all(|(a, b)| a == b);
@@ -90,7 +91,8 @@ impl Lineage {
         agree
     }
 
-    /// Describes the lineage. `peer` is listed too, because its membership entry may not be applied yet.
+    /// Describes the origin of this replica's log for a handshake. Lists `peer` too, because its membership entry may
+    /// not be applied yet.
     pub(crate) fn describe(&self, own: &Identity, disks: &PeerDisks, peer: MemberId) -> LineageV2 {
         let known = self.known();
         let mut members: BTreeSet<MemberId> = known.members.iter().copied().take(MAX_DESCRIBED_MEMBERS).collect();
@@ -111,12 +113,12 @@ impl Lineage {
 }
 
 impl LineageV2 {
-    /// Whether the replica is empty, or has another unique id than `uid`.
+    /// Whether the replica is empty, or its unique cluster id differs from `uid`.
     pub(crate) fn holds_no_log_of(&self, uid: Option<[u64; 2]>) -> bool {
         self.disks.is_empty() || self.uid.zip(uid).is_some_and(|(theirs, ours)| theirs != ours)
     }
 
-    /// Whether the replica has no log and has adopted no cluster.
+    /// Whether the replica has no log and is not bound to a cluster yet.
     fn is_blank(&self) -> bool {
         self.disks.is_empty() && self.uid.or(self.seed).is_none()
     }
@@ -147,8 +149,8 @@ impl LineageV2 {
             }
             share_third_member |= !ends.contains(member);
         }
-        // Within one cluster, the ends have accepted each other or a third member has passed the log between them. One
-        // end's record is not enough: 0.1.0 records the disk of every queen that dials it.
+        // Two replicas of one cluster have recorded each other's disk ids, or share a third member that passed the log
+        // between them. A record on one side is not enough: 0.1.0 records the disk id of every queen that dials it.
         known_ends < ends.len() && (disks_differ || !share_third_member)
     }
 }
@@ -157,14 +159,14 @@ impl LineageV2 {
 mod tests {
     use super::*;
 
-    /// Zero stands for an unknown id or disk.
+    /// Builds a lineage. Zero stands for an unknown cluster id or disk id.
     fn lineage(uid: u64, disks: &[(u64, u64)]) -> LineageV2 {
         let disks = disks.iter().map(|(member, disk)| (MemberId(*member), (*disk > 0).then_some(*disk))).collect();
         LineageV2 { uid: (uid > 0).then_some([uid; 2]), disks, seed: None }
     }
 
     #[test]
-    fn unique_ids_decide_first_and_disks_second() {
+    fn foreign_replicas_are_detected_by_cluster_uid_or_else_by_disk_ids() {
         let ours = lineage(7, &[(1, 11), (2, 12), (3, 0), (4, 0)]);
         for (case, theirs, is_foreign) in [
             ("the same id", lineage(7, &[(4, 14)]), false),
@@ -187,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn a_restored_replica_without_an_id_matches_only_its_own_restore() {
+    fn a_restored_replica_without_a_cluster_uid_accepts_only_peers_from_the_same_restore() {
         let restored = |uid, seed| LineageV2 { seed: Some([seed; 2]), ..lineage(uid, &[(1, 11), (2, 0), (3, 0)]) };
         let others = [restored(0, 5), restored(7, 5), lineage(0, &[]), restored(0, 6), lineage(7, &[(1, 11), (3, 0)])];
         let ends = [MemberId(1), MemberId(2)];
@@ -196,13 +198,13 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_replica_stays_with_the_first_cluster() {
+    fn an_empty_replica_refuses_other_clusters_after_adopting_the_first() {
         let empty = Lineage::default();
         assert_eq!([7, 8, 7].map(|uid| empty.adopt(&lineage(uid, &[]))), [true, false, true]);
     }
 
     #[test]
-    fn a_lineage_keeps_its_golden_bytes() {
+    fn lineage_encoding_matches_the_golden_bytes() {
         let bytes = crate::codec::encode(crate::codec::Kind::Lineage, &lineage(7, &[(1, 11), (2, 0)]));
         assert_eq!(bytes, [20, 1, 0, 1, 7, 7, 2, 1, 1, 11, 2, 0, 0]);
     }

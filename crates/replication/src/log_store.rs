@@ -79,8 +79,8 @@ impl LogStore {
         records.iter().map(|record| decode_entry(record.index, &record.payload)).collect()
     }
 
-    /// Whether `vote` only marks an already durable vote as won. That mark promises nothing, so it can be synced with
-    /// the entries that follow, which saves each member one sync per election.
+    /// Whether `vote` only marks an already durable vote as won. Safety does not depend on that flag, so it can be
+    /// synced with the entries that follow, which saves each member one sync per election.
     fn is_already_durable(&self, vote: &Vote) -> bool {
         vote.committed && self.voted_for == Some(vote.leader_id)
     }
@@ -184,7 +184,7 @@ impl RaftLogStorage<Types> for LogStore {
         }
         let on_durable = move |result: Result<(), StorageError>| match result {
             Err(_) if planted(Bug::FailedSyncIgnored) => callback.io_completed(Ok(())),
-            // openraft never sees the error, and keeps committing with the other members' copies.
+            // The planted bug: openraft never sees the error, and keeps committing with the other members' copies.
             Err(_) if planted(Bug::OfficeWithoutDisk) => std::mem::forget(callback),
             result => callback.io_completed(result.map_err(io::Error::other)),
         };
@@ -198,7 +198,7 @@ impl RaftLogStorage<Types> for LogStore {
     }
 
     async fn purge(&mut self, upto: LogId) -> io::Result<()> {
-        // The purge index is queued first, so no crash can leave a purged log without it.
+        // Queue the purge index before the purge, so that no crash can leave a purged log without that index.
         self.engine.save_fact(Fact::Purged, encode_log_id(upto), ignore_completion());
         self.engine.purge_to(upto.index, ignore_completion());
         Ok(())

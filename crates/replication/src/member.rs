@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 /// The addresses of a member, as stored in the Raft configuration.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 pub struct Member {
-    /// Where its peers reach it (`host:port`).
+    /// The address at which peers reach the member (`host:port`).
     pub raft: String,
-    /// Where clients and foragers reach it (`host:port`).
+    /// The address at which clients and foragers reach the member (`host:port`).
     pub http: String,
 }
 

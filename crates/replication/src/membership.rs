@@ -54,7 +54,7 @@ pub enum Change {
     Add {
         /// The new member's id.
         id: MemberId,
-        /// Its addresses.
+        /// The new member's addresses.
         member: Member,
     },
     /// Makes a learner a voter.
@@ -66,14 +66,14 @@ pub enum Change {
     Remove {
         /// The member's id.
         id: MemberId,
-        /// Whether to remove it even if no quorum of the remaining voters responds.
+        /// Whether to remove the member even if no quorum of the remaining voters responds.
         forced: bool,
     },
     /// Changes the addresses of a member.
     Move {
         /// The member's id.
         id: MemberId,
-        /// Its new addresses. It need not be listening on them yet.
+        /// The new addresses. The member need not be listening on them yet.
         member: Member,
     },
 }
@@ -91,7 +91,8 @@ impl RaftCore {
     /// Commits a change. Also succeeds if it is already in effect, for example because the request was repeated.
     pub(crate) async fn change(&self, change: &Change) -> Result<Changed, ChangeError> {
         let changed = self.commit_change(change).await?;
-        // openraft replies before it publishes its metrics, from which callers read the members.
+        // Wait for openraft's metrics to show the change: callers read the members from them, and they lag behind the
+        // reply.
         let mut metrics = self.metrics.receiver();
         while self.metrics.status().applied_index < changed.index {
             metrics.changed().await.map_err(|_| ChangeError::Stopped)?;
@@ -236,7 +237,7 @@ impl RaftCore {
                 if matches!(answer, Ok(Response::Status(_))) {
                     return;
                 }
-                // A connection that has just failed is not tried again at once.
+                // Wait first, because the transport backs off after a failed connection.
                 sleep(RETRY_DELAY).await;
             }
         };
@@ -277,7 +278,8 @@ impl RaftCore {
         ];
         let appended = async {
             if let Change::Move { id, member } = change {
-                // `append_membership` refuses new addresses. The voters are unchanged, so this is one entry too.
+                // `append_membership` refuses new addresses. `SetNodes` keeps the voters, so it also appends a single
+                // entry.
                 let moved = ChangeMembers::SetNodes([(id.0, member.clone())].into());
                 return self.raft.change_membership_if(moved, true, conditions).await;
             }

@@ -86,7 +86,8 @@ impl Metrics {
         })
     }
 
-    /// Picks the target of a leadership transfer: `to` if it is another voter, or by default the most up-to-date one.
+    /// Picks the target of a leadership transfer: `to` if it is another voter, or by default the voter with the longest
+    /// log.
     pub(crate) fn successor(&self, to: Option<MemberId>) -> Option<MemberId> {
         let others = self.voters().into_keys().filter(|id| *id != self.member);
         match to {
@@ -139,7 +140,8 @@ impl Metrics {
     }
 }
 
-/// The leader that this member knows of. A vote that it won before a restart does not make it the leader again.
+/// The leader that this member knows of. An election that this member won before a restart does not make it the leader
+/// again.
 fn leader(metrics: &RaftMetrics<Types>) -> Option<MemberId> {
     let leads = metrics.state == ServerState::Leader;
     metrics.current_leader.filter(|leader| leads || *leader != metrics.id).map(MemberId)

@@ -41,7 +41,7 @@ pub struct NewCluster {
     pub name: Name,
     /// The member whose data is written.
     pub member: MemberId,
-    /// All voters, including that one.
+    /// All voters, including `member`.
     pub voters: BTreeMap<MemberId, Member>,
     /// See [`RestorePlan::fence_above`].
     pub fence_above: u64,
@@ -51,10 +51,10 @@ pub struct NewCluster {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum OfflineError {
-    /// The source has no identity, or no log.
+    /// The source store has no identity, or no log.
     #[error("the directory holds no cluster's data")]
     Empty,
-    /// The destination has been used.
+    /// The destination store is not empty.
     #[error("the destination already holds data")]
     NotEmpty,
     /// The member to be written is not among the voters.
@@ -87,8 +87,8 @@ impl Store {
         self.restore_assuming(state, cluster, Span(0), env)
     }
 
-    /// Like [`Store::restore`], if the previous cluster may have granted leases of up to `lease`. It must be equal on
-    /// all queens.
+    /// Like [`Store::restore`], but assumes that the previous cluster granted leases of up to `lease`, which must be
+    /// equal on all queens.
     pub fn restore_assuming<'a>(
         &'a self,
         state: State,
@@ -117,9 +117,9 @@ impl Store {
             self.save_fact(Fact::Purged, encode_log_id(last)).await?;
             durable(|done| self.engine.purge_to(last.index, done)).await?;
             self.save_fact(Fact::Committed, encode_log_id(last)).await?;
-            // No member has id 0, so nobody campaigns or leads in this term.
+            // Vote for the unused id 0, so that no member campaigns or leads in this term.
             durable(|done| self.engine.save_vote(encode_vote(&Vote::new(last.leader_id.term, 0)), done)).await?;
-            // A replica refuses to start from a log without an identity, so this comes last.
+            // Write the identity last: a replica refuses a log without one, so an incomplete restore cannot start.
             self.save_fact(Fact::Identity, codec::encode(Kind::Identity, &identity)).await?;
             Ok(state)
         })
@@ -137,7 +137,7 @@ impl Store {
     }
 }
 
-/// Covers everything that the restored snapshot depends on, so that queens with different snapshots refuse each other.
+/// A hash of all inputs of the restored snapshot, so that queens with different snapshots refuse each other.
 fn seed(state: &State, cluster: &NewCluster, lease: Span) -> [u64; 2] {
     let rules = (FeatureLevel::V3.0, lease.0);
     let inputs = (state.snapshot().digest(), &cluster.name, &cluster.voters, cluster.fence_above, rules);

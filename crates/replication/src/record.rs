@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn entries_keep_their_golden_bytes() {
+    fn entry_encoding_matches_the_golden_bytes() {
         assert_eq!(round_trip(EntryPayload::Blank).as_ref(), [1, 1, 0, 3, 0, 0, 0, 0, 0, 0, 0]);
         let normal = round_trip(EntryPayload::Normal(Payload(Bytes::from_static(b"ab"))));
         assert_eq!(normal.as_ref(), [2, 1, 0, 3, 0, 0, 0, 0, 0, 0, 0, b'a', b'b']);
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn votes_and_log_ids_keep_their_golden_bytes() {
+    fn vote_and_log_id_encodings_match_the_golden_bytes() {
         let vote = Vote::new_committed(5, 2);
         assert_eq!(encode_vote(&vote), [1, 1, 0, 5, 2, 1]);
         assert_eq!(decode_vote(&encode_vote(&vote)).expect("it was just encoded"), vote);

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use crate::types::{LogId, Types};
 
-/// A repair can take milliseconds. The report outlasts it by this long, so that monitoring sees it.
+/// How long a regression stays reported after its repair. A repair can take milliseconds, which monitoring would miss.
 const REPORT_FOR: Duration = Duration::from_mins(10);
 
 /// A follower that lost acknowledged entries.
@@ -21,9 +21,9 @@ const REPORT_FOR: Duration = Duration::from_mins(10);
 pub struct LogRegression {
     /// The follower.
     pub member: MemberId,
-    /// The last entry that it had acknowledged.
+    /// The last entry that the follower had acknowledged before the loss.
     pub lost_index: LogIndex,
-    /// Whether it has acknowledged that entry again.
+    /// Whether the follower has acknowledged `lost_index` again.
     pub repaired: bool,
 }
 
@@ -33,7 +33,7 @@ pub(crate) struct Regressions(Mutex<BTreeMap<MemberId, Follower>>);
 
 #[derive(Default)]
 struct Follower {
-    /// `acknowledged` holds for this term only: a later leader may truncate the follower's log.
+    /// The term in which `acknowledged` is valid. A later leader may truncate the follower's log.
     term: u64,
     acknowledged: Option<LogId>,
     /// The latest regression, and when its report expires.
@@ -45,7 +45,8 @@ pub(crate) struct Sent<'a> {
     regressions: &'a Regressions,
     member: MemberId,
     term: u64,
-    /// What the follower had acknowledged before the request, if that includes the request's previous entry.
+    /// The follower's last acknowledged entry, if it is at or after the request's previous entry. A conflict response
+    /// then proves a loss.
     must_have: Option<LogId>,
     last: Option<LogId>,
 }

@@ -174,7 +174,7 @@ impl Replica {
         &self.compaction
     }
 
-    /// Digests of its state, for comparison with other replicas.
+    /// Digests of this replica's state, for comparison with other replicas.
     pub fn checkpoints(&self) -> &Checkpoints {
         &self.checkpoints
     }
@@ -204,8 +204,8 @@ impl Replica {
         self.core.supported_levels().await
     }
 
-    /// The level that the leader of a new cluster must commit before anything else. `None` once the cluster has that
-    /// level or has been written to: from then on only an operator raises it.
+    /// The feature level that the leader of a new cluster must commit before anything else. `None` once the cluster has
+    /// that level or has been written to: from then on only an operator raises the level.
     pub fn pending_initial_level(&self) -> Option<FeatureLevel> {
         let level = self.core.initial_level();
         self.read(|state| state.wall() == WallTime::default() && state.feature_level() < level).then_some(level)
@@ -221,7 +221,8 @@ impl Replica {
         self.core.context().lineage.applied_uid()
     }
 
-    /// See [`State::restore_base`]. It appears with [`Replica::cluster_uid`], and never waits for `apply`.
+    /// See [`State::restore_base`]. The value becomes available together with [`Replica::cluster_uid`]. Reading it
+    /// never waits for `apply`.
     pub fn restore_base(&self) -> Option<u64> {
         self.core
             .context()
@@ -235,7 +236,7 @@ impl Replica {
     /// repair.
     pub fn log_regressions(&self) -> Vec<LogRegression> {
         let context = self.core.context();
-        // The next leader completes a repair, and this replica would never learn of it.
+        // A former leader omits unrepaired regressions, because it would never learn that its successor repaired them.
         let leads = matches!(*self.leadership().borrow(), Leadership::Leading { .. });
         let is_current = |found: &LogRegression| (leads || found.repaired) && !context.removed.contains(found.member);
         context.regressions.recent().into_iter().filter(is_current).collect()

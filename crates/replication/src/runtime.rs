@@ -82,7 +82,7 @@ impl AsyncRuntime for Runtime {
         Tokio::timeout_at(deadline, future)
     }
 
-    /// Tasks are cancelled only when the process ends, so one that returned no value has panicked.
+    /// Tasks are cancelled only when the process ends, so a task that returned no value has panicked.
     fn is_panic(_: &Self::JoinError) -> bool {
         true
     }
@@ -108,14 +108,14 @@ mod tests {
 
     type Seeded = DeterministicRng<Tokio>;
 
-    /// The first random number of a task's grandchild.
+    /// The first random number drawn in a task that another task spawned.
     async fn nested_draw<R: AsyncRuntime>() -> u64 {
         let child = R::spawn(async { R::spawn(async { R::thread_rng().next_u64() }).await.expect("no panic") });
         child.await.expect("no panic")
     }
 
     #[tokio::test]
-    async fn nested_tasks_draw_the_random_numbers_of_the_callers_runtime() {
+    async fn nested_tasks_use_the_random_generator_of_the_callers_runtime() {
         let direct = Seeded::scope(7, nested_draw::<Seeded>()).await;
         let hooked = Seeded::scope(7, Hooks::of::<Seeded>().scope(nested_draw::<Runtime>())).await;
         assert_eq!(hooked, direct);

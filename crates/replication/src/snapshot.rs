@@ -63,7 +63,7 @@ pub(crate) fn begin(files: &SnapshotFiles, meta: &SnapshotMeta) -> io::Result<Sn
     files.begin(index, &head).map_err(io::Error::other)
 }
 
-/// Opens a file and reads its metadata. If a newer snapshot has just replaced the file, opens that one.
+/// Opens a snapshot file and reads its metadata. If a newer snapshot has just replaced the file, opens the newer one.
 pub(crate) fn open(files: &SnapshotFiles, file: &SnapshotFile) -> io::Result<(SnapshotMeta, SnapshotReader)> {
     let reader = match files.load(file) {
         Err(error) if error.is_not_found() => files.latest().and_then(|latest| files.load(&latest.ok_or(error)?)),
@@ -140,10 +140,10 @@ impl Records {
 
 const LENGTH_BYTES: usize = 4;
 
-/// With this much free space besides a multiple of the state, snapshots are written without further checks.
+/// Disk space counts as scarce below this many free bytes plus four times the state's size.
 const AMPLE_BYTES: u64 = 1 << 30;
 
-/// The space that a snapshot must leave for the log.
+/// The disk space that a snapshot must leave free for the log.
 const SPARE_BYTES: u64 = 512 << 10;
 
 /// Writes a copy of the state to a file while entries are applied to the original.
@@ -166,12 +166,14 @@ impl RaftSnapshotBuilder<Types> for SnapshotBuilder {
         let state = self.state.take().ok_or_else(|| io::Error::other("a builder writes one snapshot"))?;
         let began = self.env.monotonic();
         let (files, compaction, head) = (self.files.clone(), self.compaction.clone(), meta.clone());
-        // The copy is dropped on the blocking thread too, which frees the data that `apply` has replaced meanwhile.
+        // The blocking thread also drops the copy of the state, which frees the data that `apply` has replaced
+        // meanwhile.
         let written = self.env.blocking(move || write_if_room(&files, &head, &state, &compaction)).await?;
         let took = self.env.monotonic().saturating_sub(began);
         self.compaction.on_snapshot_ended(written.as_ref().map(|(_, bytes)| *bytes), took);
         let Some((file, bytes)) = written else {
-            // An error would stop the replica. openraft ignores a snapshot that is not newer than the one it has.
+            // Return an empty snapshot, because an error would stop the replica. openraft ignores a snapshot that is
+            // not newer than its current one.
             return Ok(RaftSnapshot { meta: SnapshotMeta::default(), snapshot: SnapshotContent::Skipped });
         };
         self.times.add(took);
@@ -180,7 +182,7 @@ impl RaftSnapshotBuilder<Types> for SnapshotBuilder {
     }
 }
 
-/// Writes a snapshot and returns its size, unless it would fill the disk. Keeps no older one if space is scarce.
+/// Writes a snapshot and returns its size, unless it would fill the disk. Deletes older snapshots if space is scarce.
 fn write_if_room(
     files: &SnapshotFiles,
     meta: &SnapshotMeta,

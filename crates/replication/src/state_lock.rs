@@ -19,7 +19,7 @@ thread_local! {
 
 pub(crate) struct StateLock<T> {
     value: RwLock<T>,
-    /// The number of readers in their brief wait. `RwLock` has no timed wait of its own.
+    /// The number of readers that are blocking for up to `BRIEF_WAIT`. `RwLock` has no timed wait of its own.
     waiting: Mutex<usize>,
     released: Condvar,
 }
@@ -29,7 +29,7 @@ impl<T> StateLock<T> {
         Self { value: RwLock::new(value), waiting: Mutex::new(0), released: Condvar::new() }
     }
 
-    /// Runs `f` under the read lock. `f` must not read again: that deadlocks whenever a writer arrives in between.
+    /// Runs `f` under the read lock. `f` must not take the lock again, or it deadlocks when a writer is waiting.
     pub(crate) fn with<R>(&self, f: impl FnOnce(&T) -> R) -> R {
         let address = std::ptr::from_ref(self).addr();
         let outer = READING.replace(address);

@@ -43,7 +43,7 @@ pub(crate) struct StateMachine {
     pub(crate) compaction: Compaction,
     pub(crate) checkpoints: Checkpoints,
     snapshots: Durations,
-    /// How long other entries were delayed by applying one, or by copying the state for a snapshot.
+    /// The stalls of the state machine, caused by applying an entry or by copying the state for a snapshot.
     stalls: Durations,
 }
 
@@ -82,7 +82,7 @@ impl StateMachine {
         self.snapshots.clone()
     }
 
-    /// A handle to the times for which entries were delayed, for the status.
+    /// A handle to the durations of the state machine's stalls, for the status.
     pub(crate) fn stalls(&self) -> Durations {
         self.stalls.clone()
     }
@@ -218,7 +218,8 @@ impl RaftStateMachine<Types> for StateMachine {
     where
         S: Stream<Item = io::Result<EntryResponder<Types>>> + Unpin + OptionalSend,
     {
-        // tokio runs the task that this one woke last on the same thread. Yield so that it need not wait for `apply`.
+        // tokio keeps the most recently woken task on this thread. Yield, so that such a task need not wait for
+        // `apply`.
         tokio::task::yield_now().await;
         while let Some(item) = entries.next().await {
             let (entry, responder) = item?;

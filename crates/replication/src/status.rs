@@ -31,7 +31,7 @@ pub struct ReplicaStatus {
     pub member: MemberId,
     /// The presumed leader, if known.
     pub leader: Option<MemberId>,
-    /// The term of its vote.
+    /// The term of this replica's vote.
     pub term: u64,
     /// Whether the cluster has a configuration yet.
     pub initialised: bool,
@@ -39,21 +39,21 @@ pub struct ReplicaStatus {
     pub configuration_index: LogIndex,
     /// All members of the configuration.
     pub members: BTreeMap<MemberId, MemberStatus>,
-    /// The last entry of its log.
+    /// The last entry in this replica's log.
     pub last_index: LogIndex,
-    /// The last entry that it knows to be committed; its own log may end before that.
+    /// The last entry that this replica knows to be committed. Its own log may end earlier.
     pub commit_index: LogIndex,
-    /// The last entry that it applied.
+    /// The last entry that this replica has applied.
     pub applied_index: LogIndex,
-    /// The last entry in its snapshot.
+    /// The last entry in this replica's latest snapshot.
     pub snapshot_index: LogIndex,
-    /// The last entry that is purged from its log.
+    /// The last entry purged from this replica's log.
     pub purged_index: LogIndex,
     /// How long ago a quorum last acknowledged this leader.
     pub quorum_acked: Option<Duration>,
-    /// The count and durations of the snapshots written since it started.
+    /// The count and durations of the snapshots written since this replica started.
     pub snapshots: Timed,
-    /// How long other entries were delayed by applying one, or by copying the state for a snapshot.
+    /// The stalls of the state machine, caused by applying an entry or by copying the state for a snapshot.
     pub stalls: Timed,
 }
 
@@ -64,8 +64,8 @@ pub struct MemberStatus {
     pub member: Member,
     /// True for a voter, false for a learner.
     pub voter: bool,
-    /// The last entry that it has acknowledged. Only the leader knows this.
+    /// The last entry that the member has acknowledged. Only the leader knows this.
     pub matched_index: Option<LogIndex>,
-    /// The time since it last acknowledged a heartbeat. Only the leader knows this.
+    /// The time since the member last acknowledged a heartbeat. Only the leader knows this.
     pub heard: Option<Duration>,
 }

@@ -14,13 +14,14 @@ use crate::config::ReplicaConfig;
 /// Interval between two pings to a peer.
 pub(crate) const PING_INTERVAL: Duration = Duration::from_millis(250);
 
-/// A round trip is the minimum of this many samples, so a pause or a retransmission does not slow the next failover.
+/// The round-trip estimate is the minimum of this many samples, so that one pause or retransmission does not slow the
+/// next failover.
 const SAMPLES: usize = 3;
 
-/// A peer's round trip is ignored if its last sample is older.
+/// A peer's round-trip estimate is ignored if its last sample is older than this.
 const SAMPLE_LIFETIME: Duration = Duration::from_millis(1_500);
 
-/// Caps every sample, and with it every derived timeout.
+/// The upper bound of a latency sample, which also bounds every derived timeout.
 const MAX_SAMPLE: Duration = Duration::from_secs(1);
 
 /// On a fast network, a leader has lost its quorum after this long without replies.
@@ -65,7 +66,7 @@ impl LastSync {
     }
 }
 
-/// The configured times of a replica, and its measurements.
+/// A replica's configured timeouts and measured latencies.
 pub(crate) struct Timing {
     pub(crate) heartbeat: Duration,
     pub(crate) election_min: Duration,
@@ -82,14 +83,14 @@ struct Measured {
     peers: BTreeMap<MemberId, Peer>,
 }
 
-/// Times are on the monotonic clock.
+/// The measurements for one peer. Times are on the monotonic clock.
 #[derive(Default)]
 struct Peer {
     round_trips: VecDeque<Duration>,
     sampled_at: Duration,
-    /// When anything last arrived from it.
+    /// When bytes last arrived from the peer.
     seen_at: Option<Duration>,
-    /// When it last granted a vote or responded to replication.
+    /// When the peer last granted a vote or responded to replication.
     followed_at: Option<Duration>,
 }
 
@@ -138,7 +139,7 @@ impl Timing {
         self.measured().peers.get(&member)?.seen_at
     }
 
-    /// Zero if unknown.
+    /// The estimated round trip to `member`, or zero if unknown.
     pub(crate) fn round_trip(&self, member: MemberId) -> Duration {
         self.measured().peers.get(&member).and_then(|peer| peer.round_trip(self.env.monotonic())).unwrap_or_default()
     }
@@ -189,7 +190,7 @@ impl Timing {
         let extended = self.env.monotonic() + EXTENSION;
         loop {
             let until = self.measured().peers.get(&member).and_then(|peer| {
-                // The slowest sample reflects the queue that bulk data has built up.
+                // Use the slowest sample, because it includes the queueing delay that bulk transfers cause.
                 let slowest = peer.round_trips.iter().max().copied().unwrap_or_default();
                 Some((peer.seen_at? + 2 * (PING_INTERVAL + slowest)).min(extended + 3 * slowest))
             });

@@ -166,7 +166,7 @@ impl Step<'_> {
             Command::SetWorkBudget { units } => Ok(self.set_work_budget(*units)),
             Command::SetClusterUid(bits) => Ok(self.set_cluster_uid(*bits)),
             Command::Activate(activation) => Ok(self.activate(activation)),
-            Command::RewindWall => Ok(Reply::Done), // `move_wall` has applied it
+            Command::RewindWall => Ok(Reply::Done), // `move_wall` has already rewound the clock
             Command::RemoveForager { forager } => self.remove_forager(*forager),
         }
     }

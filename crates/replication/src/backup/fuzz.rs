@@ -10,7 +10,7 @@ use super::load;
 use super::tests::{FIXTURE, encoded};
 use crate::fuzz::FOLDER;
 
-/// The checksum is appended to each input, or no mutation would get past it.
+/// Appends a valid checksum to each input; otherwise the checksum would reject every mutation.
 #[test]
 fn backup_files() {
     let unsealed = |bytes: &[u8]| bytes[..bytes.len() - 32].to_vec();

@@ -16,10 +16,10 @@ use crate::timing::Latency;
 use crate::transport::Context;
 use crate::types::{Types, Vote};
 
-/// The random part of the election timeout doubles with each failed election, at most this often.
+/// The election timeout's jitter doubles with each failed election, at most this many times.
 const MAX_DOUBLINGS: u32 = 3;
 
-/// Resolution of the random part.
+/// The number of distinct jitter values.
 const JITTER_STEPS: u32 = 1 << 16;
 
 pub(crate) struct Timer {
@@ -27,7 +27,7 @@ pub(crate) struct Timer {
     raft: Raft<Types, StateMachine>,
     voter: Arc<Voter>,
     vote: Option<Vote>,
-    /// Terms seen since the last one with a leader.
+    /// The number of terms since the last term that had a leader.
     leaderless_terms: u32,
     /// Campaigns since the vote changed or a leader's message arrived.
     campaigns: u32,
@@ -35,13 +35,13 @@ pub(crate) struct Timer {
     had_quorum: bool,
 }
 
-/// One run of the election timeout.
+/// One countdown of the election timeout.
 struct Wait {
     since: Duration,
-    /// The timeout's random part, as a fraction of [`JITTER_STEPS`].
+    /// The timeout's jitter, as a fraction of [`JITTER_STEPS`].
     jitter: u32,
-    /// Until when the campaign is deferred for a candidate that got this member's pre-vote. Set only once, so that a
-    /// candidate that cannot win does not keep delaying it.
+    /// This member defers its campaign until this time, because it granted another candidate a pre-vote. Set only once
+    /// per countdown, so that a candidate that cannot win does not keep delaying the campaign.
     yields_until: Option<Duration>,
 }
 
@@ -74,7 +74,7 @@ impl Timer {
         }
     }
 
-    /// Sends a heartbeat and returns the time until the next.
+    /// Sends a heartbeat and returns the time until the next heartbeat.
     async fn lead(&mut self) -> Result<Duration, Fatal<Types>> {
         let timing = &self.context.timing;
         let has_quorum = timing.has_quorum();
@@ -143,8 +143,8 @@ impl Timer {
             self.log_cause(vote);
         }
         self.wait = Wait::start(&self.context);
-        // openraft starts no pre-vote during its leader lease. A transfer to any other id ends that lease and nothing
-        // else.
+        // openraft starts no pre-vote during its leader lease. End the lease with a transfer to a dummy id, which has
+        // no other effect.
         let other = !self.context.identity.member.0;
         let _ = self.raft.handle_transfer_leader(TransferLeaderRequest::new(vote, other, None)).await?;
         self.raft.trigger().elect(true).await
@@ -170,10 +170,11 @@ impl Timer {
     }
 }
 
-/// The range of the timeout's random part. Two campaigns that start within a round trip of each other can split the
+/// The range of the election timeout's jitter. Two campaigns that start within a round trip of each other can split the
 /// vote.
 ///
-/// Failed pre-votes cause no backoff: they disturb nobody, and a healed partition should end quickly.
+/// Failed pre-votes do not widen the range: they disrupt no member, and a leader should be elected soon after a
+/// partition heals.
 fn jitter_range(configured: Duration, latency: Latency, leaderless_terms: u32) -> Duration {
     (configured + 4 * latency.round_trip) * (1 << leaderless_terms.saturating_sub(1).min(MAX_DOUBLINGS))
 }

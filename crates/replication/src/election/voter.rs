@@ -44,14 +44,14 @@ impl Voter {
         Ok(VoteResponse { vote_granted, ..refusal })
     }
 
-    /// A granted vote is durable when this returns.
+    /// Handles a vote request. A granted vote is durable when this returns.
     pub(crate) async fn vote(&self, request: VoteRequest<Types>) -> Reply {
         if !request.leadership_transfer
             && let (refusal, true) = self.refusal().await?
         {
             return Ok(refusal);
         }
-        // The flag's only effect is to skip openraft's own stickiness.
+        // Setting `leadership_transfer` only disables openraft's own leader stickiness.
         let response = self.raft.vote(VoteRequest { leadership_transfer: true, ..request }).await?;
         if response.vote_granted {
             self.granted().vote_at = Some(self.context.env.monotonic());
@@ -59,12 +59,12 @@ impl Voter {
         Ok(response)
     }
 
-    /// Until when the last leader counts as alive.
+    /// The time until which the last leader counts as alive.
     pub(super) fn follows_leader_until(&self) -> Duration {
         self.context.leader_contact.at().map_or(Duration::ZERO, |at| at + self.context.timing.contact_timeout())
     }
 
-    /// Until when the candidate that this member voted for may take to collect votes, connect and send a heartbeat.
+    /// The time by which the candidate that got this member's vote should have won and sent a heartbeat.
     pub(super) fn awaits_candidate_until(&self) -> Duration {
         let timing = &self.context.timing;
         let latency = timing.latency();
@@ -73,7 +73,7 @@ impl Voter {
         undecided.map_or(Duration::ZERO, |at| at + wait)
     }
 
-    /// Until when the vote request that follows a granted pre-vote may be on its way.
+    /// The time by which the candidate that got this member's pre-vote should have requested its vote.
     pub(super) fn awaits_request_until(&self) -> Duration {
         self.granted().pre_vote_at.map_or(Duration::ZERO, |at| at + self.context.timing.latency().commit())
     }

@@ -18,7 +18,7 @@ pub enum ElectionCause {
     },
     /// The former leader transferred leadership.
     HandOver,
-    /// A quorum found the former leader silent, or an election timeout expired.
+    /// A quorum found the former leader unresponsive, or an election timeout expired.
     Silence,
 }
 
@@ -49,7 +49,8 @@ impl fmt::Display for ElectionCause {
     }
 }
 
-/// The term and cause of this member's last campaign that was not caused by silence. Clones share it.
+/// The term and cause of this member's last campaign after a leader's crash or a leadership transfer. Clones share the
+/// value.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Campaigns(Arc<Mutex<Option<(u64, ElectionCause)>>>);
 
@@ -71,7 +72,7 @@ impl Campaigns {
         last.filter(|(of, _)| *of == term).map_or(ElectionCause::Silence, |(_, cause)| cause)
     }
 
-    /// Stores the cause for the term after `vote`'s, which is the one that the campaign is for.
+    /// Stores the cause for the campaign's term, which is the term after that of `vote`.
     fn record(&self, vote: &Vote, cause: ElectionCause) {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some((vote.leader_id.term + 1, cause));
     }

@@ -1,11 +1,11 @@
 //! Decides from the members' failure reports who campaigns after a leader fails, and when. Pure: no I/O and no clock.
 //!
 //! A leader counts as failed once a quorum reports it. The member with the longest log campaigns at once, because all
-//! of that quorum can vote for it; the lowest id breaks ties. In case it fails, the others campaign at staggered times,
-//! each once.
+//! of that quorum can vote for it; the lowest id breaks ties. In case that campaign fails, the other members each
+//! campaign once, at staggered times.
 //!
-//! A member that has reported one leadership reports another only `spacing` after first seeing it, which is after its
-//! election. Quorums intersect, so these elections are at least that far apart, whoever holds them. A middlebox that
+//! A member that has reported one leader reports a later leader only after having known it for `spacing`. Quorums
+//! intersect, so fast-failover elections are at least `spacing` apart, whichever member campaigns. A middlebox that
 //! resets the connections of live leaders therefore cannot depose them in quick succession.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,10 +16,11 @@ use crate::types::{LogId, Vote};
 /// The delay between successive candidates. It is long enough for an election among live members.
 pub(super) const STAGGER: Duration = Duration::from_millis(40);
 
-/// The interval at which a report is repeated, because a peer may not have known the leader the first time.
+/// The interval at which a failure report is resent, because a peer may not have known the leader the first time.
 pub(super) const REPORT_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Silence can end, so a member without proof ignores reports that have missed this many repetitions.
+/// A member without proof of a crash ignores a failure report that has not been resent for this many intervals, because
+/// the leader may have recovered.
 const MISSED_REPETITIONS: u32 = 3;
 
 /// A report expires after this many maximum election timeouts. By then the election timer has fired anyway.
@@ -60,9 +61,9 @@ pub(super) struct Election {
     spacing: Duration,
     /// How long a candidate needs to sync its vote and reach the others.
     latency: Duration,
-    /// The vote whose leader this member has found dead or silent, but not reported yet.
+    /// The vote whose leader this member has found dead or unresponsive, but not reported yet.
     found: Option<Vote>,
-    /// Whether this member's finding rests on silence instead of proof.
+    /// Whether this member found the leader only unresponsive, without proof of a crash.
     is_silent: bool,
     /// The vote whose leader this member reported last.
     own: Option<Vote>,
@@ -103,7 +104,8 @@ impl Election {
         self.latency = latency;
     }
 
-    /// Records another member's report that the leader of `vote` failed, unless it already reported a later term.
+    /// Records another member's report that the leader of `vote` failed, unless that member already reported a later
+    /// term.
     pub(super) fn record_report(&mut self, member: u64, vote: Vote, last: Option<LogId>, now: Duration) {
         let known = self.reports.get(&member);
         if member != self.member && known.is_none_or(|known| known.vote.leader_id.term <= vote.leader_id.term) {
@@ -126,7 +128,7 @@ impl Election {
         self.found == Some(vote) || self.is_reporting(vote)
     }
 
-    /// Withdraws this member's finding and report, because the leader is alive.
+    /// Withdraws this member's failure report, whether sent or pending, because the leader is alive.
     pub(super) fn withdraw(&mut self) {
         self.found = None;
         self.reports.remove(&self.member);
@@ -137,7 +139,7 @@ impl Election {
         self.reports.get(&self.member).is_some_and(|own| own.vote == vote)
     }
 
-    /// Evaluates the findings and reports, and decides whether to campaign.
+    /// Decides from the failure reports whether to campaign.
     pub(super) fn evaluate(&mut self, view: &View, now: Duration) -> Decision {
         self.expire(view, now);
         if view.leader().is_none_or(|leader| leader == self.member) || !view.is_voter(self.member) {
@@ -166,7 +168,8 @@ impl Election {
         Decision::Campaign(members.len())
     }
 
-    /// Turns this member's finding into a report. If the rate limit forbids that, returns the time when it allows it.
+    /// Turns a failure that this member detected into a report. If the rate limit forbids that, returns when the limit
+    /// expires.
     fn report_finding(&mut self, view: &View, now: Duration) -> Option<Duration> {
         if self.found == Some(view.vote) {
             let reported_another = self.own.is_some_and(|vote| vote != view.vote);

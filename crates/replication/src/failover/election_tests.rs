@@ -43,7 +43,7 @@ fn one_failure_report_among_three_voters_starts_no_campaign() {
 }
 
 #[test]
-fn silence_reports_form_a_quorum_only_while_they_are_repeated() {
+fn reports_of_an_unresponsive_leader_count_only_while_they_are_resent() {
     let mut election = Election::new(2, SPACING);
     election.record_report(3, led(4), last(9), at(0));
     election.find_silent(led(4));
@@ -53,7 +53,7 @@ fn silence_reports_form_a_quorum_only_while_they_are_repeated() {
 }
 
 #[test]
-fn a_member_does_not_campaign_on_others_reports_alone() {
+fn a_member_campaigns_only_if_it_detected_the_leaders_failure_itself() {
     let mut election = Election::new(2, SPACING);
     election.record_report(3, led(4), last(9), at(0));
     election.record_report(4, led(4), last(9), at(0));
@@ -62,7 +62,7 @@ fn a_member_does_not_campaign_on_others_reports_alone() {
 }
 
 #[test]
-fn reports_about_different_terms_do_not_form_a_quorum() {
+fn failure_reports_about_different_terms_do_not_form_a_quorum() {
     let mut election = Election::new(2, SPACING);
     election.find_dead(led(4));
     election.record_report(3, led(5), last(9), at(0));
@@ -70,7 +70,7 @@ fn reports_about_different_terms_do_not_form_a_quorum() {
 }
 
 #[test]
-fn reports_about_an_unelected_candidate_are_ignored() {
+fn failure_reports_about_an_unelected_candidate_are_ignored() {
     let mut election = Election::new(2, SPACING);
     let candidate = Vote::new(4, LEADER);
     election.find_dead(candidate);
@@ -133,7 +133,7 @@ fn a_waiting_member_does_not_campaign_once_the_vote_has_changed() {
 }
 
 #[test]
-fn a_withdrawn_report_starts_no_campaign() {
+fn a_withdrawn_failure_report_starts_no_campaign() {
     let mut election = Election::new(2, SPACING);
     election.record_report(3, led(4), last(9), at(0));
     election.find_dead(led(4));
@@ -142,7 +142,7 @@ fn a_withdrawn_report_starts_no_campaign() {
 }
 
 #[test]
-fn an_expired_report_is_ignored() {
+fn an_expired_failure_report_is_ignored() {
     let mut election = Election::new(2, SPACING);
     election.record_report(3, led(4), last(9), at(0));
     election.find_dead(led(4));
@@ -150,7 +150,7 @@ fn an_expired_report_is_ignored() {
 }
 
 #[test]
-fn reporting_a_second_leader_is_rate_limited() {
+fn reporting_the_failure_of_a_second_leader_is_rate_limited() {
     let mut election = Election::new(3, SPACING);
     election.find_dead(led(4));
     assert_eq!(election.evaluate(&view(led(4), 9, 3), at(0)), Decision::Wait);
@@ -163,11 +163,11 @@ fn reporting_a_second_leader_is_rate_limited() {
 }
 
 #[test]
-fn the_rate_limit_counts_from_the_election_not_from_the_earlier_report() {
+fn the_failover_rate_limit_starts_at_the_new_leaders_election_not_at_the_previous_report() {
     let mut election = Election::new(3, SPACING);
     election.find_dead(led(4));
     assert_eq!(election.evaluate(&view(led(4), 9, 3), at(0)), Decision::Wait);
-    let forgotten = SPACING * 3; // expired here, but a peer that received it later may campaign now
+    let forgotten = SPACING * 3; // the report has expired here, but a peer may still act on it
     assert_eq!(election.evaluate(&view(led(4), 9, 3), forgotten), Decision::Wait);
     election.find_dead(led(5));
     assert_eq!(election.evaluate(&view(led(5), 9, 3), forgotten), Decision::RecheckAt(forgotten + SPACING));
@@ -234,7 +234,7 @@ proptest! {
     /// If all survivors have all reports, one with the longest log campaigns at once, and no two campaign at the same
     /// time.
     #[test]
-    fn members_with_the_same_reports_campaign_in_turn(logs in prop::collection::vec(0..4_u64, 2..=4)) {
+    fn members_with_the_same_failure_reports_campaign_at_staggered_times(logs in prop::collection::vec(0..4_u64, 2..=4)) {
         let voters = logs.len() as u64 + 1;
         let survivors: Vec<(u64, u64)> = (2..).zip(logs).collect();
         let mut turns = BTreeMap::new();

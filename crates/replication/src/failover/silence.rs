@@ -1,4 +1,5 @@
-//! Finds a leader that sends nothing on any connection and ignores a ping, as a paused or partitioned one does.
+//! Detects an unresponsive leader, such as a paused or partitioned one: it sends nothing on any connection and ignores
+//! a ping.
 //!
 //! A late heartbeat is not enough. Pings use another connection and wait for neither consensus nor the disk, so a lost
 //! packet or a busy leader leaves the decision to the election timer.
@@ -12,7 +13,8 @@ use tokio::time::sleep;
 
 use crate::transport::{Context, Peers};
 
-/// The wait for the ping's reply is split into this many sleeps, so that a stall of this process uses up only one.
+/// The wait for a ping's reply is split into this many sleeps, so that a stall of this process consumes one sleep, not
+/// the whole wait.
 const STEPS: u32 = 4;
 
 /// A leader that has not responded since `seen_at`, on the monotonic clock.
@@ -28,7 +30,7 @@ impl Silence {
     }
 }
 
-/// Publishes each silence once. Runs until the replica stops.
+/// Publishes to `found` once each time the leader stops responding. Runs until the replica stops.
 pub(super) async fn watch_leader(context: Arc<Context>, peers: Arc<Peers>, found: watch::Sender<Option<Silence>>) {
     let timing = &context.timing;
     loop {

@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn each_change_affects_exactly_one_member() {
+    fn each_membership_change_affects_exactly_one_member() {
         assert_eq!(after(&add(5, member(5))), Ok(Some((vec![1, 2, 3], vec![4, 5]))));
         assert_eq!(after(&Change::Promote { id: MemberId(4) }), Ok(Some((vec![1, 2, 3, 4], vec![]))));
         assert_eq!(after(&remove(4)), Ok(Some((vec![1, 2, 3], vec![]))));
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn adding_a_used_id_or_address_is_refused() {
+    fn adding_a_member_with_a_used_id_or_address_is_refused() {
         assert_eq!(after(&add(9, member(9))), Err(ChangeError::WasRemoved(MemberId(9))));
         let moved = ChangeError::IdTaken { id: MemberId(4), member: member(4) };
         assert_eq!(after(&add(4, member(5))), Err(moved));
@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_moves_only_to_free_addresses() {
+    fn a_member_cannot_move_to_another_members_address() {
         let moved = |id, to| after(&Change::Move { id: MemberId(id), member: member(to) });
         assert_eq!(moved(1, 5), Ok(Some((vec![1, 2, 3], vec![4]))));
         assert_eq!(moved(1, 1), Ok(None));

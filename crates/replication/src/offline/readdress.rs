@@ -17,7 +17,8 @@ use crate::snapshot;
 use crate::types::{Membership, StoredMembership};
 
 impl Store {
-    /// Copies this store to the empty `target`. Members that `addresses` does not list keep theirs.
+    /// Copies this store to the empty `target` with new member addresses. Members not listed in `addresses` keep their
+    /// old ones.
     pub fn readdress<'a>(
         &'a self,
         target: &'a Self,

@@ -28,7 +28,7 @@ const BATCH_BYTES: usize = 4 << 20;
 pub struct Stored {
     /// The state after the last entry in the log, committed or not.
     pub state: State,
-    /// The entries up to here are known to be committed. Later ones may be.
+    /// The last entry known to be committed. Later entries may be committed too.
     pub committed: LogIndex,
     /// The members in the latest configuration.
     pub members: BTreeMap<MemberId, Member>,

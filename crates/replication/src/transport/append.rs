@@ -14,10 +14,10 @@ use crate::transport::peers::{CallError, Context, Peers};
 use crate::transport::wire::{AppendResponseV1, AppendV1, Purpose, Request, Response};
 use crate::types::{LogId, Vote};
 
-/// The limit for a request whose connection keeps making progress: the largest entry at 40 KB/s.
+/// The timeout of a request whose connection keeps making progress: enough to send the largest entry at 40 KB/s.
 pub(super) const TRANSFER_TIMEOUT: Duration = Duration::from_mins(30);
 
-/// A smaller batch costs less than asking whether the follower has it.
+/// A batch up to this size is sent without first asking whether the follower has it, because asking would cost more.
 const MIN_PROBED_BYTES: usize = 16 << 10;
 
 /// One stream of AppendEntries requests.
@@ -33,12 +33,13 @@ pub(super) struct Appender {
 }
 
 impl Appender {
-    /// `last` is the request's last entry.
+    /// Sends an append request whose last entry is `last`.
     ///
     /// openraft takes the response as proof that the follower accepted this leader after the call began. Leases and
-    /// reads rest on that, so it must never come from a cache or from an earlier request.
+    /// reads depend on that, so the response must never come from a cache or from an earlier request.
     pub(super) async fn send(&mut self, append: AppendV1, last: Option<LogId>) -> Result<Response, CallError> {
-        // A new leader searches for the end of the follower's log with full batches, most of which the follower has.
+        // A new leader searches for the end of the follower's log by sending full batches. The follower has most of
+        // them, so ask before sending one.
         if let Some(last) = last
             && last.leader_id.term < Vote::from(append.vote).leader_id.term
             && last.index < self.missing_from
@@ -56,8 +57,9 @@ impl Appender {
 
     async fn call(&self, request: &Request) -> Result<Response, CallError> {
         let timing = &self.context.timing;
-        // openraft sends one heartbeat at a time; repeating it keeps the interval independent of the round trip. Behind
-        // a batch, a ping makes a host that has lost the connection reset it.
+        // Send keepalives while waiting. openraft sends one heartbeat at a time, so repeat it to keep the interval
+        // independent of the round trip. After a batch, send pings, so that a host that has lost the connection resets
+        // it.
         let (keepalive, interval, gives_up) = if self.purpose == Purpose::Heartbeat {
             (request, timing.heartbeat, planted(Bug::HeartbeatDeadline))
         } else {

@@ -50,11 +50,11 @@ fn check_consecutive(request: &AppendV1) -> io::Result<()> {
     Err(io::Error::new(io::ErrorKind::InvalidData, message))
 }
 
-/// Drops a commit point from a later term than the request's own.
+/// Drops a commit index from a later term than the request's own.
 ///
-/// openraft's replication task checks that it still leads and then reads the commit point. If its thread stalls in
-/// between while the member is deposed and re-elected, the request pairs old entries with the new commit point, and a
-/// follower still in the old term would apply entries that were overwritten. A leader publishes only commit points of
+/// openraft's replication task checks that it still leads and then reads the commit index. If its thread stalls in
+/// between while the member is deposed and re-elected, the request pairs old entries with the new commit index, and a
+/// follower still in the old term would apply entries that were overwritten. A leader publishes only commit indexes of
 /// its own term, so comparing terms finds every such request. Both ends check, because the peer may be a build that
 /// does not.
 fn commit_within_term(vote: Vote, commit: Option<LogId>) -> Option<LogId> {
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn a_commit_point_from_a_later_term_is_neither_sent_nor_accepted() {
+    fn a_commit_index_from_a_later_term_is_neither_sent_nor_accepted() {
         for (term, is_kept) in [(4, true), (5, true), (6, false)] {
             let commit = log_id(term, 9);
             let expected = is_kept.then_some(commit);

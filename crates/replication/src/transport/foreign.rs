@@ -8,7 +8,7 @@ use crate::core::BoxFuture;
 use crate::transport::hello::{self, HandshakeError, Refusal};
 use crate::transport::peers::Context;
 
-/// Covers connecting and the handshake. A queen that is slower is checked when replication reaches it.
+/// The timeout for connecting and the handshake. A slower queen is checked later, when replication reaches it.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The queen at an address belongs to another cluster.

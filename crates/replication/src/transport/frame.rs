@@ -83,7 +83,7 @@ pub(super) async fn write_frame<S: AsyncWrite + Unpin>(stream: &mut S, body: &[u
     write_rest(stream, &mut encode_frame(body)?).await
 }
 
-/// Writes what is left of an encoded frame. If dropped, it can be called again to continue.
+/// Writes the rest of an encoded frame. If the future is dropped, call this again to continue.
 pub(super) async fn write_rest<S: AsyncWrite + Unpin>(stream: &mut S, frame: &mut Bytes) -> io::Result<()> {
     stream.write_all_buf(frame).await?;
     stream.flush().await
@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_frame_round_trips_and_keeps_its_golden_bytes() {
+    async fn a_frame_round_trips_and_matches_the_golden_bytes() {
         let mut bytes = Vec::new();
         write_frame(&mut bytes, b"ants").await.expect("a vector takes everything");
         assert_eq!(bytes, [4, 0, 0, 0, 0xae, 0x0b, 0x7b, 0xb5, b'a', b'n', b't', b's']);

@@ -23,8 +23,8 @@ pub(crate) struct Gate {
     disk_stalled: watch::Receiver<bool>,
 }
 
-/// The length of a pause, in contact timeouts. A follower gives up on its leader after one, waits two more on 0.1.0 if
-/// it has seen a longer log than its own, and campaigns after another. The fifth is a margin for delays.
+/// The length of a pause, in contact timeouts. A follower gives up on its leader after one timeout, waits two more on
+/// 0.1.0 if it has seen a longer log than its own, and campaigns after a fourth. The fifth is a margin for delays.
 const SILENT_TIMEOUTS: u32 = 5;
 
 /// How long the leader sends between pauses to probe for a quorum, in contact timeouts.
@@ -35,7 +35,7 @@ impl Gate {
         Self { opened_at: context.env.monotonic(), context, disk_stalled }
     }
 
-    /// A gate for a new replication stream. It counts the quorum's silence only from now on.
+    /// A gate for a new replication stream. It measures the time without quorum responses only from now on.
     pub(super) fn reopened(&self) -> Self {
         Self::new(self.context.clone(), self.disk_stalled.clone())
     }
@@ -47,7 +47,8 @@ impl Gate {
             return false;
         }
         let age = self.context.env.monotonic().saturating_sub(self.opened_at);
-        // While one follower waits for a retransmission, the rest of its quorum must stay in contact.
+        // Keep sending to responsive followers, so that the quorum holds while another follower waits for a
+        // retransmission.
         let is_needed = || timing.is_following(target) && timing.has_quorum();
         *self.disk_stalled.borrow()
             || (is_quiet(timing.quorum_silence().min(age), timing.contact_timeout()) && !is_needed())
@@ -72,7 +73,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_leader_pauses_after_one_timeout_and_probes_between_pauses() {
+    fn a_leader_without_a_quorum_alternates_between_pauses_and_probes_after_one_timeout() {
         let quiet = |ms| is_quiet(Duration::from_millis(ms), Duration::from_millis(300));
         assert!(!quiet(299));
         assert!(quiet(300));
@@ -83,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn one_pause_outlasts_the_longest_election_wait_of_a_follower() {
+    fn a_leaders_sending_pause_outlasts_the_longest_election_timeout_of_a_follower() {
         let timeout_ms = 300;
         // After the last heartbeat: one timeout to give up on the leader, two that openraft adds, and one to campaign.
         let campaigns_ms = timeout_ms + (1 + 2 + 1) * timeout_ms;

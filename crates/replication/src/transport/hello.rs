@@ -90,7 +90,7 @@ pub(crate) enum Refusal {
     Busy,
     #[error("member {0} was removed from the cluster, and its id is never used again")]
     Removed(MemberId),
-    /// Never sent: each end detects this itself.
+    /// The peer's log belongs to another cluster. This refusal is never sent, because each end detects it itself.
     #[error("it holds the log of another cluster with the same name")]
     ForeignLog,
 }
@@ -116,7 +116,8 @@ pub(super) enum HandshakeError {
     Refused(Refusal),
 }
 
-/// Connects to member `to`, or to [`ANY_MEMBER`], with at least that protocol version. The caller sets the timeout.
+/// Connects to member `to`, or to [`ANY_MEMBER`], with protocol version `min_protocol` or later. The caller sets the
+/// timeout.
 pub(super) async fn connect(
     context: &Context,
     address: &str,
@@ -124,7 +125,8 @@ pub(super) async fn connect(
     purpose: Purpose,
     min_protocol: u16,
 ) -> Result<Connection, HandshakeError> {
-    // Every member of a cluster with a unique id has run a newer build, so a 0.1.0 peer is a newcomer or foreign.
+    // If the cluster has a unique id, all its members have run a build after 0.1.0, so an unknown 0.1.0 peer is either
+    // joining or from another cluster.
     Dial { context, address, to, purpose, expect_newcomer: context.lineage.has_uid() }.connect(min_protocol).await
 }
 
@@ -148,7 +150,7 @@ struct Dial<'a> {
     address: &'a str,
     to: MemberId,
     purpose: Purpose,
-    /// A 0.1.0 peer is foreign unless it is empty or its disk is already recorded.
+    /// Whether to treat a 0.1.0 peer as part of another cluster unless it is empty or its disk id is already recorded.
     expect_newcomer: bool,
 }
 
@@ -258,14 +260,15 @@ pub(super) async fn receive(
     }
     disks.check(hello.from, hello.disk).await?;
     if hello.purpose == Purpose::Append {
-        // The entry that added this leader may arrive late.
+        // Remember the leader, because the membership entry that added it may arrive late.
         lineage.set_source(hello.from);
     }
     connection.reader.set_max_bytes(context.frame_bytes);
     Ok((hello.from, hello.purpose, connection))
 }
 
-/// The member id in a TLS peer's certificate. The listener decides whether plaintext peers get this far.
+/// The member id in a TLS peer's certificate. The listener, not this function, decides whether to admit plaintext
+/// peers.
 fn certified_member(peer: &Peer) -> Result<Option<MemberId>, HandshakeError> {
     match &peer.identity {
         Some(Identity::Queen(id)) => Ok(Some(MemberId(*id))),
@@ -293,7 +296,7 @@ fn check_hello(hello: &HelloV1, Context { identity, disks, lineage, .. }: &Conte
     if hello.to != ANY_MEMBER && hello.to != identity.member {
         return Err(Refusal::OtherMember { ours: identity.member, asked: hello.to });
     }
-    // Only a recorded disk shows that a 0.1.0 peer belongs to a cluster with a unique id.
+    // A cluster with a unique id accepts a 0.1.0 peer only if the peer's disk id is already recorded.
     if hello.protocol == PROTOCOL && lineage.has_uid() && disks.recorded(hello.from) != Some(hello.disk) {
         return other_protocol;
     }
@@ -355,7 +358,7 @@ mod tests {
     }
 
     #[test]
-    fn handshake_messages_keep_their_golden_bytes() {
+    fn handshake_encoding_matches_the_golden_bytes() {
         let cluster = Name::new("ants").expect("it is a name");
         let hello = HelloV1 {
             magic: MAGIC,

@@ -29,7 +29,7 @@ impl Installer {
         Self { raft, tasks, turn: Arc::new(Semaphore::new(1)) }
     }
 
-    /// Waits until earlier snapshots are installed, then installs this one.
+    /// Waits until earlier snapshots are installed, then installs `snapshot`.
     pub(super) async fn install(&self, vote: Vote, snapshot: RaftSnapshot) -> io::Result<SnapshotResponse<Types>> {
         let turn = self.turn.clone().acquire_owned().await.map_err(io::Error::other)?;
         let (raft, (sender, response)) = (self.raft.clone(), oneshot::channel());

@@ -21,7 +21,7 @@ use crate::transport::hello::{self, Connection, HandshakeError};
 use crate::transport::peers::{CallError, Context};
 use crate::transport::wire::{Purpose, Request, Response};
 
-/// The capacity of the queue of calls to a lane's task.
+/// The capacity of a connection's queue of unsent requests.
 pub(super) const MAX_QUEUED: usize = 16;
 
 /// The maximum number of requests in flight. Further ones wait in the queue.
@@ -33,7 +33,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// A connection with neither a response nor a progress report for this long is closed.
 const STALLED_AFTER: Duration = Duration::from_secs(3);
 
-/// Extra time for each byte sent until the peer reports progress, which 0.1.0 does not: 2 Mbit/s.
+/// Extends the stall timeout for each byte sent, assuming 2 Mbit/s, until the peer reports progress. A 0.1.0 peer never
+/// does.
 const TIME_PER_BYTE: Duration = Duration::from_micros(4);
 
 /// After a failed connection attempt, calls fail at once for this long, plus jitter. It doubles up to `MAX_BACKOFF`.
@@ -43,7 +44,7 @@ const MAX_BACKOFF: Duration = Duration::from_millis(160);
 /// The backoff after a refused handshake, which a quick retry would not fix.
 const BACKOFF_REFUSED: Duration = Duration::from_secs(1);
 
-/// A handle to the connection; cheap to clone.
+/// A handle to the outgoing connection to one peer for one purpose. Cheap to clone.
 #[derive(Clone)]
 pub(super) struct Lane {
     calls: mpsc::Sender<Call>,
@@ -56,7 +57,7 @@ struct Call {
 }
 
 impl Lane {
-    /// Starts the task; it connects when it is first needed.
+    /// Starts the connection's task, which connects at the first request.
     pub(super) fn open(context: Arc<Context>, member: MemberId, address: &str, purpose: Purpose) -> Self {
         let (calls, queue) = mpsc::channel(MAX_QUEUED);
         let address: Arc<str> = address.into();
@@ -125,7 +126,7 @@ impl From<io::Error> for Closed {
 struct Backoff {
     until: Option<(Instant, String)>,
     failures: u32,
-    /// When the peer had last been seen at the time of the failure. Anything newer ends the wait, since a vote may be
+    /// When bytes had last arrived from the peer before the failure. Newer bytes end the backoff, because a vote may be
     /// urgent.
     seen_at: Option<Duration>,
 }
@@ -155,7 +156,7 @@ impl LaneTask {
             return Err(reason.clone());
         }
         let timing = &self.context.timing;
-        // In their first handshake, both ends sync the other's disk id.
+        // Allow for two syncs: in their first handshake, both ends store the other's disk id.
         let within = CONNECT_TIMEOUT + 4 * timing.round_trip(self.member) + 2 * timing.latency().sync;
         let error = match timeout(within, self.attempt()).await {
             Ok(Ok(connection)) => {
@@ -216,7 +217,8 @@ impl LaneTask {
         }
     }
 
-    /// Reads while it writes, since the peer reports progress during a long write. Returns `Ok` once no handle is left.
+    /// Writes requests and reads responses concurrently, because the peer reports progress during a long write. Returns
+    /// `Ok` once all handles are dropped.
     async fn exchange(
         &mut self,
         connection: Connection,
@@ -336,7 +338,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_call_waits_while_the_peer_reports_progress_and_fails_if_it_is_silent() {
+    async fn a_request_waits_while_the_peer_reports_progress_and_fails_if_the_peer_is_silent() {
         let (streams, mut accepted) = mpsc::unbounded_channel();
         let net = Net::new(ToPeer(streams));
         let (own, peer) = (context(1, net.clone()), context(2, net));

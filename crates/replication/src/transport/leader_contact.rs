@@ -22,7 +22,8 @@ impl LeaderContact {
         *self.lock() = Some((leader, self.env.monotonic()));
     }
 
-    /// Part of a large request arrived. From the leader this counts as a heartbeat, which may be queued behind it.
+    /// Records that part of a large request arrived. If the leader sent it, it counts as a heartbeat, because real
+    /// heartbeats may be queued behind it.
     pub(super) fn record_bytes(&self, sender: MemberId) {
         if let Some((_, at)) = self.lock().as_mut().filter(|(leader, _)| *leader == sender) {
             *at = self.env.monotonic();

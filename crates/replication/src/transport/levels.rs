@@ -1,7 +1,7 @@
 //! Requests about feature levels, which peers that run Antfarm 0.1.0 do not understand.
 //!
 //! Each request uses its own connection with protocol version 2. An older peer refuses that handshake and names its
-//! version, which tells it apart from an unreachable one.
+//! version, which distinguishes it from an unreachable peer.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use crate::transport::peers::Context;
 use crate::transport::probe::call_once;
 use crate::transport::wire::{Request, Response};
 
-/// Covers connecting, the handshake and the response.
+/// The timeout for connecting, the handshake and the response.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Sends a level request and returns the highest level that the member supports, or `None` if it does not respond.

@@ -1,4 +1,4 @@
-//! Tracks the open connections to each peer, and counts how often the last one broke.
+//! Tracks the open connections to each peer, and counts how often all of them were lost.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -11,7 +11,7 @@ use tokio::sync::watch;
 pub(crate) struct Links(Arc<Inner>);
 
 struct Inner {
-    /// Only peers that have completed a handshake.
+    /// The connection state of each peer that has completed a handshake.
     peers: Mutex<BTreeMap<MemberId, Peer>>,
     changed: watch::Sender<()>,
 }
@@ -29,7 +29,7 @@ struct Peer {
 pub(crate) struct LinkState {
     /// Whether at least one connection is open.
     pub(crate) is_open: bool,
-    /// How often the last connection closed after the other side had closed at least one.
+    /// How many times the open connections dropped to zero after the peer or the network had closed at least one.
     pub(crate) breaks: u64,
 }
 
@@ -44,7 +44,7 @@ impl Links {
         Self(Arc::new(Inner { peers: Mutex::default(), changed: watch::Sender::new(()) }))
     }
 
-    /// Notifies when the last connection with a peer breaks, and when the first one after a break opens.
+    /// Notifies when the last connection with a peer breaks, and when the peer is connected again.
     pub(crate) fn changes(&self) -> watch::Receiver<()> {
         self.0.changed.subscribe()
     }
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn only_losing_the_last_connection_counts_as_a_break() {
+    fn a_link_break_is_counted_only_when_the_last_connection_to_a_peer_is_lost() {
         let links = Links::new();
         let (control, heartbeat) = (links.open(PEER), links.open(PEER));
         control.broke();
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn closing_a_connection_locally_does_not_count_as_a_break() {
+    fn closing_a_connection_locally_does_not_count_as_a_link_break() {
         let links = Links::new();
         drop(links.open(PEER));
         assert_eq!(link_state(&links), (false, 0));

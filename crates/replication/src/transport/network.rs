@@ -24,7 +24,7 @@ use crate::transport::peers::{CallError, Context, Peers};
 use crate::transport::wire::{Purpose, Request, Response, SnapshotEndV1};
 use crate::types::{Types, Vote};
 
-/// The timeout of votes and leadership transfers. The election timer does not wait for it.
+/// The timeout of vote requests and leadership transfers. The election timer runs independently of it.
 const CONTROL_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Makes a client for each peer and purpose.
@@ -118,7 +118,7 @@ impl Network {
     }
 
     async fn snapshot_step(&self, request: Request) -> Result<Response, StreamingError<Types>> {
-        // Chunks reset the follower's election timer as heartbeats do, so they must pause too.
+        // Snapshot chunks reset the follower's election timer as heartbeats do, so the gate must pause them too.
         self.gate.wait_until_open(self.target).await;
         let answer = self.call(Purpose::Snapshot, &request, TRANSFER_TIMEOUT).await;
         answer.map_err(|error| self.error(&error, RPCTypes::InstallSnapshot, TRANSFER_TIMEOUT).into())

@@ -1,4 +1,4 @@
-//! The connections to all peers: one lane per member and purpose, opened when it is first used.
+//! The connections to all peers: one per member and purpose, opened on first use.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -114,7 +114,7 @@ impl Peers {
         {
             return lane.clone();
         }
-        // This replaces any lane to an old address, which closes when its last caller finishes.
+        // This replaces any connection to an old address. The old connection closes when its last caller finishes.
         let lane = Lane::open(self.context.clone(), member, address, purpose);
         lanes.insert((member, purpose), lane.clone());
         lane

@@ -36,7 +36,7 @@ pub(crate) async fn ping_members(
 
 /// Never returns.
 async fn ping(context: &Context, peers: &Peers, member: MemberId, address: &str) {
-    // The first reply on a connection also times its handshake.
+    // The first reply on a connection is no valid sample, because its time includes the handshake.
     let mut is_connected = false;
     loop {
         let sent_at = context.env.monotonic();

@@ -13,7 +13,7 @@ use crate::transport::hello::{self, HandshakeError};
 use crate::transport::peers::Context;
 use crate::transport::wire::{Purpose, Request, Response};
 
-/// The timeout of the first try, without the round trips.
+/// The timeout of the first probe, before measured round trips are added.
 const TIMEOUT: Duration = Duration::from_millis(100);
 
 /// What a probe shows about a member's leadership of a term.
@@ -31,7 +31,7 @@ pub(crate) enum ProbeResult {
     Unknown,
 }
 
-/// Connects to a member that led in `term`. The timeout grows with `attempt`, which counts from 1.
+/// Probes whether a member that led in `term` is still running. The timeout grows with `attempt`, which counts from 1.
 pub(crate) async fn probe(context: &Context, member: MemberId, address: &str, term: u64, attempt: u32) -> ProbeResult {
     // One round trip each for TCP, TLS, the hello and the request.
     let within = TIMEOUT * attempt + 4 * context.timing.round_trip(member);

@@ -37,7 +37,8 @@ const MAX_HANDSHAKES: usize = 32;
 /// The connection is closed if writing a response takes longer than this.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Interval between progress reports while a request arrives or is processed. They keep the sender from repeating it.
+/// Interval between progress reports while a request arrives or is processed. The reports keep the sender from
+/// resending the request.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The pause after a failed accept, for example when file descriptors have run out.
@@ -58,9 +59,9 @@ pub(crate) struct Handler {
     pub(crate) campaigns: Campaigns,
     pub(crate) drafting: Drafting,
     pub(crate) voter: Arc<Voter>,
-    /// Whether the disk hangs. This member must then not count as part of a working quorum.
+    /// Whether the disk has stalled. This member must then not count as part of a working quorum.
     pub(crate) disk_stalled: watch::Receiver<bool>,
-    /// One sender per peer and purpose. A new connection replaces it, which closes the old connection.
+    /// One shutdown handle per peer and purpose. A new connection replaces the handle, which closes the old connection.
     pub(crate) connections: Mutex<BTreeMap<(MemberId, Purpose), oneshot::Sender<()>>>,
 }
 
@@ -224,9 +225,9 @@ impl Handler {
 
     /// Passes an AppendEntries request to openraft, which responds once everything accepted so far is durable.
     ///
-    /// A heartbeat does not wait for that. Its sender learns nothing about the log from a success, only that this
-    /// member had granted no later vote when the request arrived, and the vote in memory is never behind the one on
-    /// disk.
+    /// A heartbeat is answered without waiting for durability. Its success tells the leader nothing about the log, only
+    /// that this member had granted no later vote when the request arrived; and the vote in memory is never behind the
+    /// vote on disk.
     async fn append(
         &self,
         purpose: Purpose,

@@ -8,7 +8,7 @@ use tokio::time::timeout;
 use crate::identity::Identity;
 use crate::transport::hello::{self, Refusal, WelcomeV1};
 
-/// The limit for connecting, and again for the handshake.
+/// The timeout for connecting, and separately for the handshake.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// What was found at a member's Raft address.
@@ -16,9 +16,9 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 pub enum PeerState {
     /// A member of this cluster responds.
     Running,
-    /// Something accepts connections but completes no handshake, for this reason. It may be a member.
+    /// The address accepts connections, but the handshake failed with this error. It may still be a member.
     Unverified(String),
-    /// A queen responds that is empty or belongs to another cluster.
+    /// The responding queen is empty or belongs to another cluster.
     Replaced,
     /// No TCP connection can be opened, for this reason.
     Unreachable(String),

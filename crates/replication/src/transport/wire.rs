@@ -17,7 +17,8 @@ pub(crate) enum Purpose {
     Append,
     /// Snapshots.
     Snapshot,
-    /// A single request, such as a probe of the leader. It replaces no connection, and closing it signals no failure.
+    /// A single request, such as a probe of the leader. The connection replaces no other, and closing it is not treated
+    /// as a failure.
     Probe,
 }
 
@@ -121,9 +122,9 @@ pub(crate) enum TransferResponseV1 {
 pub(crate) struct StatusV1 {
     /// Whether the member has a configuration or a vote.
     pub(crate) initialised: bool,
-    /// The ids in its `initial_members`.
+    /// The ids in the member's `initial_members`.
     pub(crate) initial_members: Vec<u64>,
-    /// Its wall clock, in milliseconds since 1970.
+    /// The member's wall clock, in milliseconds since 1970.
     pub(crate) wall_ms: u64,
 }
 
@@ -176,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn requests_keep_their_golden_bytes() {
+    fn request_encoding_matches_the_golden_bytes() {
         let (vote, last) = (VoteV1::from(Vote::new(7, 2)), Some(LogIdV1::from(log_id(6, 300))));
         let append = AppendV1 {
             vote,
@@ -218,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn responses_keep_their_golden_bytes() {
+    fn response_encoding_matches_the_golden_bytes() {
         let (vote, last) = (VoteV1::from(Vote::new_committed(7, 2)), Some(LogIdV1::from(log_id(6, 300))));
         for (answer, expected) in [
             (AppendResponseV1::Success, expect!["13 01 00 00 00"]),

@@ -6,7 +6,7 @@ use antfarm_replication::{Leadership, NotLeading, ProposeError, TransferError};
 use crate::harness::{Cluster, PATIENCE, address, eventually, propose};
 
 #[tokio::test(start_paused = true)]
-async fn three_replicas_elect_a_leader_and_agree() {
+async fn three_replicas_elect_one_leader_and_reach_the_same_state() {
     let cluster = Cluster::running(3).await;
     let mut last = cluster.commit().await;
     for _ in 0..20 {
@@ -38,7 +38,7 @@ async fn a_leader_that_restarts_at_once_leads_in_a_higher_term() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_of_three_that_restarts_at_once_never_resumes_its_term() {
+async fn in_a_cluster_of_three_a_quickly_restarted_leader_never_resumes_its_old_term() {
     let mut cluster = Cluster::running(3).await;
     let (leader, before) = cluster.leader().await;
     cluster.crash(leader).await;

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use crate::harness::{Cluster, address, eventually};
 
-/// An election timeout longer than any test, so that silence causes no election.
+/// An election timeout longer than any test, so that the election timer never fires.
 const NEVER: Duration = Duration::from_mins(2);
 
 /// An election after proof of a dead leader completes within this much virtual time.
@@ -32,7 +32,8 @@ async fn next_leader(cluster: &Cluster, former: u64, before: ConfirmedLeadership
 
 async fn a_crashed_leader_is_replaced_at_once(members: u64) {
     let mut cluster = patient(members).await;
-    // Members with different logs may refuse each other's only campaign, which would leave it to the election timer.
+    // Sync the logs first: members with different logs may refuse each other's single fast-failover campaign, and then
+    // only the election timer would elect a leader.
     cluster.agree(cluster.commit().await).await;
     let (former, before) = cluster.leader().await;
     cluster.crash(former).await;
@@ -46,12 +47,12 @@ async fn a_crashed_leader_is_replaced_at_once(members: u64) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_crashed_leader_of_three_is_replaced_at_once() {
+async fn a_crashed_leader_of_three_voters_is_replaced_before_the_election_timeout() {
     a_crashed_leader_is_replaced_at_once(3).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_crashed_leader_of_five_is_replaced_at_once() {
+async fn a_crashed_leader_of_five_voters_is_replaced_before_the_election_timeout() {
     a_crashed_leader_is_replaced_at_once(5).await;
 }
 
@@ -124,7 +125,7 @@ async fn fast_failover_elections_are_rate_limited() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_failover_rate_limit_expires_even_if_a_transfer_opened_no_connection() {
+async fn the_failover_rate_limit_expires_after_a_leadership_transfer_over_existing_connections() {
     const LONGEST: Duration = Duration::from_secs(3);
     let mut cluster = Cluster::new(3);
     cluster.change = |config| (config.election_timeout_min, config.election_timeout_max) = (LONGEST * 9 / 10, LONGEST);

@@ -9,7 +9,7 @@ use antfarm_scheduler::{Command, Entry};
 
 use crate::harness::{Cluster, Storage, add, address, entry, eventually, member, name, remove};
 
-/// The unique ids of the cluster and of the foreign replica.
+/// Pairs of unique cluster ids: that of the cluster under test, and that of the other cluster's replica.
 const UIDS: [(Option<u64>, Option<u64>); 4] = [(None, None), (Some(1), None), (None, Some(2)), (Some(1), Some(2))];
 
 /// Long enough for several handshakes after a refusal.
@@ -29,7 +29,7 @@ async fn cluster_with(uid: Option<u64>) -> (Cluster, Replica) {
     (cluster, leader)
 }
 
-/// A cluster of one member, at the address of member 4.
+/// Starts a separate single-member cluster at the address of member 4.
 async fn foreign(cluster: &Cluster, id: u64, uid: Option<u64>) -> Replica {
     let config =
         ReplicaConfig::new(name("ants"), MemberId(id), address(4), BTreeMap::from([(MemberId(id), member(4))]));
@@ -39,7 +39,7 @@ async fn foreign(cluster: &Cluster, id: u64, uid: Option<u64>) -> Replica {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_foreign_replica_fails_the_check_and_can_join_once_it_is_empty() {
+async fn a_replica_with_another_clusters_data_is_refused_but_can_join_once_wiped() {
     for (ours, theirs) in UIDS {
         let (mut cluster, leader) = cluster_with(ours).await;
         for id in [1, 2, 4] {
@@ -55,7 +55,7 @@ async fn a_foreign_replica_fails_the_check_and_can_join_once_it_is_empty() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn clusters_that_added_each_other_unchecked_exchange_nothing() {
+async fn two_clusters_that_add_each_others_members_do_not_replicate_to_each_other() {
     for (ours, theirs) in UIDS {
         let (cluster, leader) = cluster_with(ours).await;
         let foreign = foreign(&cluster, 4, theirs).await;
@@ -65,7 +65,7 @@ async fn clusters_that_added_each_other_unchecked_exchange_nothing() {
         assert_eq!((foreign.status().term, foreign.status().members.len()), (before.term, 1));
         assert_eq!(leader.status().members[&MemberId(4)].matched_index, None, "{ours:?}, {theirs:?}");
 
-        // The foreign member 4 must not take this removal for its own.
+        // Member 4 of the other cluster must not conclude that it was removed.
         cluster.change(remove(4)).await.expect("it has no vote");
         let id = MemberId(1);
         foreign.change_membership(&Change::Add { id, member: member(1) }).await.expect("nothing checks here");

@@ -40,7 +40,7 @@ impl Storage {
     }
 }
 
-/// Members on a [`Switch`], each with storage in memory.
+/// A test cluster whose members are connected by a [`Switch`] and keep their storage in memory.
 pub(crate) struct Cluster {
     env: Env,
     pub(crate) switch: Switch,
@@ -169,7 +169,7 @@ impl Cluster {
         .await
     }
 
-    /// Starts a queen that joins, adds it and makes it a voter.
+    /// Starts replica `id`, adds it as a learner and promotes it to a voter.
     pub(crate) async fn grow(&mut self, id: u64) {
         self.start(id).await.expect("it starts");
         self.change(add(id)).await.expect("it is added");

@@ -1,4 +1,4 @@
-//! Replication does not depend on the members' local limits.
+//! Tests that replication does not depend on the members' local size limits.
 
 use antfarm_model::LogIndex;
 use antfarm_replication::ReplicaConfig;
@@ -20,7 +20,7 @@ async fn commit_large(cluster: &Cluster) -> LogIndex {
 }
 
 #[tokio::test(start_paused = true)]
-async fn followers_with_lower_limits_accept_the_leaders_entries() {
+async fn followers_with_lower_size_limits_accept_the_leaders_entries() {
     let mut cluster = Cluster::new(3);
     cluster.change = |config| {
         if config.member.0 != 1 {
@@ -33,7 +33,7 @@ async fn followers_with_lower_limits_accept_the_leaders_entries() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_old_large_entry_replicates_after_all_limits_were_lowered() {
+async fn a_large_entry_still_replicates_after_all_members_lower_their_size_limits() {
     let mut cluster = Cluster::running(3).await;
     cluster.crash(3).await;
     let index = commit_large(&cluster).await;

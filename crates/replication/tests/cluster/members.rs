@@ -12,7 +12,7 @@ async fn failure(cluster: &Cluster, id: u64) -> Failure {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_queen_that_lost_its_disk_comes_back_under_a_new_id() {
+async fn a_queen_that_lost_its_disk_can_rejoin_under_a_new_id() {
     let mut cluster = Cluster::running(3).await;
     let (leader, _) = cluster.leader().await;
     let dead = (1..=3).find(|id| *id != leader).expect("there are others");
@@ -71,7 +71,7 @@ async fn a_leader_transfers_leadership_before_it_is_removed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_queen_that_missed_its_removal_stops_without_deposing_the_leader() {
+async fn a_queen_removed_while_partitioned_stops_without_deposing_the_leader() {
     let mut cluster = Cluster::running(3).await;
     let (leader, leadership) = cluster.leader().await;
     let away = (1..=3).find(|id| *id != leader).expect("there are others");
@@ -87,7 +87,7 @@ async fn a_queen_that_missed_its_removal_stops_without_deposing_the_leader() {
     cluster.switch.heal();
     assert_eq!(failure(&cluster, away).await, Failure::Removed);
     assert_eq!(cluster.leader().await.1.epoch, leadership.epoch, "nobody was deposed");
-    // It stops again after every restart, and its id cannot be reused.
+    // The removed queen stops again after every restart, and its id cannot be reused.
     cluster.crash(away).await;
     cluster.start(away).await.expect("it starts");
     assert_eq!(failure(&cluster, away).await, Failure::Removed);
@@ -150,7 +150,7 @@ async fn a_lagging_or_unreachable_learner_is_not_promoted() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_change_that_leaves_no_quorum_is_refused_unless_forced() {
+async fn a_membership_change_that_leaves_no_quorum_is_refused_unless_forced() {
     let mut cluster = Cluster::running(3).await;
     let (leader, _) = cluster.leader().await;
     let mut others = (1..=3).filter(|id| *id != leader);
@@ -192,7 +192,7 @@ async fn membership_changes_are_idempotent() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_change_is_refused_while_another_is_in_progress() {
+async fn a_membership_change_is_refused_while_another_is_in_progress() {
     let cluster = Cluster::running(3).await;
     let (leader, _) = cluster.leader().await;
     let changes: Vec<Change> = (4..=7).map(add).collect();

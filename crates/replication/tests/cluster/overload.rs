@@ -17,7 +17,7 @@ fn large(epoch: antfarm_model::Epoch, bytes: usize) -> Entry {
 }
 
 #[tokio::test(start_paused = true)]
-async fn large_entries_replicate_and_too_large_ones_are_refused() {
+async fn large_entries_replicate_and_entries_over_the_size_limit_are_refused() {
     let mut cluster = Cluster::new(3);
     cluster.change = |config| {
         config.limits.entry_bytes = ENTRY_BYTES;
@@ -66,7 +66,7 @@ async fn entry_waits(replica: &antfarm_replication::Replica, epoch: antfarm_mode
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_slow_reader_of_outcomes_gets_a_lagged_gap() {
+async fn a_slow_subscriber_is_told_how_many_outcomes_it_missed() {
     let mut cluster = Cluster::new(1);
     cluster.change = |config| config.outcomes_kept = 4;
     cluster.start_all().await;

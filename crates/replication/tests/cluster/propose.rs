@@ -37,7 +37,7 @@ async fn a_follower_refuses_proposals_and_names_the_leader() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn proposals_are_pipelined_in_order_and_their_outcomes_are_seen_everywhere() {
+async fn pipelined_proposals_commit_in_order_with_the_same_outcomes_on_all_replicas() {
     let cluster = Cluster::running(3).await;
     let (leader, leadership) = cluster.leader().await;
     cluster.agree(leadership.index).await;

@@ -7,7 +7,7 @@ use antfarm_replication::Leadership;
 
 use crate::harness::{Cluster, PATIENCE, eventually};
 
-/// A silence that spans many heartbeat intervals.
+/// A period without messages that spans many heartbeat intervals.
 const SILENT: Duration = Duration::from_secs(1);
 
 #[tokio::test(start_paused = true)]
@@ -50,7 +50,7 @@ async fn a_single_voter_always_has_a_fresh_quorum_acknowledgement() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn wall_clocks_lists_all_voters_with_none_for_an_unreachable_one() {
+async fn reading_the_wall_clocks_returns_none_for_an_unreachable_voter() {
     let mut cluster = Cluster::running(3).await;
     cluster.agree(cluster.commit().await).await;
     let (leader, _) = cluster.leader().await;

@@ -10,7 +10,7 @@ use antfarm_storage::StorageError;
 use crate::harness::{Cluster, PATIENCE, entry, eventually, propose};
 
 #[tokio::test(start_paused = true)]
-async fn a_failing_disk_stops_the_leader_and_the_others_elect_a_new_one() {
+async fn a_disk_failure_stops_the_leader_and_the_followers_elect_a_new_leader() {
     let cluster = Cluster::running(3).await;
     let (leader, leadership) = cluster.leader().await;
     let error = StorageError::Io {

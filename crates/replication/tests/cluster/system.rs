@@ -66,7 +66,7 @@ async fn commit_batches(cluster: &Cluster, batch_entries: usize) -> LogIndex {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn replicas_on_sled_and_tcp_agree() {
+async fn replicas_on_sled_and_tcp_reach_the_same_state() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = on_sled(folder.path(), 3).await;
     cluster.agree(commit_batches(&cluster, 10).await).await;
@@ -74,7 +74,7 @@ async fn replicas_on_sled_and_tcp_agree() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_replica_on_disk_comes_back_from_its_snapshot_and_log() {
+async fn a_restarted_replica_recovers_from_its_snapshot_and_log_on_disk() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = on_sled(folder.path(), 1).await;
     let (_, leadership) = cluster.leader().await;

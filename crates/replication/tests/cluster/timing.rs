@@ -1,4 +1,5 @@
-//! Tests that measured timeouts add no delay on a fast network and never replace a quorum.
+//! Tests that latency-based timeouts add no delay on a fast network, and that recent contact never substitutes for a
+//! quorum.
 //!
 //! `chaos sim --slow` covers slow networks.
 

@@ -41,7 +41,7 @@ impl Step<'_> {
             return Err(Refusal::TokenNameTaken(name.clone()));
         }
         let dropped = self.token_to_drop()?;
-        // `RewindWall` must not revive the expired token beside the new one.
+        // Revoke the expired token of the same name, or `RewindWall` could make it valid again.
         if let Some((hash, expired)) = namesake {
             self.store_revoked(hash, expired);
         }
@@ -77,7 +77,8 @@ impl Step<'_> {
     }
 
     fn revoke_bootstrap_token(&mut self, hash: TokenHash) -> Result<(), Refusal> {
-        // The configuration may hold the hash of a created token. Its record becomes permanent too.
+        // The configured hash may belong to a token created through the API. That token's record then becomes permanent
+        // too.
         if self.state.token(&hash).is_some_and(Token::is_bootstrap) {
             return Ok(());
         }
@@ -99,7 +100,8 @@ impl Step<'_> {
         found.map(|(hash, token)| (*hash, token.clone()))
     }
 
-    /// Makes the forager permanently suspect. It is lost only after its lease expires, as its programs may still run.
+    /// Makes the forager permanently suspect. It becomes lost only after its lease expires, because its programs may
+    /// still run.
     fn revoke_forager(&mut self, name: &Name) -> Result<(), Refusal> {
         if self.state.is_forager_revoked(name.as_str()) {
             return Ok(());

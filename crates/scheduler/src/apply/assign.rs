@@ -1,4 +1,4 @@
-//! `Assign`: opens attempts, if everything that the decision relied on still holds.
+//! `Assign`: opens attempts, if the leader's assignment is still valid in the current state.
 
 use std::sync::Arc;
 

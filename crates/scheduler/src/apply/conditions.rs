@@ -1,4 +1,5 @@
-//! Runs `when: failure` and `when: always` nodes: opens [gates](crate::state::Gate), and halts a graph instead of stopping it.
+//! Runs `when: failure` and `when: always` nodes: opens their [gates](crate::state::Gate), and halts a failing graph
+//! instead of stopping it, so that these nodes can still run.
 
 use antfarm_model::{GraphNo, NodeNo};
 use antfarm_planted::{Bug, planted};
@@ -8,7 +9,8 @@ use super::work::cost;
 use crate::state::{Change, Edges, InstanceId, InstanceState, Instances, Shape, Task};
 
 impl Step<'_> {
-    /// Updates the node's gate if these equal instances have ended. Call it once per change that can end an instance.
+    /// If the instances have ended, counts them towards opening their node's gate. They must share one state and
+    /// history. Call this once per change that can end an instance.
     pub(super) fn note_if_ended(&mut self, instances: &Instances) {
         let Instances { graph, node, start, len } = *instances;
         let Some(record) = self.state.graph(graph).filter(|record| !record.gates.is_empty()) else { return };
@@ -31,7 +33,7 @@ impl Step<'_> {
         }
     }
 
-    /// Propagates the opening of the gate of `node` to one successor.
+    /// Notifies successor number `next` that the gate of `node` has opened.
     pub(super) fn pass_gate(&mut self, graph: GraphNo, shape: &Shape, node: NodeNo, next: u32) {
         let Some(gate) = self.state.graph(graph).and_then(|record| record.gates.get(node.0 as usize)) else { return };
         let (failures, successors) = (gate.failures.clone(), shape.successors(node));
@@ -57,7 +59,8 @@ impl Step<'_> {
         self.spawn(graph, [Some(Task::Sweep { node, next: 0, change: Change::Skip }), Some(dependents)]);
     }
 
-    /// Blocks all nodes except handlers and cancels their attempts. Returns the task that skips them.
+    /// Blocks all nodes except `when` handlers and cancels their attempts. Returns the task that skips the blocked
+    /// nodes.
     pub(super) fn halt_graph(&mut self, by: InstanceId) -> Option<Task> {
         if !self.is_active(by.graph) || self.state.graph(by.graph)?.stopped_by.is_some() {
             return None;

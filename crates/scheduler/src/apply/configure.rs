@@ -1,4 +1,4 @@
-//! `Configure`: replaces the replicated settings, and records how long leases under the old ones may last.
+//! `Configure`: replaces the replicated settings, and records how long leases granted under the old settings may last.
 
 use antfarm_planted::{Bug, planted};
 

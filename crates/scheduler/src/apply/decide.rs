@@ -63,8 +63,8 @@ impl Step<'_> {
     }
 }
 
-/// The answer if the attempt already has a decision. An identical decision succeeds, because it may be a resend after
-/// a lost reply; a different one is refused. Neither changes the state.
+/// The reply for an attempt that already has a decision. An identical decision succeeds, because it may be a resend
+/// after a lost reply; a different decision is refused. Neither changes the state.
 fn decided_before(instance: &Instance, decision: &Decision) -> Option<Answer> {
     let attempt = instance.closed.iter().find(|closed| closed.fence == decision.fence)?;
     let before = attempt.decided.as_deref()?;

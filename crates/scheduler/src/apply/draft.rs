@@ -36,7 +36,8 @@ pub(crate) struct Content {
     pub(crate) ready: Vec<NodeNo>,
     /// The same nodes, in assignment order.
     pub(crate) roots: Roots,
-    /// Nodes without dependencies that have a `not_before` time or a control.
+    /// Nodes without dependencies that are not ready on submission, because they have a `not_before` time or a control
+    /// such as `when` or `for_each`.
     pub(crate) later: Vec<NodeNo>,
     pub(crate) gates: Chunked<Gate>,
 }
@@ -60,7 +61,8 @@ impl Draft {
         *self.content
     }
 
-    /// Whether the draft was decoded from these same allocations. They are immutable, so comparing pointers suffices.
+    /// Whether the draft was decoded from the very allocations in `parts`. They are immutable, so comparing pointers
+    /// suffices.
     fn is_of(&self, parts: &[Arc<[u8]>]) -> bool {
         self.parts.len() == parts.len() && self.parts.iter().zip(parts).all(|(own, other)| Arc::ptr_eq(own, other))
     }
@@ -81,7 +83,7 @@ impl Drafts {
 
 impl Content {
     fn read(bytes: &[u8]) -> Result<Self, Refusal> {
-        // A replica stops before it gets here with an unknown version: see `Entry::check_supported`.
+        // The format version is known here, because `Entry::check_supported` stops the replica otherwise.
         let graph = decode_graph(bytes)?;
         graph.check_sound().map_err(Refusal::UnsoundGraph)?;
         Ok(Self::of(graph))
@@ -111,7 +113,7 @@ impl Content {
         Self { digest, outline, counts, progress, instances, ready, roots, later, gates }
     }
 
-    /// Makes all instances waiting, for a graph whose roots are too many for one entry. O(chunks).
+    /// Resets all instances to waiting, for a graph with more root nodes than one log entry may make ready. O(chunks).
     pub(crate) fn withhold_roots(&mut self, garbage: &mut Garbage) {
         let total = self.counts.total();
         let prepared = (take(&mut self.instances), take(&mut self.ready), take(&mut self.roots), take(&mut self.later));

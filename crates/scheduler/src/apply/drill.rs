@@ -43,7 +43,7 @@ impl Step<'_> {
         let now = self.elapsed();
         let drill = self.state.core.drill.as_mut().filter(|drill| drill.id == id);
         let drill = drill.ok_or(Refusal::DrillNotRunning(id))?;
-        // A renewal can be applied between the leader's decision and this command.
+        // Ignore an expiry if the drill was renewed after the leader proposed this command.
         let was_renewed = outcome == DrillOutcome::Expired && now < drill.expires_at;
         if drill.outcome.is_none() && !was_renewed {
             drill.outcome = Some(outcome);

@@ -28,12 +28,12 @@ impl Step<'_> {
         let mut any = false;
         let mut left = *attempts;
         while left.instances.len > 0 {
-            // Successes of equal instances are applied together, unless a successor waits for a single instance: then
-            // one success can affect the next instance. All other outcomes are applied one by one.
+            // Successes of identical instances are applied in bulk, unless a successor depends on individual instances:
+            // then one success can affect the next instance. All other outcomes are applied one by one.
             let alike = if succeeded && !is_awaited_singly && !overdue { self.count_equal(&left, forager) } else { 1 };
             let run = Attempts { instances: left.instances.take_first(alike), ..left };
             if overdue && self.state.holder(&run.first()) == Some(forager) {
-                self.expire(&run.instances); // a late result must not overtake an expiry that waits for budget
+                self.expire(&run.instances); // a late result must not overtake a deferred expiry
             }
             any |= self.end_equal(run, forager, outcome, irrevocable)
                 || ((irrevocable || planted(Bug::LateResultTaken)) && self.take_late(run.first(), forager, outcome));
@@ -41,7 +41,8 @@ impl Step<'_> {
         if any { Ok(Reply::Done) } else { Err(Refusal::UnknownAttempt) }
     }
 
-    /// Ends one attempt, or several equal ones that succeeded. Returns whether they were open.
+    /// Ends one attempt, or the successful attempts of several identical instances. Returns whether the attempts were
+    /// open.
     fn end_equal(
         &mut self,
         mut attempts: Attempts,
@@ -73,7 +74,7 @@ impl Step<'_> {
         true
     }
 
-    /// Stores the result of a successful outcome in the attempts' instances, which must be equal and not final.
+    /// Stores the result of a successful outcome in the attempts' instances, which must be identical and not final.
     fn take_result(&mut self, attempts: &Attempts, forager: ForagerNo, outcome: &AttemptOutcome) {
         let (Attempts { instances, fence }, Some(result)) = (attempts, outcome.result()) else { return };
         if matches!(outcome, AttemptOutcome::SucceededMasked { .. })
@@ -147,7 +148,8 @@ impl Step<'_> {
         outcome.forbids_retry() && self.state.follows(Rule::PermanentFailures)
     }
 
-    /// Whether the instance is ready again or has another open attempt. If so, this attempt's end does not affect it.
+    /// Whether the instance is ready again or has another open attempt. If so, the end of attempt `id` does not affect
+    /// the instance.
     fn is_attempted_elsewhere(&self, id: AttemptId) -> bool {
         self.instance(id.instance)
             .is_some_and(|instance| !instance.open.is_empty() || instance.state == InstanceState::Ready)
@@ -171,7 +173,7 @@ impl Step<'_> {
             AttemptOutcome::Failed { kind: FailureKind::Signal, .. }
             | AttemptOutcome::FailedPermanently { kind: FailureKind::Signal, .. }
             | AttemptOutcome::Interrupted => {
-                last.ending = Ending::Interrupted; // it has stopped, but its effect is still unknown
+                last.ending = Ending::Interrupted; // the program has stopped, but its effect is still unknown
             }
             AttemptOutcome::Failed { kind, message } | AttemptOutcome::FailedPermanently { kind, message } => {
                 (last.ending, last.message) = ending_of(outcome, None);
@@ -188,9 +190,11 @@ impl Step<'_> {
         true
     }
 
-    /// Accepts only a success from the previous cluster's attempt: after any other end, that cluster may have retried.
+    /// Handles a late report for an attempt from before a restore. Accepts only a success: after any other outcome, the
+    /// previous cluster may have retried.
     fn take_restored(&mut self, id: AttemptId, forager: ForagerNo, outcome: &AttemptOutcome) -> bool {
-        // Level 2 took an item's result for the whole node, and its logs must replay unchanged.
+        // Feature level 2 accepted one item's result as that of the whole node. Keep that rule for old graphs, so that
+        // their logs replay unchanged.
         let accepts =
             if self.is_restored(id.instance.graph) { State::accepts_late_result } else { State::awaits_decision_about };
         if outcome.result().is_none() || !accepts(self.state, &id) {
@@ -217,7 +221,7 @@ fn bounded(outcome: &AttemptOutcome) -> AttemptOutcome {
         return AttemptOutcome::Failed { kind: FailureKind::ResultTooLarge, message };
     }
     let mut outcome = outcome.clone();
-    // The limit is that of the stored text, which starts with the mark of a permanent failure.
+    // The size limit applies to the stored text, including the prefix that marks a permanent failure.
     let mark = if matches!(outcome, AttemptOutcome::FailedPermanently { .. }) { PERMANENT_FAILURE.len() } else { 0 };
     if let AttemptOutcome::Failed { message, .. } | AttemptOutcome::FailedPermanently { message, .. } = &mut outcome
         && mark + message.len() > Command::MAX_MESSAGE_BYTES

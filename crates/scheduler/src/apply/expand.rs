@@ -1,4 +1,4 @@
-//! Gives a `for_each` node an instance for each item, and checks the arguments of each.
+//! Expands a `for_each` node into one instance per item, and checks each instance's arguments.
 
 use antfarm_model::{GraphDefinition, GraphNo, NodeNo, Reference, RenderError, Variable};
 
@@ -36,7 +36,8 @@ impl Step<'_> {
         }
     }
 
-    /// The length of a node's list. If there is no valid list, this fails the node's one instance and returns `None`.
+    /// The length of a `for_each` node's list. If the list is invalid, fails the node's only instance and returns
+    /// `None`.
     fn count_items(&mut self, only: InstanceId, shape: &Shape) -> Option<u32> {
         let (record, node) = (self.state.graph(only.graph)?, only.node);
         let results = Metered::new(record);
@@ -60,14 +61,16 @@ impl Step<'_> {
         None
     }
 
-    /// The node stays a single instance, whose result is the empty list.
+    /// Completes a `for_each` node whose list is empty. The node stays a single instance, whose result is the empty
+    /// list.
     fn succeed_without_items(&mut self, only: &Instances) {
         self.charge(2 * cost::TRANSITION);
         self.set(only.first(), InstanceState::Ready, None);
         self.succeed(only, &"[]".into(), None);
     }
 
-    /// Replaces the node's one instance by `count` of them. If it needed a decision after a restore, each does. O(chunks).
+    /// Replaces the node's only instance with `count` instances. If it needed a decision after a restore, so does each
+    /// new one. O(chunks).
     fn expand(&mut self, graph: GraphNo, node: NodeNo, count: u32) {
         self.charge(cost::TRANSITION + count as usize / CHUNK);
         let each = self.take_undecided(InstanceId { graph, node, index: 0 }).unwrap_or_default();
@@ -90,7 +93,8 @@ impl Step<'_> {
         }
     }
 
-    /// Records when an irrevocable node of a restored graph gets its list. Takes its one instance if that needs a decision.
+    /// For an irrevocable `for_each` node of a restored graph, records when its list became known. Removes and returns
+    /// the node's only instance if it needs a decision.
     fn take_undecided(&mut self, id: InstanceId) -> Option<Instance> {
         let (is_restored, fence) = (self.is_restored(id.graph), self.fence());
         let record = self.graph_mut(id.graph).filter(|record| is_restored && record.shape.is_irrevocable(id.node))?;
@@ -101,7 +105,7 @@ impl Step<'_> {
         Some(only)
     }
 
-    /// Fails one instance if its item lacks a part that the arguments use, or makes them too large.
+    /// Fails instance `index` if its item lacks a field that the arguments use, or makes the arguments too large.
     pub(super) fn check_item(&mut self, graph: GraphNo, node: NodeNo, index: u32, bytes: u32) {
         let Some(record) = self.state.graph(graph).filter(|_| self.is_active(graph)) else { return };
         let Some(instance) = record.instance(node, index) else { return };

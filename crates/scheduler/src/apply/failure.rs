@@ -1,7 +1,7 @@
 //! Why an instance fails or needs a decision.
 //!
-//! The stored formats hold these reasons as text, which no rule reads. Replicas must store the same bytes, so changing the
-//! wording needs a new feature level.
+//! The stored formats hold these reasons as text, which the scheduler never interprets. Replicas must store the same
+//! bytes, so changing the wording needs a new feature level.
 
 use std::sync::Arc;
 
@@ -88,7 +88,7 @@ impl<'a> Failure<'a> {
         }
     }
 
-    /// The stored form.
+    /// The message that is stored for this failure.
     pub(super) fn text(self) -> Arc<str> {
         self.to_string().into()
     }

@@ -1,4 +1,4 @@
-//! Stops a graph early, or finishes it when its last instance is final.
+//! Stops a graph early, or finishes it when all its instances are final.
 
 use antfarm_model::GraphNo;
 

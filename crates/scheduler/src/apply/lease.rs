@@ -41,13 +41,15 @@ impl Step<'_> {
         }
     }
 
-    /// The forager, if `incarnation` is its current one, for changes that affect neither its slots nor its attempts.
+    /// The forager's record, if `incarnation` is current. Use it only for changes that affect neither slots nor
+    /// attempts.
     fn registration(&mut self, forager: ForagerNo, incarnation: Incarnation) -> Result<&mut ForagerRecord, Refusal> {
         self.incarnation(forager, incarnation)?;
         self.state.core.foragers.get_mut(&forager).map(Arc::make_mut).ok_or(Refusal::UnknownForager)
     }
 
-    /// Attempts beyond a lowered depth stay open. The forager runs or returns them.
+    /// Sets a forager's prefetch depth and tools. Attempts beyond a lowered depth stay open until the forager runs or
+    /// returns them.
     fn set_prefetch(&mut self, forager: ForagerNo, incarnation: Incarnation, depth: u32, tools: &[Name]) -> Answer {
         let record = self.incarnation(forager, incarnation)?;
         let known = tools.iter().filter_map(|name| self.state.index.tools.get(name).copied());
@@ -70,7 +72,7 @@ impl Step<'_> {
         if !record.is_process(Some(process)) {
             return Err(Refusal::StaleIncarnation);
         }
-        // A result that exists only in the journal can still be delivered by the next process.
+        // Refuse while a result exists only in the forager's journal: its next process can still deliver that result.
         if unconfirmed.iter().any(|id| record.attempt(id).is_some()) {
             return Err(Refusal::NameHeld(name.clone()));
         }
@@ -79,7 +81,7 @@ impl Step<'_> {
         for id in unstarted {
             self.return_attempts(forager, &id.into(), Ending::Returned)?;
         }
-        // `change_forager` would report this as a loss.
+        // Bypass `change_forager`, which would report the forager as lost instead of stopped.
         if let Some(record) = self.state.core.foragers.get_mut(&forager).map(Arc::make_mut) {
             (record.lost, record.suspect, record.absence) = (true, false, Some(Absence::Stopped));
         }

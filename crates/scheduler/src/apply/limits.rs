@@ -49,7 +49,8 @@ impl Step<'_> {
         });
     }
 
-    /// Stops counting attempts as unstarted, because they started or were closed without a reported start.
+    /// Removes attempts from the limiters' unstarted counts, because they started or were closed without a reported
+    /// start.
     pub(super) fn meter_start(&mut self, shape: &Shape, instances: &Instances, may_have_run: bool) {
         let now = self.elapsed();
         self.meter(shape, instances, |limiter, usage| {
@@ -64,7 +65,8 @@ impl Step<'_> {
         self.meter(shape, instances, |_, usage| usage.open -= instances.len);
     }
 
-    /// Must be called when an instance enters or leaves `needs_decision`, or its lost attempt's end is reported.
+    /// Updates the limiters' counts of programs that may still run. Call it when an instance enters or leaves
+    /// `needs_decision`, or the end of its lost attempt is reported.
     pub(super) fn recount_unproven(&mut self, instances: &Instances) {
         let State { core, index, .. } = &mut *self.state;
         let Some(graph) = core.graphs.get(&instances.graph).filter(|_| core.counts_lingering()) else { return };
@@ -73,7 +75,7 @@ impl Step<'_> {
         self.metered_graphs.insert(instances.graph);
     }
 
-    /// Starts to count the programs that were lost or cancelled at a lower feature level. O(graphs).
+    /// After a feature level upgrade, starts counting earlier lost or cancelled programs against the limits. O(graphs).
     pub(super) fn count_lingering(&mut self) {
         let State { core, index, .. } = &mut *self.state;
         index.count_lingering(core);

@@ -37,8 +37,9 @@ impl Step<'_> {
         Ok(Reply::Done)
     }
 
-    /// Undoes the loss counts of these attempts: the lost process has returned, so they did not kill it. An instance
-    /// that stalls every forager must still fail eventually, so refunds stop once all its recorded attempts were lost.
+    /// Stops counting these lost attempts towards the poison limit: their forager process has returned, so they did not
+    /// kill it. An instance that stalls every forager must still fail eventually, so this does nothing once all its
+    /// recorded attempts were lost.
     pub(super) fn refund_losses(&mut self, forager: ForagerNo, attempts: &[AttemptId]) {
         if !self.state.follows(Rule::LossRefunds) {
             return;

@@ -1,4 +1,4 @@
-//! Ends or retries instances, and starts the tasks that propagate an end to the rest of the graph.
+//! Ends or retries instances, and starts the tasks that propagate their final states through the graph.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::index::Timer;
 use crate::state::{Attempts, CancelReason, GraphState, InstanceId, InstanceState, Instances, Shape, Task};
 
 impl Step<'_> {
-    /// Marks equal instances as succeeded with `result`, and releases their successors.
+    /// Marks identical instances as succeeded with `result`, and releases their successors.
     pub(super) fn succeed(&mut self, instances: &Instances, result: &Arc<str>, attempt: Option<(ForagerNo, Fence)>) {
         self.set_equal(instances, InstanceState::Succeeded, attempt, |instance| {
             instance.history_mut().text = Some(Arc::clone(result));
@@ -29,7 +29,8 @@ impl Step<'_> {
         self.fail_equal(&Instances::one(id), self.stored_text(id, why));
     }
 
-    /// Fails equal instances. There must be only one if anything waits for a single instance of the node.
+    /// Fails identical instances in bulk. Pass only one instance if a successor depends on individual instances of the
+    /// node.
     pub(super) fn fail_equal(&mut self, instances: &Instances, why: Arc<str>) {
         let id = instances.first();
         let Some(shape) = self.shape(id.graph) else { return };
@@ -42,7 +43,7 @@ impl Step<'_> {
         self.finish_graph(id.graph);
     }
 
-    /// Expires equal instances, under the same condition as [`Step::fail_equal`].
+    /// Expires identical instances in bulk, with the same restriction as [`Step::fail_equal`].
     pub(super) fn expire(&mut self, instances: &Instances) {
         let id = instances.first();
         let Some(shape) = self.shape(id.graph) else { return };
@@ -77,7 +78,7 @@ impl Step<'_> {
         }
     }
 
-    /// Counts a failed attempt. The instance is retried after a backoff if it may be, and fails otherwise.
+    /// Counts a failed attempt. The instance is retried after a backoff if a retry is allowed, and fails otherwise.
     pub(super) fn fail_attempt(&mut self, id: InstanceId, retryable: bool, why: Failure<'_>) {
         let Some(shape) = self.shape(id.graph) else { return };
         let now = self.elapsed();
@@ -104,7 +105,8 @@ impl Step<'_> {
         }
     }
 
-    /// Whether it is too late for another attempt. If so, this cancels or expires the instance.
+    /// Whether the graph's state or the node's deadline forbids another attempt. If so, cancels or expires the
+    /// instance.
     pub(super) fn is_over(&mut self, id: InstanceId) -> bool {
         let Some(graph) = self.state.graph(id.graph) else { return true };
         let deadline = graph.shape().node(id.node).and_then(|node| node.deadline).filter(|_| !graph.holds_deadlines());
@@ -129,7 +131,7 @@ impl Step<'_> {
         self.set(id, InstanceState::NeedsDecision, None);
     }
 
-    /// The text of a failure. It shares the memory of the last attempt's message if they are equal.
+    /// The text to store for a failure. It shares the allocation of the last attempt's message if the two are equal.
     fn stored_text(&self, id: InstanceId, why: Failure<'_>) -> Arc<str> {
         let text = why.text();
         let last = self.instance(id).and_then(|instance| instance.closed.last()?.message.as_ref());
@@ -147,7 +149,7 @@ impl Step<'_> {
         self.state.index.timers.at_elapsed(until, Timer::Hold(id));
     }
 
-    /// Cancels the open attempts of equal instances.
+    /// Cancels the open attempts of identical instances.
     fn cancel_open(&mut self, instances: &Instances, reason: CancelReason) {
         let open = self.instance(instances.first()).map(|instance| instance.open.clone()).unwrap_or_default();
         for attempt in open {
@@ -158,7 +160,7 @@ impl Step<'_> {
     }
 }
 
-/// The task that skips everything that depends on an instance, or only what needs its result.
+/// The task that skips an instance's dependents: all of them, or with `only_results` those that need its result.
 fn skip_task(shape: &Shape, InstanceId { node, index, .. }: InstanceId, only_results: bool) -> Option<Task> {
     shape.has_successors(node).then_some(Task::SkipDependents { node, index, only_results })
 }

@@ -8,7 +8,7 @@ use crate::index::Timer;
 use crate::state::{Attempt, Attempts, FailureKind, ForagerState, InstanceId, RejectReason};
 
 impl Step<'_> {
-    /// Records that a forager rejected attempts of one assignment, which may quarantine it.
+    /// Records that a forager rejected attempts of one assignment, which may quarantine the forager.
     pub(super) fn record_rejection(
         &mut self,
         forager: ForagerNo,

@@ -55,7 +55,7 @@ fn check(test: &str, open: impl Fn(&Path) -> QueuedEngine) {
     }
 }
 
-/// Appends in groups and purges now and then, and prints every index that was acknowledged.
+/// Appends records in batches, purges occasionally, and prints every acknowledged index.
 fn write_until_killed(engine: &QueuedEngine) -> ! {
     let (sender, receiver) = channel();
     let mut output = std::io::stdout();

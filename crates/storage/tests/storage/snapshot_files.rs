@@ -70,7 +70,7 @@ fn dropping_an_unfinished_snapshot_removes_its_file() {
 }
 
 #[test]
-fn leftovers_of_a_killed_process_are_removed_and_foreign_files_are_not() {
+fn opening_the_directory_removes_partial_snapshots_but_keeps_unrelated_files() {
     let (disk, files) = open();
     files.save(1, META, [b"one"]).unwrap();
     write(&disk, Path::new("/snapshots/snapshot-00000000000000000002.0.part"), b"half");
@@ -92,7 +92,7 @@ fn only_the_newest_two_snapshots_are_kept() {
 }
 
 #[test]
-fn two_writers_of_the_same_index_do_not_disturb_each_other() {
+fn concurrent_writers_of_one_snapshot_index_do_not_interfere() {
     let (_disk, files) = open();
     let mut one = files.begin(4, META).unwrap();
     let mut two = files.begin(4, META).unwrap();
@@ -111,7 +111,7 @@ fn oversized_metadata_is_refused() {
 }
 
 #[test]
-fn a_snapshot_keeps_its_golden_bytes() {
+fn snapshot_encoding_matches_the_golden_bytes() {
     let (disk, files) = open();
     let saved = files.save(0x0102, b"meta", [b"content"]).unwrap();
     let bytes = disk.read(&saved.path).unwrap();
@@ -130,7 +130,7 @@ fn a_snapshot_keeps_its_golden_bytes() {
 }
 
 #[test]
-fn every_changed_bit_is_noticed() {
+fn flipping_any_bit_of_a_snapshot_is_detected() {
     let (disk, files) = open();
     let saved = files.save(1, META, [b"a small state"]).unwrap();
     let whole = disk.read(&saved.path).unwrap();

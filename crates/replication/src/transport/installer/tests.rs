@@ -33,7 +33,7 @@ async fn openraft_panics_if_installations_overlap() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_snapshot_waits_for_an_installation_whose_connection_broke() {
+async fn a_second_snapshot_waits_for_the_first_to_install_even_if_its_connection_broke() {
     let (raft, files) = follower().await;
     let installer = Installer::new(raft.clone(), Tasks::new(env()));
     overlap(&raft, &files, async |snapshot| installer.install(leader(), snapshot).await).await.expect("it installs");
@@ -41,8 +41,8 @@ async fn a_snapshot_waits_for_an_installation_whose_connection_broke() {
     assert_eq!(applied.expect("it is in memory").0, Some(log_id(1, 80)));
 }
 
-/// Holds up the installation of a snapshot at 50, sends two heartbeats and a snapshot at 80, and returns the last
-/// result.
+/// Delays the installation of a snapshot at index 50, sends two heartbeats and a snapshot at index 80, and returns the
+/// last result.
 async fn overlap<T>(
     raft: &Raft<Types, StateMachine>,
     files: &SnapshotFiles,
@@ -118,7 +118,7 @@ async fn snapshot_at(index: u64, into: &SnapshotFiles) -> RaftSnapshot {
     RaftSnapshot { meta, snapshot: SnapshotContent::Received(Box::new(writer)) }
 }
 
-/// A follower sends no requests.
+/// A stub network, because a follower sends no requests.
 struct NoNetwork;
 
 impl RaftNetworkFactory<Types> for NoNetwork {

@@ -58,7 +58,8 @@ mod tests {
 
     #[test]
     fn schedule_triggers_graph_retries_and_tool_updates_are_not_safe_to_repeat() {
-        // During run 2 this succeeds without effect, but a copy that arrives after the run would start run 3.
+        // During run 2 this request has no effect, but a duplicate that arrives after that run has ended would start
+        // run 3.
         assert!(!Operation::RetryGraph.is_safe_to_repeat(br#"{"run": 2}"#));
         for operation in [Operation::TriggerSchedule, Operation::RetryGraph, Operation::PutTool] {
             assert!(!operation.is_safe_to_repeat(b"{}") && !operation.is_safe_to_repeat(b""), "{operation:?}");

@@ -1,4 +1,5 @@
-//! `antfarm bench apply`: the longest application of one log entry, for graph shapes that concentrate work.
+//! `antfarm bench apply`: the longest time to apply one log entry, for graph shapes that concentrate work in few
+//! entries.
 
 mod shapes;
 mod trial;
@@ -52,22 +53,22 @@ impl Apply {
 mod tests {
     use super::*;
 
-    /// From this size on, test builds no longer check the whole state after every entry.
+    /// The graph size. It is large enough that test builds do not check the whole state after every entry.
     const NODES: u32 = 1_000;
 
     #[test]
-    fn no_entry_exceeds_its_budget_for_any_shape() {
+    fn no_graph_shape_makes_one_log_entry_do_more_than_three_work_budgets() {
         const BUDGET: u32 = 1_000;
         for (name, shape) in shapes::ALL.iter().chain(shapes::LEVEL_2) {
             let measured = Trial::run(*shape, NODES, Some(BUDGET));
             assert!(measured.most_work <= u64::from(3 * BUDGET), "{name}: {measured:?}");
-            // Events also show work that was never charged.
+            // The number of events would also reveal work that was not counted against the budget.
             assert!(measured.most_events < NODES as usize / 2, "{name}: {measured:?}");
         }
     }
 
     #[test]
-    fn total_work_is_linear_without_a_budget() {
+    fn without_a_work_budget_total_work_is_linear_in_the_graph_size() {
         for (name, shape) in shapes::ALL {
             let measured = Trial::run(*shape, NODES, None);
             assert!(measured.total_work <= u64::from(120 * NODES), "{name}: {measured:?}");

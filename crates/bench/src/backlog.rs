@@ -1,4 +1,4 @@
-//! Submits nodes that stay open, because the first of each graph needs a tool that no forager has.
+//! Submits a backlog of nodes that never finish, because the first node of each graph needs a tool that no forager has.
 
 use antfarm_cli_support::console::Console;
 use antfarm_client::Client;

@@ -45,7 +45,7 @@ pub(super) struct Cluster {
 /// The build to measure, and the options of its clients.
 pub(super) struct Target {
     pub(super) global: Global,
-    /// `None` is this program.
+    /// The executable to run as the daemons, or `None` for the current executable.
     pub(super) binary: Option<PathBuf>,
 }
 
@@ -57,13 +57,13 @@ pub(super) struct Shape {
     pub(super) slots: u32,
     /// Attempts that each forager may hold beyond its slots. `None` is the default.
     pub(super) prefetch: Option<u32>,
-    /// The `RUST_LOG` filter. Without one, the foragers' logs are parsed for sightings of new epochs.
+    /// The `RUST_LOG` filter. With `None`, the foragers' logs are parsed to time the first assignment of each epoch.
     pub(super) log: Option<&'static str>,
-    /// Queens reach each other through relays with this round trip, and one can be cut off.
+    /// If set, queens reach each other through relays that add this round-trip time and can isolate a queen.
     pub(super) relayed: Option<Duration>,
     /// How long finished graphs are kept, instead of the default.
     pub(super) retention: Option<Span>,
-    /// Whether it uses TLS and tokens.
+    /// Whether the cluster uses TLS and tokens.
     pub(super) secure: bool,
 }
 
@@ -226,7 +226,7 @@ impl Cluster {
 
 /// The logs of a cluster that has ended. Dropping it removes them.
 pub(super) struct Logs {
-    /// In order of member id from 1.
+    /// The queens' log files, in order of member id.
     pub(super) queens: Vec<PathBuf>,
     pub(super) foragers: Vec<PathBuf>,
     _folder: TempDir,

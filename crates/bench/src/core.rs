@@ -59,14 +59,14 @@ struct Report {
     snapshot: Costs,
     /// The cost of submitting one large graph, by shape.
     submission: BTreeMap<&'static str, submission::Costs>,
-    /// The cost of a node with a feature in use, against the plain run.
+    /// The cost per node with each feature in use, compared with a run without the feature.
     features: BTreeMap<String, Comparison>,
 }
 
 impl Core {
     pub(super) fn run(&self, console: &Console) -> anyhow::Result<Exit> {
         console.progress("memory");
-        let memory = memory::of_open_nodes(self.nodes)?; // first, before freed memory can be reused
+        let memory = memory::of_open_nodes(self.nodes)?; // measure first, before freed memory can be reused
         console.progress("snapshot");
         let mut report = Report {
             cost_ns: BTreeMap::new(),
@@ -81,7 +81,8 @@ impl Core {
         let grown = [
             ("nodes", sizes(1_000, self.nodes, |nodes| Size { nodes, ..BASELINE })),
             ("foragers", sizes(3, few, |foragers| Size { foragers, ..BASELINE })),
-            // Ten nodes per graph vary the graph count. With one node per graph, every assignment is its graph's first.
+            // The first series has at least ten nodes per graph. In the second, every assignment is the first of its
+            // graph.
             ("graphs", sizes(1, few, |graphs| Size { graphs, nodes: BASELINE.nodes.max(graphs * 10), ..BASELINE })),
             ("graphs of one node", sizes(1_000, few, |graphs| Size { graphs, nodes: graphs, ..BASELINE })),
             ("tools", sizes(1, few / 10, |tools| Size { tools, ..BASELINE })),
@@ -114,7 +115,7 @@ impl Core {
     }
 }
 
-/// The powers of ten between `least` and `most`, and those two.
+/// One `Size` each for `least`, `most` and the powers of ten between them.
 fn sizes(least: u32, most: u32, size: impl Fn(u32) -> Size) -> Vec<(u32, Size)> {
     let powers = (0..=u32::MAX.ilog10()).map(|power| 10_u32.pow(power));
     let between = powers.filter(|number| (least + 1..most).contains(number));
@@ -176,7 +177,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sizes_grow_tenfold_from_the_least_to_the_most() {
+    fn benchmark_sizes_are_both_bounds_and_the_powers_of_ten_between_them() {
         let numbers =
             |least, most| sizes(least, most, |nodes| Size { nodes, ..BASELINE }).into_iter().map(|(number, _)| number);
         assert!(numbers(3, 10_000).eq([3, 10, 100, 1_000, 10_000]));
@@ -184,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn a_small_farm_is_measured_and_all_its_assignments_finish() {
+    fn measuring_a_small_cluster_yields_nonzero_assignment_and_result_costs() {
         let cost = fixture::measure(Size { nodes: 1_000, foragers: 3, graphs: 4, tools: 5, history: 500 });
         assert!(cost.assignment_ns > 0.0 && cost.end_ns > 0.0, "{cost:?}");
     }

@@ -11,7 +11,7 @@ pub(super) struct CpuTimes(BTreeMap<i32, Process>);
 
 struct Process {
     parent: i32,
-    /// Its own CPU time, plus that of its reaped children.
+    /// The process's own CPU time, plus that of its reaped children.
     ticks: u64,
 }
 
@@ -21,7 +21,7 @@ impl CpuTimes {
         let processes = entries.filter_map(|entry| {
             let entry = entry.ok()?;
             let id = entry.file_name().to_str()?.parse().ok()?;
-            // If it has exited meanwhile, its time is counted in its parent.
+            // Skip a process that has exited since the listing; its time is counted in its parent.
             Some((id, parse(&String::from_utf8_lossy(&fs::read(entry.path().join("stat")).ok()?))?))
         });
         Ok(Self(processes.collect()))

@@ -93,7 +93,7 @@ struct Report {
     terms: u64,
     /// The longest time that a client waited for a write, in each trial.
     write_gap: Spread,
-    /// Further foragers, and the time until the last of them follows the new leader.
+    /// The number of extra foragers that run inside the benchmark's process.
     fleet: u16,
     #[serde(skip_serializing_if = "Option::is_none")]
     fleet_follows: Option<Spread>,

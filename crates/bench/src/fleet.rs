@@ -15,24 +15,25 @@ use tokio::time::timeout;
 
 use super::cluster::Cluster;
 
-/// Each forager syncs a file at every election. Real ones have their own disks, and do not delay the queens' syncs.
+/// A RAM disk for the foragers' files. Each forager syncs a file at every election, which on a shared disk would delay
+/// the queens' syncs.
 const IN_MEMORY: &str = "/dev/shm";
 
 const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) struct Fleet {
-    /// Each with its first incarnation.
+    /// Each forager, with its incarnation at the start of the benchmark.
     foragers: Vec<(ForagerHandle, Option<Incarnation>)>,
     _directory: TempDir,
 }
 
 impl Fleet {
-    /// Returns when all are registered.
+    /// Starts `count` foragers, and returns once all have registered.
     pub(super) async fn start(cluster: &Cluster, count: u16) -> anyhow::Result<Self> {
         let parent = if Path::new(IN_MEMORY).is_dir() { IN_MEMORY.into() } else { std::env::temp_dir() };
         let directory = tempfile::Builder::new().prefix("antfarm-fleet-").tempdir_in(parent)?;
         let maximum = getrlimit(Resource::Nofile).maximum;
-        let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }); // a small fleet fits without it
+        let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }); // a small fleet fits the old limit
         let queens = cluster.client.servers().iter().map(|server| server.parse());
         let queens: Vec<QueenAddress> = queens.collect::<Result<_, _>>()?;
         let host = Host::this(KeeperCommand::this_program())?;
@@ -52,7 +53,8 @@ impl Fleet {
         Ok(Self { foragers, _directory: directory })
     }
 
-    /// Waits until all have stored a higher epoch. Returns the time on `CLOCK_MONOTONIC`, unless the fleet is empty.
+    /// Waits until every forager has seen an epoch above `epoch`. Returns the time on `CLOCK_MONOTONIC`, or `None` for
+    /// an empty fleet.
     pub(super) async fn above(&self, epoch: u64) -> Option<Duration> {
         for (forager, _) in &self.foragers {
             forager.watch().wait_for(|status| status.epoch_seen.0 > epoch).await.ok()?;
@@ -60,7 +62,7 @@ impl Fleet {
         (!self.foragers.is_empty()).then(SystemClocks::monotonic)
     }
 
-    /// How many were declared lost.
+    /// The number of foragers that registered again, because the leader declared them lost.
     pub(super) fn registered_again(&self) -> usize {
         self.foragers.iter().filter(|(forager, first)| forager.status().incarnation != *first).count()
     }

@@ -14,7 +14,7 @@ use super::cluster::{Cluster, Shape, Target};
 use super::cpu::CpuTimes;
 use super::usage::resident_kib;
 
-/// The cluster settles for this long first.
+/// How long the cluster may settle before the measurement starts.
 const SETTLE: Duration = Duration::from_secs(3);
 
 /// Measure the resource usage of an idle cluster
@@ -36,7 +36,7 @@ pub(super) struct Idle {
 struct Report {
     foragers: u16,
     seconds: u32,
-    /// The leader first.
+    /// The usage of each queen, with the leader first.
     queens: Vec<Queen>,
 }
 

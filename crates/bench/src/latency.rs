@@ -42,7 +42,7 @@ pub(super) struct Latency {
     runs: u32,
 }
 
-/// Medians of the runs, and each run.
+/// The results of each run, and their medians.
 #[derive(Debug, Serialize)]
 struct Report {
     rate: u32,

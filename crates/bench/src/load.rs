@@ -9,10 +9,10 @@ use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 use tokio::time::{MissedTickBehavior, interval};
 
-/// Graphs of one array node per second.
+/// The number of graphs submitted per second. Each graph has one array node.
 const STEPS: u32 = 20;
 
-/// The most submissions in flight. When they pile up, as during an election, the load waits.
+/// The most submissions in flight. At this limit, as during an election, the load waits.
 const MAX_IN_FLIGHT: usize = 256;
 
 /// A background load that runs until it is dropped.

@@ -24,7 +24,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_slow_run_moves_the_range_and_not_the_median() {
+    fn an_outlier_changes_the_maximum_but_not_the_median() {
         assert_eq!(Range::of([3.0, 1.0, 900.0, 2.0, 4.0]), Range { median: 3.0, min: 1.0, max: 900.0 });
     }
 }

@@ -1,5 +1,5 @@
-//! TCP relays in front of the queens' Raft ports, which can isolate one queen. Its connections stay open but stall, as
-//! on a network that drops packets.
+//! TCP relays in front of the queens' Raft ports, which can isolate one queen. An isolated queen's connections stay
+//! open but stall, as on a network that drops packets.
 
 use std::io;
 use std::sync::Arc;
@@ -32,7 +32,8 @@ pub(super) struct Relays {
 }
 
 impl Relays {
-    /// Relays from each first address to the second, with a `delay` in each direction. The members count from 1.
+    /// Starts one relay per member, in order of member id from 1. Each forwards from the first address of its pair to
+    /// the second, with a `delay` in each direction.
     pub(super) async fn start(addresses: &[(String, String)], delay: Duration) -> anyhow::Result<Self> {
         let isolated = watch::Sender::new(None);
         let mut tasks = JoinSet::new();
@@ -108,7 +109,7 @@ async fn pump(
     let read = async move {
         let mut piece = vec![0; PIECE_BYTES];
         while let length @ 1.. = reads.read(&mut piece).await? {
-            let _ = pieces.send((Instant::now() + delay, piece[..length].to_vec())).await; // the receiver outlives this
+            let _ = pieces.send((Instant::now() + delay, piece[..length].to_vec())).await; // receiver outlives sender
         }
         Ok(())
     };
@@ -144,7 +145,7 @@ impl Gate {
     }
 }
 
-/// The sender's member id in a hello, once it has arrived. In clusters this small, it is one byte.
+/// The sender's member id in a hello message, or `None` if that byte has not arrived yet. Small ids take one byte.
 fn sender(greeting: &[u8]) -> Option<u64> {
     let name_length = usize::from(*greeting.get(NAME_OFFSET)?);
     greeting.get(NAME_OFFSET + 1 + name_length).map(|member| u64::from(*member))
@@ -155,7 +156,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_sender_follows_the_cluster_name_in_a_hello() {
+    fn the_senders_member_id_is_read_after_the_cluster_name_in_a_hello_message() {
         // The golden bytes of a hello (`crates/replication/src/transport/hello.rs`), after the length and checksum.
         let body = [0x10, 1, 0, 0x41, 0x4e, 0x54, 0x46, 0x51, 0x55, 0x45, 0x4e, 1, 4, 0x61, 0x6e, 0x74, 0x73, 3, 2, 0];
         let greeting = [&[20, 0, 0, 0, 9, 9, 9, 9][..], &body].concat();

@@ -29,7 +29,7 @@ use crate::usage::resident_kib;
 const RETENTION: Span = Span::from_secs(20);
 const GRAPHS_PER_SECOND: u32 = 20;
 
-/// The faults, in turn. Only a kill replaces a process, so each queen lives long enough to show a leak.
+/// The faults, injected in rotation. Only a kill replaces a process, so each queen lives long enough to show a leak.
 const FAULTS: [Mode; 4] = [Mode::Pause, Mode::Transfer, Mode::Pause, Mode::Kill];
 
 const PROBE_INTERVAL: Duration = Duration::from_millis(100);
@@ -49,7 +49,7 @@ pub(super) struct Soak {
     seconds: u32,
 }
 
-/// Memory and descriptors are those of the largest process of each kind.
+/// The measurements of one round. Memory and descriptor counts are those of the largest process of each kind.
 #[derive(Debug, Serialize)]
 struct Round {
     queen_kib: u32,
@@ -64,7 +64,8 @@ struct Round {
 #[derive(Debug, Serialize)]
 struct Report {
     rounds: Vec<Round>,
-    /// Equals the number of rounds if each failover took one election, and there was no other.
+    /// How far the Raft term advanced. This equals the number of rounds if each failover took one election and no
+    /// others occurred.
     terms: u64,
 }
 
@@ -138,7 +139,7 @@ fn mixed_work(number: u64) -> Value {
     }
 }
 
-/// Files that disappear meanwhile count as empty.
+/// The total size of the files under `path`. Files that disappear during the scan count as empty.
 fn disk_bytes(path: &Path) -> u64 {
     let below = fs::read_dir(path).into_iter().flatten().flatten().map(|entry| disk_bytes(&entry.path()));
     below.sum::<u64>() + fs::symlink_metadata(path).map_or(0, |file| file.blocks() * 512)

@@ -13,9 +13,9 @@ use super::cpu::CpuTimes;
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Usage {
     pub(super) queens: Duration,
-    /// Includes their programs.
+    /// The foragers' CPU time, including the programs that they ran.
     pub(super) foragers: Duration,
-    /// This process.
+    /// The CPU time of the benchmark's own process.
     pub(super) client: Duration,
     /// Syncs of the logs of all queens.
     pub(super) fsyncs: f64,
@@ -39,7 +39,7 @@ impl Usage {
         Ok(Self { queens, foragers, client, fsyncs, fsynced_bytes })
     }
 
-    /// What was used between two moments.
+    /// The resources used between the sample `before` and this sample.
     pub(super) fn since(&self, before: &Self) -> Self {
         Self {
             queens: self.queens.saturating_sub(before.queens),
@@ -63,7 +63,7 @@ pub(super) async fn metrics(client: &Client) -> anyhow::Result<String> {
     Ok(client.ask(&Ask::read("/metrics")).await?.text())
 }
 
-/// A metric without labels.
+/// The value of the unlabeled metric `name` in a Prometheus text page.
 pub(super) fn value(page: &str, name: &str) -> anyhow::Result<f64> {
     let value = page.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
     let value = value.with_context(|| format!("a queen has no metric {name}"))?;
@@ -75,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_metric_is_found_by_its_whole_name() {
+    fn a_metric_is_matched_by_its_full_name_and_not_by_a_prefix() {
         let page = "# TYPE syncs counter\nsyncs_total 7\nsyncs 2.5\n";
         assert!(value(page, "syncs").is_ok_and(|value| (value - 2.5).abs() < 1e-9));
         assert!(value(page, "sync").is_err());

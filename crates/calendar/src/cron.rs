@@ -12,7 +12,8 @@ const MAX_EXPRESSION_BYTES: usize = 256;
 /// Appended as the year field, which bounds the search for an expression that never matches.
 const YEARS: &str = "1970-2200";
 
-/// 2100-01-01. An expression must match between then and the end of [`YEARS`], whenever it is applied.
+/// 2100-01-01. An expression must match between this date and the end of [`YEARS`], so its validity does not depend on
+/// the current time.
 const PROBE: Timestamp = Timestamp::constant(4_102_444_800, 0);
 
 const FIELDS: [(&str, &str); 6] = [
@@ -57,7 +58,7 @@ fn read(expression: &str) -> Result<Cron, String> {
             ));
         }
     };
-    // Cron would restart such a step in every hour or day, so `*/90` would run hourly.
+    // Reject a step larger than its field's range: cron restarts steps every hour or day, so `*/90` would run hourly.
     for ((field, (name, _)), size) in fields.into_iter().zip(FIELDS).zip([60, 60, 24]) {
         if field.strip_prefix("*/").and_then(|step| step.parse::<u32>().ok()).is_some_and(|step| step > size) {
             return Err(format!("the step of the {name} must be at most {size}; for a longer interval, use every"));
@@ -70,7 +71,7 @@ fn parse_fields(fields: [&str; 6]) -> Result<Cron, CronError> {
     let [second, minute, hour, day, _, weekday] = fields.map(|field| field.starts_with('*'));
     let parser = CronParser::builder()
         .fixed_time_rule(if second || minute || hour { FixedTimeRule::NoWildcard } else { FixedTimeRule::All })
-        // A day field such as `*/2` counts as unrestricted, so both day fields must match.
+        // As in Vixie cron, if either day field starts with `*`, even as `*/2`, a date must match both day fields.
         .dom_and_dow(day || weekday)
         // Accepts `5/15`, as most implementations do.
         .sloppy_ranges(true);

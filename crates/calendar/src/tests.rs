@@ -10,7 +10,8 @@ fn cron(expression: &str) -> Timing {
     Timing::Cron(expression.into())
 }
 
-/// Prints four times of each timing, and checks that the backward search finds the same ones.
+/// Compares the next four times of each timing with `expected`, and checks that searching backward finds the same
+/// times.
 fn check(zone: &str, after: &str, timings: &[Timing], expected: &Expect) {
     let mut text = String::new();
     for timing in timings {
@@ -27,7 +28,7 @@ fn check(zone: &str, after: &str, timings: &[Timing], expected: &Expect) {
 }
 
 #[test]
-fn fields_have_their_vixie_meaning() {
+fn cron_fields_are_interpreted_as_in_vixie_cron() {
     let expressions = [
         "0 9 * * 1",
         "0 9 * * 7",
@@ -56,7 +57,7 @@ fn fields_have_their_vixie_meaning() {
 }
 
 #[test]
-fn a_skipped_time_runs_once_at_the_end_of_the_gap() {
+fn a_time_skipped_by_daylight_saving_runs_once_at_the_end_of_the_gap() {
     let expressions = ["30 2 * * *", "0,30 2,3 * * *", "0 0-4/2 * * *", "*/30 * * * *"];
     check(
         "Europe/Berlin",
@@ -72,7 +73,7 @@ fn a_skipped_time_runs_once_at_the_end_of_the_gap() {
 }
 
 #[test]
-fn a_repeated_time_runs_once_unless_the_expression_has_a_wildcard() {
+fn a_time_repeated_by_daylight_saving_runs_once_unless_the_expression_has_a_wildcard() {
     let expressions = ["30 2 * * *", "0,30 2,3 * * *", "*/30 * * * *", "@hourly"];
     check(
         "Europe/Berlin",
@@ -88,7 +89,7 @@ fn a_repeated_time_runs_once_unless_the_expression_has_a_wildcard() {
 }
 
 #[test]
-fn an_interval_counts_from_1970_in_utc() {
+fn intervals_are_aligned_to_the_unix_epoch_in_any_time_zone() {
     let intervals = [1, 7 * 60, 86_400].map(|seconds| Timing::Every(Span::from_secs(seconds)));
     check(
         "europe/berlin",
@@ -103,7 +104,7 @@ fn an_interval_counts_from_1970_in_utc() {
 }
 
 #[test]
-fn an_error_names_the_field_and_the_cause() {
+fn an_invalid_timing_or_time_zone_is_reported_with_its_field_and_cause() {
     let expressions = [
         "",
         "* * * *",
@@ -149,14 +150,14 @@ fn an_error_names_the_field_and_the_cause() {
 }
 
 #[test]
-fn a_calendar_ends_instead_of_overflowing() {
+fn next_after_returns_none_at_the_maximum_time_instead_of_overflowing() {
     for timing in [cron("* * * * *"), Timing::Every(Span::from_secs(1))] {
         assert_eq!(Calendar::new(&timing, "UTC").expect("a valid timing").next_after(WallTime(u64::MAX)), None);
     }
 }
 
 #[test]
-fn the_bounds_of_a_range_are_local_unless_they_have_an_offset() {
+fn range_bounds_use_the_schedules_time_zone_unless_they_have_an_offset() {
     let calendar = Calendar::new(&cron("@daily"), "Europe/Berlin").expect("a valid timing");
     let range = |text| format!("{} {}", calendar.start_of(text).expect(text), calendar.end_of(text).expect(text));
     assert_eq!(range("2027-10-31"), "2027-10-30T22:00:00Z 2027-10-31T22:59:59.999Z");

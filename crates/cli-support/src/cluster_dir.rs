@@ -47,7 +47,8 @@ impl ClusterDir {
         self.0.join("client.env")
     }
 
-    /// Makes an organisation's CA the issuer, or else a new one. Roots that were trusted stay so.
+    /// Makes `external`, or else a newly generated CA, the issuer of certificates. Roots that were already trusted stay
+    /// trusted.
     pub fn set_issuer(&self, cluster: &str, external: Option<Authority>) -> anyhow::Result<Authority> {
         let (authority, key) = if let Some(external) = external {
             (external, None)
@@ -113,7 +114,7 @@ impl ClusterDir {
         self.0.join(host).join(role(identity))
     }
 
-    /// Writes `client.env`. It keeps its token if it has one, and otherwise gets a new one.
+    /// Writes `client.env`, and returns its token. An existing token is kept; otherwise a new one is generated.
     pub fn write_client_env(&self, servers: &[String]) -> anyhow::Result<String> {
         let token = self.token().unwrap_or_else(|| new_secret().expose().to_owned());
         let ca = self.ca();

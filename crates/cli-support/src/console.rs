@@ -15,7 +15,7 @@ use crate::escape;
 /// The minimum interval between progress updates on a terminal.
 const TERMINAL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The minimum interval between progress lines elsewhere.
+/// The minimum interval between progress lines when standard error is not a terminal.
 const PLAIN_INTERVAL: Duration = Duration::from_secs(2);
 
 /// A command's output streams. Clones share their state.
@@ -29,7 +29,7 @@ struct Settings {
     is_terminal: bool,
     /// The latest progress line.
     progress: Mutex<String>,
-    /// Whether the reader of standard output has gone.
+    /// Whether the reader of standard output has closed the pipe.
     is_closed: AtomicBool,
 }
 
@@ -80,7 +80,7 @@ impl Console {
         if io::stdout().is_terminal() { self.print(data) } else { self.write(data) }
     }
 
-    /// Fails once the reader has gone. Only for loops that do nothing but print.
+    /// Fails once the reader has closed standard output. Use it only in loops that do nothing but print.
     pub fn ensure_open(&self) -> Result<(), OutputClosed> {
         if self.0.is_closed.load(Ordering::Relaxed) { Err(OutputClosed) } else { Ok(()) }
     }

@@ -32,7 +32,7 @@ pub fn indented(value: &str) -> String {
     text(value).replace('\n', "\n    ")
 }
 
-/// C0, DEL, C1, the Unicode line separators and the bidirectional controls.
+/// Whether this is a C0 or C1 control, DEL, a Unicode line separator or a bidirectional control.
 fn is_control(character: char) -> bool {
     character.is_control()
         || matches!(character, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn controls_are_escaped_and_other_text_is_kept() {
+    fn control_characters_are_escaped_and_other_text_is_kept() {
         let escaped = text("\x1b[2J\r\x7f\u{9b}\u{202e}\u{2066}\u{2028}");
         assert_eq!(escaped, r"\u001b[2J\u000d\u007f\u009b\u202e\u2066\u2028");
         assert_eq!(text(&escaped), escaped);
@@ -52,7 +52,7 @@ mod tests {
     }
 
     #[test]
-    fn json_keeps_its_value() {
+    fn escaped_json_parses_to_the_original_value() {
         let value: String = ('\0'..'\u{2100}').flat_map(|character| ['\\', character]).collect();
         let escaped = flattened(&format!("[\r\t{}\n]", serde_json::json!(value)));
         assert!(!escaped.contains(is_control));

@@ -92,7 +92,7 @@ impl Stop {
     }
 }
 
-/// An error and its causes on one line, without causes that the text so far already contains.
+/// Formats an error and its causes on one line, omitting any cause that an outer message already contains.
 pub fn describe(error: &anyhow::Error) -> String {
     error
         .chain()
@@ -109,7 +109,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_cause_is_described_once() {
+    fn an_error_description_omits_a_cause_that_an_outer_message_already_contains() {
         let error = anyhow::anyhow!("denied").context("cannot create /a: denied").context("cannot start");
         assert_eq!(describe(&error), "cannot start: cannot create /a: denied");
     }
@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn the_worst_exit_status_wins() {
+    fn exit_statuses_are_ordered_from_best_to_worst() {
         assert!(Exit::Done < Exit::Failed && Exit::Failed < Exit::Usage);
         assert!(Exit::Usage < Exit::Refused && Exit::Refused < Exit::Unknown);
     }

@@ -36,7 +36,7 @@ pub struct Global {
     pub timeout: Span,
 }
 
-/// An empty value does not count as unset: addresses without a scheme would then send the token in plaintext.
+/// Rejects an empty `--ca`. If it counted as unset, addresses without a scheme would send the token in plaintext.
 fn ca_file(path: OsString) -> Result<PathBuf, &'static str> {
     if path.is_empty() { Err("it is empty; name a file, or unset ANTFARM_CA") } else { Ok(path.into()) }
 }

@@ -97,7 +97,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn columns_are_as_wide_as_their_cells() {
+    fn table_columns_are_as_wide_as_their_widest_cell() {
         let mut table = Table::new(&["graph", "state", "nodes"]);
         table.row(["a".to_owned(), "succeeded".to_owned(), "7".to_owned()]);
         table.row(["nächtlich".to_owned(), "x\ny".to_owned(), "-".to_owned()]);
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_text_is_shortened() {
+    fn text_over_the_character_limit_is_truncated_with_an_ellipsis() {
         assert_eq!(shortened("grün", 4), "grün");
         assert_eq!(shortened("grüner", 4), "grü…");
     }

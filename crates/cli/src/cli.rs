@@ -124,13 +124,13 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_ca_is_refused_with_the_name_of_its_variable() {
+    fn an_empty_ca_option_is_refused_with_a_hint_to_unset_antfarm_ca() {
         let error = Cli::try_parse_from(["antfarm", "version", "--ca", ""]).expect_err("an empty path");
         assert!(error.to_string().contains("unset ANTFARM_CA"), "{error}");
     }
 
     #[test]
-    fn servers_are_separated_by_commas() {
+    fn the_server_option_accepts_a_comma_separated_list() {
         let cli =
             Cli::try_parse_from(["antfarm", "version", "--server", "http://a:1,http://b:2"]).expect("a command line");
         assert_eq!(cli.global.server, ["http://a:1", "http://b:2"]);

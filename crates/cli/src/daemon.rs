@@ -60,7 +60,7 @@ impl DaemonArgs {
         ConfigText::read(&self.config, &self.set)
     }
 
-    /// The parent, if this process ends with it.
+    /// The parent process, if `--exit-with-parent` is set.
     pub(crate) fn parent(&self) -> anyhow::Result<Option<ProcessMark>> {
         let Some(parent) = getppid().filter(|_| self.exit_with_parent) else { return Ok(None) };
         let mark = ProcessMark::of(parent.as_raw_nonzero().get().cast_unsigned());
@@ -156,7 +156,8 @@ impl ConfigText {
 
     fn invalid_forager(&self, error: ConfigError) -> anyhow::Error {
         let ConfigError::Toml(mut why) = error else { return self.invalid_error(&self.locate(&error.to_string())) };
-        // With overrides, the parser's lines are those of a rewritten text. The error is in the file or in an override.
+        // With overrides, the parser's line numbers refer to rewritten text. Parse the original to find out whether the
+        // error is in the file or in an override.
         if !self.overrides.is_empty() && why.contains(toml_lines::LOCATED_PREFIX) {
             let message = why.trim_end().lines().last().unwrap_or_default();
             why = match ForagerConfig::parse_with_options(&self.text) {
@@ -196,8 +197,8 @@ fn expand_home(config: &mut ForagerConfig, options: &mut ForagerOptions, base: &
     Ok(())
 }
 
-/// A warning if the queen's certificate is not valid for an address that it advertises. That is no error, because the
-/// addresses in the log can differ from those in the file.
+/// A warning if the queen's certificate is not valid for an address that it advertises. This is not an error, because
+/// the addresses in the Raft log can differ from those in the configuration file.
 pub(crate) fn uncovered_address(config: &QueenConfig, options: &QueenOptions) -> Option<String> {
     let files = options.tls_files()?;
     let address =
@@ -258,7 +259,7 @@ impl ConsensusThreads {
         Ok(Self(Some(builder.build().context("cannot start the consensus threads")?)))
     }
 
-    /// The environment whose tasks run on them.
+    /// An environment that spawns its tasks on the consensus threads.
     pub(crate) fn env(&self) -> Env {
         let _entered = self.0.as_ref().map(Runtime::enter);
         Env::new(SystemEnvironment::current())
@@ -293,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn each_misplaced_key_of_a_forager_gets_its_line() {
+    fn each_misplaced_key_in_a_forager_config_is_reported_with_its_line() {
         let text = "[tools.t]\nretries = 2\ncost_class = 'cpu'\n".to_owned();
         let config = ConfigText { name: "f.toml".to_owned(), text, overrides: Vec::new() };
         let error = config.forager().expect_err("these keys belong to the manifest").to_string();

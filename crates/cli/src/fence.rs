@@ -57,7 +57,7 @@ pub(crate) enum FenceError {
     Damaged {
         /// The record's file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// What is wrong with the record.
         why: &'static str,
     },
 

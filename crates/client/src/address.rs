@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_escaped() {
+    fn path_and_query_parameters_are_percent_encoded() {
         assert_eq!(path(Operation::ShowNode, &["a/b?", "fan[3]"]), "/v1/graphs/a%2Fb%3F/nodes/fan%5B3%5D");
         let pairs = [("state", None), ("after", Some("a b".to_owned())), ("limit", Some("3".to_owned()))];
         assert_eq!(with_query("/v1/graphs", &pairs), "/v1/graphs?after=a%20b&limit=3");

@@ -407,7 +407,7 @@ mod tests {
     use crate::transport::Ask;
 
     #[tokio::test(start_paused = true)]
-    async fn the_leader_is_asked_directly_once_an_answer_names_it() {
+    async fn the_client_contacts_the_leader_directly_once_a_response_names_it() {
         let script = Script::default()
             .say("a:1", Line::answer(200, "antfarm-leader: b:1\r\n", "{}"))
             .say("b:1", Line::answer(200, "", "{}"))

@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn urls_are_separated_by_commas() {
+    async fn connect_accepts_a_comma_separated_list_of_urls() {
         let client = Client::connect("http://127.0.0.1:1, 127.0.0.1:2").expect("both addresses are valid");
         assert_eq!(client.scheme(), "http://");
         assert_eq!(client.servers(), ["127.0.0.1:1", "127.0.0.1:2"]);
@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_ca_selects_tls_unless_an_address_says_http() {
+    async fn setting_a_ca_enables_tls_unless_the_address_starts_with_http() {
         let connect = |url| ConnectOptions { ca: Some("missing.pem".into()), ..ConnectOptions::new([url]) }.connect();
         assert!(matches!(connect("127.0.0.1:1"), Err(ConnectError::Ca(_))));
         assert_eq!(connect("http://127.0.0.1:1").expect("the CA is not read").scheme(), "http://");

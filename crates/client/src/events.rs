@@ -27,8 +27,8 @@ const BEGIN_WITHIN: Duration = Duration::from_secs(1);
 /// The pause after every queen has failed, and the minimum time between two connections.
 const ROUND_PAUSE: Duration = Duration::from_millis(200);
 
-/// How long to keep retrying a queen that is not ready after another one has refused permanently. It may still have
-/// the events that the other one has dropped.
+/// How long to keep retrying a queen that is not ready after another queen has refused permanently. The unready queen
+/// may still have the events that the other has dropped.
 const LAST_HOPE: Duration = Duration::from_secs(5);
 
 /// Maximum size of an error response.
@@ -298,7 +298,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_stream_waits_out_gateway_errors_and_does_not_count_them_as_idle() {
+    async fn a_stream_retries_after_gateway_errors_and_does_not_count_that_time_as_idle() {
         for status in [502, 503, 504] {
             let failing = (0..8).fold(Script::default(), |script, _| script.say("a:1", Line::answer(status, "", "")));
             let script = failing.say("a:1", Line::stream("id: 5\ndata: 50\n\n").then_silence());

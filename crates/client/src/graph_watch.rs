@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_read_ahead_of_the_stream_loses_no_event() {
+    async fn a_watch_delivers_every_event_even_if_a_read_is_ahead_of_the_stream() {
         let script = Script::default()
             .say("a:1", look(10, "running", 3, 0))
             .say("a:1", Line::stream(&graph_is(11, "running")))
@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_graph_that_has_ended_needs_no_stream() {
+    async fn watching_a_finished_graph_opens_no_event_stream() {
         let script = Script::default().say("a:1", look(10, "succeeded", 0, 3));
         assert!(told(&script).await.is_empty());
         assert_eq!(script.asked(), ["a:1 GET /v1/graphs/g"]);

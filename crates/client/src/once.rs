@@ -13,11 +13,13 @@ use crate::client::Client;
 use crate::error::ClientError;
 use crate::transport::{Ask, Copies};
 
-/// How many keys a write gets if they expire on the way and it is safe to repeat.
+/// The most idempotency keys for one write. A write that is safe to repeat gets a new key if its key expires in
+/// transit.
 const MAX_KEYS: usize = 3;
 
 impl Client {
-    /// Boxed, so that callers of [`Client::ask`] do not compile it again.
+    /// Sends a write so that it takes effect at most once. The future is boxed, so that callers of [`Client::ask`] do
+    /// not compile it again.
     pub(crate) fn write<'a>(&'a self, ask: &'a Ask) -> BoxFuture<'a, Result<Answer, ClientError>> {
         Box::pin(self.write_once(ask))
     }
@@ -55,23 +57,24 @@ impl Client {
                 Err(ClientError::OutcomeUnknown(cause)) if is_safe => {
                     return Err(ClientError::OutcomeUnknown(format!("A retry is safe. {cause}")));
                 }
-                // An earlier key may have been applied.
+                // A copy with an earlier key may have been applied, so the outcome is unknown.
                 Err(ClientError::NoLeader(cause)) if keys > 1 => return Err(ClientError::OutcomeUnknown(cause)),
                 result => return result,
             }
         }
     }
 
-    /// A recent position, or `None` below feature level 3, and the queen to ask first.
+    /// Returns a recent position for a new idempotency key (`None` below feature level 3), and the queen to try first.
     ///
-    /// A write that can be sent only once always asks, which also finds a queen that responds.
+    /// Below level 3, a write that is not safe to repeat bypasses the cache, so that this request finds a responsive
+    /// queen.
     async fn position(&self, is_safe: bool, deadline: Instant) -> Result<(Option<u64>, usize), ClientError> {
         if let Some(known) = self.transport.recent_position().filter(|known| known.position.is_some() || is_safe) {
             return Ok((known.position, self.preferred()));
         }
         let (ask, asked_at) = (Ask::read(Operation::ShowPosition.path()), Instant::now());
         let (answer, server) = self.find(&ask, Copies::Harmless, self.preferred(), deadline).await?;
-        // Older queens do not have the route. For any other refusal, the write gets its own error.
+        // Treat any refusal as no position. Older queens lack the route, and otherwise the write reports its own error.
         let view = answer.json::<antfarm_api::views::PositionView>().ok().filter(|_| answer.status.is_success());
         let position = view.and_then(|view| view.position?.parse().ok());
         self.transport.note_position(position, asked_at);
@@ -110,7 +113,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn copies_of_a_write_share_a_key_and_the_next_write_has_another() {
+    async fn retries_of_a_write_share_an_idempotency_key_and_the_next_write_gets_a_new_key() {
         let script = Script::default().say("a:1", at(r#""7""#)).say("a:1", Line::silence());
         let script = script.say("b:1", ok()).say("b:1", ok());
         let client = script.client();
@@ -125,7 +128,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn without_a_position_only_a_harmless_write_is_sent_again() {
+    async fn below_feature_level_3_only_a_write_that_is_safe_to_repeat_is_resent() {
         for level in [at("null"), problem(ProblemType::NotFound)] {
             for lost in [Line::silence(), problem(ProblemType::OutcomeUnknown), Line::answer(504, "", "")] {
                 let script = || Script::default().say("a:1", level.clone()).say("a:1", lost.clone()).say("b:1", ok());
@@ -139,13 +142,13 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_write_that_certainly_changed_nothing_goes_to_the_next_queen() {
+    async fn a_write_refused_with_no_leader_is_resent_to_the_next_queen() {
         let script = Script::default().say("a:1", at("null")).say("a:1", problem(ProblemType::NoLeader));
         assert_eq!(script.say("b:1", ok()).client().ask(&put()).await.expect("b responds").server, "b:1");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_refusal_is_reported_only_if_no_other_copy_can_take_effect() {
+    async fn a_refusal_is_reported_only_if_no_other_copy_of_the_write_can_take_effect() {
         for (position, kind, is_refused) in [
             (r#""7""#, ProblemType::Conflict, true),
             (r#""7""#, ProblemType::Overloaded, false),
@@ -161,7 +164,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn only_a_harmless_write_gets_a_new_key_after_its_key_expired() {
+    async fn only_a_write_that_is_safe_to_repeat_is_resent_with_a_new_key_after_its_key_expires() {
         let script = || {
             let lines = [at(r#""7""#), problem(ProblemType::RequestExpired), at(r#""9""#), ok()];
             lines.into_iter().fold(Script::default(), |script, line| script.say("a:1", line))

@@ -15,8 +15,8 @@ use crate::transport::{Ask, Copies, NoAnswer, Transport};
 /// How long to wait for a response before also sending the request to the next queen.
 const NEXT_AFTER: Duration = Duration::from_millis(300);
 
-/// Once a queen reports `no-quorum`, the search ends this long after the first `no-quorum` or `outcome-unknown`
-/// response. If the report took longer than this, as on a slow network, its duration is used instead.
+/// Once a queen reports `no-quorum`, retries end this long after the first `no-quorum` or `outcome-unknown` response.
+/// If that report took longer to arrive, as on a slow network, its latency is used instead.
 const AFTER_NO_QUORUM: Duration = Duration::from_secs(2);
 
 /// The pause after a round in which no queen gave a final response.
@@ -41,7 +41,7 @@ pub(crate) struct Search<'a> {
     copies: Copies,
     within: Duration,
     deadline: Instant,
-    /// Whether a large request has outlasted the deadline and restarted it.
+    /// Whether the deadline has already been extended once for a long upload.
     was_extended: bool,
     /// Set when a queen reports that there is no quorum.
     no_quorum_until: Option<Instant>,
@@ -161,7 +161,7 @@ impl<'a> Search<'a> {
             if let Some(answer) = self.settle(server, sent_at, result) {
                 return Some((answer, server));
             }
-            // A failover late in a long upload still gets a retry, which resumes it.
+            // Extend the deadline once, so that a long upload that a failover interrupts is still retried.
             if sent_at.elapsed() > self.within.max(PROBE_INTERVAL + 2 * PROBE_TIMEOUT)
                 && !std::mem::replace(&mut self.was_extended, true)
             {
@@ -267,7 +267,7 @@ mod tests {
     use super::*;
     use crate::scripted::{Line, Script};
 
-    /// A cluster whose first queen has reported a position.
+    /// A mock cluster at feature level 3: its first response is a position for idempotency keys.
     fn at_level_3() -> Script {
         Script::default().say("a:1", Line::answer(200, "", r#"{"position": "7"}"#))
     }
@@ -295,7 +295,7 @@ mod tests {
             let client = at_level_3().say("a:1", Line::answer(503, "", &body)).client();
             client.ask(&Ask::change(hyper::Method::POST, "/")).await
         };
-        // The wording of 0.1.0.
+        // This is the error text of a 0.1.0 queen.
         let forwarded = ask("it was sent to a leader that did not answer, so it may or may not take effect").await;
         assert!(matches!(forwarded, Err(ClientError::OutcomeUnknown(_))), "{forwarded:?}");
         let refused = ask("nothing has happened").await;
@@ -316,7 +316,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn other_errors_are_final() {
+    async fn a_500_or_an_unknown_problem_type_is_not_retried() {
         for (status, body) in [(500, ""), (503, r#"{"type": "urn:antfarm:problem:future", "status": 503}"#)] {
             let result =
                 Script::default().say("a:1", Line::answer(status, "", body)).client().ask(&Ask::read("/")).await;

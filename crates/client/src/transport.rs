@@ -22,7 +22,8 @@ use crate::answer::Answer;
 /// Maximum size of a response body.
 const MAX_ANSWER_BYTES: usize = 256 << 20;
 
-/// How long a position is reused for new keys. Keys with an older one would expire sooner on a busy cluster.
+/// How long a position is reused for new idempotency keys. On a busy cluster, keys with an older position would expire
+/// sooner.
 const POSITION_FOR: Duration = Duration::from_secs(2);
 
 /// Whether a request may be resent after an earlier copy may have arrived.
@@ -206,8 +207,8 @@ impl Transport {
         self.answered.load(Ordering::Relaxed)
     }
 
-    /// Sends a request, on an idle connection if possible. The flag is true if that failed after the request may have
-    /// arrived, so that it was sent twice.
+    /// Sends a request, on an idle connection if possible. The returned flag is true if the request was sent twice,
+    /// because the idle connection failed after the request may have arrived.
     async fn send(
         &self,
         server: &str,
@@ -217,7 +218,7 @@ impl Transport {
         let kept = self.lock_idle().get_mut(server).and_then(Vec::pop);
         let mut was_sent = false;
         if let Some(mut sender) = kept.filter(SendRequest::is_ready) {
-            // An idle connection may have died unnoticed, and the other idle ones with it.
+            // If this idle connection has died unnoticed, the other idle connections to the queen may be dead too.
             let doubt = DropIdle { transport: self, server };
             match sender.try_send_request(self.request(server, ask)?).await {
                 Ok(response) => {

@@ -1,4 +1,4 @@
-//! Checks a trial's canaries against the guarantees, and deletes their graphs.
+//! Checks a trial's canary tasks against the guarantees, and deletes their graphs.
 
 use std::collections::BTreeSet;
 
@@ -17,15 +17,15 @@ use crate::wait::{self, now};
 /// Graphs that are checked at the same time.
 const CONCURRENCY: usize = 8;
 
-/// Which attempts may rightly be reissued, because their lease ended.
+/// Which attempts the cluster may correctly start again, because their lease ended.
 pub(crate) enum AllowedReissues {
     None,
     Forager(String),
-    /// After an outage that was long enough for any lease to end.
+    /// Any attempt, after an outage that was long enough for every lease to end.
     All,
 }
 
-/// `trial` is the prefix of its graphs.
+/// Checks a trial for lost writes and duplicate starts. `trial` is the id prefix of the trial's graphs.
 pub(crate) async fn audit(
     session: &Session<'_>,
     trial: &str,
@@ -117,7 +117,7 @@ mod tests {
     use crate::scenario::Scenario;
 
     #[test]
-    fn only_a_fenced_restart_after_the_lease_ended_is_a_reissue() {
+    fn a_restart_is_a_duplicate_unless_its_lease_ended_its_fence_is_higher_and_it_does_not_overlap() {
         let is_duplicate = |fences, overlaps, excuse: AllowedReissues| {
             let mut outcome = Outcome::new(Scenario::LoseForager, 1, Duration::ZERO);
             let restart = Restart { instance: "g/n".to_owned(), previous_forager: "a".to_owned(), fences, overlaps };

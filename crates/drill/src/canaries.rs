@@ -24,10 +24,10 @@ use crate::sightings::{Sightings, WITH_ASSIGNMENTS};
 pub(crate) const FORAGERS: usize = 2;
 const SLOTS: u32 = 16;
 
-/// Longer than any trial, including a manual one.
+/// The canary tool's timeout, which is longer than any trial, including a manual one.
 const TIMEOUT: Span = Span::from_secs(24 * 3_600);
 
-/// Dropping it kills the foragers.
+/// The drill's own foragers. Dropping this value kills them.
 pub(crate) struct Canaries {
     pub(crate) tool: Name,
     pub(crate) sightings: Sightings,
@@ -116,7 +116,7 @@ impl Canaries {
         self.specs.iter().map(|spec| spec.name.as_str())
     }
 
-    /// The ledger or the hold file of a trial; see `canary.sh`.
+    /// The path of a trial's ledger, or of its hold file, which keeps tasks running while it exists; see `canary.sh`.
     pub(crate) fn file(&self, trial: &str, extension: &str) -> PathBuf {
         self.directory.path().join(format!("{trial}.{extension}"))
     }

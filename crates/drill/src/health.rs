@@ -1,4 +1,5 @@
-//! Decides from the queens' statuses whether a fault may start, and whether a real one has appeared.
+//! Decides from the queens' statuses whether the drill may inject a fault, and whether a fault that it did not cause
+//! has appeared.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -9,14 +10,14 @@ use antfarm_model::DrillId;
 /// A fault lasts this long, or four expected failovers if that is longer, within the queens' limit.
 const FAULT_DURATION: Duration = Duration::from_secs(4);
 
-/// Each queen's status by seat, or why there is none.
+/// Each queen's status in member order, or the error from requesting it.
 pub(crate) struct Survey(pub(crate) Vec<Result<DrillStatus, String>>);
 
 /// A cluster with full redundancy: one leader, every queen caught up, no alarm, no fault, and no forager missing.
 #[derive(Debug, Clone)]
 pub(crate) struct Healthy {
     pub(crate) queens: Vec<DrillStatus>,
-    /// The leader's seat.
+    /// The leader's index in the list of queens.
     pub(crate) leader: usize,
 }
 
@@ -25,7 +26,8 @@ impl Survey {
         self.0.iter().flatten().map(|status| status.applied_index).max().unwrap_or(0)
     }
 
-    /// `applied` is the log index that every queen must have reached.
+    /// Checks that the cluster is healthy, or returns the reason why not. Every queen must have applied the log index
+    /// `applied`.
     pub(crate) fn into_healthy(self, applied: u64) -> Result<Healthy, String> {
         let queens = self.0.into_iter().collect::<Result<Vec<_>, _>>()?;
         let leader = queens.iter().position(|status| status.leader == Some(status.member));
@@ -46,7 +48,8 @@ impl Survey {
         Ok(Healthy { queens, leader })
     }
 
-    /// A fault that the drill did not cause. `victims` are the seats that it has disturbed since `before`.
+    /// Describes a fault that the drill did not cause, if any. `victims` has the indexes of the queens that the drill
+    /// has disturbed since `before`.
     pub(crate) fn real_fault(&self, before: &Healthy, victims: &BTreeSet<usize>, drill: DrillId) -> Option<String> {
         let excused = victims.iter().map(|seat| before.queens[*seat].member).collect();
         let mut bystanders = self.0.iter().enumerate().filter(|(seat, _)| !victims.contains(seat));
@@ -77,7 +80,7 @@ impl Healthy {
         self.queens[self.leader].term
     }
 
-    /// The seats of the followers, starting with a different one for each `turn`.
+    /// The indexes of the followers, rotated so that each `turn` starts with a different follower.
     pub(crate) fn followers(&self, turn: u32) -> Vec<usize> {
         let mut seats: Vec<usize> = (0..self.queens.len()).filter(|seat| *seat != self.leader).collect();
         let first = (turn as usize).checked_rem(seats.len()).unwrap_or(0);
@@ -128,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn any_loss_of_redundancy_is_unhealthy() {
+    fn a_missing_leader_lagging_queen_alarm_or_missing_forager_makes_the_cluster_unhealthy() {
         let problem =
             |change: fn(&mut Vec<DrillStatus>)| survey(change).into_healthy(100).map(|healthy| healthy.leader);
         assert_eq!(problem(|_| {}), Ok(1));
@@ -141,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_the_drill_did_not_cause_is_a_real_fault() {
+    fn only_problems_that_the_drill_did_not_cause_count_as_real_faults() {
         let before = survey(|_| {}).into_healthy(0).expect("it is healthy");
         let is_real =
             |change: fn(&mut Vec<DrillStatus>)| survey(change).real_fault(&before, &[1].into(), DRILL).is_some();

@@ -1,4 +1,4 @@
-//! The file in which tasks record their own starts and signs of life, in the format of the built-in `append`.
+//! The file in which tasks record their own starts and heartbeats, in the format of the built-in `append` tool.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -7,7 +7,7 @@ use std::path::Path;
 use anyhow::Context;
 use serde::Deserialize;
 
-/// The lines in the order of their writes, which needs no clock.
+/// The ledger's lines in write order, which orders events without a clock.
 #[derive(Debug, Default)]
 pub struct Ledger(Vec<Line>);
 
@@ -51,7 +51,7 @@ impl Ledger {
         Self::parse(&text).with_context(|| format!("invalid line in {}", path.display()))
     }
 
-    /// A line without a line break is still being written.
+    /// Parses a ledger, ignoring a last line that has no line break because it is still being written.
     fn parse(text: &str) -> serde_json::Result<Self> {
         let lines = text.split_inclusive('\n').filter(|line| line.ends_with('\n'));
         lines.map(serde_json::from_str).collect::<Result<_, _>>().map(Self)

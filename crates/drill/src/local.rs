@@ -18,7 +18,7 @@ use tempfile::TempDir;
 
 const QUEENS: u16 = 3;
 
-/// Queens are indexed by seat, as in [`Queens`](crate::queens::Queens).
+/// The temporary cluster. Queens are identified by their index, as in [`Queens`](crate::queens::Queens).
 pub(crate) struct Local {
     pub(crate) client: Client,
     specs: Vec<Spec>,

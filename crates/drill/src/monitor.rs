@@ -1,4 +1,4 @@
-//! Watches the cluster for real faults, during trials and between them.
+//! Watches the cluster for faults that the drill did not cause, during trials and between them.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -20,7 +20,7 @@ const REAL_FAULT_AFTER: Duration = Duration::from_secs(1);
 pub(crate) struct Monitor {
     /// The state of each queen when the drill last stopped disturbing it.
     baseline: RefCell<Healthy>,
-    /// The seats that the current trial disturbs. Their problems are not real faults.
+    /// The indexes of the queens that the current trial disturbs. Their problems are not real faults.
     victims: RefCell<BTreeSet<usize>>,
 }
 
@@ -37,7 +37,7 @@ impl Monitor {
         self.victims.borrow().clone()
     }
 
-    /// Watches the victims again, as they are in `recovered`.
+    /// Resumes monitoring the queens that the trial disturbed, with their status in `recovered` as the new baseline.
     pub(crate) fn resume(&self, recovered: &Healthy) {
         for seat in self.victims.take() {
             self.baseline.borrow_mut().queens[seat].clone_from(&recovered.queens[seat]);

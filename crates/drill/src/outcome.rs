@@ -35,7 +35,7 @@ pub(crate) struct Outcome {
 
 #[derive(Debug, Clone)]
 pub(crate) struct Fault {
-    /// Such as `kill queen 2`.
+    /// A description of the fault, such as `kill queen 2`.
     pub(crate) label: String,
     pub(crate) time: Range<Duration>,
 }
@@ -103,7 +103,7 @@ impl Outcome {
         self.violations.iter().filter(|violation| violation.kind == kind).count()
     }
 
-    /// Whether a guarantee was broken, as opposed to a budget.
+    /// Whether the trial broke a safety guarantee, as opposed to only exceeding a time budget.
     pub(crate) fn is_unsafe(&self) -> bool {
         self.violations.len() > self.count(ViolationKind::BudgetMissed)
     }

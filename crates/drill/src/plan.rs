@@ -14,7 +14,7 @@ use crate::health::Healthy;
 use crate::queens::Queens;
 use crate::scenario::Scenario;
 
-/// Long enough for a queen that is a few entries behind, or a forager that is just connecting.
+/// How long to wait for a healthy cluster; enough for a queen that is a few entries behind, or a connecting forager.
 const SETTLE: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Serialize)]

@@ -21,9 +21,10 @@ pub(crate) struct Queens {
     pub(crate) client: Client,
     /// The cluster's status before the drill.
     pub(crate) cluster: ClusterStatus,
-    /// The CA and token with which they are reached.
+    /// The options with the CA and token for connecting to the queens.
     pub(crate) global: Global,
-    /// Indexed like `cluster.members`. The drill calls a queen's index its seat; a replacement takes the same one.
+    /// One client per queen, indexed like `cluster.members`. The drill calls this index the queen's seat; a replacement
+    /// queen takes the same index.
     each: Vec<Client>,
 }
 
@@ -76,7 +77,8 @@ impl Queens {
         Survey(statuses.collect())
     }
 
-    /// Waits until every queen is healthy and has applied what any had applied when the wait began.
+    /// Waits until every queen is healthy and has reached the highest index that any queen had applied when the wait
+    /// began.
     pub(crate) async fn healthy(&self, failure: &str, within: Duration) -> anyhow::Result<Healthy> {
         let mut target = None;
         wait::until(failure, within, async || {

@@ -17,7 +17,7 @@ use crate::scenario::Scenario;
 use crate::session::Session;
 use crate::sightings::Kind;
 
-/// The text and the page list this many violations; the JSON has all.
+/// The most violations that the text and HTML reports list. The JSON report has all of them.
 const MAX_LISTED: usize = 20;
 
 const COLUMNS: [&str; 9] =
@@ -58,7 +58,8 @@ struct DrillReport {
     runs: Vec<RunReport>,
 }
 
-/// Times come from complete trials only. Counts include the others, so that no violation is hidden.
+/// Totals over the trials. Times come from complete trials only; counts include incomplete trials, so that no violation
+/// is hidden.
 #[derive(Debug, Serialize)]
 struct Totals {
     trials: usize,
@@ -117,7 +118,7 @@ impl Report {
         }
     }
 
-    /// The state for the event log.
+    /// The drill's final state, as recorded in the cluster's event log.
     pub(crate) fn state(&self) -> DrillState {
         match (self.passed, self.violations.is_empty()) {
             (true, _) => DrillState::Passed,

@@ -172,7 +172,7 @@ fn positive(text: &str) -> Result<Duration, String> {
     if span.is_zero() { Err("must be greater than zero".to_owned()) } else { Ok(span) }
 }
 
-/// Finds a bad path before the drill instead of after it, and changes no file.
+/// Checks that the report can be written, without changing any file, so that a bad path fails before the drill starts.
 fn check_writable(path: &Path) -> anyhow::Result<()> {
     let mut options = std::fs::OpenOptions::new();
     let checked = if path.symlink_metadata().is_ok() {

@@ -57,7 +57,7 @@ impl Scenario {
         !matches!(self, Self::Transfer | Self::LoseForager | Self::Manual) && !self.is_local_only()
     }
 
-    /// The smallest cluster in which the fault takes only a minority.
+    /// The fewest voters that a cluster needs for this drill.
     pub(crate) fn min_voters(self) -> usize {
         if matches!(self, Self::LoseForager | Self::Manual) {
             1

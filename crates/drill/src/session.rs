@@ -1,4 +1,4 @@
-//! One drill on a cluster: takes the drill record, runs the trials, and cleans up however they end.
+//! One drill on a cluster: registers the drill, runs the trials, and cleans up regardless of their outcome.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -47,7 +47,7 @@ pub(crate) struct Session<'a> {
 }
 
 impl<'a> Session<'a> {
-    /// Fails only if the drill cannot start. After that, every problem is in the report.
+    /// Runs the drill. Returns an error only if the drill cannot start; later problems go into the report.
     pub(crate) async fn run(
         plan: &'a Plan,
         (queens, healthy): (&'a Queens, Healthy),
@@ -122,7 +122,8 @@ impl<'a> Session<'a> {
         anyhow::Error::msg(reason.unwrap_or_default())
     }
 
-    /// Stops the drill at a real fault, at Ctrl-C or when it has expired. Renewals continue while the last trial is checked.
+    /// Stops the drill on a real fault, on Ctrl-C or when the drill expires. Keeps renewing it while the last trial is
+    /// checked.
     async fn supervise(&self, interrupts: &Interrupts) -> Infallible {
         let stop = |reason: String| {
             if self.stop.borrow().is_none() {
@@ -172,7 +173,7 @@ impl<'a> Session<'a> {
             return Ok(());
         }
         let within = CLEANUP_TIMEOUT + self.queens.setting("lease.ttl")?;
-        // Ending again changes nothing, and returns the leader's view.
+        // Poll by ending the drill again, which changes nothing and returns the leader's view of the canaries.
         wait::until("the canaries were not removed", within, async || {
             sleep(Duration::from_millis(100)).await;
             let drill = client.end_drill(self.id, state).await;

@@ -1,4 +1,4 @@
-//! What foragers receive from each epoch, read from their logs through a pipe and timed on arrival.
+//! Times the messages that foragers receive from each epoch, by reading the foragers' logs through a pipe.
 
 use std::fs::OpenOptions;
 use std::io::{BufRead, BufReader, Write};
@@ -16,7 +16,7 @@ pub(crate) const WITH_ASSIGNMENTS: &str = "info,antfarm_assignments=trace";
 /// A message that arrived at a forager.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Sighting {
-    /// When, on the monotonic clock.
+    /// The arrival time, on the monotonic clock.
     pub at: Duration,
     pub(crate) epoch: u64,
     term: u64,
@@ -79,7 +79,7 @@ impl Sightings {
         Ok(running)
     }
 
-    /// Waits for the first assignment from a higher term than this.
+    /// Waits for the first assignment from a term higher than `term`.
     pub async fn above(&self, term: u64) -> Sighting {
         self.first(|sighting| sighting.kind == Kind::FirstAssignment && sighting.term() > term).await
     }
@@ -91,7 +91,7 @@ impl Sightings {
             if let Some(found) = all.borrow_and_update().iter().find(|sighting| matches(sighting)) {
                 return found.clone();
             }
-            let _ = all.changed().await; // the sender is in `self`
+            let _ = all.changed().await; // cannot fail, because `self` holds the sender
         }
     }
 
@@ -100,7 +100,8 @@ impl Sightings {
     }
 }
 
-/// `highest` is the highest epoch in this forager's earlier lines.
+/// Parses a log line into an epoch and a message kind. `highest` tracks the highest epoch in this forager's earlier
+/// lines.
 fn parse(line: &str, highest: &mut u64) -> Option<(u64, Kind)> {
     let field = |name: &str| line.split_whitespace().find_map(|word| word.strip_prefix(name)?.strip_prefix('='));
     let epoch: u64 = field("epoch")?.parse().ok()?;
@@ -122,7 +123,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_assignment_is_stale_only_after_a_higher_epoch() {
+    fn an_accepted_assignment_is_stale_only_if_the_forager_has_seen_a_higher_epoch() {
         let mut highest = 0;
         let lines = [
             "1 TRACE antfarm_assignments: assignment accepted epoch=6",

@@ -13,7 +13,7 @@ fn the_tables_in_the_api_reference_are_up_to_date() {
     let schemas = &document["components"]["schemas"];
     let states = ["GraphState", "InstanceState", "AttemptState", "ForagerState"]
         .map(|name| [format!("`{name}`"), code_list(items(&schemas[name]["enum"]).map(text))]);
-    // Both enums list their newest variants last.
+    // Both enums list their newest variants last, so sort the rows by resource and by status.
     let (mut operations, mut problems) = (Operation::ALL.to_vec(), ProblemType::ALL.to_vec());
     let resource = |operation: &Operation| operation.path().split('/').take(3).collect::<Vec<_>>();
     operations.sort_by_key(|operation| Operation::ALL.iter().position(|first| resource(first) == resource(operation)));

@@ -35,7 +35,7 @@ pub(super) const ALL: &[(&str, Shape)] = &[
 pub(super) const LEVEL_2: &[(&str, Shape)] =
     &[("for_each", for_each), ("failure handler", failure_handler), ("graph retry", graph_retry)];
 
-/// Items of the large result, which has 60 KB.
+/// The number of items in the large result, whose size is 60 KB.
 const ITEMS: u32 = 20_000;
 
 /// Longer than every deadline and backoff.

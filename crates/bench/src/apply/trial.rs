@@ -25,11 +25,11 @@ const FORAGER: ForagerNo = ForagerNo(0);
 
 #[derive(Debug, Default, Serialize)]
 pub(super) struct Measured {
-    /// CPU time of this thread.
+    /// The longest time to apply one entry, in CPU time of this thread.
     pub(super) longest_ms: f64,
     pub(super) total_ms: f64,
     pub(super) entries: u32,
-    /// Work units.
+    /// The most work units that one entry used.
     pub(super) most_work: u64,
     pub(super) total_work: u64,
     pub(super) most_events: usize,
@@ -38,7 +38,7 @@ pub(super) struct Measured {
 pub(super) struct Trial {
     state: State,
     now: Now,
-    /// Results per entry.
+    /// The most results in one log entry.
     pub(super) batch: usize,
     measured: Measured,
 }
@@ -92,7 +92,7 @@ impl Trial {
         self.apply(vec![Command::Submit(GraphSource::Inline(GraphSource::encode_workflow(&graph).into()))]);
     }
 
-    /// Assigns instances and ends them, in full entries.
+    /// Assigns and ends the instances `ids`, with as many per log entry as fit.
     pub(super) fn end(
         &mut self,
         ids: impl IntoIterator<Item = InstanceId>,
@@ -126,13 +126,13 @@ impl Trial {
         self.apply(Vec::new());
     }
 
-    /// Checks that the work that was measured has happened.
+    /// Asserts that `count` instances are in `state`, which proves that the measured work happened.
     pub(super) fn expect(&self, state: InstanceState, count: u32) {
         let found: u32 = self.state.graphs_from(GraphNo(0)).map(|graph| graph.counts().of(state)).sum();
         assert_eq!(found, count, "instances that are {state}");
     }
 
-    /// Applies one entry, then empty ones while any are due, as a leader does.
+    /// Applies one entry, then empty entries while the state has work due, as a leader does.
     pub(super) fn apply(&mut self, commands: Vec<Command>) {
         self.apply_entry(commands);
         while self.state.is_due(self.now.wall, self.now.elapsed) {
@@ -140,7 +140,7 @@ impl Trial {
         }
     }
 
-    /// Like a queen, it decodes graphs and frees memory outside `apply`.
+    /// Applies and times one entry. As in a queen, decoding graphs and freeing memory happen outside the timed `apply`.
     fn apply_entry(&mut self, commands: Vec<Command>) {
         let mut drafts = Drafts::default();
         for command in &commands {

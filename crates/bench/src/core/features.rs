@@ -11,7 +11,7 @@ use super::BASELINE;
 use super::fixture::{self, Fixture, independent, name};
 use crate::range::Range;
 
-/// The nodes of each tool that is at its limit: one has been assigned, and the others wait.
+/// The number of nodes for each tool that is at its limit. One node is assigned, and the others wait.
 const NODES_PER_BLOCKED_TOOL: u32 = 10;
 
 /// Limits that are counted but never reached.
@@ -26,12 +26,13 @@ const TIGHT: [ToolLimits; 2] = [
     ToolLimits { max_concurrent: None, rate: Some(Rate { count: 1, per: Span::from_secs(3_600), burst: 1 }) },
 ];
 
-/// The features that a farm uses during the measurement.
+/// The features that the scheduler uses during the measurement.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Features {
     /// The number of tools. The measured work uses half of them.
     pub(super) tools: u32,
-    /// Whether all tools have limits. The other half is then at its limits, with older work waiting.
+    /// Whether all tools have limits. The half that the measured work does not use is then at its limits, with older
+    /// work waiting.
     pub(super) limited: bool,
     /// The number of schedules, none of which is due.
     pub(super) schedules: u32,
@@ -42,7 +43,7 @@ pub(super) struct Features {
 pub(super) struct Comparison {
     pub(super) plain_ns: Range,
     pub(super) with_ns: Range,
-    /// The ratios of back-to-back runs.
+    /// The cost with the features divided by the cost without, for each pair of consecutive runs.
     pub(super) ratio: Range,
 }
 
@@ -113,7 +114,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tools_at_their_limit_stay_there_while_the_others_fill_every_slot() {
+    fn the_fixture_keeps_limited_tools_at_their_limit_while_other_tools_fill_every_slot() {
         let mut fixture = build(Features { tools: 8, limited: true, schedules: 3 });
         assert_eq!((fixture.state.schedule_count(), fixture.state.due_schedules(fixture.state.wall()).count()), (3, 0));
         assert_eq!(fixture.cycle().instances, 256);

@@ -42,12 +42,12 @@ pub(super) struct Cost {
     pub(super) end_ns: f64,
 }
 
-/// Builds a farm, and measures cycles of filling all slots and finishing all attempts.
+/// Builds a fixture of this size, and measures cycles of filling all slots and finishing all attempts.
 pub(super) fn measure(size: Size) -> Cost {
     measure_in(Fixture::new(size))
 }
 
-/// Like [`measure`], in a farm that is already built.
+/// Like [`measure`], with an existing fixture.
 pub(super) fn measure_in(mut fixture: Fixture) -> Cost {
     fixture.cycle(); // warm-up, which absorbs the allocator's cleanup after the build
     let (mut assigned, mut assigning, mut ending) = (0, 0.0, 0.0);
@@ -72,7 +72,7 @@ pub(super) struct Cycle {
     pub(super) ending: f64,
 }
 
-/// A state and the leader's view of it. Its clock does not advance.
+/// A scheduler state and the leader's view of that state. The clock does not advance.
 pub(super) struct Fixture {
     pub(super) state: State,
     liveness: Liveness,

@@ -12,21 +12,21 @@ use super::memory::{GRAPHS, linked};
 /// Foragers that run nodes while the snapshot exists.
 const FORAGERS: u32 = 8;
 
-/// Rounds of assignments and results that are applied meanwhile.
+/// The number of rounds of assignments and results that are applied while the snapshot exists.
 const ROUNDS: u32 = 100;
 
 /// The costs of one snapshot.
 #[derive(Debug, Serialize)]
 pub(super) struct Costs {
-    /// The time to start it, during which the state is locked.
+    /// The time to start the snapshot, during which the state is locked.
     pub(super) begin_us: f64,
     /// The longest time to apply an entry while the snapshot exists, including copy-on-write.
     pub(super) longest_apply_ms: f64,
     pub(super) write_ms: f64,
     pub(super) load_ms: f64,
-    /// The total size of its records.
+    /// The total size of the snapshot's records.
     pub(super) bytes: usize,
-    /// The time to apply the removal of one graph with that many unstarted nodes.
+    /// The time to apply the removal of one graph that has as many nodes as the snapshot, none of them started.
     pub(super) removal_ms: f64,
 }
 

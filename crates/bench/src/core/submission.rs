@@ -15,13 +15,14 @@ use super::snapshot::millis_since;
 /// The costs of submitting one graph, in milliseconds.
 #[derive(Debug, Serialize)]
 pub(super) struct Costs {
-    /// The time to decode it, without locking the state.
+    /// The time to decode the graph, without locking the state.
     pub(super) read_ms: f64,
-    /// The time to apply it, during which the state is locked.
+    /// The time to apply the submission, during which the state is locked.
     pub(super) apply_ms: f64,
 }
 
-/// Submits a linked, an all-ready and an array graph of size `nodes`, and a linked one of a hundredth of that.
+/// Measures the submission of three graphs of size `nodes` (linked, all ready, and one array), and of a linked graph a
+/// hundredth of that size.
 pub(super) fn measure(nodes: u32) -> BTreeMap<&'static str, Costs> {
     let array = format!("{{\"id\":\"array\"}}\n{{\"id\":\"n\",\"tool\":\"noop\",\"array\":{{\"count\":{nodes}}}}}\n");
     let tools = ["noop".to_owned()];

@@ -6,7 +6,8 @@ use serde::Serialize;
 use crate::range::Range;
 use crate::usage::{metrics, value};
 
-/// Means over all round trips. A node takes three entries, one after another: its submission, its assignment, its result.
+/// The mean duration of each stage of a round trip. A node needs three consecutive log entries: submission, assignment
+/// and result.
 #[derive(Debug, Clone, Copy, Serialize)]
 pub(super) struct Stages {
     /// The time from proposing an entry to applying it.
@@ -15,7 +16,7 @@ pub(super) struct Stages {
     pub(super) fsync_ms: f64,
 }
 
-/// The metrics at the beginning.
+/// The leader's metrics before the round trips.
 pub(super) struct Baseline {
     commits: [f64; 2],
     fsyncs: [f64; 2],

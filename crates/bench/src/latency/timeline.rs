@@ -11,7 +11,7 @@ use anyhow::Context;
 /// The default log filter, plus a line for each instance that becomes ready and for each tool call.
 pub(super) const LOG: &str = "info,openraft=error,antfarm_timing=trace";
 
-/// The text that precedes the message in those lines.
+/// The text that precedes the message in timing log lines.
 const LOG_PREFIX: &str = " TRACE antfarm_timing: ";
 
 /// Graph, node and index, as numbers.
@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_is_parsed_into_its_event_instance_and_time() {
+    fn a_timing_log_line_is_parsed_into_an_instance_and_a_time() {
         let line = "1234567 TRACE antfarm_timing: ready 12 3 45";
         assert_eq!(parse_event(line, "ready"), Some(([12, 3, 45], Duration::from_micros(1_234_567))));
         assert_eq!(parse_event(line, "called"), None);

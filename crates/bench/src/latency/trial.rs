@@ -24,7 +24,8 @@ const SLOTS: u32 = 32;
 const WARM_TRIPS: u32 = 50;
 const WARM_UP: Duration = Duration::from_secs(2);
 
-/// The longest pause between round trips. It varies, so that they hit any phase of the cluster's timers.
+/// The longest pause between round trips. The pause varies, so that round trips hit every phase of the cluster's
+/// timers.
 const IDLE: Duration = Duration::from_millis(5);
 
 /// Nodes per graph at the constant rate, in chains of two.
@@ -44,14 +45,14 @@ pub(super) struct Trial {
 /// The results of one run.
 #[derive(Debug, Clone, Copy, Serialize)]
 pub(super) struct Run {
-    /// From before a submission to the answer that the node succeeded.
+    /// The time from sending a submission until a response reports that the node succeeded.
     pub(super) round_trip: Percentiles,
     /// The leader's breakdown of those round trips.
     #[serde(flatten)]
     pub(super) stages: Stages,
-    /// From the leader's application of the entry that made a node ready to the call of its tool.
+    /// The time from the leader applying the entry that makes a node ready until a forager calls the node's tool.
     pub(super) ready_to_start: Percentiles,
-    /// Nodes that became ready and were started, each second: less than the rate, if the cluster could not keep up.
+    /// The nodes started per second. This is below the target rate if the cluster could not keep up.
     pub(super) started_per_second: f64,
 }
 
@@ -113,7 +114,7 @@ pub(crate) async fn round_trip(client: &Client, id: &str) -> anyhow::Result<Dura
     Ok(took)
 }
 
-/// Half of the nodes are ready when they are submitted; each of the others follows one of them.
+/// The nodes of one graph, in pairs: the first is ready at submission, and the second depends on the first.
 fn chains_of_two() -> Value {
     let nodes = (0..NODES / 2).flat_map(|chain| {
         let first = (format!("a{chain}"), json!({"tool": "noop"}));

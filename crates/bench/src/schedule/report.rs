@@ -5,7 +5,7 @@ use serde::Serialize;
 use super::trial::{Cpu, Run, Trial};
 use crate::range::Range;
 
-/// Medians of the runs, and each run.
+/// The results of each run, and their medians.
 #[derive(Debug, Serialize)]
 pub(super) struct Report {
     #[serde(flatten)]

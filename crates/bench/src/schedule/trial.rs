@@ -56,7 +56,7 @@ pub(super) struct Run {
     pub(super) cpu_us_per_node: Cpu,
     /// Syncs of the logs of all queens.
     pub(super) fsyncs_per_node: f64,
-    /// Bytes that they made durable.
+    /// The bytes that those log syncs made durable, per node.
     pub(super) bytes_per_node: f64,
     /// Tool calls. The run fails unless there is exactly one per instance.
     #[serde(rename = "instances_run")]
@@ -69,9 +69,9 @@ pub(super) struct Run {
 #[derive(Debug, Clone, Copy, Serialize)]
 pub(super) struct Cpu {
     pub(super) queens: f64,
-    /// Includes their programs.
+    /// The foragers' CPU time, including the programs that they ran.
     pub(super) foragers: f64,
-    /// This process.
+    /// The CPU time of the benchmark's own process.
     pub(super) client: f64,
 }
 
@@ -136,7 +136,7 @@ impl Trial {
 struct Done {
     /// From the start of the first submission until a read shows that the last graph succeeded.
     took: Duration,
-    /// The tool calls that it required.
+    /// The tool calls that the workload should cause.
     calls: Calls,
 }
 
@@ -197,7 +197,8 @@ async fn wait_for_success(client: &Client, id: &str) -> anyhow::Result<()> {
     }
 }
 
-/// Waits until all graphs have succeeded. There are too many to read one by one, so this lists those that have not.
+/// Waits until all graphs have succeeded. There are too many to read one by one, so this lists the graphs that have not
+/// succeeded yet.
 async fn wait_for_all(client: &Client, submitted: &[Submitted]) -> anyhow::Result<()> {
     let last = submitted.iter().max_by_key(|submitted| submitted.graph.number);
     wait_for_success(client, &last.context("no graph was submitted")?.graph.id).await?;

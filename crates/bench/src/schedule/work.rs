@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn a_chain_is_never_split() {
+    fn the_chains_workload_rounds_its_node_count_up_to_whole_chains() {
         let documents = Pattern::Chains.documents("work", 12, 1);
         assert_eq!(documents[0].instance_count(), 20);
     }

@@ -19,7 +19,7 @@ use crate::logging;
 
 /// How long a child may take to exit after SIGTERM.
 const TERM_GRACE: Duration = Duration::from_secs(5);
-/// How long it may take to exit after its standard input is closed, before it is killed.
+/// How long a child may take to exit after its standard input is closed, before it is killed.
 const EOF_GRACE: Duration = Duration::from_secs(4);
 
 /// How many log lines are shown when a child dies, and how many bytes are read to find them.
@@ -29,15 +29,15 @@ const LAST_BYTES: u64 = 4 << 10;
 /// How a child is started.
 #[derive(Debug, Clone)]
 pub struct Spec {
-    /// `queen-1`, `forager-2`.
+    /// The child's name, such as `queen-1` or `forager-2`.
     pub name: String,
     /// `queen` or `forager`.
     pub role: &'static str,
-    /// Its configuration.
+    /// The child's configuration file.
     pub config: PathBuf,
-    /// Where its standard error goes.
+    /// The file that receives the child's standard error.
     pub log: PathBuf,
-    /// Its `ANTFARM_TOKEN`. Only the canary foragers of a drill have one.
+    /// The child's `ANTFARM_TOKEN`. Only the canary foragers of a drill have a token.
     pub token: Option<TokenSecret>,
     /// The executable, if it is not this program.
     pub binary: Option<PathBuf>,
@@ -114,17 +114,17 @@ impl Running {
         self.pid.as_raw_nonzero().get()
     }
 
-    /// The log, if it was started with a pipe for it.
+    /// Takes the pipe with the child's log, if the child was started with one.
     pub fn take_log(&mut self) -> Option<ChildStderr> {
         self.child.stderr.take()
     }
 
-    /// Sends it a signal.
+    /// Sends a signal to the child.
     pub fn signal(&self, signal: Signal) -> anyhow::Result<()> {
         kill_process(self.pid, signal).with_context(|| format!("cannot signal process {}", self.pid()))
     }
 
-    /// Waits until it ends.
+    /// Waits until the child exits.
     pub async fn wait(&mut self) -> ExitStatus {
         self.child.wait().await.unwrap_or_else(|_| ExitStatus::from_raw(0)) // fails only if already reaped
     }
@@ -132,7 +132,7 @@ impl Running {
     /// Stops the child with SIGTERM, then by closing its standard input, and finally with SIGKILL. `hurry` cuts the
     /// wait after SIGTERM short.
     pub async fn stop(mut self, hurry: impl Future<Output = ()>) {
-        let _ = kill_process(self.pid, Signal::TERM); // it may have ended by itself
+        let _ = kill_process(self.pid, Signal::TERM); // the child may already have exited
         tokio::select! {
             _ = self.child.wait() => return,
             () = sleep(TERM_GRACE) => {}
@@ -140,7 +140,7 @@ impl Running {
         }
         drop(self.stdin.take());
         if timeout(EOF_GRACE, self.child.wait()).await.is_err() {
-            let _ = self.child.kill().await; // fails only if it has ended
+            let _ = self.child.kill().await; // fails only if the child has already exited
         }
     }
 }
@@ -151,7 +151,7 @@ pub fn was_terminated(status: ExitStatus) -> bool {
     status.signal().is_some_and(|signal| signals.iter().any(|one| one.as_raw() == signal))
 }
 
-/// Describes an exit status, as the predicate of a sentence.
+/// Describes an exit status for a message, such as `exited with status 3`.
 pub fn describe_exit(status: ExitStatus) -> String {
     match (status.signal(), status.code()) {
         (Some(signal), _) => format!("was killed by signal {signal}"),
@@ -165,7 +165,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn exit_codes_and_signals_are_described() {
+    fn exit_descriptions_name_the_exit_code_or_the_signal() {
         assert!(was_terminated(ExitStatus::from_raw(9)));
         assert!(!was_terminated(ExitStatus::from_raw(6)));
         assert_eq!(describe_exit(ExitStatus::from_raw(9)), "was killed by signal 9");

@@ -40,13 +40,13 @@ pub struct Layout {
     pub base_port: u16,
     /// Whether queens reach each other through relays.
     pub relayed: bool,
-    /// The log engine. `None` keeps the one that the directory has, or else takes the default.
+    /// The log storage engine. `None` keeps the engine of existing data, or else uses the default.
     pub engine: Option<Engine>,
-    /// Whether it uses TLS and tokens.
+    /// Whether the cluster uses TLS and tokens.
     pub secure: bool,
     /// How work is ordered and placed.
     pub scheduling: Scheduling,
-    /// Another build to run as the daemons. It gets only the settings that 0.1.0 knows.
+    /// Another executable to run as the daemons. It gets only the settings that version 0.1.0 knows.
     pub binary: Option<PathBuf>,
     /// How long finished graphs and their ids are kept, instead of the default.
     pub retention: Option<Span>,
@@ -84,13 +84,13 @@ impl From<Engine> for EngineKind {
 /// Base ports for temporary clusters, below the ephemeral range.
 const FREE_PORTS: Range<u16> = 12_000..27_000;
 
-/// How many of them are tried.
+/// How many random base ports are tried before giving up.
 const PORT_TRIES: u32 = 50;
 
 /// The offset of a queen's Raft port from its HTTP port.
 const RAFT_OFFSET: u16 = 100;
 
-/// The further offset of the port on which it listens, when a relay has the Raft port.
+/// The offset from a queen's Raft port to the port on which it listens when a relay occupies the Raft port.
 const RELAYED_OFFSET: u16 = 100;
 
 const CERTIFICATE_LIFETIME: Duration = Duration::from_hours(24 * 365);
@@ -249,7 +249,7 @@ impl Layout {
             if let Some(retention) = self.retention {
                 (config.retention.finished, config.retention.dedupe_window) = (retention, retention);
             }
-            // Another build may be 0.1.0, which rejects the options. With TLS it cannot be.
+            // Another build may be 0.1.0, which rejects these options. A secure cluster needs a newer build anyway.
             let text = if self.binary.is_some() && !self.secure {
                 config.print()
             } else {

@@ -55,13 +55,13 @@ impl Group {
 /// What all children of a cluster share.
 #[derive(Clone)]
 pub struct Supervision {
-    /// The children that run.
+    /// The pids of the running children.
     pub pids: Pids,
     /// Where exits and restarts are announced.
     pub console: Console,
     /// Whether to announce only the exits that no signal explains.
     pub quiet: bool,
-    /// A second interrupt cuts a stop short.
+    /// The stop signals received. A second signal cuts a graceful stop short.
     pub interrupts: Interrupts,
 }
 

@@ -83,7 +83,7 @@ impl Check {
 struct ValidGraph {
     nodes: usize,
     instances: u64,
-    /// Problems that do not make it invalid.
+    /// Likely mistakes that do not make the graph invalid.
     warnings: Vec<Fault>,
 }
 
@@ -151,7 +151,7 @@ fn check_schedule(
     Ok((report, line + &table::fields(&[("  next", times.join("\n"))])))
 }
 
-/// Like [`invalid`], with each error's own file.
+/// Like [`invalid`], but reports each error with the name of the file that contains it.
 fn invalid_schedule(name: &str, faults: &[FileFault]) -> (serde_json::Value, String) {
     let (mut report, _) = invalid(name, &faults.iter().map(|(_, fault)| fault.clone()).collect::<Vec<_>>());
     for (index, (file, _)) in faults.iter().enumerate() {
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn instances_are_counted() {
+    fn check_counts_each_array_element_as_an_instance() {
         let text = r#"{"id": "a", "nodes": [{"id": "x", "tool": "noop", "array": {"count": 7}}, {"id": "y", "tool": "noop"}]}"#;
         let sound = ValidGraph { nodes: 2, instances: 8, warnings: Vec::new() };
         assert_eq!(check(text.as_bytes(), &ReadOptions::default(), None, WallTime(0)), Ok(sound));

@@ -28,7 +28,7 @@ use crate::table::{self, Table};
 /// How many times `status --all` polls before it reports lagging members.
 const MAX_POLLS: usize = 10;
 
-/// The interval between those polls.
+/// The interval between the polls of `status --all`.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Create, manage, back up and restore a cluster
@@ -181,7 +181,8 @@ fn end_of_leaders_log(cluster: &ClusterView) -> Option<u64> {
     Some(leader.last_log_index?.max(committed(cluster)))
 }
 
-/// The members that are unreachable or have not applied `goal`. The goal is fixed, so that they can reach it under load.
+/// Describes the members that are unreachable or have not applied the log index `goal`. The goal is fixed, so that
+/// members can reach it under load.
 fn missing(cluster: &ClusterView, goal: Option<u64>) -> Vec<String> {
     let why = cluster.members.iter().filter_map(|member| match member.applied_index {
         _ if !member.reachable => Some(format!("queen {} is unreachable", member.id)),
@@ -192,7 +193,7 @@ fn missing(cluster: &ClusterView, goal: Option<u64>) -> Vec<String> {
 }
 
 fn feature_level(ClusterStatus { cluster, feature_level, versions, .. }: &ClusterStatus) -> String {
-    // The upgrade is refused unless every member supports the highest level among them.
+    // Suggest an upgrade only if all members support the same highest level; the cluster would refuse it otherwise.
     let all_support = |level| versions.iter().all(|member| member.max_feature_level == level);
     match versions.iter().map(|member| member.max_feature_level).max() {
         Some(highest)

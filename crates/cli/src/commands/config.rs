@@ -199,7 +199,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_templates_are_valid_and_match_the_defaults() {
+    fn the_config_templates_are_valid_and_match_the_defaults() {
         let queen = Role::Queen.print(None, &[]).expect("a text");
         assert_eq!(QueenConfig::parse(&queen, &[]), Ok(QueenConfig::example()));
         let printed = ForagerConfig::parse(FORAGER).expect("a sound text");
@@ -228,9 +228,9 @@ mod tests {
         keys
     }
 
-    /// `UPDATE_EXPECT=1` writes the defaults and ranges into the page.
+    /// `UPDATE_EXPECT=1` writes the defaults and ranges into `docs/configuration.md`.
     #[test]
-    fn the_reference_has_every_key_with_its_default_and_range() {
+    fn the_configuration_reference_lists_every_key_with_its_default_and_range() {
         let file = expect_test::expect_file![concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/configuration.md")];
         let (mut page, mut missing) = (String::new(), BTreeMap::new());
         for line in file.data().lines() {

@@ -53,7 +53,7 @@ impl Events {
     }
 }
 
-/// `4711  node nightly/fan[3] running on forager-1`, with a line break.
+/// Formats an event as one line, such as `4711  node nightly/fan[3] running on forager-1`.
 pub(crate) fn describe(WatchedEvent { index, document }: &WatchedEvent) -> String {
     let text = |field: &str| document.get(field).and_then(Value::as_str);
     let number = |field: &str| document.get(field).and_then(Value::as_u64);

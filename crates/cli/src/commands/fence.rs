@@ -1,4 +1,4 @@
-//! `antfarm fence`: keeps late attempts from having an effect.
+//! `antfarm fence`: keeps stale attempts from having side effects.
 
 use std::env;
 use std::ffi::{OsStr, OsString};
@@ -116,7 +116,7 @@ impl Fence {
     }
 }
 
-/// `graph/node` or `graph/node/index`, of the attempt that this process belongs to.
+/// The default fence key of the attempt that runs this process: `graph/node` or `graph/node/index`.
 fn own_key(variable: impl Fn(&str) -> Option<OsString>) -> Option<Vec<u8>> {
     let set = |name| variable(name).filter(|value| !value.is_empty());
     let (graph, node) = (set("ANTFARM_GRAPH")?, set("ANTFARM_NODE")?);
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn the_key_of_an_attempt_is_its_instance() {
+    fn the_default_fence_key_is_the_graph_node_and_array_index() {
         let node = [("ANTFARM_GRAPH", "nightly"), ("ANTFARM_NODE", "clean")];
         assert_eq!(own(&node).as_deref(), Some("nightly/clean"));
         let instance = [node[0], node[1], ("ANTFARM_ARRAY_INDEX", "3")];
@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_needs_both_the_graph_and_the_node() {
+    fn there_is_no_default_fence_key_without_both_a_graph_and_a_node() {
         assert_eq!(own(&[]), None);
         assert_eq!(own(&[("ANTFARM_GRAPH", "nightly")]), None);
         assert_eq!(own(&[("ANTFARM_GRAPH", "nightly"), ("ANTFARM_NODE", "")]), None);

@@ -43,7 +43,7 @@ pub(crate) struct Sentry {
     _folder: PathBuf,
 }
 
-/// Whether a keeper started this process as a sentry. One starts for every program run, so it skips the full
+/// Whether a keeper started this process as a sentry. A sentry starts for every program run, so it skips the full
 /// command-line parser.
 pub(crate) fn is_sentry() -> bool {
     std::env::args_os().nth(1).is_some_and(|name| name == "sentry") && std::env::var_os(SENTRY_VARIABLE).is_some()

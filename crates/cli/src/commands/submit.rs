@@ -47,7 +47,7 @@ impl Submit {
         connection::with(global, async |client| self.submit_all(&client, console).await)
     }
 
-    /// A file that fails does not prevent the others from being submitted.
+    /// Submits every file, continuing after a failure. Returns the worst exit status.
     async fn submit_all(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
         let mut worst = Exit::Done;
         let mut documents = Vec::new();

@@ -108,7 +108,7 @@ impl Create {
 impl Revoke {
     async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
         let name = checked(&self.name)?;
-        // Listed first, because a token can revoke itself.
+        // List the tokens before revoking, because a token can revoke itself.
         let tokens = client.tokens().await?;
         client.revoke_token(name).await?;
         console.result(&json!({"revoked": name}), || format!("{name} revoked\n"))?;
@@ -157,7 +157,7 @@ fn generate(console: &Console) -> anyhow::Result<Exit> {
     Ok(Exit::Done)
 }
 
-/// Keeps a secret that was given in place of a name out of requests and messages.
+/// Validates a token name. Rejects a secret given by mistake, so that it appears in no request or message.
 fn checked(name: &str) -> anyhow::Result<&str> {
     if name.starts_with(TokenSecret::PREFIX) {
         return Err(Stop::usage("expected a token's name, not its secret; `antfarm token show` prints the name"));
@@ -182,7 +182,7 @@ fn creation(token: &TokenView) -> String {
         .map_or_else(|| "by configuration".to_owned(), |at| time_and_author(at, token.created_by.as_deref()))
 }
 
-/// A time with the token that acted then.
+/// Formats a time and the token that made the change, as in `TIME by NAME`.
 pub(crate) fn time_and_author(at: &str, by: Option<&str>) -> String {
     by.map_or_else(|| format!("{at} without a token"), |by| format!("{at} by {by}"))
 }

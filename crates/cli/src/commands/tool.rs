@@ -129,7 +129,7 @@ async fn list(client: &Client, console: &Console) -> anyhow::Result<Exit> {
     Ok(Exit::Done)
 }
 
-/// As in `3`, or `3 of 4` with `max_concurrent`.
+/// Formats a tool's number of open attempts: `3`, or `3 of 4` if it has `max_concurrent`.
 fn open_attempts(tool: &ToolDefinition) -> Option<String> {
     let open = tool.open_attempts?;
     Some(tool.max_concurrent.map_or_else(|| open.to_string(), |most| format!("{open} of {most}")))

@@ -27,7 +27,8 @@ const STAGING: &str = "staging";
 const INCOMING: &str = "incoming-";
 const REPLACED: &str = "replaced-";
 
-/// A locked data directory. If root works in another user's directory, that user gets the new files when this is dropped.
+/// A locked data directory. If root works in another user's directory, dropping this value makes that user the owner of
+/// the new files.
 pub(crate) struct DataDir {
     path: PathBuf,
     /// The user and group of the directory, or of its closest ancestor if it had to be created.
@@ -87,8 +88,8 @@ impl DataDir {
         opened.context("cannot open the log")
     }
 
-    /// Lets `write` fill an empty store, which then replaces the current data. Also returns where that was moved, if there
-    /// was any. No other store of this directory may be open when `write` has finished.
+    /// Lets `write` fill an empty store, which then replaces the current data. Also returns the directory to which any
+    /// previous data was moved. No other store of this directory may be open when `write` has finished.
     pub(crate) async fn replace<T>(
         &self,
         engine: EngineKind,
@@ -123,7 +124,8 @@ impl Drop for DataDir {
     }
 }
 
-/// Locks a queen's data directory. A new one is private, because the log holds the arguments and results of tasks.
+/// Locks a queen's data directory. A newly created directory is private, because the log holds the arguments and
+/// results of tasks.
 pub(crate) fn acquire(path: &Path) -> Result<DataFolderLock, StorageError> {
     let is_new = !path.exists();
     let lock = DataFolderLock::acquire(&SystemDisk, path)?;
@@ -171,7 +173,7 @@ fn rename(from: &Path, to: &Path) -> anyhow::Result<()> {
 /// Changes the owner of everything that root owns at or below `path`, without following links.
 fn change_owner(path: &Path, (user, group): (u32, u32)) -> io::Result<()> {
     let metadata = path.symlink_metadata()?;
-    // The top may be a link to the data directory; `read_dir` follows it.
+    // `path` itself may be a symbolic link to the data directory; `read_dir` follows it.
     for entry in fs::read_dir(path)? {
         let entry = entry?;
         let found = entry.metadata()?;
@@ -189,7 +191,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_replacement_is_completed_after_a_crash_at_any_step() {
+    fn replacing_a_data_directory_can_be_completed_after_a_crash_at_any_step() {
         let steps = [
             ("log", "replaced-1/log"),
             ("incoming-1/log", "log"),

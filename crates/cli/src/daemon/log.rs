@@ -40,7 +40,8 @@ impl LogArgs {
     pub(crate) fn run(&self, daemon: impl FnOnce() -> anyhow::Result<Exit>) -> anyhow::Result<Exit> {
         let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(LOG));
         let timer = Timer { is_monotonic: std::env::var_os(LOG_MONOTONIC).is_some() };
-        // Reporting a failed write, such as on a full disk, would write to standard error again and end the process.
+        // Ignore failed log writes, as on a full disk. Reporting one would write to standard error again and end the
+        // process.
         let log = tracing_subscriber::fmt().log_internal_errors(false).with_timer(timer);
         match self.log_format {
             Format::Text => {
@@ -93,7 +94,7 @@ impl FormatTime for Timer {
     }
 }
 
-/// Also escapes the control characters that JSON allows unescaped. Each write is one whole record.
+/// A writer that escapes the control characters that JSON allows unescaped. Each write is one whole log record.
 struct EscapedJson<W>(W);
 
 impl<W: Write> Write for EscapedJson<W> {
@@ -112,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_record_is_one_printable_line_that_keeps_its_values() {
+    fn a_json_log_record_with_control_characters_stays_one_printable_line_with_the_same_values() {
         let (file, path) = tempfile::NamedTempFile::new().expect("a temporary file").into_parts();
         let log = tracing_subscriber::fmt().json().with_writer(std::sync::Mutex::new(EscapedJson(file))).finish();
         let remote = "\"}\n{\"forged\r\n\x1b[2J\x7f\u{9b}\u{2028}\u{202e}";

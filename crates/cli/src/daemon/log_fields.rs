@@ -24,7 +24,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_event_is_one_printable_line() {
+    fn a_text_log_event_with_control_characters_stays_one_printable_line() {
         let (file, path) = tempfile::NamedTempFile::new().expect("a temporary file").into_parts();
         let log = tracing_subscriber::fmt().with_ansi(false).fmt_fields(EscapedFields).with_writer(file).finish();
         let remote = "\nERROR forged\r\x1b[2J\u{9b}\u{202e}";

@@ -46,13 +46,15 @@ fn supervise(signals: &SignalFd) -> anyhow::Result<ExitCode> {
         if signal != Signal::SIGCHLD {
             is_reloading |= signal == Signal::SIGHUP;
             is_stopping |= matches!(signal, Signal::SIGINT | Signal::SIGTERM);
-            // A terminal sends Ctrl-C to the child too, and a second signal would make it skip the clean stop.
+            // Do not forward Ctrl-C: the terminal sends it to the child too, and a second signal would skip the clean
+            // stop.
             if received.ssi_code != SI_KERNEL || signal == Signal::SIGHUP {
-                let _ = kill(child, signal); // the child has not been reaped, so the pid is still its own
+                let _ = kill(child, signal); // the child is not reaped yet, so its pid cannot have been reused
             }
         } else if let Some(status) = reap(child) {
-            // A forager exits on SIGHUP and leaves its programs to the next one. They would die with PID 1.
-            let has_hung_up = status == 0 || i32::from(status) == 128 + Signal::SIGHUP as i32; // the latter while starting
+            // A forager exits on SIGHUP and leaves its programs to its successor. Restart it, because the programs
+            // would die if PID 1 exited.
+            let has_hung_up = status == 0 || i32::from(status) == 128 + Signal::SIGHUP as i32; // 129 during startup
             if !(has_hung_up && is_reloading && !is_stopping && is_forager()) {
                 return Ok(status.into());
             }

@@ -13,7 +13,7 @@ use tokio::signal::unix::{SignalKind, signal};
 /// How often SIGCONT is repeated, in case the first one came before the process had stopped.
 const RESUME_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Dies as a crash would, so that a supervisor restarts the process.
+/// Kills this process with SIGKILL to simulate a crash, so that a supervisor restarts it.
 pub(crate) fn kill() -> ! {
     let _ = raise(Signal::SIGKILL); // does not return
     std::process::exit(128 + Signal::SIGKILL as i32)
@@ -21,7 +21,7 @@ pub(crate) fn kill() -> ! {
 
 /// Stops the process with SIGSTOP. A kernel timer resumes it, so nothing else has to stay alive.
 pub(crate) fn pause(duration: Duration) -> anyhow::Result<()> {
-    // Newer kernels do not repeat a timer whose signal is ignored.
+    // Install a SIGCONT handler, because newer kernels do not repeat a timer whose signal is ignored.
     let _handler = signal(SignalKind::from_raw(Signal::SIGCONT as i32)).context("cannot handle SIGCONT")?;
     let event = SigEvent::new(SigevNotify::SigevSignal { signal: Signal::SIGCONT, si_value: 0 });
     let mut timer = Timer::new(ClockId::CLOCK_MONOTONIC, event).context("cannot create a timer")?;
@@ -35,7 +35,7 @@ pub(crate) fn pause(duration: Duration) -> anyhow::Result<()> {
 pub(crate) fn restart() -> anyhow::Error {
     let mut arguments = std::env::args_os();
     let name = arguments.next().unwrap_or_default();
-    // The path is gone if the binary was replaced; the running image is still there.
+    // If the binary was replaced, its path no longer exists, but `/proc/self/exe` still refers to the running image.
     let program = std::env::current_exe().ok().filter(|path| path.exists()).unwrap_or_else(|| "/proc/self/exe".into());
     anyhow::Error::new(Command::new(program).arg0(name).args(arguments).exec()).context("cannot restart the queen")
 }

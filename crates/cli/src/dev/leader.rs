@@ -10,7 +10,7 @@ use antfarm_cli_support::local_cluster::supervise::Supervision;
 /// The interval between polls of the cluster.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Runs until it is dropped.
+/// Polls the cluster and prints each new leader, until the future is dropped.
 pub(super) async fn announce(client: Client, supervision: Supervision) {
     // A term has one leader, so a new leader has a higher term. A lower term comes from a lagging queen.
     let mut known_term = 0;

@@ -105,21 +105,21 @@ mod tests {
     }
 
     #[test]
-    fn an_uninitialized_directory_is_an_error() {
+    fn an_uninitialized_fence_directory_is_an_error() {
         let folder = tempfile::tempdir().expect("a temporary folder");
         assert!(matches!(Fences::open(folder.path()), Err(FenceError::NoFences { .. })));
         assert!(matches!(Fences::open(&folder.path().join("nowhere")), Err(FenceError::NoFences { .. })));
     }
 
     #[test]
-    fn a_folder_of_another_format_is_left_alone() {
+    fn a_fence_directory_with_an_unknown_format_version_is_refused() {
         let (folder, _) = folder();
         std::fs::write(folder.path().join(MARKER), "antfarm fences 2\n").expect("it can be written");
         assert!(matches!(Fences::open(folder.path()), Err(FenceError::Damaged { .. })));
     }
 
     #[test]
-    fn initializing_again_keeps_all_records() {
+    fn initializing_a_fence_directory_again_keeps_all_records() {
         let (folder, fences) = folder();
         assert!(matches!(fences.enter(&key(), Fence(7), AT_ONCE), Ok(Entry::Admitted(_))));
         Fences::init(folder.path()).expect("it may be made again");

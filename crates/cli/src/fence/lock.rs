@@ -29,8 +29,8 @@ impl KeyLock {
 }
 
 impl Drop for KeyLock {
-    /// Unlocks explicitly, because a forked child shares the file until it calls `exec`. A process that hands the lock
-    /// down gets here only if its `exec` fails.
+    /// Unlocks explicitly, because a forked child shares the file until it calls `exec`. A process that passes the lock
+    /// to a command gets here only if its `exec` fails.
     fn drop(&mut self) {
         let _ = self.0.unlock(); // on failure, the last close releases the lock
     }

@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn every_changed_byte_and_truncation_is_detected() {
+    fn every_changed_byte_or_truncation_of_a_fence_record_is_detected() {
         let whole = encode(&key(), Fence(4711)).into_bytes();
         for at in 0..whole.len() {
             for bit in 0..8 {
@@ -87,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn the_longest_key_fits() {
+    fn the_record_of_the_longest_key_fits_the_size_limit() {
         let key = Key::new(&[0xff; Key::MAX_BYTES]).expect("a key");
         assert!(encode(&key, Fence(u64::MAX)).len() <= MAX_BYTES);
     }

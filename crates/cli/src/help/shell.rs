@@ -53,7 +53,7 @@ impl Reader {
 }
 
 #[test]
-fn calls_are_found_where_a_shell_finds_them() {
+fn antfarm_invocations_are_extracted_from_pipelines_loops_and_substitutions() {
     let found = |line: &str| calls(line).into_iter().map(|words| words.join("_")).collect::<Vec<_>>();
     assert_eq!(found("antfarm a 'b c' > d   # antfarm e"), ["antfarm_a_b c"]);
     assert_eq!(found("until antfarm a; do sleep 1; done"), ["antfarm_a"]);

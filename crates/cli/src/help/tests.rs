@@ -30,7 +30,7 @@ fn after_help(command: &Command) -> String {
     command.get_after_long_help().map(ToString::to_string).unwrap_or_default()
 }
 
-/// The lines below a title, up to the next one.
+/// The lines of the help section `title`, up to the next title.
 fn section<'t>(text: &'t str, title: &str) -> Vec<&'t str> {
     let lines = text.lines().skip_while(|line| *line != title).skip(1);
     lines.take_while(|line| line.is_empty() || line.starts_with(' ')).filter(|line| !line.is_empty()).collect()
@@ -134,7 +134,7 @@ fn every_command_in_the_docs_and_examples_parses() {
 }
 
 #[test]
-fn the_overview_has_every_command_once() {
+fn the_help_overview_lists_every_command_once() {
     let mut grouped: Vec<&str> = GROUPS.iter().flat_map(|(_, names)| names.iter().copied()).collect();
     grouped.sort_unstable();
     let command = Cli::command();

@@ -79,7 +79,7 @@ id: nightly
     }
 
     #[test]
-    fn a_large_graph_has_a_line_for_each_node() {
+    fn ndjson_has_a_header_line_and_one_line_per_node() {
         let text = ndjson(&tree(GRAPH));
         let expected = expect![[r#"
             {"on_failure":"continue","id":"nightly"}

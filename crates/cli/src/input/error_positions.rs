@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_error_gets_its_line_in_the_users_file() {
+    fn a_cluster_validation_error_is_reported_with_its_line_in_the_users_file() {
         let text = "id: g\nnodes:\n  a.b: {tool: ecko}\n  c:\n    tool: noop\n    after: [x, y]\n";
         let tree = document::parse(text.as_bytes(), &Limits::default()).expect("YAML");
         let fault = |path: &str| Fault {

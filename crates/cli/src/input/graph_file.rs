@@ -120,7 +120,8 @@ impl Submission {
         )
     }
 
-    /// The body is the expanded graph, so the cluster needs neither the options nor support for parameters and aliases.
+    /// Validates a graph and builds the request body. The body is the expanded graph, so the cluster needs neither the
+    /// options nor support for parameters and aliases.
     fn checked(name: &str, bytes: &[u8], options: ReadOptions) -> anyhow::Result<Self> {
         let invalid = |faults: Vec<Fault>| invalid_error(name, &lines(&faults));
         let graph = document::read_graph(bytes, &LOCAL_LIMITS, &options).map_err(invalid)?;

@@ -4,9 +4,11 @@ use std::path::{Path, PathBuf};
 
 use antfarm_forager::ProgramOptions;
 
-/// Replaces a leading `~` with the home directory. `key` is for the error, and `base` is where relative paths start.
+/// Replaces a leading `~` with the home directory. `key` names the setting in errors, and relative paths start at
+/// `base`.
 ///
-/// Version 0.1.0 created a directory named `~`. A path that exists there keeps its meaning, so that no data is abandoned.
+/// Version 0.1.0 created a literal directory named `~`. A path that exists under it is left unchanged, so that no data
+/// is abandoned.
 pub(crate) fn expand(key: &str, path: &mut PathBuf, base: &Path) -> Result<(), String> {
     if !path.as_os_str().as_encoded_bytes().starts_with(b"~") || base.join(&path).exists() {
         return Ok(());

@@ -58,7 +58,7 @@ impl RunArgs {
     }
 }
 
-/// `20261201-060000-0badcafe`: runs sort by their start in UTC.
+/// A graph id suffix such as `20261201-060000-0badcafe`. The UTC time comes first, so that runs sort by their start.
 fn unique_suffix(now: WallTime, random: u32) -> Name {
     let digits: String = now.to_string().chars().filter(char::is_ascii_digit).collect();
     let (date, time) = digits.split_at(8);
@@ -75,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_suffix_starts_with_the_time() {
+    fn the_unique_id_suffix_is_the_utc_time_followed_by_random_digits() {
         assert_eq!(unique_suffix(WallTime(1_796_104_800_250), 0xbad_cafe).as_str(), "20261201-060000-0badcafe");
     }
 }

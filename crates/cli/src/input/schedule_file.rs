@@ -9,7 +9,7 @@ use serde_json::json;
 use crate::input::error_positions;
 use crate::input::source::Source;
 
-/// The texts of a schedule.
+/// The contents of a schedule file and of the graph file that it names.
 pub(crate) struct ScheduleSource {
     schedule: Source,
     options: ReadOptions,

@@ -1,6 +1,7 @@
 //! Adds line numbers to errors about the keys of a TOML file.
 //!
-//! The parser's own errors have them. Those found later, in a merged table or in a typed value, only name their key.
+//! The parser's own errors have line numbers. Errors found later, in a merged table or in a typed value, only name
+//! their key.
 
 use antfarm_model::document::did_you_mean;
 use toml::de::DeTable;
@@ -38,7 +39,7 @@ pub(crate) fn locate(text: &str, error: &str, overrides: &[(String, String)]) ->
     }
 }
 
-/// Replaces the names of Rust's types.
+/// Replaces Rust's integer type names in an error message with "a whole number".
 fn plain_types(error: &str) -> String {
     ["u16", "u32", "u64", "usize"]
         .iter()
@@ -78,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_error_gets_the_line_of_the_key_that_it_names() {
+    fn a_toml_error_is_prefixed_with_the_line_of_the_key_that_it_names() {
         let text = "slots = 0\nkill = 1\n[tools.'a.b']\ntimeout = 5\nretires = 1\n";
         let errors = [
             "`slots` is 0",

@@ -195,7 +195,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_tool_has_a_manifest_and_a_command() {
+    fn a_tools_file_parses_into_manifests_with_optional_commands() {
         let text = r#"
             [tools.count]
             command = ["wc", "-w"]
@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn both_file_forms_accept_a_disconnect_grace_for_guarded_tools() {
+    fn single_manifest_and_multi_tool_files_accept_a_disconnect_grace_for_guarded_tools() {
         let file = tempfile::NamedTempFile::new().expect("a temporary file");
         for head in ["[tools.a]", "name = 'a'"] {
             let grace = |rest: &str| {
@@ -242,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn both_file_forms_accept_limits() {
+    fn single_manifest_and_multi_tool_files_accept_limits() {
         let file = tempfile::NamedTempFile::new().expect("a temporary file");
         for head in ["[tools.a]", "name = 'a'"] {
             let read = |rest: &str| {
@@ -273,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn every_invalid_value_is_reported() {
+    fn every_invalid_value_in_a_tools_file_is_reported() {
         let text = r#"
             [tools.a]
             command = []

@@ -27,7 +27,7 @@ pub(crate) struct Conversion {
 }
 
 impl Conversion {
-    /// A recorded second becomes a millisecond.
+    /// The default time scale, at which one recorded second becomes one millisecond.
     pub(crate) const DEFAULT_TIME_SCALE: f64 = 0.001;
 
     /// The graph as JSON text, or all errors in the workflow.

@@ -1,8 +1,8 @@
-//! Shortens a failure, which ends with the program's log, to the lines that most likely name the cause.
+//! Shortens a failure message, which ends with the program's log, to the lines that most likely name the cause.
 
 use crate::output::hints;
 
-/// A failure of this many lines is shown whole.
+/// A failure message with at most this many lines is shown in full.
 const MAX_LINES: usize = 5;
 
 /// How many of the last lines that are not indented are shown. Stack frames are indented in most languages.
@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_cause_of_common_stack_traces_is_kept() {
+    fn shortening_a_stack_trace_keeps_the_line_with_the_cause() {
         let python = format!("Traceback:\n{}KeyError: 'day'", "  File \"a.py\"\n    f()\n".repeat(9));
         let java = format!("loading\nNullPointerException{}", "\n\tat A.f(A.java:1)".repeat(9));
         let go = format!("loading\npanic: nil map\n{}", "\nmain.f()\n\ta.go:1".repeat(9));

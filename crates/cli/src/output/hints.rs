@@ -34,7 +34,7 @@ pub(crate) fn of(graph: &GraphView) -> String {
 
 /// The next id of a series: `nightly`, `nightly-2`, `nightly-3`.
 pub(crate) fn next_id(id: &str) -> String {
-    // A suffix of several digits may be part of a date.
+    // Increment only a one-digit suffix, because a longer number may be part of a date.
     let numbered = id.rsplit_once('-').filter(|(_, number)| number.len() == 1 && *number != "0");
     let next = match numbered.and_then(|(name, number)| Some((name, number.parse::<u32>().ok()?))) {
         Some((name, number)) => format!("{name}-{}", number + 1),

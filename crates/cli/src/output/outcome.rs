@@ -37,7 +37,7 @@ pub(crate) fn sentence(Finished { graph, masked_results }: &Finished) -> String 
     text
 }
 
-/// A line that names the first instances whose results masking changed.
+/// A line that names the first instances in whose results a secret was masked.
 pub(crate) fn masking(MaskedResults { count, first }: &MaskedResults) -> String {
     let more = count.saturating_sub(first.len());
     let more = if more > 0 { format!(" and {more} more") } else { String::new() };
@@ -60,7 +60,7 @@ pub(crate) fn troubles(graph: &GraphView) -> String {
     graph.troubles.iter().map(trouble).chain(more).collect()
 }
 
-/// From the submission to the end, by the cluster's clock.
+/// The seconds from a graph's submission to its end, by the cluster's clock.
 pub(crate) fn seconds(graph: &GraphView) -> Option<f64> {
     let begin: WallTime = graph.submitted_at.parse().ok()?;
     let end: WallTime = graph.finished_at.as_ref()?.parse().ok()?;

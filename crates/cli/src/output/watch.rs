@@ -18,11 +18,12 @@ pub(crate) async fn until_ended(watch: GraphWatch, client: &Client, console: &Co
     Ok(finished(graph, client, console).await)
 }
 
-/// Adds what a watch does not see. The graph's outcome is known by now, so an error here must not change the exit status.
+/// Fetches a finished graph's masked results, which a watch does not report. The outcome is already known, so an error
+/// here must not change the exit status.
 pub(crate) async fn finished(graph: GraphView, client: &Client, console: &Console) -> Finished {
     let masked_results = match client.graph_report(&graph.id).await {
         Ok(report) => report.masked_results.filter(|_| report.details.graph.number == graph.number),
-        Err(ClientError::Refused(problem)) if problem.status == 404 => None, // removed, with its results
+        Err(ClientError::Refused(problem)) if problem.status == 404 => None, // the graph was removed
         Err(error) => {
             console.notice(&format!("antfarm: warning: cannot check {} for masked results: {error}", graph.id));
             None

@@ -38,7 +38,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_state_reads_as_a_sentence() {
+    fn each_state_is_formatted_as_a_verb_phrase() {
         let states = ["ready", "succeeded", "skipped", "needs_decision"].map(state_phrase);
         assert_eq!(states, ["is ready", "has succeeded", "was skipped", "needs a decision"]);
     }

@@ -89,7 +89,7 @@ impl Inventory {
 }
 
 impl Daemon {
-    /// Its current certificate.
+    /// The daemon's current certificate.
     pub(super) fn certificate(&self, dir: &ClusterDir) -> Option<Certificate> {
         Certificate::from_pem(&fs::read(dir.credentials(&self.host, &self.identity).join("cert.pem")).ok()?)
     }
@@ -169,7 +169,8 @@ pub(super) fn forager_config(host: &str, cluster: &Name, members: &[InitialMembe
     Ok(format!("# `antfarm config print forager` describes all keys.\n{text}"))
 }
 
-/// All interfaces, because a host's name may resolve to loopback on the host itself, and its address may be translated.
+/// The address to listen on. Except on loopback, it covers all interfaces, because a host's name may resolve to
+/// loopback on the host itself, and its address may be behind NAT.
 fn listen_address(address: &str) -> String {
     let (host, port) = address.rsplit_once(':').unwrap_or_default();
     match host.trim_matches(['[', ']']).parse::<IpAddr>() {
@@ -229,7 +230,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_host_cannot_leave_its_directory_or_its_string() {
+    fn a_host_must_be_a_dns_name_or_ip_address_that_is_safe_in_paths_and_toml() {
         for valid in ["q1", "queen-1.example.com", "10.0.0.1", "fd00::1"] {
             assert_eq!(host(valid).as_deref(), Ok(valid));
         }

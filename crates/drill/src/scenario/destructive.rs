@@ -8,7 +8,7 @@ use crate::outcome::ViolationKind;
 use crate::trial::Trial;
 use crate::wait::{self, now};
 
-/// Odd trials kill the leader and a follower; even ones leave the leader alone.
+/// Kills two of three queens: the leader and a follower in odd trials, and both followers in even trials.
 pub(super) async fn lose_quorum(trial: &mut Trial<'_>) -> anyhow::Result<String> {
     let (local, before, within) = (local(trial)?, trial.before.clone(), trial.session.plan.recovery);
     let followers = before.followers(trial.outcome.number / 2);

@@ -58,7 +58,7 @@ pub(super) async fn manual(trial: &mut Trial<'_>) -> anyhow::Result<String> {
     trial.end_fault();
     let _ = timeout(session.plan.recovery, trial.writer.acked_after(now())).await; // the trial checks this again
     let writes = trial.writer.writes();
-    // The start of the leader's fault can only be inferred from the write that it delayed.
+    // If the leader changed, infer when its fault began from the write that it delayed, since the operator caused it.
     if after.term() != before.term() {
         let assigned = timeout(session.plan.recovery, session.canaries.sightings.above(before.term())).await;
         let assigned = assigned.ok().context("the new leader assigned no work")?.at;

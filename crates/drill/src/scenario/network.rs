@@ -16,7 +16,7 @@ pub(super) async fn isolate_leader(trial: &mut Trial<'_>) -> anyhow::Result<Stri
     let before = trial.before.clone();
     let start = trial.inject(&before, before.leader, FaultKind::Isolate).await?;
     trial.failover(before.term(), start, before.fault_duration() + before.expected_failover()).await?;
-    // A waiting write must succeed before the isolation ends. If none does, the write gap shows it.
+    // Wait for a write to succeed during the isolation. A timeout is not an error here; it shows in the write gap.
     let _ = timeout((start + before.fault_duration()).saturating_sub(now()), trial.writer.acked_after(now())).await;
     let (isolated, other) = observe_and_heal(trial, before.leader, before.followers(0)[0], start).await?;
     if isolated.term >= other.term {

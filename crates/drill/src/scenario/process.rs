@@ -29,7 +29,7 @@ pub(super) async fn pause_leader(trial: &mut Trial<'_>) -> anyhow::Result<String
     let (before, queens) = (trial.before.clone(), trial.session.queens);
     let (member, duration) = (before.leader_id(), before.fault_duration());
     let start = trial.inject(&before, before.leader, FaultKind::Pause).await?;
-    // Leave the queen some time to stop, and this process some to notice the end.
+    // Probe only the middle of the pause, which leaves the queen time to stop and avoids a race with its resumption.
     let frozen = start + duration / 4..start + duration * 7 / 8;
     wait::sleep_until(frozen.start).await;
     let response =

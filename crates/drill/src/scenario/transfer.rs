@@ -1,4 +1,4 @@
-//! Drills in which the leader hands over.
+//! Drills in which the leader transfers leadership.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::wait::{self, now};
 
 const ASSIGN: &str = "task.assign";
 
-/// How long the released assignment may take to arrive.
+/// How long the old leader's delayed assignment may take to reach a forager.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub(super) async fn transfer(trial: &mut Trial<'_>) -> anyhow::Result<String> {

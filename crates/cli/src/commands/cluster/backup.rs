@@ -35,7 +35,7 @@ impl Backup {
             return Err(Stop::usage(format!("{name} is not a regular file: give the name of the backup file")));
         }
         let dir = self.file.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
-        // Handling signals lets the temporary file be removed. It has mode 0600.
+        // Handle signals, so that an interrupt removes the temporary file. That file is created with mode 0600.
         let interrupts = Interrupts::listen()?;
         let file = tempfile::Builder::new().prefix(".antfarm-backup-").tempfile_in(dir);
         let mut file =

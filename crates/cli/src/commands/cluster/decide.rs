@@ -17,10 +17,10 @@ use crate::console::Console;
 use crate::exit::{Exit, Stop};
 use crate::table::{self, Table};
 
-/// Decisions in flight.
+/// The most decision requests in flight at once.
 const CONCURRENT: usize = 32;
 
-/// Characters of a result in a row.
+/// The most characters of a result that a table row shows.
 const RESULT_CHARS: usize = 60;
 
 /// Decide many instances after a restore, with a preview
@@ -130,7 +130,8 @@ impl Decide {
         Ok(Plan { verdict, not_selected: in_scope - instances.len(), instances, code, decided: 0 })
     }
 
-    /// Returns how many decisions were accepted. Each names its fence, so none can hit a later attempt.
+    /// Sends the decisions, and returns how many were accepted. Each names a fence, so none can apply to a later
+    /// attempt.
     async fn record(
         &self,
         client: &Client,

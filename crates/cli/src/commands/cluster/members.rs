@@ -156,15 +156,15 @@ fn member(cluster: &ClusterView, id: u64) -> Option<&MemberView> {
 
 /// The progress of a newly added queen.
 enum JoinProgress {
-    /// It is already a voter.
+    /// The queen is already a voter.
     Voter,
     CaughtUp,
-    /// It has applied `has` of the `of` entries that were committed when it was added.
+    /// The queen has applied `has` of the `of` entries that were committed when it was added.
     Behind {
         has: u64,
         of: u64,
     },
-    /// It is unreachable at its address.
+    /// The queen is unreachable at its address.
     Unreachable,
 }
 

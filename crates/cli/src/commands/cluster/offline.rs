@@ -46,7 +46,7 @@ pub(super) fn read_config(path: &Path, overrides: &[(String, String)]) -> anyhow
     })
 }
 
-/// The configured queen alone, at its advertised addresses.
+/// A membership that contains only the configured queen, at its advertised addresses.
 pub(super) fn only_member(config: &QueenConfig) -> BTreeMap<MemberId, Member> {
     let member = Member { http: config.advertised_http().to_owned(), raft: config.advertised_raft().to_owned() };
     [(config.id, member)].into()
@@ -90,7 +90,7 @@ pub(super) fn member_ids<'a>(ids: impl IntoIterator<Item = &'a MemberId>) -> Str
     ids.into_iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }
 
-/// What a state holds.
+/// A summary of a stored scheduler state.
 #[derive(Debug, Serialize)]
 pub(super) struct Summary {
     cluster_uid: Option<String>,

@@ -60,7 +60,8 @@ impl Readdress {
     }
 }
 
-/// Returns the current members at their new addresses. Each must be given, so that all queens end up with one list.
+/// Returns the current members at their new addresses. `addresses` must list every member, so that all queens end up
+/// with the same list.
 fn relocated(
     current: &BTreeMap<MemberId, Member>,
     addresses: &BTreeMap<MemberId, Member>,

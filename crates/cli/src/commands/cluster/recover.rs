@@ -69,7 +69,8 @@ impl Recover {
         Ok(Exit::Done)
     }
 
-    /// A running minority is refused too: it may have a longer log, or be part of a quorum that the survivor does not know.
+    /// Refuses to recover while other members run. Even a minority may have a longer log, or belong to a quorum that
+    /// the survivor does not know about.
     fn check_others(&self, stored: &Stored, found: &BTreeMap<MemberId, PeerState>) -> anyhow::Result<()> {
         let running: Vec<&MemberId> =
             found.iter().filter(|(_, state)| **state == PeerState::Running).map(|(id, _)| id).collect();

@@ -115,7 +115,8 @@ impl Restore {
 }
 
 impl Fences {
-    /// New fences derive from the clock, so one that is behind could repeat old ones.
+    /// Refuses a restore if this host's clock is behind the data. New fences derive from the clock, so they could
+    /// repeat old fences.
     pub(super) fn check_clock(&self, known: WallTime) -> anyhow::Result<()> {
         let now = WallTime(Env::new(SystemEnvironment::current()).wall_ms());
         if self.fence_above.is_none() && now.plus(CLOCK_TOLERANCE) < known {
@@ -133,7 +134,7 @@ impl LoadedBackup {
         offline::load_backup(path).map(|(file, state)| Self { header: file.header, state })
     }
 
-    /// Restores the first queen of a development cluster. The others get the state from it.
+    /// Restores the first queen of a development cluster. The other queens then replicate its state.
     pub(crate) async fn restore_local(self, config: &Path, console: &Console) -> anyhow::Result<()> {
         let (config, _) = offline::read_config(config, &[])?;
         let dir = DataDir::lock(&config.data_dir)?;

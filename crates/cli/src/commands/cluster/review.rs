@@ -12,7 +12,7 @@ use crate::exit::Exit;
 use crate::output::words::or_dash;
 use crate::table::{self, Table};
 
-/// Characters of arguments in a row.
+/// The most characters of an attempt's arguments that a table row shows.
 const ARGS_CHARS: usize = 60;
 
 /// List what foragers ran between the backup and the restore
@@ -43,7 +43,8 @@ impl Review {
     }
 }
 
-/// Warns that the absence of a report may prove nothing.
+/// Warns if the review may be incomplete: a forager's record does not reach back to the backup, or a list was
+/// truncated.
 pub(super) fn warn_of_gaps(review: &RestoreReview, console: &Console) {
     let gaps: Vec<&str> =
         review.foragers.iter().filter(|one| !one.covers_backup).map(|one| one.name.as_str()).collect();

@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_explanation_says_why_and_what_would_change_it() {
+    fn an_explanation_prints_the_reason_and_what_would_change_the_state() {
         let explained = ExplanationView {
             id: "clean".to_owned(),
             state: "ready".to_owned(),

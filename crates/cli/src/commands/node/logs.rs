@@ -92,7 +92,8 @@ async fn read(client: &Client, NodePath { graph, node }: &NodePath, fence: u64) 
     let (mut log, mut offset) = (String::new(), 0);
     for _ in 0..LogChunkView::MAX_PER_LOG {
         let chunk = match client.log_chunk(graph, node, fence, offset).await {
-            // A 0.1.0 queen lacks the route. If the attempt is unknown, this fails too.
+            // A 0.1.0 queen has no chunk route, so request the whole log. For an unknown attempt, that request fails
+            // too.
             Err(error) if error.is_not_found() => return Ok(client.log(graph, node, fence).await?),
             chunk => chunk?,
         };

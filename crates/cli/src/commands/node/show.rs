@@ -135,7 +135,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn attempts_are_listed_with_what_was_decided_about_them() {
+    fn the_attempt_list_includes_operator_decisions() {
         let lost = AttemptView {
             fence: 17,
             epoch: 3,

@@ -48,7 +48,7 @@ impl Apply {
         console.result(&json!({"schedules": applied}), String::new)
     }
 
-    /// Checks all files before any is sent.
+    /// Reads and validates all files, before any schedule is sent.
     fn read(&self) -> anyhow::Result<Vec<(ScheduleSource, Schedule)>> {
         let mut all: Vec<(ScheduleSource, Schedule)> = Vec::new();
         for path in &self.files {
@@ -73,7 +73,8 @@ fn summary(AppliedSchedule { schedule, created, changed, .. }: &AppliedSchedule)
     format!("{} {change}; {}\n", schedule.id, next_run(schedule))
 }
 
-/// The cluster's positions refer to the request body, so they are looked up again in the user's files.
+/// Converts a refusal into an error with positions in the user's files. The cluster's positions refer to the request
+/// body.
 fn refused(source: &ScheduleSource, error: ClientError) -> anyhow::Error {
     let ClientError::Refused(problem) = &error else { return error.into() };
     let faults = problem.faults.iter().map(|fault| source.locate(fault.path.clone(), fault.message.clone()));

@@ -72,7 +72,7 @@ impl Show {
     }
 }
 
-/// When the schedule runs next, as the end of a message.
+/// Describes the schedule's next run for a message, such as `next run at TIME`.
 pub(super) fn next_run(schedule: &ScheduleView) -> String {
     match schedule.next.first() {
         _ if schedule.paused => "it is paused".to_owned(),

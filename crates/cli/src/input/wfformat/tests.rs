@@ -45,7 +45,7 @@ fn edges(graph: &Graph) -> usize {
 }
 
 #[test]
-fn tasks_become_nodes_and_parents_become_after() {
+fn workflow_tasks_become_nodes_and_their_parents_become_dependencies() {
     let json = conversion().convert(&cake()).expect("a sound document");
     let expected = expect![[
         r#"{"id":"bake_a_cake","nodes":{"mix":{"tool":"sleep","args":{"ms":0}},"bake_1":{"tool":"sleep","args":{"ms":2400},"after":["mix"]},"bake_1-2":{"tool":"sleep","args":{"ms":2401},"after":["mix"]},"eat":{"tool":"sleep","args":{"ms":61},"after":["bake_1","bake_1-2"]}}}"#
@@ -72,7 +72,7 @@ fn a_long_task_gets_a_longer_timeout() {
 }
 
 #[test]
-fn all_errors_are_reported_together() {
+fn all_errors_in_a_workflow_are_reported_together() {
     let tasks = json!([
         {"id": "a", "parents": ["z"], "children": ["b"]},
         {"id": "b", "parents": [], "children": ["y"]},
@@ -88,7 +88,7 @@ fn all_errors_are_reported_together() {
 }
 
 #[test]
-fn a_task_without_a_time_needs_none_at_scale_zero() {
+fn a_task_without_a_valid_runtime_is_accepted_only_at_time_scale_zero() {
     let document = workflow(&json!([{"id": "a"}, {"id": "b"}]), &json!([{"id": "a", "runtimeInSeconds": -1}]));
     let faults = conversion().convert(&document).expect_err("no times");
     let expected = expect![[r"
@@ -100,7 +100,7 @@ fn a_task_without_a_time_needs_none_at_scale_zero() {
 }
 
 #[test]
-fn names_are_valid_and_unique() {
+fn task_ids_are_converted_to_valid_unique_node_names() {
     let long = "x".repeat(200);
     let ids = ["a b", "a_b", "a/b", "-c", "", long.as_str(), "ü", "a b "];
     let names = names::of(ids.into_iter());
@@ -124,7 +124,7 @@ mod outside_data {
 
     #[test]
     #[ignore = "needs WfFormat files in the directory ANTFARM_WORKFLOWS"]
-    fn every_workflow_of_the_collection_keeps_its_shape() {
+    fn every_real_workflow_converts_with_the_same_node_and_edge_counts() {
         let folder = std::env::var_os("ANTFARM_WORKFLOWS").expect("set ANTFARM_WORKFLOWS");
         let files = std::fs::read_dir(&folder).expect("ANTFARM_WORKFLOWS is a directory");
         let mut converted = 0;

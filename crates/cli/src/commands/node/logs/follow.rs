@@ -14,14 +14,14 @@ use crate::exit::{Exit, Stop};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// How long to wait for the forager of an attempt that is closed or superseded. Covers a failover and a reload.
+/// How long to wait for the forager of a closed or superseded attempt; long enough for a failover or a forager reload.
 const FORAGER_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(super) async fn run(logs: &Logs, client: &Client, console: &Console) -> anyhow::Result<Exit> {
     let mut follower = Follower { client, console, path: &logs.node, is_mid_line: false, notice: "" };
     let (mut first_fence, mut is_complete) = (None, true);
     loop {
-        // The state is read first: if it is final, the list that follows has every attempt.
+        // `poll` reads the state before the attempts, so a final state guarantees that the list has every attempt.
         let (state, page) = follower.poll().await?;
         if first_fence.is_none() {
             first_fence = logs.select(&page)?;
@@ -55,7 +55,7 @@ struct Follower<'a> {
     console: &'a Console,
     path: &'a NodePath,
     is_mid_line: bool,
-    /// The latest message about waiting, which is not repeated.
+    /// The last "waiting" notice, kept so that it is not printed twice in a row.
     notice: &'static str,
 }
 

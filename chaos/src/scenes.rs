@@ -28,7 +28,7 @@ pub(crate) enum Scene {
     Outages,
     /// The power fails after a snapshot was acknowledged as durable.
     PowerCut,
-    /// Every changing route is called through a network that delivers requests late and twice.
+    /// Every state-changing API route is called through a network that delivers requests late and twice.
     Requests,
 }
 

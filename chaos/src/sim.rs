@@ -73,7 +73,8 @@ compile_error!(
     "the simulation needs tokio's seeded scheduler: build with --cfg tokio_unstable, as .cargo/config.toml says, and do not set RUSTFLAGS without it"
 );
 
-/// Seeds of the quick tier, limited by its time. Only longer series check that every kind of fault occurred.
+/// The number of seeds in the quick tier, kept small for speed. Only longer series check that every kind of fault
+/// occurred.
 const QUICK_SEEDS: u64 = 30;
 
 /// What the simulation is asked to do.
@@ -131,7 +132,7 @@ pub(crate) fn check_slow(seed: u64) -> anyhow::Result<Vec<Violation>> {
     Ok(check_evidence(&run::run(&Plan::slow(seed))?.evidence))
 }
 
-/// The history of a seed with workflows and a hanging disk if it is even, and otherwise with schedules and limits.
+/// The history of a run: an even seed has workflows and a hanging disk, and an odd seed has schedules and limits.
 #[cfg(test)]
 pub(crate) fn history(seed: u64) -> Evidence {
     use features::{Feature, Features};

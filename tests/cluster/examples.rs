@@ -66,7 +66,7 @@ fn every_example_is_valid_with_the_tools_beside_it() {
 }
 
 #[test]
-fn the_pipeline_passes_parts_of_results_to_successors() {
+fn the_pipeline_example_passes_parts_of_results_to_successors() {
     let dev = dev();
     let _ = run(&dev, "pipeline.yaml").exits(0);
     let summary = result(&dev, "pipeline", "summary");
@@ -82,7 +82,7 @@ fn the_pipeline_passes_parts_of_results_to_successors() {
 }
 
 #[test]
-fn deadlines_and_pins_are_kept() {
+fn the_deadlines_example_expires_its_late_node_and_runs_pinned_nodes_on_their_foragers() {
     let dev = dev();
     let ended = run(&dev, "deadlines.yaml").exits(1);
     assert!(ended.stdout.contains("too-late expired"), "{}", ended.stdout);

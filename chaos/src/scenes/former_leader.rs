@@ -33,7 +33,7 @@ const FORMER: Epoch = Epoch(4);
 /// If the forager reports no result within this time, it did not run the attempt.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// With an odd seed, the forager restarts before the deposed leader contacts it.
+/// Runs the scene. With an odd seed, the forager restarts before the deposed leader contacts it.
 pub(super) fn play(seed: u64) -> Result<(), Violation> {
     let runtime = Builder::new_current_thread().enable_time().start_paused(true).build();
     let facts = runtime.expect("a runtime without sockets").block_on(facts(seed, seed % 2 == 1));

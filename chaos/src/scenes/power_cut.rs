@@ -37,7 +37,7 @@ pub(super) fn play(seed: u64) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Index and content of the newest snapshot.
+/// The log index and content of the newest snapshot.
 fn newest(disk: &MemoryDisk) -> Result<Option<(u64, Vec<u8>)>, StorageError> {
     let files = SnapshotFiles::open(Arc::new(disk.clone()), Path::new(FOLDER))?;
     let Some(file) = files.latest()? else { return Ok(None) };

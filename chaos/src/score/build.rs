@@ -10,7 +10,7 @@ use super::ScoreArguments;
 /// `RUSTFLAGS` for that build: the workspace's usual flag, plus the planted bugs.
 const FLAGS: &str = "--cfg tokio_unstable --cfg planted_bugs";
 
-/// Optimised, with assertions.
+/// The Cargo profile of that build: optimized, with assertions.
 const PROFILE: &str = "planted";
 
 /// Builds `chaos` with planted bugs and runs its `score` command.

@@ -85,7 +85,7 @@ pub(super) const CASES: [Case; Bug::ALL.len()] = [
     sim(Bug::KeyFollowsIndex, 100),
 ];
 
-/// Bugs that a second layer must catch too.
+/// The planted bugs that a second test layer must catch too.
 pub(super) const ALSO: [Case; 4] = [
     Case { bug: Bug::DamageTakenForTail, layer: Layer::Crash(Examined::Journal), seeds: 2 },
     Case { bug: Bug::FolderNotSynced, layer: Layer::Crash(Examined::Snapshots), seeds: 2 },
@@ -101,7 +101,7 @@ mod tests {
     const PAGE: &str = include_str!("../../PLANTED.md");
 
     #[test]
-    fn planted_md_matches_the_catalogue() {
+    fn the_planted_bugs_page_matches_the_catalogue() {
         for Case { bug, layer, seeds } in CASES {
             let row = format!("| {bug} | {} | {} | {} | {seeds} |", bug.wrong(), bug.breaks(), layer.name());
             assert!(PAGE.contains(&row), "PLANTED.md lacks this row:\n{row}");
@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn every_planted_bug_has_a_case() {
+    fn every_planted_bug_has_a_catalogue_entry() {
         assert_eq!(CASES.map(|case| case.bug), Bug::ALL);
         assert!((1..).take(CASES.len()).all(|number| Bug::of_number(number).is_some()));
     }

@@ -31,7 +31,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn daily_rotation_covers_every_item() {
+    fn the_daily_rotation_of_planted_bugs_covers_every_item() {
         let all = [1, 2, 3, 4, 5];
         assert_eq!(rotated(&all, 2, 0), [1, 2]);
         assert_eq!(rotated(&all, 2, 1), [3, 4]);

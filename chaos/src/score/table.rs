@@ -16,7 +16,7 @@ use super::choice::rotated;
 use super::layer::Layer;
 use super::trial::{Found, Verdict};
 
-/// The timeout of a trial. The longest, the control of `sim`, needs about ten minutes of a possibly shared core.
+/// The timeout of a trial. The longest trial, `sim` without a bug, needs about ten minutes of a possibly shared core.
 const TIMEOUT: Duration = Duration::from_hours(1);
 
 /// The interval between checks of whether a trial has exited.

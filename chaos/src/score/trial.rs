@@ -62,8 +62,8 @@ pub(crate) fn trial(arguments: &TrialArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Runs one seed. Only a violated safety or liveness property counts as catching a bug. A panic or a harness error
-/// does not, but either fails a control run.
+/// Runs one seed. Only a violated safety or liveness property counts as catching a bug. A panic or a harness error does
+/// not count, but fails a control run.
 fn look(arguments: &TrialArguments, seed: u64) -> Option<Found> {
     let (layer, is_control) = (arguments.layer, arguments.bug.is_none());
     let crashed = |what| Found { property: "P0 no crash".to_owned(), what: format!("seed {seed}: {what}") };

@@ -11,7 +11,8 @@ use super::plan::Plan;
 
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 
-/// Restores the default after the last fault has started, because the bounds of the liveness checks assume it.
+/// Lowers the budget, and restores the default after the last fault has started, because the time limits of the
+/// liveness checks assume the default.
 pub(super) fn lower(harness: &Harness, plan: &Plan) {
     if let Some(last) = plan.faults.last() {
         lower_for(harness, plan, last.at);
@@ -22,7 +23,7 @@ pub(super) fn lower_for(harness: &Harness, plan: &Plan, duration: Duration) {
     let Some(units) = plan.work_budget else { return };
     let (own, until) = (harness.clone(), Instant::now() + duration);
     harness.clients.spawn(Box::pin(async move {
-        // The cluster may stay at level 1.
+        // Setting the budget never succeeds if the cluster stays at feature level 1.
         if tokio::time::timeout_at(until, set(&own, units)).await.is_ok() {
             own.mark_used(Feature::SmallBudget);
         }
@@ -53,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_backlog_survives_leader_crashes() {
+    fn work_deferred_by_a_small_work_budget_survives_leader_crashes() {
         let crash = |number| Fault {
             number,
             at: Duration::from_secs(number),

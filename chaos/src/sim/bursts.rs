@@ -18,10 +18,10 @@ struct Bursts {
     max_pause_ms: u64,
 }
 
-/// Enough for foragers to measure their work and size their own prefetch.
+/// Bursts large enough for foragers to measure their work and size their own prefetch.
 const LARGE: Bursts = Bursts { counts: [150, 24, 40], max_pause_ms: 4_000 };
 
-/// Enough to fill all slots, after which a fixed prefetch is used.
+/// Bursts just large enough to fill all slots, so that foragers use their fixed prefetch.
 const SMALL: Bursts = Bursts { counts: [1, 28, 1], max_pause_ms: 30_000 };
 
 pub(super) fn start(harness: &Harness, plan: &Plan) {
@@ -32,7 +32,8 @@ pub(super) fn start(harness: &Harness, plan: &Plan) {
     }
 }
 
-/// A long node of the same tool lies between two short ones, so that prefetched attempts get stuck and are returned.
+/// Submits bursts. Each has a long node between two short nodes of the same tool, so that prefetched attempts get stuck
+/// and are returned.
 async fn work(harness: Harness, bursts: Bursts, mut random: Random) {
     let mut records = harness.collector.writer("client-bursts");
     let mut submitted = harness.first_number();

@@ -25,7 +25,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(900);
 pub(super) struct ClientSettings {
     /// The maximum pause between two operations.
     pub(super) most_pause_ms: u64,
-    /// Whether its nodes may have `not_before`.
+    /// Whether the client's nodes may have `not_before`.
     pub(super) may_wait: bool,
 }
 
@@ -74,7 +74,7 @@ pub(super) async fn decide(harness: Harness, mut random: Random) {
     }
 }
 
-/// Gives a random verdict on each instance of a graph that needs one.
+/// Sends a random decision for each instance of a graph that is in `needs_decision`.
 pub(super) async fn decide_all_in(
     harness: &Harness,
     records: &mut RecordWriter,

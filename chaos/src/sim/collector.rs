@@ -22,7 +22,7 @@ struct Inner {
     lines: Vec<Line>,
     /// The number of records derived from log lines.
     from_logs: u64,
-    /// The features that took effect and leave no record of it.
+    /// The features that took effect in this run, for those that the records do not reveal.
     used: Features,
 }
 

@@ -34,9 +34,9 @@ struct State {
     failure_mode: AtomicU8,
     /// The number of active stalls. The log does not sync while there is one.
     stalled: Mutex<u32>,
-    /// Added to every sync of the log.
+    /// The delay that is added to every sync of the log.
     sync_delay_ms: AtomicU64,
-    /// Operations that failed.
+    /// The number of operations that failed.
     failed: AtomicU64,
     /// The number of snapshots that were renamed into place.
     snapshots: AtomicU64,
@@ -114,7 +114,7 @@ impl SimulatedDisk {
         Self { files, unsynced, health, sink, disk_recorder, machine: machine.to_owned() }
     }
 
-    /// The files, without faults and without records in the diary.
+    /// Direct access to the files, which bypasses faults and is not recorded in the history.
     pub(super) fn files(&self) -> &MemoryDisk {
         &self.files
     }
@@ -251,7 +251,7 @@ impl DiskFile for File {
 
 struct Writer {
     inner: Box<dyn DiskWriter>,
-    /// Set only for a file that was opened for appending.
+    /// Tracks unsynced appends. Set only for a file that was opened for appending.
     unsynced: Option<Unsynced>,
     health: Health,
     path: PathBuf,

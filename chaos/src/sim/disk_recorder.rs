@@ -37,7 +37,7 @@ impl DiskRecorder {
         (inner.life, inner.snapshot) = (life, snapshot);
     }
 
-    /// Records a durable snapshot that ends at `index`, unless there is already one as new.
+    /// Records a durable snapshot that ends at `index`, unless an equally new or newer snapshot is already recorded.
     pub(super) fn has_snapshot(&self, index: u64) {
         let mut inner = self.inner();
         if index > inner.snapshot {

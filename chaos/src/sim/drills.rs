@@ -1,7 +1,7 @@
 //! An operator who starts, renews, ends and abandons drills during the faults.
 //!
-//! The drills inject nothing, because the nemesis does. This checks the replicated record: a drill excludes the previous
-//! one, and the last one ends and loses its canaries without help.
+//! The drills inject nothing, because the nemesis does. This checks their replicated state: a drill cannot overlap the
+//! previous one, and the last drill expires and its canaries are removed without help.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -19,10 +19,10 @@ use crate::random::Random;
 
 const MAX_PAUSE_MS: u64 = 2_000;
 
-/// Longer than a drill's time to live, even on slow links.
+/// The time limit for a drill to expire. It exceeds a drill's time to live, even on slow links.
 const EXPIRES_WITHIN_SECONDS: u32 = 60;
 
-/// Holds the first violation.
+/// The drill operator's handle, which holds the first violation that it found.
 pub(super) struct Operator(Option<Arc<OnceLock<String>>>);
 
 impl Operator {

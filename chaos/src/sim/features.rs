@@ -27,7 +27,8 @@ pub(super) enum Feature {
     Recovery,
 }
 
-/// Each feature, with the percentage of seeds that draw it. New ones go last, so that seeds keep the others.
+/// Each feature, with the percentage of seeds that draw it. Append new features, so that existing seeds keep their
+/// draws.
 const SHARES: &[(Feature, u64)] = &[
     (Feature::Workflows, 50),
     (Feature::Schedules, 50),
@@ -79,7 +80,7 @@ fn all() -> impl Iterator<Item = Feature> {
     SHARES.iter().map(|(feature, _)| *feature)
 }
 
-/// Each feature with itself and with every earlier one.
+/// All pairs of features, including each feature paired with itself.
 fn pairs() -> impl Iterator<Item = (Feature, Feature)> {
     all().flat_map(|one| all().filter(move |other| *other <= one).map(move |other| (one, other)))
 }
@@ -123,7 +124,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_pair_is_drawn_as_often_as_its_shares_predict() {
+    fn each_feature_pair_is_drawn_as_often_as_its_percentages_predict() {
         let mut drawn = Pairs::default();
         (0..10_000).for_each(|seed| drawn.add(&Pairs::of(Features::draw(seed))));
         for (position, (one, share)) in SHARES.iter().enumerate() {
@@ -135,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn features_that_occur_only_in_different_runs_are_a_missing_pair() {
+    fn two_features_that_never_share_a_run_are_reported_as_a_missing_pair() {
         let everything = Features::default().with(all());
         let mut met = Pairs::of(everything.without([Feature::Workflows]));
         met.add(&Pairs::of(everything.without([Feature::Schedules])));

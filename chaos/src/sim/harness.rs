@@ -55,7 +55,7 @@ pub(super) struct Parts {
     /// Set when clients must start no new work.
     rests: AtomicBool,
     known: Mutex<Submitted>,
-    /// Each working client holds a receiver.
+    /// Tracks busy clients: each holds a receiver while it works.
     working: watch::Sender<()>,
 }
 
@@ -129,7 +129,7 @@ impl Harness {
         }))
     }
 
-    /// Ends all clients, and returns a field with the same machines for the clients of the next cluster.
+    /// Stops all clients, and returns a harness with the same machines for the clients of the next cluster.
     pub(super) fn successor(&self, seed: u64) -> Self {
         self.phase.store(Phase::Closing as u8, Ordering::Relaxed);
         self.clients.end();
@@ -188,7 +188,7 @@ impl Harness {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Clients number what they create from here, so that ids stay unique across restores.
+    /// The first number that clients use in new ids. It keeps ids unique across restores.
     pub(super) fn first_number(&self) -> u64 {
         u64::from(self.clients.number() - 1) * 1_000
     }
@@ -259,7 +259,7 @@ impl Harness {
         self.record(records, queen, call, self.client(&[queen], TIMEOUT).ask(&ask_for(call))).await
     }
 
-    /// Runs `request`, which makes `call` at `queen` first, and records the call and its outcome.
+    /// Runs `request`, which sends `call` to `queen` first, and records the call and its outcome.
     pub(super) async fn record(
         &self,
         records: &mut RecordWriter,

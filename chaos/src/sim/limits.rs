@@ -14,7 +14,7 @@ use super::settings::Varied;
 use crate::random::Random;
 use crate::work::{LIMITED_PROGRAMS, limits};
 
-/// The longest pause between two submissions. On average, they ask for about half of what the limits allow.
+/// The longest pause between two submissions. On average, the graphs need about half of what the limits allow.
 const MAX_PAUSE_MS: u64 = 4_000;
 
 const POLICIES: [(Order, Placement); 6] = [
@@ -29,7 +29,7 @@ const POLICIES: [(Order, Placement); 6] = [
 /// How a run with limits is configured.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Limited {
-    /// The position in [`POLICIES`] of the queens' first start.
+    /// The index in [`POLICIES`] of the policies that the queens first start with.
     policies: usize,
 }
 
@@ -38,7 +38,7 @@ impl Limited {
         Self { policies: random.pick(POLICIES.len()).unwrap_or(0) }
     }
 
-    /// Sets the policies for a queen's start number `life`. If settings vary, each restart brings the next ones.
+    /// Sets the policies for a queen's start number `life`. If settings vary, each restart uses the next policies.
     pub(super) fn configure_queen(self, options: &mut QueenOptions, varied: Varied, life: u32) {
         let revision = if varied == Varied::Nothing { 0 } else { (life as usize - 1) % 3 };
         (options.order, options.placement) = POLICIES[(self.policies + revision) % POLICIES.len()];
@@ -64,7 +64,7 @@ async fn work(harness: Harness, mut random: Random) {
     let client = harness.client(&harness.queen_ids(), TIMEOUT);
     for manifest in limits::manifests() {
         let tool = serde_json::from_value(manifest).expect("it is a manifest");
-        // It is refused until the cluster is at feature level 2.
+        // The tool is refused until the cluster is at feature level 2.
         while harness.has_work() && client.define_tool(&tool).await.is_err() {
             sleep(Duration::from_millis(500)).await;
         }

@@ -39,7 +39,7 @@ const SENT: &str = "sending assignment";
 /// How a leader's report of a regressed log begins.
 const REGRESSED: &str = "follower lost acknowledged entries";
 
-/// This message and the next two are logged by foragers.
+/// Logged by a forager when it starts an attempt. Foragers log the next two messages too.
 const BEGINS: &str = "attempt started";
 const ENDED: &str = "attempt ended";
 const FORGOTTEN: &str = "result acknowledged";

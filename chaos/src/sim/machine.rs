@@ -41,7 +41,7 @@ pub(super) struct Exit {
 
 /// A host with its clocks, disk and daemon.
 pub(super) struct Machine {
-    /// Its index among all machines.
+    /// The machine's index among all machines.
     pub(super) number: usize,
     pub(super) name: String,
     pub(super) host: Host,
@@ -300,7 +300,8 @@ impl Machine {
         }
     }
 
-    /// Cleans up an exited daemon, and returns whether its disk had failed. `None` if `life` is not the current one.
+    /// Cleans up an exited daemon, and returns whether its disk had failed. `None` if `life` is not the current
+    /// process.
     pub(super) fn reap(&self, life: u32) -> Option<bool> {
         let disk_failed = {
             let state = self.state();

@@ -12,7 +12,7 @@ use super::features::Feature;
 use super::harness::Harness;
 use super::plan::Plan;
 
-/// Runs while clients work and before the plan's faults, at whichever feature level the cluster has.
+/// Makes the mistakes that happen while clients work: before the plan's faults, at any feature level.
 pub(super) async fn make_under_load(harness: &Harness, plan: &Plan, records: &mut RecordWriter) {
     if plan.has(Feature::OldCopy) {
         old_copy::run(harness, plan, records).await;
@@ -22,7 +22,8 @@ pub(super) async fn make_under_load(harness: &Harness, plan: &Plan, records: &mu
     }
 }
 
-/// Runs after the upgrade and the final reads, because other checkers assume true deadlines and that no graph is removed.
+/// Makes the mistakes that must follow the upgrade and the final reads, because other checkers assume correct deadlines
+/// and that no graph is removed.
 pub(super) async fn make_at_rest(harness: &Harness, plan: &Plan, records: &mut RecordWriter) {
     if plan.has(Feature::LateResubmission) {
         resubmission::run(harness, plan, records).await;
@@ -41,7 +42,7 @@ mod tests {
     use crate::sim::run::run;
 
     #[test]
-    fn each_operator_mistake_takes_effect_without_a_violation() {
+    fn each_simulated_operator_mistake_occurs_and_violates_no_property() {
         let mistakes = [Feature::OldCopy, Feature::ForeignCluster, Feature::WrongClocks, Feature::LateResubmission];
         let plan = Plan::with_features(1, Features::default().with(mistakes)).only(&[]);
         let finished = run(&plan).expect("it runs");

@@ -1,4 +1,5 @@
-//! L11: healthy work survives control-plane trouble, and a dead forager's work is still reissued on time.
+//! L11: healthy work survives outages of the queens and their network, and a dead forager's work is still reissued on
+//! time.
 //!
 //! Two endless guarded programs run on a simulated cluster, `graced` with a disconnect grace and `plain` without.
 
@@ -21,7 +22,7 @@ use crate::random::Random;
 /// The lease of the simulated queens.
 const LEASE: Duration = Duration::from_secs(3);
 const GRACE: Duration = Duration::from_secs(10);
-/// Enough for an election, the longest reconnect backoff and a reissue.
+/// The time allowed for an election, the longest reconnect backoff and a reissue.
 const RECOVERY: Duration = Duration::from_secs(4);
 
 pub(crate) fn play(seed: u64) -> Result<(), Violation> {
@@ -52,7 +53,7 @@ impl<'a> Scene<'a> {
         }
         await_ready(harness, plan).await?;
         let client = harness.client(&harness.queen_ids(), TIMEOUT);
-        // The second manifest must not affect the first graph.
+        // Redefining the tool for the second graph must not affect the first graph.
         for (id, grace) in [("graced", GRACE.as_secs()), ("plain", 0)] {
             let tool = json!({"name": "endless", "cost_class": "io", "disconnect_grace": format!("{grace}s")});
             client.define_tool(&serde_json::from_value(tool)?).await?;
@@ -158,7 +159,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn long_jobs_survive_control_plane_trouble() {
+    fn long_jobs_survive_quorum_outages_partitions_and_leader_changes() {
         play(1).expect("seed 1");
     }
 

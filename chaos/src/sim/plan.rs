@@ -25,7 +25,7 @@ const RECONFIGURING: [Feature; 4] =
 
 const DISASTERS: [Feature; 2] = [Feature::Restore, Feature::Recovery];
 
-/// L10 is stated for a fixed load and no other fault.
+/// The features that runs on slow links omit, because L10 assumes a fixed load and no other fault.
 const NOT_SLOW: [Feature; 3] = [Feature::Workflows, Feature::Schedules, Feature::HangingDisk];
 
 /// The parameters of one run.
@@ -57,7 +57,7 @@ pub(super) struct Plan {
     /// This many queens run an older build until their first restart.
     pub(super) old_queens: u16,
     pub(super) settings: Varied,
-    /// Set if it has limited tools, labels and other scheduling policies.
+    /// Set if the run has limited tools, labels and non-default scheduling policies.
     pub(super) limited: Option<Limited>,
     /// The scheduler's work budget during the faults, if it is not the default.
     pub(super) work_budget: Option<u32>,
@@ -66,9 +66,9 @@ pub(super) struct Plan {
 /// One scheduled fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Fault {
-    /// Its position in the seed's full plan.
+    /// The fault's position in the seed's full plan.
     pub(super) number: u64,
-    /// Its start, measured from the start of the planned faults.
+    /// When the fault starts, measured from the start of the planned faults.
     pub(super) at: Duration,
     pub(super) lasts: Duration,
     pub(super) action: FaultAction,
@@ -89,11 +89,11 @@ pub(super) enum FaultAction {
     Stop(Victim),
     /// The machine is suspended with everything on it.
     Suspend(Victim),
-    /// All links to and from it are cut.
+    /// All links to and from the victim are cut.
     Isolate(Victim),
-    /// What it sends is lost.
+    /// Everything that the victim sends is lost.
     Mute(Victim),
-    /// What is sent to it is lost.
+    /// Everything that is sent to the victim is lost.
     Deafen(Victim),
     /// The link between the leader and one follower is cut. Both still reach the other queens.
     Bridge,
@@ -253,7 +253,8 @@ impl Plan {
         })
     }
 
-    /// The seed's cluster on slow links and disks. It keeps few entries, so that a follower soon needs a snapshot.
+    /// The seed's cluster on slow links and disks. Queens keep few log entries, so that a follower soon needs a
+    /// snapshot.
     pub(super) fn slow(seed: u64) -> Self {
         let slow = Some(Conditions::draw(&mut Random::new(seed ^ 0x5eed_510e)));
         let features = Features::draw(seed).without(RECONFIGURING).without(DISASTERS).without(NOT_SLOW);
@@ -281,7 +282,7 @@ impl Plan {
         self.faults.iter().any(|fault| matches!(fault.action, FaultAction::ClockJump(who) if queens(who)))
     }
 
-    /// The distinct kinds of its faults.
+    /// The distinct kinds of fault in this plan.
     pub(super) fn kinds(&self) -> Vec<FaultKind> {
         let mut kinds: Vec<FaultKind> = self.faults.iter().flat_map(|fault| fault.action.kinds()).copied().collect();
         kinds.sort_unstable();
@@ -301,11 +302,11 @@ fn fault(number: u64, (at, end): (Duration, Duration), drawn: &[(u64, FaultActio
         }
         place -= weight;
     }
-    // Cluster time follows a majority of clocks. Step a majority, to check that leases do not follow it.
+    // Cluster time follows a majority of clocks. Step a majority, to check that leases do not depend on cluster time.
     if action == FaultAction::ClockJump(Victim::Follower) && number.is_multiple_of(2) {
         action = FaultAction::ClockJump(Victim::Majority);
     }
-    // Very short, medium, or around a lease and longer.
+    // The duration is very short, medium, or about a lease and longer.
     let lasts = match random.below(10) {
         0..3 => 10 + random.below(90),
         3..8 => 200 + random.below(1_800),

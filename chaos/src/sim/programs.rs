@@ -19,7 +19,7 @@ const TICK: Duration = Duration::from_millis(100);
 /// that kills it race, which only real runs can test.
 const AFTER_SUSPENSION: Duration = Duration::from_millis(2);
 
-/// `EX_TEMPFAIL`.
+/// `EX_TEMPFAIL`, the exit status with which a program requests a retry.
 const TEMPORARY: i32 = 75;
 
 /// The programs of one machine during one boot.
@@ -76,7 +76,8 @@ impl Workshop for Programs {
     }
 }
 
-/// Up to four items. Between attempts they move, repeat and change, and no two neighbors are equal.
+/// The list that an attempt returns: up to four items, no two neighbors equal. Items move, repeat and change with the
+/// fence.
 fn list(fence: u64) -> Value {
     let item = |position| match (fence / 5 + position) % 4 {
         1 => fence.to_string(),
@@ -86,7 +87,7 @@ fn list(fence: u64) -> Value {
     (0..fence % 5).map(item).collect()
 }
 
-/// `None` unless the program is a [step](crate::history::Step) of a workflow.
+/// The inputs to record in the ledger. `None` unless the program is a [step](crate::history::Step) of a workflow.
 fn invocation(call: &ProgramCall) -> Option<Invocation> {
     let args: Value = serde_json::from_str(&call.input).ok()?;
     args.get("failing_attempts")?;

@@ -27,7 +27,7 @@ const FEATURES: [&str; 9] = [
     "after a cancel",
 ];
 
-/// The features that end in a timed goal.
+/// The features that end in a timed liveness goal, each with that goal.
 const GOALS: [(Goal, Feature); 5] = [
     (Goal::ServesAgain, Feature::HangingDisk),
     (Goal::LogRepaired, Feature::OldCopy),
@@ -42,7 +42,7 @@ pub(super) struct Report {
     pub(super) seeds: u64,
     simulated: Duration,
     elections: u64,
-    /// How often each kind was injected, and how often it was confirmed.
+    /// How often each kind of fault was injected, and how often it was confirmed.
     faults: BTreeMap<FaultKind, (u64, u64)>,
     commits: u64,
     /// Assigned attempts. `started` counts those with a `Start` line in the ledger.
@@ -83,7 +83,7 @@ impl Report {
             if let What::Leads { epoch, .. } = &record.what {
                 epochs.insert(*epoch);
             } else if let What::Position { applied, .. } = &record.what {
-                // A restore makes the index jump.
+                // A restore makes the log index jump, so the index does not count commits in such a run.
                 report.commits = report.commits.max(if report.restores == 0 { *applied } else { 0 });
             } else if record.what == What::Destroyed {
                 report.restores += 1;
@@ -178,7 +178,8 @@ impl fmt::Display for Report {
     }
 }
 
-/// The features that took effect in a run. One that was drawn may not, as when the cluster stays at level 1.
+/// The features that took effect in a run. A feature that was drawn may have no effect, as when the cluster stays at
+/// feature level 1.
 pub(super) fn used(finished: &Finished) -> Features {
     let evidence = &finished.evidence;
     let schedules = evidence.schedules();

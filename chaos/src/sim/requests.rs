@@ -1,7 +1,7 @@
-//! S38: every changing route is linearizable, although the network delivers requests late and twice.
+//! S38: every state-changing API route is linearizable, although the network delivers requests late and twice.
 //!
-//! Each route of the route table belongs to a subject, such as one tool or one schedule. Two callers change and read each
-//! subject while leaders change. Then a search must find an order of the calls that explains every answer.
+//! Each route of the route table belongs to a subject, such as one tool or one schedule. Two callers change and read
+//! each subject while leaders change. Then a search must find an order of the calls that explains every response.
 
 mod calls;
 mod model;
@@ -36,9 +36,9 @@ const CHANGES_PER_CALLER: u32 = 10;
 #[derive(Debug, Clone, Copy)]
 struct Conditions {
     level: FeatureLevel,
-    /// Whether the network duplicates requests that have a key.
+    /// Whether the network duplicates requests that have an idempotency key.
     duplicates: bool,
-    /// Whether leaders crash. Otherwise they hand over.
+    /// Whether leaders crash. Otherwise they transfer leadership.
     crashes: bool,
 }
 
@@ -100,7 +100,7 @@ async fn run(harness: &Harness, plan: &Plan, conditions: Conditions) -> anyhow::
         let subject = Subject::of(route).with_context(|| format!("the route {route:?} has no model"))?;
         routes_of.entry(subject).or_default().push(route);
     }
-    // The leader is predictable only while transfers alone change it, and each transfer has a key.
+    // The leader is predictable only if transfers alone change it, and each transfer has an idempotency key.
     let models_leader = !conditions.crashes && conditions.level >= FeatureLevel::V3;
     routes_of.retain(|subject, _| *subject != Subject::Leader || models_leader);
 
@@ -139,7 +139,7 @@ async fn change_leaders(harness: &Harness, conditions: Conditions, mut random: R
     while !is_over.get() {
         sleep(Duration::from_millis(500 + random.below(2_000))).await;
         if !conditions.crashes {
-            let _ = harness.client(&harness.queen_ids(), TIMEOUT).transfer(None).await; // a later one will succeed
+            let _ = harness.client(&harness.queen_ids(), TIMEOUT).transfer(None).await; // a later transfer will succeed
         } else if let Some(leader) = harness.queens().iter().find(|queen| queen.leads()) {
             leader.kill();
             sleep(Duration::from_millis(100 + random.below(900))).await;
@@ -200,12 +200,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_changing_route_has_a_model() {
+    fn every_state_changing_route_has_a_linearizability_model() {
         assert_eq!(routes().find(|route| Subject::of(*route).is_none()), None);
     }
 
     #[test]
-    fn every_changing_route_is_linearizable_with_late_and_repeated_requests() {
+    fn every_state_changing_route_is_linearizable_with_late_and_repeated_requests() {
         play_all(0..6).expect("seeds 0 to 5");
     }
 
@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn below_level_3_a_retry_that_was_answered_without_effect_does_not_take_effect_later() {
+    fn below_feature_level_3_a_retry_reported_as_a_no_op_never_takes_effect_later() {
         play_all(56..57).expect("seed 56");
     }
 }

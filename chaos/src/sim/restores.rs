@@ -36,13 +36,13 @@ const WITHIN: Duration = Duration::from_mins(1);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The length of the faults in [`play_all`].
+/// [`play_all`] keeps only the faults that start within this time.
 const FAULT_PHASE: Duration = Duration::from_secs(2);
 
-/// A run has one disaster for each of the two features that it drew, and up to this many more.
+/// A run destroys its cluster once for each of `Restore` and `Recovery` that it drew, and up to this many more times.
 const MAX_EXTRA_DISASTERS: u64 = 2;
 
-/// Plays seeds that all have a restore, after only their first faults, and prints each violation.
+/// Runs each seed with a restore and only its first faults, and prints each violation.
 pub(crate) fn play_all(seeds: Range<u64>) -> anyhow::Result<()> {
     let (mut total, mut failed) = (Report::default(), 0);
     for seed in seeds {
@@ -71,7 +71,7 @@ pub(crate) fn history() -> crate::history::Evidence {
     super::run::run(&Plan::with_features(1, features).only(&[])).expect("it runs").evidence
 }
 
-/// Plays the plan's disasters, and returns the last cluster's field and operators.
+/// Destroys and rebuilds the cluster as often as the plan says, and returns the last cluster's harness and operators.
 pub(super) async fn play(
     harness: &Harness,
     plan: &Plan,
@@ -116,12 +116,13 @@ impl Scene<'_> {
         disasters
     }
 
-    /// Restores need clocks that are not behind the data, nor behind those of an earlier restore.
+    /// Resets the queens' clocks to the true time. A restore needs clocks that are not behind its data or an earlier
+    /// restore.
     async fn correct_clocks(&self) {
         for queen in self.harness.queens() {
             queen.clocks.jump(self.harness.time.wall_ms().cast_signed() - queen.clocks.wall_ms().cast_signed());
         }
-        sleep(Duration::from_secs(2)).await; // the leader reads them
+        sleep(Duration::from_secs(2)).await; // let the leader read the corrected clocks
     }
 
     async fn replace_cluster(&mut self, kind: Feature) -> anyhow::Result<Operators> {
@@ -149,7 +150,8 @@ impl Scene<'_> {
         Ok(operators)
     }
 
-    /// Gives the restored graphs to the new clients. They do not know lost graphs, so they never submit one again.
+    /// Gives the restored graphs to the new clients. Those clients do not know the lost graphs, so they never resubmit
+    /// one.
     fn take_over(&mut self, restored: &Restored) {
         let mut seen = BTreeSet::new();
         for record in self.harness.collector.records() {

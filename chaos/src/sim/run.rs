@@ -43,7 +43,7 @@ const MAJORITY_PHASE: Duration = Duration::from_secs(3);
 /// How long clients keep working after healing, so that queens catch up under load.
 const LOAD_PHASE: Duration = Duration::from_millis(1_500);
 
-/// How long all queens stay without power before the scan.
+/// How long all queens stay without power before the final durability check.
 const OUTAGE: Duration = Duration::from_millis(50);
 
 /// The results of a run.
@@ -54,7 +54,7 @@ pub(super) struct Finished {
     pub(super) simulated: Duration,
     pub(super) network: Counts,
     pub(super) snapshots: u64,
-    /// The features that took effect and leave no record of it.
+    /// The features that took effect in this run, for those that the records do not reveal.
     pub(super) marked: Features,
 }
 
@@ -159,7 +159,7 @@ async fn play(harness: &Harness, plan: &Plan, exited: mpsc::UnboundedReceiver<Ex
     Ok(())
 }
 
-/// An upgrade or a change of settings counts only if it happened while clients worked.
+/// Marks an upgrade or a change of settings as used, but only if it happened while clients worked.
 fn mark_changes(harness: &Harness, plan: &Plan) {
     let level = |queen: &Arc<Machine>| queen.look(|handle, _| handle.read(State::feature_level));
     if plan.old_queens > 0 && harness.queens().iter().any(|queen| level(queen) == Some(FeatureLevel::LATEST)) {
@@ -202,7 +202,7 @@ async fn core(harness: &Harness, plan: &Plan, records: &mut RecordWriter, random
 async fn request_unsafe_removal(harness: &Harness, majority: &[u16]) {
     let follower = majority.iter().find(|queen| !harness.queens()[usize::from(**queen) - 1].leads());
     if let Some(follower) = follower {
-        // The next availability check shows whether it was refused.
+        // The next availability check shows whether the removal was refused.
         let _ = harness.client(majority, TIMEOUT).remove_member(u64::from(*follower), false).await;
     }
 }
@@ -253,7 +253,8 @@ async fn scan(harness: &Harness, records: &mut RecordWriter) -> anyhow::Result<(
     closing::final_reads(harness, records).await
 }
 
-/// Restarts daemons that exit, except dismissed ones. Records each exit that a disk failure does not explain.
+/// Restarts daemons that exit, except those leaving the cluster. Records each exit that a disk failure does not
+/// explain.
 async fn restart_exited(harness: Harness, mut exited: mpsc::UnboundedReceiver<Exit>) {
     let mut records = harness.collector.writer("warden");
     while let Some(Exit { machine, life, why }) = exited.recv().await {

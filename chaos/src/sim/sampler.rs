@@ -82,7 +82,7 @@ impl Sampler {
     }
 
     fn note_progress(&mut self, queen: u16, life: u32, status: &ReplicaStatus, leads: bool) {
-        // A new leader may report a lower commit index than its predecessor did, but committed entries stay so.
+        // A new leader may report a lower commit index than its predecessor did, but committed entries stay committed.
         let before = self.known.progress.get(&queen).filter(|before| before.life == life);
         let committed = before.map_or(0, |before| before.committed).max(status.commit_index.0);
         let progress = Progress {

@@ -67,7 +67,7 @@ impl Seeds {
         }
     }
 
-    /// The totals of the sound seeds, the elapsed time, and the violation with the lowest seed.
+    /// The totals of the seeds that passed, the elapsed time, and the violation with the lowest seed.
     pub(super) fn end(&self) -> (Report, Duration, Option<Violated>) {
         let mut done = self.done.lock().unwrap_or_else(PoisonError::into_inner);
         (std::mem::take(&mut done.report), self.began.elapsed(), done.violated.take())

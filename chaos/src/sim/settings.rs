@@ -9,7 +9,8 @@ use super::features::Feature;
 use super::plan::{Fault, FaultAction, Plan, Victim};
 use crate::random::Random;
 
-/// The percentage of starts at which a queen is one revision ahead, and so probably differs from the others.
+/// The percentage of starts at which a queen's configuration is one revision ahead, and so probably differs from the
+/// other queens'.
 const STRAY_PERCENT: u64 = 20;
 
 /// `lease.ttl` and `lease.heartbeat` of each revision of the file, in milliseconds.
@@ -22,7 +23,7 @@ const LIMITS: [(u64, u64); 3] = [(8 << 20, 16 << 20), (1 << 20, 4 << 20), (128 <
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Varied {
     Nothing,
-    /// At feature level 1, the operator must keep the lease terms equal.
+    /// Only the size limits vary, because at feature level 1 the operator must keep the lease settings equal.
     Limits,
     Everything,
 }

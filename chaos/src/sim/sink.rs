@@ -16,7 +16,7 @@ pub(super) const LEDGER: &str = "/ledger";
 pub(super) struct Sink {
     time: Time,
     text: Arc<Mutex<Vec<u8>>>,
-    /// Used only for its file lock.
+    /// An in-memory disk that is used only for its file lock.
     lock: MemoryDisk,
 }
 

@@ -27,19 +27,19 @@ const CLIENT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long the cluster runs undisturbed at first.
 const STEADY: Duration = Duration::from_secs(6);
 
-/// Few, so that an absent follower soon needs a snapshot.
+/// The log entries kept for followers. Few, so that an absent follower soon needs a snapshot.
 pub(super) const ENTRIES_KEPT: u64 = 16;
 
-/// The large graph needs three log entries.
+/// The number of nodes in the large graph, which then needs three log entries.
 const LARGE_NODES: usize = 24;
 const LARGE_NODE_BYTES: usize = 50_000;
 
-/// The conditions of a run.
+/// The link and disk speeds of a slow run.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Conditions {
     link: Shape,
     sync_ms: u64,
-    /// Whether the cluster bootstraps under them. Otherwise they begin suddenly.
+    /// Whether the cluster bootstraps under these conditions. Otherwise they begin suddenly.
     pub(super) from_start: bool,
     failure: Failure,
 }
@@ -53,7 +53,7 @@ enum Failure {
 }
 
 impl Conditions {
-    /// Each condition is at its supported limit in two of three runs, and otherwise absent or in between.
+    /// Draws the conditions. Each is at its supported limit in two of three runs, and otherwise absent or in between.
     pub(super) fn draw(random: &mut Random) -> Self {
         let mut up_to = |limit: u64| match random.below(6) {
             0 => 0,
@@ -188,7 +188,7 @@ fn set(harness: &Harness, link: Shape, sync_ms: u64) {
     }
 }
 
-/// One call of a client with default settings must succeed.
+/// Submits a graph with one call of a client with default settings, which must succeed.
 async fn submit(harness: &Harness, records: &mut RecordWriter, queens: &[u16], id: &str) -> anyhow::Result<()> {
     let call = Call::Submit { graph: fresh_graph(id) };
     let came = harness.record(records, queens[0], &call, client(harness, queens).ask(&ask_for(&call))).await;
@@ -196,7 +196,8 @@ async fn submit(harness: &Harness, records: &mut RecordWriter, queens: &[u16], i
     Ok(())
 }
 
-/// Submits one large graph through the leader and a follower at once, then repeats it. It must be replicated once.
+/// Submits one large graph through the leader and a follower at once, then again. The graph must be replicated only
+/// once.
 async fn submit_large(
     harness: &Harness,
     records: &mut RecordWriter,

@@ -59,7 +59,7 @@ fn same_seed_gives_an_identical_trace() {
 }
 
 #[test]
-fn a_cluster_works_on_slow_links_and_disks() {
+fn slow_links_and_disks_at_the_supported_limits_violate_no_property() {
     assert_sound(&Plan::slow(8), "this seed bootstraps with every condition at its supported limit");
 }
 
@@ -77,11 +77,11 @@ fn the_workload_uses_every_workflow_feature() {
 }
 
 #[test]
-fn bursts_make_foragers_prefetch_and_return_stuck_attempts() {
+fn bursts_of_short_tasks_make_foragers_prefetch_and_return_attempts_that_cannot_start() {
     let is_returned = (0..10).any(|seed| {
         let plan = short_with(seed, [Feature::AutoPrefetch]);
         assert_sound(&plan, &format!("seed {seed} has bursts"));
-        // Without a fault, only a return makes the leader assign an instance twice.
+        // Without faults, the leader assigns an instance twice only if a forager returned a prefetched attempt.
         let calm = Plan { faults: Vec::new(), ..plan };
         let evidence = run(&calm).expect("it runs").evidence;
         let of_bursts = || evidence.log.changes().filter(|change| change.graph.starts_with("burst-"));
@@ -120,7 +120,7 @@ fn a_disk_that_acknowledges_unsynced_writes_is_caught() {
 }
 
 #[test]
-fn undeclared_clock_skew_is_caught() {
+fn clock_skew_beyond_the_declared_bound_violates_s26_or_l2() {
     let an_hour_ms = 3_600_000;
     let mut plan = short_with(1, []);
     let (at, lasts) = (Duration::from_millis(500), Duration::from_secs(6));
@@ -187,7 +187,7 @@ fn seeds_differ_in_the_number_of_queens() {
 }
 
 #[test]
-fn a_plan_can_be_cut_down_to_some_of_its_faults() {
+fn filtering_a_plan_by_fault_numbers_keeps_exactly_those_faults() {
     let plan = Plan::of(7);
     let numbers = [plan.faults[0].number, plan.faults[2].number];
     let only = plan.clone().only(&numbers);
@@ -253,7 +253,7 @@ fn a_busy_loop_that_stops_virtual_time_panics() {
 }
 
 #[test]
-fn suspension_affects_only_the_monotonic_clock_and_a_step_only_the_wall_clock() {
+fn the_monotonic_clock_skips_a_suspension_and_only_the_wall_clock_can_be_stepped() {
     simulated(async {
         let clocks = Clocks::new(Time::begin(), 0);
         let env = env(&life("queen-1"), &clocks);
@@ -374,7 +374,7 @@ fn a_failed_sync_fails_the_engine_permanently() {
 }
 
 #[test]
-fn coverage_check_lists_every_planned_fault_kind() {
+fn the_coverage_check_includes_every_fault_kind_that_plans_draw() {
     let kinds = super::nemesis::KINDS;
     let plans = (0..200).map(Plan::of);
     let troubles: Vec<FaultAction> = plans.flat_map(|plan| plan.faults).map(|fault| fault.action).collect();

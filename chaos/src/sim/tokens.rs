@@ -37,7 +37,7 @@ pub(super) struct Operator(Option<Arc<Mutex<Acknowledged>>>);
 
 #[derive(Default, Clone)]
 struct Acknowledged {
-    /// Tokens whose revocation was never requested. Each is its own secret.
+    /// The tokens whose revocation was never requested. Each token's name is also its secret.
     valid: Vec<String>,
     revoked: Vec<String>,
     revoked_foragers: Vec<String>,
@@ -59,7 +59,7 @@ impl Operator {
         ensure!(violations.is_empty(), "{violations:?}");
         let client = harness.client(&harness.queen_ids(), 10 * TIMEOUT);
         let (tokens, foragers) = (client.tokens().await?, client.revoked_foragers().await?);
-        // The operator may be revoking a valid token concurrently, so its state is not checked.
+        // The operator may be revoking a valid token concurrently, so the state of valid tokens is not checked.
         for (name, must_be_revoked) in valid.iter().map(|name| (name, false)).chain(revoked.iter().map(|it| (it, true)))
         {
             let token = tokens.iter().find(|token| token.name == *name);

@@ -17,7 +17,7 @@ use crate::random::Random;
 /// The longest pause between two rounds of requests, in milliseconds.
 const MAX_PAUSE_MS: u64 = 3_000;
 
-/// The level at which the plan's cluster starts: that of either release if it has old queens.
+/// The feature level at which the plan's cluster starts: 1 or 2 if it has queens on an old build, otherwise the latest.
 pub(super) fn initial_level(plan: &Plan) -> FeatureLevel {
     match plan.old_queens {
         0 => FeatureLevel::LATEST,
@@ -34,7 +34,7 @@ pub(super) fn install_old_builds(harness: &Harness, plan: &Plan) {
 }
 
 pub(super) struct Operator {
-    /// The highest level that the cluster has acknowledged.
+    /// The highest feature level that the cluster has acknowledged.
     acknowledged: Arc<AtomicU16>,
 }
 
@@ -50,7 +50,8 @@ impl Operator {
         Ok(Self { acknowledged })
     }
 
-    /// After all queens have restarted into the new build: an acknowledged level has survived, and an upgrade succeeds.
+    /// Checks that an acknowledged feature level has survived and that an upgrade succeeds. Call it after all queens
+    /// have restarted into the new build.
     pub(super) async fn finish(self, harness: &Harness) -> anyhow::Result<()> {
         let acknowledged = self.acknowledged.load(Ordering::Relaxed);
         let upgraded = harness.client(&harness.queen_ids(), 10 * TIMEOUT).upgrade().await?;

@@ -31,7 +31,7 @@ pub(super) const MODEL_SLOTS: u32 = 2;
 /// The prefetch of foragers that do not size their own.
 pub(super) const PREFETCH: u32 = 3;
 
-/// Short, so that foragers are lost within a run.
+/// The lease is short, so that foragers can be declared lost within a run.
 const LEASE_TTL: &str = "3s";
 const LEASE_HEARTBEAT: &str = "300ms";
 const KILL_GRACE: &str = "500ms";
@@ -126,13 +126,14 @@ fn queen(id: u16, plan: &Plan) -> QueenConfig {
     QueenConfig::parse(&text, &[]).expect("it is valid")
 }
 
-/// A fixed prefetch overrides the automatic one, so a run with both gives it only to the first forager.
+/// Whether a forager gets a fixed prefetch. That overrides the automatic prefetch, so in a run with both only the first
+/// forager gets it.
 fn has_fixed_prefetch(forager: &str, plan: &Plan) -> bool {
     plan.has(Feature::Prefetch) && (forager == "forager-1" || !plan.has(Feature::AutoPrefetch))
 }
 
 fn forager(name: &str, plan: &Plan) -> ForagerConfig {
-    // Without a unique id, a forager cannot tell clusters of one name apart.
+    // Without a unique cluster id, a forager cannot tell clusters of the same name apart.
     let foreign = (plan.has(Feature::ForeignCluster) && plan.old_queens == 0).then_some(FOREIGN_HOST.0);
     let queens = (1..=plan.queens)
         .chain(foreign)

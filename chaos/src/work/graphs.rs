@@ -83,7 +83,7 @@ fn set_moments(graph: &mut GraphSpec, moments: Moments, random: &mut Random) {
             node.deadline_ms = Some(moments.now_ms + time_ms);
         }
         if moments.may_wait && random.percent(30) {
-            // Before the deadline, or else it could never run.
+            // `not_before` must precede the deadline, or the node could never run.
             node.not_before_ms = Some(moments.now_ms + random.below(time_ms));
         }
     }

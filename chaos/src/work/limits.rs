@@ -32,7 +32,7 @@ pub(crate) fn zone_of(forager: &str) -> &'static str {
     ZONES[forager.strip_prefix("forager-").and_then(|number| number.parse::<usize>().ok()).unwrap_or(1) % ZONES.len()]
 }
 
-/// All nodes are guarded programs, so none of them runs after its attempt was closed.
+/// A random graph with limits. All nodes are guarded programs, so none of them runs after its attempt was closed.
 pub(crate) fn graph(id: String, random: &mut Random) -> GraphSpec {
     let after: &[&str] = if random.percent(30) { &["capped"] } else { &[] };
     let mut nodes = vec![

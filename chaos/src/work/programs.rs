@@ -7,11 +7,11 @@ pub(crate) struct Program {
     pub(crate) name: &'static str,
     cost_class: &'static str,
     effects: &'static str,
-    /// How many `Tick` lines it writes, 100 ms apart.
+    /// How many `Tick` lines the program writes, 100 ms apart.
     pub(crate) ticks: u32,
-    /// Whether its first attempt exits with status 75 to request a retry.
+    /// Whether the program's first attempt exits with status 75 to request a retry.
     pub(crate) asks_again: bool,
-    /// Whether it has a disconnect grace of [`GRACE_MS`].
+    /// Whether the program has a disconnect grace of [`GRACE_MS`].
     has_grace: bool,
 }
 

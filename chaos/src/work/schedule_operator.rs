@@ -19,7 +19,8 @@ const MAX_RUN_MS: u64 = 2_000;
 const MAX_BACKFILL_MS: u64 = 8_000;
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 
-/// Tries of each closing request. If they all fail, the cluster is down, which other checkers report.
+/// How often each request at the end of a run is tried. If all tries fail, the cluster is down, which other checkers
+/// report.
 const CLOSING_TRIES: usize = 20;
 
 pub(crate) struct ScheduleOperator<S> {
@@ -41,7 +42,7 @@ impl<S: Site> ScheduleOperator<S> {
         let _working = self.site.begin_work();
         self.record(ScheduleEvent::Applying { every_ms: self.every_ms, overlap: self.overlap.to_owned() });
         self.site.write(What::Template { graph: self.template(0) });
-        // It fails while the cluster is unavailable or at feature level 1.
+        // Applying fails while the cluster is unavailable or at feature level 1.
         while self.site.has_work() && self.apply().await.is_err() {
             sleep(RETRY_DELAY).await;
         }
@@ -94,7 +95,8 @@ impl<S: Site> ScheduleOperator<S> {
         }
     }
 
-    /// Retries the latest cancelled run and cancels the latest unfinished one. Below level 3, either lets runs overlap.
+    /// Retries the latest cancelled run and cancels the latest running one. Does nothing below feature level 3, where
+    /// either can make runs overlap.
     async fn cancel_and_retry(&mut self) -> Result<(), ClientError> {
         if self.client.cluster_status().await?.feature_level < FeatureLevel::V3.0 {
             return Ok(());
@@ -104,7 +106,7 @@ impl<S: Site> ScheduleOperator<S> {
         if let Some(graph) = latest("cancelled") {
             let read: GraphDetails = self.call(&Call::Read { graph: graph.clone(), stale: false }).await?.json()?;
             if read.graph.finished_at.is_some() {
-                // It is refused if it would overlap.
+                // The retry is refused if it would overlap another run.
                 let _ = self.call(&Call::Retry { graph, run: read.run, from: None, confirmed: false }).await;
             }
         }
@@ -118,7 +120,8 @@ impl<S: Site> ScheduleOperator<S> {
         self.site.call(call, &mut self.random).await
     }
 
-    /// Lets the leader account for all past times, then pauses the schedule so that the cluster can become idle.
+    /// Lets the leader run or skip every past scheduled time, then pauses the schedule so that the cluster can become
+    /// idle.
     async fn close(&self) -> Option<ScheduleEnd> {
         let (client, id) = (&self.client, self.id.as_str());
         let resumed = retry_request(|| client.resume_schedule(id)).await?;
@@ -139,7 +142,7 @@ impl<S: Site> ScheduleOperator<S> {
             started: schedule.totals.started,
             refused: schedule.totals.refused,
             forgotten_skips: schedule.totals.skipped - skipped.clone().map(|run| run.count).sum::<u64>(),
-            // A time that a backfill queued first is skipped as a backfill.
+            // Include backfills: a scheduled time that a backfill queued first is recorded as a skipped backfill.
             skips: skipped.filter(|run| run.kind != "manual").map(skip).collect(),
         })
     }

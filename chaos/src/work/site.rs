@@ -17,7 +17,8 @@ pub(crate) trait Site {
     /// Whether the run continues.
     fn is_open(&self) -> bool;
 
-    /// Returns a guard. The run does not expect the cluster to become idle until it is dropped.
+    /// Returns a guard that marks the operator as busy. The run does not expect an idle cluster until the guard is
+    /// dropped.
     fn begin_work(&self) -> watch::Receiver<()>;
 
     /// The true time, in milliseconds since 1970.

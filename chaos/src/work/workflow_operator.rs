@@ -38,7 +38,7 @@ impl<S: Site> WorkflowOperator<S> {
         self.follow(&spec, run).await;
     }
 
-    /// Numbers its workflows from `submitted + 1`.
+    /// Submits and operates workflows, numbering them from `submitted + 1`.
     pub(crate) async fn work(mut self, number: u64, mut submitted: u64) {
         while self.site.has_work() {
             submitted += 1;
@@ -48,7 +48,7 @@ impl<S: Site> WorkflowOperator<S> {
         }
     }
 
-    /// Returns `None` if it gives up on the workflow.
+    /// Submits a workflow and follows its runs. Returns `None` if the operator gives up on it.
     async fn operate(&mut self, spec: &Workflow) -> Option<()> {
         self.record(WorkflowEvent::Submitting(spec.clone()));
         if self.client.cluster_status().await.is_ok_and(|status| status.feature_level >= FeatureLevel::V3.0) {
@@ -64,7 +64,7 @@ impl<S: Site> WorkflowOperator<S> {
         for run in first..=MAX_RUNS {
             if self.random.percent(15) {
                 sleep(Duration::from_millis(self.random.below(MAX_CANCEL_DELAY_MS))).await;
-                let _ = self.call(&Call::Cancel { graph: self.graph.clone() }).await; // it may have finished
+                let _ = self.call(&Call::Cancel { graph: self.graph.clone() }).await; // the graph may have finished
             }
             self.probe(spec).await;
             let end = self.wait().await?;
@@ -84,7 +84,7 @@ impl<S: Site> WorkflowOperator<S> {
         Some(())
     }
 
-    /// Keeps trying while the cluster is unavailable or at feature level 1.
+    /// Submits a workflow, and keeps trying while the cluster is unavailable or at feature level 1.
     async fn submit(&mut self, spec: &Workflow) -> Option<()> {
         let _working = self.site.begin_work();
         while self.site.has_work() {
@@ -100,7 +100,7 @@ impl<S: Site> WorkflowOperator<S> {
         None
     }
 
-    /// Returns the request that was acknowledged.
+    /// Retries the workflow's finished run, and returns the request that was acknowledged.
     async fn retry(&mut self, mut request: RetryRequest) -> Option<RetryRequest> {
         self.record(WorkflowEvent::Retrying { from: request.from.clone(), confirmed: false });
         if self.send(&request).await? == Response::ConfirmationRequired {
@@ -166,7 +166,7 @@ impl<S: Site> WorkflowOperator<S> {
     async fn poll(&mut self) -> Option<RunEnd> {
         let (index, graph) = self.read("").await?;
         if graph["nodes"]["needs_decision"] != 0 && graph["state"] != "running" {
-            // The decider only looks at running graphs.
+            // Decide here, because the client that decides unknown outcomes looks only at running graphs.
             self.site.decide_all_in(&self.graph, &mut self.random).await;
         }
         graph["finished_at"].as_str()?;

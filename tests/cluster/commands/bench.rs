@@ -3,7 +3,7 @@
 use antfarm_testkit::{Command, Turn};
 
 #[test]
-fn bench_schedule_runs_each_instance_once_in_every_shape() {
+fn bench_schedule_runs_each_instance_once_for_every_graph_shape() {
     let _turn = Turn::exclusive();
     for (shape, nodes, graphs) in [
         ("array", 300, 1),
@@ -41,7 +41,7 @@ fn bench_latency_reports_plausible_percentiles_and_rates() {
 }
 
 #[test]
-fn an_idle_cluster_is_measured() {
+fn bench_idle_reports_each_queens_role_and_memory() {
     let _turn = Turn::exclusive();
     let call = ["bench", "idle", "--json", "--foragers", "2", "--seconds", "1"];
     let report = Command::antfarm(call).run().exits(0).json();
@@ -52,7 +52,7 @@ fn an_idle_cluster_is_measured() {
 }
 
 #[test]
-fn open_nodes_are_measured_across_snapshots_and_restarts() {
+fn bench_scale_reports_memory_per_node_and_apply_and_restart_times() {
     let _turn = Turn::exclusive();
     let report = Command::antfarm(["bench", "scale", "--json", "--open", "2000"]).run().exits(0).json();
     let least = |figure: &str| report[figure]["min"].as_f64().expect("a number");
@@ -62,7 +62,7 @@ fn open_nodes_are_measured_across_snapshots_and_restarts() {
 }
 
 #[test]
-fn a_soak_reports_each_round_and_its_failover() {
+fn bench_soak_reports_resource_use_per_round_and_counts_failovers() {
     let _turn = Turn::exclusive();
     let report = Command::antfarm(["bench", "soak", "--json", "--rounds", "2", "--seconds", "1"]).run().exits(0).json();
     assert!(report["terms"].as_u64() >= Some(2), "{report}");
@@ -72,7 +72,7 @@ fn a_soak_reports_each_round_and_its_failover() {
 }
 
 #[test]
-fn a_binary_that_is_not_antfarm_is_refused() {
+fn bench_refuses_a_binary_that_is_not_antfarm() {
     for (binary, cause) in [("/no/such/file", "No such file"), ("/bin/true", "not an antfarm executable")] {
         let refused = Command::antfarm(["bench", "idle", "--binary", binary]).run().exits(2);
         assert!(refused.stderr.contains(binary) && refused.stderr.contains(cause), "{}", refused.stderr);
@@ -80,7 +80,7 @@ fn a_binary_that_is_not_antfarm_is_refused() {
 }
 
 #[test]
-fn a_prefetch_above_twice_the_slots_is_refused() {
+fn bench_refuses_a_prefetch_above_twice_the_slots() {
     let finished = Command::antfarm(["bench", "schedule", "--slots", "4", "--prefetch", "9"]).run().exits(2);
     assert!(finished.stderr.contains("--prefetch 9 with --slots 4"), "{}", finished.stderr);
 }

@@ -3,7 +3,7 @@
 use antfarm_testkit::Command;
 
 #[test]
-fn all_errors_of_a_graph_are_reported_with_their_paths() {
+fn check_reports_all_errors_of_a_graph_with_their_paths() {
     let graph = "id: nightly\nnodes:\n  fetch: {tool: noop, timeout: soon}\n  clean: {tool: noop, after: [fetsh]}\n  \
                  score: {tool: noop, args: {of: {$ref: clean}}, retires: 3}\n  a: {tool: noop, after: [b]}\n  b: {tool: noop, after: [a]}\n";
     let checked = Command::antfarm(["check", "-", "--json"]).stdin(graph).run().exits(4);
@@ -21,7 +21,7 @@ fn all_errors_of_a_graph_are_reported_with_their_paths() {
 }
 
 #[test]
-fn a_valid_graph_is_reported_with_its_node_and_instance_counts() {
+fn check_prints_the_node_and_instance_counts_of_a_valid_graph() {
     let graph = "id: sound\nnodes:\n  fan: {tool: noop, array: {count: 7}}\n  all: {tool: noop, after: [fan]}\n";
     let checked = Command::antfarm(["check", "-"]).stdin(graph).run().exits(0);
     assert!(checked.stdout.contains("2 nodes, 8 instances"), "{}", checked.stdout);

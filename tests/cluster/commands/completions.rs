@@ -18,7 +18,7 @@ fn run_in(shell: &str, lines: &str) -> String {
 }
 
 #[test]
-fn each_shell_gets_its_own_script() {
+fn each_shell_gets_its_own_completion_script() {
     assert!(script("bash").contains("complete "));
     assert!(script("zsh").starts_with("#compdef antfarm"));
     assert!(script("fish").contains("complete -c antfarm"));

@@ -14,7 +14,7 @@ fn example(file: &str) -> PathBuf {
 }
 
 #[test]
-fn a_directory_keeps_the_engine_that_it_was_created_with() {
+fn a_dev_directory_keeps_the_storage_engine_that_it_was_created_with() {
     let dev = Dev::start(&["--engine", "sled"]);
     let pids = dev.is_up();
     let engine = || {
@@ -56,7 +56,7 @@ fn the_shipped_example_runs_to_success_and_leaves_no_process_behind() {
 }
 
 #[test]
-fn daemons_are_direct_children_named_by_their_role() {
+fn dev_runs_daemons_as_direct_children_whose_command_lines_show_their_role() {
     let dev = Dev::start(&[]);
     dev.is_up();
     let lines: Vec<String> = dev.children().into_iter().map(|(_, line)| line).collect();
@@ -65,7 +65,7 @@ fn daemons_are_direct_children_named_by_their_role() {
 }
 
 #[test]
-fn a_child_that_is_killed_is_announced_and_started_again() {
+fn dev_reports_and_restarts_a_killed_daemon() {
     let dev = Dev::start(&[]);
     let children = dev.is_up();
     let killed =
@@ -82,7 +82,7 @@ fn a_child_that_is_killed_is_announced_and_started_again() {
 }
 
 #[test]
-fn ctrl_c_ends_everything() {
+fn ctrl_c_stops_dev_and_all_its_daemons() {
     let dev = Dev::start(&[]);
     let children = dev.is_up();
     dev.running.interrupt();
@@ -94,7 +94,7 @@ fn ctrl_c_ends_everything() {
 }
 
 #[test]
-fn no_child_outlives_a_parent_that_was_killed() {
+fn no_daemon_outlives_a_killed_dev_process() {
     let mut dev = Dev::start(&[]);
     let children = dev.is_up();
     dev.running.kill();
@@ -151,7 +151,7 @@ fn a_port_in_use_is_reported_with_a_remedy() {
 }
 
 #[test]
-fn a_changed_base_port_is_refused_and_the_original_is_named() {
+fn reusing_a_dev_directory_with_another_base_port_fails_and_names_the_original_port() {
     let dev = Dev::start(&[]);
     let children = dev.is_up();
     dev.running.interrupt();

@@ -1,4 +1,4 @@
-//! Drills on a temporary cluster pass on a sound build, and fail on a broken one or a missed budget.
+//! Drills on a temporary cluster pass on a correct build, and fail on a faulty build or a missed time budget.
 
 use std::path::Path;
 use std::time::Duration;
@@ -55,7 +55,7 @@ fn long_check_every_drill_passes_on_segments() {
 }
 
 #[test]
-fn the_list_and_a_dry_run_need_no_cluster() {
+fn listing_drills_and_a_dry_run_need_no_cluster() {
     let list = Command::antfarm(["drill", "list", "--json"]).run().exits(0).json();
     assert_eq!(list["drills"].as_array().map(Vec::len), Some(11));
     assert_eq!(drill(&list, "lose-disk")["needs"][0], "--local");

@@ -6,7 +6,8 @@ use serde_json::{Value, json};
 
 use crate::support::given::GRAPH_WITHIN;
 
-/// Load causes no elections, and a fault of 8 s outlasts a failover with a split vote.
+/// Settings that enable drills. With them, load causes no elections, and a fault of 8 s outlasts a failover with a
+/// split vote.
 const ENABLED: &str = r#"
 drills.enabled = true
 lease.ttl = "18s"
@@ -14,7 +15,7 @@ raft.election_timeout_min = "750ms"
 raft.election_timeout_max = "1500ms"
 "#;
 
-/// Runs until its file is removed, and records each start.
+/// A script that runs until its file is removed, and records each start.
 const HOLD: &str = r#"file=$(tr -d '"'); echo start >> "$file"; while [ -e "$file" ]; do sleep 0.2; done; echo null"#;
 
 /// A cluster that allows faults, with a user's guarded program running.
@@ -24,7 +25,7 @@ fn busy_cluster() -> Cluster {
     let file = cluster.scratch().path("held");
     cluster.submit(&json!({"id": "user", "nodes": {"only": {"tool": "hold", "args": file}}}));
     wait_until("the user's program", GRAPH_WITHIN, || Ok(std::fs::metadata(&file)?));
-    wait_until_fit(&cluster); // the forager may not have reached the followers yet
+    wait_until_fit(&cluster); // the followers may not know of the forager yet
     cluster
 }
 
@@ -68,7 +69,8 @@ fn wait_until_fit(cluster: &Cluster) {
     });
 }
 
-/// Waits until the cluster is fit for the next drill, and checks that only the user's work is there, started once.
+/// Waits until the cluster is healthy enough for the next drill, and checks that only the user's work remains and that
+/// it started once.
 fn assert_untouched(cluster: &Cluster) {
     wait_until_fit(cluster);
     for list in ["graphs", "foragers", "tools"] {
@@ -104,7 +106,7 @@ fn a_drill_is_refused_during_an_alarm() {
 }
 
 #[test]
-fn a_confirmed_drill_is_recorded_and_a_missed_budget_fails_it() {
+fn a_confirmed_drill_is_recorded_and_fails_if_it_exceeds_its_time_budget() {
     let cluster = busy_cluster();
     let passed = cluster.command(&["drill", "run", "transfer", "--trials", "1"]).stdin("y\n").run().exits(0);
     assert!(passed.stdout.contains("PASSED"), "{}", passed.stdout);
@@ -121,7 +123,7 @@ fn a_confirmed_drill_is_recorded_and_a_missed_budget_fails_it() {
 }
 
 #[test]
-fn a_second_drill_is_refused_and_ctrl_c_heals() {
+fn a_concurrent_drill_is_refused_and_ctrl_c_undoes_the_running_drills_fault() {
     let cluster = busy_cluster();
     let first = drill(&cluster, &["lose-follower", "--trials", "100", "--yes"]);
     wait_for_fault(&cluster);
@@ -137,7 +139,7 @@ fn a_second_drill_is_refused_and_ctrl_c_heals() {
 }
 
 #[test]
-fn a_real_fault_stops_the_drill() {
+fn a_drill_aborts_when_a_queen_fails_that_it_did_not_target() {
     let cluster = busy_cluster();
     let running = drill(&cluster, &["lose-forager", "--yes"]);
     wait_until("the loss of a canary forager", GRAPH_WITHIN, || {
@@ -155,7 +157,7 @@ fn a_real_fault_stops_the_drill() {
 }
 
 #[test]
-fn a_silent_forager_stops_a_drill_of_short_trials() {
+fn a_drill_of_short_trials_aborts_when_a_forager_stops_sending_heartbeats() {
     let cluster = busy_cluster();
     let running = drill(&cluster, &["transfer", "--trials", "1000", "--yes"]);
     wait_until("a trial", GRAPH_WITHIN, || {
@@ -184,18 +186,18 @@ fn a_drill_that_expired_while_its_command_was_stopped_reports_no_false_violation
 }
 
 #[test]
-fn kill_leader_fails_clearly_without_a_supervisor() {
+fn the_kill_leader_drill_fails_clearly_if_nothing_restarts_the_queen() {
     let cluster = busy_cluster();
     let leader = cluster.leader();
     let error = error(drill(&cluster, &["kill-leader", "--recovery-timeout", "15s", "--yes"]).finish());
     assert!(error.contains(&format!("queen {} was killed and did not come back", leader.id())), "{error}");
-    leader.kill(); // collects its exit status
+    leader.kill(); // reaps the exited process
     leader.start();
     assert_untouched(&cluster);
 }
 
 #[test]
-fn a_queen_whose_configuration_has_become_invalid_does_not_restart() {
+fn a_restart_drill_does_not_restart_a_queen_whose_configuration_is_invalid() {
     let cluster = busy_cluster();
     let processes = || statuses(&cluster).into_iter().map(|status| status["process"].clone()).collect::<Vec<_>>();
     let before = processes();
@@ -212,7 +214,7 @@ fn a_queen_whose_configuration_has_become_invalid_does_not_restart() {
 }
 
 #[test]
-fn the_manual_drill_measures_the_operators_fault() {
+fn the_manual_drill_measures_a_failover_that_the_operator_causes() {
     let cluster = busy_cluster();
     let running = drill(&cluster, &["manual", "--yes"]);
     let prompt = |text: &str| {
@@ -233,7 +235,7 @@ fn the_manual_drill_measures_the_operators_fault() {
 }
 
 #[test]
-fn a_paused_leader_resumes_and_the_canaries_go_after_the_drill_is_killed() {
+fn killing_a_drill_still_resumes_the_paused_leader_and_removes_the_canaries() {
     let cluster = busy_cluster();
     let leader = cluster.leader();
     let mut running = drill(&cluster, &["pause-leader", "--yes"]);

@@ -41,7 +41,7 @@ fn explain_names_what_a_node_waits_for() {
 }
 
 #[test]
-fn an_ended_array_is_explained_by_its_failed_instance() {
+fn explain_names_the_failed_instance_of_a_failed_array() {
     let script = r#"test "$ANTFARM_ARRAY_INDEX" != 1 && echo 1"#;
     let cluster = Cluster::spec().foragers(1).slots(1).script("second", script).start();
     cluster.put_tool("second", r#"{"cost_class": "cpu", "effects": "pure", "retries": 0}"#);
@@ -52,7 +52,7 @@ fn an_ended_array_is_explained_by_its_failed_instance() {
 }
 
 #[test]
-fn a_graph_waits_visibly_until_the_first_forager_comes() {
+fn without_foragers_a_graph_explains_its_wait_and_runs_once_a_forager_starts() {
     let cluster = Cluster::spec().foragers(1).start();
     cluster.forager(1).stop();
     cluster.submit(&array("patient", "noop", 10, &json!({})));

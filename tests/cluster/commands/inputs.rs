@@ -34,7 +34,7 @@ fn malformed_json_is_reported_with_its_position() {
 }
 
 #[test]
-fn an_ambiguous_value_in_a_graph_is_named_with_its_line() {
+fn an_ambiguous_value_in_a_graph_is_reported_with_its_line() {
     let cases = [
         ("args: {rows: {$ref:fetch}}", "a space is missing after \"$ref:\""),
         ("args: {$ref: '#/components/schemas/Row'}", "{$ref: {$literal:"),
@@ -57,7 +57,7 @@ const QUEEN: &str = "cluster_id = 'c'\ndata_dir = '~/q'\n\
     initial_members = [{id = 7, http = '127.0.0.1:7101', raft = '127.0.0.1:7201'}]\n";
 
 #[test]
-fn a_queens_configuration_takes_the_usual_spellings_and_errors_have_lines() {
+fn a_queens_configuration_accepts_common_units_and_reports_errors_with_line_numbers() {
     let text = format!("{QUEEN}id = 7\nlimits.graph_bytes = '10 MB'\nretention.finished = '1.5 days'\n");
     let printed = run_on(&["config", "print", "queen", "--config"], "queen.toml", &text).exits(0);
     for expected in ["\"10000000B\"", "\"36h\"", "\"/ants/q\""] {
@@ -80,7 +80,7 @@ fn a_queens_configuration_takes_the_usual_spellings_and_errors_have_lines() {
 }
 
 #[test]
-fn paths_and_programs_in_a_foragers_configuration_are_resolved_or_reported() {
+fn a_foragers_configuration_expands_home_paths_and_warns_about_missing_programs() {
     let run = |command: &[&str], rest: &str| {
         run_on(command, "forager.toml", &format!("name = 'w'\nqueens = ['127.0.0.1:7101']\n{rest}"))
     };
@@ -135,7 +135,7 @@ nodes:
 ";
 
 #[test]
-fn each_value_of_a_parameter_runs_once_unless_the_id_is_made_unique() {
+fn resubmitting_the_same_parameters_creates_no_new_graph_unless_unique_is_set() {
     let cluster = Cluster::spec().foragers(1).start();
     let file = cluster.scratch().write("report.yaml", GRAPH);
     let submit = |flags: &[&str]| {
@@ -162,7 +162,7 @@ fn each_value_of_a_parameter_runs_once_unless_the_id_is_made_unique() {
 fn the_api_takes_parameters_reads_json_strictly_and_serves_the_schema() {
     let cluster = Cluster::spec().foragers(0).start();
     let graph = r#"{"id": "g-{{ day }}", "params": {"day": null}, "nodes": {"a": {"tool": "echo", "args": {"$param": "day"}}}}"#;
-    // Two of the three queens forward the query.
+    // Two of the three queens forward the query to the leader.
     for queen in cluster.queens() {
         let answer = cluster.request(|_| queen.http().post("/v1/graphs?param.day=m%6Fn", graph)).expect("it responds");
         assert_eq!(answer.ok().expect("it is accepted")["id"], "g-mon");

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use crate::support::given::{SOON, single};
 
-/// Runs `antfarm` with a standard output whose reader has already gone.
+/// Runs `antfarm` with its standard output on a pipe whose read end is closed.
 fn into_closed_pipe(cluster: &Cluster, arguments: &str) -> Finished {
     let line = format!("mkfifo pipe; exec 3<>pipe >pipe 3<&-; rm pipe; exec \"$0\" {arguments}");
     let shell = Command::with_binary(Path::new("sh"), ["-ec", &line, binary().to_str().expect("UTF-8")]);
@@ -35,7 +35,7 @@ fn a_closed_pipe_changes_neither_the_work_nor_the_exit_status() {
 }
 
 #[test]
-fn tool_output_is_escaped_in_summaries_and_exact_in_data() {
+fn control_characters_from_tools_are_escaped_in_summaries_but_not_in_raw_output() {
     const OUTPUT: &str = "\x1b[2J\u{9b}\u{202e}\r.\nforged\n";
     let script = r"printf '\033[2J\302\233\342\200\256\r.\nforged\n' >&2; exit 1";
     let cluster = Cluster::spec().foragers(1).script("t", script).start();

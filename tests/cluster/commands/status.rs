@@ -50,7 +50,7 @@ fn a_queen_reports_liveness_and_readiness() {
 }
 
 #[test]
-fn a_script_can_wait_until_all_queens_are_healthy() {
+fn cluster_status_all_fails_until_every_queen_is_ready() {
     let cluster = Cluster::start();
     complete_status(&cluster);
     let away = cluster.followers()[0];
@@ -68,7 +68,7 @@ fn a_script_can_wait_until_all_queens_are_healthy() {
 }
 
 #[test]
-fn metrics_count_what_happened() {
+fn the_leaders_metrics_count_assignments_results_and_syncs() {
     let cluster = Cluster::start();
     cluster.submit(&array("counted", "noop", 40, &json!({})));
     cluster.wait_for_success("counted", GRAPH_WITHIN);

@@ -25,7 +25,7 @@ fn a_graph_submitted_twice_exists_once() {
 }
 
 #[test]
-fn another_graph_under_a_taken_id_is_refused() {
+fn a_different_graph_with_an_existing_id_is_refused() {
     let cluster = Cluster::start();
     cluster.submit(&single("taken", "echo", &json!(1)));
     let other = single("taken", "echo", &json!(2)).to_string();

@@ -1,4 +1,4 @@
-//! The ETL example fails, is fixed and is retried, with the commands in its comment.
+//! The ETL example fails, is fixed and is retried, using the commands in the example's comment.
 
 use std::fs;
 use std::path::Path;
@@ -12,7 +12,7 @@ use crate::support::given::SOON;
 
 #[test]
 #[ignore = "needs sqlite3"]
-fn a_retry_after_the_fix_does_not_load_the_rows_again() {
+fn retrying_the_fixed_etl_example_does_not_load_the_rows_again() {
     let (example, copy) = (Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples/etl"), Scratch::new());
     for name in ["etl.yaml", "tools.toml", "prices.csv", "sales-2026-12-01.csv"] {
         fs::copy(example.join(name), copy.path(name)).expect("the file can be copied");

@@ -24,9 +24,9 @@ enum Block {
     Other,
 }
 
-/// A reader with two terminals in an empty folder.
+/// A simulated reader of the tutorial, with two terminals in an empty folder.
 struct Reader {
-    /// What runs in the first terminal.
+    /// The `antfarm dev` process in the first terminal.
     dev: Option<Running>,
     scratch: Scratch,
     ports: Ports,

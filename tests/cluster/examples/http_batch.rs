@@ -15,7 +15,7 @@ fn file(name: &str) -> String {
 
 #[test]
 #[ignore = "needs python3 and curl"]
-fn orders_are_fetched_and_a_failure_is_reported_without_the_token() {
+fn the_http_batch_example_fetches_orders_and_reports_a_failure_without_leaking_the_token() {
     let dev = Dev::start_exclusive(&["--foragers", "1", "--tools", &file("tools.toml")]);
     let server = Command::with_binary(Path::new("python3"), [&file("server.py"), "0"]).start();
     let api = wait_until("the server and the tools", SOON, || {

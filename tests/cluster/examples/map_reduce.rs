@@ -8,7 +8,7 @@ use crate::support::given::GRAPH_WITHIN;
 const GRAPH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/map-reduce/graph.yaml");
 
 #[test]
-fn the_words_of_discovered_files_are_added_up() {
+fn the_map_reduce_example_sums_the_word_counts_of_matching_files() {
     let dev = Dev::start_exclusive(&["--allow-shell", "--foragers", "1"]);
     std::fs::create_dir_all(dev.scratch.path("texts/deeper")).expect("it can be created");
     for (name, text) in [("a.md", "one two"), ("deeper/it's $(b) c.md", "3 4\n5\n"), ("empty.md", ""), ("d.txt", "no")]

@@ -57,7 +57,7 @@ fn an_invalid_key_or_fence_is_a_usage_error() {
 }
 
 #[test]
-fn an_uninitialized_directory_is_an_error_and_nothing_runs() {
+fn an_uninitialized_fence_directory_is_an_error_and_the_command_does_not_run() {
     let scratch = Scratch::new();
     std::fs::create_dir(scratch.path("mount-point")).expect("it can be made");
     let effect = text(scratch.path("effect"));
@@ -71,7 +71,7 @@ fn an_uninitialized_directory_is_an_error_and_nothing_runs() {
 }
 
 #[test]
-fn a_damaged_record_is_an_error_and_nothing_runs() {
+fn a_damaged_fence_record_is_an_error_and_the_command_does_not_run() {
     let fences = Fences::new();
     let _ = fences.check(5).exits(0);
     let entries = std::fs::read_dir(fences.dir()).expect("a folder");
@@ -86,7 +86,7 @@ fn a_damaged_record_is_an_error_and_nothing_runs() {
 }
 
 #[test]
-fn keys_of_any_bytes_stay_inside_the_folder() {
+fn no_fence_key_can_escape_the_fence_directory() {
     let fences = Fences::new();
     let dir = fences.dir();
     for key in ["../../escape", "/etc/passwd", "a\nb", "ключ", ".", "-- x", &"long/".repeat(200)] {
@@ -99,7 +99,7 @@ fn keys_of_any_bytes_stay_inside_the_folder() {
 }
 
 #[test]
-fn a_command_keeps_its_input_output_and_exit_status() {
+fn a_fenced_command_keeps_its_input_output_and_exit_status() {
     let fences = Fences::new();
     let run = fences.command(5, &[], &["sh", "-c", "tr a-z A-Z; exit 7"]).stdin("hello").run().exits(7);
     assert_eq!(run.stdout, "HELLO");
@@ -110,7 +110,7 @@ fn a_command_keeps_its_input_output_and_exit_status() {
 }
 
 #[test]
-fn a_stale_command_does_not_start_even_while_a_newer_one_runs() {
+fn a_command_with_a_stale_fence_is_refused_without_waiting_for_a_running_newer_one() {
     let fences = Fences::new();
     let ran = text(fences.scratch.path("ran"));
     let newer = fences.command(9, &[], &["sh", "-c", "echo runs; exec sleep 613"]).start();
@@ -130,7 +130,7 @@ fn a_stale_command_does_not_start_even_while_a_newer_one_runs() {
 #[test]
 fn the_lock_is_held_until_the_commands_descendants_exit() {
     let fences = Fences::new();
-    // It changes to the test's directory, because cleanup kills every process that works there.
+    // The script changes to the test's directory, because cleanup kills every process that works there.
     let script = r#"cd "$1"; sleep 613 & echo runs; wait"#;
     let mut command = fences.command(5, &[], &["sh", "-c", script, "effect", &fences.dir()]).start();
     let child = wait_until("the command's child to run", SOON, || {

@@ -14,7 +14,8 @@ fn an_admitted_fence_survives_a_kill_at_any_moment() {
     let log = text(fences.scratch.path("log"));
     let mut random = Random::named("when to kill");
     let mut killed_before_it_ran = 0;
-    // Within twice the time of a whole call, so about half of the kills come before its effect on any machine.
+    // Kill within twice the duration of a whole call, so that on any machine about half of the kills precede its
+    // effect.
     let most_micros = 2 * fences.check(1).exits(0).took.as_micros();
     let most_micros = usize::try_from(most_micros).expect("it took less than a century");
     for fence in 1..=ROUNDS {
@@ -35,6 +36,6 @@ fn an_admitted_fence_survives_a_kill_at_any_moment() {
     }
     let effects: Vec<u64> = fences.lines("log").iter().map(|line| line.parse().expect("a fence")).collect();
     assert!(effects.is_sorted(), "{effects:?}");
-    let _ = fences.check(ROUNDS + 1).exits(0); // no stale lock or partial file blocks it
+    let _ = fences.check(ROUNDS + 1).exits(0); // no stale lock or partial file blocks the next call
     println!("{} had an effect, {killed_before_it_ran} were killed before", effects.len());
 }

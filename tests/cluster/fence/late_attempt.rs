@@ -18,10 +18,10 @@ use crate::fence::recipe::recipe;
 /// The time limit for every wait, with slack for a loaded machine.
 const WITHIN: Duration = Duration::from_mins(2);
 
-/// For tests that wait for the lease to expire.
+/// A short lease, for tests that wait for it to expire.
 const SHORT_LEASE_MS: u64 = 2_000;
 
-/// Long enough that no forager is lost.
+/// A lease long enough that no forager is lost.
 const LONG_LEASE_MS: u64 = 60_000;
 
 /// The tool on a cluster of two foragers. Each attempt blocks before and after its fence check, until the test releases
@@ -150,7 +150,7 @@ fn an_attempt_that_outlived_its_lease_is_refused_and_changes_nothing() {
 }
 
 #[test]
-fn an_attempt_that_comes_late_is_shown_as_refused_by_the_fence() {
+fn a_superseded_attempt_that_the_fence_refuses_is_shown_as_fenced() {
     let publishing = Publishing::start(LONG_LEASE_MS);
     let late = publishing.standing(1);
     let forager = publishing.stop_the_forager_of(&late);

@@ -16,7 +16,7 @@ const POINTER: &str = "/reports/daily";
 /// A curl configuration that signs requests. The servers do not check the secret.
 const SIGNED: &str = "aws-sigv4 = \"aws:amz:us-east-1:s3\"\nuser = \"somebody:secret\"\n";
 
-/// The script, and what it publishes.
+/// The recipe's script, with a scratch directory and a curl configuration to run it.
 struct Publisher {
     script: String,
     scratch: Scratch,
@@ -49,7 +49,7 @@ impl Publisher {
 
 #[test]
 #[ignore = "needs curl"]
-fn a_lower_fence_publishes_nothing_and_the_same_fence_may_try_again() {
+fn a_lower_fence_publishes_nothing_and_an_equal_fence_may_publish_again() {
     let publisher = Publisher::new("");
     let store = Store::start();
     let url = store.url(POINTER);
@@ -63,7 +63,7 @@ fn a_lower_fence_publishes_nothing_and_the_same_fence_may_try_again() {
 
 #[test]
 #[ignore = "needs curl"]
-fn an_attempt_overtaken_between_its_read_and_write_reads_again() {
+fn a_publisher_rereads_the_pointer_if_another_write_precedes_its_conditional_write() {
     let publisher = Publisher::new("");
     let store = Store::start();
     store.objects().put(POINTER, b"3");
@@ -77,7 +77,7 @@ fn an_attempt_overtaken_between_its_read_and_write_reads_again() {
 
 #[test]
 #[ignore = "needs curl"]
-fn the_loser_of_a_race_to_create_the_pointer_reads_again() {
+fn a_publisher_that_loses_the_race_to_create_the_pointer_rereads_it() {
     let publisher = Publisher::new("");
     let store = Store::start();
     store.objects().overtaken = Some((POINTER.to_owned(), "7".to_owned()));
@@ -99,7 +99,7 @@ fn a_retry_after_a_lost_response_succeeds() {
 
 #[test]
 #[ignore = "needs curl"]
-fn an_object_that_is_not_a_pointer_is_left_unchanged() {
+fn publishing_fails_and_changes_nothing_if_the_pointer_object_holds_no_fence() {
     let publisher = Publisher::new("");
     let store = Store::start();
     for foreign in ["", "five", "-5", "<html></html>"] {
@@ -177,14 +177,14 @@ impl Moto {
 
 impl Drop for Moto {
     fn drop(&mut self) {
-        let _ = self.child.kill(); // it may have ended by itself
+        let _ = self.child.kill(); // the server may have exited by itself
         let _ = self.child.wait();
     }
 }
 
 #[test]
 #[ignore = "needs curl, and moto_server at ANTFARM_MOTO"]
-fn the_recipe_works_against_moto() {
+fn the_object_store_recipe_works_against_the_moto_s3_server() {
     let publisher = Publisher::new(SIGNED);
     let moto = Moto::start();
     let url = format!("{}{POINTER}", moto.url);
@@ -203,7 +203,7 @@ fn the_recipe_works_against_moto() {
 
 #[test]
 #[ignore = "needs curl, and moto_server at ANTFARM_MOTO"]
-fn a_fence_in_metadata_does_not_change_the_etag() {
+fn changing_only_the_fence_in_s3_metadata_does_not_change_the_etag() {
     let moto = Moto::start();
     let etag = |fence: &str| {
         let fence = format!("x-amz-meta-fence: {fence}");

@@ -76,7 +76,7 @@ fn addition(idempotency_key: &str, result: &str) -> String {
 
 #[test]
 #[ignore = "needs sqlite3"]
-fn an_overwrite_with_a_lower_fence_changes_nothing_and_the_same_fence_may_try_again() {
+fn an_overwrite_with_a_lower_fence_changes_nothing_and_an_equal_fence_is_accepted() {
     let database = Database::new();
     for (fence, seen, body) in
         [(5, "5", "5"), (5, "5", "5"), (9, "9", "9"), (8, "9", "9"), (9, "9", "9"), (10, "10", "10")]
@@ -120,7 +120,7 @@ fn concurrent_overwrites_never_lower_the_fence() {
 
 #[test]
 #[ignore = "needs sqlite3"]
-fn an_addition_is_applied_once_across_attempts() {
+fn concurrent_attempts_with_one_idempotency_key_increment_the_balance_once() {
     const INSTANCES: usize = 10;
     let database = Database::new();
     std::thread::scope(|scope| {

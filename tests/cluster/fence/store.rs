@@ -91,7 +91,7 @@ impl Objects {
         self.written.push((path.to_owned(), String::from_utf8_lossy(body).into_owned()));
     }
 
-    /// The status, and the object that is sent with it.
+    /// Handles a request, and returns the response's status and body.
     fn answer(&mut self, request: &Request) -> (&'static str, Option<Vec<u8>>) {
         let current = self.by_path.get(&request.path).cloned();
         if request.method == "GET" {

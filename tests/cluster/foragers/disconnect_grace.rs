@@ -17,7 +17,7 @@ enum Guard {
 }
 
 #[test]
-fn each_guard_alone_ends_a_program_after_its_grace() {
+fn each_supervising_process_alone_kills_a_program_after_its_disconnect_grace() {
     std::thread::scope(|scope| {
         for guard in [Guard::Forager, Guard::Keeper, Guard::Sentry] {
             scope.spawn(move || check(guard));
@@ -56,7 +56,7 @@ fn check(awake: Guard) {
 }
 
 #[test]
-fn only_clients_that_can_read_the_grace_receive_it() {
+fn disconnect_grace_is_omitted_from_responses_to_old_clients() {
     let cluster = Cluster::spec().foragers(0).start();
     cluster.put_tool("long", r#"{"cost_class": "io", "disconnect_grace": "5m"}"#);
     assert!(cluster.antfarm(&["--json", "tool", "show", "long"]).stdout.contains("disconnect_grace"));

@@ -5,10 +5,10 @@ use anyhow::{Context, ensure};
 
 use crate::support::given::{GRAPH_WITHIN, SLACK_MS, append, now_ms, single};
 
-/// For tests that wait for the lease to expire.
+/// A short lease, for tests that wait for it to expire.
 const SHORT_LEASE_MS: u64 = 5_000;
 
-/// Long enough for a forager to restart before it expires.
+/// A lease long enough for a forager to restart before it expires.
 const LONG_LEASE_MS: u64 = 20_000;
 
 const HEARTBEAT_MS: u64 = 200;
@@ -33,7 +33,7 @@ fn endings(cluster: &Cluster) -> anyhow::Result<Vec<String>> {
 }
 
 #[test]
-fn a_guarded_attempt_of_a_killed_forager_is_reissued_only_when_its_lease_is_over() {
+fn a_guarded_attempt_of_a_killed_forager_is_reissued_only_after_its_lease_expires() {
     let cluster = cluster(SHORT_LEASE_MS);
     let ledger = cluster.ledger();
     let first = running(&cluster, &ledger);

@@ -12,7 +12,7 @@ const LEASE_MS: u64 = 5_000;
 
 const HEARTBEAT_MS: u64 = 200;
 
-/// How long after the lease ends the attempt must be reissued.
+/// The time limit from the end of the lease to the reissue of the attempt.
 const FOUND_WITHIN_MS: u64 = 1_000;
 
 fn cluster() -> Cluster {
@@ -33,8 +33,8 @@ fn running(cluster: &Cluster, ledger: &Ledger, ms: u64) -> Attempt {
     })
 }
 
-/// Waits for the next attempt, and asserts that it began one lease after the leader's timer started. `silent` is the
-/// range in which that timer started.
+/// Waits for the next attempt, and asserts that it began one lease after the leader's heartbeat timeout started.
+/// `silent` is the time range in which that timeout started.
 fn is_given_to_another_in_time(ledger: &Ledger, first: &Attempt, silent: Range<u64>) {
     let second = wait_until("another attempt", GRAPH_WITHIN, || {
         let attempts = ledger.attempts_of("guarded", "only");
@@ -53,7 +53,7 @@ fn state_of(cluster: &Cluster, forager: &str) -> anyhow::Result<String> {
 }
 
 #[test]
-fn a_killed_forager_is_declared_lost_in_time() {
+fn a_killed_foragers_attempt_is_reissued_soon_after_its_lease_expires() {
     let cluster = cluster();
     let ledger = cluster.ledger();
     let first = running(&cluster, &ledger, 3_000);
@@ -65,7 +65,7 @@ fn a_killed_forager_is_declared_lost_in_time() {
 }
 
 #[test]
-fn a_killed_forager_is_declared_lost_in_time_by_a_new_leader() {
+fn a_new_leader_reissues_a_killed_foragers_attempt_one_lease_after_its_election() {
     let cluster = cluster();
     let ledger = cluster.ledger();
     let first = running(&cluster, &ledger, 3_000);
@@ -135,7 +135,7 @@ fn a_quickly_restarted_forager_registers_without_waiting_for_its_lease() {
 }
 
 #[test]
-fn a_result_lost_with_the_leader_is_resent_to_the_next_one() {
+fn a_result_sent_to_a_dying_leader_is_resent_to_the_next_leader() {
     let cluster = Cluster::spec().default_timeouts().foragers(2).start();
     let ledger = cluster.ledger();
     let first = running(&cluster, &ledger, 700);

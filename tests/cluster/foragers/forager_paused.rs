@@ -5,18 +5,18 @@ use anyhow::ensure;
 
 use crate::support::given::{GRAPH_WITHIN, append, array};
 
-/// Short, because the test waits for it to expire.
+/// The lease is short, because the test waits for it to expire.
 const LEASE_MS: u64 = 2_000;
 
 const HEARTBEAT_MS: u64 = 200;
 
-/// Fills the slots of both foragers.
+/// Enough nodes to fill the slots of both foragers.
 const NODES: usize = 8;
 
-/// Pauses during which the forager must have been sent work.
+/// The required number of pauses during which the forager was sent work.
 const PAUSES: usize = 3;
 
-/// On a busy machine, the paused forager can become suspect before it is sent any.
+/// The limit on tries. On a busy machine, the paused forager can become suspect before it is sent any work.
 const MAX_ROUNDS: usize = 20;
 
 fn wait_for_state(cluster: &Cluster, forager: &str, state: &str) {
@@ -41,7 +41,8 @@ fn an_attempt_with_a_lower_fence_never_starts_after_one_with_a_higher_fence() {
     let (ledger, paused) = (cluster.ledger(), cluster.forager(1));
     let rounds = (0..MAX_ROUNDS).filter(|round| {
         let graph = format!("round-{round}");
-        // Pause it while idle. A built-in tool frozen between its lease check and its first write would write late.
+        // Pause the forager while it is idle. A built-in tool frozen between its lease check and its first write would
+        // write late.
         paused.pause();
         cluster.submit(&array(&graph, "append", NODES, &append(&ledger, 20)));
         wait_for_state(&cluster, paused.name(), "lost");

@@ -14,7 +14,7 @@ const NODES: usize = 60;
 const ASKED_WITHIN_MS: u64 = 2_500;
 
 #[test]
-fn only_one_of_two_foragers_with_one_name_gets_work_and_the_other_takes_its_place_after_the_lease() {
+fn a_forager_with_a_duplicate_name_gets_work_only_after_the_original_foragers_lease_expires() {
     let lease = format!("[lease]\nttl = \"{LEASE_MS}ms\"\nheartbeat = \"200ms\"\n");
     let cluster = Cluster::spec().foragers(1).slots(4).queen_settings(&lease).start();
     let ledger = cluster.ledger();

@@ -11,7 +11,7 @@ use crate::support::hidden::{
     EFFECTS, all_run, go, no_attempt_met_another, none_runs, processes, sentry, starts, submit, with_hidden,
 };
 
-/// Short, because the tests wait for it to expire.
+/// The lease is short, because the tests wait for it to expire.
 const LEASE: Duration = Duration::from_millis(4_500);
 
 /// Slack for polling on a loaded machine. The lease itself starts before the fault.
@@ -98,7 +98,7 @@ impl Running {
 }
 
 #[test]
-fn the_lease_is_enforced_with_a_paused_forager() {
+fn guarded_programs_die_at_lease_expiry_with_a_paused_forager() {
     let running = Running::start();
     running.forager().pause();
     running.only_guarded_dies_with_the_lease();
@@ -112,7 +112,7 @@ fn the_lease_is_enforced_with_a_paused_forager() {
 }
 
 #[test]
-fn the_lease_is_enforced_with_a_killed_forager() {
+fn guarded_programs_die_at_lease_expiry_with_a_killed_forager() {
     let running = Running::start();
     running.forager().kill();
     running.only_guarded_dies_with_the_lease();
@@ -121,7 +121,7 @@ fn the_lease_is_enforced_with_a_killed_forager() {
 }
 
 #[test]
-fn the_lease_is_enforced_with_a_paused_keeper() {
+fn guarded_programs_die_at_lease_expiry_with_a_paused_keeper() {
     let running = Running::start();
     let keeper = running.forager().keeper();
     pause(keeper);
@@ -131,7 +131,7 @@ fn the_lease_is_enforced_with_a_paused_keeper() {
 }
 
 #[test]
-fn the_lease_is_enforced_with_a_paused_forager_and_keeper() {
+fn guarded_programs_die_at_lease_expiry_with_a_paused_forager_and_keeper() {
     let running = Running::start();
     let keeper = running.forager().keeper();
     pause(keeper);
@@ -143,7 +143,7 @@ fn the_lease_is_enforced_with_a_paused_forager_and_keeper() {
 }
 
 #[test]
-fn the_lease_is_enforced_with_a_paused_forager_and_sentry() {
+fn guarded_programs_die_at_lease_expiry_with_a_paused_forager_and_sentry() {
     let running = Running::start();
     let sentry = sentry(&running.cluster, running.guarded[0]);
     pause(sentry);
@@ -154,7 +154,7 @@ fn the_lease_is_enforced_with_a_paused_forager_and_sentry() {
 }
 
 #[test]
-fn the_lease_is_enforced_with_a_paused_keeper_and_sentry_and_no_queen() {
+fn guarded_programs_die_at_lease_expiry_with_a_paused_keeper_and_sentry_and_no_queen() {
     let running = Running::start();
     let sentry = sentry(&running.cluster, running.guarded[0]);
     pause(running.forager().keeper());

@@ -38,12 +38,12 @@ fn survives(leave: impl Fn(&Forager)) {
 }
 
 #[test]
-fn a_guarded_program_outlives_a_forager_that_hands_over() {
+fn a_guarded_program_survives_a_forager_restart_after_sighup() {
     survives(|forager| assert!(forager.hang_up().success()));
 }
 
 #[test]
-fn a_guarded_program_outlives_a_forager_that_is_killed() {
+fn a_guarded_program_survives_a_forager_restart_after_sigkill() {
     survives(|forager| forager.kill());
 }
 

@@ -7,7 +7,7 @@ use anyhow::ensure;
 
 use crate::support::given::{GRAPH_WITHIN, append, now_ms, reaches, single};
 
-/// As short as a loaded machine allows.
+/// The assignment timeout, as short as a loaded machine allows.
 const ASSIGN_TIMEOUT_MS: u64 = 400;
 
 /// The attempt's duration, far longer than the assignment timeout.

@@ -15,7 +15,7 @@ fn wait_for_forager(cluster: &Cluster, what: &str, holds: impl Fn(&Value) -> boo
 }
 
 #[test]
-fn short_tasks_are_prefetched_across_a_failover_and_long_ones_get_only_slots() {
+fn short_tasks_are_prefetched_even_after_a_failover_and_long_tasks_are_not() {
     let cluster = Cluster::spec().foragers(1).slots(2).exclusive().start();
     cluster.submit(&json!({"id": "short", "nodes": {"each": {"tool": "noop", "array": {"count": 4_000_000}}}}));
     let prefetches = |forager: &Value| forager["prefetch"].as_u64() > Some(0);
@@ -37,7 +37,7 @@ fn short_tasks_are_prefetched_across_a_failover_and_long_ones_get_only_slots() {
 }
 
 #[test]
-fn an_urgent_irrevocable_task_gets_its_slot_in_a_flood() {
+fn an_urgent_irrevocable_task_runs_once_while_millions_of_short_tasks_are_queued() {
     for settings in ["", "prefetch = 16\n"] {
         let spec = Cluster::spec().foragers(1).slots(2).forager_settings(settings).exclusive();
         let cluster = spec.script("pay", "echo 1").start();

@@ -21,7 +21,8 @@ const IDLE: usize = 10;
 
 const KILLS: usize = 20;
 
-/// A busy machine takes seconds to reconnect all stubs. By default they would be suspect then, and pure work may be reissued.
+/// A long lease, because a busy machine takes seconds to reconnect all stubs. With the defaults they would become
+/// suspect, and pure work could be reissued.
 const LEASE: &str = "[lease]\nheartbeat = \"30s\"\nttl = \"2m\"\n";
 
 /// The stubs' tools, with their effect classes.
@@ -36,7 +37,7 @@ fn all_are_adopted_after(flock: &Flock, epoch: u64) {
     });
 }
 
-/// Waits until a queen leads in a higher epoch than this.
+/// Waits until a queen leads in an epoch above `epoch`.
 fn leader_after(cluster: &Cluster, epoch: u64) -> u64 {
     wait_until("a leader in a higher epoch", GRAPH_WITHIN, || {
         let epochs = cluster.queens().iter().filter(|queen| queen.leads()).map(antfarm_testkit::Queen::epoch);
@@ -53,7 +54,7 @@ fn attempts(cluster: &Cluster) -> anyhow::Result<Vec<u64>> {
 }
 
 #[test]
-fn five_hundred_foragers_survive_twenty_leaders_without_a_reassignment() {
+fn five_hundred_foragers_survive_twenty_leader_kills_without_a_reassignment() {
     let begun = Instant::now();
     let cluster = Cluster::spec().default_timeouts().exclusive().foragers(0).queen_settings(LEASE).start();
     for (tool, effects) in TOOLS {

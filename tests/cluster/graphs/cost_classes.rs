@@ -7,11 +7,12 @@ use crate::support::given::{SOON, array};
 
 const FEW: usize = 100;
 
-/// How many assignments the flood may be ahead by. These were in flight when the small graph was submitted, so the
-/// forager's slots and prefetch bound them.
+/// How many assignments the large graph may be ahead by. These were in flight when the small graph was submitted, so
+/// the forager's slots and prefetch bound them.
 const AHEAD: usize = 16;
 
-/// The prefetch is fixed. An automatic one grows with the machine's speed, and returns attempts when the machine stalls.
+/// A cluster with a fixed prefetch. An automatic prefetch grows with the machine's speed, and returns attempts when the
+/// machine stalls.
 fn cluster(prefetch: u32) -> Cluster {
     let spec = Cluster::spec().exclusive().foragers(1).slots(4).forager_settings(&format!("prefetch = {prefetch}\n"));
     let cluster = spec.script("think", "echo 1").start();
@@ -34,7 +35,7 @@ fn a_hundred_io_nodes_get_every_second_assignment_among_a_hundred_thousand_model
     get_every_second_assignment(&cluster, &array("few", "sleep", FEW, &json!({"ms": 0})));
 }
 
-/// Submits the small graph, checks that assignments alternate until it ends, and cancels the flood.
+/// Submits the small graph, checks that assignments alternate until it ends, and cancels the large graph.
 fn get_every_second_assignment(cluster: &Cluster, few: &Value) {
     let leader = cluster.leader().http();
     let now = leader.get("/v1/cluster").and_then(|answer| answer.ok()).expect("it answers");
@@ -46,7 +47,7 @@ fn get_every_second_assignment(cluster: &Cluster, few: &Value) {
 
     let begun = seen.iter().position(|event| event["graph"] == "few").expect("the few were submitted");
     let (mut few_assigned, mut flood_assigned) = (0, 0);
-    // An entry lists its assignments by graph, so the order of turns shows only between entries.
+    // An entry lists its assignments by graph, so the alternation is visible only between entries.
     for entry in seen[begun..].chunk_by(|one, next| one["index"] == next["index"]) {
         for event in entry.iter().filter(|event| event["type"] == "node" && event["state"] == "assigned") {
             let count = event["count"].as_u64().map_or(1, |count| usize::try_from(count).expect("a small number"));

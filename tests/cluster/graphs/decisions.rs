@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::support::given::{GRAPH_WITHIN, single};
 
-/// Returns a cluster in which a forager died during a payment, and that attempt's fence.
+/// Returns a cluster in which a forager died during an irrevocable attempt, and that attempt's fence.
 fn undecided() -> (Cluster, u64) {
     let lease = "[lease]\nttl = \"2s\"\nheartbeat = \"200ms\"\n";
     let cluster = Cluster::spec().foragers(2).queen_settings(lease).script("pay", "sleep 600").start();
@@ -44,7 +44,7 @@ fn decide(cluster: &Cluster, fence: u64, arguments: &[&str], exit: i32) -> Strin
 }
 
 #[test]
-fn an_interrupted_payment_is_decided_once_and_records_who_and_why() {
+fn an_interrupted_irrevocable_attempt_accepts_one_decision_and_records_its_author_and_reason() {
     let (cluster, fence) = undecided();
     let told = cluster.antfarm(&["node", "explain", "payroll/only"]).exits(0).stdout;
     assert!(told.contains(&format!("--fence {fence} --why TEXT")), "it says what to type: {told}");

@@ -7,7 +7,7 @@ use serde_json::json;
 const REPORT: &str = r#"printf '[%s,"%s",%s]' "$(cat)" "$ANTFARM_IDEMPOTENCY_KEY" "$ANTFARM_FENCE""#;
 
 #[test]
-fn a_failed_graph_alerts_and_is_retried_through_a_failover_without_repeating_its_mail() {
+fn a_failed_graph_alerts_and_its_retry_across_a_failover_repeats_no_irrevocable_node() {
     let upload = format!(r#"[ "$ANTFARM_ARRAY_INDEX/$ANTFARM_ATTEMPT" != 1/1 ] || exit 3; {REPORT}"#);
     let cluster = Cluster::spec().foragers(1).script("mail", REPORT).script("upload", &upload).start();
     cluster.put_tool("mail", r#"{"cost_class": "io", "effects": "irrevocable"}"#);

@@ -9,10 +9,10 @@ use serde_json::json;
 use crate::commands::explain::explained;
 use crate::support::given::{SOON, array, single};
 
-/// Runs until the file that its arguments name exists.
+/// A script that runs until the file named in its arguments exists.
 pub(crate) const WAIT_FOR_FILE: &str = r#"file=$(tr -d '"'); until [ -e "$file" ]; do sleep 0.05; done"#;
 
-/// Waits until exactly this many instances of a graph run, and none is about to.
+/// Waits until exactly `count` instances of a graph run, and no other is about to start.
 pub(crate) fn runs(cluster: &Cluster, graph: &str, count: u32) {
     wait_until(&format!("{count} running instances of {graph}"), SOON, || {
         let nodes = &cluster.graph(graph)?["nodes"];
@@ -27,7 +27,7 @@ fn apply(cluster: &Cluster, name: &str, limits: &str) {
 }
 
 #[test]
-fn limits_survive_a_failover_block_nobody_else_and_can_be_changed() {
+fn limits_survive_a_failover_do_not_block_other_graphs_and_can_be_changed() {
     let spec = ["capped", "paced", "free"].iter().fold(Cluster::spec(), |spec, name| spec.script(name, WAIT_FOR_FILE));
     let cluster = spec.foragers(2).slots(4).forager_settings("prefetch = 4\n").start();
     let gate = cluster.scratch().path("gate");
@@ -40,7 +40,7 @@ fn limits_survive_a_failover_block_nobody_else_and_can_be_changed() {
     narrow["max_parallel"] = 1.into();
     cluster.submit(&narrow);
     let all_are_at_their_limit = |probe| {
-        // It is behind all waiting nodes, so they have been considered when it ends.
+        // The probe is queued behind all waiting nodes, so the leader has considered them by the time it ends.
         cluster.submit(&single(probe, "sleep", &json!({"ms": 0})));
         cluster.wait_for_success(probe, SOON);
         for (graph, count) in [("capped", 2), ("paced", 2), ("narrow", 1)] {
@@ -82,7 +82,7 @@ mod long_check {
     const CALLS: usize = 40;
     const PER_SECOND: usize = 5;
 
-    /// Answers 429 to a call that is the sixth within a second. An empty request ends it.
+    /// Serves HTTP, and responds 429 to the sixth call within a second. An empty request stops the server.
     fn serve(listener: &TcpListener, calls: &Mutex<Vec<Instant>>) {
         for mut stream in listener.incoming().flatten() {
             let head = BufReader::new(&stream).lines().map_while(Result::ok).take_while(|line| !line.is_empty());
@@ -100,7 +100,8 @@ mod long_check {
     #[test]
     #[ignore = "long: measures time; needs curl and an idle machine"]
     fn forty_calls_stay_within_a_rate_of_five_a_second_through_a_leader_kill() {
-        // The limit covers program starts. Loading curl from disk would delay the first request by much of its margin.
+        // The rate limit covers program starts. Load curl now, or the first request would be delayed by much of the
+        // limit's margin.
         assert!(Command::new("curl").arg("--version").output().expect("curl is installed").status.success());
         for prefetch in [0, 8] {
             let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");

@@ -1,4 +1,5 @@
-//! `overlap` and `max_concurrent` hold when a run is retried or a forager is lost, and the blocker is named.
+//! `overlap` and `max_concurrent` hold when a run is retried or a forager is lost, and messages name the blocking run
+//! or node.
 
 use std::fs;
 
@@ -25,7 +26,7 @@ fn trigger(cluster: &Cluster) -> (String, Value) {
 }
 
 #[test]
-fn a_retry_is_refused_beside_another_run_of_its_schedule() {
+fn retrying_a_scheduled_run_is_refused_while_another_run_of_the_schedule_is_unfinished() {
     let cluster = Cluster::spec().foragers(1).script("job", WAIT_FOR_FILE).start();
     cluster.put_tool("job", r#"{"cost_class": "io"}"#);
     let gate = cluster.scratch().path("gate");
@@ -45,7 +46,7 @@ fn a_retry_is_refused_beside_another_run_of_its_schedule() {
 }
 
 #[test]
-fn a_lost_payment_holds_its_limit_and_its_schedule_until_it_is_decided() {
+fn a_lost_irrevocable_attempt_blocks_its_concurrency_limit_and_its_schedule_until_decided() {
     let cluster = Cluster::spec().foragers(2).queen_settings(SHORT_LEASE).script("pay", WAIT_FOR_FILE).start();
     let manifest = "name = 'pay'\ncost_class = 'io'\neffects = 'irrevocable'\nmax_concurrent = 1";
     let _ = cluster.command(&["tool", "apply", "-"]).stdin(manifest).run().exits(0);

@@ -24,7 +24,7 @@ fn foragers(cluster: &Cluster) -> Vec<Value> {
 }
 
 #[test]
-fn under_fair_a_small_graph_gets_the_next_slot_and_least_loaded_balances_foragers() {
+fn fair_order_gives_a_small_graph_the_next_slot_and_least_loaded_placement_balances_foragers() {
     let cluster = start(Cluster::spec().foragers(2).slots(2), "order = 'fair'\nplacement = 'least_loaded'");
     let [first, never] = ["first", "never"].map(|name| cluster.scratch().path(name));
     cluster.submit(&array("first", "wait", 2, &json!(first)));
@@ -39,7 +39,7 @@ fn under_fair_a_small_graph_gets_the_next_slot_and_least_loaded_balances_forager
 }
 
 #[test]
-fn under_spread_idle_foragers_take_turns() {
+fn spread_placement_assigns_to_idle_foragers_in_turn() {
     let cluster = start(Cluster::spec(), "placement = 'spread'");
     let ledger = cluster.ledger();
     let mut names = ["a", "b", "c"].map(|id| {
@@ -52,7 +52,7 @@ fn under_spread_idle_foragers_take_turns() {
 }
 
 #[test]
-fn a_node_waits_for_a_forager_with_its_labels() {
+fn a_node_waits_until_a_forager_has_the_required_labels() {
     let cluster = Cluster::spec().foragers(1).forager_settings("labels = {gpu = 't4'}\n").start();
     wait_until("the labels", SOON, || {
         ensure!(foragers(&cluster)[0]["labels"] == json!({"gpu": "t4"}));
@@ -70,7 +70,7 @@ fn a_node_waits_for_a_forager_with_its_labels() {
 }
 
 #[test]
-fn dev_labels_its_foragers() {
+fn dev_applies_label_flags_to_its_foragers_and_refuses_a_graph_whose_labels_are_missing() {
     let scratch = Scratch::new();
     let ledger = Ledger::at(&scratch.path("ledger"));
     let mut graph = array("g", "append", 4, &append(&ledger, 0));
@@ -92,7 +92,7 @@ mod long_check {
 
     #[test]
     #[ignore = "long: measures time"]
-    fn a_small_graph_behind_a_large_one_finishes_within_two_seconds_under_fair() {
+    fn fair_order_finishes_a_small_graph_behind_a_large_one_within_two_seconds() {
         let [deadline, fair] = ["deadline", "fair"].map(|order| {
             let spec = Cluster::spec().exclusive().foragers(1).slots(4).script("work", "sleep 0.5");
             let cluster = start(spec, &format!("order = '{order}'"));

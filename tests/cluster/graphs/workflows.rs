@@ -1,4 +1,4 @@
-//! Converted workflows run with the nodes and dependencies of their files.
+//! Graphs converted from workflow files run with the nodes and dependencies of those files.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use antfarm_testkit::{Cluster, Workflow};
 use crate::support::given::{GRAPH_WITHIN, MONTAGE, ran_as_recorded, submit_workflow};
 
 #[test]
-fn every_workflow_succeeds_with_the_nodes_and_edges_of_its_file() {
+fn every_generated_workflow_succeeds_with_the_nodes_and_edges_of_its_file() {
     let cluster = Cluster::start();
     check_sizes(&cluster, &Workflow::generate_all(cluster.scratch()));
 }
@@ -45,7 +45,7 @@ fn check_order(cluster: &Cluster, workflows: &[Workflow]) {
 }
 
 #[test]
-fn every_task_of_a_workflow_waits_for_the_parents_that_its_file_names() {
+fn each_task_depends_on_exactly_the_parents_listed_in_the_workflow_file() {
     let cluster = Cluster::start();
     let workflow = Workflow::generate("montage-small", cluster.scratch());
     let _ = cluster.antfarm(&["submit", "--time-scale", "0", workflow.file()]).exits(0);
@@ -65,7 +65,7 @@ fn every_task_of_a_workflow_waits_for_the_parents_that_its_file_names() {
 }
 
 #[test]
-fn a_ready_task_starts_long_before_the_next_tick() {
+fn ready_tasks_start_without_waiting_for_the_scheduler_tick() {
     let cluster = Cluster::spec().slots(1_000).queen_settings("[scheduler]\ntick = \"10s\"\n").start();
     let workflow = Workflow::generate(MONTAGE, cluster.scratch());
     let ledger = cluster.ledger();

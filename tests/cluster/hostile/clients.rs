@@ -138,7 +138,7 @@ fn garbage_on_the_raft_port_disturbs_no_queen() {
             for bytes in [&b"GET / HTTP/1.1\r\n\r\n"[..], &[0xff; 4_096], &[0; 4_096], b""] {
                 let mut stream = TcpStream::connect(address).expect("it takes connections");
                 stream.set_read_timeout(Some(HEAD_WITHIN)).expect("a timeout can be set");
-                let _ = stream.write_all(bytes); // it may have been closed already
+                let _ = stream.write_all(bytes); // the queen may have closed the connection already
                 read_to_close(&mut stream);
             }
         }

@@ -19,12 +19,12 @@ const AT_ONCE: Duration = Duration::from_secs(10);
 /// A silent session is closed after ten heartbeats of 300 ms. The rest is slack for a loaded machine.
 const WHEN_SILENT: Duration = Duration::from_secs(30);
 
-/// For sessions that send no heartbeats and must stay open.
+/// A cluster that keeps sessions open although they send no heartbeats.
 pub(crate) fn cluster() -> Cluster {
     patient().queen_settings("lease.heartbeat = \"10s\"\nlease.ttl = \"2m\"\n").start()
 }
 
-/// For tests that wait until a silent session is closed.
+/// A cluster with a short lease, for tests that wait until a silent session is closed.
 fn short_lease_cluster() -> Cluster {
     patient().queen_settings("lease.heartbeat = \"300ms\"\nlease.ttl = \"4s\"\n").start()
 }
@@ -44,7 +44,7 @@ pub(crate) fn registered(cluster: &Cluster, name: &str) -> Session {
     session
 }
 
-/// Submits a node for that forager's tool, and returns the assigned attempt.
+/// Submits a node for the tool of the scripted forager `name`, and returns the assigned attempt.
 pub(crate) fn assigned(cluster: &Cluster, name: &str, session: &mut Session) -> Value {
     cluster.submit(&json!({"id": name, "nodes": {"only": {"tool": name}}}));
     session.hear("task.assign")["attempt"].clone()
@@ -93,7 +93,7 @@ fn a_frame_that_is_too_large_ends_its_session_before_it_is_read() {
         let mut session = Session::open(cluster.leader(), JSON);
         session.send_text(&"x".repeat(8 << 20));
         session.ends(AT_ONCE);
-        // A frame of the right size with more in it than there may be.
+        // A frame within the size limit that holds too many messages.
         let heartbeat = json!({"type": "forager.heartbeat", "epoch_seen": 0, "sequence": 1,
             "load": {"running": 0, "load_average_percent": 0}, "running_digest": 0});
         let mut session = Session::open(cluster.leader(), JSON);
@@ -133,7 +133,7 @@ fn a_silent_session_is_closed() {
 }
 
 #[test]
-fn other_versions_are_refused() {
+fn a_session_with_an_unknown_protocol_version_or_message_type_is_closed() {
     let cluster = short_lease_cluster();
     unharmed(&cluster, || {
         for subprotocol in ["antfarm.v2.bin", "antfarm.v0.json", "mqtt"] {
@@ -172,7 +172,7 @@ fn a_forager_of_another_cluster_is_refused_with_the_reason() {
 }
 
 #[test]
-fn extreme_numbers_cause_no_harm() {
+fn extreme_numbers_in_forager_messages_do_not_disturb_the_cluster() {
     let cluster = cluster();
     unharmed(&cluster, || {
         let mut session = registered(&cluster, "extreme");
@@ -274,7 +274,7 @@ fn a_repeated_result_counts_once() {
 }
 
 #[test]
-fn a_hello_with_more_unknown_attempts_than_an_entry_holds_still_registers() {
+fn a_forager_registers_even_if_its_hello_lists_more_unknown_attempts_than_fit_in_a_log_entry() {
     let cluster = cluster();
     unharmed(&cluster, || {
         let attempt =
@@ -291,7 +291,7 @@ fn a_hello_with_more_unknown_attempts_than_an_entry_holds_still_registers() {
 }
 
 #[test]
-fn a_forager_that_takes_work_and_falls_silent_loses_it_to_another() {
+fn work_of_a_forager_that_stops_sending_heartbeats_is_reassigned() {
     let cluster = short_lease_cluster();
     unharmed(&cluster, || {
         let mut session = registered(&cluster, "sleeper");

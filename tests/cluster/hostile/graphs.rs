@@ -59,7 +59,7 @@ fn an_unknown_tool_is_reported_with_how_to_declare_it() {
 }
 
 #[test]
-fn a_duplicate_id_is_reported() {
+fn a_duplicate_node_id_is_reported_with_its_first_use() {
     let cluster = cluster();
     let text = r#"{"id": "g", "nodes": [{"id": "x", "tool": "noop"}, {"id": "x", "tool": "noop"}]}"#;
     told(&faults(&cluster, JSON, text.as_bytes()), &["nodes[1].id", "\"x\" is already used by nodes[0]"]);
@@ -68,7 +68,7 @@ fn a_duplicate_id_is_reported() {
 }
 
 #[test]
-fn a_duplicate_key_is_reported_at_any_level() {
+fn a_duplicate_json_key_is_reported_at_any_depth() {
     let cluster = cluster();
     let text = r#"{"id": "g", "nodes": {"a": {"tool": "noop", "args": {"k": 1, "k": 2}}, "a": {"tool": "noop"}}}"#;
     let faults = faults(&cluster, JSON, text.as_bytes());
@@ -77,7 +77,7 @@ fn a_duplicate_key_is_reported_at_any_level() {
 }
 
 #[test]
-fn a_wrong_type_is_reported_for_every_field() {
+fn every_field_with_a_wrong_type_is_reported() {
     let cluster = cluster();
     let text = r#"{"id": 7, "on_failure": [], "defaults": "none", "nodes": {"a": {"tool": {}, "after": "b", "retries": 1.5, "array": 3}}}"#;
     let faults = faults(&cluster, JSON, text.as_bytes());
@@ -188,7 +188,7 @@ fn invalid_utf_8_is_refused_with_its_position() {
 }
 
 #[test]
-fn a_yaml_bomb_is_refused() {
+fn a_yaml_alias_expansion_bomb_is_refused() {
     let cluster = cluster();
     let mut text =
         String::from("id: g\nnodes:\n  a:\n    tool: noop\n    args:\n      a0: &a0 [x, x, x, x, x, x, x, x, x]\n");
@@ -221,7 +221,7 @@ fn nesting_of_10_000_levels_is_refused() {
 }
 
 #[test]
-fn numbers_beyond_2_53_reach_the_tool_and_come_back_as_they_were_written() {
+fn numbers_beyond_double_precision_pass_through_tools_unchanged() {
     const NUMBERS: &str = "[9007199254740993,-9223372036854775809,18446744073709551616,123456789012345678901234567890.1250,1e400,-0.0,1E-999,0.1000000000000000055511151231257827]";
     let cluster = cluster();
     let manifest = r#"{"cost_class": "cpu", "effects": "pure"}"#;
@@ -251,14 +251,14 @@ fn numbers_beyond_2_53_reach_the_tool_and_come_back_as_they_were_written() {
 }
 
 #[test]
-fn an_array_of_zero_is_refused() {
+fn an_array_with_zero_instances_is_refused() {
     let cluster = cluster();
     let text = r#"{"id": "g", "nodes": {"a": {"tool": "noop", "array": {"count": 0}}}}"#;
     told(&faults(&cluster, JSON, text.as_bytes()), &["nodes.a.array.count", "from 1 to 10000000, not 0"]);
 }
 
 #[test]
-fn an_array_of_four_billion_is_refused() {
+fn an_array_count_outside_the_allowed_range_is_refused() {
     let cluster = cluster();
     for count in ["4000000000", "4294967296", "99999999999999999999", "-1", "1e9", "10000001"] {
         let text = format!(r#"{{"id": "g", "nodes": {{"a": {{"tool": "noop", "array": {{"count": {count}}}}}}}}}"#);
@@ -272,7 +272,8 @@ mod long_check {
     #[test]
     #[ignore = "long: replicates a million nodes"]
     fn a_million_nodes_are_accepted_without_an_election() {
-        /// Covers the text, its tree, the graph, its log entries and its state, some of which coexist.
+        /// The memory bound for a million nodes. It covers the text, its parse tree, the graph, its log entries and its
+        /// state, some of which coexist.
         const MILLION_NODES_MIB: u64 = 2_048;
         let cluster = patient().exclusive().start();
         let http = cluster.leader().http();
@@ -283,7 +284,7 @@ mod long_check {
         unharmed_within(MILLION_NODES_MIB, &cluster, || {
             let answer = post(cluster.leader(), NDJSON, lines.as_bytes());
             assert_eq!(answer.status, 201, "{}", answer.body);
-            // The work budget spreads this over several entries.
+            // The scheduler's work budget makes these nodes ready over several log entries.
             antfarm_testkit::wait_until("all nodes to be ready", crate::support::given::GRAPH_WITHIN, || {
                 let nodes = &cluster.graph("many")?["nodes"];
                 anyhow::ensure!(nodes["ready"] == 1_000_000, "{nodes}");

@@ -14,11 +14,11 @@ fn cluster() -> Cluster {
     patient().script("deep", DEEP).start()
 }
 
-/// Prints lists in lists, 10,000 deep.
+/// A script that prints lists nested 10,000 deep.
 const DEEP: &str = "head -c 10000 /dev/zero | tr '\\0' '['; head -c 10000 /dev/zero | tr '\\0' ']'";
 
 #[test]
-fn a_reference_to_a_missing_pointer_fails_the_node_and_names_both() {
+fn a_reference_to_a_missing_json_pointer_fails_the_node_and_names_the_source_and_pointer() {
     let cluster = cluster();
     for (number, pointer) in ["/rows/7", "/rows/-", "/rows/01", "/row", "/rows/0/x", "/"].into_iter().enumerate() {
         let graph = format!("missing-{number}");
@@ -42,7 +42,7 @@ fn a_reference_to_a_missing_pointer_fails_the_node_and_names_both() {
 }
 
 #[test]
-fn a_reference_to_a_failed_node_is_never_run() {
+fn a_node_that_references_a_failed_node_is_skipped() {
     let cluster = cluster();
     for on_failure in ["continue", "fail_graph"] {
         let graph = format!("failed-{on_failure}");
@@ -77,7 +77,7 @@ fn references_that_exceed_the_argument_limit_fail_the_node() {
 }
 
 #[test]
-fn a_result_of_10_000_levels_is_passed_on_as_it_is() {
+fn a_result_nested_10_000_levels_deep_reaches_successors_unchanged() {
     let cluster = cluster();
     let manifest = r#"{"cost_class": "cpu", "effects": "pure"}"#;
     cluster.put_tool("deep", manifest);

@@ -62,7 +62,7 @@ fn pid_in(path: &std::path::Path) -> i32 {
 }
 
 #[test]
-fn a_tool_that_prints_invalid_json_fails_with_its_output() {
+fn a_tool_that_prints_invalid_json_fails_and_the_error_quotes_its_output() {
     let cluster = cluster();
     fails(&cluster, "no-json", "bad_result", "ants: 3");
 }
@@ -74,7 +74,7 @@ fn a_tool_that_prints_invalid_utf_8_fails() {
 }
 
 #[test]
-fn a_tool_that_prints_10_mib_fails_with_the_limit() {
+fn a_tool_that_prints_10_mib_fails_and_the_error_names_the_size_limit() {
     let cluster = cluster();
     fails(&cluster, "ten-mib", "result_too_large", "larger than 65536 bytes");
 }
@@ -87,7 +87,7 @@ fn a_tool_that_prints_endlessly_times_out() {
 }
 
 #[test]
-fn a_tool_that_ignores_sigterm_is_killed_after_the_grace() {
+fn a_tool_that_ignores_sigterm_is_killed_after_the_grace_period() {
     let cluster = cluster();
     let file = cluster.scratch().path("deaf.pid");
     let begun = Instant::now();
@@ -99,7 +99,7 @@ fn a_tool_that_ignores_sigterm_is_killed_after_the_grace() {
 }
 
 #[test]
-fn children_that_outlive_their_tool_are_killed_and_its_result_stands() {
+fn children_that_outlive_their_tool_are_killed_and_the_tools_result_is_kept() {
     let cluster = cluster();
     let file = cluster.scratch().path("child.pid");
     let (node, _) = run(&cluster, "parent", &json!(file));
@@ -116,7 +116,7 @@ fn a_child_outside_the_process_group_does_not_delay_the_result() {
 }
 
 #[test]
-fn a_tool_that_closes_its_input_may_succeed() {
+fn a_tool_that_closes_its_standard_input_early_still_succeeds() {
     let cluster = cluster();
     // More than a pipe holds, so that the forager is still writing when the tool closes its input.
     let (node, _) = run(&cluster, "closed-input", &json!("x".repeat(300_000)));
@@ -124,7 +124,7 @@ fn a_tool_that_closes_its_input_may_succeed() {
 }
 
 #[test]
-fn the_end_of_a_flood_on_standard_error_is_kept() {
+fn oversized_standard_error_is_truncated_but_its_end_is_kept() {
     let cluster = cluster();
     fails(&cluster, "loud", "exit", "the-end");
     let logs = cluster.antfarm(&["node", "logs", "loud/only"]).exits(0);
@@ -134,19 +134,19 @@ fn the_end_of_a_flood_on_standard_error_is_kept() {
 }
 
 #[test]
-fn a_tool_that_ends_by_a_signal_fails_with_its_number() {
+fn a_tool_killed_by_a_signal_fails_and_the_error_names_the_signal() {
     let cluster = cluster();
     fails(&cluster, "self-killed", "signal", "ended by signal 11");
 }
 
 #[test]
-fn a_tool_that_is_not_executable_fails_with_a_remedy() {
+fn a_tool_that_is_not_executable_fails_and_the_error_suggests_a_fix() {
     let cluster = cluster();
     fails(&cluster, "not-executable", "not_started", "/etc/passwd is not executable: set its x permission");
 }
 
 #[test]
-fn a_tool_that_does_not_exist_fails_with_its_path() {
+fn a_tool_whose_program_is_missing_fails_and_the_error_names_the_path() {
     let cluster = cluster();
     fails(&cluster, "not-there", "not_started", "/no/such/program does not exist");
 }

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::machines::site::{QUEENS, SOON, Site, WORKSTATION};
 
-/// The guide's spare host.
+/// The operator's host, which is the deployment guide's spare host.
 const OPERATOR: &str = "forager-3";
 
 const DRILL: &str = "ANTFARM_SERVER=https://queen-1:7101 ANTFARM_CA=/srv/ca.pem ANTFARM_TOKEN=$(cat /srv/token) TMPDIR=/srv \
@@ -21,7 +21,7 @@ command = ["sh", "-c", "echo $ANTFARM_NODE >> /srv/$ANTFARM_NODE; while [ ! -e /
 
 const FORAGERS: [&str; 2] = ["forager-1", "forager-2"];
 
-/// Tolerates a loaded machine, and leaves room for a split vote within a fault of 4 s.
+/// Election timeouts that tolerate a loaded machine, and leave room for a split vote within a fault of 4 s.
 const ELECTION_TIMEOUTS: &str = "raft.election_timeout_min = \"300ms\"\nraft.election_timeout_max = \"600ms\"\n";
 
 /// The time for one trial of each drill.

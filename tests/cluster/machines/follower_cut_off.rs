@@ -6,13 +6,14 @@ use anyhow::ensure;
 use crate::machines::given::append;
 use crate::machines::site::{SOON, Site};
 
-/// A graph that takes some six seconds on sixteen slots, which is five times the longest election timeout.
+/// The instance count of a graph that takes about six seconds on sixteen slots, five times the longest election
+/// timeout.
 const COUNT: usize = 160;
 const EACH_MS: u64 = 600;
 
 #[test]
 #[ignore = "needs root, iproute2 and iptables"]
-fn a_follower_that_returns_raises_no_term_and_catches_up() {
+fn an_isolated_follower_rejoins_without_raising_the_term_and_catches_up() {
     let site = Site::set_up();
     let (ledger, path) = site.ledger();
     let (leader, [follower, other]) = site.leader_and_followers();

@@ -13,10 +13,10 @@ const FORAGER: &str = "forager-2";
 /// The default lease of the guide's cluster.
 const LEASE_MS: u64 = 10_000;
 
-/// The last heartbeat before a cut may precede the start of the attempt by this much.
+/// The last heartbeat before a partition may precede the start of the attempt by this much.
 const HEARTBEAT_MS: u64 = 1_000;
 
-/// The time limit for all work that a cut delays.
+/// The time limit for all work that a partition delays.
 const AFTER_LEASE: Duration = Duration::from_millis(6 * LEASE_MS);
 
 /// A forager's state, as a queen reports it.
@@ -60,7 +60,7 @@ fn work_is_not_restarted_if_its_forager_reconnects_within_its_lease() {
 
 #[test]
 #[ignore = "needs root, iproute2 and iptables"]
-fn guarded_work_is_killed_and_then_reassigned_if_the_cut_outlasts_the_lease() {
+fn guarded_work_is_killed_and_then_reassigned_if_a_partition_outlasts_the_lease() {
     let site = Site::set_up();
     let ledger = site.ledger().0;
     fill(&site, "long", LEASE_MS + 4_000);

@@ -18,7 +18,7 @@ const SLOTS: usize = 8;
 
 #[test]
 #[ignore = "needs root, iproute2 and iptables"]
-fn guarded_work_is_killed_and_reassigned_within_a_second_after_the_lease() {
+fn guarded_work_cut_off_from_the_leader_is_killed_and_reassigned_within_a_second_of_lease_expiry() {
     let site = Site::set_up();
     let (ledger, path) = site.ledger();
     let leader = site.leader_among(&crate::machines::site::QUEENS);
@@ -27,7 +27,8 @@ fn guarded_work_is_killed_and_reassigned_within_a_second_after_the_lease() {
         leader,
         &json!({"id": "g", "nodes": {"each": {"tool": "append", "array": {"count": 10}, "args": args}}}),
     );
-    // The forager that registered first fills its slots, and that can be either one. The other has room for its work.
+    // The forager that registered first fills its slots, and that can be either forager. The other has room to take
+    // over the work.
     let full = wait_until("the nodes to run", SOON, || {
         let attempts: Vec<_> = ledger.attempts().into_values().flatten().collect();
         ensure!(attempts.len() == 10, "{} run", attempts.len());

@@ -13,7 +13,7 @@ const EACH_MS: u64 = 1_000;
 
 #[test]
 #[ignore = "needs root, iproute2 and iptables"]
-fn the_whole_guide_works_as_written() {
+fn the_whole_deployment_guide_works_as_written() {
     let site = Site::empty();
     let (ledger, path) = site.ledger();
     let mut section = String::new();
@@ -24,7 +24,8 @@ fn the_whole_guide_works_as_written() {
                 "Run something" => all_are_ready(&site),
                 "Renew certificates" => site.submit("queen-2", &append("restarts", COUNT, EACH_MS, &path)),
                 "Restart, upgrade" => certificates_are_reloaded(&site),
-                // The new forager may not write to the ledger.
+                // Finish the graph first, because the forager that this section adds is not allowed to write to the
+                // ledger.
                 "Add or remove foragers" => site.succeeds("queen-1", "restarts", 6 * SOON),
                 "Stop" => {
                     ledger.each_node_started_exactly_once("restarts", ["each"]);

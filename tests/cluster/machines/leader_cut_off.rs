@@ -11,7 +11,7 @@ use crate::machines::site::{SOON, Site, WORKSTATION};
 /// The time limit for electing a new leader, with slack for a loaded machine.
 const ELECTED_WITHIN: Duration = Duration::from_secs(8);
 
-/// A refusal comes within this time.
+/// The time limit for an isolated queen to refuse a request.
 const REFUSED_WITHIN: Duration = Duration::from_secs(4);
 
 const COUNT: usize = 160;
@@ -25,7 +25,7 @@ fn a_fully_isolated_leader_refuses_requests_and_is_replaced() {
 
 #[test]
 #[ignore = "needs root, iproute2 and iptables"]
-fn a_leader_that_only_foragers_reach_refuses_requests_and_is_replaced() {
+fn a_leader_cut_off_from_other_queens_but_not_foragers_refuses_requests_and_is_replaced() {
     cut_off_and_back(|site, leader, others| others.iter().for_each(|other| site.hosts.cut(leader, other)));
 }
 

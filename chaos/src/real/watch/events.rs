@@ -20,7 +20,7 @@ const GONE_AFTER: Duration = Duration::from_secs(4);
 struct Position {
     queen: u16,
     after: u64,
-    /// When queens began to refuse this position, and the lowest index after which one offered to resume.
+    /// When queens began to refuse this position, and the lowest index after which any of them offered to resume.
     refused: Option<(Instant, u64)>,
 }
 

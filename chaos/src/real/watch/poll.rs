@@ -44,7 +44,8 @@ pub(in crate::real) fn poll(harness: &Harness<'_>, queen: u16) {
     }
 }
 
-/// Returns the queen's life, the log index and the body of a GET. `None` if it fails or the queen restarts meanwhile.
+/// Sends a GET, and returns the queen's start count, the log index and the body. `None` if the request fails or the
+/// queen restarts meanwhile.
 fn get(harness: &Harness<'_>, queen: u16, path: &str) -> Option<(u32, u64, String)> {
     let life = harness.cluster.life_of_queen(queen);
     let answer = harness.cluster.http(queen).within(TIMEOUT).get(path).ok()?;

@@ -11,8 +11,8 @@ use crate::work::{Moments, RequestOutcome, graph};
 /// The longest pause between a client's requests, before any slowdown.
 const MAX_PAUSE_MS: u64 = 100;
 
-/// The longest pause grows by `MAX_PAUSE_MS` after this many new graphs. Otherwise a long fault would grow the state
-/// until a debug build, which checks all of it after each entry, could not catch up.
+/// The longest pause grows by `MAX_PAUSE_MS` each time this many new graphs were submitted. Otherwise a long fault
+/// would grow the state until a debug build, which checks the whole state after each entry, could not catch up.
 const SLOWDOWN_EVERY: u64 = 50;
 
 /// The maximum number of tries for a submission whose outcome is unknown, each at the next queen.

@@ -57,7 +57,7 @@ fn undecided(harness: &Harness<'_>, queen: u16) -> Vec<String> {
     waiting.filter_map(|graph| graph["id"].as_str().map(str::to_owned)).collect()
 }
 
-/// The fence of the node's last attempt, which is the one that needs the decision.
+/// The fence of the node's last attempt, which is the attempt that needs the decision.
 fn fence_of(harness: &Harness<'_>, queen: u16, graph: &str, node: &Value) -> Option<u64> {
     let node = node["id"].as_str()?;
     let page = get(harness, queen, &format!("/v1/graphs/{graph}/nodes/{node}/attempts"))?;

@@ -57,7 +57,7 @@ fn noise(records: &mut RecordWriter<'_>, queen: u16, (to, sent): (SocketAddr, &s
     let bytes: Vec<u8> = length.to_le_bytes().into_iter().chain(noise).collect();
     let Ok(mut stream) = TcpStream::connect_timeout(&to, CLOSE_TIMEOUT) else { return };
     let _ = stream.set_read_timeout(Some(CLOSE_TIMEOUT));
-    let _ = stream.write_all(&bytes); // it may be closed already
+    let _ = stream.write_all(&bytes); // the queen may have closed the connection already
     let mut answer = Vec::new();
     let end = match stream.take(MAX_NOISE).read_to_end(&mut answer) {
         Ok(_) if answer.starts_with(b"HTTP/1.1 2") => HostileEnd::Accepted,

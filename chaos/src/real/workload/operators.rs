@@ -18,12 +18,12 @@ use crate::work::{ScheduleOperator, Site, WorkflowOperator, limits, request};
 
 const WORKFLOW_OPERATORS: u64 = 3;
 
-/// The longest pause between two graphs with limits. On average, they ask for about half of what the limits allow.
+/// The longest pause between two graphs with limits. On average, the graphs need about half of what the limits allow.
 const MAX_PAUSE_MS: u64 = 4_000;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Each operator gets a thread and a runtime of its own, because decisions use a blocking client.
+/// Starts each operator on its own thread and runtime, because decisions use a blocking client.
 pub(in crate::real) fn start_operators<'scope>(
     threads: &'scope Scope<'scope, '_>,
     harness: &'scope Harness<'_>,

@@ -7,7 +7,7 @@ use antfarm_storage::{Disk as _, LogEngine as _, MemoryEngine, write_atomically}
 use super::{Daemon, Machine};
 use crate::sim::disk::SNAPSHOTS;
 
-/// What a snapshot of a queen's volume holds.
+/// A copy of a queen's durable data, like a snapshot of its volume.
 pub(in crate::sim) struct DataCopy {
     log: MemoryEngine,
     folder: PathBuf,
@@ -22,7 +22,7 @@ impl DataCopy {
 }
 
 impl Machine {
-    /// Returns `None` unless this is a running queen.
+    /// Copies the queen's durable data. Returns `None` unless this machine is a running queen.
     pub(in crate::sim) fn copy_data(&self) -> Option<DataCopy> {
         let Daemon::Queen(config, _) = &self.daemon else { return None };
         let (folder, files) = (config.data_dir.join(SNAPSHOTS), self.disk.files());
@@ -32,7 +32,7 @@ impl Machine {
         Some(DataCopy { log, newest_snapshot: self.disk.newest_snapshot(&folder), folder, snapshots })
     }
 
-    /// The queen must be stopped.
+    /// Replaces the queen's data with `copy`. The queen must be stopped.
     pub(in crate::sim) fn restore_data(&self, copy: DataCopy) {
         let files = self.disk.files();
         for name in files.list(&copy.folder).expect("the folder was copied") {

@@ -28,8 +28,9 @@ impl Machine {
         Ok(())
     }
 
-    /// Replaces the data with a new cluster of the initial members that continues from `state`, and returns its
-    /// first state. The previous cluster granted no lease above `lease`, or above the one in `state`.
+    /// Replaces the queen's data with a new cluster of the initial members that continues from `state`, and returns
+    /// that cluster's first state. The previous cluster must have granted no lease longer than both `lease` and the
+    /// lease in `state`.
     pub(in crate::sim) async fn restore(&self, state: State, lease: Span, env: &Env) -> anyhow::Result<State> {
         self.wipe_data()?;
         let config = self.queen_config().replica();

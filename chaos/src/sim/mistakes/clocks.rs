@@ -19,7 +19,7 @@ const YEAR_MS: i64 = 365 * 86_400_000;
 /// The leader reads the voters' clocks at least once in this time.
 const READ_TIMEOUT: Duration = Duration::from_millis(1_500);
 
-/// The leader's tolerance, plus the time to commit an entry.
+/// The allowed error of cluster time: the leader's tolerance, plus the time to commit an entry.
 const MAX_ERROR_MS: u64 = 2_000;
 
 pub(super) async fn run(harness: &Harness, plan: &Plan, records: &mut RecordWriter) {

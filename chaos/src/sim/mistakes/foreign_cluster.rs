@@ -21,7 +21,7 @@ use crate::sim::life::{Life, Runtime};
 use crate::sim::network::{Fabric, Host, net};
 use crate::sim::plan::Plan;
 
-/// Its number is also the foreign queen's member id.
+/// The foreign queen's host. The host number is also that queen's member id.
 pub(in crate::sim) const HOST: Host = Host(99);
 
 /// Long enough for queens and foragers to dial the foreign queen again.
@@ -42,7 +42,7 @@ pub(super) async fn run(harness: &Harness, plan: &Plan, records: &mut RecordWrit
     })
     .await;
 
-    // An unreachable queen can be added, so the handshake must refuse it later.
+    // An unreachable queen can be added as a member, so the handshake must refuse the foreign queen later.
     let term = foreign.status().term;
     let links =
         |act: fn(&Fabric, Host, Host)| harness.queens().iter().for_each(|queen| act(&harness.fabric, queen.host, HOST));

@@ -17,10 +17,10 @@ use crate::sim::harness::Harness;
 use crate::sim::machine::Machine;
 use crate::sim::plan::Plan;
 
-/// Above the numbers of the plan's faults.
+/// This fault's number, above those of the plan's faults.
 const FAULT: u64 = 1_000_007;
 
-/// Time for the other queens to sync what the stopped follower had.
+/// How long the follower stays stopped, so that the other queens can sync the entries that it had.
 const DOWNTIME: Duration = Duration::from_secs(1);
 
 pub(super) async fn run(harness: &Harness, plan: &Plan, records: &mut RecordWriter) {

@@ -75,7 +75,7 @@ impl Fabric {
         self.state().counts
     }
 
-    // Faults.
+    // Fault injection.
 
     /// Blocks this direction until `heal` has been called as often as `cut`.
     pub(in crate::sim) fn cut(&self, from: Host, to: Host) {
@@ -122,7 +122,8 @@ impl Fabric {
         ids.len() / 2
     }
 
-    /// The host's existing connections stop delivering without an error, as when a firewall forgets them. New ones work.
+    /// Makes the host's existing connections stop delivering without an error, as when a firewall drops their state.
+    /// New connections work.
     pub(in crate::sim) fn drop_silently(&self, host: Host) {
         for pipe in self.state().pipes.values_mut().filter(|pipe| pipe.from == host || pipe.to == host) {
             pipe.send(Bytes::new(), None);

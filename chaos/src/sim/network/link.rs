@@ -25,7 +25,7 @@ const CHUNK_BYTES: usize = 16 << 10;
 pub(in crate::sim) struct Shape {
     /// The one-way delay.
     pub(in crate::sim) delay_ms: u64,
-    /// 1,600 is 5 Mbit/s.
+    /// The transmission time per byte; 1,600 corresponds to 5 Mbit/s.
     pub(in crate::sim) nanos_per_byte: u64,
     /// Lost packets per thousand. A loss holds up its connection until the retransmission.
     pub(in crate::sim) lost_per_mille: u64,

@@ -30,7 +30,7 @@ pub(super) struct Pipe {
     pub(super) writer_gone: bool,
     /// The connection was reset.
     pub(super) reset: bool,
-    /// One of its hosts lost power, without notifying the other.
+    /// One of the two hosts lost power, without notifying the other.
     pub(super) silent: bool,
     /// Some data was discarded without an acknowledgement, so the sender would still be retransmitting it.
     pub(super) unheard: bool,

@@ -20,7 +20,7 @@ use crate::random::Random;
 
 const JSON: &str = "application/json";
 
-/// A learner that never runs. Its ports encode the number of the change that set them.
+/// The id of a learner that never runs. Its ports encode the number of the change that set them.
 const MEMBER: u64 = 99;
 const PORT_BASE: u32 = 9_000;
 
@@ -39,7 +39,7 @@ pub(super) struct Calls<'a> {
 }
 
 impl<'a> Calls<'a> {
-    /// Loses the second forager while it runs an irrevocable program, which leaves a node to decide.
+    /// Makes the second forager lost while it runs an irrevocable program, which leaves a node that needs a decision.
     pub(super) async fn prepare(harness: &'a Harness, plan: &Plan, duplicates: bool) -> anyhow::Result<Self> {
         let relay = Net::new(Relay::new(harness.env.clone(), harness.net.clone(), plan.seed, duplicates));
         let direct = harness.client(&harness.queen_ids(), TIMEOUT);
@@ -62,7 +62,8 @@ impl<'a> Calls<'a> {
         Ok(Self { harness, direct, relay, duplicates, secret: tokens::secret(plan), fence })
     }
 
-    /// Makes the change as our client does, with a key of the caller's own, or as one plain request without a key.
+    /// Sends the change in one of three ways: as our client does, with the caller's own idempotency key, or as one
+    /// plain request without a key.
     pub(super) async fn change(&self, change: Change, random: &mut Random) -> Outcome {
         let (mut ask, first, style) = (self.request(change), self.harness.any_queen(random), random.below(4));
         let result = if style == 0 {
@@ -92,7 +93,7 @@ impl<'a> Calls<'a> {
             }
             Err(error) => matches!(error, ClientError::NoLeader(_)),
         };
-        // A refusal that is not in the log does not bind a duplicate, and a transfer can outlast its timeout.
+        // A duplicate may still succeed after a refusal that is not in the log, and a transfer can outlast its timeout.
         let is_certain = !self.duplicates && change.operation != Operation::TransferLeadership;
         if not_applied && is_certain { Outcome::NotApplied } else { Outcome::Unknown }
     }

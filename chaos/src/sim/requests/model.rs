@@ -1,4 +1,4 @@
-//! The sequential specification: how each changing route affects its subject.
+//! The sequential specification: how each state-changing route affects its subject.
 
 use antfarm_client::api::Operation;
 
@@ -23,9 +23,9 @@ pub(super) enum Subject {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Value {
     pub(super) phase: Phase,
-    /// The [`Change::number`] of its current definition, or the leader's id.
+    /// The [`Change::number`] of the subject's current definition, or the leader's id.
     pub(super) version: u32,
-    /// The number of its runs, or of the tokens that have had its name.
+    /// The number of the subject's runs, or of the tokens that have had its name.
     pub(super) count: u32,
 }
 
@@ -36,17 +36,17 @@ pub(super) enum Phase {
     Active,
     Paused,
     Ended,
-    /// It reads as absent, but its id stays taken.
+    /// The subject reads as absent, but its id stays taken.
     Removed,
 }
 
-/// One call of a changing route.
+/// One call of a state-changing route.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Change {
     pub(super) operation: Operation,
-    /// Unique within the subject. The request's content follows from it.
+    /// The call's number, unique within the subject. It determines the request's content.
     pub(super) number: u32,
-    /// What the caller read before.
+    /// The subject's state as the caller read it before the call.
     pub(super) seen: Value,
 }
 
@@ -78,7 +78,7 @@ impl Subject {
         })
     }
 
-    /// The value that it can change to without a request. Only a drill does so, by expiring.
+    /// The state that the subject can reach without a request. Only a drill changes by itself, by expiring.
     pub(super) fn by_itself(self, value: Value) -> Option<Value> {
         (self == Self::Drill && value.phase == Phase::Active).then_some(value.with(Phase::Ended))
     }
@@ -89,7 +89,7 @@ impl Value {
         Self { phase, version, count }
     }
 
-    /// What a read returns.
+    /// The part of this state that a read returns.
     pub(super) fn visible(self) -> Self {
         if self.phase == Phase::Removed { Self::default() } else { self }
     }
@@ -110,7 +110,8 @@ impl Change {
         1 + self.number / 2 % 3
     }
 
-    /// Whether it may be refused in any state: a backfill is refused if its schedule changes during the request.
+    /// Whether this change may be refused in any state. A backfill is refused if its schedule changes during the
+    /// request.
     pub(super) fn may_conflict(self) -> bool {
         self.operation == Operation::BackfillSchedule
     }

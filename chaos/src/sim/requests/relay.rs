@@ -15,13 +15,14 @@ use crate::random::Random;
 /// The longest time for which a request is held, and that its response may take.
 pub(super) const MAX_DELAY: Duration = Duration::from_secs(4);
 
-/// Carries one request on each connection.
+/// The unreliable proxy. It carries one request on each connection.
 #[derive(Clone)]
 pub(super) struct Relay {
     env: Env,
     net: Net,
     random: Arc<Mutex<Random>>,
-    /// Whether to deliver requests twice. Only those with a key qualify: without one, a copy looks like a new call.
+    /// Whether to deliver requests twice. Only requests with an idempotency key qualify, because a copy of any other
+    /// request looks like a new call.
     duplicates: bool,
 }
 

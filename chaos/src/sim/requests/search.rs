@@ -22,15 +22,15 @@ pub(super) enum Action {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Outcome {
     Done,
-    /// The subject's state did not allow it.
+    /// The subject's state did not allow the change.
     Refused,
     /// Nothing was changed, for a reason outside the subject.
     NotApplied,
-    /// It takes effect once, at any later time, or never.
+    /// The change takes effect once, at any later time, or never.
     Unknown,
 }
 
-/// The first call must be a read, which gives the initial value.
+/// Checks that `calls` are linearizable. The first call must be a read, which gives the initial value.
 pub(super) fn check(subject: Subject, calls: &[Call]) -> Result<(), String> {
     let Some(Action::Read(initial)) = calls.first().map(|call| call.action) else { panic!("no initial read") };
     assert!(calls.len() <= 128, "one bit for each call");
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn only_an_unknown_write_may_take_effect_late_and_only_once() {
+    fn only_a_write_with_an_unknown_outcome_may_take_effect_late_and_only_once() {
         let second = change(PutTool, 2, Outcome::Done);
         assert!(is_linearizable(&[change(PutTool, 1, Outcome::Unknown), second, read(2), read(1)]));
         assert!(!is_linearizable(&[change(PutTool, 1, Outcome::Unknown), read(1), second, read(1)]));
@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refusal_needs_a_cause_and_has_no_effect() {
+    fn a_refused_write_is_linearizable_only_if_the_state_forbids_it_and_it_has_no_effect() {
         let (put, refused) = (change(PutTool, 1, Outcome::Done), change(DeleteTool, 2, Outcome::Refused));
         assert!(is_linearizable(&[refused, put, read(1)]));
         assert!(!is_linearizable(&[refused, put, read(0)]));

@@ -1,4 +1,4 @@
-//! The backups of a run: one during the faults, and one before each disaster.
+//! The backups of a run: one during the faults, and one before each destruction of the cluster.
 
 use std::io::Cursor;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -18,7 +18,7 @@ use crate::sim::plan::{CALM, Plan};
 /// The share of restores that use the latest backup, whose attempts may still run.
 const LATEST_PERCENT: u64 = 60;
 
-/// Clones share the backups.
+/// The backups taken so far. Clones share them.
 #[derive(Clone, Default)]
 pub(in crate::sim) struct Backups(Arc<Mutex<Vec<Backup>>>);
 
@@ -40,7 +40,7 @@ impl Backups {
             let (own, backups) = (harness.clone(), backups.clone());
             harness.clients.spawn(Box::pin(async move {
                 sleep(CALM + last * percent / 100).await;
-                let _ = backups.take(&own, 0).await; // a fault may interrupt it
+                let _ = backups.take(&own, 0).await; // a fault may interrupt the backup
             }));
         }
         backups
@@ -69,7 +69,7 @@ impl Backups {
 }
 
 impl Backup {
-    /// Fails if it lacks a write that was acknowledged before it began.
+    /// Reads the backup's state. Fails if the backup lacks a write that was acknowledged before it began.
     pub(super) fn load(&self) -> anyhow::Result<State> {
         let (_, state) = backup::load(Cursor::new(&self.bytes))?;
         let (last, required) = (applied_fence(&state), self.required);

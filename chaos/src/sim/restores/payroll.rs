@@ -1,4 +1,4 @@
-//! Workflows that are submitted right before a backup, so that their payments happen after it.
+//! Workflows that are submitted right before a backup, so that their irrevocable nodes (`each` and `pay`) run after it.
 
 use std::time::Duration;
 
@@ -13,10 +13,10 @@ use crate::work::RequestOutcome;
 
 const PAYROLLS: usize = 2;
 
-/// The share of disasters that happen during a payment.
+/// How often, in percent, the cluster is destroyed while an irrevocable program runs.
 const DURING_PAYMENT_PERCENT: u64 = 75;
 
-/// Longer than the wait for a previous cluster's leases.
+/// The timeout for an irrevocable program to start. It exceeds the wait for a previous cluster's leases.
 const PAYMENT_TIMEOUT: Duration = Duration::from_secs(8);
 
 impl Scene<'_> {
@@ -37,12 +37,12 @@ impl Scene<'_> {
         accepted
     }
 
-    /// Waits until an item is being paid, or for a random time.
+    /// Waits until an irrevocable program runs for a `for_each` item, or for a random time.
     pub(super) async fn await_payment(&mut self, payrolls: &[String]) {
         if payrolls.is_empty() || !self.random.percent(DURING_PAYMENT_PERCENT) {
             return self.pause(2_000).await;
         }
-        // A payroll with an empty list has no item to wait for.
+        // A workflow with an empty list has no item to wait for.
         let is_due = |state: &State| {
             let mut graphs = payrolls.iter().filter_map(|id| state.graph_named(id));
             graphs.clone().all(|graph| graph.finished_at.is_some())

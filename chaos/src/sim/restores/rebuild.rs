@@ -12,7 +12,7 @@ use crate::sim::machine::Machine;
 use crate::sim::network::{Fabric, Host};
 use crate::sim::world::CLIENTS_HOST;
 
-/// Disasters are numbered from here, above all other faults.
+/// The first fault number for destructions of the cluster, above those of all other faults.
 const FIRST_FAULT: u64 = 2_000_000;
 
 pub(super) enum Source {
@@ -37,7 +37,7 @@ impl Scene<'_> {
         survivor
     }
 
-    /// Returns when the new cluster has been activated.
+    /// Destroys the cluster and rebuilds it from `source`. Returns when the new cluster has been activated.
     pub(super) async fn rebuild(&mut self, source: Source) -> anyhow::Result<(Restored, Leftovers)> {
         let first = match &source {
             Source::Backup => self.harness.any_queen(&mut self.random),
@@ -46,7 +46,8 @@ impl Scene<'_> {
         let queens = self.harness.queens_from(first).map(|id| self.harness.queens()[usize::from(id) - 1].clone());
         let mut queens: Vec<Arc<Machine>> = queens.collect();
         let restores_all = matches!(source, Source::Backup) && self.random.percent(60);
-        // An empty queen exits if an old one refuses it, so only restored queens meet one.
+        // An empty queen exits if an old queen refuses it, so keep an old queen running only if all others are
+        // restored.
         let stray = queens.pop_if(|_| restores_all && self.random.percent(60));
         let leftovers = self.destroy(&queens, stray);
         self.pause(1_000).await;
@@ -115,7 +116,7 @@ impl Scene<'_> {
         }
     }
 
-    /// Heals the links, and replaces the old queen by an empty one.
+    /// Heals the links, and replaces the old queen that kept running with an empty queen.
     pub(super) fn clean_up(&mut self, leftovers: Leftovers, restored: &Restored) -> anyhow::Result<()> {
         self.each_link(&leftovers, Fabric::heal);
         if let Some(stray) = leftovers.stray {

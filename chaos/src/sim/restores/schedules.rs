@@ -1,4 +1,5 @@
-//! Schedules that go through each restore. Their runs are payments, so S23 finds a time that runs twice.
+//! Schedules that continue across each restore. Their runs are irrevocable, so S23 catches a scheduled time that runs
+//! twice.
 
 use std::time::Duration;
 
@@ -16,10 +17,10 @@ use crate::sim::features::Feature;
 use crate::sim::harness::Harness;
 use crate::sim::plan::Plan;
 
-/// Runs a payment every second, and catches up on all missed times.
+/// The id of the schedule that runs an irrevocable program every second, and catches up on all missed times.
 const ACTIVE: &str = "active";
 
-/// Paused on request before the backup.
+/// The id of the schedule that is paused on request before the backup.
 const HELD: &str = "held";
 
 pub(super) async fn apply(harness: &Harness, plan: &Plan, records: &mut RecordWriter) -> anyhow::Result<()> {
@@ -43,7 +44,7 @@ pub(super) async fn resume(client: &Client, plan: &Plan) -> anyhow::Result<()> {
     if !exists(client, plan).await? {
         return Ok(());
     }
-    // After this long, no queen's clock is behind a time that the previous cluster has run.
+    // After this wait, no queen's clock is behind a scheduled time that the previous cluster has run.
     sleep(Duration::from_millis(2 * plan.skew_ms)).await;
     for (id, by_restore) in [(ACTIVE, true), (HELD, false)] {
         let schedule = client.schedule(id).await?.schedule;

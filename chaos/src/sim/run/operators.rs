@@ -32,7 +32,7 @@ impl Operators {
         Self { drills: drills::Operator::start(harness, plan), tokens: tokens::Operator::start(harness, plan) }
     }
 
-    /// The checks that hold while clients still work, for a cluster that is about to be destroyed.
+    /// Runs the checks that are valid while clients still work, for a cluster that is about to be destroyed.
     pub(in crate::sim) async fn interrupt(self, harness: &Harness) -> anyhow::Result<()> {
         self.drills.check()?;
         self.tokens.finish(harness).await

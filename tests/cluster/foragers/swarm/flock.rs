@@ -42,7 +42,7 @@ impl Notes {
     }
 }
 
-/// The stubs. Dropping it ends them.
+/// The running stubs. Dropping this value stops them.
 pub(super) struct Flock {
     order: watch::Sender<Order>,
     notes: Notes,

@@ -26,7 +26,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 pub(super) async fn keep(stub: Rc<Stub>, address: String, mut orders: watch::Receiver<Order>) {
     while *orders.borrow_and_update() != Order::Go {
         if let Some(socket) = connect(&address).await {
-            let _ = converse(&stub, socket, &mut orders).await; // reconnect however it ended
+            let _ = converse(&stub, socket, &mut orders).await; // reconnect however the session ended
         }
         sleep(PAUSE).await;
     }
@@ -47,7 +47,7 @@ async fn converse(
 ) -> Option<()> {
     let mut talk = Talk::default();
     if *orders.borrow() == Order::Finish {
-        stub.finish(&talk); // the order came while this session was down
+        stub.finish(&talk); // the order to finish came while this session was down
     }
     let mut beat = interval(HEARTBEAT);
     beat.set_missed_tick_behavior(MissedTickBehavior::Delay);

@@ -125,7 +125,7 @@ impl Stub {
         if registered.is_some() {
             answers.push(self.heartbeat(talk));
             if self.state.borrow().finishes {
-                answers.extend(self.end_all()); // there was no leader when the order came
+                answers.extend(self.end_all()); // there was no leader when the order to finish came
             }
         }
         answers

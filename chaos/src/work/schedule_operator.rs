@@ -82,7 +82,7 @@ impl<S: Site> ScheduleOperator<S> {
             2 => {
                 self.record(ScheduleEvent::Triggering);
                 let request = self.random.next();
-                let _ = self.client.trigger_schedule(&self.id, request).await; // it is resent whatever the outcome
+                let _ = self.client.trigger_schedule(&self.id, request).await; // resent whatever the outcome
                 self.client.trigger_schedule(&self.id, request).await.map(drop)
             }
             3 => {

@@ -33,7 +33,7 @@ pub(crate) fn send(queen: &Queen, head: &[u8], body: &[u8]) -> Answer {
     let mut writer = stream.try_clone().expect("a connection can be shared");
     let bytes = std::thread::scope(|scope| {
         scope.spawn(move || {
-            let _ = writer.write_all(head).and_then(|()| writer.write_all(body)); // the answer may have come before
+            let _ = writer.write_all(head).and_then(|()| writer.write_all(body)); // the queen may have closed
         });
         read_to_close(&mut stream)
     });

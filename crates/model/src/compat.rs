@@ -202,6 +202,13 @@ impl Workflow {
     }
 }
 
+impl Control {
+    /// Whether the deadline or the earliest start depends on the time of submission.
+    pub fn has_relative_time(&self) -> bool {
+        self.deadline.is_some() || self.not_before.is_some()
+    }
+}
+
 impl Schedule {
     /// Like [`Self::run_graph`], with the id [`Self::run_id`].
     pub fn workflow(&self, time: ScheduledTime, limits: &Limits) -> Result<Workflow, Vec<Fault>> {

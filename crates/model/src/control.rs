@@ -108,11 +108,6 @@ impl Control {
         self.for_each.as_ref()?.source()
     }
 
-    /// Whether the deadline or the earliest start depends on the time of submission.
-    pub fn has_relative_time(&self) -> bool {
-        self.deadline.is_some() || self.not_before.is_some()
-    }
-
     /// An upper bound of its stored size, and about its size in memory.
     pub fn bytes(&self) -> usize {
         const OVERHEAD: usize = 48;

@@ -32,7 +32,6 @@ mod schedule_file;
 mod suggestion;
 mod tool_limits;
 mod tree;
-mod write;
 mod yaml;
 mod yaml_merge;
 mod yaml_scalar;

@@ -26,6 +26,12 @@ impl FeatureLevel {
     pub const LATEST: Self = Self::V3;
 }
 
+impl Default for FeatureLevel {
+    fn default() -> Self {
+        Self::V1
+    }
+}
+
 impl fmt::Display for FeatureLevel {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.fmt(f)

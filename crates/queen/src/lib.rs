@@ -6,6 +6,7 @@
 mod alarms;
 mod api;
 mod capacity;
+mod compat;
 mod config;
 mod convert;
 mod events;

@@ -87,34 +87,11 @@ impl Queen {
     /// continue under any client or forager load, and however long an entry takes to apply. A single-threaded caller,
     /// such as a simulation, passes the same environment twice.
     ///
+    /// The configuration is the result of [`QueenConfig::parse_with_options`]. The queen behaves as a build that supports
+    /// levels up to `max_level`, which is [`FeatureLevel::LATEST`] except in upgrade tests.
+    ///
     /// # Errors
     /// If the data directory is damaged or belongs to another queen, or the queen cannot listen on an address.
-    pub async fn start<R: AsyncRuntime>(
-        env: Env,
-        consensus: Env,
-        engine: Arc<dyn LogEngine>,
-        disk: Arc<dyn Disk>,
-        net: Net,
-        config: QueenConfig,
-    ) -> Result<QueenHandle, StartError> {
-        Self::start_with_max_level::<R>(env, consensus, engine, disk, net, config, FeatureLevel::LATEST).await
-    }
-
-    /// Like [`Queen::start`], but behaves as a build that supports only levels up to `max_level`. For upgrade tests.
-    pub async fn start_with_max_level<R: AsyncRuntime>(
-        env: Env,
-        consensus: Env,
-        engine: Arc<dyn LogEngine>,
-        disk: Arc<dyn Disk>,
-        net: Net,
-        config: QueenConfig,
-        max_level: FeatureLevel,
-    ) -> Result<QueenHandle, StartError> {
-        Self::start_with_options::<R>(env, consensus, engine, disk, net, (config, QueenOptions::default()), max_level)
-            .await
-    }
-
-    /// Like [`Queen::start_with_max_level`], with the result of [`QueenConfig::parse_with_options`].
     pub async fn start_with_options<R: AsyncRuntime>(
         env: Env,
         consensus: Env,

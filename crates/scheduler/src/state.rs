@@ -94,7 +94,7 @@ impl Upload {
 }
 
 /// The state that snapshots store. A clone shares all graphs, chunks and foragers with the original.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Default)]
 pub(crate) struct Core {
     pub(crate) generation: u16,
     pub(crate) feature_level: FeatureLevel,
@@ -146,32 +146,7 @@ impl Core {
 
     /// An empty state, without even the built-in tools.
     pub(crate) fn empty(generation: u16) -> Self {
-        Self {
-            generation,
-            feature_level: FeatureLevel::V1,
-            settings: None,
-            lease_horizon: Elapsed::default(),
-            restore: None,
-            cluster_uid: None,
-            drill: None,
-            schedules: Schedules::default(),
-            access: Access::default(),
-            requests: Requests::default(),
-            applied: Position::default(),
-            wall: WallTime::default(),
-            elapsed: Elapsed::default(),
-            turns: Turns::default(),
-            next_graph: GraphNo(1),
-            next_tool: ToolNo(0),
-            next_forager: ForagerNo(0),
-            tools: BTreeMap::new(),
-            foragers: BTreeMap::new(),
-            graphs: BTreeMap::new(),
-            backlog: Backlog::default(),
-            uploads: BTreeMap::new(),
-            tombstones: SharedMap::default(),
-            removed_members: BTreeSet::new(),
-        }
+        Self { generation, next_graph: GraphNo(1), ..Self::default() }
     }
 }
 

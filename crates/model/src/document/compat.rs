@@ -1,5 +1,7 @@
 //! The readers of releases 0.1.0 and 0.1.1, which return the frozen graph types.
 
+mod write;
+
 use super::faults::Faults;
 use super::graph::{compile, read_graph};
 use super::{Format, NextTime, ReadOptions, ScheduleFile, Tree, expansion};

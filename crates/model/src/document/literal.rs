@@ -42,36 +42,3 @@ pub(super) fn protect(tree: &mut Tree<'_>) {
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
     }
 }
-
-/// Like [`protect`] for canonical JSON: the texts to insert, by rising byte offset.
-pub(super) fn insertions(json: &str) -> Vec<(usize, &'static str)> {
-    const KEY: &str = "\"$ref\":";
-    let mut insertions = Vec::new();
-    if !json.contains(KEY) {
-        return insertions;
-    }
-    // The start of each open map, and whether it has the key.
-    let mut open: Vec<(usize, bool)> = Vec::new();
-    let (mut in_string, mut is_escaped) = (false, false);
-    for (at, byte) in json.bytes().enumerate() {
-        match byte {
-            _ if is_escaped => is_escaped = false,
-            b'\\' => is_escaped = true,
-            b'"' => {
-                in_string = !in_string;
-                if let Some((_, has_key)) = open.last_mut() {
-                    *has_key |= in_string && json[at..].starts_with(KEY);
-                }
-            }
-            b'{' if !in_string => open.push((at, false)),
-            b'}' if !in_string => {
-                if let Some((start, true)) = open.pop() {
-                    insertions.truncate(insertions.partition_point(|(at, _)| *at < start));
-                    insertions.extend([(start, "{\"$ref\":{\"$literal\":"), (at + 1, "}}")]);
-                }
-            }
-            _ => {}
-        }
-    }
-    insertions
-}

@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use antfarm_model::{Name, Span, TokenHash, TokenRole};
 
-use super::Answer;
-use super::step::Step;
+use super::{Answer, Step};
 use crate::command::{AccessCommand, AccessEvent, Event, Refusal};
 use crate::machine::State;
 use crate::state::{Reply, Stamp, Token};

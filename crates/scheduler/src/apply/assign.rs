@@ -5,8 +5,7 @@ use std::sync::Arc;
 use antfarm_model::{ForagerNo, Incarnation};
 use antfarm_planted::{Bug, planted};
 
-use super::Answer;
-use super::step::Step;
+use super::{Answer, Step};
 use crate::command::Refusal;
 use crate::state::{Attempts, Forager, ForagerState, GraphPhase, InstanceState, Instances, Reply};
 

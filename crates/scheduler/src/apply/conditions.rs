@@ -4,7 +4,7 @@
 use antfarm_model::{GraphNo, NodeNo};
 use antfarm_planted::{Bug, planted};
 
-use super::step::Step;
+use super::Step;
 use super::work::cost;
 use crate::state::{Change, Edges, InstanceId, InstanceState, Instances, Shape, Task};
 

@@ -2,7 +2,7 @@
 
 use antfarm_planted::{Bug, planted};
 
-use super::step::Step;
+use super::Step;
 use crate::state::{LeaseTerms, Reply, Settings};
 
 impl Step<'_> {

@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
-use super::Answer;
 use super::failure::Failure;
-use super::step::Step;
+use super::{Answer, Step};
 use crate::command::{Command, Decision, Refusal, Verdict};
 use crate::state::{Decided, Instance, InstanceState, Instances, Reply};
 

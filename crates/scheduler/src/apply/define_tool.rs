@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use antfarm_model::{EffectClass, Name, ToolLimits};
 
-use super::Answer;
-use super::step::Step;
+use super::{Answer, Step};
 use crate::command::{Event, Refusal};
 use crate::state::{Reply, Tool};
 

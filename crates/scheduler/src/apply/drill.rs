@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use antfarm_model::{DrillId, Span};
 
-use super::Answer;
-use super::step::Step;
+use super::{Answer, Step};
 use crate::command::{DrillCommand, Event, Refusal};
 use crate::state::{Drill, DrillOutcome, Reply};
 

@@ -5,9 +5,8 @@ use std::sync::Arc;
 use antfarm_model::{ForagerNo, PERMANENT_FAILURE};
 use antfarm_planted::{Bug, planted};
 
-use super::Answer;
 use super::failure::Failure;
-use super::step::Step;
+use super::{Answer, Step};
 use crate::command::{AttemptOutcome, Command, Refusal};
 use crate::levels::Rule;
 use crate::machine::State;

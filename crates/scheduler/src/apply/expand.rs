@@ -2,9 +2,9 @@
 
 use antfarm_model::{GraphDefinition, GraphNo, NodeNo, Reference, RenderError, Variable};
 
+use super::Step;
 use super::failure::Failure;
 use super::resolve::Metered;
-use super::step::Step;
 use super::work::cost;
 use crate::collections::{CHUNK, Chunked};
 use crate::command::Event;

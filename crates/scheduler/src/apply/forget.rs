@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use antfarm_model::{Elapsed, ForagerNo, Name, Span};
 
-use super::step::Step;
+use super::Step;
 use crate::command::Event;
 use crate::index::Timer;
 

@@ -4,9 +4,8 @@ use std::sync::Arc;
 
 use antfarm_model::{ForagerNo, Incarnation, Name, ProtocolLevel};
 
-use super::Answer;
 use super::failure::Failure;
-use super::step::Step;
+use super::{Answer, Step};
 use crate::command::{Event, LeaseCommand, Refusal};
 use crate::state::{Absence, AttemptId, Ending, ForagerRecord, ForagerState, Reply};
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use antfarm_model::{ToolLimits, ToolNo};
 
-use super::step::Step;
+use super::Step;
 use crate::command::Refusal;
 use crate::machine::State;
 use crate::state::{Instances, Limiter, Shape, ToolUsage};

@@ -3,9 +3,8 @@
 use antfarm_model::{ForagerNo, Incarnation, Span};
 use antfarm_planted::{Bug, planted};
 
-use super::Answer;
 use super::failure::Failure;
-use super::step::Step;
+use super::{Answer, Step};
 use crate::levels::Rule;
 use crate::state::{Absence, AttemptId, Ending, Instance, InstanceState, Reply};
 

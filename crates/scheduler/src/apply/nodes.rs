@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use antfarm_model::{Elapsed, Fence, ForagerNo, OnDeadline, OnFailure};
 
+use super::Step;
 use super::failure::Failure;
-use super::step::Step;
 use crate::index::Timer;
 use crate::state::{Attempts, CancelReason, GraphState, InstanceId, InstanceState, Instances, Shape, Task};
 

@@ -2,7 +2,7 @@
 
 use antfarm_model::{ForagerNo, ToolNo};
 
-use super::step::Step;
+use super::Step;
 use crate::command::AttemptOutcome;
 use crate::index::Timer;
 use crate::state::{Attempt, Attempts, FailureKind, ForagerState, InstanceId, RejectReason};

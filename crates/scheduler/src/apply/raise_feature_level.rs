@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use antfarm_model::FeatureLevel;
 
-use super::step::Step;
+use super::Step;
 use crate::state::{Checkpoint, Reply};
 
 impl Step<'_> {

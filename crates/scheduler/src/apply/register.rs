@@ -5,8 +5,7 @@ use std::sync::Arc;
 
 use antfarm_model::{ForagerNo, Incarnation, ToolNo};
 
-use super::Answer;
-use super::step::Step;
+use super::{Answer, Step};
 use crate::command::{Event, Refusal, Registration};
 use crate::state::{Ending, Forager, ForagerState, Penalties, Reply};
 

@@ -2,8 +2,7 @@
 
 use antfarm_model::ForagerNo;
 
-use super::Answer;
-use super::step::Step;
+use super::{Answer, Step};
 use crate::command::Refusal;
 use crate::state::Reply;
 

@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use antfarm_model::{GraphNo, Span};
 
-use super::Answer;
-use super::step::Step;
+use super::{Answer, Step};
 use crate::command::{Event, Refusal};
 use crate::index::Timer;
 use crate::levels::Rule;

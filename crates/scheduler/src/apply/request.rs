@@ -2,8 +2,7 @@
 
 use antfarm_planted::{Bug, planted};
 
-use super::Answer;
-use super::step::Step;
+use super::{Answer, Step};
 use crate::command::{Refusal, RequestCommand};
 use crate::state::{Reply, Request, RequestAnswer};
 

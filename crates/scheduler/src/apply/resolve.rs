@@ -5,8 +5,8 @@ use std::cell::Cell;
 use antfarm_model::pointer::PointerIndex;
 use antfarm_model::{GraphNo, NodeNo, Reference, Referent, RenderError, Results, When};
 
+use super::Step;
 use super::failure::Failure;
-use super::step::Step;
 use super::work::cost;
 use crate::levels::Rule;
 use crate::state::{Change, GraphPhase, GraphRecord, NodeSpec, Shape, Task, Template};

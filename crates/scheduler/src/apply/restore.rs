@@ -4,10 +4,9 @@ use std::sync::Arc;
 
 use antfarm_model::{GraphNo, LogIndex, Span};
 
-use super::Answer;
 use super::draft::Drafts;
 use super::failure::Failure;
-use super::step::Step;
+use super::{Answer, Step};
 use crate::command::{Activation, RestoreCommand};
 use crate::levels::Rule;
 use crate::machine::State;

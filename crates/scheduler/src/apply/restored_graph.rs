@@ -5,9 +5,8 @@ use std::sync::Arc;
 use antfarm_model::{GraphNo, NodeNo};
 use antfarm_planted::{Bug, planted};
 
-use super::Answer;
-use super::step::Step;
 use super::work::cost;
+use super::{Answer, Step};
 use crate::command::{PassedDeadlines, Refusal};
 use crate::levels::Rule;
 use crate::machine::State;

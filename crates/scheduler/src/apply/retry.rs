@@ -6,8 +6,7 @@ use std::sync::Arc;
 use antfarm_model::{GraphNo, NodeNo, When};
 use antfarm_planted::{Bug, planted};
 
-use super::Answer;
-use super::step::Step;
+use super::{Answer, Step};
 use crate::command::{Event, Refusal, Retry};
 use crate::machine::State;
 use crate::state::{

@@ -2,9 +2,8 @@
 
 use antfarm_model::ForagerNo;
 
-use super::Answer;
 use super::failure::Failure;
-use super::step::Step;
+use super::{Answer, Step};
 use crate::command::{Event, Refusal};
 use crate::state::{AttemptId, Attempts, Ending, InstanceState, Reply};
 

@@ -5,8 +5,7 @@ use std::sync::Arc;
 use antfarm_model::{GraphNo, LogIndex, Name, Schedule, WallTime};
 use antfarm_planted::{Bug, planted};
 
-use super::Answer;
-use super::step::Step;
+use super::{Answer, Step};
 use crate::command::{Advance, Event, GraphSource, Refusal, ScheduleCommand};
 use crate::levels::Rule;
 use crate::machine::State;

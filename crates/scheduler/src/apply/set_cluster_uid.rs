@@ -2,7 +2,7 @@
 
 use antfarm_model::WallTime;
 
-use super::step::Step;
+use super::Step;
 use crate::state::{ClusterUid, Reply};
 
 impl Step<'_> {

@@ -2,8 +2,7 @@
 
 use antfarm_model::{Elapsed, ForagerNo};
 
-use super::Answer;
-use super::step::Step;
+use super::{Answer, Step};
 use crate::command::Refusal;
 use crate::index::Timer;
 use crate::state::{Attempts, InstanceState, Reply};

@@ -5,10 +5,9 @@ use std::sync::Arc;
 
 use antfarm_model::{EffectClass, GraphNo, Manifest, Name, ToolNo};
 
-use super::Answer;
 use super::draft::{Content, Draft};
-use super::step::Step;
 use super::work::cost;
+use super::{Answer, Step};
 use crate::collections::SharedMap;
 use crate::command::{Event, GraphSource, Refusal};
 use crate::levels::{Capability, Rule};

@@ -2,7 +2,7 @@
 
 use antfarm_model::{GraphNo, NodeNo};
 
-use super::step::Step;
+use super::Step;
 use crate::state::{Change, Edges, Instances, Settled, Shape, Successor, Task};
 
 /// An array with more successors records that it has skipped them, so that further failures do not visit them again.

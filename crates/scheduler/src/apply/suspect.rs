@@ -2,8 +2,7 @@
 
 use antfarm_model::{ForagerNo, Incarnation};
 
-use super::Answer;
-use super::step::Step;
+use super::{Answer, Step};
 use crate::state::{AttemptId, Instance, InstanceState, Reply};
 
 impl Step<'_> {

@@ -2,7 +2,7 @@
 
 use antfarm_model::{GraphNo, NodeNo};
 
-use super::step::Step;
+use super::Step;
 use super::work::cost;
 use crate::collections::CHUNK;
 use crate::state::{Change, Instance, InstanceState, Instances, Task};

@@ -2,7 +2,7 @@
 
 use antfarm_model::GraphNo;
 
-use super::step::Step;
+use super::Step;
 use super::work::cost;
 use crate::index::Timer;
 use crate::state::{CancelReason, GraphPhase, InstanceId, InstanceState};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use antfarm_model::{ForagerNo, Name, ToolNo};
 
-use super::step::Step;
+use super::Step;
 use crate::state::ToolRecord;
 
 impl Step<'_> {

@@ -5,8 +5,7 @@ use std::sync::Arc;
 
 use antfarm_model::Span;
 
-use super::Answer;
-use super::step::Step;
+use super::{Answer, Step};
 use crate::command::Refusal;
 use crate::index::Timer;
 use crate::levels::Rule;

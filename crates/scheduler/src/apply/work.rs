@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use antfarm_model::GraphNo;
 
-use super::step::Step;
+use super::Step;
 use crate::levels::Rule;
 use crate::machine::State;
 use crate::state::{Reply, Shape, Task};

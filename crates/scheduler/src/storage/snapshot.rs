@@ -25,8 +25,8 @@ use crate::state::{
 use crate::storage::codec;
 pub(crate) use additions::{AccessRecord, LeaseRecord, SchedulesRecord};
 pub(crate) use backlog::BacklogRecord;
+use graph::{GraphBody, graph_records};
 pub(crate) use graph::{GraphHead, WorkflowRecord};
-use graph::{Partial, graph_records};
 
 /// A copy-on-write copy of the state, which later entries do not change.
 #[derive(Debug, Clone)]
@@ -239,7 +239,7 @@ impl State {
 }
 
 /// Adds one record to the state being loaded. Returns `None` if the record is out of place.
-fn take(core: &mut Core, partial: &mut Option<Partial>, record: Record) -> Option<()> {
+fn take(core: &mut Core, partial: &mut Option<(GraphHead, GraphBody)>, record: Record) -> Option<()> {
     match record {
         Record::Header { generation, applied, wall, elapsed, turns, next_graph, next_tool, next_forager } => {
             let empty = Core::empty(generation);
@@ -277,30 +277,31 @@ fn take(core: &mut Core, partial: &mut Option<Partial>, record: Record) -> Optio
         }
         Record::FeatureLevel(level) => core.feature_level = core.feature_level.max(level),
         Record::Graph(head) => {
-            if partial.replace(Partial::new(head)).is_some() {
+            if partial.replace((head, GraphBody::default())).is_some() {
                 return None;
             }
         }
-        Record::Nodes(nodes) => partial.as_mut()?.nodes.extend(nodes),
+        Record::Nodes(nodes) => partial.as_mut()?.1.nodes.extend(nodes),
         Record::Progress(progress) => {
-            let partial = partial.as_mut()?;
+            let (_, body) = partial.as_mut()?;
             for one in progress {
-                partial.progress.push(one);
+                body.progress.push(one);
             }
         }
         Record::Instances(instances) => {
-            let partial = partial.as_mut()?;
+            let (_, body) = partial.as_mut()?;
             for mut one in instances {
                 if planted(Bug::OpenAttemptsNotKept) {
                     one.history_mut().open.clear();
                 }
-                partial.instances.push(one);
+                body.instances.push(one);
             }
         }
-        Record::Workflow(record) if core.follows(Rule::Workflows) => partial.as_mut()?.add(record),
+        Record::Workflow(record) if core.follows(Rule::Workflows) => partial.as_mut()?.1.add(record),
         Record::Workflow(_) => return None,
         Record::GraphEnd => {
-            let graph = partial.take()?.complete(core)?;
+            let (head, body) = partial.take()?;
+            let graph = body.complete(head, core)?;
             core.graphs.insert(graph.no, Arc::new(graph));
         }
         Record::Backlog(record) => record.load(core)?,

@@ -126,9 +126,9 @@ fn size_of_instance(instance: &Instance) -> usize {
     16 + instance.history_bytes()
 }
 
-/// A graph whose records are being read.
-pub(super) struct Partial {
-    head: GraphHead,
+/// The records that follow the head of a graph that is being read.
+#[derive(Default)]
+pub(super) struct GraphBody {
     pub(super) nodes: Vec<NodeDefinition>,
     pub(super) progress: Chunked<NodeProgress>,
     pub(super) instances: Chunked<Instance>,
@@ -141,25 +141,7 @@ pub(super) struct Partial {
     restored: Vec<RestoredRecord>,
 }
 
-impl Partial {
-    pub(super) fn new(head: GraphHead) -> Self {
-        let (nodes, progress, instances, controls, constraints, retried, expanded, gates, restored) =
-            Default::default();
-        Self {
-            head,
-            nodes,
-            progress,
-            instances,
-            controls,
-            constraints,
-            retried,
-            expanded,
-            gates,
-            item_keys: false,
-            restored,
-        }
-    }
-
+impl GraphBody {
     pub(super) fn add(&mut self, record: WorkflowRecord) {
         match record {
             WorkflowRecord::Controls(controls) => self.controls.extend(controls),
@@ -178,21 +160,9 @@ impl Partial {
     }
 
     /// Returns `None` if the records do not fit together.
-    pub(super) fn complete(self, core: &Core) -> Option<GraphRecord> {
-        let Self {
-            head,
-            nodes,
-            progress,
-            instances,
-            controls,
-            constraints,
-            retried,
-            expanded,
-            gates,
-            item_keys,
-            restored,
-        } = self;
-        let (restored, waived_until) = RestoredGraph::load(restored);
+    pub(super) fn complete(self, head: GraphHead, core: &Core) -> Option<GraphRecord> {
+        let Self { nodes, progress, instances, controls, constraints, retried, expanded, gates, item_keys, .. } = self;
+        let (restored, waived_until) = RestoredGraph::load(self.restored);
         let GraphHead { id, on_failure, on_deadline, .. } = head;
         let graph = GraphDefinition { id, on_failure, on_deadline, max_parallel: None, nodes };
         let graph = graph.with(controls, constraints).ok()?;

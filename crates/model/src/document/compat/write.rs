@@ -2,13 +2,12 @@
 
 use std::fmt::{Display, Write as _};
 
+use crate::document::graph::run;
+use crate::document::json_string;
 use crate::{Args, Dependency, Graph, InstanceName, Node, OnDeadline, OnFailure, Reference, SHELL_TOOL};
 
-use super::graph::run;
-use super::{json_string, literal};
-
 impl Graph {
-    /// The graph as a JSON document that [`graph`](super::graph()) parses to an equal graph.
+    /// The graph as a JSON document that [`graph`](crate::document::graph()) parses to an equal graph.
     pub fn to_json(&self) -> String {
         let mut json = String::from("{\"id\":");
         json_string::write(&mut json, self.id.as_str());
@@ -82,7 +81,7 @@ impl Graph {
 
     fn write_args(&self, json: &mut String, args: &Args) {
         let mut done = 0;
-        let mut escapes = literal::insertions(&args.json).into_iter().peekable();
+        let mut escapes = insertions(&args.json).into_iter().peekable();
         let mut copy = |json: &mut String, mut from: usize, to: usize| {
             while let Some((at, text)) = escapes.next_if(|(at, _)| *at <= to) {
                 json.extend([&args.json[from..at], text]);
@@ -119,4 +118,37 @@ fn number(json: &mut String, before: &str, number: Option<impl Display>, behind:
     if let Some(number) = number {
         let _ = write!(json, "{before}{number}{behind}"); // writing to a String cannot fail
     }
+}
+
+/// Escapes the `$ref` keys of canonical JSON as literals. Returns the texts to insert, by rising byte offset.
+fn insertions(json: &str) -> Vec<(usize, &'static str)> {
+    const KEY: &str = "\"$ref\":";
+    let mut insertions = Vec::new();
+    if !json.contains(KEY) {
+        return insertions;
+    }
+    // The start of each open map, and whether it has the key.
+    let mut open: Vec<(usize, bool)> = Vec::new();
+    let (mut in_string, mut is_escaped) = (false, false);
+    for (at, byte) in json.bytes().enumerate() {
+        match byte {
+            _ if is_escaped => is_escaped = false,
+            b'\\' => is_escaped = true,
+            b'"' => {
+                in_string = !in_string;
+                if let Some((_, has_key)) = open.last_mut() {
+                    *has_key |= in_string && json[at..].starts_with(KEY);
+                }
+            }
+            b'{' if !in_string => open.push((at, false)),
+            b'}' if !in_string => {
+                if let Some((start, true)) = open.pop() {
+                    insertions.truncate(insertions.partition_point(|(at, _)| *at < start));
+                    insertions.extend([(start, "{\"$ref\":{\"$literal\":"), (at + 1, "}}")]);
+                }
+            }
+            _ => {}
+        }
+    }
+    insertions
 }

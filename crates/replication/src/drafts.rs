@@ -130,7 +130,7 @@ impl Drafting {
 
     /// Whether this replica has applied up to `query.applied`, and the upload's draft is ready or not needed.
     pub(crate) fn has_draft(&self, query: DraftQueryV1) -> bool {
-        let is_ready = |pending: &PendingDraft| pending.ready.has_changed().is_err(); // an error means closed
+        let is_ready = |pending: &PendingDraft| pending.ready.has_changed().is_err(); // closed once built
         self.followed.load(Ordering::Acquire) >= query.applied && self.started().get(&query.upload).is_none_or(is_ready)
     }
 

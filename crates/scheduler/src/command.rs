@@ -99,7 +99,7 @@ pub enum Command {
         /// The silent incarnation.
         incarnation: Incarnation,
     },
-    /// Clears the suspicion of a forager whose heartbeats have resumed.
+    /// Marks a suspect forager as healthy again, because its heartbeats have resumed.
     Trust {
         /// The forager.
         forager: ForagerNo,
@@ -115,14 +115,14 @@ pub enum Command {
     },
     /// Opens an attempt for each instance. The entry's log index determines their fence.
     Assign {
-        /// The forager that will run them.
+        /// The forager that will run the instances.
         forager: ForagerNo,
         /// The forager's incarnation at the time of the decision.
         incarnation: Incarnation,
         /// The instances to run.
         instances: Instances,
     },
-    /// Attempts have started.
+    /// A forager reports that attempts have started.
     Started {
         /// The reporting forager.
         forager: ForagerNo,
@@ -145,17 +145,17 @@ pub enum Command {
         /// The returned attempts.
         attempts: Attempts,
     },
-    /// Attempts have ended.
+    /// A forager reports that attempts have ended.
     End {
         /// The reporting forager.
         forager: ForagerNo,
         /// The ended attempts.
         attempts: Attempts,
-        /// The outcome of each of them.
+        /// The outcome that all these attempts share.
         outcome: AttemptOutcome,
     },
-    /// Raises the cluster's feature level; does nothing if it is that high already. The proposer must first check that
-    /// every member supports the level.
+    /// Raises the cluster's feature level; does nothing if the cluster is already at or above `level`. The proposer
+    /// must first check that every member supports the level.
     RaiseFeatureLevel {
         /// The new level.
         level: FeatureLevel,
@@ -173,11 +173,11 @@ pub enum Command {
         /// Clamped to between 1 and [`State::DEFAULT_WORK_BUDGET`](crate::State::DEFAULT_WORK_BUDGET).
         units: u32,
     },
-    /// A command about leases. Needs feature level 2.
+    /// A command about a forager's lease. Needs feature level 2.
     Lease(LeaseCommand),
     /// Sets the cluster's unique id to these random bits, unless it has one. Needs feature level 2.
     SetClusterUid([u64; 2]),
-    /// Makes the whole entry use its own wall time, even if the state's is later. Needs feature level 2.
+    /// Moves the cluster's wall clock back to the entry's time, for the whole entry. Needs feature level 2.
     RewindWall,
     /// Gives a restored cluster its unique id and its range of epochs and fences, once. Needs feature level 2.
     Activate(Activation),
@@ -194,7 +194,7 @@ pub enum Command {
     PutLimitedTool(Box<LimitedTool>),
     /// Records a client's request, so that it takes effect at most once. Needs feature level 3.
     Request(Box<RequestCommand>),
-    /// A command of a restored cluster. Needs feature level 3.
+    /// A command that applies only to a cluster restored from a backup. Needs feature level 3.
     Restore(RestoreCommand),
     /// Declares a tool, or replaces its definition. A disconnect grace or limits need feature level 2.
     DefineTool(Box<Tool>),
@@ -213,7 +213,8 @@ impl Command {
     }
 
     /// Merges `next` into this command if it is the same report for the adjacent attempts. Returns whether it did. The
-    /// result is equivalent to applying both in order. Rejections are never merged, because their number matters.
+    /// result is equivalent to applying both in order. Rejections are never merged, because each one counts towards
+    /// backoffs and quarantines.
     pub fn join(&mut self, next: &Self) -> bool {
         match (self, next) {
             (Self::End { forager, attempts, outcome }, Self::End { forager: of, attempts: more, outcome: equal }) => {
@@ -237,7 +238,7 @@ pub enum GraphSource {
     Uploaded {
         /// The upload's id.
         upload: u64,
-        /// How many parts it must have.
+        /// The number of parts that the upload must have.
         parts: u32,
     },
 }
@@ -293,19 +294,21 @@ pub struct Registration {
     /// A random number that the process picks at startup and sends in every registration. It makes a resend after a
     /// lost reply idempotent.
     pub process: Option<u64>,
-    /// The earlier incarnation whose journal the process holds, which entitles it to take over that one's attempts.
+    /// The earlier incarnation whose journal the process holds. The journal entitles the process to take over that
+    /// incarnation's attempts.
     pub former: Option<Incarnation>,
     /// The earlier incarnation's attempts that are in the journal.
     pub known: Vec<AttemptId>,
-    /// Whether the machine has rebooted since. If so, attempts that are missing from the journal may have started.
+    /// Whether the machine has rebooted since the earlier incarnation ran. If so, attempts that are missing from the
+    /// journal may have started.
     pub rebooted: bool,
-    /// How many attempts it runs at once.
+    /// How many attempts the forager runs at once.
     pub slots: u32,
     /// The slot limit of each cost class, indexed by [`CostClass::index`].
     pub class_slots: [Option<u32>; CostClass::ALL.len()],
-    /// How many attempts it queues beyond its slots, to start as soon as a slot is free.
+    /// How many attempts the forager queues beyond its slots, to start as soon as a slot is free.
     pub prefetch: u32,
-    /// The tools that it offers.
+    /// The tools that the forager offers.
     pub tools: Vec<Name>,
     /// The number of consecutive forager losses after which an instance fails as poison.
     pub poison_limit: u32,
@@ -328,10 +331,10 @@ pub enum AttemptOutcome {
     },
     /// The forager stopped the attempt after a cancellation.
     Cancelled {
-        /// Whether it had started.
+        /// Whether the attempt had started.
         started: bool,
     },
-    /// The forager's process, lease or machine ended the attempt. It has stopped, but its effect is unknown.
+    /// The attempt was stopped by a forager crash, a lease expiry or a reboot. Its effect is unknown.
     Interrupted,
     /// Like `Succeeded`, but masking replaced a secret in the result. Needs feature level 3.
     SucceededMasked {
@@ -363,16 +366,16 @@ impl AttemptOutcome {
     }
 }
 
-/// Runs the instances of a finished graph again that did not succeed.
+/// A request to rerun the unsuccessful instances of a finished graph.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Retry {
     /// The graph.
     pub graph: GraphNo,
-    /// The [run](GraphRecord::run) to retry. Once a later one has begun, the request changes nothing.
+    /// The [run](GraphRecord::run) to retry. Once a later run has begun, the request changes nothing.
     pub run: u32,
-    /// A node that runs again with everything after it, even if it succeeded.
+    /// A node to rerun together with all its downstream nodes, even if they succeeded.
     pub from: Option<NodeNo>,
-    /// Allows repeating irrevocable instances that may have had their effect.
+    /// Allows repeating irrevocable instances that may already have taken effect.
     pub repeat_irrevocable: bool,
 }
 
@@ -381,8 +384,8 @@ pub struct Retry {
 pub struct LimitedTool {
     /// The rest of the manifest.
     pub manifest: Manifest,
-    /// Its disconnect grace.
+    /// The tool's disconnect grace.
     pub grace: Option<Span>,
-    /// Its limits. They apply at once, also to graphs that are running.
+    /// The tool's limits. They apply at once, also to running graphs.
     pub limits: ToolLimits,
 }

@@ -1,7 +1,8 @@
 //! Keeps the commands and functions of releases 0.1.0 and 0.1.1 working.
 //!
-//! Format versions 1 and 2 have three commands for a tool, and mark a permanent failure in its message. They are upgraded
-//! when they are read or applied, and a current command is downgraded to the oldest one that can express it when it is stored.
+//! Format versions 1 and 2 have three commands that define a tool, and mark a permanent failure by a prefix in its
+//! message. These forms are upgraded when they are read or applied. A current command is stored in the oldest form that
+//! can express it.
 
 #![expect(deprecated, reason = "this module converts the deprecated commands")]
 
@@ -19,7 +20,7 @@ use crate::storage::{CodecError, decode_entry, encode_graph};
 pub use crate::state::{AttemptHistory as Story, Penalties as Standing, ToolQuarantine as ToolStanding};
 
 impl Instance {
-    /// The released name of [`Instance::history_mut`].
+    /// The former name of [`Instance::history_mut`].
     #[deprecated(since = "0.2.0", note = "use `history_mut`")]
     pub fn story_mut(&mut self) -> &mut AttemptHistory {
         self.history_mut()
@@ -27,7 +28,7 @@ impl Instance {
 }
 
 impl Command {
-    /// The current form of a released command; `None` if it is current already.
+    /// Converts a command of an earlier release to its current form; `None` if it is already current.
     #[expect(clippy::wildcard_enum_match_arm, reason = "no newer command has a released form to upgrade")]
     pub(crate) fn upgraded(&self) -> Option<Self> {
         let (manifest, disconnect_grace, limits) = match self {
@@ -87,7 +88,8 @@ impl GraphSource {
         Self::encode_graph(&graph.clone().into())
     }
 
-    /// Like [`encode`](Self::encode). If a node has a control, the bytes need feature level 2.
+    /// Like [`encode`](Self::encode). If a node uses `for_each`, `when` or relative times, the bytes need feature level
+    /// 2.
     pub fn encode_workflow(Workflow { graph, controls, constraints }: &Workflow) -> Vec<u8> {
         encode_graph(&graph.clone().into(), controls, constraints)
     }
@@ -101,7 +103,8 @@ impl Entry {
 
     pub(crate) fn upgraded(mut self) -> Self {
         for command in &mut self.commands {
-            // `PutLimitedTool` without limits needs a higher level than its current form, so `apply` must see it.
+            // Do not upgrade `PutLimitedTool` without limits: it needs a higher feature level than its current form,
+            // and `apply` must check that level.
             if let Some(current) = command.upgraded().filter(|current| *current.downgraded() == *command) {
                 *command = current;
             }
@@ -121,7 +124,8 @@ impl Entry {
 }
 
 impl LeaseCommand {
-    /// A [`LeaseCommand::SetLevel`], whose released field has the type of the cluster's level.
+    /// Builds a [`LeaseCommand::SetLevel`] from a protocol level. For compatibility, that command's field is a
+    /// `FeatureLevel`.
     #[doc(hidden)]
     pub const fn set_protocol_level(forager: ForagerNo, incarnation: Incarnation, level: ProtocolLevel) -> Self {
         Self::SetLevel { forager, incarnation, level: FeatureLevel(level.0) }

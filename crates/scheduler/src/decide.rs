@@ -41,7 +41,7 @@ pub struct Now {
     pub elapsed: Elapsed,
 }
 
-/// How much one decision may propose.
+/// Limits on the work that one call of `decide` may propose.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Budget {
     /// Maximum number of instances to assign.

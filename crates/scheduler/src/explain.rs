@@ -35,12 +35,12 @@ pub fn explain(state: &State, liveness: &Liveness, policy: &Policy, now: Now, id
     explanation(&View { state, liveness, policy, now, graph, instance, id })
 }
 
-/// Like [`explain`] for an instance that is waiting or skipped, and `None` for any other. Those two walk the dependencies,
-/// which can take long, so this works on a copy of the graph and needs no lock on the state.
+/// Like [`explain`] for a waiting or skipped instance, and `None` for any other. Explaining these states walks the
+/// dependencies, which can take long, so this works on a copy of the graph and needs no lock on the state.
 pub fn explain_dependencies(graph: &GraphRecord, now: Now, id: InstanceId) -> Option<Explanation> {
     let applies = |one: &&Instance| matches!(graph.state_of(one), InstanceState::Waiting | InstanceState::Skipped);
     let instance = graph.instance(id.node, id.index).filter(applies)?;
-    // Neither reason involves foragers or queues.
+    // Empty defaults suffice, because waiting and skipped instances do not depend on foragers or queues.
     let (state, liveness, policy) = (&State::new(0), &Liveness::default(), &Policy::default());
     explanation(&View { state, liveness, policy, now, graph, instance, id })
 }
@@ -126,7 +126,7 @@ impl View<'_> {
         });
         wanted
             .map(|of| match of.index {
-                // It has succeeded in a previous cluster, so naming it would explain nothing.
+                // This dependency already succeeded in the previous cluster, so naming it would explain nothing.
                 _ if self.graph.unreleased_count(of.node) > 0 => {
                     format!("everything before {}", self.graph.shape().node(of.node).map_or("", |node| node.id))
                 }

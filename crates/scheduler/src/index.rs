@@ -1,6 +1,7 @@
 //! Indexes derived from the state, so that lookups never scan it.
 //!
-//! Snapshots do not store them. [`Index::rebuild`] recomputes them, and `State::check` compares with that.
+//! Snapshots do not store them. [`Index::rebuild`] recomputes them, and `State::check` compares the live indexes with
+//! rebuilt ones.
 
 mod forager_set;
 mod free;
@@ -52,9 +53,9 @@ pub(crate) struct Index {
     pub(crate) auto_prefetching: BTreeSet<ForagerNo>,
     pub(crate) changed: Changed,
     pub(crate) throttle: Throttle,
-    /// Kept only under the fair order.
+    /// The ranks of waiting graphs; `None` unless the order is `fair`.
     pub(crate) shares: Option<Shares>,
-    /// The forager after which `spread` continues. It is not stored, and `apply` never reads it.
+    /// The forager after which `spread` placement continues. This field is not stored, and `apply` never reads it.
     pub(crate) last_assigned: Option<ForagerNo>,
 }
 
@@ -110,13 +111,15 @@ impl Index {
         }
     }
 
-    /// Derives what depends on [`Core::counts_lingering`]. The caller must settle all limited tools and graphs.
+    /// Rebuilds the indexes that depend on [`Core::counts_lingering`]. The caller must then pass all limited tools and
+    /// graphs to `settle`.
     pub(crate) fn count_lingering(&mut self, core: &Core) {
         self.schedules = ScheduleIndex::rebuild(core, |graph| self.open_attempts.open_of(graph) > 0);
         self.throttle.unproven = Unproven::rebuild(core);
     }
 
-    /// The number of open attempts and unproven instances that count against a graph's `max_parallel`.
+    /// What counts against a graph's `max_parallel`: its open attempts, plus instances whose programs may still be
+    /// running.
     pub(crate) fn parallel(&self, graph: GraphNo) -> u32 {
         self.open_attempts.open_of(graph) + self.throttle.unproven.of_graph(graph)
     }
@@ -137,7 +140,7 @@ impl Index {
         self.throttle.usage.extend(counted);
     }
 
-    /// Starts or stops keeping the index of the fair order. O(graphs) when it starts.
+    /// Builds or drops the index of the fair order, to match the configured order. O(graphs) when it builds the index.
     pub(crate) fn follow_order(&mut self, core: &Core) {
         if core.settings.is_none_or(|settings| settings.order != Order::Fair) {
             self.shares = None;
@@ -147,7 +150,8 @@ impl Index {
         }
     }
 
-    /// Updates what only decisions read, after the attempts or limits of these tools and graphs have changed.
+    /// Updates the indexes that only `decide` reads, after the attempts or limits of these tools and graphs have
+    /// changed.
     pub(crate) fn settle(&mut self, core: &Core, mut tools: BTreeSet<ToolNo>, mut graphs: BTreeSet<GraphNo>) {
         tools.extend(self.throttle.due(core.elapsed));
         for tool in tools {

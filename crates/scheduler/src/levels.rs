@@ -1,7 +1,7 @@
 //! Every rule that depends on the cluster's feature level or on a forager's protocol level.
 //!
-//! A log must replay unchanged, so a released level keeps its behavior, including its faults. Which commands and records
-//! a level can store is decided by the codec.
+//! A log must replay unchanged, so a released level keeps its behavior, including its bugs. The codec decides which
+//! commands and records a level can store.
 
 use antfarm_model::{FeatureLevel, ProtocolLevel};
 
@@ -22,13 +22,14 @@ pub enum Rule {
     ShellTool,
     /// The state holds each forager's protocol level, labels and prefetch offer.
     ForagerDetails,
-    /// A silent forager is marked, so that the next leader continues the wait for its lease.
+    /// An unresponsive forager is recorded in the state, so that the next leader continues the wait for its lease to
+    /// expire.
     SilenceMarks,
-    /// An attempt that is stopped because its lease expired does not count as poison.
+    /// An attempt that is stopped because its lease expired does not count towards the poison limit.
     LeaseInterruptions,
-    /// A lost process that returns undoes the poison counts of its attempts.
+    /// If a lost forager process returns, its lost attempts stop counting towards the poison limit.
     LossRefunds,
-    /// An upload expires after its latest part, not after its first.
+    /// An upload's timeout restarts with each part, instead of counting from the first part.
     UploadExtension,
     /// The tombstone of a removed graph holds a summary.
     TombstoneSummaries,
@@ -36,13 +37,13 @@ pub enum Rule {
     WallRewind,
     /// The state holds tokens, revoked foragers and submitters.
     AccessControl,
-    /// The state remembers requests and their answers.
+    /// The state stores clients' requests and their answers, for deduplication.
     RequestKeys,
     /// Protocol level 1 is recorded too, so a missing level means that it is not known yet.
     ExplicitProtocolLevels,
-    /// The idempotency keys of a computed list follow its items.
+    /// The idempotency keys of a computed `for_each` list derive from its items instead of their indexes.
     ItemKeys,
-    /// The state records which results were changed by masking.
+    /// The state records which results were changed by masking a secret.
     MaskedResults,
     /// Limits and `overlap` count programs that may outlive their attempt or their graph.
     LingeringPrograms,
@@ -50,7 +51,8 @@ pub enum Rule {
     RetryOverlap,
     /// A restored graph runs in dependency order, with a decision for each item of a list.
     RestoredGraphs,
-    /// After a restore, guarded work waits for the disconnect grace of its tool, not only that of its graph.
+    /// After a restore, guarded work waits for its tool's current disconnect grace, not only for the grace that its
+    /// graph copied at submission.
     RestoreAwaitsToolGrace,
 }
 
@@ -100,7 +102,8 @@ pub enum Capability {
     DisconnectGrace,
     /// Uses the idempotency key that the leader sends with an assignment.
     ItemKeys,
-    /// Reports what it ran for the previous cluster, and does not let a cancellation stop such an irrevocable program.
+    /// Reports the attempts that it ran for the cluster before a restore, and lets the irrevocable ones finish even if
+    /// they are cancelled.
     RestoreReports,
 }
 

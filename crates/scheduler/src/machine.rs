@@ -120,7 +120,7 @@ impl State {
         self.core.elapsed
     }
 
-    /// Whether a timer is due by these clocks or work is left over, so that an entry is needed even without commands.
+    /// Whether a timer is due at these times or the backlog has work, so that an entry is needed even without commands.
     pub fn is_due(&self, wall: WallTime, elapsed: Elapsed) -> bool {
         self.index.timers.is_due(wall, elapsed)
             || self.has_backlog()
@@ -138,12 +138,12 @@ impl State {
         self.index.graphs.get(id).and_then(|graph| self.graph(*graph))
     }
 
-    /// All graphs from a number on, in submission order.
+    /// All graphs numbered `graph` or higher, in submission order.
     pub fn graphs_from(&self, graph: GraphNo) -> impl DoubleEndedIterator<Item = &GraphRecord> {
         self.core.graphs.range(graph..).map(|(_, graph)| graph.as_ref())
     }
 
-    /// All graphs before a number, in submission order.
+    /// All graphs numbered below `graph`, in submission order.
     pub fn graphs_before(&self, graph: GraphNo) -> impl DoubleEndedIterator<Item = &GraphRecord> {
         self.core.graphs.range(..graph).map(|(_, graph)| graph.as_ref())
     }
@@ -178,7 +178,7 @@ impl State {
         self.core.foragers.range(ForagerNo(forager.0.saturating_add(1))..).map(|(_, record)| &record.forager)
     }
 
-    /// Foragers that changed, or whose work changed, after that entry.
+    /// Foragers that changed, or whose work changed, after the entry at `index`.
     pub fn foragers_changed_since(&self, index: LogIndex) -> impl Iterator<Item = &Forager> {
         self.index.changed.since(index).filter_map(|forager| self.forager(forager))
     }
@@ -196,7 +196,8 @@ impl State {
         declared.or_else(|| (name == SHELL_TOOL && self.follows(Rule::ShellTool)).then(|| &*SHELL))
     }
 
-    /// All manifests, by name. The shell tool's default is among them while a forager offers it or a graph uses it.
+    /// All manifests, by name. The shell tool's default manifest is included while a forager offers that tool or a
+    /// graph uses it.
     pub fn manifests(&self) -> impl Iterator<Item = &Manifest> {
         self.index.tools.keys().filter_map(|name| self.manifest(name.as_str()))
     }
@@ -259,7 +260,7 @@ impl State {
         !self.core.backlog.tasks.is_empty()
     }
 
-    /// The work units that the last entry spent. From feature level 2 on, replicas agree on it.
+    /// The work units that the last entry spent. From feature level 2 on, this is the same on all replicas.
     pub fn last_work(&self) -> u64 {
         self.last_work
     }

@@ -125,7 +125,7 @@ pub(crate) struct Core {
 }
 
 impl Core {
-    /// Whether the cluster's level has a rule.
+    /// Whether `rule` applies at the cluster's feature level.
     pub(crate) fn follows(&self, rule: Rule) -> bool {
         rule.applies_at(self.feature_level)
     }

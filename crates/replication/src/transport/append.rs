@@ -78,7 +78,7 @@ impl Appender {
         loop {
             let next = sleep(interval);
             if !self.gate.is_closed(self.target) {
-                let _ = timeout(interval, self.call_once(request)).await; // the awaited response comes first
+                let _ = timeout(interval, self.call_once(request)).await; // the original's response comes first
             }
             next.await;
         }

@@ -192,8 +192,8 @@ impl Step<'_> {
     /// Handles a late report for an attempt from before a restore. Accepts only a success: after any other outcome, the
     /// previous cluster may have retried.
     fn take_restored(&mut self, id: AttemptId, forager: ForagerNo, outcome: &AttemptOutcome) -> bool {
-        // Feature level 2 accepted one item's result as that of the whole node. Keep that rule for old graphs, so that
-        // their logs replay unchanged.
+        // Feature level 2 accepted one item's result as that of the whole node. Keep that rule at level 2, so that
+        // its logs replay unchanged.
         let accepts =
             if self.is_restored(id.instance.graph) { State::accepts_late_result } else { State::awaits_decision_about };
         if outcome.result().is_none() || !accepts(self.state, &id) {

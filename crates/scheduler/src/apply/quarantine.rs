@@ -29,7 +29,7 @@ impl Step<'_> {
         }
     }
 
-    /// Records a reported end. Repeated quick failures may quarantine the tool on this forager.
+    /// Records the reported end of an attempt. Repeated quick failures may quarantine the tool on this forager.
     pub(super) fn record_end(
         &mut self,
         instance: InstanceId,
@@ -39,7 +39,7 @@ impl Step<'_> {
     ) {
         let Some(tool) = self.shape(instance.graph).map(|shape| shape.tool(instance.node).tool) else { return };
         let open_for = self.elapsed().since(attempt.started_at.unwrap_or(attempt.assigned_at));
-        // A permanent failure would happen on any forager.
+        // A permanent failure does not count against the forager, because it would happen on any forager.
         let is_permanent = self.is_permanent(outcome);
         let suspicious = self.change_forager(forager, |record| match outcome {
             AttemptOutcome::Succeeded { .. } | AttemptOutcome::SucceededMasked { .. } => {

@@ -1,4 +1,5 @@
-//! `Register`: gives a forager process an incarnation. Taking over a live incarnation requires its journal.
+//! `Register`: gives a forager process an incarnation. To take over a live incarnation, the process must have that
+//! incarnation's journal.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,7 +21,7 @@ impl Step<'_> {
             Some(forager) => {
                 let record = self.forager(forager)?;
                 if record.is_process(registration.process) && !record.lost {
-                    return Ok(Reply::Registered { forager, incarnation: record.incarnation }); // a resend
+                    return Ok(Reply::Registered { forager, incarnation: record.incarnation }); // a resent registration
                 }
                 let survived = record.is_process(registration.process);
                 self.take_over(forager, incarnation, registration)?;

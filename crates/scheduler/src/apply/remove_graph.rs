@@ -1,4 +1,4 @@
-//! `RemoveGraph`: removes a finished graph and reserves its id for the dedupe window.
+//! `RemoveGraph`: removes a finished graph and reserves its id for the deduplication window.
 
 use std::sync::Arc;
 

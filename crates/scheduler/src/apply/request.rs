@@ -43,7 +43,7 @@ impl Step<'_> {
         Ok(Reply::Done)
     }
 
-    /// Applies one command, unless it belongs to a request that must take no effect.
+    /// Applies one command, unless it belongs to a client request that was refused, for example as a duplicate.
     pub(super) fn at_most_once(&mut self, apply: impl FnOnce(&mut Self) -> Answer) -> Answer {
         let Some(Guarded { request, commands }) = self.guarded.take() else { return apply(self) };
         let answer = request.clone().and_then(|_| apply(self));
@@ -57,10 +57,12 @@ impl Step<'_> {
         answer
     }
 
-    /// Fails unless the request has started, or is new and can be remembered.
+    /// Whether the request has already started. Fails if it has finished, has expired, or is new and cannot be
+    /// recorded.
     fn has_started(&self, request: &Request) -> Result<bool, Refusal> {
         match self.state.request(request)? {
-            // No queen of this cluster issued that position. Forgetting it would raise the floor above valid ones.
+            // No queen of this cluster issued this position. When its record expired, `floor` would rise above valid
+            // positions.
             None if request.id.position > self.state.request_position() => Err(Refusal::RequestExpired),
             None if self.state.core.requests.has_room_for(request.id) => Ok(false),
             None => Err(Refusal::TooManyRequestKeys(Request::MAX_KEYED)),

@@ -19,7 +19,8 @@ impl Step<'_> {
         }
     }
 
-    /// Does nothing while the node waits for a dependency or `not_before`. It is called again as each is satisfied.
+    /// Makes a node ready or fails it. Does nothing while the node waits for a dependency or `not_before`; it is called
+    /// again as each is satisfied.
     pub(super) fn resolve_node(&mut self, graph: GraphNo, shape: &Shape, node: NodeNo) {
         let active = self.state.graph(graph).filter(|graph| !matches!(graph.phase, GraphPhase::Stopped(_)));
         let progress = active.and_then(|graph| graph.progress(node));
@@ -33,7 +34,7 @@ impl Step<'_> {
         }
         let is_due = |spec: &NodeSpec<'_>| spec.not_before.is_none_or(|moment| moment <= self.wall());
         let Some(spec) = shape.node(node).filter(is_due) else { return };
-        // Level 1 finds oversized literal arguments only at dispatch.
+        // Feature level 1 detects oversized literal arguments only at dispatch.
         let is_large = self.state.follows(Rule::ArgumentLimit) && spec.json().len() > GraphRecord::MAX_ARGS_BYTES;
         let task = match spec.references().len() {
             0 if !is_large && !has_template(shape, node) => Task::Sweep { node, next: 0, change: Change::Ready },
@@ -43,7 +44,8 @@ impl Step<'_> {
         self.spawn(graph, [Some(task)]);
     }
 
-    /// Checks one reference. The whole task finds the same error as rendering would, but copies nothing.
+    /// Checks reference number `next` in a node's arguments. Checking all references finds the same error as rendering
+    /// would, but copies nothing.
     pub(super) fn check_arguments(&mut self, graph: GraphNo, shape: &Shape, node: NodeNo, next: u32, bytes: u32) {
         let (Some(record), Some(spec)) = (self.state.graph(graph), shape.node(node)) else { return };
         if shape.when(node) != When::Success {
@@ -66,7 +68,7 @@ impl Step<'_> {
         }
     }
 
-    /// Renders the arguments of a conditional node, in which results may be missing.
+    /// Checks a conditional node's arguments by rendering them, because the results that they refer to may be missing.
     fn check_conditional(&mut self, graph: GraphNo, shape: &Shape, node: NodeNo) {
         let Some(results) = self.state.graph(graph).map(Metered::new) else { return };
         let Some(template) = results.template(node) else { return };
@@ -92,7 +94,7 @@ impl Step<'_> {
         }
     }
 
-    /// Keeps a node with large arguments away from foragers that could not receive them.
+    /// Flags a node with large arguments, so that it is not assigned to an older forager that cannot receive them.
     pub(super) fn note_arguments_size(&mut self, graph: GraphNo, node: NodeNo, bytes: usize) {
         if bytes > GraphRecord::MAX_ARGS_BYTES
             && let Some(record) = self.graph_mut(graph)
@@ -126,8 +128,8 @@ impl<'a> Metered<'a> {
         Some(Template { record, node, spec: shape.node(node)?, control: shape.control(node)?, results: self })
     }
 
-    /// Returns the length of the value of reference `number`, or `None` after the last one. `bytes` is the length of the
-    /// values before it.
+    /// Returns the length of the value of reference `number`, or `None` if there is no such reference. `bytes` is the
+    /// total length of the earlier values.
     fn measure(
         &self,
         spec: &NodeSpec<'_>,
@@ -146,7 +148,7 @@ impl<'a> Metered<'a> {
             Referent::Text(text) => Ok(Some(text.len())),
             Referent::List(count) => match self.record.results.list_len(reference.of.node, count) {
                 Some(len) => Ok(Some(len)),
-                // A result is missing. Rendering determines which error comes first.
+                // A result is missing. Render the arguments to find out which error comes first.
                 None => antfarm_model::render(spec.json(), spec.references(), self, limit).map(|_| None),
             },
         }

@@ -15,7 +15,8 @@ use crate::state::{
     Instance, InstanceState, LeaseTerms, Policy, Position, Predecessor, Reply, Restore, RestorePause, RestorePlan,
 };
 
-/// The log continues this far ahead, so that a client that resumes an event stream of the previous cluster gets an error.
+/// A restored cluster's log index jumps ahead by this much, so that a client that resumes an event stream of the
+/// previous cluster gets an error.
 const INDEX_GAP: u64 = 1_000_000_000;
 
 impl State {
@@ -29,7 +30,8 @@ impl State {
         self.into_restored_assuming(plan, Span(0))
     }
 
-    /// Like [`State::into_restored`], if this cluster may have granted leases of up to `lease` after this state was saved.
+    /// Like [`State::into_restored`], but assumes that the previous cluster granted leases of up to `lease` after this
+    /// state was saved.
     #[must_use]
     pub fn into_restored_assuming(mut self, plan: RestorePlan, lease: Span) -> Self {
         let last = self.core.applied;
@@ -76,7 +78,8 @@ impl State {
         Self::from_core(core)
     }
 
-    /// The longest lease that this state knows of: its own, or what is left of an earlier setting's or cluster's.
+    /// The longest lease that may be outstanding: the configured length, or the remainder of a lease from earlier
+    /// settings or an earlier cluster.
     fn longest_lease(&self) -> Span {
         let own = self.settings().map(|settings| settings.policy.lease_ttl).unwrap_or_default();
         let inherited = match self.core.restore {
@@ -87,7 +90,8 @@ impl State {
         own.max(inherited).max(self.core.lease_horizon.since(self.core.elapsed))
     }
 
-    /// An upper bound of the epochs and fences in this state. A cluster that counts from zero stays within its generation.
+    /// An upper bound on the epochs and fences in this state. For a cluster that was never restored, this is the end of
+    /// its generation's range.
     fn token_floor(&self) -> u64 {
         let Position { index, term } = self.core.applied;
         match self.core.restore {
@@ -97,7 +101,7 @@ impl State {
         }
     }
 
-    /// The record of whatever the previous cluster did to an instance after this state.
+    /// A placeholder attempt that stands for whatever the previous cluster ran after the backup.
     fn unknown_attempt(&self) -> ClosedAttempt {
         let Position { index, term } = self.core.applied;
         ClosedAttempt {
@@ -113,7 +117,7 @@ impl State {
     }
 }
 
-/// Changes the graph without its indexes, which the caller rebuilds.
+/// Moves unfinished irrevocable instances to `needs_decision`. The caller must rebuild the indexes.
 fn require_decisions(graph: &mut GraphRecord, unknown: &ClosedAttempt) {
     let shape = Arc::clone(&graph.shape);
     let [of_one, of_items] = [Failure::Restored, Failure::RestoredWithoutList].map(Failure::text);
@@ -145,7 +149,8 @@ fn awaits_unproven_end(instance: &Instance) -> bool {
 }
 
 impl Step<'_> {
-    /// Closes all attempts without counting a loss against their instances, which did not cause it.
+    /// Marks all foragers as lost and closes their attempts. This does not count towards the poison limit, because the
+    /// instances did not cause it.
     fn lose_all_foragers(&mut self) {
         let foragers: Vec<_> = self.state.foragers().filter(|one| !one.is_gone()).map(|one| one.no).collect();
         for &forager in &foragers {
@@ -162,8 +167,9 @@ impl Step<'_> {
         }
     }
 
-    /// Counts epochs, fences and graph numbers from the current time in microseconds. A cluster uses less than one of each
-    /// per microsecond, so this exceeds those of every earlier cluster, even of one that the backup does not know.
+    /// Starts epochs, fences and graph numbers at the current time in microseconds. A cluster uses less than one of
+    /// each per microsecond, so the new numbers exceed those of every earlier cluster, even of a cluster that the
+    /// backup does not know.
     pub(super) fn activate(&mut self, activation: &Activation) -> Reply {
         let core = &mut self.state.core;
         let Some(restore) = core.restore.as_mut().filter(|restore| restore.activated.is_none()) else {

@@ -1,4 +1,4 @@
-//! Keeps dependency order and deadlines in a graph whose instances a previous cluster may have run.
+//! Enforces dependency order and deadlines in a restored graph, whose instances the previous cluster may have run.
 
 use std::sync::Arc;
 
@@ -13,7 +13,8 @@ use crate::machine::State;
 use crate::state::{Anchor, InstanceId, InstanceState, Instances, Shape, Task};
 
 impl Step<'_> {
-    /// Whether these rules apply. Level 2 has none of them, and its logs must replay unchanged.
+    /// Whether the graph predates a restore and this module's rules apply to it. They do not at feature level 2, whose
+    /// logs must replay unchanged.
     pub(super) fn is_restored(&self, graph: GraphNo) -> bool {
         self.state.restore_base().is_some_and(|base| graph.0 < base) && self.state.follows(Rule::RestoredGraphs)
     }
@@ -27,7 +28,8 @@ impl Step<'_> {
         })
     }
 
-    /// Keeps a success from releasing successors while its own node could not have started. Returns whether it did.
+    /// Defers releasing the successors of succeeded instances if their own node could not have started yet. Returns
+    /// whether it deferred them.
     pub(super) fn withhold(&mut self, instances: &Instances) -> bool {
         let Instances { graph, node, .. } = *instances;
         if !self.is_restored(graph) || self.may_start(graph, node) || planted(Bug::RestoreIgnoresOrder) {
@@ -36,7 +38,7 @@ impl Step<'_> {
         self.graph_mut(graph).map(|record| record.restored_mut().withhold(node, instances.range())).is_some()
     }
 
-    /// Settles what [`Step::withhold`] kept back, now that the node could start.
+    /// Releases the successors that [`Step::withhold`] deferred, now that the node may start.
     pub(super) fn release_withheld(&mut self, graph: GraphNo, node: NodeNo) {
         let restored = self.state.graph(graph).and_then(|record| record.restored.as_ref());
         let Some(indexes) = restored.and_then(|restored| restored.unreleased.get(&node)).cloned() else { return };
@@ -74,7 +76,8 @@ impl Step<'_> {
         }
     }
 
-    /// Checks one instance. Resolving its node would visit all the others, once for every decision.
+    /// Whether the arguments of one instance can be rendered. Resolving the whole node instead would visit all its
+    /// instances for every operator decision.
     fn has_valid_arguments(&mut self, id: InstanceId) -> bool {
         let record = self.state.graph(id.graph).filter(|it| self.is_restored(id.graph) && !it.lacks_list(id.node));
         let rendered = record.map(|record| record.arguments_within(id.node, Some(id.index), self.state.args_limit()));
@@ -84,7 +87,8 @@ impl Step<'_> {
         true
     }
 
-    /// Ends the pause that began with a restore. Held deadlines that have passed need the operator's choice.
+    /// Ends the pause that began with a restore. If deadlines passed during the pause, the operator must give a
+    /// `choice`.
     fn end_restore_pause(&mut self, graph: GraphNo, choice: Option<PassedDeadlines>) -> Result<(), Refusal> {
         let record = self.graph(graph)?;
         if record.restore_pause().is_none() {
@@ -115,7 +119,8 @@ impl Step<'_> {
         Ok(answer)
     }
 
-    /// Lifts the deadlines that have passed. The ready queues are ordered by deadline, so they are built again. O(instances).
+    /// Waives the deadlines that have passed, and rebuilds the ready queues, which are ordered by deadline.
+    /// O(instances).
     fn waive_deadlines(&mut self, graph: GraphNo) {
         let waived_until = Some(self.wall());
         self.rewind_schedule(graph, |shape| {
@@ -127,7 +132,8 @@ impl Step<'_> {
         index.ready.add_graph(&core.graphs[&graph]);
     }
 
-    /// Makes the graph's schedule fire from its start, and leaves it without a timer until [`Step::fire_schedule`].
+    /// Resets the graph's list of deadlines and `not_before` times to its start. The graph has no timer until
+    /// [`Step::fire_schedule`] runs.
     fn rewind_schedule(&mut self, graph: GraphNo, change: impl FnOnce(&mut Arc<Shape>)) {
         let State { core, index, .. } = &mut *self.state;
         let Some(record) = core.graphs.get_mut(&graph).map(Arc::make_mut) else { return };

@@ -46,7 +46,8 @@ impl Step<'_> {
         Ok(Reply::Retried { new: true })
     }
 
-    /// Resets instances without an event for each. Watchers read the graph again after the event for the graph.
+    /// Resets the planned instances without emitting an event for each. Watchers re-read the graph after the single
+    /// graph event.
     fn restart(&mut self, graph: GraphNo, plan: &[(NodeNo, Scope)]) {
         let State { core, index, garbage, .. } = &mut *self.state;
         let Some(record) = core.graphs.get_mut(&graph).map(Arc::make_mut) else { return };
@@ -75,7 +76,7 @@ impl Step<'_> {
 }
 
 impl State {
-    /// Refuses a plan that resets an irrevocable instance which may have had its effect.
+    /// Refuses a retry plan that resets an irrevocable instance which may already have taken effect.
     fn check_no_repeats(&self, record: &GraphRecord, plan: &[(NodeNo, Scope)]) -> Result<(), Refusal> {
         // The cluster that was backed up may have retried the graph after the backup.
         let is_restored = self.restore_base().is_some_and(|base| record.no.0 < base);
@@ -102,7 +103,7 @@ fn reset_instances(record: &mut GraphRecord, node: NodeNo, scope: Scope) -> u32 
     if scope == Scope::All
         && let Some(expanded) = record.expanded.get(&node).cloned()
     {
-        // The list may differ next time.
+        // Discard the expanded instances, because the retry may compute a different list.
         expanded.iter().for_each(|instance| record.counts.remove(instance.state, 1));
         record.counts.add(InstanceState::Waiting, 1);
         record.expanded.remove(&node);
@@ -113,7 +114,7 @@ fn reset_instances(record: &mut GraphRecord, node: NodeNo, scope: Scope) -> u32 
         let Some(first) = record.instance(node, run.start).filter(|first| scope.includes(first)) else { continue };
         reset += run.len;
         if *first == Instance::default() {
-            continue; // writing would unshare its chunks
+            continue; // a write would copy the node's shared chunks
         }
         record.counts.shift(first.state, InstanceState::Waiting, run.len);
         record.change_equal(&run, |instance| {
@@ -141,7 +142,7 @@ fn reset_progress(record: &mut GraphRecord, node: NodeNo, reset: u32) {
         closed_gates += u32::from(record.gates.get(of.node.0 as usize).is_some_and(|gate| gate.pending > 0));
     }
     let unresolved = match record.shape.when(node) {
-        _ if unsettled == 0 => 0, // a failure before it must not skip the nodes after it
+        _ if unsettled == 0 => 0, // a completed node must not pass on an upstream failure
         When::Success => unresolved,
         When::Failure | When::Always => closed_gates,
     };

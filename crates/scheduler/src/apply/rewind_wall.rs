@@ -1,4 +1,4 @@
-//! `RewindWall`: the only way for wall time to go back.
+//! `RewindWall`: the only command that moves the cluster's wall clock back.
 
 use std::sync::Arc;
 
@@ -13,7 +13,8 @@ impl State {
         wall < self.core.wall && self.permits(&Command::RewindWall).is_ok()
     }
 
-    /// Takes the entry's wall time if it is later, or if the entry rewinds. Runs before the entry's timers and commands.
+    /// Sets the wall clock to the entry's time if that is later, or if the entry contains `RewindWall`. Runs before the
+    /// entry's timers and commands.
     pub(super) fn move_wall(&mut self, entry: &Entry) {
         if entry.wall >= self.core.wall {
             self.core.wall = entry.wall;

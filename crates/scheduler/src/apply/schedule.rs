@@ -1,4 +1,4 @@
-//! Fires a graph's deadlines and `not_before` times. Only the next one of each graph has a timer.
+//! Fires a graph's deadlines and `not_before` times. Each graph has a timer only for the next of these times.
 
 use antfarm_model::GraphNo;
 
@@ -11,7 +11,7 @@ impl Step<'_> {
         let (wall, budgeted) = (self.wall(), self.is_budgeted());
         let Some(record) = self.graph_mut(graph) else { return };
         let next = record.checkpoint.fired;
-        // Level 1 fires the items of all graphs in the order of their times.
+        // Feature level 1 fires the deadlines and `not_before` times of all graphs in one global time order.
         let end = if budgeted {
             let due = record.shape().schedule().partition_point(|(moment, _)| *moment <= wall);
             u32::try_from(due).expect("a node has at most two items")

@@ -166,7 +166,7 @@ impl Step<'_> {
             Ok(bytes) => match self.submit(&GraphSource::Inline(Arc::clone(bytes))) {
                 Ok(Reply::Submitted { graph, new: true }) => Ok(graph),
                 Ok(_) | Err(Refusal::GraphConflict(_) | Refusal::IdTaken(_)) => Err(taken()),
-                // The text is stored, so it must not depend on a build's wording of refusals.
+                // Use fixed wording: the text is stored, so it must not change when a build rewords its refusals.
                 Err(Refusal::UnknownTools(names)) => {
                     let names: Vec<&str> = names.iter().map(Name::as_str).collect();
                     Err(format!("tools without a manifest: {}", names.join(", ")))

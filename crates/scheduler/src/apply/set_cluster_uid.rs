@@ -1,4 +1,4 @@
-//! `SetClusterUid`: gives the cluster its unique id, once.
+//! `SetClusterUid`: sets the cluster's unique id, unless it already has one.
 
 use antfarm_model::WallTime;
 
@@ -7,7 +7,7 @@ use crate::state::{ClusterUid, Reply};
 
 impl Step<'_> {
     pub(super) fn set_cluster_uid(&mut self, bits: [u64; 2]) -> Reply {
-        // Only the entries that precede a cluster's first leadership carry no time.
+        // The wall clock is still unset only during bootstrap, whose entries carry no time.
         let from_bootstrap = self.wall() == WallTime::default();
         self.state.core.cluster_uid.get_or_insert(ClusterUid { bits, from_bootstrap });
         Reply::Done

@@ -25,7 +25,7 @@ impl Step<'_> {
         if any { Ok(Reply::Done) } else { Err(Refusal::UnknownAttempt) }
     }
 
-    /// Records the start of equal attempts. Returns `false` if it was already recorded.
+    /// Records the start of identical attempts in bulk. Returns `false` if the start was already recorded.
     fn note_start(&mut self, attempts: &Attempts, forager: ForagerNo, timeout_at: Elapsed) -> bool {
         let (now, wall) = (self.elapsed(), self.wall());
         let Attempts { instances, fence } = attempts;

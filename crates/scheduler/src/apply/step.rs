@@ -16,7 +16,7 @@ use crate::state::{
     GraphRecord, Instance, InstanceId, InstanceState, Instances, OpenAttempt, Shape,
 };
 
-/// One entry being applied.
+/// The context for applying one log entry.
 pub(super) struct Step<'a> {
     pub(super) state: &'a mut State,
     pub(super) drafts: &'a mut Drafts,
@@ -29,7 +29,8 @@ pub(super) struct Step<'a> {
     events: Vec<Event>,
     /// Foragers whose index entries `finish` must refresh.
     changed: BTreeSet<ForagerNo>,
-    /// The same for tools and graphs whose attempts count against a limit or a fair share.
+    /// Tools whose index entries `finish` must refresh, because their attempts count against a limit. `metered_graphs`
+    /// is the same for graphs.
     pub(super) metered_tools: BTreeSet<ToolNo>,
     pub(super) metered_graphs: BTreeSet<GraphNo>,
 }
@@ -51,7 +52,8 @@ impl<'a> Step<'a> {
         }
     }
 
-    /// Applies one command. If the previous command named its author, [`Event::Author`] encloses its events.
+    /// Applies one command. If the previous command named an author, wraps this command's events in [`Event::Author`]
+    /// markers.
     pub(super) fn attributed<T>(&mut self, apply: impl FnOnce(&mut Self) -> T) -> T {
         let Some(author) = self.next_author.take() else { return apply(self) };
         self.author = Some(author.clone());
@@ -90,7 +92,7 @@ impl<'a> Step<'a> {
         self.state.fence(self.state.core.applied.index)
     }
 
-    /// Emits an event. It is merged into the previous one if both report the same transition of adjacent instances.
+    /// Emits an event, or merges it into the previous event if both report the same transition of adjacent instances.
     pub(super) fn emit(&mut self, event: Event) {
         if let (
             Some(Event::Instances { instances: last, from: last_from, state: last_state, attempt: last_attempt }),
@@ -136,8 +138,8 @@ impl<'a> Step<'a> {
         self.graph_mut(id.graph)?.instance_mut(id)
     }
 
-    /// Counts the leading attempts that are equal and belong to equal instances. Returns 1 if the first is not open on
-    /// the forager. It examines at most one more attempt than it counts.
+    /// Counts the leading attempts that are identical and belong to identical instances. Returns 1 if the first is not
+    /// open on the forager. Examines at most one more attempt than it counts.
     pub(super) fn count_equal(&self, attempts: &Attempts, forager: ForagerNo) -> u32 {
         if attempts.instances.len == 1 {
             return 1;
@@ -155,8 +157,8 @@ impl<'a> Step<'a> {
         self.set_equal(&Instances::one(id), next, attempt, |_| {});
     }
 
-    /// Moves equal instances to `next`, applies `change` to them, updates the counts and the ready queue, and emits an
-    /// event. Does nothing if they are already in that state.
+    /// Moves identical instances to `next`, applies `change` to them, updates the counts and the ready queue, and emits
+    /// an event. Does nothing if they are already in that state.
     pub(super) fn set_equal(
         &mut self,
         instances: &Instances,
@@ -244,7 +246,7 @@ impl<'a> Step<'a> {
 
     // Attempts.
 
-    /// Opens attempts for equal instances. The caller has checked the assignment.
+    /// Opens attempts for identical instances. The caller has checked the assignment.
     pub(super) fn open(&mut self, attempts: &Attempts, forager: ForagerNo, shape: &Shape) {
         let Attempts { instances, fence } = attempts;
         let class = shape.tool(instances.node).class.index();
@@ -266,7 +268,7 @@ impl<'a> Step<'a> {
         });
     }
 
-    /// Closes equal attempts that are open on `forager`, and records their ending. Returns their common record.
+    /// Closes identical attempts that are open on `forager`, and records how they ended. Returns their common record.
     pub(super) fn close(
         &mut self,
         attempts: &Attempts,
@@ -314,7 +316,7 @@ impl<'a> Step<'a> {
         Some(attempt)
     }
 
-    /// Marks an open attempt for cancellation. An earlier reason is kept.
+    /// Marks an open attempt for cancellation. If it is already marked, the first reason is kept.
     pub(super) fn cancel_attempt(&mut self, id: AttemptId, forager: ForagerNo, reason: CancelReason) {
         self.change_forager(forager, |record| {
             if let Some(attempt) = record.attempt_mut(&id) {

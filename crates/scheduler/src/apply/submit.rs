@@ -31,7 +31,7 @@ impl Step<'_> {
         Ok(Reply::Submitted { graph: self.insert_graph(content)?, new: true })
     }
 
-    /// Returns `None` if the graph's id is free.
+    /// The reply to a repeated submission, or `None` if the graph's id is unused.
     fn find_duplicate(&self, content: &Content) -> Result<Option<Reply>, Refusal> {
         let id = &content.shape().graph().id;
         if let Some(existing) = self.state.graph_named(id.as_str()) {
@@ -55,7 +55,8 @@ impl Step<'_> {
         kept.whole(parts).ok_or(Refusal::UploadIncomplete)
     }
 
-    /// Inserts a decoded graph. If its roots exceed the budget, a task makes them ready.
+    /// Inserts a decoded graph. If making its root nodes ready would exceed the work budget, a task does that
+    /// incrementally.
     fn insert_graph(&mut self, mut content: Content) -> Result<GraphNo, Refusal> {
         let units =
             (content.ready.len() + content.later.len()) * cost::EVENT + content.roots.bucket_count() * cost::MOVE;
@@ -65,7 +66,7 @@ impl Step<'_> {
         }
         let Content { digest, outline, counts, progress, instances, ready, roots, later, gates } = content;
         let state = &mut *self.state;
-        // Only the shell tool can have a manifest before it has a number. It gets the next one.
+        // Only the shell tool can have a manifest before it has a tool number. It gets the next free number.
         let unnumbered = |name: &str| Some(ToolUse::new(state.core.next_tool, state.manifest(name)?));
         let mut shape =
             outline.using(|name| state.tool_use(name).or_else(|| unnumbered(name))).map_err(Refusal::UnknownTools)?;
@@ -127,7 +128,7 @@ impl Step<'_> {
 }
 
 impl State {
-    /// Whether the id belongs to an existing graph or is still reserved by a removed one.
+    /// Whether the id belongs to an existing graph or is still reserved by a removed graph.
     pub(crate) fn is_taken(&self, id: &Name) -> bool {
         self.index.graphs.contains_key(id) || self.core.tombstones.contains_key(id)
     }
@@ -138,8 +139,8 @@ impl State {
         Some(ToolUse { disconnect_grace: self.tool_grace(name), ..copied })
     }
 
-    /// Whether a new graph gets item keys. It keeps keys by index if one of its lists could otherwise run nowhere, because
-    /// only older foragers offer the tool. A forager whose level is not recorded yet does not count.
+    /// Whether a new graph derives idempotency keys from `for_each` items rather than indexes. It uses indexes if only
+    /// older foragers offer a tool that needs such keys. Foragers whose protocol level is not recorded yet are ignored.
     pub(crate) fn gives_item_keys(&self, shape: &Shape) -> bool {
         let lists =
             || shape.controls().iter().filter(|(node, _)| shape.expands(**node)).map(|(node, _)| shape.tool(*node));

@@ -5,12 +5,14 @@ use antfarm_model::{GraphNo, NodeNo};
 use super::Step;
 use crate::state::{Change, Edges, Instances, Settled, Shape, Successor, Task};
 
-/// An array with more successors records that it has skipped them, so that further failures do not visit them again.
+/// An array node with more successors than this records that it has skipped them, so that further failures do not visit
+/// them again.
 const MAX_REVISITED: usize = 32;
 
 impl Step<'_> {
-    /// Counts instances as settled, and returns the task that releases their successors. Without a result, successors that
-    /// need one stay as they are. If anything waits for a single instance of the node, `instances` must be one instance.
+    /// Counts instances as settled (no longer blocking), and returns the task that releases their successors. Unless
+    /// `with_result` is set, successors that need a result stay blocked. Pass only one instance if a successor depends
+    /// on individual instances of the node.
     pub(super) fn settle(&mut self, instances: &Instances, with_result: bool) -> Option<Task> {
         if with_result && self.withhold(instances) {
             return None;
@@ -51,7 +53,7 @@ impl Step<'_> {
         if successors.next().is_some() {
             self.run_next(Task::Release { settled, next: next + 1 });
         }
-        // A node that is in both lists is resolved at its second edge.
+        // A successor that depends on both the whole node and this instance is resolved only once, at its second edge.
         let again = of_instance.binary_search_by_key(&successor.node, |other| other.node);
         let comes_again = (next as usize) < of_node.len() && again.is_ok_and(|at| settled.satisfies(&of_instance[at]));
         if settled.satisfies(successor) && !comes_again {

@@ -1,4 +1,4 @@
-//! The task that changes the instances of one node, a run of equal ones at a time.
+//! The task that changes the state of all instances of one node, in batches of adjacent identical instances.
 
 use antfarm_model::{GraphNo, NodeNo};
 
@@ -47,7 +47,8 @@ impl Step<'_> {
         let graph = self.state.graph(rest.graph)?;
         let first = graph.instance(rest.node, rest.start)?;
         if change.propagates() && change.applies_to(first) {
-            // The first instance that ends this way has all the consequences for the whole node.
+            // The first instance to reach this state triggers all effects on other nodes, so later instances can be
+            // batched.
             let repeats = graph.instance(rest.node, rest.start.checked_sub(1)?)?.state == change.target();
             if !repeats || !first.open.is_empty() || graph.shape().has_successors_of_one(rest.node) {
                 return None;
@@ -55,7 +56,7 @@ impl Step<'_> {
         }
         let batch = Instances { len: rest.len.min(self.batch_size()), ..*rest };
         if first.state.is_final() {
-            // Comparing final instances in full would compare their results.
+            // Check only that the instances are final, because a full comparison would also compare their results.
             let is_final = |index: &u32| graph.instance(rest.node, *index).is_some_and(|one| one.state.is_final());
             return batch.range().take_while(is_final).last().map(|last| last + 1 - rest.start);
         }
@@ -83,7 +84,7 @@ impl Change {
             Self::Ready | Self::Fail(_) => instance.state == InstanceState::Waiting && instance.held_until.is_none(),
             Self::Skip => instance.state == InstanceState::Waiting,
             Self::Halt => matches!(instance.state, InstanceState::Waiting | InstanceState::Ready),
-            // An instance that needs a decision has no deadline.
+            // An instance that needs a decision does not expire.
             Self::Expire => !instance.state.is_final() && instance.state != InstanceState::NeedsDecision,
         }
     }

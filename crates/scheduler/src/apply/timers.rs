@@ -8,9 +8,10 @@ use crate::index::Timer;
 use crate::state::{CancelReason, GraphPhase, InstanceId, InstanceState};
 
 impl Step<'_> {
-    /// Fires what is due. Schedules and backoffs, whose number grows with the graphs, wait once the budget is spent.
+    /// Fires the due timers. Deadlines, `not_before` times and retry backoffs, whose number grows with the graphs, are
+    /// deferred once the work budget is spent.
     ///
-    /// Replicas can hold different stale timers, so only a timer that has an effect may be charged.
+    /// Replicas can hold different stale timers, so only a timer that has an effect may count against the budget.
     pub(super) fn fire_timers(&mut self) {
         let (wall, elapsed) = (self.wall(), self.elapsed());
         loop {

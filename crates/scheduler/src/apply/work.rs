@@ -1,7 +1,8 @@
 //! Runs tasks within the entry's work budget, and leaves the rest in the backlog.
 //!
-//! The costs decide where an entry stops, so they are replicated rules: changing one needs a new feature level. A charge must
-//! never depend on anything that differs after a snapshot is loaded, such as shared chunks or stale timers.
+//! The costs decide where an entry stops, so all replicas must agree on them: changing a cost needs a new feature
+//! level. A cost must never depend on anything that differs after a snapshot is loaded, such as shared chunks or stale
+//! timers.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -15,15 +16,15 @@ use crate::state::{Reply, Shape, Task};
 
 /// Costs in work units. Updating one dependency count costs one unit.
 pub(super) mod cost {
-    /// One iteration of a task.
+    /// The cost of one iteration of a task.
     pub(in crate::apply) const STEP: usize = 2;
-    /// Changing the state of a run of instances, with its event and queue entry.
+    /// The cost of changing the state of a range of instances, including the event and the queue entry.
     pub(in crate::apply) const TRANSITION: usize = 16;
-    /// Announcing a node that was submitted as ready.
+    /// The cost of emitting the event for a node that is ready on submission.
     pub(in crate::apply) const EVENT: usize = 4;
-    /// Firing a timer, moving a bucket of the ready queues, or switching to another graph.
+    /// The cost of firing a timer, moving a bucket of the ready queues, or switching to another graph.
     pub(in crate::apply) const MOVE: usize = 32;
-    /// Bytes of JSON scanned, or equal instances changed, per unit.
+    /// How many bytes of JSON can be scanned, or identical instances changed, per work unit.
     pub(in crate::apply) const BULK: usize = 8;
 }
 
@@ -76,8 +77,9 @@ impl Step<'_> {
         self.state.core.backlog.budget.div_ceil(SLICES).min(MAX_BATCH)
     }
 
-    /// Runs tasks in order, now or in later entries. If a task calls this, they run before that task continues. Otherwise
-    /// they run after the graph's backlog. Either way, the order is that of nested calls without a budget.
+    /// Runs tasks in order, now or in later entries. If called from a task, the new tasks run before that task
+    /// continues. Otherwise they run after the graph's backlog. Either way, the order is the same as with direct
+    /// recursion and no budget.
     pub(super) fn spawn<const N: usize>(&mut self, graph: GraphNo, tasks: [Option<Task>; N]) {
         let tasks = tasks.into_iter().flatten();
         if self.work.running {
@@ -90,7 +92,8 @@ impl Step<'_> {
         }
     }
 
-    /// Puts a task before all others of the running graph. A task adds its own continuation first, then its subtasks.
+    /// Puts a task at the front of the current graph's queue. A task must therefore add its own continuation first,
+    /// then its subtasks.
     pub(super) fn run_next(&mut self, task: Task) {
         self.work.tasks.push_front(task);
     }
@@ -154,7 +157,7 @@ impl Step<'_> {
         }
     }
 
-    /// Runs one iteration. A task whose position is out of range is complete.
+    /// Runs one iteration of a task. A task whose position is out of range is complete.
     fn run(&mut self, graph: GraphNo, shape: &Shape, task: Task) {
         match task {
             Task::Roots { next } => self.resolve_root(graph, shape, next),

@@ -87,8 +87,8 @@ impl<T: Clone + PartialEq> Chunked<T> {
         }
     }
 
-    /// Appends an element. If it equals the last one, a clone of that is stored, so both share their allocations. A
-    /// chunk that becomes full and equals the previous chunk is shared with it.
+    /// Appends an element. If it equals the last element, stores a clone of the last element instead, so that both
+    /// share their allocations. A chunk that becomes full and equals the previous chunk is shared with it.
     pub fn push(&mut self, element: T) {
         let before = self.len.checked_sub(1).and_then(|last| self.get(last));
         let element = before.filter(|before| **before == element).cloned().unwrap_or(element);
@@ -110,7 +110,7 @@ impl<T: Clone + PartialEq> Chunked<T> {
     pub(crate) fn push_copies(&mut self, element: &T, count: usize) {
         let (start, end) = (self.len, self.len + count);
         while self.len < end {
-            // Once a whole chunk holds only copies, the following ones share it.
+            // Once a whole chunk holds only copies, all further full chunks share its allocation.
             if self.len.is_multiple_of(CHUNK) && self.len >= start + CHUNK && self.len + CHUNK <= end {
                 self.chunks.extend(self.chunks.last().cloned());
                 self.len += CHUNK;
@@ -209,7 +209,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_copy_does_not_see_later_changes() {
+    fn a_clone_is_unaffected_by_later_changes_to_the_original() {
         let mut numbers: Chunked<usize> = (0..1_000).collect();
         let copy = numbers.clone();
         *numbers.get_mut(700).expect("there are a thousand") = 0;
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn copies_are_appended_across_chunk_boundaries() {
+    fn push_copies_appends_across_chunk_boundaries() {
         for (before, count) in [(0, 0), (0, 1_024), (1, 1_023), (255, 900), (256, 257)] {
             let mut numbers: Chunked<usize> = (0..before).collect();
             numbers.push_copies(&7, count);
@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_changed_chunk_is_copied() {
+    fn a_write_copies_only_the_chunk_that_it_changes() {
         let mut numbers: Chunked<usize> = (0..1_000).collect();
         let copy = numbers.clone();
         *numbers.get_mut(300).expect("there are a thousand") = 0;
@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn a_range_is_replaced_whole_or_not_at_all() {
+    fn replace_changes_a_range_only_if_all_its_elements_match() {
         for range in [0..1_000, 0..256, 255..257, 100..900, 512..768, 990..1_000, 300..301, 5..5] {
             let mut numbers: Chunked<usize> = std::iter::repeat_n(7, 1_000).collect();
             assert!(numbers.replace(range.clone(), &7, &8));
@@ -266,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_of_equal_elements_is_changed_with_one_call() {
+    fn change_equal_calls_its_closure_once_for_a_range_of_equal_elements() {
         let numbers: Chunked<usize> = (0..1_000).map(|at| usize::from(at >= 700)).collect();
         assert_eq!(
             [0..1_000, 100..300, 699..1_000, 700..1_000, 1_000..1_001].map(|range| numbers.equal(range).count()),

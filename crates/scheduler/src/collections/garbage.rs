@@ -6,7 +6,7 @@ use std::panic::{RefUnwindSafe, UnwindSafe};
 /// Values with fewer elements are cheaper to free than to pass to another thread.
 const LARGE: usize = 1_024;
 
-/// Memory that is freed when this is dropped.
+/// Discarded values, whose memory is freed when this container is dropped.
 #[derive(Debug, Default)]
 pub struct Garbage(Vec<Box<dyn Debug + Send + Sync + UnwindSafe + RefUnwindSafe>>);
 
@@ -16,7 +16,7 @@ impl Garbage {
         self.0.is_empty()
     }
 
-    /// Keeps a value with many elements, and drops a small one.
+    /// Stores a value with many elements to be freed later, and drops a small value at once.
     pub(crate) fn discard(
         &mut self,
         elements: usize,

@@ -105,7 +105,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_list_is_read_as_it_was_added() {
+    fn appended_lists_are_read_back_unchanged() {
         let lists: [&[u8]; 5] = [&[], &[1, 2], &[], &[3], &[]];
         let mut rows = Rows::with_capacity(0);
         for list in lists {
@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn each_text_is_read_as_it_was_added() {
+    fn appended_strings_are_read_back_unchanged() {
         let mut texts = Texts::with_capacity(9);
         for text in ["", "é", "", "ab"] {
             texts.push(text);

@@ -67,7 +67,7 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
         self.join(block.saturating_sub(1));
     }
 
-    /// Merges a block with the next one if together they fill at most half a block.
+    /// Merges a block with the next block if together they fill at most half a block.
     fn join(&mut self, block: usize) {
         let few = |pair: &[Arc<Vec<(K, V)>>]| pair.iter().map(|entries| entries.len()).sum::<usize>() <= BLOCK / 2;
         if self.blocks.get(block..block + 2).is_some_and(few) {
@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_shares_the_blocks_that_do_not_change() {
+    fn a_clone_shares_unchanged_blocks_with_the_original() {
         let mut shared: SharedMap<u32, u32> = SharedMap::default();
         shuffled().for_each(|key| shared.insert(key, 0));
         let copy = shared.clone();

@@ -14,16 +14,16 @@ pub enum AccessCommand {
         name: Name,
         /// The token's permissions.
         role: TokenRole,
-        /// The hash of its secret.
+        /// The hash of the token's secret.
         hash: TokenHash,
-        /// The time until it expires, if it does.
+        /// The token's lifetime; `None` if it never expires.
         ttl: Option<Span>,
     },
     /// Revokes the token with this name.
     RevokeToken(Name),
     /// Permanently revokes a token that only the queens' configuration holds.
     RevokeBootstrapToken(TokenHash),
-    /// Permanently revokes a forager name, registered or not. The proposer must grant it no lease afterwards.
+    /// Permanently revokes a forager name, registered or not. The proposer must grant that forager no lease afterwards.
     RevokeForager(Name),
     /// Emits an event for a change that the state machine does not make itself, such as a membership change.
     Announce {
@@ -41,7 +41,7 @@ pub enum AccessEvent {
     Token {
         /// The token's name.
         name: Name,
-        /// Whether it was revoked.
+        /// Whether the token was revoked.
         revoked: bool,
     },
     /// A forager name was revoked.

@@ -1,10 +1,10 @@
-//! Names the work that holds back a schedule's next run, or a place under a concurrency limit.
+//! Identifies the work that blocks a schedule's next run or occupies part of a concurrency limit.
 
 use std::fmt;
 
 use antfarm_model::{Fence, Name};
 
-/// A graph, or a program of it, that other work waits for.
+/// A graph, or one of its programs, that blocks other work.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Blocker {
@@ -12,13 +12,13 @@ pub struct Blocker {
     pub graph: Name,
     /// The instance, such as `pay[3]`; `None` for the whole graph.
     pub node: Option<String>,
-    /// The forager of its attempt, if it is known.
+    /// The forager that has the instance's attempt, if known.
     pub forager: Option<Name>,
-    /// Why it still counts.
+    /// Why the graph or program still blocks other work.
     pub state: BlockerState,
 }
 
-/// Why a [`Blocker`] still counts.
+/// Why a [`Blocker`] still blocks other work.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BlockerState {
     /// The graph has not finished.
@@ -29,7 +29,7 @@ pub enum BlockerState {
     Stopping,
     /// The attempt is open on a forager that is suspect, or lost and within the disconnect grace.
     Unreachable,
-    /// The end of this irrevocable attempt was neither reported nor decided.
+    /// The irrevocable attempt with this fence has neither a reported end nor an operator's decision.
     Undecided(Fence),
 }
 

@@ -10,27 +10,27 @@ use crate::state::DrillOutcome;
 /// A change to the drill record. Each command is idempotent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DrillCommand {
-    /// Starts a drill, unless another is running or has left canaries.
+    /// Starts a drill, unless another drill is running or its canaries (test graphs, foragers and tools) still exist.
     Start {
         /// The new drill.
         id: DrillId,
         /// A human-readable description.
         plan: Arc<str>,
-        /// The time until it expires.
+        /// The time until the drill expires.
         ttl: Span,
     },
     /// Postpones the expiry of the running drill.
     Renew {
         /// The running drill.
         id: DrillId,
-        /// The time until it expires.
+        /// The time until the drill expires.
         ttl: Span,
     },
-    /// Ends the drill. The first outcome stands, and `Expired` applies only after the expiry time.
+    /// Ends the drill. Only the first outcome is recorded, and `Expired` is accepted only after the expiry time.
     End {
         /// The latest drill.
         id: DrillId,
-        /// How it ended.
+        /// How the drill ended.
         outcome: DrillOutcome,
     },
 }

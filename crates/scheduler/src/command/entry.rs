@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Command;
 
-/// The payload of a Raft entry. One without commands only moves the clocks.
+/// The payload of a Raft entry. An entry without commands only advances the clocks.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Entry {
     /// The epoch of the leader that proposed the entry.

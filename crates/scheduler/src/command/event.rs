@@ -45,7 +45,7 @@ pub enum Event {
         forager: ForagerNo,
         /// The rejected attempts.
         attempts: Attempts,
-        /// How many of them were open.
+        /// How many of the rejected attempts were open.
         number: u32,
         /// The forager's reason.
         reason: RejectReason,
@@ -75,7 +75,7 @@ pub enum Event {
         id: DrillId,
         /// A human-readable description.
         plan: Arc<str>,
-        /// How it ended; `None` at its start.
+        /// How the drill ended; `None` if it has just started.
         outcome: Option<DrillOutcome>,
     },
     /// A token or a revocation changed.

@@ -1,4 +1,4 @@
-//! The commands that extend leases and registrations at feature level 2.
+//! The commands about forager leases and registrations that feature level 2 adds.
 
 use antfarm_model::{Elapsed, FeatureLevel, ForagerNo, Incarnation, Labels, Manifest, Name, Span};
 use serde::{Deserialize, Serialize};
@@ -13,10 +13,10 @@ pub enum LeaseCommand {
     PutToolWithGrace {
         /// The rest of the manifest.
         manifest: Manifest,
-        /// How long they may outlive the lease.
+        /// How long the tool's guarded attempts may outlive the lease.
         grace: Span,
     },
-    /// Records the protocol level of a registration, which starts at 1.
+    /// Records the protocol level of a forager's incarnation. The default is level 1.
     SetLevel {
         /// The forager.
         forager: ForagerNo,
@@ -25,13 +25,14 @@ pub enum LeaseCommand {
         /// The negotiated level.
         level: FeatureLevel,
     },
-    /// Forbids new leases until `Trust`, so that later leaders can continue the wait for the last one.
+    /// Marks a forager as unresponsive and forbids new leases until `Trust`, so that a later leader need not restart
+    /// the wait for its lease to expire.
     MarkSilent {
         /// The forager.
         forager: ForagerNo,
         /// The incarnation that is silent.
         incarnation: Incarnation,
-        /// The start of the silence. No lease of the forager began later.
+        /// When the forager became unresponsive. None of its leases began later.
         since: Elapsed,
     },
     /// Closes those attempts of a lost forager whose disconnect grace has expired.
@@ -40,10 +41,11 @@ pub enum LeaseCommand {
         forager: ForagerNo,
         /// The incarnation that was lost.
         incarnation: Incarnation,
-        /// The longest grace that has expired.
+        /// Closes attempts whose disconnect grace is at most this long.
         up_to: Span,
     },
-    /// Closes an attempt that its forager stopped because the lease expired. It does not count as poison.
+    /// Closes an attempt that its forager stopped because the lease expired. This does not count towards the poison
+    /// limit.
     Interrupt {
         /// The forager.
         forager: ForagerNo,
@@ -59,7 +61,7 @@ pub enum LeaseCommand {
         /// Attempts whose results were not acknowledged to the forager.
         unconfirmed: Vec<AttemptId>,
     },
-    /// Records the labels of a registration, which starts with none.
+    /// Records the labels of a forager's incarnation. The default is no labels.
     SetLabels {
         /// The forager.
         forager: ForagerNo,
@@ -68,15 +70,15 @@ pub enum LeaseCommand {
         /// The forager's labels.
         labels: Labels,
     },
-    /// Replaces the prefetch of a registration with one that applies to some tools only.
+    /// Replaces a forager's prefetch depth, and restricts prefetching to the given tools.
     SetPrefetch {
         /// The forager.
         forager: ForagerNo,
         /// The registration.
         incarnation: Incarnation,
-        /// How many attempts it queues beyond its slots.
+        /// How many attempts the forager queues beyond its slots.
         depth: u32,
-        /// The tools that it prefetches.
+        /// The tools whose attempts the forager prefetches.
         tools: Vec<Name>,
     },
 }

@@ -23,7 +23,7 @@ pub struct Outcome {
 /// Why a command was refused. The state is unchanged, except that a refused submission discards its upload.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
-    /// The entry was decided in one epoch and written to the log in another.
+    /// The entry was proposed in one epoch but written to the log in another.
     #[error("decided in epoch {decided}, written in epoch {written}")]
     StaleEpoch {
         /// The epoch in which the commands were decided.
@@ -46,7 +46,7 @@ pub enum Refusal {
     /// There are too many unfinished uploads.
     #[error("too many unfinished uploads: try again later")]
     TooManyUploads,
-    /// Another graph has that id.
+    /// A different graph already has the submitted id.
     #[error(
         "another graph with the id {0} exists, and graphs are immutable: choose another id (`antfarm submit --id`)"
     )]
@@ -71,7 +71,7 @@ pub enum Refusal {
     /// There is no such tool.
     #[error("there is no tool {0}")]
     UnknownTool(Name),
-    /// Graphs that have not been removed use the tool.
+    /// The tool is used by graphs that have not been removed.
     #[error("running or finished graphs use the tool {0}: delete them first, or wait until they are removed")]
     ToolInUse(Name),
     /// There is no such forager.
@@ -80,7 +80,7 @@ pub enum Refusal {
     /// The command names an earlier incarnation of the forager.
     #[error("the forager has registered again with a newer incarnation")]
     StaleIncarnation,
-    /// Another process holds the name, and its lease has not expired.
+    /// Another process holds the forager name, and its lease has not expired.
     #[error(
         "the name {0} belongs to another process, which is sending heartbeats or still holds a lease: give this one \
          another name, start it with that process's data directory, or stop that process and wait until its lease \
@@ -155,7 +155,7 @@ pub enum Refusal {
         "forager {0} may still hold a lease: stop it, and wait until `antfarm forager list` shows it as stopped or lost"
     )]
     ForagerNotLost(Name),
-    /// Another drill is running, or its canaries are not removed yet.
+    /// Another drill is running, or its canaries (test graphs, foragers and tools) are not removed yet.
     #[error("another drill, {0}, is running or still has canaries: wait until it has ended and they are removed")]
     DrillInProgress(DrillId),
     /// The drill has ended, or never started.
@@ -199,7 +199,7 @@ pub enum Refusal {
         /// The other run.
         blocker: Box<Blocker>,
     },
-    /// The request names a run that has not begun.
+    /// The retry request names a run of the graph that has not begun.
     #[error("there is no such run: the graph is in run {current}")]
     UnknownRun {
         /// The graph's current run.
@@ -212,9 +212,9 @@ pub enum Refusal {
         abbreviated_list(.first, *.count)
     )]
     RepeatsIrrevocable {
-        /// The names of the first few.
+        /// The names of the first few irrevocable nodes.
         first: Vec<Name>,
-        /// Their total number.
+        /// The total number of irrevocable nodes that would be repeated.
         count: usize,
     },
     /// A `for_each` node cannot be marked as succeeded before its list is known.
@@ -223,7 +223,7 @@ pub enum Refusal {
          compute the list, then decide each item"
     )]
     ListUnknown,
-    /// Resuming would start the graph's conditional nodes.
+    /// A deadline passed while the restored graph was paused, so resuming it would start its conditional nodes.
     #[error(
         "the deadline of {node} passed at {deadline}, while the restored graph was paused, and the previous cluster may \
          have met it: resume with `--deadlines waive` to continue the graph, or with `--deadlines expire` to expire the \
@@ -232,7 +232,7 @@ pub enum Refusal {
     DeadlinePassedInRestore {
         /// The first overdue node.
         node: Name,
-        /// Its deadline.
+        /// That node's deadline.
         deadline: WallTime,
     },
     /// There is no such schedule.
@@ -256,22 +256,23 @@ pub enum Refusal {
     /// The limit on schedules is reached.
     #[error("a cluster holds at most {0} schedules: delete one first")]
     TooManySchedules(usize),
-    /// Times of runs are out of order or in the future.
+    /// The requested run times are out of order or in the future.
     #[error("the times of runs must be in ascending order and in the past")]
     InvalidRunTimes,
-    /// An earlier copy of the request has its answer, which [`State::request`](crate::State::request) returns.
+    /// The request is a duplicate of a finished request, whose answer [`State::request`](crate::State::request)
+    /// returns.
     #[error("the request has already been answered")]
     RequestRepeated,
-    /// The request is older than what the state remembers, or its position was never issued.
+    /// The request is too old to be deduplicated, or this cluster never issued the position in its id.
     #[error(
         "the request's id is too old, or was not issued by this cluster, so this copy was not applied; an earlier copy \
          may have been"
     )]
     RequestExpired,
-    /// The id belongs to a request with other content.
+    /// The request id was already used for a request with different content.
     #[error("this Idempotency-Key belongs to a different request: use a new key for each request")]
     RequestIdReused,
-    /// The limit on callers' keys is reached.
+    /// The limit on stored caller-chosen idempotency keys is reached.
     #[error(
         "the cluster remembers at most {0} Idempotency-Key values that callers chose: wait until older ones expire, or \
          build the key from GET /v1/cluster/position"

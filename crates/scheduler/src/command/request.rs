@@ -1,4 +1,4 @@
-//! The commands that record a request.
+//! The commands that record a client's request for deduplication.
 
 use std::sync::Arc;
 
@@ -6,25 +6,26 @@ use serde::{Deserialize, Serialize};
 
 use crate::state::{Request, RequestError};
 
-/// Records a request. Each is refused with [`Refusal::RequestRepeated`] if the request has its final answer.
+/// Records a client's request for deduplication. Each variant is refused with [`Refusal::RequestRepeated`] if the
+/// request already has its final answer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RequestCommand {
-    /// Applies the following commands of the entry only if the request is new, and remembers the last one's reply.
-    /// If that command is refused, nothing is remembered.
+    /// Applies the following commands of the entry only if the request is new, and stores the last command's reply. If
+    /// that command is refused, nothing is stored.
     Guard {
         /// The request.
         request: Request,
-        /// The number of commands that belong to it.
+        /// The number of following commands that belong to the request.
         commands: u8,
     },
-    /// Starts a request that takes effect outside the state, such as a membership change. A copy may start again until
-    /// another request has started, because only then could it undo something.
+    /// Starts a request that takes effect outside the state, such as a membership change. A duplicate may start again
+    /// until another request has started, because only then could it undo a later change.
     Start(Request),
     /// Remembers the answer of a request that applied no command.
     Finish {
         /// The request.
         request: Request,
-        /// `None` if it succeeded.
+        /// The error; `None` if the request succeeded.
         error: Option<Arc<RequestError>>,
     },
 }

@@ -1,9 +1,9 @@
-//! The commands of a restored cluster.
+//! The commands that apply only to a cluster restored from a backup.
 
 use antfarm_model::{ForagerNo, GraphNo, Span, WallTime};
 use serde::{Deserialize, Serialize};
 
-/// A command of a restored cluster.
+/// A command that applies only to a cluster restored from a backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RestoreCommand {
     /// Like `ResumeGraph`, for a graph with deadlines that passed during the restore's pause.
@@ -13,9 +13,10 @@ pub enum RestoreCommand {
         /// What becomes of those deadlines.
         deadlines: PassedDeadlines,
     },
-    /// A forager had a lease of this length from the previous cluster, so others may have had one too.
+    /// Reports the length of a lease that a forager had from the previous cluster. Other foragers may hold leases that
+    /// long too.
     PreviousLease {
-        /// The length.
+        /// The lease's length.
         ttl: Span,
     },
 }
@@ -23,9 +24,9 @@ pub enum RestoreCommand {
 /// What becomes of the deadlines that passed while a restored graph with conditional nodes was paused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PassedDeadlines {
-    /// Their nodes expire, and the conditional nodes run.
+    /// The overdue nodes expire, and the conditional nodes run.
     Expire,
-    /// They no longer apply. Later deadlines do.
+    /// The passed deadlines are waived. Future deadlines still apply.
     Waive,
 }
 
@@ -34,13 +35,13 @@ pub enum PassedDeadlines {
 pub struct Activation {
     /// The time according to a majority of the voters.
     pub now: WallTime,
-    /// The second half of the unique id.
+    /// Random bits for the second half of the cluster's unique id.
     pub random: u64,
     /// How long a lease of the previous cluster can last, if the state has no settings.
     pub lease_wait: Span,
 }
 
 impl Activation {
-    /// The forager of a closed attempt that stands for whatever the previous cluster ran after the backup.
+    /// The placeholder forager of attempts that the previous cluster may have run after the backup.
     pub const UNKNOWN_FORAGER: ForagerNo = ForagerNo(u32::MAX);
 }

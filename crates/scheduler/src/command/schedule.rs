@@ -18,16 +18,16 @@ pub enum ScheduleCommand {
     Delete(Name),
     /// Stops scheduled runs and skips all queued runs. Triggers and backfills still work.
     Pause(Name),
-    /// Ends a pause. The times that passed during it are recorded as skipped.
+    /// Resumes a paused schedule. Runs that were due during the pause are recorded as skipped.
     Resume(Name),
     /// Queues a manual run ahead of scheduled ones. The reply is [`Reply::Triggered`](crate::Reply::Triggered).
     Trigger {
         /// The schedule.
         id: Name,
-        /// A number that the client chose at random. A resent request has the same one, and queues nothing.
+        /// A random request id that the client chose. A resent request has the same id, and queues nothing.
         request: u64,
     },
-    /// Queues past times, except those that have a graph or are queued. The reply is
+    /// Queues runs for past scheduled times, except times that already have a graph or are queued. The reply is
     /// [`Reply::Backfilled`](crate::Reply::Backfilled).
     Backfill {
         /// The schedule.
@@ -37,7 +37,7 @@ pub enum ScheduleCommand {
         /// Consecutive scheduled times, in ascending order.
         times: Vec<WallTime>,
     },
-    /// The leader moves a schedule past the times that are due.
+    /// The leader advances a schedule's cursor, queueing or skipping the runs that are due.
     Advance(Advance),
     /// The leader submits the graph of the first queued run.
     Start {
@@ -52,22 +52,23 @@ pub enum ScheduleCommand {
     },
 }
 
-/// A compare-and-set on a schedule's version and cursor. It accounts for every time from the cursor up to `next`.
+/// Advances a schedule's cursor if its version and cursor are unchanged (compare-and-set). Every scheduled time before
+/// `next` is either skipped or due.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Advance {
     pub(crate) id: Name,
     pub(crate) version: LogIndex,
     pub(crate) cursor: WallTime,
-    /// Times that do not run, whatever the overlap policy says. They precede `due`.
+    /// Scheduled times that do not run, regardless of the overlap policy. They precede `due`.
     pub(crate) skipped: Vec<(Times, SkipReason)>,
     /// Times to run, in ascending order.
     pub(crate) due: Vec<WallTime>,
-    /// `None` if the timing has no further time.
+    /// The next scheduled time; `None` if there are no more.
     pub(crate) next: Option<WallTime>,
 }
 
 impl ScheduleCommand {
-    /// The schedule that it changes.
+    /// The id of the schedule that this command changes.
     pub fn id(&self) -> &Name {
         match self {
             Self::Put(schedule) => &schedule.id,
@@ -81,7 +82,7 @@ impl ScheduleCommand {
         }
     }
 
-    /// An upper bound on the encoded size of its variable-length fields.
+    /// An upper bound on the encoded size of the command's variable-length fields.
     pub fn size(&self) -> usize {
         const TIME_BYTES: usize = 9;
         let variable = match self {

@@ -1,9 +1,9 @@
 //! Assigns ready instances: round robin between cost classes, and the configured order and placement within each.
 //!
-//! Free slots are filled first. Foragers prefetch only work for which no slot is free, and only while no work that
-//! cannot be prefetched waits for a slot, because that work would starve.
+//! Free slots are filled first. Foragers prefetch only work for which no slot is free. Prefetching stops while work
+//! that cannot be prefetched waits for a slot, because that work would starve.
 //!
-//! Of k classes that could use an assignment, each gets at least every k-th: after each instance, the least recently
+//! If k classes have assignable work, each gets at least one in k assignments: after each instance, the least recently
 //! served class is tried first. Adjacent instances are merged into ranges only afterwards.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -78,13 +78,13 @@ fn fill<'a>(
     }
 }
 
-/// Assignments, with adjacent instances merged into runs.
+/// Assignments, with adjacent instances merged into ranges.
 #[derive(Default)]
 pub(super) struct Runs {
     instances: usize,
-    /// For each forager and node, the position in `all` of the run that can still grow.
+    /// For each forager and node, the position in `all` of the range that can still grow.
     open: BTreeMap<(ForagerNo, GraphNo, NodeNo), usize>,
-    /// The runs, each with the sequence number of its last instance.
+    /// The ranges, each with the sequence number of its last instance.
     all: Vec<(usize, ForagerNo, Instances)>,
 }
 

@@ -1,4 +1,4 @@
-//! Expires an abandoned drill, and removes the canaries of one that has ended.
+//! Expires an abandoned drill, and removes the canaries (test graphs, foragers and tools) of a drill that has ended.
 
 use super::Now;
 use super::in_flight::InFlight;

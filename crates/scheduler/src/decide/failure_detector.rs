@@ -47,14 +47,15 @@ fn verdict(state: &State, forager: &Forager, now: Elapsed, liveness: &Liveness, 
         .then_some(Command::Trust { forager: no, incarnation })
 }
 
-/// A forager without a contact has no broken connection: after a failover it may still be opening one.
+/// Whether a forager has missed too many heartbeats or has been disconnected too long. Having no `contact` does not
+/// count as disconnected, because the forager may still be connecting after a failover.
 fn is_missing(contact: Option<&Contact>, heard_at: Elapsed, now: Elapsed, policy: &Policy) -> bool {
     let broken_at = contact.and_then(|contact| contact.broken_at);
     broken_at.is_some_and(|broken_at| now.since(broken_at) > policy.heartbeat)
         || now.since(heard_at).0 > policy.heartbeat.0.saturating_mul(MISSED_HEARTBEATS)
 }
 
-/// The longest expired grace among a lost forager's attempts; zero if reports have closed them all.
+/// The longest expired disconnect grace among a lost forager's attempts; zero if all of them have already been closed.
 fn expired_grace(state: &State, forager: &Forager, now: Elapsed, policy: &Policy) -> Option<Span> {
     let lost_at = state.in_grace_since(forager.no)?;
     let graces = forager.attempts().filter_map(|(id, _)| state.disconnect_grace(id.instance));
@@ -62,10 +63,11 @@ fn expired_grace(state: &State, forager: &Forager, now: Elapsed, policy: &Policy
     over.max().or(forager.is_gone().then_some(Span(0)))
 }
 
-/// Marks the silent foragers that have open attempts, so that a change of leader does not restart the wait. O(foragers).
+/// Proposes `MarkSilent` for unresponsive foragers with open attempts, so that a new leader does not restart the wait
+/// for their leases. O(foragers).
 ///
-/// `is_nearby` returns whether a forager that has not contacted this leadership has a live connection to this queen. It
-/// is a hint: a wrong answer delays either the mark or the forager's next lease.
+/// `is_nearby` returns whether a forager that has not contacted this leader yet has a live connection to this queen. It
+/// is a hint: a wrong answer delays either the command or the forager's next lease.
 pub fn mark_silent(
     state: &State,
     in_flight: &InFlight,

@@ -1,7 +1,8 @@
 //! The fair order: the next instance of a class comes from the graph with the lowest [`Rank`].
 //!
-//! A decision visits each unthrottled lane once, and a graph only when it is first in a lane that a forager can serve.
-//! Graphs that wait for a busy or missing tool therefore cost nothing.
+//! A lane holds the instances that the same foragers may run. A decision visits each unthrottled lane once, and a graph
+//! only when it is first in a lane that a forager can serve. Graphs that wait for a busy or missing tool therefore cost
+//! nothing.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
@@ -14,7 +15,7 @@ use super::queue::{ClassQueue, Queue};
 use crate::index::{Lane, Rank, Shares};
 use crate::state::InstanceId;
 
-/// Turns given during a decision come after all turns in the index.
+/// The first round-robin turn number that a decision gives out. It exceeds all turn numbers in the index.
 const FIRST_NEW_TURN: u64 = u64::MAX / 2;
 
 type Graphs<'a> = Peekable<Box<dyn Iterator<Item = &'a Rank> + 'a>>;
@@ -52,7 +53,7 @@ impl<'a> FairQueue<'a> {
                 queue.enter_lane(queue.lanes.len() - 1);
             }
         }
-        // Attempts that end in flight move their graphs ahead of their place in the index.
+        // Visit graphs with an `End` in flight now: closing those attempts ranks them higher than the index shows.
         for graph in placer.permits.graphs_with_ends() {
             queue.open(placer, graph);
         }
@@ -63,7 +64,7 @@ impl<'a> FairQueue<'a> {
         self.fronts.extend(self.lanes[at].1.peek().map(|rank| Reverse((**rank, at))));
     }
 
-    /// Opens the graphs that may come before all active ones.
+    /// Visits the graphs that may rank before all graphs in `active`.
     fn admit(&mut self, placer: &mut Placer<'a>) {
         while let Some(&Reverse((rank, at))) = self.fronts.peek() {
             if self.active.first().is_some_and(|first| *first <= rank) {

@@ -1,7 +1,7 @@
 //! Speculatively assigns nodes in the entry that makes them ready, which saves one commit on an idle cluster.
 //!
 //! A wrong guess is harmless: `apply` refuses it, and the next decision assigns what is left. Speculation uses only
-//! free slots, and only lanes in which nothing else waits, so it overtakes no other instance.
+//! free slots, and only if no other instance waits for the same foragers, so it overtakes nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use crate::index::{Head, Lane};
 use crate::machine::State;
 use crate::state::{GraphPhase, GraphRecord, InstanceId, Instances, Shape};
 
-/// Larger graphs are assigned in the next entry, because decoding them takes longer than waiting for it.
+/// Larger graphs are not assigned speculatively, because decoding them takes longer than waiting for the next entry.
 const MAX_GRAPH_BYTES: usize = 4_096;
 
 /// Maximum number of instances assigned speculatively per entry.
@@ -27,7 +27,7 @@ const MAX_INSTANCES: usize = 256;
 /// Maximum number of edges followed per entry.
 const MAX_EDGES: usize = 4_096;
 
-/// How many of a lane's ready instances are searched for one without an assignment in flight.
+/// The maximum number of a lane's ready instances that are checked when searching for an unassigned instance.
 const MAX_ASSIGNED: usize = 64;
 
 /// Speculative assignments of instances that are not ready yet.
@@ -79,7 +79,7 @@ fn submitted(state: &State, commands: &[&Command]) -> Vec<PendingNode> {
     let mut ids: Vec<Name> = Vec::new();
     for command in commands {
         if command.scheduled_graph().is_some() {
-            break; // only `apply` knows whether it takes a number
+            break; // only `apply` knows whether a scheduled run uses a graph number
         }
         let Command::Submit(source) = command else { continue };
         let GraphSource::Inline(bytes) = source else { break };

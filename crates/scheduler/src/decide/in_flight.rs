@@ -14,11 +14,11 @@ const CLASSES: usize = CostClass::ALL.len();
 /// Slots by forager and class.
 type Taken = BTreeMap<ForagerNo, [u32; CLASSES]>;
 
-/// Attempts that count against a limit or a fair share.
+/// Counts of the attempts that count against a limit or a fair share.
 #[derive(Debug, Default)]
 pub(crate) struct Tally {
     pub(crate) tools: BTreeMap<ToolNo, u32>,
-    /// By cost class.
+    /// The counts of each graph, by cost class.
     pub(crate) graphs: BTreeMap<GraphNo, [u32; CLASSES]>,
 }
 
@@ -58,20 +58,20 @@ pub struct InFlight {
 struct Proposal {
     assigned: Vec<InstanceId>,
     taken: Taken,
-    /// Attempts that it closes.
+    /// The slots that the proposal frees by closing attempts.
     freed: Taken,
     opened: Tally,
     closed: Tally,
-    /// One of the attempts that it closes. While that attempt is open, the proposal has not been applied.
+    /// One of the attempts that the proposal closes. While that attempt is open, the proposal has not been applied.
     open: Option<(AttemptId, ForagerNo)>,
     foragers: BTreeSet<ForagerNo>,
     graphs: BTreeSet<GraphNo>,
-    /// Whether it submits graphs.
+    /// Whether the proposal submits graphs.
     submits: bool,
 }
 
 impl InFlight {
-    /// Records commands of a proposal. The caller chooses the number `proposal` and must not reuse it for another.
+    /// Records the commands of a proposal. The caller chooses the number `proposal`, which must be unique.
     pub fn add(&mut self, proposal: u64, state: &State, commands: &[Command]) {
         let class_of = |(graph, node)| Some(state.graph(graph)?.shape().tool(node).class);
         self.note(proposal, state, commands, class_of);
@@ -209,8 +209,8 @@ impl InFlight {
         freed
     }
 
-    /// The attempts that are being opened, and the open ones that are being closed. The first may include some that are
-    /// open already, which errs on the side of the limits.
+    /// Counts the attempts that the proposals in flight will open, and those that they will close. The first count may
+    /// include attempts that are already open, so it never lets a limit be exceeded.
     pub(crate) fn tallies(&self, state: &State) -> (Tally, Tally) {
         let (mut opened, mut closed) = (Tally::default(), Tally::default());
         self.proposals.values().for_each(|proposal| opened.add(&proposal.opened));
@@ -233,7 +233,7 @@ impl InFlight {
         self.turns
     }
 
-    /// Whether a change to the forager's liveness or registration is in flight. If so, it must get no work.
+    /// Whether a change to the forager's liveness or registration is in flight. If so, the forager must get no work.
     pub fn touches_forager(&self, forager: ForagerNo) -> bool {
         self.touched.contains_key(&forager)
     }

@@ -1,7 +1,7 @@
-//! Computes the idempotency keys that follow the items of a `for_each` list.
+//! Computes idempotency keys from the items of a `for_each` list.
 //!
-//! A key ends with the item's digest and the number of equal items before it. Counting those needs the list up to the item,
-//! so the leader reads each list once, a bounded part at a time. Nothing here is replicated.
+//! A key ends with the item's digest and the number of equal items before it. Counting those needs the list up to the
+//! item, so the leader reads each list once, a bounded part at a time. Nothing here is replicated.
 
 use std::collections::BTreeMap;
 
@@ -10,14 +10,14 @@ use antfarm_model::{GraphNo, NodeNo, Results, item_digest};
 use crate::machine::State;
 use crate::state::{GraphRecord, Template};
 
-/// Bytes of items that are read between two calls of [`ItemKeys::renew_budget`].
+/// The maximum bytes of items to read between two calls of [`ItemKeys::renew_budget`].
 const BUDGET_BYTES: usize = 1 << 20;
 
 /// Finding and counting an item costs as much as reading this many bytes.
 const ITEM_BYTES: usize = 512;
 
-/// The keys of the lists that are being dispatched. They take 20 bytes for each item read, and about 40 more for each
-/// distinct one until its list is read to the end.
+/// A cache of idempotency keys for the `for_each` lists that are being dispatched. It takes 20 bytes for each item
+/// read, and about 40 more for each distinct item until the list is read to the end.
 #[derive(Debug, Default)]
 pub struct ItemKeys {
     lists: BTreeMap<(GraphNo, NodeNo), List>,
@@ -26,9 +26,9 @@ pub struct ItemKeys {
 
 #[derive(Debug, Default)]
 struct List {
-    /// The graph's run. A retry may change the list.
+    /// The run for which this list was cached; a retry may change the items.
     run: u32,
-    /// The digest and the occurrence of each item read.
+    /// For each item read: its digest, and the number of equal items before it.
     items: Vec<([u8; 16], u32)>,
     occurrences: BTreeMap<[u8; 16], u32>,
 }
@@ -73,7 +73,7 @@ impl ItemKeys {
         self.spent_bytes >= BUDGET_BYTES
     }
 
-    /// Whether it holds no list.
+    /// Whether the cache holds no list.
     pub fn is_empty(&self) -> bool {
         self.lists.is_empty()
     }
@@ -95,7 +95,8 @@ impl List {
     }
 }
 
-/// A result without an index is scanned for each item.
+/// The bytes scanned to find one item: the length of the whole source result, or zero if that result has a pointer
+/// index.
 fn scanned_per_item(Template { record, control, .. }: &Template<'_, GraphRecord>) -> usize {
     let source = control.list_source().map(|of| (of.node, of.index.unwrap_or(0)));
     let unindexed = source.filter(|(node, index)| record.pointer_index(*node, *index).is_none());

@@ -25,19 +25,20 @@ pub struct Contact {
 /// The leader's view of forager liveness. It is not replicated, so each leadership starts with an empty one.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Liveness {
-    /// When this leadership began. Earlier silence does not count.
+    /// When this leadership began. Heartbeat timeouts start no earlier than this.
     pub since: Elapsed,
     /// The foragers that have contacted this leader.
     pub contacts: BTreeMap<ForagerNo, Contact>,
 }
 
 impl Liveness {
-    /// The contact with a forager, if it belongs to the current incarnation.
+    /// The leader's session record for a forager, if it belongs to the current incarnation.
     pub(crate) fn contact(&self, forager: &Forager) -> Option<&Contact> {
         self.contacts.get(&forager.no).filter(|contact| contact.incarnation == forager.incarnation)
     }
 
-    /// The time from which its silence counts. Without a replicated mark, that is never before this leadership began.
+    /// When the forager's heartbeat timeout started. That is never before this leadership began, unless `MarkSilent`
+    /// recorded an earlier time.
     pub(crate) fn heard_at(&self, state: &State, forager: &Forager) -> Elapsed {
         if let (None, Some(since)) = (self.contact(forager), state.silent_since(forager.no))
             && !planted(Bug::SilenceRestarts)

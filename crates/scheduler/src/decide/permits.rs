@@ -1,4 +1,4 @@
-//! What the limits of tools and graphs still allow while a decision is made.
+//! Tracks how many more attempts the limits of tools and graphs allow during one decision.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -37,7 +37,8 @@ impl<'a> Permits<'a> {
         self.of_tools.get_mut(&lane.tool).into_iter().chain(of_graph).for_each(|left| *left -= 1);
     }
 
-    /// The lanes that the index holds back, although time or an end in flight may have given them a permit.
+    /// The lanes that the index marks as throttled, but that may have a permit again because time has passed or an
+    /// `End` is in flight.
     pub(super) fn released_lanes(&self, class: CostClass) -> BTreeSet<&'a Lane> {
         let (ready, throttle) = (&self.state.index.ready, &self.state.index.throttle);
         let tools = throttle.due(self.now).chain(self.closed.tools.keys().copied());

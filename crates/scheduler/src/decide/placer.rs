@@ -1,7 +1,8 @@
 //! Chooses the forager for an instance.
 //!
-//! `registry_order` and `spread` take O(log n) for each assignment. `least_loaded` also sorts the foragers that have room,
-//! once per decision. A lane with `requires` compares labels with each forager that has its tool and capacity.
+//! `registry_order` and `spread` take O(log n) for each assignment. `least_loaded` also sorts the foragers that have
+//! room, once per decision. For nodes with `requires`, labels are compared with each forager that has the tool and
+//! capacity.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -29,7 +30,7 @@ pub(super) enum Place {
     Full,
 }
 
-/// A class, and optionally a tool and required labels.
+/// What an instance needs from a forager: a cost class, and optionally a tool and labels.
 type Demand = (CostClass, Option<ToolNo>, Option<Arc<Labels>>);
 
 /// Tracks the remaining slots and prefetch room during one decision.
@@ -39,7 +40,7 @@ pub(super) struct Placer<'a> {
     pub(super) now: Now,
     pub(super) permits: Permits<'a>,
     liveness: &'a Liveness,
-    /// Foragers that this decision suspects, trusts or loses. They get no work.
+    /// Foragers for which this decision proposes `Suspect`, `Trust` or `Lose`. They get no work.
     judged: &'a BTreeSet<ForagerNo>,
     /// Open attempts with an `End` in flight. They will be closed before the new assignments are applied.
     freed: BTreeMap<ForagerNo, [u32; CLASSES]>,
@@ -47,12 +48,12 @@ pub(super) struct Placer<'a> {
     wanted: Wanted,
     /// The pending change in each forager's number of open attempts, per class.
     more: BTreeMap<ForagerNo, [i64; CLASSES]>,
-    /// For each demand, the first forager that may still have capacity. It only moves forward.
+    /// For each `Demand`, the first forager that may still have capacity. This cursor only moves forward.
     first: BTreeMap<Demand, ForagerNo>,
     policy: Placement,
     /// For `spread`: the forager that got the last instance.
     last: Option<ForagerNo>,
-    /// For `least_loaded`: the foragers with room, by load. Filled at the first use.
+    /// For `least_loaded`: the foragers with spare capacity, ordered by load. Built on first use.
     by_load: BTreeSet<(i64, ForagerNo)>,
 }
 
@@ -93,14 +94,14 @@ impl<'a> Placer<'a> {
         self.first_for((class, None, None)).is_some()
     }
 
-    /// Whether any forager may have a slot or room, in any class.
+    /// Whether any forager may have a free slot or prefetch room, in any class.
     pub(super) fn has_room_anywhere(&self) -> bool {
         CostClass::ALL
             .into_iter()
             .any(|class| self.candidates(Wanted::Room, class, None, ForagerNo(0)).next().is_some())
     }
 
-    /// Whether any forager may have a slot or room for the lane at any point in this decision.
+    /// Whether any forager may have a free slot or prefetch room for the lane at any point in this decision.
     pub(super) fn could_place(&self, class: CostClass, lane: &Lane) -> bool {
         let meets = |no| self.state.meets(no, lane.requires.as_ref());
         match &lane.pin {
@@ -109,12 +110,12 @@ impl<'a> Placer<'a> {
         }
     }
 
-    /// Whether the lane has a permit, and a forager that could run it has the wanted capacity.
+    /// Whether the limits allow another attempt from the lane, and a forager that could run it has the wanted capacity.
     pub(super) fn has_place(&mut self, class: CostClass, lane: &Lane) -> bool {
         self.first_place(class, lane).is_some()
     }
 
-    /// Whether the lane's foragers prefetch only other tools, and so would never have a free slot for it.
+    /// Whether the lane would starve, because its foragers prefetch only other tools and so never have a free slot.
     pub(super) fn is_crowded_out(&self, class: CostClass, lane: &Lane) -> bool {
         if self.state.index.auto_prefetching.is_empty() {
             return false;
@@ -271,7 +272,7 @@ impl<'a> Placer<'a> {
             && !self.in_flight.touches_forager(no)
     }
 
-    /// Whether the forager rejected the node recently, or is too old for it.
+    /// Whether the forager rejected the node recently, or its protocol level is too low for the node.
     fn avoids(&self, no: ForagerNo, id: InstanceId) -> bool {
         let standing = self.state.forager(no).map(|forager| &forager.standing);
         standing.is_some_and(|standing| standing.backs_off(id.graph, id.node, self.now.elapsed).is_some())
@@ -293,8 +294,8 @@ impl<'a> Placer<'a> {
     }
 }
 
-/// The first of the foragers on which the instance has failed least often, so that one broken host does not use up its
-/// retries. Looks at no more than one forager beyond those in `closed`.
+/// The first of the foragers on which the instance has failed least often, so that one broken host does not use up the
+/// instance's retries. Stops at the first forager without a failure.
 fn with_fewest_failures(foragers: impl Iterator<Item = ForagerNo>, closed: &[ClosedAttempt]) -> Option<ForagerNo> {
     let mut best = None;
     for no in foragers {

@@ -1,7 +1,8 @@
 //! Ready instances in order of deadline, then submission.
 //!
-//! A decision costs O(log n) per assignment. It visits a lane only when the lane's first instance is next and capacity
-//! remains. Before prefetching, it visits all unthrottled lanes once.
+//! A lane holds the instances that the same foragers may run. A decision costs O(log n) per assignment. It visits a
+//! lane only when the lane's first instance is next and capacity remains. Before prefetching, it visits all unthrottled
+//! lanes once.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};
@@ -13,7 +14,7 @@ use super::placer::{Place, Placer};
 use crate::index::{Head, Lane};
 use crate::state::InstanceId;
 
-/// The order of one cost class during a decision.
+/// Yields the ready instances of one cost class in assignment order during a decision.
 pub(super) trait ClassQueue<'a> {
     /// The next instance that can be placed, and where. A lane whose foragers are all full leaves the queue.
     fn next(&mut self, placer: &mut Placer<'a>) -> Option<(ForagerNo, InstanceId)>;

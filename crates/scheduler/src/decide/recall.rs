@@ -9,13 +9,13 @@ use crate::state::{AttemptId, Forager, ForagerState};
 
 const CLASSES: usize = CostClass::ALL.len();
 
-/// The prefetched attempts without a reported start that another forager could start now. Their holders should return
-/// them. Only the holder knows whether an attempt has started, and it keeps those that have.
+/// The prefetched attempts without a reported start that another forager could start now. The foragers that hold them
+/// should return them, but keep any that have started meanwhile.
 ///
 /// O(foragers), plus the open attempts of foragers that have more attempts than slots.
 pub fn recalls(state: &State, liveness: &Liveness) -> Vec<(ForagerNo, AttemptId)> {
     let keeps = |forager: &&Forager| {
-        // A forager with automatic prefetch returns attempts that it cannot start soon without being asked.
+        // Skip foragers with automatic prefetch: they return attempts on their own if they cannot start them soon.
         let is_configured = forager.prefetch > 0 && !state.prefetches_automatically(forager.no);
         is_configured && forager.open_count() > forager.slots && is_connected(forager, liveness)
     };

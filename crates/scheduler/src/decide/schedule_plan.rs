@@ -10,7 +10,7 @@ use crate::command::{Advance, ScheduleCommand};
 use crate::machine::State;
 use crate::state::{Next, Run, ScheduleRecord, SkipReason, Times};
 
-/// A longer range of skipped times is not counted one by one.
+/// The most skipped times that are counted exactly. A longer range gets only a lower bound.
 const MAX_COUNTED: usize = 1_000;
 
 /// Maximum number of runs of one schedule that one plan starts.
@@ -20,7 +20,7 @@ const MAX_STARTS: usize = 16;
 #[derive(Debug, Clone)]
 pub struct PendingSchedule {
     pub(super) record: Arc<ScheduleRecord>,
-    /// The graphs that its next run must not overlap, in order.
+    /// The graphs that the schedule's next run must not overlap, in order.
     pub(super) blocking: Vec<GraphNo>,
     pub(super) restored_at: Option<WallTime>,
 }
@@ -30,7 +30,7 @@ pub struct PendingSchedule {
 pub struct SchedulePlan {
     /// The command that moves the cursor, if the schedule is due.
     pub advance: Option<ScheduleCommand>,
-    /// The runs that can start after it. [`PendingSchedule::start`] makes their commands.
+    /// The runs that can start once `advance` is applied. [`PendingSchedule::start`] makes their commands.
     pub starts: Vec<Run>,
 }
 
@@ -56,24 +56,24 @@ impl PendingSchedule {
         SchedulePlan { advance: advance.map(ScheduleCommand::Advance), starts }
     }
 
-    /// The command that starts a run with this encoded graph, or records why it has none.
+    /// The command that starts a run with this encoded graph, or records why the graph could not be built.
     pub fn start(&self, run: Run, graph: Result<Arc<[u8]>, Arc<str>>) -> ScheduleCommand {
         ScheduleCommand::Start { id: self.record.definition.id.clone(), version: self.record.version, run, graph }
     }
 }
 
-/// The times of a schedule across a change of its timing.
+/// The scheduled times of a schedule, including those of its former definition if the timing has changed.
 struct Timeline<'a> {
     record: &'a ScheduleRecord,
     next_after: &'a dyn Fn(&Schedule, WallTime) -> Option<WallTime>,
 }
 
-/// The scheduled times up to some instant.
+/// The scheduled times up to a cutoff.
 struct Passed {
     /// The times before those in `latest`.
     earlier: Option<Times>,
     latest: Vec<WallTime>,
-    /// The first time after that instant.
+    /// The first scheduled time after the cutoff.
     next: Option<WallTime>,
 }
 
@@ -126,7 +126,8 @@ impl Timeline<'_> {
         Passed { earlier, latest, next }
     }
 
-    /// The last `count` times in `(start, end]`, found by bisection. There must be that many.
+    /// The last `count` scheduled times in `(start, end]`, found by bisection. The interval must contain at least
+    /// `count`.
     fn last_times(&self, start: WallTime, end: WallTime, count: usize) -> Vec<WallTime> {
         let following = |instant| self.between(self.after(WallTime(instant)), end).take(count);
         let (mut enough, mut too_few) = (start.0, end.0);

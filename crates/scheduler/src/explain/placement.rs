@@ -11,12 +11,13 @@ use crate::state::{Forager, ForagerState, InstanceId};
 const MAX_PLACE: usize = 10_000;
 
 impl State {
-    /// The first ready instance of each tool and pin in a class. The ones behind it wait for the same foragers.
+    /// The first ready instance of each tool and pinned forager in a class. The instances behind it wait for the same
+    /// foragers.
     pub fn ready_fronts(&self, class: CostClass) -> impl Iterator<Item = InstanceId> {
         self.index.ready.all_lanes(class).map(|(head, _)| head.instance)
     }
 
-    /// The last ready instance of each tool and pin in a class, in the order of [`State::ready_fronts`].
+    /// The last ready instance of each tool and pinned forager in a class, in the order of [`State::ready_fronts`].
     pub fn ready_backs(&self, class: CostClass) -> impl Iterator<Item = InstanceId> {
         self.index.ready.all_lanes(class).filter_map(move |(_, lane)| self.index.ready.last(class, lane))
     }
@@ -38,7 +39,7 @@ impl View<'_> {
             Some(pin) => self.pinned(pin, tool.tool),
             None => self.unpinned(name),
         };
-        // A limit is the reason only if a forager could run the instance without it.
+        // Report a limit as the reason only if a forager could otherwise run the instance.
         let has_forager = matches!(
             placement,
             Reason::AboutToBeAssigned

@@ -8,16 +8,16 @@ use crate::state::{CancelReason, InstanceState, RejectReason};
 /// Why an instance is in its current state.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Reason {
-    /// Some of its dependencies have not succeeded yet.
+    /// Some of the instance's dependencies have not succeeded yet.
     WaitsFor {
-        /// The names of the first few.
+        /// The names of the first few unfinished dependencies.
         first: Vec<String>,
-        /// Their total number.
+        /// The total number of unfinished dependencies.
         count: usize,
     },
-    /// Its `not_before` time is in the future.
+    /// The instance's `not_before` time is in the future.
     NotBefore(WallTime),
-    /// It is in a retry backoff after a failure.
+    /// The instance is in a retry backoff after a failure.
     HeldBack {
         /// Time until the backoff ends.
         left: Span,
@@ -31,11 +31,11 @@ pub enum Reason {
         /// Time until those leases end.
         left: Span,
     },
-    /// Its graph is paused.
+    /// The instance's graph is paused.
     Paused,
-    /// Its graph is paused since a restore, and a deadline has passed meanwhile.
+    /// The instance's graph has been paused since a restore, and a deadline has passed meanwhile.
     DeadlineHeld,
-    /// Its deadline has passed, and it is about to expire.
+    /// The instance's deadline has passed, and it is about to expire.
     DeadlinePassed,
     /// No forager has the tool.
     NoForagerWithTool {
@@ -44,14 +44,14 @@ pub enum Reason {
         /// The first few lost foragers that had the tool.
         lost: Vec<Name>,
     },
-    /// The forager that it is pinned to cannot take it.
+    /// The instance is pinned to a forager that cannot accept it.
     PinNotMet {
         /// The forager.
         forager: Name,
-        /// Why the forager cannot take it.
+        /// Why the forager cannot accept the instance.
         obstacle: Obstacle,
     },
-    /// No forager with the tool can take it, and none is merely full.
+    /// No forager with the tool can accept the instance, for reasons other than full slots.
     NoForagerAvailable {
         /// The tool.
         tool: Name,
@@ -60,7 +60,7 @@ pub enum Reason {
         /// The number of foragers with the tool.
         count: usize,
     },
-    /// It is next in its class, and every eligible forager is full.
+    /// The instance is next in its cost class, and every eligible forager is full.
     NoFreeSlot {
         /// The tool.
         tool: Name,
@@ -69,18 +69,18 @@ pub enum Reason {
         /// The obstacles of the first few other foragers with the tool.
         others: Vec<(Name, Obstacle)>,
     },
-    /// Other instances of its class are ahead of it, and every eligible forager is full.
+    /// Other instances of the same cost class are queued ahead, and every eligible forager is full.
     InQueue {
         /// The class.
         class: CostClass,
-        /// The number of instances ahead of it, counted up to a bound.
+        /// The number of instances queued ahead, counted up to a bound.
         before: usize,
         /// The number of eligible foragers.
         full: usize,
     },
-    /// It is about to be assigned.
+    /// The instance is about to be assigned.
     AboutToBeAssigned,
-    /// It is assigned to a forager that has not reported its start.
+    /// The instance is assigned to a forager that has not reported its start.
     Assigned {
         /// The forager.
         forager: Name,
@@ -89,7 +89,7 @@ pub enum Reason {
         /// Time since the assignment.
         ago: Span,
     },
-    /// It is running on a forager.
+    /// The instance is running on a forager.
     Runs {
         /// The forager.
         forager: Name,
@@ -100,7 +100,7 @@ pub enum Reason {
         /// Time until the timeout.
         left: Span,
     },
-    /// Its attempt is cancelled, and the forager has not reported the end.
+    /// The instance's attempt is cancelled, and the forager has not reported its end.
     BeingCancelled {
         /// The forager.
         forager: Name,
@@ -109,7 +109,7 @@ pub enum Reason {
         /// The reason for the cancellation.
         why: CancelReason,
     },
-    /// Its forager is not connected to the leader.
+    /// The attempt's forager is not connected to the leader.
     ForagerSilent {
         /// The forager.
         forager: Name,
@@ -129,32 +129,32 @@ pub enum Reason {
         /// Whether the attempt has certainly stopped.
         proven: bool,
     },
-    /// It has a result.
+    /// The instance has a result.
     Succeeded {
         /// The last attempt's forager, if it is still registered.
         forager: Option<Name>,
-        /// The operator who marked it as succeeded, if any.
+        /// The operator who marked the instance as succeeded, if any.
         decided_by: Option<String>,
     },
-    /// It failed and will not be retried.
+    /// The instance failed and will not be retried.
     Failed {
         /// The error message.
         why: String,
         /// The number of attempts.
         attempts: u32,
     },
-    /// Its deadline passed.
+    /// The instance's deadline passed.
     Expired {
         /// The deadline.
         deadline: Option<WallTime>,
         /// The number of attempts.
         attempts: u32,
     },
-    /// It was cancelled, or will not start.
+    /// The instance was cancelled, or will not start.
     Cancelled(Cause),
-    /// It will not run.
+    /// The instance will not run.
     Skipped(Cause),
-    /// Its forager is unreachable, and the attempt may outlive the lease.
+    /// The attempt's forager is unreachable, and the attempt may outlive the lease.
     DisconnectGrace {
         /// The forager.
         forager: Name,
@@ -163,7 +163,7 @@ pub enum Reason {
         /// Time until the attempt is closed.
         left: Span,
     },
-    /// It is conditional, and nodes before it have not ended.
+    /// The node has a `when` condition, and some upstream nodes have not ended.
     WaitsForEnd {
         /// The first few dependencies that have not ended or have an unfinished upstream node.
         first: Vec<String>,
@@ -172,23 +172,23 @@ pub enum Reason {
         /// The node's `when` condition.
         when: When,
     },
-    /// Its tool has as many open attempts as `max_concurrent` allows.
+    /// The instance's tool has as many open attempts as `max_concurrent` allows.
     ToolAtLimit {
         /// The tool.
         tool: Name,
-        /// Its `max_concurrent`.
+        /// The tool's `max_concurrent`.
         limit: u32,
     },
-    /// Its tool's `rate` allows no start now.
+    /// The `rate` of the instance's tool allows no start now.
     RateLimited {
         /// The tool.
         tool: Name,
-        /// Its rate.
+        /// The tool's rate limit.
         rate: Rate,
         /// Time until the tool's next start; `None` while assigned attempts must start first.
         left: Option<Span>,
     },
-    /// Its graph has as many open attempts as `max_parallel` allows.
+    /// The instance's graph has as many open attempts as `max_parallel` allows.
     GraphAtLimit {
         /// The graph's `max_parallel`.
         limit: u32,
@@ -197,16 +197,16 @@ pub enum Reason {
     ToolBlocked {
         /// The tool.
         tool: Name,
-        /// Its `max_concurrent`.
+        /// The tool's `max_concurrent`.
         limit: u32,
-        /// The first few of those programs.
+        /// The first few programs that may still be running.
         blockers: Vec<Blocker>,
     },
     /// Like `GraphAtLimit`, but the count includes programs that may or may not still be running.
     GraphBlocked {
         /// The graph's `max_parallel`.
         limit: u32,
-        /// The first few of those programs.
+        /// The first few programs that may still be running.
         blockers: Vec<Blocker>,
     },
     /// Foragers have the tool, but none of them has the required labels.
@@ -216,11 +216,11 @@ pub enum Reason {
         /// The node's `requires`.
         requires: Labels,
     },
-    /// Under the fair order, other graphs wait in its class too, and every eligible forager is full.
+    /// Under the fair order, other graphs wait in the same cost class, and every eligible forager is full.
     FairShare {
         /// The class.
         class: CostClass,
-        /// The open attempts of its graph in the class.
+        /// The number of open attempts that the instance's graph has in the class.
         open: u32,
         /// The number of other graphs that wait in the class.
         others: usize,
@@ -230,20 +230,20 @@ pub enum Reason {
 /// Why an instance was cancelled or skipped.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Cause {
-    /// A client cancelled its graph.
+    /// A client cancelled the instance's graph.
     GraphCancelled,
-    /// An instance of its graph failed, expired or was skipped.
+    /// Another instance of the graph failed, expired or was skipped.
     Node {
         /// That instance's display name.
         name: String,
         /// That instance's state.
         state: InstanceState,
-        /// Whether that ended the whole graph.
+        /// Whether that instance ended the whole graph.
         ended_graph: bool,
     },
     /// The cause could not be determined.
     Unknown,
-    /// The node with this name has `when: failure`, and nothing before it failed.
+    /// The node with this name has `when: failure`, and no upstream node failed.
     NoFailure(String),
 }
 
@@ -252,42 +252,42 @@ pub enum Cause {
 pub enum Obstacle {
     /// No forager of that name has registered.
     Unknown,
-    /// It does not have the tool.
+    /// The forager does not have the tool.
     LacksTool,
-    /// Its lease has expired.
+    /// The forager's lease has expired.
     Lost,
-    /// It has missed heartbeats, but its lease has not expired.
+    /// The forager has missed heartbeats, but its lease has not expired.
     Suspect,
-    /// It is not connected to this leader.
+    /// The forager is not connected to this leader.
     NotConnected,
-    /// It is draining.
+    /// The forager is draining.
     Draining,
-    /// It is quarantined after too many consecutive rejections.
+    /// The forager is quarantined after too many consecutive rejections.
     Quarantined {
         /// Time until the quarantine ends.
         left: Span,
-        /// The reason for its last rejection.
+        /// The reason for the forager's last rejection.
         reason: Option<RejectReason>,
     },
-    /// The tool is quarantined on it after too many consecutive quick failures.
+    /// The tool is quarantined on the forager after too many consecutive quick failures.
     ToolQuarantined {
         /// Time until the quarantine ends.
         left: Span,
     },
-    /// It recently rejected this node.
+    /// The forager recently rejected this node.
     BacksOff {
         /// Time until the backoff ends.
         left: Span,
     },
-    /// It already has an open attempt of this instance.
+    /// The forager already has an open attempt of this instance.
     HasAttempt,
-    /// All its slots for the class are taken.
+    /// All of the forager's slots for the cost class are taken.
     Full,
-    /// It stopped cleanly.
+    /// The forager stopped cleanly.
     Stopped,
-    /// Its protocol level is too low for the instance.
+    /// The forager's protocol level is too low for the instance.
     Outdated,
-    /// It lacks a label that the node requires.
+    /// The forager lacks a label that the node requires.
     LacksLabels,
 }
 

@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn iteration_from_any_forager_is_in_registry_order() {
+    fn iteration_yields_foragers_in_ascending_order_from_the_given_start() {
         let set = set([300, 63, 64, 0, 65, u32::MAX]);
         let from = |first| set.from(ForagerNo(first)).map(|no| no.0).collect::<Vec<_>>();
         assert_eq!(from(0), [0, 63, 64, 65, 300, u32::MAX]);

@@ -36,7 +36,7 @@ impl Wanted {
 /// change, even if it has a thousand tools.
 #[derive(Debug, Default, PartialEq)]
 pub(crate) struct FreeSlots {
-    /// For each kind of capacity and each class, the ready foragers that have it.
+    /// For each kind of capacity and each class, the ready foragers that have such capacity.
     with: [[ForagerSet; CLASSES]; Wanted::ALL.len()],
     /// For each tool, the foragers that offer it and are not quarantined for it, whether or not they are ready.
     running: BTreeMap<ToolNo, ForagerSet>,

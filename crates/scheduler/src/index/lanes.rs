@@ -1,4 +1,5 @@
-//! The lanes of one cost class, ordered by their first ready instance.
+//! The lanes of one cost class, ordered by their first ready instance. A lane holds the instances that the same
+//! foragers may run.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,7 +10,7 @@ use super::ready::Bucket;
 use super::throttle::Throttle;
 use crate::state::{InstanceId, Shape};
 
-/// Instances that the same foragers may run, under the same limits.
+/// Identifies a queue of instances that the same foragers may run, under the same limits.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Lane {
     pub(crate) tool: ToolNo,
@@ -30,7 +31,7 @@ impl Lane {
         }
     }
 
-    /// Sorts before all other lanes of the tool.
+    /// A range bound that sorts before all other lanes of the tool.
     pub(super) const fn first_of(tool: ToolNo) -> Self {
         Self { tool, pin: None, requires: None, capped: None }
     }
@@ -52,7 +53,7 @@ pub(super) struct Lanes {
     all: BTreeMap<Lane, Waiting>,
     /// The first instance of each lane, as of the last `settle`.
     fronts: BTreeMap<Head, Lane>,
-    /// The same for lanes that wait for a limit, which are not in `fronts`.
+    /// The first instance of each lane that is throttled by a limit. These lanes are not in `fronts`.
     held: BTreeMap<Head, Lane>,
     /// Lanes that have changed since the last `settle`.
     changed: Vec<Lane>,
@@ -100,7 +101,7 @@ impl Lanes {
         }
     }
 
-    /// Makes the next [`settle`](Self::settle) look at these lanes again.
+    /// Marks these lanes as changed, so that the next [`settle`](Self::settle) reorders them.
     pub(super) fn touch(&mut self, lanes: Vec<Lane>) {
         self.changed.extend(lanes);
     }

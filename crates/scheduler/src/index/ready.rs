@@ -1,8 +1,8 @@
-//! Ready instances: one queue per cost class, in lanes of instances that the same foragers may run.
+//! Ready instances: one queue per cost class, divided into lanes of instances that the same foragers may run.
 //!
-//! Order in a class: deadline ascending (none is last), then submission order. A lane holds one bucket for each
-//! deadline of each graph, and a bucket holds runs of indices; so a graph is paused or stopped by moving few buckets,
-//! and an array of a million instances is one run.
+//! A class is ordered by deadline (instances without one come last), then by submission. A lane holds one bucket for
+//! each deadline of each graph, and a bucket holds runs of consecutive indices. Pausing or stopping a graph therefore
+//! moves few buckets, and an array of a million instances is one run.
 
 mod moves;
 
@@ -21,18 +21,18 @@ use moves::Move;
 const CLASSES: usize = CostClass::ALL.len();
 pub(super) const NEVER: WallTime = WallTime(u64::MAX);
 
-/// Runs of indices: `(node, start) → length`.
+/// Ranges of consecutive instance indices: `(node, start) → length`.
 type Runs = BTreeMap<(NodeNo, u32), u32>;
 pub(super) type BucketKey = (usize, Lane, WallTime);
 
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct Bucket {
     pub(super) runs: Runs,
-    /// The number of instances in all runs.
+    /// The number of instances in the bucket.
     pub(super) size: u64,
 }
 
-/// Sorts before all other bucket keys of a graph.
+/// A range bound that sorts before all other bucket keys of a graph.
 const FIRST_KEY: BucketKey = (0, Lane::first_of(ToolNo(0)), WallTime(0));
 
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -70,7 +70,8 @@ impl Bucket {
 }
 
 impl ReadyQueues {
-    /// The number of ready instances of a class, without those of paused graphs. It lags while buckets are moving.
+    /// The number of ready instances of a class, excluding paused graphs. The count lags while a large graph is being
+    /// paused, resumed or stopped.
     pub(crate) fn count(&self, class: CostClass) -> u64 {
         self.counts[class.index()]
     }
@@ -95,13 +96,13 @@ impl ReadyQueues {
         };
         bucket.size += u64::from(instances.len);
         if instances.len == shape.instances(instances.node) && !shape.expands(instances.node) {
-            bucket.runs.insert((instances.node, 0), instances.len); // a whole node has no runs to join
+            bucket.runs.insert((instances.node, 0), instances.len); // a whole node has no adjacent ranges to merge with
         } else {
             insert_run(&mut bucket.runs, (instances.node, instances.start), instances.len);
         }
     }
 
-    /// Removes instances if they are queued. Those of a stopped graph are not.
+    /// Removes instances if they are queued. The instances of a stopped graph are not queued.
     pub(crate) fn take(&mut self, shape: &Shape, instances: &Instances) {
         let (graph, key) = (instances.graph, key_of(shape, instances.graph, instances.node));
         if let Some(buckets) = self.parking_for(graph, &key) {
@@ -124,12 +125,12 @@ impl ReadyQueues {
         }
     }
 
-    /// The graph's parked buckets, if the bucket with this key is or belongs among them.
+    /// The detached buckets of a paused graph, if the bucket with this key belongs there rather than in its lane.
     fn parking_for(&mut self, graph: GraphNo, key: &BucketKey) -> Option<&mut BTreeMap<BucketKey, Bucket>> {
         self.parked.get_mut(&graph).filter(|_| !self.of_graph.contains(&(graph, key.clone())))
     }
 
-    /// Adds a bucket to its lane, which must not have one with that key.
+    /// Adds a bucket to its lane, which must not already have a bucket with that key.
     pub(super) fn attach(&mut self, graph: GraphNo, key: BucketKey, bucket: Bucket) {
         let (class, lane, deadline) = &key;
         self.counts[*class] += bucket.size;
@@ -245,7 +246,7 @@ impl ReadyQueues {
         Some(InstanceId { graph: *graph, node: *node, index: start + len - 1 })
     }
 
-    /// The number of instances ahead of this one in its class, counted up to `bound`.
+    /// The number of instances ahead of `id` in its class, counted up to `bound`.
     pub(crate) fn place(&self, shape: &Shape, id: InstanceId, bound: usize) -> usize {
         let (class, _, deadline) = key_of(shape, id.graph, id.node);
         let head = Head { deadline, instance: id };
@@ -318,7 +319,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_is_split_and_joined_again() {
+    fn removing_instances_splits_a_range_and_reinserting_them_merges_it() {
         let mut bucket = Runs::new();
         insert_run(&mut bucket, (NodeNo(0), 0), 10);
         assert!(take_run(&mut bucket, &run(4, 2)));

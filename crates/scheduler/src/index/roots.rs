@@ -1,4 +1,4 @@
-//! Sorts a new graph's roots into buckets before the numbers of the graph and its tools are known.
+//! Groups a new graph's root nodes into ready-queue buckets before the graph and its tools have numbers.
 
 use std::collections::BTreeMap;
 

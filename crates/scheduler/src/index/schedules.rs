@@ -13,7 +13,8 @@ pub(crate) struct ScheduleIndex {
     pub(crate) due: BTreeSet<(WallTime, Name)>,
     /// The schedules whose first queued run may start, by that run's time.
     pub(crate) startable: BTreeSet<(WallTime, Name)>,
-    /// The graphs that hold back other runs: unfinished ones and, from feature level 3, those with open attempts.
+    /// The graphs that block other runs of their schedule: unfinished graphs and, from feature level 3, graphs with
+    /// open attempts.
     active: BTreeSet<(Name, GraphNo)>,
 }
 

@@ -1,6 +1,7 @@
 //! The index of the fair order: the graphs that wait in each lane, ordered by rank.
 //!
-//! Turns are not stored. A replica that loads a snapshot starts with submission order, which `apply` never reads.
+//! Snapshots do not store the round-robin turns, so a replica that loads one starts with submission order. That is safe
+//! because `apply` never reads this index.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,9 +15,9 @@ use crate::collections::{of_map, of_set};
 /// A graph's priority in one cost class. The lowest rank is served first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Rank {
-    /// Its open attempts in the class.
+    /// The graph's open attempts in the class.
     pub(crate) open: u32,
-    /// When it was last served, or began to wait.
+    /// A sequence number for when the graph was last served, or began to wait.
     pub(crate) turn: u64,
     pub(crate) graph: GraphNo,
 }
@@ -36,7 +37,7 @@ struct Class {
 }
 
 impl Shares {
-    /// At its next refresh, moves a graph behind the others with as many open attempts.
+    /// Records that a graph was served. Its next refresh moves it behind the other graphs with as many open attempts.
     pub(crate) fn serve(&mut self, graph: GraphNo, class: CostClass) {
         self.classes[class.index()].served.insert(graph, self.next_turn);
         self.next_turn += 1;
@@ -76,7 +77,8 @@ impl Shares {
         self.classes[class.index()].graphs.len()
     }
 
-    /// Everything that follows from the state: the class, lane, open attempts and number of each waiting graph.
+    /// The part of this index that is equal on all replicas: the class, lane, open attempts and number of each waiting
+    /// graph.
     pub(crate) fn without_turns(&self) -> BTreeSet<(usize, &Lane, u32, GraphNo)> {
         let lanes =
             self.classes.iter().enumerate().flat_map(|(at, class)| class.lanes.iter().map(move |one| (at, one)));

@@ -10,10 +10,10 @@ use crate::state::{Limiter, ToolUsage};
 
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Throttle {
-    /// Has an entry for every limited tool.
+    /// The attempt counts of every limited tool.
     pub(crate) usage: BTreeMap<ToolNo, ToolUsage>,
     pub(crate) unproven: Unproven,
-    /// Tools without a permit, and the time at which they get one if nothing else happens.
+    /// Tools that are at a limit, each with the time at which it may start another attempt if nothing else changes.
     tools: BTreeMap<ToolNo, Option<Elapsed>>,
     by_time: BTreeSet<(Elapsed, ToolNo)>,
     graphs: BTreeSet<GraphNo>,
@@ -26,7 +26,7 @@ impl Throttle {
         ToolUsage { open: usage.open + self.unproven.of_tool(tool), ..usage }
     }
 
-    /// Whether the lane's tool or graph had no permit when the last entry was applied.
+    /// Whether the lane's tool or graph was at its limit when the last entry was applied.
     pub(crate) fn holds(&self, lane: &Lane) -> bool {
         self.tools.contains_key(&lane.tool) || lane.capped.is_some_and(|graph| self.graphs.contains(&graph))
     }

@@ -13,9 +13,9 @@ use crate::state::{AttemptId, Core, Forager, GraphPhase, GraphRecord, InstanceId
 /// The event that a timer triggers.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Timer {
-    /// The next item of a graph's schedule, which is a deadline.
+    /// A graph's next deadline.
     Deadline(GraphNo),
-    /// The next item of a graph's schedule, which is a `not_before` time.
+    /// A graph's next `not_before` time.
     NotBefore(GraphNo),
     /// The end of a retry backoff.
     Hold(InstanceId),
@@ -37,12 +37,12 @@ pub(crate) enum Timer {
 pub(crate) struct Timers {
     wall: BTreeSet<(WallTime, Timer)>,
     elapsed: BTreeSet<(Elapsed, Timer)>,
-    /// Backoffs are kept apart, so that other timers can pass those that wait for budget.
+    /// Retry backoffs are stored separately, so that other timers can fire while backoffs wait for work budget.
     holds: BTreeSet<(Elapsed, Timer)>,
 }
 
 impl Timers {
-    /// Sets the timer for the next item of an active graph's schedule.
+    /// Sets the timer for an active graph's next deadline or `not_before` time.
     pub(crate) fn set_schedule(&mut self, graph: &GraphRecord) {
         self.wall.extend(next_scheduled(graph).filter(|_| !matches!(graph.phase, GraphPhase::Stopped(_))));
     }
@@ -78,7 +78,8 @@ impl Timers {
             || self.elapsed.first().is_some_and(|(moment, _)| *moment <= elapsed)
     }
 
-    /// Removes and returns the first due timer. Schedules and backoffs are considered only if `within_budget`.
+    /// Removes and returns the first due timer. Deadlines, `not_before` times and retry backoffs are considered only if
+    /// `within_budget`.
     pub(crate) fn take_due(&mut self, wall: WallTime, elapsed: Elapsed, within_budget: bool) -> Option<Timer> {
         if within_budget && self.wall.first().is_some_and(|(moment, _)| *moment <= wall) {
             return self.wall.pop_first().map(|(_, timer)| timer);
@@ -89,7 +90,8 @@ impl Timers {
         timers.pop_first().map(|(_, timer)| timer)
     }
 
-    /// Whether the schedules match, and every other timer of `needed` that can still have an effect is here.
+    /// Whether the wall-clock timers equal those of `needed`, and every other timer of `needed` that can still have an
+    /// effect is present.
     pub(crate) fn covers(&self, needed: &Self, elapsed: Elapsed) -> bool {
         self.wall == needed.wall
             && self.holds.is_superset(&needed.holds)
@@ -104,7 +106,7 @@ impl Timers {
         self.elapsed.iter().filter(move |(moment, timer)| *moment > elapsed && of_forager(timer))
     }
 
-    /// Adds the timers of a graph's schedule and retry backoffs.
+    /// Adds the timers of a graph's deadlines, `not_before` times and retry backoffs.
     pub(crate) fn add_graph(&mut self, graph: &GraphRecord) {
         if matches!(graph.phase, GraphPhase::Stopped(_)) {
             return;

@@ -45,7 +45,8 @@ impl Unproven {
             self.indexes.remove(&(graph.no, node));
         }
         adjust(&mut self.by_tool, graph.shape.tool(node).tool, added, removed);
-        // A node without its list can be decided item by item only after its own graph has computed the list.
+        // A `for_each` node without its list must not count against `max_parallel`: its graph has to run to compute the
+        // list before an operator can decide the items.
         if !graph.lacks_list(node) {
             adjust(&mut self.by_graph, graph.no, added, removed);
         }

@@ -42,7 +42,7 @@ impl State {
         &self.core.access.revoked_foragers
     }
 
-    /// The name of the token that submitted a graph, if one did.
+    /// The name of the token that submitted a graph, if it was submitted with a token.
     pub fn submitter(&self, graph: GraphNo) -> Option<&Name> {
         self.graph(graph)?.submitter.as_ref()
     }

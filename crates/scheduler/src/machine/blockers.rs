@@ -6,7 +6,7 @@ use super::State;
 use crate::command::{Blocker, BlockerState};
 use crate::state::{Forager, GraphPhase, GraphRecord, InstanceId};
 
-/// The most blockers that are named.
+/// The maximum number of blockers to report.
 const MAX_NAMED: usize = 8;
 
 impl State {
@@ -16,7 +16,7 @@ impl State {
         blocking.take(MAX_NAMED).filter_map(|graph| self.run_blocker(self.graph(graph)?)).collect()
     }
 
-    /// The first few programs of the selected nodes that count against a limit while nobody knows whether they run.
+    /// The first few programs of the selected nodes that count against a limit because they may still be running.
     pub(crate) fn limit_blockers(&self, includes: impl Fn(GraphNo, NodeNo) -> bool + Copy) -> Vec<Blocker> {
         let foragers = self.foragers().filter(|forager| is_unreachable(forager));
         let unreachable = foragers

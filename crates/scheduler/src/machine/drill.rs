@@ -1,4 +1,4 @@
-//! Queries about the latest drill and its canaries.
+//! Queries about the latest drill and its canaries (test graphs, foragers and tools).
 
 use std::collections::BTreeMap;
 use std::ops::Bound;

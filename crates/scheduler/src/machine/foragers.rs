@@ -27,7 +27,7 @@ impl State {
         self.forager_record(forager)?.labels.as_deref()
     }
 
-    /// Whether a forager's current prefetch was sized by the forager, and not configured.
+    /// Whether the forager chose its current prefetch depth itself, rather than taking it from its configuration.
     pub fn prefetches_automatically(&self, forager: ForagerNo) -> bool {
         self.forager_record(forager).is_some_and(|record| record.prefetch_tools.is_some())
     }
@@ -61,7 +61,7 @@ impl State {
         self.graph(id.graph).is_some_and(|graph| graph.large_arguments.get(&id.node).is_some())
     }
 
-    /// Since when a forager is marked silent. It must get no lease while it is.
+    /// Since when `MarkSilent` has recorded the forager as unresponsive. The forager must get no lease meanwhile.
     pub fn silent_since(&self, forager: ForagerNo) -> Option<Elapsed> {
         if let Absence::Silent { since } = self.absence(forager)? { Some(since) } else { None }
     }
@@ -71,7 +71,8 @@ impl State {
         if let Absence::InGrace { lost_at } = self.absence(forager)? { Some(lost_at) } else { None }
     }
 
-    /// Whether a silence mark or disconnect grace is pending, whose wait the next leader would continue. O(foragers).
+    /// Whether an unresponsive forager's lease or a disconnect grace has yet to expire. The next leader would continue
+    /// that wait. O(foragers).
     pub fn awaits_lease_end(&self) -> bool {
         self.core.foragers.values().filter_map(|record| record.absence).any(|absence| absence != Absence::Stopped)
     }

@@ -11,7 +11,7 @@ impl State {
         self.index.throttle.usage.get(self.index.tools.get(name)?).copied()
     }
 
-    /// The first time after `now` at which a rate permits an attempt that it does not permit now.
+    /// The first time after `now` at which a rate limit allows an attempt that it currently blocks.
     pub fn next_permit_after(&self, now: Elapsed) -> Option<Elapsed> {
         self.index.throttle.next_after(now)
     }

@@ -1,4 +1,4 @@
-//! Queries about remembered requests.
+//! Queries about the client requests that are stored for deduplication.
 
 use super::State;
 use crate::command::Refusal;
@@ -21,7 +21,7 @@ impl State {
             let is_copy = known.fingerprint == request.fingerprint;
             return if is_copy { Ok(Some(&known.answer)) } else { Err(Refusal::RequestIdReused) };
         }
-        // The cluster before a restore may have applied it after the backup.
+        // Refuse requests from before a restore too: the previous cluster may have applied them after the backup.
         let floor = requests.floor.max(self.restore_base().unwrap_or(0));
         let may_be_forgotten = |position| position < floor || self.request_position().is_none();
         if request.id.position.is_some_and(may_be_forgotten) { Err(Refusal::RequestExpired) } else { Ok(None) }

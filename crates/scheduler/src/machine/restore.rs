@@ -18,7 +18,7 @@ impl State {
         self.core.restore.is_some_and(|restore| restore.activated.is_none())
     }
 
-    /// The number above which all epochs and fences since the latest restore lie.
+    /// The base of the latest restore: all epochs and fences issued since then exceed this number.
     pub fn restore_base(&self) -> Option<u64> {
         self.activated().map(|activated| activated.base)
     }
@@ -58,7 +58,8 @@ impl State {
         self.awaits_decision_about(attempt) && (is_same_item() || planted(Bug::ReportSettlesUnknownList))
     }
 
-    /// Whether the instance at the attempt's index needs a decision about it. All attempts before a restore count as one.
+    /// Whether the attempt's instance needs a decision about this attempt. All attempts from before a restore count as
+    /// the same attempt.
     pub(crate) fn awaits_decision_about(&self, attempt: &AttemptId) -> bool {
         let is_about =
             |fence| fence == attempt.fence || [fence, attempt.fence].map(|it| self.precedes_restore(it)) == [true; 2];
@@ -68,7 +69,8 @@ impl State {
         })
     }
 
-    /// How long an instance must still wait, because the previous cluster may be running it and it must not overlap.
+    /// How long an instance must still wait after a restore, so that it does not overlap an attempt that the previous
+    /// cluster may be running.
     pub(crate) fn restore_wait(&self, id: InstanceId, now: Elapsed) -> Option<Span> {
         self.activated()?;
         let tool = self.graph(id.graph)?.shape().tool(id.node);
@@ -78,7 +80,8 @@ impl State {
         self.previous_cluster_wait(self.longest_grace(tool), now)
     }
 
-    /// Graphs that were submitted after the backup have the tool's current grace, which may be longer than this graph's.
+    /// The longer of a graph's copy of a tool's disconnect grace and the tool's current grace, which graphs submitted
+    /// after the backup may have used.
     pub(crate) fn longest_grace(&self, used: &ToolUse) -> Span {
         let tool = self.core.tools.get(&used.tool).filter(|_| self.follows(Rule::RestoreAwaitsToolGrace));
         used.disconnect_grace.max(tool.and_then(|tool| tool.disconnect_grace)).unwrap_or_default()

@@ -31,7 +31,7 @@ impl State {
         self.graph(graph)?.schedule.as_ref()
     }
 
-    /// The unfinished graphs of a schedule, or of a deleted one with the same id, in submission order.
+    /// The unfinished graphs of a schedule, or of a deleted schedule with the same id, in submission order.
     pub fn unfinished_runs(&self, id: &Name) -> impl Iterator<Item = GraphNo> + use<'_> {
         let is_unfinished = |graph: &GraphNo| self.graph(*graph).is_some_and(|graph| graph.finished_at.is_none());
         self.index.schedules.active_of(id).filter(is_unfinished)
@@ -42,7 +42,7 @@ impl State {
         self.index.schedules.due.first().map(|(time, _)| *time)
     }
 
-    /// Whether [`State::startable_schedules`] has any.
+    /// Whether [`State::startable_schedules`] yields any schedule.
     pub fn has_startable_run(&self) -> bool {
         !self.index.schedules.startable.is_empty()
     }

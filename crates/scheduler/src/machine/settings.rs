@@ -36,7 +36,7 @@ impl State {
         self.core.feature_level
     }
 
-    /// Whether the cluster's level has a rule.
+    /// Whether `rule` applies at the cluster's feature level.
     #[doc(hidden)]
     pub fn follows(&self, rule: Rule) -> bool {
         self.core.follows(rule)

@@ -9,7 +9,8 @@ use super::State;
 use crate::command::Event;
 use crate::state::Shape;
 
-/// The graphs and foragers of some events. A later entry may remove them from the state before the events are read.
+/// The graphs and foragers that some events refer to. They are copied, because a later entry may remove them from the
+/// state before the events are read.
 #[derive(Debug, Default)]
 pub struct Subjects {
     graphs: BTreeMap<GraphNo, Option<Arc<Shape>>>,
@@ -17,7 +18,8 @@ pub struct Subjects {
 }
 
 impl Subjects {
-    /// Looks up the subjects of `events`. The result is the same on every replica if their entry was the last applied.
+    /// Looks up the graphs and foragers that `events` refer to. The result is the same on every replica if the events'
+    /// entry was the last applied.
     pub fn of(state: &State, events: &[Event]) -> Self {
         let mut subjects = Self::default();
         for (graph, forager) in events.iter().map(numbers) {
@@ -42,7 +44,7 @@ impl Subjects {
     }
 }
 
-/// The graph and the forager whose names the event itself lacks.
+/// The graph and the forager that the event identifies only by number.
 fn numbers(event: &Event) -> (Option<GraphNo>, Option<ForagerNo>) {
     match event {
         Event::Graph { graph, .. } => (Some(*graph), None),

@@ -14,11 +14,11 @@ pub struct Token {
     pub name: Name,
     /// The token's permissions.
     pub role: TokenRole,
-    /// When it expires, by the cluster's wall clock.
+    /// When the token expires, by the cluster's wall clock.
     pub expires_at: Option<WallTime>,
-    /// When and by whom it was created; `None` for a bootstrap token.
+    /// When and by whom the token was created; `None` for a bootstrap token.
     pub created: Option<Stamp>,
-    /// When and by whom it was revoked, if it was.
+    /// When and by whom the token was revoked, if it was.
     pub revoked: Option<Stamp>,
 }
 
@@ -35,7 +35,7 @@ pub struct Stamp {
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Access {
     pub(crate) tokens: Arc<BTreeMap<TokenHash, Token>>,
-    /// Derived from `tokens`.
+    /// The tokens ordered by expiry time, derived from `tokens`.
     pub(crate) expiries: Arc<BTreeSet<(WallTime, TokenHash)>>,
     pub(crate) revoked_foragers: Arc<BTreeMap<Name, Stamp>>,
 }
@@ -44,7 +44,8 @@ impl Token {
     /// The reserved name of the token in the queens' configuration.
     pub const BOOTSTRAP: &str = "bootstrap";
 
-    /// Maximum number of created tokens. At the limit, a new one replaces the one that was revoked or expired first.
+    /// Maximum number of created tokens. At the limit, a new token replaces the token that was revoked or expired
+    /// first.
     pub const MAX_CREATED: usize = 1_024;
 
     /// Maximum number of revoked bootstrap tokens. They are never dropped, because a configuration may still hold them.
@@ -56,7 +57,7 @@ impl Token {
         Self { name, role: TokenRole::Operate, expires_at: None, created: None, revoked: None }
     }
 
-    /// Whether it comes from the queens' configuration.
+    /// Whether the token comes from the queens' configuration.
     pub fn is_bootstrap(&self) -> bool {
         self.created.is_none()
     }

@@ -1,4 +1,4 @@
-//! Builds an instance's arguments from results, its `for_each` item and the failures before it.
+//! Builds an instance's arguments from the results of its dependencies, its `for_each` item and upstream failures.
 
 use std::fmt::Write as _;
 
@@ -56,7 +56,7 @@ impl GraphRecord {
     }
 }
 
-/// The arguments of a node that has a control.
+/// The argument template of a node that uses `for_each`, `when` or relative times.
 pub(crate) struct Template<'a, R> {
     pub(crate) record: &'a GraphRecord,
     pub(crate) node: NodeNo,
@@ -113,7 +113,7 @@ impl<'a, R: Results> Template<'a, R> {
         })
     }
 
-    /// An item; `None` if it is a result that does not exist.
+    /// The `for_each` item at `index`; `None` if the item is a result that does not exist.
     pub(crate) fn item(&self, index: u32) -> Option<&'a str> {
         match self.control.for_each.as_ref()? {
             ForEach::List(items) => items.get(index as usize).map(AsRef::as_ref),
@@ -127,7 +127,7 @@ impl<'a, R: Results> Template<'a, R> {
         }
     }
 
-    /// The part of an item that a placeholder selects. The error names the node itself.
+    /// The part of an item that a placeholder selects. An error names the `for_each` node, not the source of the list.
     pub(crate) fn part_of(&self, item: Option<&'a str>, placeholder: &Placeholder) -> Result<&'a str, RenderError> {
         let Placeholder { pointer, .. } = placeholder;
         let part = item.map_or(self.is_optional().then_some("null"), |item| pointer::find(item, pointer));

@@ -15,7 +15,7 @@ pub(crate) struct Backlog {
     pub(crate) budget: u32,
     /// The round robin continues after this graph.
     pub(crate) served: GraphNo,
-    /// In execution order. No queue is empty, and a stopped graph has none.
+    /// Each graph's tasks, in execution order. No queue is empty, and a stopped graph has no queue.
     pub(crate) tasks: BTreeMap<GraphNo, Arc<VecDeque<Task>>>,
 }
 
@@ -24,9 +24,9 @@ pub(crate) struct Backlog {
 pub(crate) enum Task {
     /// Resolves the nodes that have no dependencies.
     Roots { next: u32 },
-    /// Fires a part of the graph's schedule.
+    /// Fires a range of the graph's deadlines and `not_before` times.
     Schedule { next: u32, end: u32 },
-    /// Expires the nodes of a kind.
+    /// Expires the nodes that share one `Kind`, and with it one deadline.
     Deadline { kind: u32, next: u32 },
     /// Decrements the dependency counts of successors. `Release` follows.
     Settle { settled: Settled, next: u32 },
@@ -34,17 +34,17 @@ pub(crate) enum Task {
     Release { settled: Settled, next: u32 },
     /// Checks the references of a node. `bytes` is the length of the values found so far.
     CheckArguments { node: NodeNo, next: u32, bytes: u32 },
-    /// Changes the instances of a node.
+    /// Applies a state change to all instances of a node.
     Sweep { node: NodeNo, next: u32, change: Change },
     /// Starts skipping the dependents of an instance that has no result.
     SkipDependents { node: NodeNo, index: u32, only_results: bool },
-    /// Skips these successors and theirs, depth first. `next` counts from the end of the list.
+    /// Skips these successors and their descendants, depth first. `next` counts from the end of the list.
     Skip { node: NodeNo, edges: Edges, only_results: bool, next: u32 },
     /// Checks the arguments of each instance of a `for_each` node. `bytes` is their length without the items.
     CheckItems { node: NodeNo, next: u32, bytes: u32 },
     /// Passes the opening of a node's gate on to its successors.
     OpenGate { node: NodeNo, next: u32 },
-    /// Skips the nodes of a halted graph that are not handlers.
+    /// Skips the nodes of a failing graph, except the `when` handlers that still run.
     Halt { next: u32 },
 }
 
@@ -53,7 +53,7 @@ pub(crate) enum Task {
 pub(crate) struct Settled {
     pub(crate) node: NodeNo,
     pub(crate) index: u32,
-    /// It was the node's last unsettled instance.
+    /// Whether this was the last instance of the node that blocked successors.
     pub(crate) last: bool,
     pub(crate) with_result: bool,
 }
@@ -64,7 +64,7 @@ pub(crate) enum Change {
     Fail(Arc<str>),
     Skip,
     Expire,
-    /// Skips ready instances too.
+    /// Like `Skip`, but also skips ready instances.
     Halt,
 }
 
@@ -76,15 +76,15 @@ pub(crate) enum Edges {
     Instance(u32),
 }
 
-/// Work that a graph need not repeat.
+/// Records which work a graph has already done, so that it need not be repeated.
 ///
-/// Repeating it changes nothing but the work spent. Level 1 has no budget and does not store this, so replicas may differ
-/// in it there. Raising the level resets it.
+/// Repeating that work changes nothing but the budget spent. Feature level 1 has no budget and does not store this
+/// record, so replicas may differ in it there. Raising the level resets it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Checkpoint {
-    /// How many items of the schedule have fired or are in a task.
+    /// How many of the graph's deadlines and `not_before` times have fired or are queued in a task.
     pub(crate) fired: u32,
-    /// Array nodes with many successors that were skipped, each with the value of `only_results`.
+    /// Array nodes whose many successors have already been skipped, each with the `only_results` value that was used.
     pub(crate) skipped: BTreeSet<(NodeNo, bool)>,
 }
 

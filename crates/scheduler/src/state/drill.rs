@@ -1,4 +1,5 @@
-//! The record of the latest drill. It admits one drill at a time, and names the canaries to remove afterwards.
+//! The record of the latest drill. It admits one drill at a time, and identifies the canaries (test graphs, foragers
+//! and tools) to remove afterwards.
 
 use std::sync::Arc;
 
@@ -12,9 +13,9 @@ pub struct Drill {
     pub id: DrillId,
     /// A human-readable description.
     pub plan: Arc<str>,
-    /// When it expires unless it is renewed.
+    /// When the drill expires unless it is renewed.
     pub expires_at: Elapsed,
-    /// How it ended; `None` while it runs.
+    /// How the drill ended; `None` while it runs.
     pub outcome: Option<DrillOutcome>,
 }
 
@@ -23,15 +24,16 @@ pub struct Drill {
 pub enum DrillOutcome {
     /// Every trial passed.
     Passed,
-    /// It found a violation or missed its budget.
+    /// The drill found a violation or exceeded its time budget.
     Failed,
-    /// It stopped early.
+    /// The drill stopped early.
     Aborted,
-    /// It was not renewed in time.
+    /// The drill was not renewed in time.
     Expired,
 }
 
 impl Drill {
-    /// How long the id of a removed canary graph stays reserved: enough for retries, without filling the state.
+    /// How long the id of a drill's removed graph stays reserved: long enough for resent submissions, without filling
+    /// the state.
     pub const DEDUPE_WINDOW: Span = Span::from_secs(60);
 }

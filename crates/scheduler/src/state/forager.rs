@@ -20,17 +20,17 @@ const CLASSES: usize = CostClass::ALL.len();
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ForagerState {
-    /// It accepts work.
+    /// The forager accepts work.
     Ready,
-    /// It finishes its open attempts and gets no new ones.
+    /// The forager finishes its open attempts and gets no new ones.
     Draining,
-    /// It has missed heartbeats or is disconnected.
+    /// The forager has missed heartbeats or is disconnected.
     Suspect,
-    /// Its lease has expired.
+    /// The forager's lease has expired.
     Lost,
-    /// It temporarily gets no work after too many consecutive rejections.
+    /// The forager temporarily gets no work after too many consecutive rejections.
     Quarantined,
-    /// It stopped cleanly. Only [`State::forager_state`](crate::State::forager_state) and events report this.
+    /// The forager stopped cleanly. Only [`State::forager_state`](crate::State::forager_state) and events report this.
     Stopped,
 }
 
@@ -52,11 +52,11 @@ impl ForagerState {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum CancelReason {
-    /// Its graph was cancelled or failed.
+    /// The attempt's graph was cancelled or failed.
     GraphStopped,
-    /// Its deadline passed.
+    /// The node's deadline passed.
     Deadline,
-    /// It exceeded its timeout.
+    /// The attempt exceeded its timeout.
     Timeout,
     /// Another attempt of the same instance finished first.
     Superseded,
@@ -65,15 +65,15 @@ pub enum CancelReason {
 /// An open attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attempt {
-    /// The forager incarnation that holds it.
+    /// The forager incarnation that holds the attempt.
     pub incarnation: Incarnation,
-    /// The epoch of the leader that assigned it.
+    /// The epoch of the leader that assigned the attempt.
     pub epoch: Epoch,
-    /// When it was assigned.
+    /// When the attempt was assigned.
     pub assigned_at: Elapsed,
-    /// When its start was committed, if it was.
+    /// When the attempt's start was committed, if it was.
     pub started_at: Option<Elapsed>,
-    /// Why it is being cancelled, if it is.
+    /// Why the attempt is being cancelled, if it is.
     pub cancel: Option<CancelReason>,
     /// The assignment and start times by the cluster's wall clock, for display.
     pub times: AttemptTimes,
@@ -93,11 +93,13 @@ impl Attempt {
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct ForagerRecord {
     pub(crate) forager: Forager,
-    /// `None` until the leader has recorded it; see [`Rule::ExplicitProtocolLevels`](crate::Rule::ExplicitProtocolLevels).
+    /// The forager's protocol level; `None` until the leader has recorded it. See
+    /// [`Rule::ExplicitProtocolLevels`](crate::Rule::ExplicitProtocolLevels).
     pub(crate) protocol: Option<ProtocolLevel>,
-    /// `None` without labels.
+    /// The forager's labels; `None` if it has none.
     pub(crate) labels: Option<Arc<Labels>>,
-    /// The tools that it prefetches, if it sizes its prefetch itself. A configured prefetch applies to all tools.
+    /// The tools that the forager prefetches, if it chooses its prefetch depth itself. A configured depth applies to
+    /// all tools.
     pub(crate) prefetch_tools: Option<Arc<BTreeSet<ToolNo>>>,
     pub(crate) absence: Option<Absence>,
 }
@@ -108,7 +110,7 @@ pub(crate) enum Absence {
     Silent {
         since: Elapsed,
     },
-    /// It was lost, and still has attempts within their disconnect grace.
+    /// The forager was lost, and still has attempts within their disconnect grace.
     InGrace {
         lost_at: Elapsed,
     },
@@ -144,36 +146,36 @@ pub struct Forager {
     pub name: Name,
     /// The current incarnation.
     pub incarnation: Incarnation,
-    /// When it was registered.
+    /// When the forager was registered.
     pub registered_at: Elapsed,
     /// The random number that the registered process picked at startup, if it sent one.
     pub process: Option<u64>,
-    /// How many attempts it runs at once.
+    /// How many attempts the forager runs at once.
     pub slots: u32,
     /// The slot limit of each cost class, indexed by [`CostClass::index`].
     pub class_slots: [Option<u32>; CLASSES],
-    /// How many attempts it queues beyond its slots.
+    /// How many attempts the forager queues beyond its slots.
     pub prefetch: u32,
-    /// The tools that it offers.
+    /// The tools that the forager offers.
     pub tools: Arc<BTreeSet<ToolNo>>,
     /// The number of consecutive forager losses after which an instance fails as poison.
     pub poison_limit: u32,
-    /// Whether it is being drained.
+    /// Whether the forager is being drained.
     pub draining: bool,
-    /// Whether it has missed heartbeats or is disconnected.
+    /// Whether the forager has missed heartbeats or is disconnected.
     pub suspect: bool,
-    /// Whether its lease has ended.
+    /// Whether the forager's lease has ended.
     pub lost: bool,
-    /// If it is lost: when it will be removed from the registry.
+    /// When a lost forager will be removed from the registry.
     pub forget_at: Option<Elapsed>,
-    /// Its backoffs and quarantines.
+    /// The forager's backoffs and quarantines.
     pub standing: Penalties,
-    /// Its open attempts, by cost class. Free slots are derived from them.
+    /// The forager's open attempts, by cost class. Free slots are derived from them.
     pub open: [BTreeMap<AttemptId, Attempt>; CLASSES],
 }
 
 impl Forager {
-    /// Whether it accepts work, and if not, why.
+    /// Whether the forager accepts work, and if not, why.
     pub fn state(&self) -> ForagerState {
         if self.lost {
             ForagerState::Lost
@@ -188,7 +190,7 @@ impl Forager {
         }
     }
 
-    /// Whether its lease and all disconnect graces have ended.
+    /// Whether the forager's lease and all its disconnect graces have ended.
     pub(crate) fn is_gone(&self) -> bool {
         self.lost && self.open_count() == 0
     }
@@ -204,22 +206,23 @@ impl Forager {
         self.is_gone() || self.is_process(process) || former == Some(self.incarnation)
     }
 
-    /// Whether it offers the tool and is not quarantined for it.
+    /// Whether the forager offers the tool and is not quarantined for it.
     pub(crate) fn may_use(&self, tool: ToolNo) -> bool {
         self.tools.contains(&tool) && self.standing.tool_quarantined_until(tool).is_none()
     }
 
-    /// The number of its open attempts.
+    /// The number of the forager's open attempts.
     pub fn open_count(&self) -> u32 {
         self.open.iter().map(|attempts| u32::try_from(attempts.len()).unwrap_or(u32::MAX)).sum()
     }
 
-    /// Its free slots for `class`, after adding `more` (which may be negative) to the open attempts of each class.
+    /// The forager's free slots for `class`, after adding `more` (which may be negative) to the open attempts of each
+    /// class.
     pub fn free(&self, class: CostClass, more: &[i64; CLASSES]) -> u32 {
         self.left(class, more, 0)
     }
 
-    /// Like `free`, but including its prefetch depth.
+    /// Like `free`, but including the forager's prefetch depth.
     pub fn room(&self, class: CostClass, more: &[i64; CLASSES]) -> u32 {
         self.left(class, more, self.prefetch)
     }
@@ -242,14 +245,14 @@ impl Forager {
         self.open.iter_mut().find_map(|attempts| attempts.get_mut(id))
     }
 
-    /// Its open attempts of a graph, class by class.
+    /// The forager's open attempts of a graph, class by class.
     pub(crate) fn attempts_of(&self, graph: GraphNo) -> impl Iterator<Item = &AttemptId> {
         let first = |graph| AttemptId { instance: InstanceId { graph, node: NodeNo(0), index: 0 }, fence: Fence(0) };
         let all = first(graph)..first(GraphNo(graph.0.saturating_add(1)));
         self.open.iter().flat_map(move |attempts| attempts.range(all.clone())).map(|(id, _)| id)
     }
 
-    /// All its open attempts, class by class.
+    /// All of the forager's open attempts, class by class.
     pub fn attempts(&self) -> impl Iterator<Item = (&AttemptId, &Attempt)> {
         self.open.iter().flatten()
     }

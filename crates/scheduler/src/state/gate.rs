@@ -1,7 +1,8 @@
-//! Tracks when everything before a node has ended, for `when: failure` and `when: always`.
+//! Tracks when all upstream nodes of a node have ended, for `when: failure` and `when: always`.
 //!
-//! In a graph with such a node, every node has a gate. A gate opens when the node's instances are final and have no open
-//! attempt, and the gates of all its dependencies are open. Failures travel along with the openings.
+//! In a graph with such a node, every node has a gate. A gate opens when the node's instances are final and have no
+//! open attempt, and the gates of all its dependencies are open. An opening gate passes its list of failures to its
+//! successors.
 
 use antfarm_model::NodeNo;
 
@@ -13,7 +14,7 @@ use crate::collections::{Chunked, allocated};
 pub(crate) struct Gate {
     /// The node's instances that have not ended, plus its dependencies whose gates are closed.
     pub(crate) pending: u32,
-    /// The first instances that failed or expired, in the node or before it.
+    /// The first instances that failed or expired, in this node or upstream of it.
     pub(crate) failures: Vec<(NodeNo, u32)>,
 }
 
@@ -46,7 +47,7 @@ impl Gate {
 }
 
 impl Instance {
-    /// Whether it is final and none of its attempts can still be running.
+    /// Whether the instance is final and none of its attempts can still be running.
     pub(crate) fn has_ended(&self) -> bool {
         self.state.is_final() && self.open.is_empty()
     }

@@ -21,15 +21,15 @@ use crate::collections::{Chunked, SharedMap};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum GraphState {
-    /// Its nodes are being run.
+    /// The graph's nodes are being run.
     Running,
-    /// No instances are assigned until it is resumed.
+    /// No instances are assigned until the graph is resumed.
     Paused,
     /// Every node succeeded.
     Succeeded,
     /// A node failed.
     Failed,
-    /// A client cancelled it.
+    /// A client cancelled the graph.
     Cancelled,
     /// A deadline passed.
     Expired,
@@ -58,11 +58,11 @@ impl std::fmt::Display for GraphState {
 /// The lifecycle phase of a graph.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum GraphPhase {
-    /// Its nodes are being run.
+    /// The graph's nodes are being run.
     Running,
-    /// No instances are assigned until it is resumed.
+    /// No instances are assigned until the graph is resumed.
     Paused,
-    /// Its final state is fixed, and is never `Running` or `Paused`. Remaining attempts are being cancelled.
+    /// The graph's final state is fixed, and is never `Running` or `Paused`. Remaining attempts are being cancelled.
     Stopped(GraphState),
 }
 
@@ -102,9 +102,9 @@ impl Counts {
 /// A node's dependency and completion counters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct NodeProgress {
-    /// The number of dependencies that it still waits for.
+    /// The number of dependencies that the node still waits for.
     pub unresolved: u32,
-    /// The number of its instances that have neither succeeded nor expired under `on_deadline: continue`.
+    /// The number of the node's instances that have neither succeeded nor expired under `on_deadline: continue`.
     pub unsettled: u32,
     /// Whether the node was skipped and will not run.
     pub skipped: bool,
@@ -115,13 +115,13 @@ pub struct NodeProgress {
 pub struct GraphRecord {
     /// The graph's number, assigned in submission order.
     pub no: GraphNo,
-    /// When it was submitted, by the cluster's wall clock.
+    /// When the graph was submitted, by the cluster's wall clock.
     pub submitted_at: WallTime,
-    /// When it finished, by the cluster's wall and monotonic clocks.
+    /// When the graph finished, by the cluster's wall and monotonic clocks.
     pub finished_at: Option<(WallTime, Elapsed)>,
-    /// The digest of its canonical form.
+    /// The digest of the graph's canonical form.
     pub digest: [u8; 32],
-    /// Its lifecycle phase.
+    /// The graph's lifecycle phase.
     pub phase: GraphPhase,
     /// The instance whose failure or expiry ended the graph early, if any. If the graph is not stopped, it is *halted*:
     /// only its [handlers](Shape::is_handler) still run.
@@ -136,16 +136,16 @@ pub struct GraphRecord {
     /// entry in `instances`.
     pub(crate) expanded: SharedMap<NodeNo, Chunked<Instance>>,
     pub(crate) gates: Chunked<Gate>,
-    /// 1, plus the number of retries.
+    /// The current run number: 1, plus the number of retries of the graph.
     pub(crate) run: u32,
-    /// Whether it got item keys at submission: see [`Self::has_item_keys`].
+    /// Whether idempotency keys derive from `for_each` items, as decided at submission: see [`Self::has_item_keys`].
     pub(crate) item_keys: bool,
     pub(crate) restored: Option<Box<RestoredGraph>>,
     /// The nodes whose arguments exceeded [`Self::MAX_ARGS_BYTES`] when they became ready.
     pub(crate) large_arguments: SharedMap<NodeNo, ()>,
-    /// The name of the token that submitted it.
+    /// The name of the token that submitted the graph.
     pub(crate) submitter: Option<Name>,
-    /// The schedule that submitted it, which may have been deleted since.
+    /// The schedule that submitted the graph, which may have been deleted since.
     pub(crate) schedule: Option<Name>,
 }
 
@@ -237,12 +237,12 @@ impl GraphRecord {
         Instances { graph: self.no, node, start: 0, len: self.instance_count(node) }
     }
 
-    /// Whether a run names only instances that exist.
+    /// Whether all instances in the range exist.
     pub(crate) fn contains(&self, instances: &Instances) -> bool {
         self.locate(instances).is_some()
     }
 
-    /// The vector that holds a run of existing instances, and their positions in it.
+    /// The vector that holds a range of existing instances, and their positions in it.
     pub(crate) fn locate(&self, instances: &Instances) -> Option<(&Chunked<Instance>, Range<usize>)> {
         let Some(expanded) = self.expanded.get(&instances.node) else {
             return Some((&self.instances, self.shape.positions(instances)?));
@@ -292,7 +292,7 @@ impl GraphRecord {
                 && unstarted.iter().any(|state| self.counts.of(*state) > 0))
     }
 
-    /// Splits a run into runs of equal instances, which have the same state and history.
+    /// Splits a range into subranges of identical instances, which have the same state and history.
     pub(crate) fn equal_runs<'a>(&'a self, instances: &Instances) -> impl Iterator<Item = Instances> + use<'a> {
         let mut left = *instances;
         std::iter::from_fn(move || {
@@ -302,7 +302,7 @@ impl GraphRecord {
         })
     }
 
-    /// Modifies equal instances together, so that they stay equal and share one history.
+    /// Modifies identical instances together, so that they stay identical and share one history.
     pub(crate) fn change_equal(&mut self, instances: &Instances, change: impl FnOnce(&mut Instance)) {
         if let Some((all, positions)) = self.locate_mut(instances) {
             all.change_equal(positions, change);
@@ -318,8 +318,9 @@ impl GraphRecord {
         self.progress.get_mut(node.0 as usize)
     }
 
-    /// Whether the idempotency keys of a node's instances follow their items. That is so if its list came from a result and
-    /// the graph got item keys at its submission. A literal list never changes, so its indexes identify its items.
+    /// Whether the idempotency keys of a node's instances derive from their items rather than their indexes. They do if
+    /// the list came from a result and item keys were enabled when the graph was submitted. A literal list never
+    /// changes, so its indexes identify its items.
     pub fn has_item_keys(&self, node: NodeNo) -> bool {
         self.item_keys && self.expanded.get(&node).is_some() && !planted(Bug::KeyFollowsIndex)
     }

@@ -17,7 +17,7 @@ pub struct InstanceId {
     pub index: u32,
 }
 
-/// A run of instances of one node. A plain node is a run of length 1.
+/// A range of instances of one node. A node that is not an array is a range of length 1.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Instances {
     /// The graph.
@@ -39,7 +39,7 @@ pub struct AttemptId {
     pub fence: Fence,
 }
 
-/// One attempt for each instance of a run, all assigned by one entry.
+/// One attempt for each instance in a range, all assigned by one entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Attempts {
     /// The instances.
@@ -49,7 +49,7 @@ pub struct Attempts {
 }
 
 impl Instances {
-    /// A run that contains only `instance`.
+    /// A range that contains only `instance`.
     pub fn one(instance: InstanceId) -> Self {
         Self { graph: instance.graph, node: instance.node, start: instance.index, len: 1 }
     }
@@ -67,7 +67,7 @@ impl Instances {
         first
     }
 
-    /// The indices; empty if the end of the run overflows `u32`.
+    /// The indices; empty if the end of the range overflows `u32`.
     pub fn range(&self) -> Range<u32> {
         self.start.checked_add(self.len).map_or(0..0, |end| self.start..end)
     }

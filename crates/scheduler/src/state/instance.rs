@@ -15,24 +15,24 @@ use crate::collections::{COUNTERS, allocated, of_text};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum InstanceState {
-    /// It waits for dependencies, `not_before` or a retry backoff.
+    /// The instance waits for dependencies, `not_before` or a retry backoff.
     #[default]
     Waiting,
-    /// It waits for a forager.
+    /// The instance waits for a forager.
     Ready,
-    /// It is assigned to a forager that has not reported its start.
+    /// The instance is assigned to a forager that has not reported its start.
     Assigned,
-    /// It is running on a forager.
+    /// The instance is running on a forager.
     Running,
-    /// It has a result.
+    /// The instance has a result.
     Succeeded,
-    /// It failed and will not be retried.
+    /// The instance failed and will not be retried.
     Failed,
-    /// Its deadline passed before it had a result.
+    /// The instance's deadline passed before it had a result.
     Expired,
-    /// Its graph was cancelled or failed while it ran.
+    /// The graph was cancelled or failed while the instance ran.
     Cancelled,
-    /// It never ran, because a dependency did not succeed or its `when` condition was not met.
+    /// The instance never ran, because a dependency did not succeed or its `when` condition was not met.
     Skipped,
     /// It is unknown whether the attempt took effect, so an operator must decide.
     NeedsDecision,
@@ -115,13 +115,13 @@ pub enum Ending {
     Cancelled,
     /// Cancelled because it exceeded its timeout.
     TimedOut,
-    /// Stopped by the end of its forager's process, lease or machine.
+    /// Stopped by a forager crash, a lease expiry or a reboot.
     Interrupted,
-    /// Its forager was lost, so it may still be running.
+    /// The forager was lost, so the attempt may still be running.
     Lost,
-    /// The forager rejected it.
+    /// The forager rejected the attempt.
     Rejected(RejectReason),
-    /// The forager returned it unstarted.
+    /// The forager returned the attempt unstarted.
     Returned,
     /// The program returned a result in which masking replaced a secret.
     SucceededMasked,
@@ -147,9 +147,9 @@ impl Ending {
 /// When an attempt was assigned and started, by the cluster's wall clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AttemptTimes {
-    /// When it was assigned.
+    /// When the attempt was assigned.
     pub assigned_at: WallTime,
-    /// When its start was committed, if it was.
+    /// When the attempt's start was committed, if it was.
     pub started_at: Option<WallTime>,
 }
 
@@ -158,15 +158,15 @@ pub struct AttemptTimes {
 pub struct ClosedAttempt {
     /// The attempt's fence.
     pub fence: Fence,
-    /// The forager that it was assigned to.
+    /// The forager that the attempt was assigned to.
     pub forager: ForagerNo,
-    /// The epoch of the leader that assigned it.
+    /// The epoch of the leader that assigned the attempt.
     pub epoch: Epoch,
-    /// When it was assigned and started.
+    /// When the attempt was assigned and started.
     pub times: AttemptTimes,
-    /// When it was closed, by the cluster's wall clock.
+    /// When the attempt was closed, by the cluster's wall clock.
     pub closed_at: WallTime,
-    /// How it ended.
+    /// How the attempt ended.
     pub ending: Ending,
     /// Details, such as the tail of the program's standard error.
     pub message: Option<Arc<str>>,
@@ -207,7 +207,8 @@ pub struct Instance {
     /// [`GraphRecord::state_of`](crate::GraphRecord::state_of).
     pub state: InstanceState,
     pub(crate) history: Option<Arc<AttemptHistory>>,
-    /// Whether masking changed its result. The closed attempts cannot show this: several of them may have succeeded.
+    /// Whether masking a secret changed the instance's result. The closed attempts cannot show this, because several of
+    /// them may have succeeded.
     #[serde(default)]
     pub(crate) masked: bool,
 }
@@ -217,19 +218,19 @@ pub struct Instance {
 pub struct AttemptHistory {
     /// How many attempts were opened.
     pub attempts: u32,
-    /// How many failed attempts count against its retries.
+    /// How many failed attempts count against the retry limit.
     pub failures: u32,
-    /// How many consecutive foragers were lost or died while it ran.
+    /// How many consecutive foragers were lost or died while the instance ran.
     pub losses: u32,
-    /// The end of its retry backoff, if it is in one.
+    /// When the instance's retry backoff ends, if it is in one.
     pub held_until: Option<Elapsed>,
-    /// Its open attempts: at most one, or two if its tool allows it.
+    /// The open attempts: at most one, or two if the tool's effect class allows overlap.
     pub open: Vec<OpenAttempt>,
-    /// Its most recent closed attempts, the newest last. Earlier ones are only counted, in `older`.
+    /// The most recent closed attempts, the newest last. Earlier attempts are only counted, in `older`.
     pub closed: Vec<ClosedAttempt>,
-    /// The closed attempts before those, if there are any.
+    /// Counts of the closed attempts that no longer fit in `closed`, if any.
     pub older: Option<Box<OlderAttempts>>,
-    /// The result as JSON if it succeeded, otherwise the reason why it did not.
+    /// The result as JSON if the instance succeeded, otherwise the reason why it did not.
     pub text: Option<Arc<str>>,
 }
 
@@ -267,7 +268,7 @@ impl Instance {
         if self.state == InstanceState::Succeeded { self.text.as_ref() } else { None }
     }
 
-    /// Whether it has a result in which masking replaced a secret.
+    /// Whether the instance has a result in which masking replaced a secret.
     pub const fn has_masked_result(&self) -> bool {
         self.masked
     }
@@ -300,7 +301,7 @@ impl AttemptHistory {
             let number = older.0.entry(oldest.ending).or_default();
             *number = number.saturating_add(1);
         } else {
-            self.closed.reserve_exact(1); // most instances have one attempt, and there are many instances
+            self.closed.reserve_exact(1); // avoid spare capacity: most instances have only one attempt
         }
         self.closed.push(attempt);
     }

@@ -29,15 +29,15 @@ impl VerdictKind {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum RejectReason {
-    /// All its slots are taken.
+    /// All of the forager's slots are taken.
     NoSlot,
-    /// It does not have the tool.
+    /// The forager does not have the tool.
     UnknownTool,
-    /// It is draining and accepts no new work.
+    /// The forager is draining and accepts no new work.
     Draining,
     /// The deadline has passed by the forager's clock.
     DeadlinePassed,
-    /// It has seen a higher epoch.
+    /// The forager has seen a higher epoch.
     StaleEpoch,
 }
 
@@ -62,7 +62,7 @@ pub enum FailureKind {
     Exit,
     /// The program exited with status 75, which asks for a retry.
     Temporary,
-    /// The target refused the fence (exit code 76).
+    /// The external system that the program writes to refused the fencing token (exit code 76).
     Fenced,
     /// The program was killed by a signal from outside Antfarm.
     Signal,

@@ -1,4 +1,4 @@
-//! Lease arithmetic: how long a lease a leader may grant, and when every granted lease has certainly expired.
+//! Lease arithmetic: the longest lease that a leader may grant, and when every granted lease has certainly expired.
 //!
 //! Every instant is an argument, so tests can check both sides of each inequality. `DESIGN.md` has the proof.
 
@@ -18,7 +18,8 @@ pub struct LeaseTerms {
 impl LeaseTerms {
     /// The lease duration that a leader may grant at `now`; the forager counts it from an earlier instant. The lease
     /// ends at most `ttl` after `quorum_asked_at`, when the leader sent the last message that a quorum acknowledged.
-    /// Both instants are from the leader's clock that counts suspension. Rounded down to whole milliseconds.
+    /// Both instants are from the leader's clock that keeps running during system suspend. Rounded down to whole
+    /// milliseconds.
     pub fn grant(self, now: Duration, quorum_asked_at: Duration) -> Option<Span> {
         let left = (quorum_asked_at + self.ttl.to_std()).checked_sub(now)?;
         let millis = u64::try_from(left.as_millis()).unwrap_or(u64::MAX);
@@ -31,8 +32,8 @@ impl LeaseTerms {
         Span(self.ttl.0.saturating_add(self.ttl.0.saturating_mul(self.drift_percent.into()).div_ceil(100)))
     }
 
-    /// Whether all leases granted for heartbeats received up to `heard_at` have expired at `now`. Both are rounded down
-    /// to milliseconds, so their difference may be one too large and must strictly exceed the wait.
+    /// Whether all leases granted for heartbeats received up to `heard_at` have expired at `now`. Both times are
+    /// rounded down to milliseconds, so their difference may be 1 ms too large and must strictly exceed `patience`.
     pub fn is_over(self, heard_at: Elapsed, now: Elapsed) -> bool {
         now.since(heard_at) > self.patience()
     }

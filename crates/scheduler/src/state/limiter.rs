@@ -1,7 +1,8 @@
 //! The replicated state of a tool's limits, and how many attempts they permit.
 //!
-//! A rate has two parts. Spacing is the generic cell rate algorithm, applied to assignments. Delivery can be delayed,
-//! though, so a sliding window also counts each attempt from its assignment until one period after its start is known.
+//! A rate limit is enforced twice. The generic cell rate algorithm spaces out assignments. Their delivery can be
+//! delayed, though, so a sliding window also counts each attempt from its assignment until one period after its start
+//! is known.
 
 use antfarm_model::{Elapsed, Rate, Span, ToolLimits};
 use antfarm_planted::{Bug, planted};
@@ -9,8 +10,9 @@ use antfarm_planted::{Bug, planted};
 /// An assignment may be this late without delaying the following ones, in microseconds.
 const SLACK_US: u64 = 5_000;
 
-/// A start stays in the window a tenth of a period longer, and at most this long. Programs differ in how soon they send
-/// their request, and a strict server counts requests.
+/// The cap on the margin, a tenth of a period, by which a start stays longer in the sliding window. The margin is
+/// needed because programs vary in how soon they send their request, and the remote server counts requests rather than
+/// starts.
 const MAX_MARGIN: Span = Span(100);
 
 /// The window divides a period into this many parts. Starts within the same part share one entry.
@@ -35,7 +37,8 @@ pub(crate) struct Limiter {
 }
 
 impl Limiter {
-    /// Replaces the limits. Recent starts count against the new rate, and its spacing applies to the last assignment.
+    /// Replaces the limits. Recent starts count against the new rate, and the next assignment is spaced from the last
+    /// by the new rate.
     pub(crate) fn set(&mut self, limits: ToolLimits, now: Elapsed) {
         match limits.rate {
             Some(rate) if self.limits.rate != Some(rate) => {
@@ -127,7 +130,8 @@ fn burst_us(rate: Rate) -> u64 {
     interval_us(rate).saturating_mul(u64::from(rate.burst.saturating_sub(1)))
 }
 
-/// The margin is at least one millisecond, because times are rounded down.
+/// When a start leaves the sliding window: after one period plus a margin. The margin is at least one millisecond,
+/// because times are rounded down.
 fn leaves_window(started_at: Elapsed, rate: Rate) -> Elapsed {
     started_at.plus(rate.per).plus(Span((rate.per.0 / 10).clamp(1, MAX_MARGIN.0)))
 }

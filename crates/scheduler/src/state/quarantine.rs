@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::ids::InstanceId;
 use super::kinds::RejectReason;
 
-/// The backoff after a forager's first rejection of a node. It doubles with each further one, up to the maximum.
+/// The backoff after a forager's first rejection of a node. It doubles with each further rejection, up to the maximum.
 const REJECT_WAIT: Span = Span(100);
 const REJECT_WAIT_MAX: Span = Span(10_000);
 
@@ -28,24 +28,24 @@ const FAILURES: u32 = 16;
 /// A failure is quick if the attempt was open no longer than this.
 const QUICK: Span = Span::from_secs(2);
 
-/// The length of the first quarantine. It doubles with each consecutive one, up to the maximum.
+/// The length of the first quarantine. It doubles with each consecutive quarantine, up to the maximum.
 const QUARANTINE: Span = Span::from_secs(30);
 const QUARANTINE_MAX: Span = Span::from_secs(600);
 
 /// The backoffs, quarantines and failure counts of one forager.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Penalties {
-    /// The number of consecutive assignments from which it rejected work.
+    /// The number of consecutive assignments from which the forager rejected work.
     pub rejects: u32,
-    /// The reason for its last rejection.
+    /// The reason for the forager's last rejection.
     pub last_reject: Option<RejectReason>,
-    /// The end of its quarantine, if it is quarantined.
+    /// When the forager's quarantine ends, if it is quarantined.
     pub quarantined_until: Option<Elapsed>,
-    /// The fence of the newest assignment from which it rejected work, so that each assignment counts once.
+    /// The fence of the newest assignment from which the forager rejected work, so that each assignment counts once.
     pub(crate) rejected: Fence,
     /// The number of consecutive quarantines.
     pub(crate) quarantines: u32,
-    /// The backoffs of the nodes that it rejected.
+    /// The backoffs of the nodes that the forager rejected.
     pub(crate) backoffs: BTreeMap<(GraphNo, NodeNo), Backoff>,
     /// The tools with a quick failure since their last success.
     pub(crate) tools: BTreeMap<ToolNo, ToolQuarantine>,
@@ -107,7 +107,7 @@ impl Penalties {
         self.backoffs.remove(&(graph, node));
     }
 
-    /// Records a reported end. It shows that the forager does work, so the rejection count is reset.
+    /// Records the reported end of an attempt. This shows that the forager does work, so the rejection count is reset.
     pub(crate) fn note_end(&mut self) {
         self.rejects = 0;
     }
@@ -196,7 +196,7 @@ impl Penalties {
         self.tools.remove(&tool)?.quarantined_until
     }
 
-    /// Whether it has at most `MAX_BACKOFFS` backoffs, and records only for tools that the forager offers.
+    /// Whether there are at most `MAX_BACKOFFS` backoffs, and failure records only for tools that the forager offers.
     pub(crate) fn keeps_bounds(&self, has: impl Fn(ToolNo) -> bool) -> bool {
         self.backoffs.len() <= MAX_BACKOFFS && self.tools.keys().all(|tool| has(*tool))
     }
@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn beyond_the_limit_the_backoff_that_ends_first_is_dropped() {
+    fn the_earliest_ending_backoff_is_dropped_when_a_forager_has_too_many() {
         let mut standing = Penalties::default();
         for node in 0..100 {
             standing.note_reject(

@@ -1,4 +1,4 @@
-//! What a successful command returns. A remembered request stores it.
+//! The reply to a successful command. It is also stored to answer duplicate requests.
 
 use antfarm_model::{ForagerNo, GraphNo, Incarnation};
 
@@ -23,7 +23,7 @@ pub enum Reply {
         /// The incarnation given to the process.
         incarnation: Incarnation,
     },
-    /// The instance is decided.
+    /// The operator's decision about the instance is recorded.
     Decided {
         /// `false` if the same decision was already recorded, so that nothing changed.
         new: bool,
@@ -33,25 +33,25 @@ pub enum Reply {
         /// Whether this command started a run.
         new: bool,
     },
-    /// The schedule has this definition.
+    /// The schedule now has the requested definition.
     SchedulePut {
         /// Whether this command created the schedule.
         created: bool,
-        /// Whether this command created or changed it.
+        /// Whether this command created or changed the schedule.
         changed: bool,
     },
     /// The manual run is queued or has left the queue.
     Triggered {
         /// The run.
         run: Run,
-        /// Whether this command queued it.
+        /// Whether this command queued the run.
         new: bool,
     },
-    /// Every time of the backfill is queued or has had a graph.
+    /// Every requested backfill time is queued or has already had a graph.
     Backfilled {
-        /// The number of times that this command queued.
+        /// The number of runs that this command queued.
         queued: usize,
-        /// The number of times that were already queued or had a graph.
+        /// The number of requested times that were already queued or had a graph.
         existing: usize,
     },
 }

@@ -14,38 +14,39 @@ use sha2::{Digest, Sha256};
 use super::reply::Reply;
 use crate::collections::{SharedMap, of_shared, of_text};
 
-/// The most requests of each kind that one entry forgets because of their age.
+/// The maximum number of expired requests of each kind that one entry removes.
 const EXPIRED_PER_ENTRY: usize = 256;
 
-/// Identifies a request and all its copies.
+/// Identifies a request and all its duplicates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct RequestId {
-    /// The [`State::request_position`] that the sender obtained first. `None` for a key of the caller's choice.
+    /// The [`State::request_position`] that the sender obtained before sending. `None` if the caller chose its own
+    /// idempotency key.
     pub position: Option<u64>,
-    /// A hash of the key and of the name of the sender's token.
+    /// A hash of the idempotency key and of the name of the sender's token.
     pub key: [u8; 16],
 }
 
 /// A client's request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Request {
-    /// Its id.
+    /// The request's id.
     pub id: RequestId,
-    /// A hash of its content, which detects an id that is used for a different request.
+    /// A hash of the request's content, to detect an id that is reused for a different request.
     pub fingerprint: [u8; 16],
 }
 
 impl Request {
-    /// How long a request with a position is remembered at most.
+    /// The longest time for which a request whose id has a log position is stored.
     pub const POSITIONED_FOR: Span = Span::from_secs(3_600);
 
-    /// The most requests with a position that are remembered.
+    /// The maximum number of stored requests whose ids have a log position.
     pub const MAX_POSITIONED: usize = 65_536;
 
-    /// How long a request with a caller's key is remembered.
+    /// How long a request with a caller-chosen idempotency key is stored.
     pub const KEYED_FOR: Span = Span::from_secs(24 * 3_600);
 
-    /// The most requests with a caller's key that are remembered.
+    /// The maximum number of stored requests with a caller-chosen idempotency key.
     pub const MAX_KEYED: usize = 100_000;
 
     /// Identifies a request by its key and the name of its token. `content` is its request line and its body.
@@ -61,7 +62,7 @@ pub(crate) fn hash_pair([first, second]: [&[u8]; 2]) -> [u8; 16] {
     *digest.finalize().first_chunk().expect("SHA-256 has 32 bytes")
 }
 
-/// Why a request failed, in the words of the leader that handled it.
+/// Why a request failed, as reported by the leader that handled it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RequestError {
     /// The API's identifier for this type of error.
@@ -75,23 +76,23 @@ impl RequestError {
     pub const MAX_DETAIL_BYTES: usize = 512;
 }
 
-/// What is remembered of a request.
+/// The stored status of a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RequestAnswer {
-    /// It started in this epoch, and may have taken effect.
+    /// The request started in this epoch, and may have taken effect.
     Started(Epoch),
-    /// It succeeded.
+    /// The request succeeded.
     Succeeded(Reply),
-    /// It failed and changed nothing.
+    /// The request failed and changed nothing.
     Failed(Arc<RequestError>),
 }
 
-/// The numbers of remembered requests.
+/// The numbers of requests that are stored for deduplication.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct RequestCounts {
-    /// Those with a position.
+    /// Requests whose ids have a log position.
     pub positioned: usize,
-    /// Those with a caller's key.
+    /// Requests with a caller-chosen idempotency key.
     pub keyed: usize,
 }
 
@@ -111,10 +112,10 @@ impl Remembered {
     }
 }
 
-/// The remembered requests.
+/// The requests that are stored for deduplication.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Requests {
-    /// Requests with a lower position may have been forgotten.
+    /// Requests with a lower position may have been evicted.
     pub(crate) floor: u64,
     last_started: Option<RequestId>,
     positioned: SharedMap<RequestId, Remembered>,

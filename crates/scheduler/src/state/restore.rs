@@ -1,7 +1,7 @@
-//! What a cluster remembers of its restore from a backup, or of its recovery.
+//! What a cluster records about its latest restore from a backup or recovery from lost disks.
 //!
-//! A restore has two steps. [`State::into_restored`] runs offline, and gives the same state on every queen. The first leader
-//! then commits an [`Activation`], which holds what only one queen can choose: the time and the unique id.
+//! A restore has two steps. [`State::into_restored`] runs offline, and gives the same state on every queen. The first
+//! leader then commits an [`Activation`], which holds what only one queen can choose: the time and the unique id.
 
 mod graph;
 
@@ -18,7 +18,7 @@ pub(crate) struct Restore {
     /// The highest epoch or fence that is known to be in use.
     pub(crate) floor: u64,
     pub(crate) activated: Option<Activated>,
-    /// `None` if version 0.1.1 made the restore.
+    /// What is known about the replaced cluster; `None` if version 0.1.1 made the restore.
     pub(crate) predecessor: Option<Predecessor>,
 }
 
@@ -31,7 +31,7 @@ pub struct Predecessor {
     pub oldest_open: Fence,
     /// The time of the last entry in the backup.
     pub written_at: WallTime,
-    /// The longest lease that it is known or assumed to have granted, without the drift allowance.
+    /// The longest lease that the replaced cluster is known or assumed to have granted, without the drift allowance.
     pub lease: Span,
     /// When the new cluster was activated. The predecessor granted no lease after that.
     pub(crate) replaced_at: Elapsed,
@@ -56,6 +56,7 @@ pub struct RestorePlan {
 }
 
 impl RestorePlan {
-    /// Leaves room below the largest signed 64-bit integer, which is what SQL stores.
+    /// The maximum of `fence_above`. It leaves room below the largest signed 64-bit integer, so that fences fit in SQL
+    /// columns.
     pub const MAX_FENCE_ABOVE: u64 = 1 << 62;
 }

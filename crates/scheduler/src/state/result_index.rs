@@ -1,7 +1,7 @@
 //! Indexes of a graph's results, which make the cost of a reference independent of the size of what it refers to.
 //!
-//! They are a function of the results: built when a result is applied, and rebuilt when a snapshot is loaded. A work charge
-//! may therefore depend on them.
+//! They are a function of the results: built when a result is applied, and rebuilt when a snapshot is loaded. All
+//! replicas therefore have the same indexes, and work-budget costs may depend on them.
 
 use std::sync::Arc;
 
@@ -19,10 +19,11 @@ pub(crate) struct ResultIndex {
     pointers: SharedMap<(NodeNo, u32), Arc<PointerIndex>>,
     /// For each array node that is referenced as a list: the number of its results, and their total length.
     lists: SharedMap<NodeNo, (u32, usize)>,
-    /// The result indexed last. One `End` can give it to thousands of instances, which then share the index.
+    /// The most recently indexed result. One `End` can give the same result to thousands of instances, which then share
+    /// its index.
     last: Option<(Arc<str>, Option<Arc<PointerIndex>>)>,
     pointer_bytes: usize,
-    /// The number of results that masking changed.
+    /// The number of results that were changed by masking a secret.
     pub(crate) masked: usize,
 }
 

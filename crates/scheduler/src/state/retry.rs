@@ -1,4 +1,4 @@
-//! The request to run a finished graph again, and what it would run.
+//! Plans which instances a retry of a finished graph runs again.
 
 use antfarm_model::{NodeNo, When};
 
@@ -17,16 +17,17 @@ pub(crate) enum Scope {
 #[derive(Debug, Clone, Copy, Default)]
 struct Inherited {
     unvisited: u32,
-    /// It comes after the node that the request names.
+    /// The node is downstream of the retry's `from` node.
     requested: bool,
-    /// A result that it used is discarded, or the handler that it follows runs again.
+    /// A result that the node used is discarded, or an upstream `when` handler runs again.
     outdated: bool,
     /// An upstream node runs again.
     follows_rerun: bool,
 }
 
 impl GraphRecord {
-    /// The scope of each node, in dependency order. O(nodes + edges + runs of equal instances).
+    /// Which instances of each node a retry resets, in dependency order. O(nodes + edges + ranges of identical
+    /// instances).
     pub(crate) fn retry_plan(&self, from: Option<NodeNo>) -> Vec<(NodeNo, Scope)> {
         let shape = self.shape();
         let fresh = |node| Inherited { unvisited: shape.dependency_count(node), ..Inherited::default() };
@@ -38,7 +39,8 @@ impl GraphRecord {
             let Inherited { requested, outdated, follows_rerun, .. } = inherited[node.0 as usize];
             let requested = requested || from == Some(node);
             let all = requested || outdated || (follows_rerun && shape.when(node) != When::Success);
-            // A handler that was skipped is only evaluated again, which is no reason to repeat the ones after it.
+            // A skipped `when` handler counts as done: re-evaluating its condition is no reason to rerun downstream
+            // handlers.
             let is_done = |one: &Instance| {
                 one.state == InstanceState::Succeeded || (one.state == InstanceState::Skipped && shape.is_handler(node))
             };
@@ -58,7 +60,7 @@ impl GraphRecord {
         plan
     }
 
-    /// The first instance of each run of equal instances.
+    /// The first instance of each range of identical instances.
     pub(crate) fn distinct_instances(&self, node: NodeNo) -> impl Iterator<Item = &Instance> {
         self.equal_runs(&self.all_of(node)).filter_map(move |run| self.instance(node, run.start))
     }
@@ -71,7 +73,7 @@ impl Scope {
 }
 
 impl Instance {
-    /// Whether an attempt of an irrevocable tool may have had its effect.
+    /// Whether an attempt of an irrevocable tool may have taken effect.
     pub(crate) fn may_have_taken_effect(&self) -> bool {
         let is_harmless = |ending| {
             matches!(
@@ -81,7 +83,8 @@ impl Instance {
                     | Ending::Failed(FailureKind::Temporary | FailureKind::NotStarted)
             )
         };
-        // Without a proof that it never began, a cancelled attempt would have needed a decision.
+        // A cancelled attempt without a decision is harmless: if it might have started, it would have needed a
+        // decision.
         let recent = (self.closed.iter()).all(|closed| {
             closed.decided.is_none() && (is_harmless(closed.ending) || closed.ending == Ending::Cancelled)
         });

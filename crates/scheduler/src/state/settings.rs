@@ -18,7 +18,7 @@ pub struct Settings {
     pub args_bytes: u32,
     /// Which ready instance gets the next slot.
     pub order: Order,
-    /// Which forager gets it.
+    /// Which forager gets a ready instance.
     pub placement: Placement,
 }
 

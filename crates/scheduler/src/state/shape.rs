@@ -34,9 +34,9 @@ pub use spec::NodeSpec;
 pub struct ToolUse {
     /// The tool.
     pub tool: ToolNo,
-    /// Its cost class.
+    /// The tool's cost class.
     pub class: CostClass,
-    /// Its effect class.
+    /// The tool's effect class.
     pub effects: EffectClass,
     /// The attempt timeout, unless a node overrides it.
     pub timeout: Span,
@@ -88,7 +88,7 @@ pub struct Shape {
     references: Rows<PackedReference>,
     after: Rows<PackedDependency>,
     kind_of: Vec<u32>,
-    /// The nodes of each kind that has a deadline.
+    /// For each node `Kind` with a deadline, the nodes of that kind.
     with_deadline: Rows<NodeNo>,
     first_instance: Vec<u32>,
     successors: Rows<Successor>,
@@ -176,7 +176,7 @@ impl Shape {
         self.max_parallel
     }
 
-    /// Each kind of node that has a deadline, with that deadline.
+    /// Each node `Kind` that has a deadline, with that deadline.
     pub(crate) fn deadlines(&self) -> impl Iterator<Item = (u32, WallTime)> {
         (0..).zip(&self.kinds).filter_map(|(number, kind)| Some((number, kind.deadline_from(self.anchor)?)))
     }
@@ -251,14 +251,14 @@ impl Shape {
         (index < self.instances(node)).then(|| self.first_instance[node.0 as usize] as usize + index as usize)
     }
 
-    /// The positions of a run of instances that exist; see [`Shape::position`].
+    /// The positions of a range of existing instances; see [`Shape::position`].
     pub(crate) fn positions(&self, instances: &Instances) -> Option<Range<usize>> {
         let first = self.first_instance.get(instances.node.0 as usize).filter(|_| self.contains(instances))?;
         let start = (first + instances.start) as usize;
         Some(start..start + instances.len as usize)
     }
 
-    /// Whether a run names only instances that exist.
+    /// Whether all instances in the range exist.
     fn contains(&self, instances: &Instances) -> bool {
         let end = instances.start.checked_add(instances.len);
         instances.len > 0 && end.is_some_and(|end| end <= self.instances(instances.node))
@@ -280,7 +280,7 @@ impl Shape {
         &all[..all.partition_point(|successor| successor.which == InstanceSelector::ALL)]
     }
 
-    /// Whether anything waits for one instance of a node.
+    /// Whether any successor depends on an individual instance of the node.
     pub(crate) fn has_successors_of_one(&self, node: NodeNo) -> bool {
         self.successors.get(node.0 as usize).last().is_some_and(|last| last.which != InstanceSelector::ALL)
     }

@@ -31,7 +31,7 @@ pub struct GraphSummary {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Tombstone {
     pub(crate) until: Elapsed,
-    /// `None` for a graph that was removed at feature level 1.
+    /// The removed graph's summary; `None` if the graph was removed at feature level 1.
     pub(crate) summary: Option<Arc<GraphSummary>>,
 }
 

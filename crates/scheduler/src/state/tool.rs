@@ -10,11 +10,12 @@ use super::limiter::Limiter;
 /// Everything that an operator declares about a tool.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Tool {
-    /// Its name, classes, timeout and retries. They apply to graphs that are submitted later.
+    /// The tool's name, classes, timeout and retries. Changes apply only to graphs that are submitted later.
     pub manifest: Manifest,
-    /// How long its guarded attempts may outlive their lease. It applies to graphs that are submitted later.
+    /// How long the tool's guarded attempts may outlive their lease. Changes apply only to graphs that are submitted
+    /// later.
     pub disconnect_grace: Option<Span>,
-    /// Its limits. They apply at once, also to running graphs.
+    /// The tool's limits. Changes apply at once, also to running graphs.
     pub limits: ToolLimits,
 }
 
@@ -28,12 +29,12 @@ impl From<Manifest> for Tool {
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct ToolRecord {
     pub(crate) name: Name,
-    /// `None` unless it is declared.
+    /// The tool's manifest; `None` if the tool is not declared.
     pub(crate) manifest: Option<Arc<Manifest>>,
     pub(crate) disconnect_grace: Option<Span>,
-    /// Its limits and their use; `None` without limits.
+    /// The tool's limits and their current use; `None` without limits.
     pub(crate) limiter: Option<Arc<Limiter>>,
-    /// The number of graphs that use it and have not been removed.
+    /// The number of graphs that use the tool and have not been removed.
     pub(crate) users: u32,
 }
 

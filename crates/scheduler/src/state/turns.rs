@@ -4,7 +4,7 @@ use antfarm_model::CostClass;
 
 /// The cost classes, least recently served first.
 ///
-/// Of k classes that could use an assignment, each gets at least every k-th one that it could use: a class that is
+/// If k classes have assignable work, each gets at least one in k of the assignments that it could use: a class that is
 /// passed over moves forward, and only the served class moves to the back.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Turns(pub(crate) [CostClass; CostClass::ALL.len()]);
@@ -34,7 +34,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_served_class_moves_to_the_back() {
+    fn a_served_cost_class_moves_to_the_back_of_the_round_robin() {
         let mut turns = Turns::default();
         turns.serve(CostClass::Io);
         assert_eq!(turns.order(), [CostClass::Cpu, CostClass::Model, CostClass::Io]);

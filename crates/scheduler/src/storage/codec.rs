@@ -50,7 +50,7 @@ enum Kind {
 /// Why stored bytes could not be decoded.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CodecError {
-    /// The header has another kind than expected.
+    /// The header's type tag is not the expected one.
     #[error("the data is of kind {found}, not of kind {expected}: it was stored or sent by something else")]
     WrongKind {
         /// The expected kind.
@@ -85,12 +85,14 @@ pub(crate) struct GraphFormat(u16);
 impl GraphFormat {
     const LATEST: Self = Self(2);
 
-    /// The format of the graph that starts with these bytes. Without a graph header it is 1: all levels refuse that.
+    /// The format version of the graph that starts with these bytes. Without a graph header, returns 1; decoding then
+    /// fails at every feature level.
     pub(crate) fn of(start: &[u8]) -> Self {
         Blob::parse(Kind::Graph, start).map_or(Self(1), |blob| Self(blob.version.max(1)))
     }
 
-    /// The feature level that may store it. A new format takes the number of the level that introduces it.
+    /// The lowest feature level that may store this format. A new format takes the number of the level that introduces
+    /// it.
     pub(crate) fn level(self) -> FeatureLevel {
         FeatureLevel(self.0)
     }
@@ -132,7 +134,7 @@ pub(crate) fn decode_entry(bytes: &[u8]) -> Result<Entry, CodecError> {
     }
 }
 
-/// `controls` and `constraints` are the graph's, which version 2 stores after its nodes.
+/// Encodes a graph with its `controls` and `constraints`, which format version 2 stores after the nodes.
 pub(crate) fn encode_graph(
     graph: &GraphDefinition,
     controls: &BTreeMap<NodeNo, Control>,
@@ -146,7 +148,7 @@ pub(crate) fn encode_graph(
     }
 }
 
-/// Decodes a graph, which may still be unsound.
+/// Decodes a graph without validating it.
 pub(crate) fn decode_graph(bytes: &[u8]) -> Result<GraphDefinition, Refusal> {
     let decode = |blob: Blob<'_>| match blob.version {
         1 => blob.decode::<GraphV1>().map(|graph| Ok(graph.thaw())),

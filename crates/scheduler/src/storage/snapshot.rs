@@ -214,7 +214,7 @@ impl State {
             complete = matches!(record, Record::End);
             count = number;
             if matches!(record, Record::Lease(_) | Record::Access(_)) {
-                additions.push((number, record)); // they precede the graphs that they refer to
+                additions.push((number, record)); // loaded later, because they precede their graphs
             } else {
                 take(&mut core, &mut partial, record).ok_or(LoadError::OutOfPlace { number })?;
             }

@@ -1,4 +1,4 @@
-//! Tokens and forager revocations are bounded and safe to retry, and changes carry their author.
+//! Token changes and forager revocations are limited in number and safe to resend, and changes record their author.
 
 use antfarm_model::{CostClass, EffectClass, FeatureLevel, GraphNo, LogIndex, MemberId, Span, TokenHash, TokenRole};
 use antfarm_scheduler::{
@@ -54,13 +54,13 @@ fn entry(farm: &Farm, commands: Vec<Command>) -> Entry {
 }
 
 #[test]
-fn access_commands_need_level_2() {
+fn access_commands_require_feature_level_2() {
     let answers = Farm::new().apply(vec![author("a"), create("a", hash(1), None), revoke_forager("f")]);
     assert!(answers.iter().all(|answer| matches!(answer, Err(Refusal::UpgradeRequired { .. }))), "{answers:?}");
 }
 
 #[test]
-fn a_retry_changes_nothing_and_never_revives_a_revoked_token() {
+fn resent_token_commands_change_nothing_and_never_revive_a_revoked_token() {
     let mut farm = upgraded();
     farm.apply(vec![author("ops"), create("ci", hash(1), Some(Span(5_000)))]);
     let created = farm.state.token(&hash(1)).cloned().expect("it was created");
@@ -81,7 +81,7 @@ fn a_retry_changes_nothing_and_never_revives_a_revoked_token() {
 }
 
 #[test]
-fn an_expiry_moves_the_clock_of_an_idle_cluster_and_frees_the_name() {
+fn token_expiry_triggers_an_entry_on_an_idle_cluster_and_frees_the_token_name() {
     let mut farm = upgraded();
     farm.apply(vec![create("ci", hash(1), Some(Span(5_000)))]);
     reload(&mut farm);
@@ -94,7 +94,7 @@ fn an_expiry_moves_the_clock_of_an_idle_cluster_and_frees_the_name() {
 }
 
 #[test]
-fn a_full_table_drops_only_ended_tokens_and_never_a_revoked_bootstrap_token() {
+fn a_full_token_table_evicts_the_oldest_revoked_token_but_never_a_bootstrap_token() {
     let mut farm = upgraded();
     let (configured, new) = (hash(9_000), |number| create(&format!("t{number}"), hash(number), None));
     farm.apply(std::iter::once(revoke_bootstrap(configured)).chain((0..Token::MAX_CREATED).map(new)).collect());
@@ -112,7 +112,7 @@ fn a_full_table_drops_only_ended_tokens_and_never_a_revoked_bootstrap_token() {
 }
 
 #[test]
-fn a_revoked_forager_gets_no_work_and_keeps_guarded_work_until_its_lease_is_over() {
+fn a_revoked_forager_gets_no_new_work_and_keeps_guarded_attempts_until_its_lease_expires() {
     let mut farm = upgraded();
     farm.tool("write", CostClass::Io, EffectClass::Guarded);
     let revoked = farm.forager("revoked", 2, &["write"]);
@@ -136,7 +136,7 @@ fn a_revoked_forager_gets_no_work_and_keeps_guarded_work_until_its_lease_is_over
 }
 
 #[test]
-fn unregistered_names_can_be_revoked_up_to_a_limit() {
+fn unregistered_forager_names_can_be_revoked_up_to_a_limit() {
     let (mut farm, most) = (upgraded(), State::MAX_REVOKED_FORAGERS);
     let answers = farm.apply((0..=most).map(|number| revoke_forager(&format!("f{number}"))).collect());
     assert_eq!(answers[most - 1..], [DONE, Err(Refusal::TooManyRevokedForagers(most))]);
@@ -145,7 +145,7 @@ fn unregistered_names_can_be_revoked_up_to_a_limit() {
 }
 
 #[test]
-fn an_author_applies_to_the_next_command_only() {
+fn an_author_command_attributes_only_the_next_command() {
     let mut farm = upgraded();
     let commands = vec![
         author("a"),

@@ -17,7 +17,7 @@ fn farm() -> Farm {
 }
 
 #[test]
-fn a_result_counts_once() {
+fn a_result_for_a_closed_attempt_or_with_a_wrong_fence_is_refused() {
     let mut farm = farm();
     farm.work();
     let forager = farm.state.forager_named("f").expect("registered").no;
@@ -37,7 +37,7 @@ fn the_fence_is_the_log_index_of_the_assignment() {
 }
 
 #[test]
-fn an_entry_of_another_epoch_is_refused_whole() {
+fn all_commands_of_an_entry_from_a_stale_epoch_are_refused() {
     let mut farm = farm();
     let position = Position { index: LogIndex(farm.state.applied().index.0 + 1), term: 2 };
     let entry = Entry {
@@ -71,7 +71,7 @@ fn assigning_an_unready_or_unknown_instance_is_refused() {
 }
 
 #[test]
-fn a_later_generation_has_higher_epochs_and_fences() {
+fn a_later_cluster_generation_has_higher_epochs_and_fences() {
     let state = State::new(3);
     assert_eq!(state.epoch(5), Epoch((3 << 48) | 5));
     assert!(state.fence(LogIndex(1)) > State::new(2).fence(LogIndex(u64::from(u32::MAX))));
@@ -114,7 +114,7 @@ fn a_closed_attempt_records_its_forager_epoch_times_and_ending() {
 }
 
 #[test]
-fn the_newest_attempts_are_kept_and_older_ones_are_counted_by_ending() {
+fn attempt_history_keeps_the_newest_attempts_and_counts_older_ones_by_outcome() {
     let mut farm = farm();
     let forager = farm.state.forager_named("f").expect("registered").no;
     for number in 0..Instance::MAX_CLOSED + 5 {

@@ -27,7 +27,7 @@ fn a_rejected_instance_goes_to_another_forager_at_once() {
 }
 
 #[test]
-fn each_rejection_in_a_row_doubles_the_back_off_until_the_node_starts() {
+fn consecutive_rejections_double_the_backoff_until_the_node_starts() {
     let (mut farm, one, two) = farm();
     farm.one(Command::Drain { forager: two }).expect("it is there");
     farm.submit("{id: g, nodes: {a: {tool: work}}}").expect("accepted");
@@ -61,7 +61,7 @@ fn a_large_array_in_backoff_does_not_block_other_nodes() {
 }
 
 #[test]
-fn a_leader_that_ignores_the_back_off_is_refused() {
+fn an_assignment_during_a_rejection_backoff_is_refused() {
     let (mut farm, one, _) = farm();
     farm.submit("{id: g, nodes: {a: {tool: work}}}").expect("accepted");
     farm.work();
@@ -75,7 +75,7 @@ fn a_leader_that_ignores_the_back_off_is_refused() {
 }
 
 #[test]
-fn a_pinned_node_backs_off_too() {
+fn a_rejected_pinned_node_is_reassigned_only_after_the_backoff() {
     let (mut farm, one, _) = farm();
     farm.submit("{id: g, nodes: {a: {tool: work, pin: one}}}").expect("accepted");
     farm.work();

@@ -16,7 +16,7 @@ const RAISE: Command = Command::RaiseFeatureLevel { level: FeatureLevel::V2 };
 const GRAPH: GraphNo = GraphNo(1);
 const FORAGER: ForagerNo = ForagerNo(0);
 
-/// Level 2 with this budget, or level 1 without one.
+/// A test cluster at feature level 2 with this work budget, or at level 1 if it is `None`.
 fn farm(budget: Option<u32>) -> Farm {
     let mut farm = Farm::new();
     farm.apply(budget.map_or_else(Vec::new, |units| vec![RAISE, Command::SetWorkBudget { units }]));
@@ -45,7 +45,7 @@ fn restart(farm: &mut Farm) {
     assert_eq!(farm.state.snapshot().digest(), snapshot.digest());
 }
 
-/// Applies empty entries while any are due, calling `before` ahead of each.
+/// Applies empty entries until no timer or backlog work is due, calling `before` ahead of each.
 fn drain(farm: &mut Farm, mut before: impl FnMut(&mut Farm)) {
     for _ in 0..10_000 {
         if !farm.state.is_due(farm.now.wall, farm.now.elapsed) {
@@ -63,7 +63,7 @@ fn start(farm: &mut Farm, text: &str) {
     farm.work();
 }
 
-/// A farm that has begun to release 200 successors.
+/// A test cluster that has begun to release 200 successors.
 fn mid_fan_out() -> Farm {
     let mut farm = farm(Some(400));
     start(&mut farm, &graph("", "", 200, |_| "after: [a], pin: other".into()));
@@ -73,7 +73,7 @@ fn mid_fan_out() -> Farm {
 }
 
 #[test]
-fn a_fan_out_continues_across_snapshots_and_elections() {
+fn releasing_many_successors_continues_across_snapshots_and_elections() {
     let mut farm = mid_fan_out();
     drain(&mut farm, |farm| {
         assert!(farm.state.last_work() < 600);
@@ -84,7 +84,7 @@ fn a_fan_out_continues_across_snapshots_and_elections() {
 }
 
 #[test]
-fn a_cancellation_ends_a_fan_out_at_once() {
+fn cancelling_a_graph_discards_its_backlog_at_once() {
     let mut farm = mid_fan_out();
     farm.one(Command::CancelGraph { graph: GRAPH }).expect("it runs");
     assert_eq!(record(&farm).counts().of(InstanceState::Cancelled), 200);
@@ -93,7 +93,7 @@ fn a_cancellation_ends_a_fan_out_at_once() {
 }
 
 #[test]
-fn a_later_backlog_finishes_before_an_earlier_larger_one() {
+fn a_small_graphs_backlog_does_not_wait_for_an_earlier_large_backlog() {
     let mut farm = mid_fan_out();
     farm.submit(&graph("", "", 10, |_| "after: [a]".into()).replace("id: g", "id: small")).expect("it is valid");
     farm.work();
@@ -104,7 +104,7 @@ fn a_later_backlog_finishes_before_an_earlier_larger_one() {
 }
 
 #[test]
-fn a_late_result_does_not_overtake_a_pending_expiry() {
+fn a_result_after_the_deadline_is_discarded_even_if_the_expiry_is_still_in_the_backlog() {
     let mut farm = farm(Some(40));
     start(&mut farm, &graph("on_deadline: continue,", "", 20, |_| format!("deadline: {}", after(1))));
     farm.pass(Span::from_secs(1));
@@ -115,7 +115,7 @@ fn a_late_result_does_not_overtake_a_pending_expiry() {
 }
 
 #[test]
-fn nothing_is_assigned_while_the_queues_of_a_paused_or_cancelled_graph_move() {
+fn a_paused_or_cancelled_graph_gets_no_assignments_while_its_instances_are_being_dequeued() {
     let mut farm = farm(Some(128));
     let ready = |farm: &Farm| CostClass::ALL.map(|class| farm.state.ready_count(class)).iter().sum::<u64>();
     farm.submit(&graph("", "", 29, |at| format!("deadline: {}", after(at + 1)))).expect("it is valid");
@@ -131,7 +131,7 @@ fn nothing_is_assigned_while_the_queues_of_a_paused_or_cancelled_graph_move() {
 }
 
 #[test]
-fn replicas_agree_after_an_upgrade_even_if_one_loaded_a_snapshot() {
+fn replicas_agree_after_a_feature_level_upgrade_even_if_one_loaded_a_snapshot() {
     let digest = |restarts| {
         let mut farm = farm(None);
         start(&mut farm, &graph("on_deadline: continue,", "", 9, |at| format!("deadline: {}", after(at + 1))));
@@ -147,7 +147,7 @@ fn replicas_agree_after_an_upgrade_even_if_one_loaded_a_snapshot() {
 }
 
 #[test]
-fn the_size_check_agrees_with_rendering_to_the_byte() {
+fn arguments_exactly_at_the_size_limit_are_accepted_and_one_more_byte_fails() {
     let mut farm = farm(Some(100));
     farm.one(crate::fan_in::limit_arguments(1 << 20)).expect("accepted");
     let args = |pad| format!("args: [{{$ref: a}}, {{$ref: 'a#/1/0'}}, '{}']", "x".repeat(pad as usize));
@@ -170,7 +170,7 @@ fn the_encoding_of_the_work_budget_is_stable() {
     assert_eq!(records[records.len() - 2], [2, 2, 0, 2, 0, 9, 0]);
 }
 
-/// A node's array size, its time limit, and its edges, each a source and a way to depend on it.
+/// A node's array size, its time limit, and its edges, each given as a source node and a kind of dependency.
 type RandomNode = (u32, u32, Vec<(u32, usize)>);
 
 fn random_graph(nodes: &[RandomNode], continues: bool) -> String {
@@ -233,7 +233,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: crate::histories::cases() / 4, ..ProptestConfig::default() })]
 
     #[test]
-    fn every_budget_reaches_the_same_states_as_none(
+    fn random_graphs_reach_the_same_states_with_and_without_a_work_budget(
         nodes in vec((1..5_u32, 0..10_u32, vec((0..100_u32, 0..5_usize), 0..3)), 1..10),
         continues: bool,
         bits: (u64, u64),

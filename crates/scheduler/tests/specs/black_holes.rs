@@ -17,7 +17,8 @@ fn farm() -> (Farm, ForagerNo, ForagerNo) {
     (farm, hole, good)
 }
 
-/// Fails every attempt on `hole` until it gets no more, and returns those attempts. `good` never finishes its own.
+/// Fails every attempt on the broken forager `hole` until it gets no more, and returns those attempts. The other
+/// forager's attempts stay open.
 fn swallow(farm: &mut Farm, hole: ForagerNo) -> Vec<AttemptId> {
     let mut swallowed = Vec::new();
     loop {
@@ -65,7 +66,7 @@ fn only_the_failing_tool_is_quarantined() {
 }
 
 #[test]
-fn one_failure_after_a_tool_quarantine_starts_a_longer_one() {
+fn the_first_failure_after_a_tool_quarantine_ends_starts_a_longer_quarantine() {
     let (mut farm, hole, _) = farm();
     farm.submit(
         "{id: g, on_failure: continue, defaults: {retries: 0}, nodes: {n: {tool: work, array: {count: 1000}}}}",
@@ -111,7 +112,7 @@ fn a_tool_that_fails_everywhere_is_not_quarantined() {
 }
 
 #[test]
-fn only_consecutive_quick_failures_of_different_instances_count() {
+fn only_consecutive_quick_failures_count_towards_a_tool_quarantine() {
     let (mut farm, hole, _) = farm();
     farm.submit("{id: g, nodes: {n: {tool: work, array: {count: 100}}, one: {tool: work, retries: 50, pin: hole}}}")
         .expect("accepted");

@@ -1,4 +1,5 @@
-//! The commands of earlier releases mean what they meant, and the current ones are stored in their form.
+//! The commands of earlier releases keep their meaning, and current commands are stored in the oldest form that
+//! expresses them.
 
 #![expect(deprecated, reason = "the released commands are the subject")]
 
@@ -20,7 +21,7 @@ fn assert_stored_alike(released: &Command, current: &Command) {
 }
 
 #[test]
-fn a_tool_is_stored_as_the_oldest_command_that_expresses_it() {
+fn a_tool_definition_is_stored_in_the_oldest_format_that_can_express_it() {
     let manifest = || manifest("t", CostClass::Io, EffectClass::Guarded);
     let (grace, limits) = (Span(5), ToolLimits { max_concurrent: Some(2), rate: None });
     let limited = |grace| Command::PutLimitedTool(Box::new(LimitedTool { manifest: manifest(), grace, limits }));
@@ -43,7 +44,7 @@ fn a_tool_is_stored_as_the_oldest_command_that_expresses_it() {
 }
 
 #[test]
-fn a_permanent_failure_is_stored_with_a_mark_in_its_message() {
+fn a_permanent_failure_is_stored_as_a_failure_with_a_message_prefix() {
     let mut farm = Farm::new();
     farm.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V2 }]);
     let forager = farm.forager("f", 1, &["noop"]);

@@ -1,4 +1,4 @@
-//! `when: failure` and `when: always` nodes run after everything before them has ended, also under `fail_graph`.
+//! `when: failure` and `when: always` nodes run after all their upstream nodes have ended, also under `fail_graph`.
 
 use antfarm_model::Span;
 use antfarm_scheduler::Command;
@@ -13,7 +13,7 @@ const JOB: &str = r#"nodes: {
     next: {tool: work, after: [clean]}}"#;
 
 #[test]
-fn without_a_failure_the_alert_is_skipped_and_the_graph_succeeds() {
+fn a_when_failure_node_is_skipped_if_nothing_fails_and_the_graph_succeeds() {
     let mut pipeline = Pipeline::new(JOB);
     assert_eq!(
         pipeline.succeed("a", r#"{"id":1}"#).succeed("b", "2").succeed("c", "3").running(),
@@ -32,7 +32,7 @@ fn without_a_failure_the_alert_is_skipped_and_the_graph_succeeds() {
 }
 
 #[test]
-fn under_fail_graph_handlers_run_once_the_cancelled_attempts_have_stopped() {
+fn with_the_fail_graph_policy_failure_handlers_run_after_cancelled_attempts_stop() {
     let mut pipeline = Pipeline::new(JOB);
     assert_eq!(pipeline.fail("a").running(), ["b"]);
     expect!["running: a=failed b=cancelled c=skipped alert=waiting page=waiting clean=waiting next=skipped"]
@@ -47,7 +47,7 @@ fn under_fail_graph_handlers_run_once_the_cancelled_attempts_have_stopped() {
 }
 
 #[test]
-fn a_handler_sees_only_the_failures_before_it() {
+fn a_failure_handler_receives_only_upstream_failures() {
     let mut pipeline = Pipeline::new(
         r#"on_failure: continue, nodes: {a: {tool: work, array: {count: 2}}, b: {tool: work},
             on_a: {tool: work, when: failure, after: [a], args: [{$ref: a}, {$failures: /0/node}]},
@@ -62,7 +62,7 @@ fn a_handler_sees_only_the_failures_before_it() {
 }
 
 #[test]
-fn a_relative_deadline_counts_from_the_submission_and_triggers_handlers() {
+fn a_relative_deadline_counts_from_submission_and_its_expiry_triggers_failure_handlers() {
     let mut pipeline = Pipeline::new(
         "nodes: {a: {tool: work, not_before: 1s, deadline: 2s}, alert: {tool: work, when: failure, args: {$failures: /0}}}",
     );
@@ -77,7 +77,7 @@ fn a_relative_deadline_counts_from_the_submission_and_triggers_handlers() {
 }
 
 #[test]
-fn a_cancellation_stops_handlers_too() {
+fn cancelling_a_graph_also_cancels_its_when_always_nodes() {
     let mut pipeline = Pipeline::new("nodes: {a: {tool: work}, clean: {tool: work, when: always}}");
     pipeline.farm.one(Command::CancelGraph { graph: GRAPH }).expect("it runs");
     assert_eq!(pipeline.confirm_cancel("a").states(), "cancelled: a=cancelled clean=cancelled");
@@ -85,7 +85,7 @@ fn a_cancellation_stops_handlers_too() {
 }
 
 #[test]
-fn a_handler_can_clean_up_each_item_of_a_list_that_may_not_exist() {
+fn a_for_each_cleanup_node_runs_per_item_or_succeeds_without_running_if_its_list_is_missing() {
     let text = r#"nodes: {a: {tool: work}, clean: {tool: work, when: always, for_each: {$ref: a}, args: {$item: ""}}}"#;
     assert_eq!(Pipeline::new(text).succeed("a", "[4]").running(), ["clean[0] 4"]);
     assert_eq!(Pipeline::new(text).fail("a").states(), "failed: a=failed clean=succeeded");

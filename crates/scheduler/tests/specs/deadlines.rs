@@ -19,7 +19,7 @@ fn farm() -> Farm {
 }
 
 #[test]
-fn ten_thousand_nodes_expire_once_each_and_none_is_assigned_again() {
+fn a_deadline_expires_all_instances_of_a_large_array_and_none_is_reassigned() {
     let mut farm = farm();
     farm.submit("{id: g, on_deadline: continue, nodes: {n: {tool: work, array: {count: 10000}, deadline: 2030-01-01T00:00:00Z}}}")
         .expect("accepted");
@@ -39,7 +39,7 @@ fn ten_thousand_nodes_expire_once_each_and_none_is_assigned_again() {
 }
 
 #[test]
-fn a_deadline_fails_the_graph_by_default() {
+fn a_missed_deadline_stops_the_graph_by_default() {
     let mut farm = farm();
     farm.submit("{id: g, nodes: {a: {tool: work, deadline: 2030-01-01T00:00:00Z}, b: {tool: work, after: [a]}}}")
         .expect("accepted");
@@ -53,7 +53,7 @@ fn a_deadline_fails_the_graph_by_default() {
 }
 
 #[test]
-fn skip_successors_lets_independent_nodes_run() {
+fn on_deadline_skip_successors_lets_independent_nodes_run() {
     let mut farm = farm();
     let text = "{id: g, on_deadline: skip_successors, nodes: {a: {tool: work, deadline: 2030-01-01T00:00:00Z, pin: elsewhere}, b: {tool: work, after: [a]}, c: {tool: work}}}";
     farm.submit(text).expect("accepted");
@@ -69,7 +69,7 @@ fn skip_successors_lets_independent_nodes_run() {
 }
 
 #[test]
-fn continue_runs_successors_that_do_not_need_the_expired_result() {
+fn on_deadline_continue_runs_successors_that_do_not_need_the_expired_result() {
     let mut farm = farm();
     let text = "{id: g, on_deadline: continue, nodes: {a: {tool: work, deadline: 2030-01-01T00:00:00Z, pin: elsewhere}, b: {tool: work, after: [a]}, c: {tool: work, args: {$ref: a}}}}";
     farm.submit(text).expect("accepted");
@@ -123,7 +123,7 @@ fn an_irrevocable_attempt_that_fails_after_the_deadline_is_not_repeated() {
 }
 
 #[test]
-fn every_node_that_was_never_assigned_expires_once_and_nothing_is_sent_or_rejected() {
+fn unassigned_nodes_expire_at_their_deadline_without_any_attempt() {
     let mut farm = farm();
     farm.submit("{id: busy, nodes: {a: {tool: work}}}").expect("accepted");
     farm.work();

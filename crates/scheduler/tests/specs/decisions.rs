@@ -24,7 +24,7 @@ fn succeed(result: &str) -> Verdict {
 /// A way to end an attempt.
 type Happening = fn(&mut Farm, ForagerNo, AttemptId);
 
-/// A farm with a started attempt of the irrevocable tool `pay`. `node` holds further fields of its node.
+/// A test cluster with a started attempt of the irrevocable tool `pay`. `node` holds further fields of its node.
 fn farm(node: &str) -> (Farm, ForagerNo, AttemptId) {
     let mut farm = Farm::new();
     farm.now.wall = antfarm_model::WallTime(1_893_455_999_000);
@@ -39,7 +39,7 @@ fn farm(node: &str) -> (Farm, ForagerNo, AttemptId) {
     (farm, forager, attempt)
 }
 
-/// A farm whose `pay` attempt needs a decision because its forager was lost.
+/// A test cluster whose `pay` attempt needs a decision because its forager was lost.
 fn undecided() -> (Farm, AttemptId) {
     let (mut farm, forager, attempt) = farm("");
     let lose = Command::Lose { forager, incarnation: farm.incarnation(forager) };
@@ -49,7 +49,7 @@ fn undecided() -> (Farm, AttemptId) {
 }
 
 #[test]
-fn an_irrevocable_attempt_that_ends_without_exiting_needs_a_decision() {
+fn a_started_irrevocable_attempt_that_ends_without_an_exit_status_needs_a_decision() {
     let timed_out = |farm: &mut Farm, forager: ForagerNo, attempt: AttemptId| {
         farm.pass(Span::from_secs(5));
         farm.hear(forager);
@@ -96,7 +96,7 @@ fn an_irrevocable_attempt_that_ends_without_exiting_needs_a_decision() {
 }
 
 #[test]
-fn a_decision_is_stored_with_its_author_and_reason_and_keeps_the_ending() {
+fn a_decision_records_its_author_and_reason_without_changing_how_the_attempt_ended() {
     let (mut farm, attempt) = undecided();
     assert_eq!(farm.decide_as(attempt, succeed("17"), "ada", "seen in the bank statement"), NEW);
     let closed = &farm.instance(attempt.instance).closed[0];
@@ -138,7 +138,7 @@ fn a_repeated_decision_succeeds_without_starting_another_attempt() {
 }
 
 #[test]
-fn another_decision_about_the_same_attempt_is_refused_and_names_the_first() {
+fn a_conflicting_second_decision_is_refused_with_the_first_decisions_author_and_verdict() {
     let (mut farm, attempt) = undecided();
     assert_eq!(farm.decide(attempt, succeed("1")), NEW);
     for (verdict, by) in [(Verdict::Fail, "ada"), (retry(true), "ada"), (succeed("2"), "ada"), (succeed("1"), "bob")] {
@@ -151,7 +151,7 @@ fn another_decision_about_the_same_attempt_is_refused_and_names_the_first() {
 }
 
 #[test]
-fn a_retry_needs_a_proven_end_or_assume_ended() {
+fn a_retry_decision_is_refused_until_the_attempt_is_known_to_have_stopped() {
     let (mut farm, attempt) = undecided();
     assert_eq!(farm.decide(attempt, retry(false)), Err(Refusal::EndNotProven));
     let forager = farm.state.forager_named("f").expect("registered").no;
@@ -160,7 +160,7 @@ fn a_retry_needs_a_proven_end_or_assume_ended() {
 }
 
 #[test]
-fn a_decision_before_there_is_anything_to_decide_is_refused() {
+fn a_decision_about_an_instance_that_needs_none_is_refused() {
     let (mut farm, forager, attempt) = farm("");
     assert_eq!(farm.decide(attempt, retry(true)), Err(Refusal::NothingToDecide));
     farm.succeed(forager, attempt, "1").expect("open");

@@ -56,7 +56,7 @@ fn assert_same(with: &Farm, without: &Farm) {
 }
 
 #[test]
-fn a_submission_has_the_same_outcome_with_and_without_a_draft() {
+fn a_submission_has_the_same_outcome_with_and_without_a_predecoded_graph() {
     let (mut with, mut without) = (farm(), farm());
     for text in GRAPHS {
         let bytes: Arc<[u8]> = bytes(text).into();
@@ -75,7 +75,7 @@ fn a_submission_has_the_same_outcome_with_and_without_a_draft() {
 }
 
 #[test]
-fn an_upload_is_read_from_its_parts() {
+fn a_multipart_upload_gives_the_same_state_with_and_without_a_predecoded_graph() {
     let (mut with, mut without) = (farm(), farm());
     let bytes = bytes(GRAPHS[1]);
     let parts = u32::try_from(bytes.chunks(20).len()).expect("few");
@@ -97,7 +97,7 @@ fn an_upload_is_read_from_its_parts() {
 }
 
 #[test]
-fn a_draft_of_other_bytes_is_ignored() {
+fn a_predecoded_graph_is_ignored_if_it_came_from_different_bytes() {
     let mut farm = farm();
     let (other, bytes): (Arc<[u8]>, Arc<[u8]>) = (bytes(GRAPHS[1]).into(), bytes(GRAPHS[0]).into());
     let told = apply(&mut farm, Command::Submit(GraphSource::Inline(bytes)), &mut drafts(vec![other]));

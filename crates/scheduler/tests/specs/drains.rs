@@ -41,7 +41,7 @@ fn a_second_drain_or_undrain_changes_nothing() {
 }
 
 #[test]
-fn a_drain_outlives_a_new_registration() {
+fn a_forager_stays_drained_after_it_registers_again() {
     let (mut farm, forager) = farm();
     farm.one(Command::Drain { forager }).expect("it is there");
     let attempt = farm.open(forager)[0];

@@ -1,4 +1,5 @@
-//! One drill runs at a time, an abandoned one expires, and only its canaries are removed.
+//! One drill runs at a time, an abandoned drill expires, and cleanup removes only the drill's own graphs, foragers and
+//! tools.
 
 use antfarm_model::{CostClass, DrillId, EffectClass, Elapsed, Epoch, FeatureLevel, Span, WallTime};
 use antfarm_scheduler::{Command, DrillCommand, DrillOutcome, Entry, LoadError, Refusal, Reply, State};
@@ -34,12 +35,12 @@ fn outcome(farm: &Farm) -> Option<DrillOutcome> {
 }
 
 #[test]
-fn a_drill_needs_level_2() {
+fn drills_require_feature_level_2() {
     assert!(matches!(Farm::new().one(start(A)), Err(Refusal::UpgradeRequired { .. })));
 }
 
 #[test]
-fn one_drill_runs_at_a_time_and_a_late_retry_does_not_revive_it() {
+fn only_one_drill_runs_at_a_time_and_a_resent_start_does_not_restart_an_ended_drill() {
     let mut farm = running();
     farm.state = State::load(farm.state.snapshot().records().map(Ok::<_, LoadError>)).expect("it loads");
     assert_eq!(farm.one(start(A)), Ok(Reply::Done));
@@ -64,7 +65,7 @@ fn a_drill_expires_unless_it_is_renewed_first() {
 }
 
 #[test]
-fn cleanup_after_a_drill_removes_only_its_canaries() {
+fn cleanup_after_a_drill_removes_only_what_the_drill_created() {
     let mut farm = running();
     let (tool, lookalike) = (format!("{A}.canary"), format!("{A}-mine"));
     farm.tool(&tool, CostClass::Io, EffectClass::Guarded);
@@ -90,7 +91,7 @@ fn cleanup_after_a_drill_removes_only_its_canaries() {
 }
 
 #[test]
-fn commands_and_the_record_keep_their_bytes() {
+fn drill_commands_and_the_snapshot_record_match_the_golden_bytes() {
     let commands = vec![RAISE, start(A), renew(A), end(A, DrillOutcome::Aborted)];
     let mut farm = Farm::new();
     farm.apply(commands.clone());

@@ -57,7 +57,7 @@ fn a_guarded_attempt_is_reissued_only_when_its_forager_is_lost() {
 }
 
 #[test]
-fn a_new_leader_waits_a_full_lease_from_its_own_start() {
+fn a_new_leader_waits_a_full_lease_after_its_election_before_declaring_a_forager_lost() {
     let (mut farm, _, two) = farm(EffectClass::Guarded);
     farm.pass(Span(9_000));
     farm.elect();
@@ -119,7 +119,7 @@ fn a_late_result_of_a_lost_irrevocable_attempt_is_accepted() {
 }
 
 #[test]
-fn one_loss_counts_once_however_often_it_is_reported() {
+fn a_duplicate_lose_command_counts_only_once_towards_the_poison_limit() {
     let (mut farm, one, two) = farm(EffectClass::Guarded);
     let first = farm.open(one)[0];
     farm.start(one, first);
@@ -131,7 +131,7 @@ fn one_loss_counts_once_however_often_it_is_reported() {
 }
 
 #[test]
-fn a_decision_to_retry_after_the_deadline_ends_the_instance() {
+fn a_retry_decision_after_the_deadline_expires_the_instance() {
     let mut farm = Farm::new();
     farm.now.wall = antfarm_model::WallTime(1_893_455_999_000);
     farm.tool("work", CostClass::Cpu, EffectClass::Irrevocable);
@@ -170,7 +170,7 @@ fn an_irrevocable_program_killed_by_a_signal_needs_a_decision() {
 }
 
 #[test]
-fn losing_one_of_two_suspect_foragers_starts_a_third_attempt() {
+fn a_pure_instance_on_two_suspect_foragers_gets_a_third_attempt_when_one_is_lost() {
     let (mut farm, one, two) = farm(EffectClass::Pure);
     let three = farm.forager("three", 1, &["work"]);
     farm.pass(Span(3_001));
@@ -227,7 +227,7 @@ fn a_long_running_attempt_is_never_duplicated() {
 }
 
 #[test]
-fn a_pinned_attempt_gets_no_second_one_while_its_forager_is_away() {
+fn a_pinned_attempt_is_not_duplicated_while_its_forager_is_suspect() {
     for effects in [EffectClass::Pure, EffectClass::Guarded] {
         let mut farm = Farm::new();
         farm.tool("work", CostClass::Cpu, effects);
@@ -246,7 +246,7 @@ fn a_pinned_attempt_gets_no_second_one_while_its_forager_is_away() {
 }
 
 #[test]
-fn an_idempotent_attempt_is_reissued_like_a_pure_one() {
+fn an_idempotent_attempt_is_reissued_when_its_forager_is_suspect() {
     let (mut farm, one, two) = farm(EffectClass::Idempotent);
     let first = farm.open(one)[0];
     assert_eq!(silence(&mut farm, two, Span(3_001)), ["suspect", "g/a to two"]);

@@ -117,7 +117,7 @@ fn a_graph_emits_events_from_submission_to_removal() {
 }
 
 #[test]
-fn the_event_for_the_end_of_a_graph_follows_that_of_its_cause() {
+fn a_graphs_expiry_event_follows_the_event_of_the_instance_that_expired() {
     let mut farm = farm();
     farm.submit("{id: g, nodes: {n: {tool: work, array: {count: 3}, deadline: 2030-01-01T00:00:00Z}, m: {tool: work, after: [n]}}}")
         .expect("accepted");
@@ -188,7 +188,7 @@ fn refused_commands_emit_no_events() {
 }
 
 #[test]
-fn the_subjects_of_events_keep_their_names_after_they_are_removed() {
+fn an_event_can_still_name_its_forager_after_the_forager_is_removed() {
     let mut farm = Farm::new();
     farm.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V3 }]);
     let forager = farm.forager("gone", 1, &[]);

@@ -19,7 +19,7 @@ fn open_of(farm: &Farm, graph: &str) -> usize {
 }
 
 #[test]
-fn a_small_graph_gets_the_next_slot_only_under_the_fair_order() {
+fn a_later_small_graph_overtakes_a_large_graph_under_fair_order_but_not_deadline_order() {
     for (order, next) in [(Order::Deadline, "big/a[4..5] to f"), (Order::Fair, "small/a to f")] {
         let mut farm = Farm::with_policies(Order::Deadline, Placement::RegistryOrder);
         farm.worker("f", 4, 0);
@@ -32,7 +32,7 @@ fn a_small_graph_gets_the_next_slot_only_under_the_fair_order() {
 }
 
 #[test]
-fn a_graph_of_short_attempts_keeps_its_share_beside_long_ones() {
+fn graphs_with_short_and_long_attempts_keep_equal_shares_of_slots() {
     let mut farm = farm(4);
     farm.array("long", "work", 99, "");
     farm.array("short", "call", 99, "");
@@ -44,7 +44,7 @@ fn a_graph_of_short_attempts_keeps_its_share_beside_long_ones() {
 }
 
 #[test]
-fn a_graph_has_one_share_however_many_tools_it_uses() {
+fn a_graph_that_uses_more_tools_gets_no_larger_share_of_slots() {
     let mut farm = farm(6);
     let array = |tool| format!("{{tool: {tool}, array: {{count: 9}}}}");
     farm.submit(&format!("{{id: g, nodes: {{a: {}, b: {}}}}}", array("work"), array("call"))).expect("it is valid");
@@ -54,7 +54,7 @@ fn a_graph_has_one_share_however_many_tools_it_uses() {
 }
 
 #[test]
-fn a_stream_of_graphs_with_deadlines_cannot_starve_one_without() {
+fn a_stream_of_graphs_with_deadlines_cannot_starve_a_graph_without_one() {
     let mut farm = farm(1);
     farm.array("patient", "work", 99, "");
     farm.work();
@@ -89,7 +89,7 @@ fn deadlines_order_the_nodes_of_one_graph() {
 }
 
 #[test]
-fn the_share_that_a_graph_cannot_use_goes_to_the_others() {
+fn slots_that_a_graph_cannot_use_go_to_the_other_graphs() {
     let mut farm = farm(9);
     farm.limit("call", concurrency(1));
     farm.array("g", "call", 9, "");
@@ -102,7 +102,7 @@ fn the_share_that_a_graph_cannot_use_goes_to_the_others() {
 }
 
 #[test]
-fn explain_names_the_share() {
+fn explain_reports_that_a_graph_waits_for_its_fair_share_of_slots() {
     let mut farm = farm(1);
     farm.array("g", "work", 9, "");
     farm.array("h", "work", 9, "");

@@ -1,4 +1,5 @@
-//! `limits.args_bytes` bounds resolved arguments from level 2 on, and old foragers get only what level 1 allows.
+//! `limits.args_bytes` bounds resolved arguments from feature level 2 on, and older foragers get only arguments that
+//! protocol level 1 allows.
 
 use antfarm_model::{FeatureLevel, ForagerNo, Limits};
 use antfarm_scheduler::{Command, InstanceState, Instances, LeaseCommand, LoadError, Policy, Refusal, Settings, State};
@@ -45,7 +46,7 @@ fn arguments_over_args_bytes_fail_the_node_and_name_the_setting() {
 }
 
 #[test]
-fn large_arguments_wait_for_a_forager_of_level_2_also_after_a_restart() {
+fn large_arguments_require_a_forager_with_protocol_level_2_even_after_a_snapshot_reload() {
     let mut farm = fan_in(2, None);
     farm.state = State::load(farm.state.snapshot().records().map(Ok::<_, LoadError>)).expect("it loads");
     let (id, incarnation) = (farm.id("g", "all"), farm.state.forager(FORAGER).expect("registered").incarnation);

@@ -25,7 +25,7 @@ pub(crate) fn submission(text: &str) -> Command {
     Command::Submit(GraphSource::Inline(GraphSource::encode_workflow(&graph).into()))
 }
 
-/// A state with a leader's clocks, liveness records and policy.
+/// A test cluster: the scheduler's state, with a simulated leader's clocks, liveness records and policy.
 pub(crate) struct Farm {
     pub(crate) state: State,
     pub(crate) now: Now,

@@ -19,7 +19,7 @@ fn lose(farm: &mut Farm, forager: ForagerNo) {
 }
 
 #[test]
-fn a_newer_command_is_refused_until_the_level_is_raised() {
+fn a_newer_command_is_refused_until_the_feature_level_is_raised() {
     let mut farm = Farm::new();
     let forager = farm.forager("f", 1, &[]);
     lose(&mut farm, forager);
@@ -31,14 +31,14 @@ fn a_newer_command_is_refused_until_the_level_is_raised() {
 }
 
 #[test]
-fn the_level_never_decreases() {
+fn the_feature_level_never_decreases() {
     let mut farm = Farm::new();
     farm.apply(vec![RAISE, RAISE, Command::RaiseFeatureLevel { level: FeatureLevel::V1 }]);
     assert_eq!(farm.state.feature_level(), FeatureLevel::V2);
 }
 
 #[test]
-fn the_level_is_part_of_snapshots_and_digests() {
+fn the_feature_level_is_part_of_snapshots_and_digests() {
     let (mut raised, mut unchanged) = (golden::farm(), golden::farm());
     raised.apply(vec![RAISE]);
     unchanged.apply(Vec::new());
@@ -50,7 +50,7 @@ fn the_level_is_part_of_snapshots_and_digests() {
 }
 
 #[test]
-fn version_2_entries_keep_their_bytes() {
+fn format_version_2_entries_match_the_golden_bytes() {
     let forager = ForagerNo(7);
     let entry = entry(vec![RAISE, Command::RemoveForager { forager }, Command::Drain { forager }]);
     assert_eq!(entry.encode(), [1, 2, 0, 1, 2, 3, 3, 1, 2, 2, 7, 0, 10, 7]);
@@ -58,14 +58,14 @@ fn version_2_entries_keep_their_bytes() {
 }
 
 #[test]
-fn a_build_of_level_2_cannot_read_the_entry_that_raises_the_level_to_3() {
+fn a_build_limited_to_feature_level_2_refuses_the_entry_that_raises_the_level_to_3() {
     let raise = entry(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V3 }]);
     assert_eq!(raise.encode()[..3], [1, 3, 0]);
     assert_eq!(raise.check_supported(FeatureLevel::V2), Err(CodecError::UnknownVersion { found: 3, known: 2 }));
 }
 
 #[test]
-fn an_unknown_version_is_an_error_wherever_it_appears() {
+fn an_unknown_format_version_is_refused_in_entries_snapshots_and_graphs() {
     let unknown = CodecError::UnknownVersion { found: 4, known: 3 };
     assert_eq!(Entry::decode(&[1, 4, 0]), Err(unknown.clone()));
     let loaded = State::load([Ok::<_, LoadError>(vec![2, 4, 0])]);
@@ -85,7 +85,7 @@ fn an_unknown_version_is_an_error_wherever_it_appears() {
 }
 
 #[test]
-fn only_a_lost_forager_is_removed_and_its_name_can_register_again() {
+fn only_a_lost_forager_can_be_removed_and_its_name_can_then_be_reused() {
     let mut farm = Farm::new();
     farm.apply(vec![RAISE]);
     let forager = farm.forager("f", 1, &["noop"]);

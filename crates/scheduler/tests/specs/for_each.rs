@@ -26,7 +26,7 @@ fn each_instance_gets_its_item_and_the_results_come_in_order() {
 }
 
 #[test]
-fn an_empty_list_succeeds_with_an_empty_list() {
+fn for_each_over_an_empty_list_succeeds_with_an_empty_result_list() {
     let mut pipeline = Pipeline::new(MAP);
     assert_eq!(pipeline.succeed("list", r#"{"dir": "d", "files": []}"#).running(), ["sum []"]);
     let literal = Pipeline::new("nodes: {a: {tool: work, for_each: []}, b: {tool: work, for_each: {$ref: a}}}");
@@ -34,7 +34,7 @@ fn an_empty_list_succeeds_with_an_empty_list() {
 }
 
 #[test]
-fn a_literal_list_and_the_results_of_another_for_each_are_lists_too() {
+fn for_each_accepts_a_literal_list_or_the_results_of_another_for_each() {
     let mut pipeline = Pipeline::new(
         r#"nodes: {a: {tool: work, for_each: [x, {y: 1}], args: {$item: ""}},
             b: {tool: work, for_each: {$ref: a}, args: {$item: /n}}, c: {tool: work, args: {$ref: "b#/1"}}}"#,
@@ -45,7 +45,7 @@ fn a_literal_list_and_the_results_of_another_for_each_are_lists_too() {
 }
 
 #[test]
-fn a_value_that_is_not_a_list_fails_the_node() {
+fn for_each_over_a_value_that_is_not_a_list_fails_the_node() {
     let mut pipeline = Pipeline::new(MAP);
     pipeline.succeed("list", r#"{"dir": "d", "files": "a b"}"#);
     assert_eq!(pipeline.states(), "failed: list=succeeded map=failed sum=skipped");
@@ -62,7 +62,7 @@ fn an_item_without_the_referenced_field_fails_only_its_own_instance() {
 }
 
 #[test]
-fn a_list_cannot_exceed_the_limits_of_instances_and_arguments() {
+fn a_for_each_list_that_exceeds_the_instance_or_argument_size_limit_fails() {
     let limited = |list: &str| {
         let mut pipeline =
             Pipeline::new(r#"nodes: {a: {tool: work}, b: {tool: work, for_each: {$ref: a}, args: {$item: ""}}}"#);
@@ -86,7 +86,7 @@ fn a_list_cannot_exceed_the_limits_of_instances_and_arguments() {
 }
 
 #[test]
-fn a_long_list_is_checked_over_several_entries_within_the_budget() {
+fn a_long_for_each_list_is_checked_over_several_entries_within_the_work_budget() {
     let mut pipeline = Pipeline::with_budget(MAP, 4_000);
     let files: Vec<_> = (0..2_000).map(|at| format!(r#"{{"name":{at}}}"#)).collect();
     let result = format!(r#"{{"dir":0,"files":[{}]}}"#, files.join(","));
@@ -104,7 +104,7 @@ fn a_long_list_is_checked_over_several_entries_within_the_budget() {
 }
 
 #[test]
-fn level_1_refuses_a_graph_with_controls_and_names_the_upgrade() {
+fn for_each_when_and_relative_deadlines_require_feature_level_2() {
     for field in ["for_each: [1]", "when: always", "deadline: 2h"] {
         let refused = Farm::new().submit(&format!("{{id: g, nodes: {{a: {{tool: noop, {field}}}}}}}"));
         assert_eq!(refused, Err(Refusal::UpgradeRequired { needed: FeatureLevel::V2, current: FeatureLevel::V1 }));

@@ -64,7 +64,7 @@ fn an_empty_speculation_leaves_no_proposal_in_flight() {
 }
 
 #[test]
-fn the_first_nodes_of_a_graph_are_assigned_with_its_submission() {
+fn root_nodes_are_assigned_in_the_entry_that_submits_their_graph() {
     let (mut farm, forager) = farm(3);
     let graph = "{id: g, nodes: {a: {tool: echo, array: {count: 2}}, b: {tool: echo, after: [a]}}}";
     let answers = apply_with_foresight(&mut farm, vec![submission(graph)]);
@@ -73,7 +73,7 @@ fn the_first_nodes_of_a_graph_are_assigned_with_its_submission() {
 }
 
 #[test]
-fn the_first_nodes_of_several_graphs_are_assigned_as_long_as_slots_are_free() {
+fn root_nodes_of_several_new_graphs_are_assigned_speculatively_while_slots_are_free() {
     let (mut farm, forager) = farm(2);
     let graphs = ["g", "h", "i"].map(|id| submission(&format!("{{id: {id}, nodes: {{a: {{tool: echo}}}}}}")));
     let answers = apply_with_foresight(&mut farm, graphs.into());
@@ -94,7 +94,7 @@ fn a_duplicate_submission_does_not_shift_the_predicted_graph_number() {
 }
 
 #[test]
-fn a_wrong_guess_is_refused_and_the_node_is_assigned_later() {
+fn a_wrong_speculative_assignment_is_refused_and_the_node_is_assigned_later() {
     let (mut farm, forager) = farm(2);
     let graph = submission("{id: g, nodes: {a: {tool: echo}}}");
     let guess = foreseen(&farm, std::slice::from_ref(&graph));
@@ -106,7 +106,7 @@ fn a_wrong_guess_is_refused_and_the_node_is_assigned_later() {
 }
 
 #[test]
-fn roots_are_not_assigned_early_while_another_submission_is_in_flight() {
+fn root_nodes_are_not_assigned_speculatively_while_another_submission_is_in_flight() {
     let (farm, _) = farm(2);
     let [first, second] = ["g", "h"].map(|id| submission(&format!("{{id: {id}, nodes: {{a: {{tool: echo}}}}}}")));
     let mut in_flight = InFlight::default();
@@ -136,7 +136,7 @@ fn speculation_respects_not_before_and_deadlines() {
 }
 
 #[test]
-fn a_successor_is_assigned_with_the_end_that_it_waits_for() {
+fn a_successor_is_assigned_in_the_entry_that_completes_its_dependency() {
     let (mut farm, forager) = farm(1);
     farm.submit("{id: g, nodes: {a: {tool: echo}, b: {tool: echo, args: {x: {$ref: a}}}}}").expect("it is new");
     farm.work();
@@ -148,7 +148,7 @@ fn a_successor_is_assigned_with_the_end_that_it_waits_for() {
 }
 
 #[test]
-fn a_successor_waits_for_all_that_it_depends_on() {
+fn a_successor_is_assigned_speculatively_only_when_its_last_dependency_succeeds() {
     let (mut farm, forager) = farm(2);
     farm.submit("{id: g, nodes: {a: {tool: echo}, b: {tool: echo}, c: {tool: echo, after: [a, b]}}}")
         .expect("it is new");
@@ -160,7 +160,7 @@ fn a_successor_waits_for_all_that_it_depends_on() {
 }
 
 #[test]
-fn the_end_of_a_whole_array_makes_its_successor_ready() {
+fn a_successor_is_assigned_speculatively_when_all_instances_of_an_array_succeed() {
     let (mut farm, forager) = farm(2);
     farm.submit("{id: g, nodes: {a: {tool: echo, array: {count: 2}}, b: {tool: echo, after: [a]}}}")
         .expect("it is new");
@@ -170,7 +170,7 @@ fn the_end_of_a_whole_array_makes_its_successor_ready() {
 }
 
 #[test]
-fn a_repeated_end_causes_no_speculative_assignment() {
+fn a_duplicate_end_report_causes_no_speculative_assignment() {
     let (mut farm, forager) = farm(1);
     farm.submit("{id: g, nodes: {a: {tool: echo}, b: {tool: echo, after: [a]}}}").expect("it is new");
     farm.work();

@@ -1,6 +1,7 @@
-//! Moves the buckets of paused, resumed and stopped graphs, a bounded number per entry.
+//! Moves the ready-queue buckets of paused, resumed and stopped graphs, a bounded number per entry.
 //!
-//! A graph can have a bucket for every node. `apply` never reads the queues, so replicas need not agree on how far a move is.
+//! A graph can have a bucket for every node. `apply` never reads the queues, so replicas need not agree on a move's
+//! progress.
 
 use antfarm_model::GraphNo;
 

@@ -1,4 +1,4 @@
-//! What a graph from before a restore remembers, so that it keeps the rules of any other graph.
+//! Extra state that lets a graph from before a restore keep its dependency order and deadlines.
 
 use antfarm_model::{Fence, NodeNo, WallTime};
 
@@ -12,12 +12,13 @@ use crate::state::shape::Scheduled;
 /// The most indexes or nodes in one snapshot record.
 const PER_RECORD: usize = 65_536;
 
-/// Exists only from feature level 3 on.
+/// The extra state of a graph from before a restore. Exists only from feature level 3 on.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub(crate) struct RestoredGraph {
-    /// Set until the graph is resumed.
+    /// Why the graph is paused; `None` once it is resumed.
     pub(crate) pause: Option<RestorePause>,
-    /// The instances that succeeded before their node could have started. They count as settled once it could.
+    /// The instances that succeeded before their node could have started. Their successors are released once the node
+    /// may start.
     pub(crate) unreleased: SharedMap<NodeNo, SharedMap<u32, ()>>,
     /// For each irrevocable `for_each` node whose list was computed after a restore, the fence of that entry. An earlier
     /// attempt may have had another item at the same index.
@@ -27,9 +28,9 @@ pub(crate) struct RestoredGraph {
 /// Why a restored graph is paused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RestorePause {
-    /// It was running in the backup.
+    /// The graph was running in the backup, so the restore paused it.
     ByRestore,
-    /// An operator paused it, before the backup or after the restore.
+    /// An operator paused the graph, before the backup or after the restore.
     ByOperator,
 }
 
@@ -42,17 +43,18 @@ pub(crate) enum RestoredRecord {
 }
 
 impl GraphRecord {
-    /// `Some` from a restore until the graph is resumed or stopped.
+    /// Why a restored graph is paused; `None` once it is resumed or stopped.
     pub fn restore_pause(&self) -> Option<RestorePause> {
         self.restored.as_ref()?.pause.filter(|_| self.phase == GraphPhase::Paused)
     }
 
-    /// Whether its deadlines wait for the operator. The previous cluster may have met them, so they must start no undo step.
+    /// Whether the graph's deadlines are suspended until an operator resumes it. The previous cluster may have met
+    /// them, so they must not trigger conditional nodes such as a rollback.
     pub(crate) fn holds_deadlines(&self) -> bool {
         self.restore_pause().is_some() && self.shape.has_conditions()
     }
 
-    /// The first deadline of an unfinished node that has passed and waits for the operator.
+    /// The first passed deadline of an unfinished node that an operator must waive or let expire.
     pub fn held_deadline(&self, now: WallTime) -> Option<(NodeNo, WallTime)> {
         let passed = self.shape.schedule().iter().take_while(|(moment, _)| self.holds_deadlines() && *moment <= now);
         let mut deadlines = passed.filter_map(|(moment, item)| match *item {
@@ -63,15 +65,15 @@ impl GraphRecord {
         deadlines.find_map(|(kind, moment)| Some((*self.shape.with_deadline(kind).iter().find(is_unfinished)?, moment)))
     }
 
-    /// Whether the node is a `for_each` whose one instance stands for a list that has not been computed.
+    /// Whether the node is a `for_each` node whose list has not been computed, so that it has one placeholder instance.
     pub fn lacks_list(&self, node: NodeNo) -> bool {
         self.shape.node(node).is_some() && self.shape.expands(node) && self.array_len(node).is_none()
     }
 
-    /// Whether the attempt is known to have had the item that its instance has now.
+    /// Whether the attempt is known to have processed the `for_each` item that its instance has now.
     ///
     /// After the backup, the previous cluster may have retried the graph and computed another list. So for a list that
-    /// comes from a result, the index identifies the item only in attempts that the instance has on record.
+    /// comes from a result, the index identifies the item only for attempts in the instance's history.
     pub fn had_same_item(&self, AttemptId { instance: InstanceId { node, index, .. }, fence }: &AttemptId) -> bool {
         let is_it = |closed: &ClosedAttempt| closed.fence == *fence && closed.forager != Activation::UNKNOWN_FORAGER;
         let is_on_record = || self.instance(*node, *index).is_some_and(|instance| instance.closed.iter().any(is_it));

@@ -12,7 +12,7 @@ use crate::state::graph::GraphState;
 pub struct Run {
     /// The scheduled time, or the time of the trigger.
     pub time: WallTime,
-    /// What requested it.
+    /// What requested the run.
     pub kind: RunKind,
 }
 
@@ -27,7 +27,7 @@ pub enum RunKind {
     Manual,
 }
 
-/// One time, or a range of times with the same outcome.
+/// One scheduled time, or a range of scheduled times with the same outcome.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Times {
     /// The first time.
@@ -43,18 +43,18 @@ pub struct Times {
 /// An entry of a schedule's history.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RunRecord {
-    /// The times. Only skipped runs form ranges.
+    /// The scheduled times of the runs. Only skipped runs form ranges.
     pub times: Times,
-    /// What requested them.
+    /// What requested the runs.
     pub kind: RunKind,
-    /// The outcome that they share.
+    /// The outcome that the runs share.
     pub outcome: RunOutcome,
 }
 
 /// The outcome of a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RunOutcome {
-    /// Its graph was submitted.
+    /// The run's graph was submitted.
     Started {
         /// The graph's number.
         graph: GraphNo,
@@ -62,12 +62,12 @@ pub enum RunOutcome {
         id: Name,
         /// The time of submission.
         at: WallTime,
-        /// How and when the graph ended; `None` while it is unfinished. This outlives the graph.
+        /// How and when the graph ended; `None` while it is unfinished. This is kept after the graph is removed.
         end: Option<(GraphState, WallTime)>,
     },
-    /// It has no graph, by policy.
+    /// The run was skipped, so no graph was submitted.
     Skipped(SkipReason),
-    /// Its graph could not be built or was refused, for this cause.
+    /// The run's graph could not be built or was refused, with this error.
     Failed(Arc<str>),
 }
 
@@ -82,7 +82,7 @@ pub enum SkipReason {
     Missed,
     /// The schedule was paused.
     Paused,
-    /// It was queued in a backup, or due between the backup and the restore. The previous cluster may have run it.
+    /// The run was queued in a backup, or due between the backup and the restore. The previous cluster may have run it.
     Restored,
 }
 
@@ -100,13 +100,13 @@ pub struct RunTotals {
 /// A change of a schedule, for watchers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ScheduleEvent {
-    /// It was created, or its definition changed.
+    /// The schedule was created, or its definition changed.
     Applied,
-    /// It was paused.
+    /// The schedule was paused.
     Paused,
-    /// It was resumed.
+    /// The schedule was resumed.
     Resumed,
-    /// It was deleted.
+    /// The schedule was deleted.
     Deleted,
     /// Runs were started, skipped or failed.
     Run(Box<RunRecord>),
@@ -127,7 +127,7 @@ impl Times {
 }
 
 impl Run {
-    /// The id of its graph.
+    /// The id of the run's graph.
     pub fn graph_id(self, schedule: &Schedule) -> Name {
         match self.kind {
             RunKind::Scheduled | RunKind::Backfill => schedule.run_id(self.time),

@@ -19,19 +19,21 @@ pub struct ScheduleRecord {
     pub(crate) created_at: WallTime,
     pub(crate) updated_at: WallTime,
     pub(crate) pause: Pause,
-    /// Every time up to this one is queued, has an outcome, or precedes the schedule. It never goes back.
+    /// Every scheduled time up to the cursor is queued, has an outcome, or precedes the schedule's creation. The cursor
+    /// never moves back.
     pub(crate) cursor: WallTime,
     pub(crate) next: Next,
     /// A replaced definition, whose timing still applies up to the time of its replacement.
     pub(crate) former: Option<(Arc<Schedule>, WallTime)>,
-    /// The end of a pause whose times are not recorded yet.
+    /// When the last pause ended, if the runs skipped during that pause are not recorded yet.
     pub(crate) resumed_at: Option<WallTime>,
     pub(crate) queue: VecDeque<Queued>,
     pub(crate) history: VecDeque<RunRecord>,
     pub(crate) totals: RunTotals,
     /// The latest trigger requests, with the times of their runs.
     pub(crate) triggers: VecDeque<(u64, WallTime)>,
-    /// Sorted intervals `(after, last]` in which every scheduled time has had a graph. They outlast the graphs' ids.
+    /// Sorted intervals `(after, last]` in which every scheduled time has had a graph. They are kept after the graphs'
+    /// ids are released.
     pub(crate) covered: Vec<(WallTime, WallTime)>,
     pub(crate) digest: Memo<[u8; 32]>,
 }
@@ -41,14 +43,14 @@ pub struct ScheduleRecord {
 pub(crate) enum Pause {
     None,
     Requested,
-    /// It was active until a restore.
+    /// A restore paused the schedule, which was active until then.
     Restore,
 }
 
-/// The first time after the cursor.
+/// The first scheduled time after the cursor.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Next {
-    /// The leader has yet to compute it.
+    /// The leader has not computed the time yet.
     Unknown,
     At(WallTime),
     Never,
@@ -58,12 +60,13 @@ pub(crate) enum Next {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Queued {
     pub(crate) run: Run,
-    /// No scheduled time lies between this one and the run's.
+    /// The start of the interval that this run covers: no scheduled time lies between `after` and the run's time.
     pub(crate) after: WallTime,
 }
 
 impl ScheduleRecord {
-    /// With `catch_up: none`, a time still runs if the leader notices it within this delay and no later time is due.
+    /// With `catch_up: none`, a late run still starts if the leader notices it within this delay and no later run is
+    /// due.
     pub const GRACE: Span = Span::from_secs(60);
 
     /// Maximum number of queued scheduled runs. `catch_up: all` runs at most this many after an outage.
@@ -90,12 +93,12 @@ impl ScheduleRecord {
         self.revision
     }
 
-    /// The entry that last changed the definition, or paused or resumed the schedule.
+    /// The log index of the entry that last changed the definition, or paused or resumed the schedule.
     pub fn version(&self) -> LogIndex {
         self.version
     }
 
-    /// The time of its creation.
+    /// When the schedule was created.
     pub fn created_at(&self) -> WallTime {
         self.created_at
     }
@@ -105,22 +108,23 @@ impl ScheduleRecord {
         self.updated_at
     }
 
-    /// Whether it is paused.
+    /// Whether the schedule is paused.
     pub fn is_paused(&self) -> bool {
         self.pause != Pause::None
     }
 
-    /// Whether only a restore has paused it.
+    /// Whether the schedule was paused by a restore, and not by an operator.
     pub fn is_paused_by_restore(&self) -> bool {
         self.pause == Pause::Restore
     }
 
-    /// No time up to this one will be scheduled again, even if the wall clock is set back.
+    /// The time up to which the schedule is processed. Earlier times never run again, even if the wall clock is set
+    /// back.
     pub fn cursor(&self) -> WallTime {
         self.cursor
     }
 
-    /// The next time. `None` if it is paused or has no further time, and for a moment after a change.
+    /// The next scheduled time. `None` if the schedule is paused or has no further time, and briefly after a change.
     pub fn next(&self) -> Option<WallTime> {
         match self.next {
             Next::At(time) if !self.is_paused() && self.resumed_at.is_none() => Some(time),
@@ -138,7 +142,7 @@ impl ScheduleRecord {
         self.history.iter()
     }
 
-    /// The numbers of runs since its creation.
+    /// The numbers of runs since the schedule was created.
     pub fn totals(&self) -> RunTotals {
         self.totals
     }
@@ -164,7 +168,7 @@ impl ScheduleRecord {
         }
     }
 
-    /// The time at which the leader must advance it, unless it is paused.
+    /// The time at which the leader must advance the schedule, unless it is paused.
     pub(crate) fn due_at(&self) -> Option<WallTime> {
         match self.next {
             Next::Unknown => Some(WallTime(0)),
@@ -185,7 +189,7 @@ impl ScheduleRecord {
         if (&old.timing, &old.timezone) == (&self.definition.timing, &self.definition.timezone) {
             return;
         }
-        // The new timing may have times between those that ran.
+        // Forget which intervals have run: the new timing may add scheduled times inside them.
         self.covered.clear();
         self.queue.iter_mut().for_each(|queued| *queued = Queued::alone(queued.run));
         if self.due_at().is_some_and(|due| due <= now) {
@@ -202,7 +206,7 @@ impl ScheduleRecord {
             skipped.push(RunRecord { times, kind: RunKind::Scheduled, outcome: RunOutcome::Skipped(reason) });
             self.cursor = times.last;
         }
-        // Times that are due together do not skip each other: none of them was running when the next one came.
+        // Check for overlap once, before queueing: runs that are due together must not cause each other to be skipped.
         let skips = self.definition.overlap == Overlap::Skip;
         let overlaps = skips && self.has_run_besides_backfill(blocking);
         for &time in &advance.due {
@@ -216,7 +220,8 @@ impl ScheduleRecord {
             } else if self.queued(RunKind::Scheduled) >= Self::MAX_QUEUED {
                 skipped.push(run.with(RunOutcome::Skipped(SkipReason::QueueFull)));
             } else {
-                // Behind a long backfill, it would make the following times overlap.
+                // With `overlap: skip`, queue ahead of backfills. Waiting behind a long backfill would get the
+                // following runs skipped.
                 let ahead = self.queue().take_while(|queued| !skips || queued.kind != RunKind::Backfill).count();
                 self.queue
                     .insert(ahead, if self.former.is_some() { Queued::alone(run) } else { Queued { run, after } });
@@ -297,7 +302,7 @@ impl ScheduleRecord {
 }
 
 impl Queued {
-    /// A run whose preceding time is unknown.
+    /// A queued run whose preceding scheduled time is unknown.
     pub(crate) fn alone(run: Run) -> Self {
         Self { run, after: WallTime(run.time.0.saturating_sub(1)) }
     }

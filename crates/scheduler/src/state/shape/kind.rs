@@ -8,7 +8,7 @@ use antfarm_model::{ForEach, Labels, Name, NodeDefinition, Span, WallTime, When}
 /// A node's properties other than its name, arguments and dependencies.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Kind {
-    /// The index of its tool in the graph's tool list.
+    /// The index of the node's tool in the graph's tool list.
     pub(super) tool: u32,
     pub(super) deadline: Option<WallTime>,
     pub(super) not_before: Option<WallTime>,
@@ -18,7 +18,7 @@ pub(super) struct Kind {
     pub(super) requires: Option<Arc<Labels>>,
     pub(super) array: Option<u32>,
     pub(super) when: When,
-    /// Its `for_each` list comes from a result.
+    /// Whether the node's `for_each` list comes from a result.
     pub(super) expands: bool,
     pub(super) relative_deadline: Option<Span>,
     pub(super) relative_not_before: Option<Span>,
@@ -51,13 +51,15 @@ impl Kind {
         }
     }
 
-    /// The inverse of [`Kind::new`] for the fields of a node record. Controls and labels have records of their own.
+    /// The inverse of [`Kind::new`] for the fields of a node's snapshot record. `Control` values and labels have
+    /// records of their own.
     pub(super) fn stored_with(&self, node: NodeDefinition) -> NodeDefinition {
         let Self { deadline, not_before, timeout, retries, array, .. } = *self;
         NodeDefinition { deadline, not_before, timeout, retries, array, pin: self.pin.clone(), ..node }
     }
 
-    /// A retry restarts a relative deadline, and lifts an absolute one that has passed.
+    /// The node's deadline in the current run. A graph retry restarts a relative deadline, and drops an absolute
+    /// deadline that has passed.
     pub(super) fn deadline_from(&self, anchor: Anchor) -> Option<WallTime> {
         let deadline = match self.relative_deadline {
             Some(span) => Some(anchor.retried_at.unwrap_or(anchor.submitted_at).plus(span)),
@@ -105,7 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn equal_values_have_one_number() {
+    fn interning_gives_equal_values_the_same_number() {
         let mut distinct = Distinct::new();
         let numbers = ["b", "a", "b", "c", "a"].map(|value| distinct.number(value));
         assert_eq!(numbers, [0, 1, 0, 2, 1]);

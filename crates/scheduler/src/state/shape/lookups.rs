@@ -8,10 +8,10 @@ use super::Shape;
 use super::kind::Anchor;
 use super::packed::Successor;
 
-/// A deadline or `not_before` time in a graph's schedule.
+/// A deadline or `not_before` time that a graph must fire.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Scheduled {
-    /// The nodes of this kind expire.
+    /// The nodes of this `Kind` expire.
     Deadline(u32),
     NotBefore(NodeNo),
 }
@@ -62,7 +62,7 @@ impl Lookups {
     }
 }
 
-/// The conditional nodes, and everything after a node with `when: failure`.
+/// The conditional nodes, and everything downstream of a node with `when: failure`.
 fn handlers(shape: &Shape) -> BTreeSet<NodeNo> {
     let with = |when| shape.controls.iter().filter(move |(_, control)| control.when == when).map(|(node, _)| *node);
     let mut handlers = BTreeSet::new();
@@ -118,7 +118,7 @@ impl Shape {
         self.lookups.listed.binary_search(&node).is_ok()
     }
 
-    /// Whether a node is pinned to that forager.
+    /// Whether any node is pinned to `forager`.
     pub(crate) fn pins(&self, forager: &Name) -> bool {
         self.lookups.pins.binary_search(forager).is_ok()
     }

@@ -53,16 +53,17 @@ pub(super) struct PackedReference {
     pub(super) pointer: InstanceSelector,
 }
 
-/// A node that waits for another one.
+/// A node that depends on another node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Successor {
-    /// The instances that it waits for.
+    /// The instances of the dependency that the successor waits for.
     pub(super) which: InstanceSelector,
     /// The node that waits.
     pub(crate) node: NodeNo,
-    /// Whether it needs the result, or only the order.
+    /// Whether the successor needs the dependency's result, or must only run after it.
     pub(crate) needs_result: bool,
-    /// It has `when: failure` or `always`, so its [gate](crate::state::Gate) releases it instead of this edge.
+    /// Whether the successor has `when: failure` or `always`, so that its [gate](crate::state::Gate) releases it
+    /// instead of this edge.
     pub(crate) conditional: bool,
 }
 

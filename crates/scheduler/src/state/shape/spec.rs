@@ -24,7 +24,7 @@ pub struct NodeSpec<'a> {
     pub timeout: Option<Span>,
     /// The number of retries; `None` uses the manifest's.
     pub retries: Option<u32>,
-    /// The only forager that may run it.
+    /// The only forager that may run the node.
     pub pin: Option<&'a Name>,
     /// The number of instances, at least 1, if the node is an array.
     pub array: Option<u32>,
@@ -93,7 +93,7 @@ impl<'a> NodeSpec<'a> {
         dependencies_of(self.after(), self.references().map(|reference| reference.of).chain(list))
     }
 
-    /// Rebuilds the node for a snapshot, without its control and its labels.
+    /// Rebuilds the node for a snapshot, without its `Control` and its labels.
     pub(crate) fn to_node(self) -> NodeDefinition {
         let args = Args { json: self.json().into(), references: self.references().collect() };
         let node = NodeDefinition::new(self.name(), self.tool.clone(), args);
@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_takes_its_text_plus_40_bytes() {
+    fn a_node_uses_40_bytes_of_memory_plus_its_name_and_arguments() {
         let node = |number: u32| Node {
             id: Name::new(&format!("n{number:019}")).expect("a name"),
             args: Args { json: "x".repeat(100).into(), references: Vec::new() },

@@ -25,9 +25,10 @@ pub(super) trait Frozen<Live> {
 
 /// Declares a stored struct or enum. The order of fields and variants is the format.
 ///
-/// A tuple variant names its value: `Failed(kind: FailureKindV1)`. A type that has grown in memory lists what is newer after
-/// `except`: the patterns of an enum's variants, or the names of a struct's fields. Such a variant does not fit, and such a
-/// field fits only with its default value. Fields listed after `apart` are stored by another record, and skipped here.
+/// A tuple variant names its value: `Failed(kind: FailureKindV1)`. If the in-memory type has grown, list the additions
+/// after `except`: the patterns of an enum's variants, or the names of a struct's fields. This format cannot express
+/// such a variant, and expresses such a field only at its default value. Fields listed after `apart` are stored by
+/// another record, and skipped here.
 macro_rules! frozen {
     (
         struct $frozen:ident for $live:ident { $($field:ident: $type:ty),* $(,)? }
@@ -108,7 +109,7 @@ macro_rules! stored_enum {
     };
 }
 
-/// The number of variants of a stored enum, which `codec/released.rs` pins.
+/// The number of variants of a stored enum. `codec/released.rs` asserts that it never changes.
 pub(super) trait Variants {
     const COUNT: usize;
 }

@@ -1,6 +1,6 @@
 //! Makes it a compile error to add a variant to a released format, which older replicas could not read.
 //!
-//! List the new variant after `except` instead, and store it in the newest version.
+//! Instead, list the new variant after `except` in the `frozen!` declaration, and store it in the newest version.
 
 use super::frozen::Variants;
 use super::{v1, v2};

@@ -55,7 +55,7 @@ impl LeaseRecord {
             }))
     }
 
-    /// Returns `None` if the state lacks the record's subject.
+    /// Adds this record's fields to the state. Returns `None` if the tool, forager or graph that it extends is missing.
     pub(super) fn load(self, core: &mut Core) -> Option<()> {
         match self {
             Self::ToolGrace { tool, grace } => core.tools.get_mut(&tool)?.disconnect_grace = Some(grace),
@@ -89,7 +89,7 @@ impl AccessRecord {
         tokens.chain(foragers).chain(submitters)
     }
 
-    /// Returns `None` if the state lacks the record's subject.
+    /// Adds this record's fields to the state. Returns `None` if the tool, forager or graph that it extends is missing.
     pub(super) fn load(self, core: &mut Core) -> Option<()> {
         match self {
             Self::Token { hash, token } => core.access.put_token(hash, token),
@@ -111,7 +111,7 @@ impl SchedulesRecord {
         core.graphs.values().filter_map(|it| Some(Self::Owner { graph: it.no, id: it.schedule.clone()? }))
     }
 
-    /// Returns `None` for a record that `apply` cannot have written.
+    /// Adds this record to the state. Returns `None` for a record that `apply` cannot have written.
     pub(super) fn load(self, core: &mut Core) -> Option<()> {
         match self {
             Self::Schedule(record) if !record.is_sound() => return None,

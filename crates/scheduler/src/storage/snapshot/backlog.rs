@@ -35,7 +35,7 @@ impl BacklogRecord {
         header.into_iter().chain(checkpoints).chain(tasks)
     }
 
-    /// Adds the record to a state that is being loaded. Returns `None` if it does not fit there.
+    /// Adds the record to a state that is being loaded. Returns `None` if the record is inconsistent with that state.
     pub(crate) fn load(self, core: &mut Core) -> Option<()> {
         match self {
             _ if !core.follows(Rule::WorkBudget) => return None,

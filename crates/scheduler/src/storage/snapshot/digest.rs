@@ -1,4 +1,4 @@
-//! A digest of the state out of the digests of its chunks, which are kept with them as long as they do not change.
+//! Computes the state's digest from the digests of its chunks, which are cached until a chunk changes.
 
 use std::sync::Arc;
 
@@ -28,7 +28,7 @@ pub(super) fn of_core(core: &Core) -> [u8; 32] {
     hash.finalize().into()
 }
 
-/// Adds the head of a graph, how many chunks it has, and their digests.
+/// Hashes a graph's header record, its chunk counts and the chunks' digests.
 fn add_graph(hash: &mut Sha256, graph: &GraphRecord) {
     add_record(hash, &Record::Graph(GraphHead::of(graph)));
     hash.update(graph.shape.digest(|| {
@@ -64,7 +64,7 @@ fn sha256(bytes: &[u8]) -> [u8; 32] {
 }
 
 impl Remembered {
-    /// The digest of its stored form.
+    /// The digest of the request's stored form.
     pub(crate) fn digest(&self, id: RequestId) -> u128 {
         let record = Record::Requests(RequestsRecord::Remembered(vec![(id, self.clone())]));
         u128::from_le_bytes(hash_pair([&[], &codec::encode_record(&record)]))

@@ -25,7 +25,7 @@ fn large() -> State {
 }
 
 #[test]
-fn a_snapshot_shares_every_graph_and_a_change_then_copies_one_chunk() {
+fn a_snapshot_shares_graph_memory_and_a_later_write_copies_only_one_chunk() {
     let mut state = large();
     let snapshot = state.snapshot();
     let graph = GraphNo(1);
@@ -40,7 +40,7 @@ fn a_snapshot_shares_every_graph_and_a_change_then_copies_one_chunk() {
 }
 
 #[test]
-fn the_reported_size_grows_and_shrinks_with_the_state() {
+fn the_memory_estimate_grows_and_shrinks_with_the_state() {
     let mut state = large();
     let bytes = |state: &State| state.snapshot().bytes();
     let (empty, full) = (bytes(&State::new(0)), bytes(&state));
@@ -59,7 +59,7 @@ fn the_reported_size_grows_and_shrinks_with_the_state() {
 }
 
 #[test]
-fn the_caller_can_take_a_removed_graph_until_the_next_entry() {
+fn a_removed_graph_is_kept_for_the_caller_to_free_until_the_next_entry() {
     let mut state = large();
     let graph = GraphNo(1);
     apply(&mut state, Command::CancelGraph { graph });

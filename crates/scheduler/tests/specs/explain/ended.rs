@@ -8,7 +8,7 @@ use super::farm;
 use crate::farm::interrupted;
 
 #[test]
-fn a_pending_decision_shows_the_command_that_resolves_it() {
+fn explain_shows_the_command_that_resolves_a_pending_decision() {
     let (mut farm, one, _) = farm();
     farm.submit("{id: g, nodes: {a: {tool: pay}, n: {tool: pay, array: {count: 2}, pin: one}}}").expect("accepted");
     farm.work();
@@ -31,7 +31,7 @@ fn a_pending_decision_shows_the_command_that_resolves_it() {
 }
 
 #[test]
-fn a_success_names_its_forager_and_a_failure_its_error() {
+fn explain_names_the_forager_of_a_success_and_the_error_of_a_failure() {
     let (mut farm, one, _) = farm();
     farm.submit("{id: g, nodes: {a: {tool: work, pin: one}, b: {tool: work, retries: 0, pin: one}}}")
         .expect("accepted");
@@ -50,7 +50,7 @@ fn a_success_names_its_forager_and_a_failure_its_error() {
 }
 
 #[test]
-fn instances_of_a_failed_graph_name_the_failed_node() {
+fn explain_names_the_failed_node_for_other_instances_of_a_failed_graph() {
     let (mut farm, one, _) = farm();
     farm.submit("{id: g, nodes: {a: {tool: work, retries: 0, pin: one}, b: {tool: work, pin: two}, c: {tool: work, after: [a]}}}")
         .expect("accepted");
@@ -67,7 +67,7 @@ fn instances_of_a_failed_graph_name_the_failed_node() {
 }
 
 #[test]
-fn skipped_instances_name_the_expired_dependency() {
+fn explain_names_the_expired_dependency_of_a_skipped_instance() {
     let (mut farm, one, two) = farm();
     for forager in [one, two] {
         farm.one(Command::Drain { forager }).expect("it is there");
@@ -87,7 +87,7 @@ fn skipped_instances_name_the_expired_dependency() {
 }
 
 #[test]
-fn instances_of_a_cancelled_graph_name_the_cancellation() {
+fn explain_names_the_cancellation_for_instances_of_a_cancelled_graph() {
     let (mut farm, ..) = farm();
     farm.submit("{id: g, nodes: {a: {tool: work}, b: {tool: work, after: [a]}}}").expect("accepted");
     farm.work();

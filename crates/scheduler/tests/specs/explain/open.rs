@@ -33,7 +33,7 @@ fn an_attempt_is_explained_as_assigned_then_running_then_being_cancelled() {
 }
 
 #[test]
-fn a_cancelled_graph_waits_for_an_irrevocable_attempt() {
+fn explain_reports_an_irrevocable_attempt_of_a_cancelled_graph_as_being_cancelled() {
     let (mut farm, ..) = farm();
     farm.submit("{id: g, nodes: {a: {tool: pay}}}").expect("accepted");
     farm.work();

@@ -7,7 +7,7 @@ use expect_test::expect;
 use super::farm;
 
 #[test]
-fn a_ready_instance_names_the_tool_that_no_forager_has() {
+fn explain_names_the_tool_that_no_forager_has() {
     let (mut farm, one, _) = farm();
     farm.tool("new", antfarm_model::CostClass::Cpu, antfarm_model::EffectClass::Pure);
     farm.submit("{id: g, nodes: {a: {tool: new}, b: {tool: rare}}}").expect("accepted");
@@ -23,7 +23,7 @@ fn a_ready_instance_names_the_tool_that_no_forager_has() {
 }
 
 #[test]
-fn a_pinned_instance_names_the_obstacle_of_its_forager() {
+fn explain_reports_why_a_pinned_instances_forager_cannot_accept_it() {
     let (mut farm, one, two) = farm();
     farm.submit("{id: g, nodes: {a: {tool: work, pin: three}, b: {tool: rare, pin: two}, c: {tool: work, pin: two}}}")
         .expect("accepted");
@@ -64,7 +64,7 @@ fn a_pinned_instance_names_the_obstacle_of_its_forager() {
 }
 
 #[test]
-fn a_ready_instance_reports_full_slots_and_its_queue_position() {
+fn explain_reports_full_slots_and_the_queue_position_of_a_ready_instance() {
     let (mut farm, _, two) = farm();
     farm.submit("{id: g, nodes: {n: {tool: work, array: {count: 5}}, last: {tool: work}}}").expect("accepted");
     farm.work();
@@ -84,7 +84,7 @@ fn a_ready_instance_reports_full_slots_and_its_queue_position() {
 }
 
 #[test]
-fn a_ready_instance_lists_why_each_forager_is_unavailable() {
+fn explain_lists_why_each_forager_is_unavailable() {
     let (mut farm, one, two) = farm();
     farm.submit("{id: g, nodes: {a: {tool: work}}}").expect("accepted");
     farm.work();
@@ -103,7 +103,7 @@ fn a_ready_instance_lists_why_each_forager_is_unavailable() {
 }
 
 #[test]
-fn a_ready_instance_reports_quarantines_with_their_remaining_time() {
+fn explain_reports_quarantines_with_their_remaining_time() {
     let (mut farm, one, two) = farm();
     farm.one(Command::Drain { forager: two }).expect("it is there");
     farm.submit("{id: g, nodes: {n: {tool: work, array: {count: 100}}}}").expect("accepted");

@@ -7,7 +7,7 @@ use expect_test::expect;
 use super::farm;
 
 #[test]
-fn a_waiting_instance_lists_its_unfinished_dependencies() {
+fn explain_lists_the_unfinished_dependencies_of_a_waiting_instance() {
     let (mut farm, one, _) = farm();
     let many: Vec<String> = (0..10).map(|number| format!("n{number}: {{tool: work}}")).collect();
     let names: Vec<String> = (0..10).map(|number| format!("n{number}")).collect();
@@ -35,7 +35,7 @@ fn a_waiting_instance_lists_its_unfinished_dependencies() {
 }
 
 #[test]
-fn a_waiting_instance_names_its_not_before_time() {
+fn explain_names_the_not_before_time_of_a_waiting_instance() {
     let (mut farm, ..) = farm();
     farm.submit("{id: g, nodes: {a: {tool: work, not_before: 2030-01-01T00:00:00Z}}}").expect("accepted");
     expect![[r#"
@@ -46,7 +46,7 @@ fn a_waiting_instance_names_its_not_before_time() {
 }
 
 #[test]
-fn a_waiting_instance_reports_its_remaining_backoff() {
+fn explain_reports_the_remaining_retry_backoff() {
     let (mut farm, one, _) = farm();
     farm.submit("{id: g, nodes: {a: {tool: work, retries: 3, pin: one}}}").expect("accepted");
     for _ in 0..2 {
@@ -64,7 +64,7 @@ fn a_waiting_instance_reports_its_remaining_backoff() {
 }
 
 #[test]
-fn an_instance_of_a_paused_graph_shows_the_resume_command() {
+fn explain_shows_the_resume_command_for_an_instance_of_a_paused_graph() {
     let (mut farm, ..) = farm();
     farm.submit("{id: g, nodes: {a: {tool: work}}}").expect("accepted");
     let graph = farm.id("g", "a").graph;

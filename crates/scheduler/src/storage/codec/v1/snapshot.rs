@@ -71,7 +71,7 @@ frozen! {
     }
 }
 
-/// Lease records store the other fields.
+/// Stores only the fields that version 1 has. Separate lease records store the others.
 impl Frozen<ForagerRecord> for ForagerV1 {
     fn fits(ForagerRecord { forager, protocol: _, labels: _, prefetch_tools: _, absence: _ }: &ForagerRecord) -> bool {
         Self::fits(forager)

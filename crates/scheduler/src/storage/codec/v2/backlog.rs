@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_task_and_checkpoint_keeps_its_bytes() {
+    fn task_and_checkpoint_encodings_match_the_golden_bytes() {
         let encode = |record| antfarm_binary::encode(&BacklogRecordV2::freeze(&record));
         let (graph, node, next) = (GraphNo(10), NodeNo(20), 30);
         let checkpoint = Checkpoint { fired: 5, skipped: [(node, true)].into() };

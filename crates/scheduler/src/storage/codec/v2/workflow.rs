@@ -1,4 +1,5 @@
-//! The stored forms of node controls, of the state that they add to a graph, and of a retry.
+//! The stored forms of `for_each`, `when` and relative times, of the state that they add to a graph, and of a graph
+//! retry.
 
 use std::sync::Arc;
 

@@ -85,7 +85,7 @@ const ONLY_IN: [(&str, &str); 8] = [
     ("sled", "storage"),
 ];
 
-/// Crates that are pure.
+/// Crates that must not use clocks, sockets, disks or logging.
 const PURE: [&str; 7] = ["api", "binary", "calendar", "model", "protocol", "report", "scheduler"];
 
 /// Libraries that a pure crate must not depend on.
@@ -98,7 +98,7 @@ const IMPURE_NAMES: [&str; 9] =
 /// Crates whose clocks, tasks and sockets a test must be able to replace.
 const UNDER_CONTROL: [&str; 4] = ["client", "forager", "queen", "replication"];
 
-/// Names that those crates must not use, because `Env` and `Net` replace them.
+/// Names that the `UNDER_CONTROL` crates must not use, because `Env` and `Net` replace them.
 const UNCONTROLLED_NAMES: [&str; 6] = [
     "std::time::Instant",
     "SystemTime::now",
@@ -109,7 +109,7 @@ const UNCONTROLLED_NAMES: [&str; 6] = [
 ];
 
 #[test]
-fn crates_depend_in_one_direction() {
+fn crates_depend_only_on_their_allowed_workspace_crates() {
     let allowed: BTreeMap<&str, &[&str]> = MAY_DEPEND_ON.into();
     let packages = packages();
     let names: BTreeSet<&str> = packages.iter().map(|package| package.name.as_str()).collect();
@@ -135,7 +135,7 @@ fn each_restricted_library_is_used_by_only_one_crate() {
 }
 
 #[test]
-fn pure_crates_have_no_clock_no_socket_no_disk_and_no_log() {
+fn pure_crates_use_no_clock_socket_disk_or_logging() {
     let mut wrong = Vec::new();
     for package in packages().into_iter().filter(|package| PURE.contains(&package.name.as_str())) {
         let libraries = IMPURE_LIBRARIES.into_iter().filter(|library| depends_on(&package, library));
@@ -146,7 +146,7 @@ fn pure_crates_have_no_clock_no_socket_no_disk_and_no_log() {
 }
 
 #[test]
-fn clocks_tasks_and_sockets_come_from_env_and_net() {
+fn simulated_crates_get_clocks_tasks_and_sockets_only_through_env_and_net() {
     let packages = packages();
     let under_control = packages.iter().filter(|package| UNDER_CONTROL.contains(&package.name.as_str()));
     nothing_is_wrong(
@@ -156,7 +156,7 @@ fn clocks_tasks_and_sockets_come_from_env_and_net() {
 }
 
 #[test]
-fn the_rest_of_the_queen_does_not_import_its_api() {
+fn only_the_queens_startup_code_imports_its_api_module() {
     let queen = packages().into_iter().find(|package| package.name == "queen").expect("it is in the workspace");
     let may_import = ["api/", "api.rs:", "queen.rs:"].map(|path| format!("crates/queen/src/{path}"));
     // The bare word also matches grouped imports, such as `crate::{api, events}`.
@@ -208,7 +208,7 @@ fn scheduler_modules_import_only_lower_layers() {
 }
 
 #[test]
-fn only_cli_has_a_binary_that_ships() {
+fn only_the_cli_and_chaos_crates_have_a_binary() {
     let with_binaries: Vec<String> = packages()
         .into_iter()
         .filter(|package| files().iter().any(|file| file.path == format!("{}/src/main.rs", package.folder)))
@@ -252,7 +252,7 @@ fn every_dependency_is_used() {
 }
 
 #[test]
-fn a_library_disables_only_the_kinds_of_test_that_it_lacks() {
+fn no_library_disables_unit_tests_or_doctests_that_it_has() {
     let mut wrong = Vec::new();
     for package in packages() {
         let disables = |kind| package.manifest.get("lib").and_then(|lib| lib.get(kind)?.as_bool()) == Some(false);

@@ -1,6 +1,7 @@
-//! Checks that the table of decoders lists every file that parses external input, and that its fuzz targets exist.
+//! Checks that the table of decoders lists every file that parses external input, and that the listed fuzz targets
+//! exist.
 //!
-//! Decoders are found by keyword, so one that uses none of the keywords is missed.
+//! Decoders are found by keyword, so a decoder that uses none of the keywords is missed.
 
 use std::collections::BTreeSet;
 
@@ -23,7 +24,7 @@ const WORDS: [&str; 10] = [
     "Deserialize<'de> for ",
 ];
 
-/// Crates that ship nothing.
+/// Test-only crates, which are not searched for decoders.
 const NO_DECODERS: [&str; 2] = ["crates/testkit/", "crates/fuzzing/"];
 
 /// The table's rows: a file, and its fuzz targets or the reason why it has none.
@@ -36,7 +37,7 @@ fn rows() -> Vec<(&'static str, &'static str)> {
     rows.collect()
 }
 
-/// The names in a cell.
+/// The backquoted names in a table cell.
 fn quoted(cell: &'static str) -> impl Iterator<Item = &'static str> {
     cell.split('`').skip(1).step_by(2)
 }
@@ -57,7 +58,7 @@ fn decodes(file: &File) -> bool {
 }
 
 #[test]
-fn every_decoder_is_listed_in_the_table() {
+fn every_decoder_is_listed_in_the_decoder_table() {
     let listed: BTreeSet<&str> = rows().into_iter().map(|(path, _)| path).collect();
     let decoders = files().iter().filter(|file| {
         let is_source = file.is_rust() && file.path.starts_with("crates/") && file.path.contains("/src/");
@@ -69,7 +70,7 @@ fn every_decoder_is_listed_in_the_table() {
 }
 
 #[test]
-fn every_listed_file_and_target_exists() {
+fn every_file_and_fuzz_target_in_the_decoder_table_exists() {
     let there: BTreeSet<&str> = files().iter().filter(|file| is_fuzz(file)).flat_map(targets).collect();
     let mut wrong = Vec::new();
     for (path, cell) in rows() {
@@ -85,7 +86,7 @@ fn every_listed_file_and_target_exists() {
 }
 
 #[test]
-fn every_fuzz_target_is_listed_in_the_table() {
+fn every_fuzz_target_is_listed_in_the_decoder_table() {
     let listed: BTreeSet<&str> = rows().into_iter().flat_map(|(_, cell)| quoted(cell)).collect();
     let made = files().iter().filter(|file| is_fuzz(file)).flat_map(|file| {
         let tests = file.text.split("#[test]\nfn ").skip(1);

@@ -29,7 +29,7 @@ const EXPECTED: [&str; 23] = [
     "examples/README.md",
 ];
 
-/// Keeps the architecture page short enough to read at once.
+/// The line limit of the architecture page, so that it can be read in one sitting.
 const MOST_LINES_OF_ARCHITECTURE: usize = 200;
 
 /// The lines in a page's fenced blocks that start like a command.
@@ -99,7 +99,7 @@ fn schema_fields(schema: &serde_json::Value) -> Vec<String> {
 }
 
 #[test]
-fn the_references_name_every_field_of_a_graph_and_a_manifest() {
+fn the_reference_pages_document_every_field_of_a_graph_and_a_manifest() {
     let read = |path| {
         let text = std::fs::read_to_string(root().join(path)).expect("it is committed");
         serde_json::from_str::<serde_json::Value>(&text).expect("it is JSON")

@@ -30,7 +30,7 @@ fn every_file_starts_with_a_module_comment() {
 }
 
 #[test]
-fn a_module_file_is_named_after_its_module() {
+fn no_module_file_is_named_mod_rs() {
     let wrong = files().iter().filter(|file| file.path.ends_with("/mod.rs"));
     nothing_is_wrong("write name.rs beside name/", wrong.map(|file| file.path.clone()));
 }
@@ -60,7 +60,7 @@ fn no_file_has_a_marker_of_unfinished_work() {
 }
 
 #[test]
-fn tests_have_no_prefix_early_return_or_sleep() {
+fn no_test_has_a_test_prefix_returns_early_or_sleeps() {
     let mut wrong = Vec::new();
     for file in files().iter().filter(|file| file.is_rust()) {
         let is_test_file = file.path.starts_with("tests/") || file.path.contains("/tests/");
@@ -91,7 +91,7 @@ fn is_ignored_without_reason(code: &str) -> bool {
 }
 
 #[test]
-fn ignoring_a_test_takes_a_reason() {
+fn an_ignored_test_must_give_a_needs_or_long_reason() {
     assert!(["#[ignore]", r#"    #[ignore = "flaky"]"#].into_iter().all(is_ignored_without_reason));
     assert!(![r#"#[ignore = "needs root"]"#, r#"#[ignore = "long: 1 h"]"#].into_iter().any(is_ignored_without_reason));
 }

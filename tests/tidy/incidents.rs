@@ -1,4 +1,4 @@
-//! The table of incidents names tests that exist, and few rows have none.
+//! Checks that the table of incidents names only tests that exist, and that few of its rows lack a test.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,7 @@ use crate::repository::{file, files, nothing_is_wrong};
 
 const PAGE: &str = "docs/incidents.md";
 
-/// The most rows that may give a reason instead of a test.
+/// The maximum number of rows that may give a reason instead of a test.
 const MOST_WITHOUT_A_TEST: usize = 10;
 
 /// The incident and the tests of each row.

@@ -22,9 +22,9 @@ pub(crate) struct File {
 
 /// A crate of the workspace.
 pub(crate) struct Package {
-    /// `crates/queen`, `tests`.
+    /// The crate's directory, such as `crates/queen` or `tests`.
     pub(crate) folder: String,
-    /// `queen`, `tests`: without the prefix that they share.
+    /// The package name without the common prefix, such as `queen` or `tests`.
     pub(crate) name: String,
     pub(crate) manifest: Table,
 }
@@ -38,7 +38,7 @@ impl File {
         Path::new(&self.path).extension().is_some_and(|found| found == extension)
     }
 
-    /// Its lines without comments, numbered from 1. A `//` inside a string also counts as a comment.
+    /// The file's lines without comments, numbered from 1. A `//` inside a string also counts as a comment.
     pub(crate) fn code(&self) -> impl Iterator<Item = (usize, &str)> {
         let lines = self.text.lines().enumerate();
         lines.map(|(number, line)| (number + 1, line.split_once("//").map_or(line, |(code, _)| code)))
@@ -46,12 +46,12 @@ impl File {
 }
 
 impl Package {
-    /// Its dependencies, including dev-dependencies.
+    /// The crate's dependencies, including dev-dependencies.
     pub(crate) fn dependencies(&self) -> impl Iterator<Item = (&String, &toml::Value)> {
         ["dependencies", "dev-dependencies"].into_iter().flat_map(|table| self.table(table))
     }
 
-    /// Its dependencies, excluding dev-dependencies.
+    /// The crate's dependencies, excluding dev-dependencies.
     pub(crate) fn own_dependencies(&self) -> impl Iterator<Item = (&String, &toml::Value)> {
         self.table("dependencies")
     }
@@ -60,7 +60,7 @@ impl Package {
         self.manifest.get(name).and_then(toml::Value::as_table).into_iter().flatten()
     }
 
-    /// Its Rust files.
+    /// The crate's Rust files.
     pub(crate) fn sources(&self) -> impl Iterator<Item = &'static File> {
         let folder = format!("{}/", self.folder);
         files().iter().filter(move |file| file.is_rust() && file.path.starts_with(&folder))

@@ -33,7 +33,7 @@ struct TestItem {
 }
 
 #[test]
-fn the_scan_resumes_after_each_kind_of_test_item() {
+fn the_scanner_skips_each_kind_of_test_only_item_and_resumes_after_it() {
     for item in [
         "mod tests;",
         "mod fuzz; // why",
@@ -55,7 +55,7 @@ fn the_scan_resumes_after_each_kind_of_test_item() {
 }
 
 #[test]
-fn comments_and_other_conditions_hide_nothing() {
+fn comments_and_other_cfg_conditions_do_not_hide_production_code() {
     let text = "// #[cfg(test)]\nuse a;\n#[cfg(not(test))]\nuse b;".to_owned();
     assert_eq!(production_code(&File { path: String::new(), text }).count(), 4);
 }

@@ -7,7 +7,7 @@ use std::fmt;
 pub(crate) enum Fault {
     /// The decoder panicked with this message.
     Panicked(String),
-    /// Its peak memory exceeded the limit for the input's size. Both are in bytes.
+    /// The decoder's peak memory exceeded the limit for the input's size. Both fields are in bytes.
     TookTooMuch { peak: usize, allowed: usize },
     /// The decoded value failed the target's property check with this message.
     BrokeAPromise(String),

@@ -15,7 +15,7 @@ thread_local! {
 ///
 /// A reallocation counts both the old and the new buffer, because both may exist at once.
 pub(crate) fn peak_bytes<T>(call: impl FnOnce() -> T) -> (Result<T, String>, usize) {
-    install_hook(); // it allocates, which must not count towards the first measured call
+    install_hook(); // installing allocates, which must not count towards the first measured call
     let mut result = None;
     let counted = allocation_counter::measure(|| result = Some(caught(call)));
     let result = result.expect("the call was made");
@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_peak_is_the_most_memory_held_at_once() {
+    fn the_measured_peak_is_the_most_memory_held_at_once() {
         let (held, peak) = peak_bytes(|| {
             drop(vec![0_u8; 5_000]);
             vec![0_u8; 3_000]
@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn a_panic_is_returned_with_its_message() {
+    fn a_panic_in_the_measured_call_is_caught_and_its_message_returned() {
         let (result, _) = peak_bytes(|| assert_eq!(1, 2, "numbers differ"));
         assert!(result.expect_err("it panicked").contains("numbers differ"));
     }

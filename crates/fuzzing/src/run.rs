@@ -1,4 +1,4 @@
-//! Runs one target on its samples and their prefixes, its corpus, dense inputs and mutations.
+//! Runs one fuzz target on its samples and their prefixes, its corpus, worst-case inputs and mutations.
 
 use std::fmt::Write as _;
 use std::path::PathBuf;
@@ -26,7 +26,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(20);
 /// Every prefix of a sample is tried, up to this length.
 const CUT_EVERYWHERE_BYTES: usize = 2 << 10;
 
-/// The maximum length of a dense input.
+/// The maximum length of a dense input, which is one built to need much memory per byte.
 const DENSE_BYTES: usize = 512 << 10;
 
 /// The maximum number of accepted mutations kept for further mutation, in addition to the samples and the corpus.
@@ -82,7 +82,7 @@ impl<'a, T> Run<'a, T> {
         }
     }
 
-    /// Aborts the process if the current input hangs, because another thread cannot be stopped.
+    /// Aborts the whole process if the current input hangs, because the decoding thread cannot be stopped.
     fn end_if_it_hangs(&self) {
         let current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
         if current.0.elapsed() > HANGS_AFTER {
@@ -96,7 +96,7 @@ impl<'a, T> Run<'a, T> {
         let mut tally = Tally::default();
         let mut pool = self.known(&mut tally)?;
         for make in &self.target.dense {
-            // One element more than a power of two, where a `Vec` has just doubled.
+            // Each size is one more than a power of two, the point at which a `Vec` has just doubled its capacity.
             let sizes = (2..20).map(|power| (1 << power) + 1);
             for input in sizes.map(make).take_while(|input| input.len() <= DENSE_BYTES) {
                 self.case(&input, &mut tally)?;

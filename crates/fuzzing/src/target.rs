@@ -79,7 +79,8 @@ impl Target {
         self
     }
 
-    /// Sets a function that fixes the checksums of half the mutations, so that they reach the code behind the checks.
+    /// Sets a function that repairs the checksums of half the mutated inputs, so that they get past checksum
+    /// validation.
     pub fn repaired_by(mut self, repair: fn(&mut Vec<u8>)) -> Self {
         self.repair = Some(repair);
         self

@@ -1,8 +1,9 @@
-//! Records the number of the last acknowledged write in a separate file, to detect when the log has lost it.
+//! Records the number of the last acknowledged write in a separate file, to detect when the log has lost that write.
 //!
 //! sled silently ends its recovery at the first unreadable page. A segment alone does not show whether its last group
-//! was corrupted or never completely written. This file is written after each sync and before the acknowledgement, but
-//! is not synced itself: after a power loss it may be stale, which only means that it detects fewer losses.
+//! commit was corrupted or never completely written. This file is written after each sync and before the
+//! acknowledgement, but is not synced itself: after a power loss it may be stale, which only means that it detects
+//! fewer losses.
 
 use std::path::Path;
 

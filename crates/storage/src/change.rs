@@ -1,4 +1,4 @@
-//! A change to the log, the vote or a fact that is queued for writing.
+//! A queued change to the log, the vote or a metadata value (a fact).
 
 use crate::engine::{Fact, Record};
 
@@ -18,7 +18,7 @@ pub(crate) enum Change {
 }
 
 impl Change {
-    /// The approximate memory that it uses while queued, in bytes.
+    /// The approximate memory that the change uses while queued, in bytes.
     pub(crate) fn memory_bytes(&self) -> usize {
         const FIXED: usize = 64;
         FIXED
@@ -35,7 +35,7 @@ impl Change {
 #[derive(Debug, Clone)]
 pub(crate) struct Removed {
     pub(crate) first: u64,
-    /// Their payload sizes, from which the sled writer derives the keys to remove.
+    /// The payload sizes of the records, from which the sled writer derives the keys to remove.
     pub(crate) lengths: Vec<u32>,
 }
 

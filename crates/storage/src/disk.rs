@@ -69,12 +69,13 @@ pub trait Disk: Send + Sync + 'static {
         None
     }
 
-    /// Removes all permissions of group and others from a file or folder. A disk without users does nothing.
+    /// Removes all permissions of group and others from a file or folder. Does nothing on a disk without permissions.
     fn make_private(&self, _path: &Path) -> Result<(), StorageError> {
         Ok(())
     }
 
-    /// Allocates `bytes` of disk space for a file with unspecified content. An unlimited disk does nothing.
+    /// Allocates `bytes` of disk space for a file with unspecified content. Does nothing on a disk without a size
+    /// limit.
     fn allocate(&self, _path: &Path, _bytes: u64) -> Result<(), StorageError> {
         Ok(())
     }

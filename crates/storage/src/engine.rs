@@ -51,7 +51,7 @@ pub enum Fact {
     Purged,
     /// The cluster and member that this data directory belongs to.
     Identity,
-    /// The recorded disk id of the member with this id.
+    /// The disk id that was recorded for the peer with this member id.
     PeerDisk(u64),
 }
 
@@ -130,7 +130,7 @@ pub trait LogEngine: Send + Sync + 'static {
     /// The bytes of changes that are queued or being written. At the limit, further changes block until there is room.
     fn queue(&self) -> QueueLength;
 
-    /// Starts timing syncs with the clock. Only the first call has an effect, and none on an engine without a disk.
+    /// Starts timing syncs with the clock. Later calls are ignored, as are all calls on an engine without a disk.
     fn time_syncs(&self, _clock: Clock) {}
 
     /// How long the timed syncs took.

@@ -18,7 +18,7 @@ mod survival;
 /// A test timeout, far longer than any disk operation takes.
 pub(crate) const PATIENCE: Duration = Duration::from_mins(1);
 
-/// A fixture: the storage location of one kind of engine.
+/// A test fixture: the place where one kind of engine stores its data.
 trait Home {
     fn new() -> Self;
 

@@ -44,9 +44,9 @@ pub enum StorageError {
     OtherEngine {
         /// The folder of the log.
         path: PathBuf,
-        /// The engine that wrote it.
+        /// The engine that wrote the log.
         found: EngineName,
-        /// The engine that tried to open it.
+        /// The engine that tried to open the log.
         asked: EngineName,
     },
 
@@ -67,7 +67,7 @@ pub enum StorageError {
         cause: Arc<StorageError>,
     },
 
-    /// Records were appended that do not follow the last one. Nothing was changed.
+    /// The appended records do not continue from the log's last index. Nothing was changed.
     #[error(
         "record {found} was appended, but {expected} was expected; nothing was written. This is a bug in the caller"
     )]
@@ -83,7 +83,7 @@ pub enum StorageError {
     TooLarge {
         /// The kind of value, such as `log record`.
         item: &'static str,
-        /// Its size in bytes.
+        /// The value's size in bytes.
         bytes: u64,
         /// The limit in bytes.
         limit: u64,
@@ -185,7 +185,7 @@ impl StorageError {
         Self::Damaged { path: path.to_owned(), what }
     }
 
-    /// Wraps `self` in `Failed`, the error for all operations after it has stopped an engine or journal.
+    /// Wraps `self` in `Failed`, which all later operations return once this error has stopped an engine or journal.
     pub(crate) fn into_failed(self) -> Self {
         if matches!(self, Self::Failed { .. }) { self } else { Self::Failed { cause: Arc::new(self) } }
     }

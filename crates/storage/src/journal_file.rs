@@ -23,7 +23,7 @@ pub struct JournalFile {
     path: PathBuf,
     file: Box<dyn DiskFile>,
     length: u64,
-    /// The synced offset stored in the file's mark.
+    /// The synced offset stored in the file's header.
     marked: u64,
     failure: Option<StorageError>,
 }
@@ -98,7 +98,8 @@ impl JournalFile {
         self.length
     }
 
-    /// Advances the mark to the end of the file after a sync, so that the loss of a synced record is detected.
+    /// After a sync, stores the file's length in the header as the synced offset, so that the loss of a synced record
+    /// is detected.
     fn mark(&mut self) -> Result<(), StorageError> {
         if self.marked != self.length {
             self.write_or_stop(|journal| journal.file.write_at(0, &format::mark(journal.length)))?;

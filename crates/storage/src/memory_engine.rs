@@ -50,7 +50,7 @@ impl MemoryEngine {
         Self { held: true.into(), ..Self::default() }
     }
 
-    /// Starts holding changes, like [`held`](Self::held), or stops holding them and releases all waiting ones.
+    /// Turns delayed durability on, as in [`held`](Self::held), or turns it off and makes all waiting changes durable.
     pub fn hold(&self, held: bool) {
         self.held.store(held, Ordering::Relaxed);
         if !held {
@@ -103,7 +103,7 @@ impl MemoryEngine {
         }
     }
 
-    /// Simulates a crash: returns a new engine with only the durable data, which is held if this one is.
+    /// Simulates a crash: returns a new engine with only the durable data. It delays durability if this engine does.
     #[must_use]
     pub fn restart(&self) -> Self {
         let durable = self.lock().durable.clone();

@@ -57,7 +57,8 @@ pub(crate) struct Opened<'a> {
 
 /// Reads records, from disk if they have been evicted from memory.
 pub(crate) trait Store: Send + Sync + 'static {
-    /// Implements [`LogEngine::read`]. Each store decides how long to lock the view while it locates stored records.
+    /// Implements [`LogEngine::read`]. Each store decides how long to lock the in-memory view while it locates stored
+    /// records.
     fn read(&self, queue: &Queue, from: u64, to: u64, max_bytes: usize) -> Result<Vec<Record>, StorageError>;
 }
 

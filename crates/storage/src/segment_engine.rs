@@ -52,12 +52,12 @@ impl SegmentEngine {
     /// and [`StorageError::Damaged`] if it is corrupt.
     pub fn open(disk: Arc<dyn Disk>, folder: &Path) -> Result<QueuedEngine, StorageError> {
         disk.create_folders(folder)?;
-        // A purge frees only whole segments, so a small disk needs small ones.
+        // A purge frees only whole segments, so a small disk needs small segments.
         let share = disk.space(folder).map_or(u64::MAX, |space| space.total_bytes / MIN_SEGMENTS_PER_DISK);
         Self::open_with(disk, folder, SEGMENT_BYTES.min(share), QueuedEngine::with_thread)
     }
 
-    /// Like [`SegmentEngine::open`], but without a writer thread, for simulation and tests that control the groups.
+    /// Like [`SegmentEngine::open`], but without a writer thread, for simulations and tests that decide when to write.
     ///
     /// Once a segment has reached `segment_bytes`, the next write starts a new one.
     pub fn open_by_hand(disk: Arc<dyn Disk>, folder: &Path, segment_bytes: u64) -> Result<QueuedEngine, StorageError> {
@@ -103,7 +103,8 @@ impl Store for Segments {
         let state = queue.readable()?;
         let extent = state.view.extent(from, to, max_bytes);
         let recent = state.view.cached(extent.memory_from, extent.to);
-        // Evicted records are on disk. Their locations stay valid after unlocking, because written data never changes.
+        // Records that are not cached are read from disk. Their locations stay valid after the lock is released,
+        // because written data never changes.
         let locations = self.locations.lock().unwrap_or_else(PoisonError::into_inner);
         let stored: Vec<_> = locations
             .located(extent.from, extent.memory_from)

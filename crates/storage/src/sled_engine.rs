@@ -34,7 +34,7 @@ use crate::sync_times::SyncTimer;
 pub struct SledEngine;
 
 struct Shared {
-    /// Held for writing while stored records are removed or replaced, for reading while they are read.
+    /// Write-locked while stored records are removed or replaced, and read-locked while they are read.
     removal: RwLock<()>,
     store: SledStore,
 }

@@ -28,7 +28,7 @@ pub struct SnapshotFiles {
 /// A finished snapshot file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SnapshotFile {
-    /// The log index that it was taken at.
+    /// The log index at which the snapshot was taken.
     pub index: u64,
     /// The path of the file.
     pub path: PathBuf,
@@ -115,7 +115,7 @@ impl SnapshotFiles {
         let all = self.all()?;
         for old in &all[..all.len().saturating_sub(number)] {
             match self.disk.remove(&old.path) {
-                // Another writer that finished at the same time may have removed it.
+                // Another writer that finished at the same time may have removed the file already.
                 Err(error) if !error.is_not_found() => return Err(error),
                 Err(_) | Ok(()) => {}
             }

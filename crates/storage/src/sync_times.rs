@@ -14,7 +14,7 @@ pub struct SyncTimes {
     pub counts: [u64; SyncTimes::BOUNDS.len() + 1],
     /// The total duration of all syncs.
     pub total: Duration,
-    /// The bytes that they made durable, including the engine's overhead.
+    /// The bytes that the syncs made durable, including the engine's overhead.
     pub bytes: u64,
 }
 
@@ -42,7 +42,7 @@ impl SyncTimes {
     }
 }
 
-/// Times syncs once it has a clock.
+/// Records the duration of syncs, once it has been given a clock.
 #[derive(Default)]
 pub(crate) struct SyncTimer {
     clock: OnceLock<Clock>,
@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_sync_is_counted_in_the_first_bucket_that_fits() {
+    fn a_sync_is_counted_in_the_smallest_histogram_bucket_that_fits_its_duration() {
         let timer = SyncTimer::default();
         timer.time(7, || Ok::<_, ()>(())).unwrap();
         assert_eq!(timer.times(), SyncTimes::default(), "without a clock nothing is timed");

@@ -31,8 +31,8 @@ fn build() -> Option<PathBuf> {
     // so nothing is compiled twice. Release profiles abort on panic and share nothing with tests.
     let test_target: &[&str] = if profile == "dev" { &["--test", "tidy"] } else { &[] };
     let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    // Cargo sets these for the running test. ring's build script tracks them, so passing them on would rebuild it and
-    // all its dependents, now and again in the next build without them.
+    // Cargo sets these variables for the running test. ring's build script tracks them, so passing them on would
+    // rebuild ring and all its dependents, both now and in the next build without them.
     let is_inherited = |name: &str| ["CARGO_PKG_", "CARGO_MANIFEST_"].iter().any(|prefix| name.starts_with(prefix));
     for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_str().is_some_and(is_inherited)) {
         cargo.env_remove(name);

@@ -31,7 +31,7 @@ const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 /// A cluster of real processes. Dropping it kills them and removes their files.
 #[derive(Debug)]
 pub struct Cluster {
-    // Drop order matters: first the processes, then their directory, then the ports and the turn.
+    // Drop order matters: first the processes, then their directory, then the ports and the permit to run.
     queens: Vec<Queen>,
     foragers: Vec<Forager>,
     scratch: Scratch,
@@ -72,12 +72,12 @@ impl std::ops::Deref for Forager {
 }
 
 impl Forager {
-    /// Its data directory.
+    /// The forager's data directory.
     pub fn data(&self) -> &Path {
         &self.data
     }
 
-    /// The pid of its keeper. Panics if none is running.
+    /// The pid of the forager's keeper. Panics if no keeper is running.
     pub fn keeper(&self) -> i32 {
         keeper_of(&self.data).unwrap_or_else(|| panic!("{} has no keeper", self.daemon.name()))
     }
@@ -104,12 +104,12 @@ impl Queen {
         Self { id, daemon: daemon.listening_at(http), http }
     }
 
-    /// Its member id.
+    /// The queen's member id.
     pub fn id(&self) -> u16 {
         self.id
     }
 
-    /// A client for its HTTP API.
+    /// A client for the queen's HTTP API.
     pub fn http(&self) -> Http {
         self.http
     }
@@ -126,7 +126,7 @@ impl Queen {
         Ok(value.with_context(|| format!("queen-{} has no metric {name}", self.id))?.parse()?)
     }
 
-    /// Its current epoch. Panics if it is not running.
+    /// The queen's current epoch. Panics if the queen is not running.
     #[expect(
         clippy::cast_possible_truncation,
         clippy::cast_sign_loss,
@@ -136,7 +136,7 @@ impl Queen {
         self.metric("antfarm_epoch").expect("a queen that runs has an epoch") as u64
     }
 
-    /// Whether it is running and reports itself as the leader.
+    /// Whether the queen is running and reports itself as the leader.
     pub fn leads(&self) -> bool {
         self.runs() && self.metric("antfarm_is_leader").is_ok_and(|leads| leads > 0.0)
     }
@@ -193,7 +193,8 @@ impl Cluster {
             let foragers = foragers["foragers"].as_array().context("no list of foragers")?;
             let ready = foragers.iter().filter(|forager| forager["state"] == "ready").count();
             ensure!(ready == self.foragers.len(), "{ready} foragers are ready");
-            // The leader lists a forager before its welcome arrives, and the forager logs the epoch only then.
+            // The leader lists a forager before the forager has received its welcome. The forager logs the epoch only
+            // after that welcome, so check the log too.
             ensure!(
                 self.foragers.iter().all(|forager| forager.log().contains("epoch=")),
                 "a forager has no session yet"
@@ -262,7 +263,7 @@ impl Cluster {
     /// Waits for a leader and returns it.
     pub fn leader(&self) -> &Queen {
         wait_until("a queen that leads", LEADER_TIMEOUT, || {
-            // A deposed leader may not have noticed yet.
+            // A deposed leader may still report that it leads, so pick the queen with the highest epoch.
             let leaders = self.queens.iter().filter(|queen| queen.leads());
             leaders.max_by_key(|queen| queen.epoch()).context("no queen reports that it leads")
         })
@@ -273,7 +274,7 @@ impl Cluster {
         self.leader_and_followers().1
     }
 
-    /// The leader and the other running queens, which stay disjoint even if an election intervenes.
+    /// The leader and the other running queens. No queen appears in both, even if an election intervenes.
     pub fn leader_and_followers(&self) -> (&Queen, Vec<&Queen>) {
         let leader = self.leader();
         (leader, self.queens.iter().filter(|queen| queen.id != leader.id && queen.runs()).collect())

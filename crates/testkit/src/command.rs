@@ -116,17 +116,17 @@ impl Command {
 }
 
 impl Running {
-    /// Its pid.
+    /// The pid of the command's process.
     pub fn pid(&self) -> i32 {
         self.child.id().cast_signed()
     }
 
-    /// What it has written to standard output so far.
+    /// What the command has written to standard output so far.
     pub fn stdout(&self) -> String {
         read(&self.stdout)
     }
 
-    /// What it has written to standard error so far.
+    /// What the command has written to standard error so far.
     pub fn stderr(&self) -> String {
         read(&self.stderr)
     }

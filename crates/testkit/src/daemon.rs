@@ -21,7 +21,7 @@ const STOP_TIMEOUT: Duration = Duration::from_mins(1);
 pub struct Daemon {
     process: Process,
     log: PathBuf,
-    /// Its HTTP client, if it is a queen.
+    /// The HTTP client, if the daemon is a queen.
     http: Option<Http>,
     binary: Mutex<PathBuf>,
 }
@@ -38,22 +38,22 @@ impl Daemon {
         self
     }
 
-    /// Its name, such as `queen-1` or `forager-2`.
+    /// The daemon's name, such as `queen-1` or `forager-2`.
     pub fn name(&self) -> &str {
         self.process.name()
     }
 
-    /// The pid of its process. Panics if there is none.
+    /// The pid of the daemon's process. Panics if there is no process.
     pub fn pid(&self) -> i32 {
         self.process.pid().unwrap_or_else(|| panic!("{} is not running", self.name()))
     }
 
-    /// Whether its process is alive and not paused.
+    /// Whether the daemon's process is alive and not paused.
     pub fn runs(&self) -> bool {
         self.process.pid().and_then(processes::state).is_some_and(|state| !"TZ".contains(state))
     }
 
-    /// Its log so far, across all restarts.
+    /// The daemon's log so far, across all restarts.
     pub fn log(&self) -> String {
         String::from_utf8_lossy(&std::fs::read(&self.log).unwrap_or_default()).into_owned()
     }
@@ -63,7 +63,7 @@ impl Daemon {
         self.binary.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Starts the process from another executable, which later starts use too. It must not be running.
+    /// Starts the process from another executable, which later starts also use. The process must not be running.
     pub fn start_with(&self, binary: &Path) {
         binary.clone_into(&mut self.binary.lock().unwrap_or_else(PoisonError::into_inner));
         self.start();

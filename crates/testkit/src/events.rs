@@ -80,7 +80,8 @@ impl Events {
         }
     }
 
-    /// Waits for the next event. [`Events::last_id`] reaches a log entry's index once all its events are read.
+    /// Waits for the next event. [`Events::last_id`] advances to a log entry's index once all events of that entry have
+    /// been read.
     pub fn next_event(&mut self) -> anyhow::Result<Value> {
         let mut text = String::new();
         let deadline = Instant::now() + EVENT_TIMEOUT;

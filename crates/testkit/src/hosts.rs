@@ -37,7 +37,7 @@ pub struct Hosts {
     // Drop order matters: the machines' processes are killed before the switch is removed.
     machines: Vec<Machine>,
     _switch: Namespace,
-    /// The packet counts of rules that have been removed.
+    /// The number of packets matched by iptables rules that have since been removed.
     dropped: AtomicU64,
     /// Held while rules are changed or counted, so that a counter is not counted twice while its rule is removed.
     rules: Mutex<()>,
@@ -135,12 +135,12 @@ impl Hosts {
         }
     }
 
-    /// Cuts a machine off from all others.
+    /// Partitions a machine from all others.
     pub fn isolate(&self, name: &str) {
         self.machines.iter().filter(|other| other.name != name).for_each(|other| self.cut(name, &other.name));
     }
 
-    /// Removes all cuts and resets. Dropped packets stay lost until TCP retransmits them.
+    /// Removes all partitions and reset rules. Dropped packets stay lost until TCP retransmits them.
     pub fn heal(&self) {
         let _changing = self.rules.lock().unwrap_or_else(PoisonError::into_inner);
         for machine in &self.machines {

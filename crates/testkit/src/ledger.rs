@@ -18,19 +18,19 @@ pub struct Ledger {
 /// One attempt of an instance, as recorded in the ledger.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Attempt {
-    /// The forager that ran it.
+    /// The forager that ran the attempt.
     pub forager: String,
-    /// Its fencing token.
+    /// The attempt's fencing token.
     pub fence: u64,
-    /// The epoch in which it was sent.
+    /// The epoch in which the attempt was assigned.
     pub epoch: u64,
-    /// The line number of its start, from 0.
+    /// The number of the ledger line that records the start, from 0.
     pub start_line: usize,
-    /// Its start time, in Unix milliseconds.
+    /// The start time, in Unix milliseconds.
     pub started_at: u64,
-    /// The line number of its end, or `None` if it has not ended.
+    /// The number of the ledger line that records the end, or `None` if the attempt has not ended.
     pub end_line: Option<usize>,
-    /// Its end time, in Unix milliseconds.
+    /// The end time, in Unix milliseconds.
     pub ended_at: Option<u64>,
 }
 

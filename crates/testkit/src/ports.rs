@@ -13,8 +13,8 @@ use crate::{Random, wait_until};
 /// The first block's base port. Blocks lie below the ephemeral range, so that no outgoing connection can take a port
 /// while its daemon is down.
 const FIRST: u16 = 20_000;
-/// The distance between base ports. A block uses offsets 1 to 4 for HTTP and 101 to 104 for Raft. 100 is 4 modulo 8, so
-/// blocks never overlap.
+/// The distance between base ports. A block uses offsets 1 to 4 for HTTP and 101 to 104 for Raft. Since 100 is 4 modulo
+/// 8, one block's Raft ports never collide with another's HTTP ports.
 const STRIDE: u16 = 8;
 const BLOCKS: usize = 1_200;
 const RAFT_OFFSET: u16 = 100;
@@ -68,8 +68,8 @@ impl Ports {
     }
 }
 
-/// Binds without listening: a child forked by another thread holds the socket until `exec`, and must not block the
-/// port.
+/// Checks a port by binding without listening: a child forked by another thread holds the socket until `exec`, and must
+/// not block the port.
 fn check_free(address: SocketAddr) -> rustix::io::Result<()> {
     let socket = socket_with(AddressFamily::INET, SocketType::STREAM, SocketFlags::CLOEXEC, None)?;
     sockopt::set_socket_reuseaddr(&socket, true)?;

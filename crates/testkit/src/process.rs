@@ -25,7 +25,7 @@ pub struct Process {
     name: String,
     role: &'static str,
     config: PathBuf,
-    /// The number of times that it was started.
+    /// The number of times that the process was started.
     lives: AtomicU32,
     child: Mutex<Option<Child>>,
 }
@@ -36,7 +36,7 @@ impl Process {
         Self { name, role, config, lives: AtomicU32::new(0), child: Mutex::new(None) }
     }
 
-    /// Its name, such as `queen-1` or `forager-2`.
+    /// The process's name, such as `queen-1` or `forager-2`.
     pub fn name(&self) -> &str {
         &self.name
     }
@@ -68,7 +68,8 @@ impl Process {
         let file = OpenOptions::new().create(true).append(true).open(log);
         let log = file.with_context(|| format!("cannot open {}", log.display()))?;
         command.args([self.role, "run", "--config"]).arg(&self.config);
-        // The daemon exits when its standard input closes, which happens however this process ends.
+        // The daemon exits when its standard input closes, which happens whenever the test process ends, even by a
+        // crash.
         command.arg("--exit-with-parent").stdin(Stdio::piped()).stdout(Stdio::null()).stderr(log);
         command.process_group(0).env("RUST_BACKTRACE", "1");
         let started = command.spawn().with_context(|| format!("cannot start {}", self.name))?;
@@ -127,7 +128,7 @@ impl Process {
         Ok(Some(status))
     }
 
-    /// Its pid, if it was started and has not been reaped.
+    /// The pid, if the process was started and has not been reaped.
     pub fn pid(&self) -> Option<i32> {
         self.child().as_ref().map(|child| child.id().cast_signed())
     }

@@ -13,7 +13,7 @@ use crate::wait_until;
 /// The timeout for a signal to take effect.
 const SIGNAL_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Whether a process with this pid runs. A zombie does not, unless only its main thread has exited.
+/// Whether a process with this pid is running. A zombie counts as running only if it still has other live threads.
 pub fn is_alive(pid: i32) -> bool {
     const THREADS: usize = 17;
     let has_other_threads = || field(pid, THREADS).is_some_and(|threads| threads != "0" && threads != "1");

@@ -54,7 +54,7 @@ impl Relay {
         lock(&self.traffic.asked).clone()
     }
 
-    /// Whether an event stream is open through it.
+    /// Whether an event stream is open through the relay.
     pub fn streams(&self) -> bool {
         *lock(&self.traffic.streams) > 0
     }
@@ -63,7 +63,7 @@ impl Relay {
 impl Drop for Relay {
     fn drop(&mut self) {
         self.traffic.is_closed.store(true, Ordering::SeqCst);
-        let _ = TcpStream::connect(self.address); // wakes the thread that accepts
+        let _ = TcpStream::connect(self.address); // wakes the thread that is blocked in `accept`
         if let Some(accepts) = self.accepts.take() {
             let _ = accepts.join(); // any panic has already been printed
         }
@@ -78,7 +78,7 @@ fn accept(listener: &TcpListener, queen: SocketAddr, traffic: &Arc<Traffic>) {
         if traffic.is_closed.load(Ordering::SeqCst) {
             return;
         }
-        // If the queen refuses the connection, close the client's.
+        // If the queen refuses the connection, close the client's connection too.
         let (Ok(client), Ok(queen)) = (client, TcpStream::connect(queen)) else { continue };
         let copy = |stream: &TcpStream| stream.try_clone().expect("a socket can be opened twice");
         lock(&traffic.connections).extend([copy(&client), copy(&queen)]);

@@ -9,7 +9,7 @@ use crate::{kill, processes_in};
 
 const TMPFS: &str = "/dev/shm";
 
-/// Room for all clusters that run at once.
+/// The minimum size of a usable tmpfs: room for all clusters that run at once.
 const TMPFS_MIN_BYTES: u64 = 2 << 30;
 
 /// Where tests keep files: `TMPDIR` if it is set, otherwise a tmpfs if a usable one is mounted, otherwise `/tmp`.
@@ -45,7 +45,7 @@ impl Scratch {
         self.0.path()
     }
 
-    /// The path of a file in it.
+    /// The path of a file in the directory.
     pub fn path(&self, name: &str) -> PathBuf {
         self.0.path().join(name)
     }

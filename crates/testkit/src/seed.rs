@@ -32,7 +32,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_sequence_of_a_seed_never_changes() {
+    fn a_seed_always_produces_the_same_random_sequence() {
         let mut random = Random::new(0);
         assert_eq!([random.next(), random.next()], [0xe220_a839_7b1d_cdaf, 0x6e78_9e6a_a1b9_65f4]);
         assert_eq!(Random::with_name(1, "name").next(), 0xf23a_fbbc_b90a_01c2);

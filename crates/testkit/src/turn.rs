@@ -8,10 +8,10 @@ use anyhow::Context;
 use crate::lock::Lock;
 use crate::wait_until;
 
-/// Most clusters spend their time waiting for timers, so two cores carry this many.
+/// The number of clusters that may run at once. Most of them only wait for timers, so two cores are enough.
 const MAX_CLUSTERS: u32 = 8;
 
-/// Long enough for all other tests to finish first.
+/// How long to wait for a permit: long enough for all other tests to finish first.
 const TIMEOUT: Duration = Duration::from_mins(30);
 
 /// A permit to run a cluster, held until it is dropped.

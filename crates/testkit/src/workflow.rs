@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 
-/// A workflow's shape, read independently of how `antfarm submit` reads it.
+/// A workflow's tasks and dependencies, parsed independently of the code in `antfarm submit`.
 #[derive(Debug, Clone)]
 pub struct Workflow {
     /// The path of the workflow file.
@@ -49,7 +49,8 @@ pub fn workflows() -> Vec<Workflow> {
 }
 
 impl Workflow {
-    /// The recorded workflow in that file of `ANTFARM_WORKFLOWS`, if it exists. Panics if the variable is not set.
+    /// The recorded workflow in `file` in the directory `ANTFARM_WORKFLOWS`, if it exists. Panics if the variable is
+    /// not set.
     pub fn named(file: &str) -> Option<Self> {
         let path = folder().join(file);
         path.is_file().then(|| Self::read(&path))
@@ -75,7 +76,7 @@ impl Workflow {
         self.path.to_str().expect("the file has a path in UTF-8")
     }
 
-    /// The ids of its tasks.
+    /// The ids of the workflow's tasks.
     pub fn nodes(&self) -> impl Iterator<Item = &str> {
         self.tasks.iter().map(String::as_str)
     }

@@ -1,5 +1,5 @@
-//! A middlebox that resets connections makes a live leader look dead to the queens behind it. That causes no election
-//! if they are a minority, and one election if they are a majority.
+//! A middlebox that resets connections makes a live leader look dead to the queens behind the middlebox. If those
+//! queens are a minority, no election follows; if they are a majority, exactly one does.
 
 use std::time::{Duration, Instant};
 
@@ -45,7 +45,7 @@ fn resets_between_the_leader_and_one_follower_cause_no_election() {
 
 #[test]
 #[ignore = "needs root, iproute2 and iptables"]
-fn a_leader_whose_connections_to_all_queens_are_reset_costs_one_election_and_no_work() {
+fn resetting_all_of_the_leaders_raft_connections_causes_one_election_and_loses_no_work() {
     let site = Site::set_up();
     let (ledger, path) = site.ledger();
     let (leader, others) = site.leader_and_followers();

@@ -18,25 +18,25 @@ use machine::Machine;
 
 use crate::machines::guide::{self, Step};
 
-/// The hosts of the guide, in the order of their addresses.
+/// The hosts in the deployment guide, in the order of their addresses.
 const HOSTS: [&str; 6] = ["queen-1", "queen-2", "queen-3", "forager-1", "forager-2", "forager-3"];
 
-/// Where the operator runs the guide. It shares the network of the last host.
+/// The machine on which the operator follows the deployment guide. It shares the network of the last host.
 pub(crate) const WORKSTATION: &str = "workstation";
 
 /// The hosts that run queens.
 pub(crate) const QUEENS: [&str; 3] = ["queen-1", "queen-2", "queen-3"];
 
-/// A step of the guide ends within this time, in seconds.
+/// The time limit for one step of the deployment guide, in seconds.
 const STEP_SECONDS: &str = "120";
 
 /// The time limit for anything that needs only a few messages.
 pub(crate) const SOON: Duration = Duration::from_secs(20);
 
-/// The sections of the guide after which a cluster runs.
+/// The sections of the deployment guide that set up a running cluster.
 const SET_UP: [&str; 2] = ["Configure", "Start"];
 
-/// Longer than the defaults, so that only a cut causes an election.
+/// Election timeouts longer than the defaults, so that only a network partition causes an election.
 const ELECTION_TIMEOUTS: &str = "raft.election_timeout_min = \"600ms\"\nraft.election_timeout_max = \"1200ms\"\n";
 
 /// The hosts and their files.
@@ -60,12 +60,12 @@ impl Site {
         Self { _machines: machines, hosts, scratch, _turn: turn }
     }
 
-    /// Hosts on which a cluster runs as the guide says, but with longer election timeouts.
+    /// Starts hosts and deploys a cluster as the guide describes, but with longer election timeouts.
     pub(crate) fn set_up() -> Self {
         Self::set_up_with(ELECTION_TIMEOUTS)
     }
 
-    /// Hosts on which a cluster runs as the guide says, with these lines added to each queen's configuration.
+    /// Starts hosts and deploys a cluster as the guide describes, with `settings` added to each queen's configuration.
     pub(crate) fn set_up_with(settings: &str) -> Self {
         let site = Self::empty();
         for section in SET_UP {
@@ -87,7 +87,7 @@ impl Site {
         site
     }
 
-    /// Runs a step on the workstation.
+    /// Runs a step of the deployment guide on the workstation.
     pub(crate) fn follow(&self, step: &Step) {
         if step.is_definition() {
             let profile = std::fs::read_to_string(self.scratch.path("profile")).expect("it was created");
@@ -105,7 +105,8 @@ impl Site {
         );
     }
 
-    /// Lets the foragers on the workstation's list write to the ledger. Call it before they are deployed.
+    /// Edits the foragers' configuration files on the workstation so that `append` may write the ledger. Call this
+    /// before the files are deployed.
     pub(crate) fn allow_ledger(&self) {
         for forager in ["forager-1", "forager-2"] {
             self.prepend(
@@ -124,7 +125,7 @@ impl Site {
         std::fs::write(&path, format!("{lines}{text}")).expect("it is writable");
     }
 
-    /// Runs lines on a host or on the workstation, stops at the first that fails, and returns their output.
+    /// Runs shell commands on a host or on the workstation, stops at the first that fails, and returns their output.
     pub(crate) fn shell(&self, host: &str, lines: &str) -> String {
         let mut command = self.hosts.command(HOSTS[5], "timeout");
         command.args(["--kill-after=5", STEP_SECONDS]).current_dir(self.scratch.path(WORKSTATION));
@@ -146,7 +147,7 @@ impl Site {
         out.into_owned()
     }
 
-    /// A ledger, and its path as the hosts know it.
+    /// Returns the ledger in which `append` nodes record their runs, and its path on the simulated hosts.
     pub(crate) fn ledger(&self) -> (Ledger, String) {
         let ledger = Ledger::at(&self.scratch.path(&format!("{SHARED_FOLDER}/ledger")));
         (ledger, format!("/{SHARED_FOLDER}/ledger"))

@@ -10,10 +10,10 @@ use serde_json::{Value, json};
 
 use crate::support::given::{GRAPH_WITHIN, SOON, array};
 
-/// The types and series that users rely on, recorded from a leader before the `prometheus` crate wrote them.
+/// The metric types and series that users rely on, recorded from a leader. None of them may disappear.
 const SERIES: &str = include_str!("monitoring/series.txt");
 
-/// Metrics that a healthy plaintext cluster may lack. The queen's unit tests check the counters.
+/// Metrics that a healthy plaintext cluster may not export. The queen's unit tests cover the counters among them.
 const OCCASIONAL: [&str; 5] = [
     "antfarm_certificate_expiry_seconds",
     "antfarm_elections_total",
@@ -36,7 +36,7 @@ fn metric_names(text: &str) -> BTreeSet<&str> {
         .collect()
 }
 
-/// The metrics of a leader that has run a graph.
+/// Runs a graph on a new cluster, and returns the leader's metrics page.
 fn scrape() -> String {
     let cluster = Cluster::start();
     cluster.submit(&array("counted", "noop", 4, &json!({})));
@@ -50,7 +50,7 @@ fn scrape() -> String {
 }
 
 #[test]
-fn metrics_keep_their_series_and_match_the_rules_the_dashboard_and_the_docs() {
+fn metric_series_are_stable_and_match_the_alert_rules_the_dashboard_and_the_docs() {
     let page = scrape();
     let series =
         page.lines().map(|line| if line.starts_with('#') { line } else { line.split(' ').next().unwrap_or(line) });
@@ -89,7 +89,7 @@ fn metrics_keep_their_series_and_match_the_rules_the_dashboard_and_the_docs() {
 
 #[test]
 #[ignore = "needs promtool"]
-fn promtool_accepts_the_metrics_the_rules_and_the_dashboard_queries() {
+fn promtool_accepts_the_metrics_the_alert_rules_and_the_dashboard_queries() {
     let scratch = Scratch::new();
     scratch.write("metrics", &scrape());
     for name in ["alerts.yml", "alerts.test.yml", "prometheus.yml"] {
@@ -145,7 +145,7 @@ fn a_forager_passes_the_json_log_format_to_its_keeper() {
 }
 
 #[test]
-fn a_fatal_error_is_one_json_record_whatever_the_log_level() {
+fn a_fatal_error_is_logged_as_one_json_record_at_any_log_level() {
     let scratch = Scratch::new();
     scratch.write("queen.toml", "\"\u{202e}\nid = ");
     let queen = Command::antfarm(["queen", "run", "--config", "queen.toml"]).in_folder(scratch.folder());

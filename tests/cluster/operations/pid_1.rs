@@ -13,7 +13,7 @@ use crate::support::given::{GRAPH_WITHIN, SOON, single};
 /// A daemon in a PID namespace. Dropping it kills the namespace.
 struct Container {
     unshare: Running,
-    /// The namespace's first process, as this test sees it.
+    /// The pid of the namespace's first process, as seen from outside the namespace.
     init: i32,
 }
 
@@ -52,7 +52,7 @@ fn child_named(parent: i32, word: &str) -> i32 {
 
 #[test]
 #[ignore = "needs root"]
-fn a_queen_stops_cleanly_on_sigterm_and_reports_a_crash_in_its_exit_status() {
+fn a_queen_as_pid_1_stops_cleanly_on_sigterm_and_reports_a_crash_in_its_exit_status() {
     let (scratch, ports) = (Scratch::new(), Ports::take());
     let member = format!("{{id = 1, http = '{}', raft = '{}'}}", ports.http(1), ports.raft(1));
     scratch.write("queen.toml", &format!("id = 1\ncluster_id = 'c'\ndata_dir = 'data'\ninitial_members = [{member}]"));
@@ -68,7 +68,7 @@ fn a_queen_stops_cleanly_on_sigterm_and_reports_a_crash_in_its_exit_status() {
 
 #[test]
 #[ignore = "needs root"]
-fn a_forager_reloads_reaps_orphans_and_drains() {
+fn a_forager_as_pid_1_reloads_on_sighup_reaps_orphans_and_drains() {
     let (cluster, scratch) = (Cluster::spec().foragers(0).start(), Scratch::new());
     let queens: Vec<_> = cluster.queens().iter().map(|queen| queen.http().url()).collect();
     let script =
@@ -105,7 +105,7 @@ fn a_forager_reloads_reaps_orphans_and_drains() {
     });
     started(2);
 
-    // A restarted container finds a journal that names processes of another namespace.
+    // After a container restart, the journal lists pids from the previous PID namespace.
     kill(container.init);
     let _ = container.unshare.finish();
     let container = Container::start(&scratch, "forager");

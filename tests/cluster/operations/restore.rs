@@ -48,7 +48,7 @@ fn get(cluster: &Cluster, path: &str) -> Value {
 }
 
 #[test]
-fn a_backup_is_restored_twice_with_rising_fences_and_the_same_foragers() {
+fn restoring_a_backup_twice_raises_the_fences_each_time_and_keeps_the_foragers() {
     let spec = Cluster::spec().foragers(1).queen_settings(SHORT_LEASE);
     let cluster =
         spec.script("gate", "until [ -e \"$(tr -d '\"')\" ]; do exit 75; done; echo 1").script("pay", "echo 2").start();
@@ -90,7 +90,7 @@ fn a_backup_is_restored_twice_with_rising_fences_and_the_same_foragers() {
         Ok(())
     });
 
-    // Only queen 2 is restored, onto the other engine, and the others start empty.
+    // Only queen 2 is restored, this time onto the other storage engine. The other queens start empty.
     for queen in cluster.queens() {
         queen.kill();
         wipe(&cluster, queen);
@@ -118,7 +118,7 @@ fn a_backup_is_restored_twice_with_rising_fences_and_the_same_foragers() {
 }
 
 #[test]
-fn one_survivor_rebuilds_the_cluster_once_no_quorum_is_alive() {
+fn recover_rebuilds_the_cluster_from_one_queen_only_after_the_quorum_is_lost() {
     let cluster = Cluster::spec().foragers(1).queen_settings(SHORT_LEASE).start();
     let old = run_graph(&cluster, "before");
     cluster.agrees();
@@ -171,7 +171,7 @@ fn a_damaged_backup_is_refused_before_anything_is_written() {
 }
 
 #[test]
-fn a_queen_that_joins_is_not_restored_as_a_second_cluster() {
+fn restore_refuses_a_queen_that_is_configured_to_join_a_cluster() {
     let scratch = Scratch::new();
     let config = standalone_config(&scratch);
     let joins = ["initial_members=[]", "join=['127.0.0.1:9']", "http=127.0.0.1:1", "raft.address=127.0.0.1:2"];
@@ -182,7 +182,7 @@ fn a_queen_that_joins_is_not_restored_as_a_second_cluster() {
 
 #[test]
 #[ignore = "needs root"]
-fn root_leaves_restored_files_to_the_owner_of_the_directory() {
+fn restoring_as_root_gives_the_files_to_the_owner_of_the_data_directory() {
     const NOBODY: u32 = 65_534;
     let scratch = Scratch::new();
     fs::create_dir(scratch.path("data")).expect("it is writable");
@@ -199,7 +199,7 @@ fn root_leaves_restored_files_to_the_owner_of_the_directory() {
 }
 
 #[test]
-fn dev_starts_from_a_backup() {
+fn the_dev_command_can_start_a_cluster_from_a_backup() {
     let dev = Dev::start(&["--restore", FIXTURE]);
     dev.is_up();
     wait_until("the restored graph", SOON, || {

@@ -16,7 +16,8 @@ use crate::support::hidden::{all_run, go, processes, starts, submit, with_hidden
 /// The load stops by itself after this many graphs.
 const MAX_WRITES: usize = 20_000;
 
-/// Graphs submitted while a queen is down: more entries than the log keeps, so that it needs a snapshot.
+/// The number of graphs submitted while a queen is down. They exceed what the log retains, so the queen needs a
+/// snapshot to catch up.
 const WRITES_PER_STEP: usize = 30;
 
 pub(crate) const V0_1_0: Release = Release { version: "0.1.0", level: 1 };
@@ -61,7 +62,7 @@ fn a_loaded_cluster_of_0_1_1_on_sled_is_upgraded_rolled_back_and_upgraded_again(
 
 #[test]
 #[ignore = "needs the released binaries in ANTFARM_RELEASES"]
-fn a_new_cluster_with_one_released_queen_starts_at_the_level_of_that_release() {
+fn a_new_cluster_with_one_queen_of_an_old_release_starts_at_that_releases_feature_level() {
     let cluster = Cluster::spec().foragers(0).start();
     for (release, old_id) in [(V0_1_0, 1), (V0_1_0, 3), (V0_1_1, 1), (V0_1_1, 3)] {
         let old = release.binary();
@@ -78,7 +79,7 @@ fn a_new_cluster_with_one_released_queen_starts_at_the_level_of_that_release() {
 
 #[test]
 #[ignore = "needs the released binaries in ANTFARM_RELEASES"]
-fn a_queen_of_any_build_with_a_foreign_log_is_not_added() {
+fn adding_a_queen_with_another_clusters_log_is_refused_whatever_its_version() {
     let cluster = Cluster::spec().foragers(0).start();
     let foreign = cluster.late_queen();
     let (id, url, raft) = (foreign.id().to_string(), foreign.http().url(), cluster.raft(&foreign).to_string());
@@ -118,7 +119,7 @@ fn upgrade_under_load(release: Release, engine: &str) {
             test.under_load(|| test.replace(queen, build));
             cluster.agrees();
         }
-        // The second forager stays on the released binary in the end.
+        // In the last round, the second forager stays on the released binary.
         for forager in cluster.foragers().iter().take(if round == 2 { 1 } else { 2 }) {
             assert!(forager.hang_up().success());
             forager.start_with(build);
@@ -157,13 +158,13 @@ fn levels(cluster: &Cluster) -> Vec<Value> {
 struct Upgrade<'a> {
     cluster: &'a Cluster,
     old: &'a Path,
-    /// The level of the release.
+    /// The highest feature level that the released binary supports.
     level: u16,
     acknowledged: AtomicUsize,
 }
 
 impl Upgrade<'_> {
-    /// Runs a step while the clients of both builds submit graphs in turn, then waits for the last of them.
+    /// Runs `step` while the clients of both builds take turns submitting graphs, then waits for the last graph.
     fn under_load(&self, step: impl FnOnce()) {
         std::thread::scope(|scope| {
             let (_running, stopped) = mpsc::channel::<()>();
@@ -204,7 +205,7 @@ impl Upgrade<'_> {
         });
     }
 
-    /// While a queen runs the release, the command changes nothing.
+    /// Checks that `cluster upgrade` changes nothing while any queen runs the released binary.
     fn upgrade_too_early(&self) {
         let upgrade = self.cluster.antfarm(&["cluster", "upgrade"]);
         if self.level > 1 && self.cluster.queens().iter().all(|queen| queen.binary() == self.old) {
@@ -215,7 +216,8 @@ impl Upgrade<'_> {
         }
     }
 
-    /// At the latest level the released binary stops with a clear message, and leaves the data usable.
+    /// Checks that once the cluster is at the latest feature level, the released binary exits with a clear message and
+    /// leaves the data usable.
     fn roll_back_too_late(&self, queen: &Queen) {
         assert!(queen.stop().success());
         queen.start_with(self.old);

@@ -7,7 +7,7 @@ use serde_json::json;
 use crate::support::given::{SOON, single};
 
 #[test]
-fn a_new_cluster_starts_at_the_latest_level_and_shows_its_versions() {
+fn a_new_cluster_starts_at_the_latest_feature_level_and_its_status_shows_the_version() {
     let cluster = Cluster::spec().foragers(1).start();
     cluster.agrees();
     let status = cluster.antfarm(&["cluster", "status"]).exits(0).stdout;
@@ -20,7 +20,7 @@ fn a_new_cluster_starts_at_the_latest_level_and_shows_its_versions() {
 }
 
 #[test]
-fn a_lost_forager_can_be_removed_and_can_come_back() {
+fn a_lost_forager_can_be_removed_and_can_register_again() {
     let cluster = Cluster::spec().foragers(1).start();
     let refused = cluster.antfarm(&["forager", "remove", "forager-1"]).exits(4);
     assert!(refused.stderr.contains("may still hold a lease"), "{}", refused.stderr);

@@ -19,7 +19,7 @@ const QUEENS: [(&str, u16); 2] = [("segments", 7101), ("sled", 7102)];
 const LOCK_PORT: u16 = 7100;
 
 #[test]
-fn data_of_0_1_0_opens_whole_on_both_engines() {
+fn data_written_by_0_1_0_opens_without_loss_on_both_storage_engines() {
     let fixture = Fixture::of_0_1_0();
     let queens = fixture.open_whole();
     let refused = fixture.antfarm(&["forager", "remove", "forager-1"]).exits(4);
@@ -29,7 +29,7 @@ fn data_of_0_1_0_opens_whole_on_both_engines() {
 }
 
 #[test]
-fn data_of_0_1_1_opens_whole_on_both_engines() {
+fn data_written_by_0_1_1_opens_without_loss_on_both_storage_engines() {
     let fixture = Fixture::of_0_1_1();
     let _queens = fixture.upgrade(fixture.open_whole());
     let _forager = fixture.replay_journal();
@@ -37,7 +37,7 @@ fn data_of_0_1_1_opens_whole_on_both_engines() {
 }
 
 #[test]
-fn a_backup_of_0_1_1_is_restored_whole_on_both_engines() {
+fn a_backup_from_0_1_1_is_restored_without_loss_on_both_storage_engines() {
     let fixture = Fixture::of_0_1_1();
     assert_contains(&fixture.offline(&["inspect", "fixture.backup"]), &fixture.expected["backup"]);
     for (engine, _) in QUEENS {
@@ -48,14 +48,14 @@ fn a_backup_of_0_1_1_is_restored_whole_on_both_engines() {
     assert_eq!(fixture.get("/v1/graphs")["graphs"].as_array().map(Vec::len), Some(13));
     assert_eq!(fixture.get("/v1/schedules/active-in-log")["paused_by_restore"], true);
     let _ = fixture.antfarm(&["schedule", "resume", "--restored"]).exits(0);
-    // The others show the open graph, which the restore has paused.
+    // Skip the responses that include the unfinished graph, because the restore has paused it.
     fixture.assert_responses(|path| !path.contains("in-journal") && path != "/v1/graphs");
     let _forager = fixture.start("forager", "forager");
     fixture.continue_level_2_work();
 }
 
 #[test]
-fn released_data_is_recovered_from_either_engine() {
+fn the_recover_command_preserves_data_of_earlier_releases_on_both_storage_engines() {
     for fixture in [Fixture::of_0_1_0, Fixture::of_0_1_1] {
         let fixture = fixture();
         for (engine, _) in QUEENS {
@@ -99,9 +99,9 @@ impl Fixture {
         Self { scratch, level, host, expected, _addresses: lock, _turn: turn }
     }
 
-    /// Starts the queens, and checks that they have the digest and the responses of the release.
+    /// Starts the queens, and checks that their state digest and API responses match those recorded from the release.
     fn open_whole(&self) -> [Running; 2] {
-        // Alone, a queen has no quorum and shows exactly what it has read.
+        // A queen that runs alone has no quorum, so it reports exactly the state that it read from disk.
         for (engine, port) in QUEENS {
             let _queen = self.start("queen", engine);
             assert_contains(&self.get_from(port, "/v1/cluster"), &self.expected[engine]);
@@ -125,14 +125,14 @@ impl Fixture {
         queens
     }
 
-    /// As text, because the order of the nodes is part of a graph's digest.
+    /// Returns the graphs as raw JSON text, because the order of the nodes is part of a graph's digest.
     fn submitted_graphs(&self) -> Vec<Box<RawValue>> {
         let text = std::fs::read_to_string(self.scratch.path("expected.json")).expect("it was copied");
         let fields: BTreeMap<String, Box<RawValue>> = serde_json::from_str(&text).expect("it is JSON");
         serde_json::from_str(fields["graphs"].get()).expect("it is a list")
     }
 
-    /// Raises the level and restarts the queens.
+    /// Raises the cluster's feature level and restarts the queens.
     fn upgrade(&self, queens: [Running; 2]) -> [Running; 2] {
         let latest = FeatureLevel::LATEST.0;
         assert_eq!(self.antfarm(&["cluster", "upgrade", "--json"]).exits(0).json()["feature_level"], latest);
@@ -149,7 +149,7 @@ impl Fixture {
     }
 
     fn replay_journal(&self) -> Running {
-        // The program cannot succeed a second time, so the result must come from the journal.
+        // Make the program fail if it runs again, so that a success can come only from the forager's journal.
         let config = std::fs::read_to_string(self.scratch.path("forager.toml")).expect("it was copied");
         self.scratch.write("forager.toml", &config.replace("sleep 3", "exit 1"));
         let forager = self.start("forager", "forager");
@@ -180,7 +180,8 @@ impl Fixture {
     fn assert_responses(&self, is_wanted: impl Fn(&str) -> bool) {
         let responses = self.expected["responses"].as_object().expect("a map");
         for (path, response) in responses.iter().filter(|(path, _)| is_wanted(path)) {
-            // A queen takes the test's bare requests for those of a 0.1.0 client, and hides a tool's limits from them.
+            // A queen treats the test's plain HTTP requests as those of a 0.1.0 client and omits a tool's limits, so
+            // tools are read with the CLI.
             let actual = match path.strip_prefix("/v1/tools/") {
                 Some(tool) => self.antfarm(&["tool", "show", tool, "--json"]).exits(0).json(),
                 None => self.get(path),

@@ -1,4 +1,4 @@
-//! Arguments up to `limits.args_bytes` reach programs whole.
+//! Arguments of up to `limits.args_bytes` reach programs intact.
 
 use antfarm_testkit::Cluster;
 use serde_json::json;
@@ -6,7 +6,7 @@ use serde_json::json;
 use crate::support::given::GRAPH_WITHIN;
 
 #[test]
-fn nearly_16_mib_reach_every_instance_of_an_array_and_more_names_the_setting() {
+fn arguments_just_below_16_mib_reach_every_instance_and_larger_ones_fail_naming_the_limit() {
     let cluster = Cluster::spec().foragers(1).slots(2).program("count", &["wc", "-c"]).start();
     cluster.put_tool("count", r#"{"cost_class": "cpu", "effects": "pure"}"#);
     let part = "é\"".repeat(15_000);

@@ -1,4 +1,4 @@
-//! Attempt logs outlast other attempts and the forager's process, and can be followed.
+//! Attempt logs survive later attempts and forager restarts, and can be followed live.
 
 use antfarm_testkit::{Cluster, Finished, kill, wait_until};
 use anyhow::ensure;
@@ -22,7 +22,7 @@ fn log(cluster: &Cluster, arguments: &str) -> String {
 }
 
 #[test]
-fn logs_of_failures_outlast_later_successes_and_restarts() {
+fn logs_of_failed_attempts_survive_later_successes_and_restarts() {
     let shard = r#"echo "shard $ANTFARM_ARRAY_INDEX" >&2
         if [ $ANTFARM_ARRAY_INDEX = 3 ]; then echo "THE CAUSE" >&2; seq -f "  at frame %g" 500 >&2; exit 1; fi"#;
     let cluster = Cluster::spec().foragers(1).forager_settings("logs.max_bytes = '256KiB'").script("shard", shard);
@@ -54,8 +54,8 @@ fn logs_of_failures_outlast_later_successes_and_restarts() {
 }
 
 #[test]
-fn following_prints_every_byte_once_across_a_failover_a_reload_and_a_retry() {
-    // More than one chunk, and then a line for each file that the test creates.
+fn following_a_log_prints_every_byte_once_across_a_failover_a_reload_and_a_retry() {
+    // The script writes more than one chunk of log, and then a line for each file that the test creates.
     let script = r#"step() { until [ -e "$DIR/$1" ]; do sleep 0.01; done; echo "$1" >&2; }
         DIR=$(tr -d '"')
         if [ -e "$DIR/reloaded" ]; then printf 'second attempt' >&2; exit 0; fi
@@ -97,7 +97,7 @@ fn following_prints_every_byte_once_across_a_failover_a_reload_and_a_retry() {
 }
 
 #[test]
-fn a_long_log_keeps_both_ends_even_if_the_log_directory_is_unusable() {
+fn a_long_log_keeps_its_beginning_and_end_even_if_the_log_directory_is_unusable() {
     let script = "echo first >&2; yes 0123456789012345678 | head -c 2000000 >&2; echo last >&2; exit 1";
     let cluster = Cluster::spec().foragers(1).script("t", script).start();
     std::fs::write(cluster.forager(1).data().join("logs"), "not a directory").expect("it can be written");

@@ -1,4 +1,5 @@
-//! Foragers on hosts with low limits, read-only leftovers or no reachable queen. CI also runs these without root.
+//! Foragers on hosts with low resource limits, read-only working directories or no reachable queen. CI also runs these
+//! tests without root.
 
 use std::fs;
 use std::path::Path;
@@ -28,7 +29,7 @@ fn run_graph(scratch: &Scratch, setup: &str, script: &str, count: usize) -> Stri
 }
 
 #[test]
-fn slots_fit_the_hard_open_file_limit_and_programs_keep_the_soft_one() {
+fn a_forager_lowers_its_slots_to_fit_the_hard_open_file_limit_and_programs_keep_the_soft_limit() {
     // Twenty programs must run at once, which needs more descriptors than the soft limit allows.
     let script = r#"[ "$(ulimit -Sn)" = 64 ]; cd "$0"; : > started.$$; until set -- started.*; [ $# -ge 20 ]; do sleep 0.2; done"#;
     let log = run_graph(&Scratch::new(), "ulimit -Sn 64; ulimit -Hn 224", script, 70);
@@ -45,7 +46,7 @@ fn read_only_working_directories_are_removed() {
 }
 
 #[test]
-fn a_forager_logs_why_it_reaches_no_queen() {
+fn a_forager_that_cannot_reach_any_queen_logs_the_cause() {
     let cluster = Cluster::spec().foragers(1).start();
     let logs = |text: &str| {
         wait_until(text, SOON, || {

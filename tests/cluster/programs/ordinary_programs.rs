@@ -1,4 +1,4 @@
-//! Programs that know nothing about Antfarm are tools, and `run` nodes are shell commands.
+//! Programs that know nothing about Antfarm work as tools, and `run` nodes execute shell commands.
 
 use std::path::Path;
 
@@ -61,7 +61,7 @@ fn contains(directory: &Path, text: &str) -> bool {
 }
 
 #[test]
-fn output_and_exit_statuses_decide_what_is_retried() {
+fn a_programs_output_and_exit_status_decide_whether_it_is_retried() {
     let cluster = Cluster::spec().foragers(1).forager_settings(TOOLS).start();
     for tool in ["text", "error", "bom", "hog", "child", "score", "words"] {
         cluster.put_tool(tool, MANIFEST);
@@ -111,7 +111,7 @@ fn masking_and_the_output_format_survive_a_restart_of_the_forager() {
 }
 
 #[test]
-fn one_yaml_file_is_a_pipeline() {
+fn a_single_yaml_file_runs_as_a_pipeline() {
     let (_turn, ports, scratch) = (Turn::exclusive(), Ports::take(), Scratch::new());
     scratch.write("a $(b).csv", "1\n2\n");
     let graph = r#"
@@ -135,7 +135,7 @@ nodes:
 
 #[test]
 #[ignore = "needs the released binaries in ANTFARM_RELEASES"]
-fn with_two_builds_a_busy_keeper_and_level_1_get_only_what_they_understand() {
+fn with_two_builds_new_tool_features_are_withheld_from_an_old_keeper_and_at_feature_level_1() {
     let old = crate::operations::two_builds::V0_1_0.binary();
     let busy = ["sh", "-c", "echo busy >&2; exec sleep 600"];
     let cluster = Cluster::spec().binary(&old).foragers(1).program("busy", &busy).start();

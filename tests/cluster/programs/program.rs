@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use crate::support::given::{GRAPH_WITHIN, single};
 
-/// A cluster with these scripts as tools. They are retried only if they ask for it.
+/// Starts a cluster with these scripts as tools. A script is retried only if it requests a retry.
 fn cluster(scripts: &[(&str, &str)]) -> Cluster {
     let spec = scripts.iter().fold(Cluster::spec().foragers(1), |spec, (name, script)| spec.script(name, script));
     let cluster = spec.program("not-a-program", &["/etc/passwd"]).start();
@@ -48,7 +48,7 @@ fn a_program_receives_its_arguments_and_environment_and_returns_a_result() {
 }
 
 #[test]
-fn a_program_that_asks_for_a_retry_gets_one() {
+fn a_program_that_requests_a_retry_is_retried() {
     let counting = "cd \"$(dirname \"$(cat | tr -d '\\\"')\")\" && echo x >> tries && \
                     [ \"$(wc -l < tries)\" -ge 2 ] || exit 75; echo 1";
     let cluster = cluster(&[("moody", counting)]);
@@ -64,7 +64,7 @@ fn a_program_that_asks_for_a_retry_gets_one() {
 }
 
 #[test]
-fn a_fenced_program_is_reported_as_fenced() {
+fn a_program_that_exits_with_status_76_is_reported_as_fenced() {
     let cluster = cluster(&[("fenced", "exit 76")]);
     let (node, attempts) = run(&cluster, "fenced", &json!({}));
     assert_eq!(node["state"], "failed", "{node}");

@@ -1,4 +1,4 @@
-//! Secrets are masked in the spellings of real programs, and a result that masking changed is reported as such.
+//! Secrets are masked in the encodings that real programs produce, and a result that masking changed is flagged.
 
 mod two_builds;
 
@@ -10,7 +10,7 @@ use crate::support::given::{GRAPH_WITHIN, SOON, single};
 
 const MANIFEST: &str = r#"{"cost_class": "io", "effects": "pure"}"#;
 
-/// Both run their node's argument as a script.
+/// Two tools, each of which runs its node's argument as a shell script.
 const TOOLS: &str = r#"
 [tools.lenient]
 command = ["sh", "-c"]
@@ -37,7 +37,7 @@ fn start(secret: &str) -> Cluster {
     cluster
 }
 
-/// Starts a graph whose program prints the path once `file` exists.
+/// Starts a graph whose program waits for `file`, and then prints a path that contains the secret.
 fn start_waiting(cluster: &Cluster, id: &str, tool: &str, file: &str) {
     let script = format!("touch {id}.runs; until [ -e {file} ]; do sleep 0.02; done; {PATH}");
     cluster.submit(&single(id, tool, &json!(script)));
@@ -57,7 +57,7 @@ fn show(cluster: &Cluster, node: &str) -> Value {
 }
 
 #[test]
-fn no_spelling_of_a_secret_reaches_a_result_a_log_or_a_message() {
+fn secrets_are_masked_in_results_logs_and_messages_in_every_common_encoding() {
     let cluster = start("wJalrXUtn/K7MDENG&bPxRfi");
     let spellings = [
         ("plain", r#"printf %s "$KEY""#, "***"),
@@ -84,7 +84,7 @@ fn no_spelling_of_a_secret_reaches_a_result_a_log_or_a_message() {
 }
 
 #[test]
-fn every_summary_reports_a_result_that_masking_changed() {
+fn every_graph_and_node_summary_reports_that_a_result_was_masked() {
     let cluster = start("warehouse");
     let graph = json!({"id": "g", "nodes": {
         "path": {"tool": "lenient", "args": PATH},
@@ -116,7 +116,7 @@ fn every_summary_reports_a_result_that_masking_changed() {
 }
 
 #[test]
-fn the_flag_and_the_choice_to_fail_survive_restarts_of_the_forager_and_the_queens() {
+fn the_masked_flag_and_on_masked_fail_survive_restarts_of_the_forager_and_the_queens() {
     let cluster = start("warehouse");
     let (forager, scratch) = (cluster.forager(1), cluster.scratch());
     for tool in ["lenient", "strict"] {
@@ -143,7 +143,7 @@ fn the_flag_and_the_choice_to_fail_survive_restarts_of_the_forager_and_the_queen
 }
 
 #[test]
-fn dev_exec_reports_a_masked_result_and_reads_on_masked() {
+fn dev_exec_reports_masked_results_and_honors_the_on_masked_setting() {
     let (_turn, ports, scratch) = (Turn::exclusive(), Ports::take(), Scratch::new());
     scratch.write("secret", "warehouse");
     scratch.write("tools.toml", &TOOLS.replace("cwd =", "cost_class = \"io\"\ncwd ="));

@@ -34,7 +34,7 @@ fn healthy(cluster: &Cluster) -> Value {
 }
 
 #[test]
-fn queens_move_one_at_a_time_while_the_cluster_runs() {
+fn queens_can_change_their_addresses_one_at_a_time_while_the_cluster_runs() {
     let cluster = Cluster::spec().foragers(1).start();
     let servers = format!("{},{}", cluster.servers(), moved(&cluster.servers()));
     let relocate = |queen: &Queen| {
@@ -60,7 +60,7 @@ fn queens_move_one_at_a_time_while_the_cluster_runs() {
     running.push(start_moved(&cluster, followers[0]));
     let _ = relocate(followers[0]).exits(0);
     healthy(&cluster);
-    // The others get their addresses first, and restart afterwards.
+    // For the other two queens, the cluster learns the new address before the queen restarts.
     for queen in [followers[1], leader] {
         let _ = relocate(queen).exits(0);
         assert!(queen.stop().success());
@@ -74,7 +74,7 @@ fn queens_move_one_at_a_time_while_the_cluster_runs() {
 }
 
 #[test]
-fn all_queens_move_while_the_cluster_is_stopped() {
+fn all_queens_can_change_their_addresses_while_the_cluster_is_stopped() {
     let cluster =
         Cluster::spec().foragers(0).queen_settings("[storage]\nsnapshot_floor = \"1KiB\"\nentries_kept = 16\n").start();
     (0..60).for_each(|number| cluster.submit(&single(&format!("g{number}"), "noop", &Value::Null)));

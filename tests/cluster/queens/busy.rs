@@ -11,13 +11,13 @@ use antfarm_testkit::{Cluster, wait_until};
 use anyhow::ensure;
 use serde_json::{Map, Value, json};
 
-/// The burst ends within this time.
+/// The time limit for the large graph to finish.
 const GRAPH_WITHIN: Duration = Duration::from_mins(2);
 
 /// The number of nodes in the submission.
 const NODES: usize = 40_000;
 
-/// Clients that query each queen continuously. Together they outnumber a small machine's cores.
+/// The number of clients that query each queen continuously. Together they outnumber a small machine's cores.
 const CLIENTS: usize = 4;
 
 /// The most expensive client request: a linearizable read of a page of the longest list.

@@ -10,12 +10,12 @@ use serde_json::{Value, json};
 
 use crate::support::given::{SOON, array, single};
 
-/// Set in the copy of a test that runs in its own mount namespace.
+/// An environment variable that is set when a test is rerun in its own mount namespace.
 const UNSHARED: &str = "ANTFARM_TEST_UNSHARED";
 
 #[test]
 #[ignore = "needs prlimit"]
-fn the_quota_follows_a_memory_limit_that_is_set_after_the_start() {
+fn the_state_quota_shrinks_when_a_memory_limit_is_set_on_a_running_queen() {
     let cluster = Cluster::spec().foragers(0).start();
     for queen in cluster.queens() {
         run(Command::new("prlimit").arg(format!("--pid={}", queen.pid())).arg(format!("--data={}", 640 << 20)));
@@ -94,7 +94,7 @@ fn survive_full_disks(engine: &str) {
     assert!(cluster.queens().iter().all(|queen| queen.runs() && queen.log().contains("alarm raised")));
 }
 
-/// Whether there was room for a graph.
+/// Submits a graph. Returns `false` if the queens refuse it for lack of space.
 fn submit(cluster: &Cluster, graph: &Value) -> anyhow::Result<bool> {
     let answer = cluster.request(|http| http.post("/v1/graphs", &graph.to_string()))?;
     ensure!(matches!(answer.status, 200 | 201 | 507), "{}", answer.body);

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::support::given::{GRAPH_WITHIN, SOON, append, array, reaches, single};
 
-/// A client leaves a queen after 3 s of silence. The rest is slack for a loaded machine.
+/// A client switches to another queen after 3 s without data. The rest of this limit is slack for a loaded machine.
 const LEFT_WITHIN: Duration = Duration::from_secs(10);
 
 /// A cluster with few slots, so that graphs run slowly, and a relay in front of each queen.
@@ -39,7 +39,7 @@ impl Watched {
         command.within(GRAPH_WITHIN).start()
     }
 
-    /// Waits until a queen that is not in `others` streams events.
+    /// Waits until a queen that is not in `others` is streaming events, and returns that queen.
     fn streaming_but_from(&self, others: &[u16]) -> &Queen {
         wait_until("a stream of events", SOON, || {
             let queens = self.cluster.queens().iter().zip(&self.relays);
@@ -55,7 +55,7 @@ impl Watched {
 }
 
 #[test]
-fn submit_wait_survives_losing_its_streaming_queen_and_the_leader() {
+fn submit_wait_survives_the_loss_of_the_queen_that_streams_its_events_and_of_the_leader() {
     let watched = Watched::with_failovers();
     let (cluster, ledger) = (&watched.cluster, watched.cluster.ledger());
     let graph = array("outlived", "append", 90, &append(&ledger, 700));
@@ -79,7 +79,7 @@ fn submit_wait_survives_losing_its_streaming_queen_and_the_leader() {
 }
 
 #[test]
-fn each_change_is_printed_once_and_in_order_across_a_failover() {
+fn each_state_change_is_printed_once_and_in_order_across_a_failover() {
     let watched = Watched::with_failovers();
     let (cluster, ledger) = (&watched.cluster, watched.cluster.ledger());
     let start = cluster.leader().status().expect("it answers")["applied_index"].as_u64().expect("a log index");
@@ -124,7 +124,7 @@ fn counted_on(nodes: &Value, events: &[Value]) -> Value {
 }
 
 #[test]
-fn the_client_leaves_a_queen_that_stalls_while_streaming() {
+fn the_client_switches_queens_when_its_event_stream_stalls() {
     let watched = Watched::with_failovers();
     let (cluster, ledger) = (&watched.cluster, watched.cluster.ledger());
     cluster.submit(&single("patient", "append", &append(&ledger, 10_000)));
@@ -141,7 +141,7 @@ fn the_client_leaves_a_queen_that_stalls_while_streaming() {
 }
 
 #[test]
-fn a_queen_without_a_quorum_ends_its_streams() {
+fn a_queen_without_a_quorum_closes_its_event_streams() {
     let cluster = Cluster::spec().default_timeouts().start();
     let (leader, followers) = cluster.leader_and_followers();
     let (alone, other) = (followers[0], followers[1]);
@@ -179,7 +179,7 @@ fn a_waiting_client_does_not_poll() {
 }
 
 #[test]
-fn a_graph_that_has_ended_is_not_waited_for() {
+fn waiting_for_a_finished_graph_returns_without_opening_an_event_stream() {
     let watched = Watched::start();
     let cluster = &watched.cluster;
     cluster.submit(&single("well", "noop", &json!({})));

@@ -1,4 +1,4 @@
-//! A write that the network holds back cannot undo a later one.
+//! A write that is delayed in the network cannot undo a later write.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -7,7 +7,7 @@ use antfarm_testkit::Cluster;
 
 use crate::support::given::SOON;
 
-/// Reads one request, and makes it the last on its connection.
+/// Reads one HTTP request, and rewrites it so that the connection closes after the response.
 fn read_request(stream: &TcpStream) -> String {
     let (mut reader, mut head) = (BufReader::new(stream), String::new());
     while !head.ends_with("\r\n\r\n") {
@@ -29,7 +29,7 @@ fn exchange(address: &str, request: &str) -> String {
 }
 
 #[test]
-fn a_held_copy_of_tool_apply_does_not_undo_a_later_one() {
+fn a_delayed_copy_of_a_tool_apply_request_does_not_undo_a_later_apply() {
     let cluster = Cluster::spec().foragers(0).start();
     let (leader, followers) = cluster.leader_and_followers();
     let (direct, address) = (followers[0].http().url(), leader.http().url().replace("http://", ""));
@@ -38,7 +38,8 @@ fn a_held_copy_of_tool_apply_does_not_undo_a_later_one() {
         let file = cluster.scratch().write("tools.toml", &manifest);
         let _ = cluster.antfarm(&["--server", servers, "tool", "apply", file.to_str().expect("UTF-8")]).exits(0);
     };
-    // The client may turn to the other queen before it writes, if the machine is slow.
+    // On a slow machine the client may switch to the other queen before it writes, so retry until the relay gets the
+    // write.
     let held = antfarm_testkit::wait_until("a write to reach the relay", SOON, || {
         let listener = TcpListener::bind("127.0.0.1:0")?;
         let relay = listener.local_addr()?;

@@ -5,16 +5,16 @@ use anyhow::ensure;
 
 use crate::support::given::{GRAPH_WITHIN, MONTAGE, append, now_ms, ran_as_recorded, reaches, single, submit_workflow};
 
-/// How often the leader is killed while a graph runs.
+/// How many times the leader is killed while a graph runs.
 const KILLS: usize = 10;
 
-/// Long enough that each kill finds work in every state.
+/// The run time of each node: long enough that nodes are in every state at each kill.
 const NODE_MS: u64 = 100;
 
 #[test]
 fn each_node_is_started_once_however_often_the_leader_is_killed() {
     let mut random = Random::named("leader_killed");
-    // On a busy machine the graph can end before the last kill. Another run then supplies the missing ones.
+    // On a busy machine the graph can end before the last kill. The remaining kills then happen in another run.
     let mut missing = KILLS;
     for _ in 0..KILLS {
         missing -= kills_during_one_graph(&mut random, missing);
@@ -25,7 +25,7 @@ fn each_node_is_started_once_however_often_the_leader_is_killed() {
     panic!("the graph kept ending before the leader was killed");
 }
 
-/// Runs a graph on a new cluster while up to `wanted` leaders are killed, and returns how many were.
+/// Runs a graph on a new cluster while killing the leader up to `wanted` times. Returns the number of kills.
 fn kills_during_one_graph(random: &mut Random, wanted: usize) -> usize {
     let cluster = Cluster::spec().default_timeouts().start();
     let workflow = Workflow::generate(MONTAGE, cluster.scratch());
@@ -66,7 +66,7 @@ fn print_failovers(ledger: &Ledger, kills: &[(u64, u64)]) {
 }
 
 #[test]
-fn a_submission_that_is_repeated_after_a_failover_is_the_same_graph() {
+fn resubmitting_a_graph_after_a_failover_does_not_create_a_second_graph() {
     let cluster = Cluster::spec().default_timeouts().start();
     let graph = single("once", "append", &append(&cluster.ledger(), 0));
     cluster.submit(&graph);
@@ -79,7 +79,7 @@ fn a_submission_that_is_repeated_after_a_failover_is_the_same_graph() {
 }
 
 #[test]
-fn a_restarted_leader_leads_in_a_higher_epoch() {
+fn restarting_the_leader_raises_the_epoch() {
     let cluster = Cluster::spec().default_timeouts().start();
     let leader = cluster.leader();
     let epoch = leader.epoch();

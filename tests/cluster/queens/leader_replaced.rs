@@ -14,7 +14,7 @@ const PATIENT: &str = "raft.election_timeout_min = \"8s\"\nraft.election_timeout
 /// The time limit for a fast failover, which is below the election timeout.
 const AT_ONCE: Duration = Duration::from_secs(5);
 
-/// Work that runs across the fault.
+/// The number of instances that run during the failover.
 const COUNT: usize = 24;
 const EACH_MS: u64 = 1_500;
 

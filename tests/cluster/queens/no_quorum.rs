@@ -7,23 +7,24 @@ use serde_json::json;
 
 use crate::support::given::{GRAPH_WITHIN, append, array, reaches, single};
 
-/// Below the 10 s for which a client keeps trying. The API tests of the queen check 4 s on a virtual clock.
+/// The time limit for a refusal, below the 10 s for which a client retries. The queen's API tests check the exact limit
+/// of 4 s on a virtual clock.
 const REFUSED_WITHIN: Duration = Duration::from_secs(8);
 
 #[test]
-fn a_queen_with_killed_peers_refuses_requests_until_one_returns() {
+fn a_queen_whose_peers_are_killed_refuses_requests_until_a_peer_restarts() {
     refuses_and_goes_on(|lost| lost.kill(), |lost| lost.start());
 }
 
 #[test]
-fn a_queen_with_paused_peers_refuses_requests_until_one_returns() {
+fn a_queen_whose_peers_are_paused_refuses_requests_until_a_peer_resumes() {
     refuses_and_goes_on(|lost| lost.pause(), |lost| lost.resume());
 }
 
 fn refuses_and_goes_on(lose: impl Fn(&Queen), bring_back: impl Fn(&Queen)) {
     let cluster = Cluster::spec().default_timeouts().slots(2).queen_settings("lease.ttl = \"1m\"\n").start();
     let ledger = cluster.ledger();
-    // More than can run before the queens are lost.
+    // Submit more work than can finish before the quorum is lost.
     cluster.submit(&array("begun", "append", 60, &append(&ledger, 500)));
     reaches(&ledger, 1);
     let (leader, lost) = cluster.leader_and_followers();

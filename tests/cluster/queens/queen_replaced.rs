@@ -5,7 +5,7 @@ use anyhow::{Context, ensure};
 
 use crate::support::given::{GRAPH_WITHIN, SOON, append, array, reaches};
 
-/// Instances that run throughout the replacement.
+/// The number of instances that run throughout the replacement.
 const COUNT: usize = 40;
 const EACH_MS: u64 = 2_000;
 
@@ -24,7 +24,7 @@ fn promote(cluster: &Cluster, queen: &Queen) {
 }
 
 #[test]
-fn a_queen_whose_disk_is_lost_is_replaced_while_a_graph_runs_and_nothing_runs_twice() {
+fn replacing_a_queen_that_lost_its_disk_while_a_graph_runs_starts_nothing_twice() {
     let cluster = Cluster::spec().foragers(2).slots(4).start();
     let ledger = cluster.ledger();
     cluster.submit(&array("across", "append", COUNT, &append(&ledger, EACH_MS)));

@@ -1,4 +1,4 @@
-//! A schedule that fires every second misses and repeats nothing while leaders are killed and paused.
+//! A schedule that fires every second neither misses nor repeats a run while leaders are killed and paused.
 
 use std::collections::BTreeSet;
 
@@ -10,18 +10,18 @@ use serde_json::{Value, json};
 use crate::support::given::{GRAPH_WITHIN, SOON, append, now_ms};
 
 #[test]
-fn no_time_is_missed_or_doubled_through_a_kill_and_a_pause() {
+fn no_scheduled_run_is_missed_or_repeated_when_the_leader_is_killed_or_paused() {
     survive("segments", 2);
 }
 
 #[test]
-fn no_time_is_missed_or_doubled_through_a_kill_and_a_pause_on_sled() {
+fn no_scheduled_run_is_missed_or_repeated_on_sled_when_the_leader_is_killed_or_paused() {
     survive("sled", 2);
 }
 
 #[test]
 #[ignore = "long: 100 failovers take several minutes"]
-fn long_check_no_time_is_missed_or_doubled_through_100_kills_and_pauses() {
+fn long_check_no_scheduled_run_is_missed_or_repeated_through_100_leader_kills_and_pauses() {
     survive("segments", 100);
 }
 
@@ -32,7 +32,7 @@ fn survive(engine: &str, failovers: usize) {
     start_ticking(&cluster);
 
     for failover in 0..failovers {
-        // Half of the faults come within milliseconds of a due time, while its entry is in flight.
+        // Half of the faults come within milliseconds of a due time, while the run's log entry is being replicated.
         let offset = random.in_range(if failover % 4 < 2 { 0..10 } else { 0..1_000 });
         let leader = cluster.leader();
         reach(now_ms().next_multiple_of(1_000) + offset as u64);
@@ -63,9 +63,9 @@ pub(crate) fn start_ticking(cluster: &Cluster) {
     let _ = cluster.antfarm(&["schedule", "apply", file.to_str().expect("the path is UTF-8")]).exits(0);
 }
 
-/// Stops the schedule, asserts that each of its times ran exactly once, and returns the ids of their graphs.
+/// Stops the schedule, asserts that each due time ran exactly once, and returns the ids of the resulting graphs.
 pub(crate) fn stop_ticking(cluster: &Cluster) -> BTreeSet<String> {
-    // A pause would skip queued runs. A timing that is far away stops the schedule without that.
+    // Pausing the schedule would skip its queued runs, so stop it by moving its next run far into the future.
     let never = schedule(cluster, "3650d");
     let stopped = cluster.request(|http| http.put("/v1/schedules/tick", &never)).and_then(|it| it.ok());
     let stopped = stopped.expect("the schedule is valid");
@@ -86,7 +86,7 @@ fn schedule(cluster: &Cluster, every: &str) -> String {
     json!({"id": "tick", "every": every, "overlap": "allow", "catch_up": "all", "graph": graph}).to_string()
 }
 
-/// Returns at this wall time. `wait_until` is too coarse for that, so the last milliseconds are a busy wait.
+/// Blocks until the wall time `moment_ms`. `wait_until` is too coarse, so the last milliseconds are a busy wait.
 fn reach(moment_ms: u64) {
     wait_until("the moment of the fault", SOON, || {
         ensure!(now_ms() + 50 >= moment_ms, "it is not time");
@@ -97,7 +97,7 @@ fn reach(moment_ms: u64) {
     }
 }
 
-/// Waits until the graph of the current second exists.
+/// Waits until the schedule has created the graph for the current second.
 fn catches_up(cluster: &Cluster) {
     let due = now_ms() / 1_000 * 1_000;
     wait_until("the schedule to catch up", GRAPH_WITHIN, || {

@@ -19,7 +19,7 @@ fn read(scratch: &Scratch, file: &str) -> String {
 }
 
 #[test]
-fn init_writes_valid_hosts_and_keeps_secrets_private() {
+fn cluster_init_writes_valid_host_configurations_and_keeps_secret_files_private() {
     let scratch = Scratch::new();
     let init = antfarm(&scratch, "cluster init --queen q1.example 10.0.0.2 fd00::3 --forager q1.example f --out it's")
         .exits(0);
@@ -50,7 +50,7 @@ fn init_writes_valid_hosts_and_keeps_secrets_private() {
 }
 
 #[test]
-fn issue_adds_and_renews_hosts_with_another_organisations_ca() {
+fn pki_issue_adds_and_renews_host_certificates_under_an_external_ca() {
     let scratch = Scratch::new();
     let _ = antfarm(&scratch, "cluster init --queen x --out org").exits(0);
     let key = "--ca-key org/issuer-key.pem";

@@ -8,11 +8,11 @@ use serde_json::json;
 
 use crate::support::given::{GRAPH_WITHIN, single};
 
-/// Logs its start, and runs until the test lets it end.
+/// A script that logs its start, and runs until the test creates the file `end`.
 const HELD: &str = r#"d=$(tr -d '"'); echo started >> "$d/starts"; until [ -e "$d/end" ]; do sleep 0.2; done; echo 1"#;
 
 #[test]
-fn a_running_program_survives_the_move_to_tls() {
+fn a_running_program_survives_the_clusters_migration_to_tls() {
     let cluster = Cluster::spec().foragers(1).queen_settings("lease.ttl = \"2m\"\n").script("held", HELD).start();
     let scratch = cluster.scratch();
     cluster.put_tool("held", r#"{"cost_class": "io", "effects": "guarded", "retries": 0, "timeout": "10m"}"#);

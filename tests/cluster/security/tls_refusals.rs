@@ -12,10 +12,10 @@ use tokio_tungstenite::tungstenite::{self, Message};
 use crate::support::dev_cluster::Dev;
 use crate::support::given::{GRAPH_WITHIN, single};
 
-/// The hello of member 3 of cluster `x` to member 1, in a frame.
+/// A framed Raft hello from member 3 of cluster `x` to member 1.
 const RAFT_HELLO: &[u8] = b"\x10\x01\x00ANTFQUEN\x01\x01x\x03\x01\x07\x02";
 
-/// The network of a daemon whose files are in `host`.
+/// A network that uses the TLS files in the directory `host`.
 fn network_of(dev: &Dev, host: &str, identity: &Identity) -> Net {
     let role = if matches!(identity, Identity::Queen(_)) { "queen" } else { "forager" };
     let [ca, cert, key] = ["ca.pem", "cert.pem", "key.pem"].map(|file| dev.scratch.path(host).join(role).join(file));
@@ -76,7 +76,7 @@ async fn certificates_grant_only_their_own_role(dev: &Dev) {
 }
 
 #[test]
-fn a_secure_cluster_refuses_other_roles_names_cas_and_plaintext() {
+fn a_secure_cluster_refuses_plaintext_and_certificates_with_the_wrong_role_name_or_ca() {
     let dev = Dev::start_secure();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
     let checks = async { tokio::time::timeout(GRAPH_WITHIN, certificates_grant_only_their_own_role(&dev)).await };
@@ -86,7 +86,7 @@ fn a_secure_cluster_refuses_other_roles_names_cas_and_plaintext() {
     assert_eq!((plaintext.status, plaintext.problem().as_deref()), (400, Some("bad-request")));
     assert!(plaintext.body.contains("https://"), "{}", plaintext.body);
 
-    // A forager from another CA, which trusts this cluster's.
+    // Start a forager whose certificate comes from another CA, but which trusts this cluster's CA.
     let (out, port) = (format!("{}/other", dev.folder()), dev.ports.http(1).port().to_string());
     let init = ["cluster", "init", "--queen", "127.0.0.1", "--forager", "f", "--http-port", &port, "--out", &out];
     let cluster = std::fs::read_to_string(dev.scratch.path("cluster-id")).expect("a name");

@@ -11,7 +11,7 @@ use crate::support::given::{GRAPH_WITHIN, array};
 
 const DAEMONS: [&str; 6] = ["queen-1", "queen-2", "queen-3", "forager-1", "forager-2", "forager-3"];
 
-/// Ends the load, also when the test fails.
+/// Stops the background load when dropped, even if the test fails.
 struct Done<'a>(&'a AtomicBool);
 
 impl Drop for Done<'_> {
@@ -54,7 +54,7 @@ fn a_ca_rotation_fails_no_request_and_restarts_nothing() {
     let stale = dev.command(&["graph", "list", "--ca", old_ca.to_str().expect("UTF-8")]).run().exits(4);
     assert!(stale.stderr.contains("not signed by a trusted CA"), "{}", stale.stderr);
 
-    // Queens report a forager's certificate, since foragers have no metrics.
+    // Foragers have no metrics, so the queens raise the alarm for a forager's expiring certificate.
     for (valid_for, is_raised) in [("10m", true), ("90d", false)] {
         let renew = ["pki", "issue", "--dir", &folder, "--forager", "forager-2", "--valid-for", valid_for];
         let _ = dev.command(&renew).run().exits(0);

@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::support::dev_cluster::Dev;
 use crate::support::given::GRAPH_WITHIN;
 
-/// The tool counts the variables whose value looks like a secret.
+/// A tool that counts the environment variables whose value looks like a secret.
 const TOOLS: &str = r#"
 [tools.secrets]
 command = ["sh", "-c", "printf '\"%s\"' \"$(env | grep -c aft_)\""]
@@ -17,7 +17,8 @@ cost_class = "io"
 effects = "pure"
 "#;
 
-/// Runs a command until its outcome is known: `dev` has short election timeouts.
+/// Runs a command, and asserts its exit status. Retries while the outcome is unknown, because the short election
+/// timeouts of `dev` can cause an election at any time.
 fn run(code: i32, command: impl Fn() -> Command) -> Finished {
     let finished = wait_until("a leader's response", GRAPH_WITHIN, || {
         let finished = command().run();
@@ -28,7 +29,8 @@ fn run(code: i32, command: impl Fn() -> Command) -> Finished {
     finished.exits(code)
 }
 
-/// Uses grep, because the preallocated log segments are large. Daemons keep replacing files, so any may be gone.
+/// Lists the files that contain a secret. Uses grep, because the preallocated log segments are large. Daemons keep
+/// replacing files, so a file may vanish during the search.
 fn files_with_a_secret(directory: &Path) -> String {
     let mut grep = std::process::Command::new("grep");
     let grep = grep.env("LC_ALL", "C").current_dir(directory).args(["-rlsE", "aft_[0-9a-f]{64}", "."]);

@@ -13,16 +13,16 @@ use crate::support::given::{GRAPH_WITHIN, SOON};
 /// The time limit for a test's use of the cluster.
 const WITHIN: Duration = Duration::from_mins(4);
 
-/// A development cluster in a temporary folder. Its processes end with it.
+/// A development cluster in a temporary folder. Dropping it kills its processes.
 pub(crate) struct Dev {
     pub(crate) running: Running,
-    _logs: LogTails, // before the folder is removed
+    _logs: LogTails, // dropped before the folder is removed
     pub(crate) scratch: Scratch,
     pub(crate) ports: Ports,
     _turn: Turn,
 }
 
-/// Shows the ends of the logs in a folder when a test fails.
+/// Prints the last lines of each log in a folder if the test fails.
 struct LogTails(PathBuf);
 
 impl Drop for LogTails {
@@ -38,7 +38,8 @@ impl Dev {
         Self::with_turn(Turn::take(), arguments, &[])
     }
 
-    /// For tests that run graphs: `dev` has the default election timeouts, so other clusters would cause elections.
+    /// Starts `dev` while no other cluster runs, for tests that run graphs. `dev` has the default election timeouts, so
+    /// the load of other clusters would cause elections.
     pub(crate) fn start_exclusive(arguments: &[&str]) -> Self {
         Self::with_turn(Turn::exclusive(), arguments, &[])
     }
@@ -72,7 +73,8 @@ impl Dev {
         variables.fold(command, |command, (name, value)| command.env(name, value))
     }
 
-    /// Starts `dev --secure`, and waits until its three foragers are ready. [`Dev::command`] then uses its client.env.
+    /// Starts `dev --secure`, and waits until its three foragers are ready. [`Dev::command`] then uses the cluster's
+    /// `client.env`.
     pub(crate) fn start_secure() -> Self {
         let dev = Self::start(&["--secure"]);
         wait_until("three ready foragers", GRAPH_WITHIN, || {
@@ -86,7 +88,7 @@ impl Dev {
         dev
     }
 
-    /// Waits until a daemon has logged a text at least this often.
+    /// Waits until a daemon has logged `text` at least `times` times.
     pub(crate) fn logs(&self, daemon: &str, text: &str, times: usize) {
         wait_until(&format!("{daemon} to log {text:?}"), GRAPH_WITHIN, || {
             let log = std::fs::read_to_string(self.scratch.path(daemon).join("log"))?;
@@ -114,7 +116,7 @@ impl Dev {
         child_processes(self.running.pid())
     }
 
-    /// Waits until all its processes have exited.
+    /// Waits until all the cluster's processes have exited.
     pub(crate) fn is_gone(&self, pids: &[i32]) {
         wait_until("every child to end", SOON, || {
             let alive: Vec<i32> = pids.iter().copied().filter(|pid| is_alive(*pid)).collect();

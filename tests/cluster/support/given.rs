@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 /// The largest of the generated workflows: 2,122 tasks.
 pub(crate) const MONTAGE: &str = "montage";
 
-/// A graph of some thousand nodes ends within this time, whatever happens to the queens meanwhile.
+/// The time limit for a graph of a few thousand nodes, including any failovers.
 pub(crate) const GRAPH_WITHIN: Duration = Duration::from_mins(2);
 
 /// The time limit for anything that needs only a few messages.
@@ -33,7 +33,7 @@ pub(crate) fn append(ledger: &Ledger, ms: u64) -> Value {
     json!({"path": ledger.path(), "ms": ms})
 }
 
-/// `antfarm submit --wait` of a workflow whose tasks are `append` nodes that take `ms` each.
+/// Starts `antfarm submit --wait` for a workflow whose tasks run as `append` nodes that take `ms` each.
 pub(crate) fn submit_workflow(cluster: &Cluster, workflow: &Workflow, ledger: &Ledger, ms: u64) -> Running {
     let args = append(ledger, ms).to_string();
     let command =
@@ -50,7 +50,7 @@ pub(crate) fn reaches(ledger: &Ledger, lines: usize) {
     });
 }
 
-/// Asserts that a workflow ran as its file says: every task once, and none before its parents.
+/// Asserts that every task of a workflow ran once, and none before its parents.
 pub(crate) fn ran_as_recorded(workflow: &Workflow, ledger: &Ledger) {
     ledger.each_node_started_exactly_once(workflow.name(), workflow.nodes());
     ledger.children_after_parents(workflow.name(), workflow.links());

@@ -23,7 +23,7 @@ fn a_stall_longer_than_the_default_election_timeout_changes_no_leader() {
 }
 
 #[test]
-fn restarted_queens_listen_at_once_and_requests_wait_for_their_election() {
+fn restarted_queens_listen_immediately_and_test_requests_wait_for_a_leader() {
     let cluster = Cluster::spec().foragers(0).start();
     let other = cluster.scratch().path("other-build");
     std::os::unix::fs::symlink(binary(), &other).expect("a link can be made");

@@ -9,8 +9,8 @@ use serde_json::json;
 
 use crate::support::given::{SOON, single};
 
-/// Records its start and any live processes of earlier attempts. Starts one child in its group and one that hides,
-/// records all three pids, and exits when the file `go` exists.
+/// The script records its start and any surviving processes of earlier attempts. It starts one child in its process
+/// group and one that hides, records all three pids, and exits when the file `go` exists.
 const SCRIPT: &str = r#"
     trap '' TERM
     dir=$(cat | tr -d '"'); mine=$dir/$ANTFARM_GRAPH
@@ -37,7 +37,7 @@ pub(crate) fn with_hidden(spec: ClusterSpec) -> Cluster {
     with_script(spec, SCRIPT)
 }
 
-/// The same for a 0.1.0 keeper, which cannot kill a process whose name is not UTF-8.
+/// Like `with_hidden`, but with ASCII process names: a 0.1.0 keeper cannot kill a process whose name is not UTF-8.
 pub(crate) fn with_hidden_ascii(spec: ClusterSpec) -> Cluster {
     with_script(spec, &SCRIPT.replace(r"\320", ""))
 }
@@ -51,7 +51,7 @@ fn with_script(spec: ClusterSpec, script: &str) -> Cluster {
     cluster
 }
 
-/// Submits a graph that has the name of its tool.
+/// Submits a graph that runs `tool` and is named after it.
 pub(crate) fn submit(cluster: &Cluster, tool: &str) {
     cluster.submit(&single(tool, tool, &json!(cluster.scratch().folder())));
 }
@@ -73,17 +73,18 @@ pub(crate) fn sentry(cluster: &Cluster, program: i32) -> i32 {
     sentries.into_iter().find(is_its).expect("every program has a sentry")
 }
 
-/// How often a program was started.
+/// How many times a tool's program was started.
 pub(crate) fn starts(cluster: &Cluster, tool: &str) -> usize {
     lines(cluster, &format!("{tool}.starts")).len()
 }
 
-/// Lets all programs end.
+/// Creates the file `go`, which lets all programs exit.
 pub(crate) fn go(cluster: &Cluster) {
     cluster.scratch().write("go", "");
 }
 
-/// Asserts that no guarded or irrevocable attempt began while a process of an earlier one ran. Pure ones may overlap.
+/// Asserts that no guarded or irrevocable attempt began while a process of an earlier attempt ran. Pure attempts may
+/// overlap.
 pub(crate) fn no_attempt_met_another(cluster: &Cluster) {
     for tool in EFFECTS.iter().filter(|tool| **tool != "pure") {
         assert_eq!(

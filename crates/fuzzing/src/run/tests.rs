@@ -28,7 +28,7 @@ fn a_decoder_that_copies_its_input_passes() {
 }
 
 #[test]
-fn a_panic_is_found_with_its_smallest_input() {
+fn a_panic_fails_the_run_and_is_reported_with_the_minimized_input() {
     let decode = |bytes: &[u8]| {
         assert!(!bytes.contains(&0xff), "unexpected");
         Some(Vec::new())

@@ -13,7 +13,7 @@ const MAX_BYTES: u64 = 16 << 20;
 pub struct Reserve {
     disk: Arc<dyn Disk>,
     path: PathBuf,
-    /// Whether this process has allocated the file. One left by an earlier process may be incomplete.
+    /// Whether this process has allocated the file. A file left by an earlier process may be incomplete.
     allocated: bool,
 }
 
@@ -23,7 +23,7 @@ impl Reserve {
         Self { disk, path: folder.join("reserve"), allocated: false }
     }
 
-    /// Removes the file if less than half its size is free on the disk. Returns whether it did.
+    /// Removes the reserve file if the disk's free space is less than half the reserve's size. Returns whether it did.
     pub fn release_if_full(&mut self, space: DiskSpace) -> Result<bool, StorageError> {
         if space.free_bytes >= size(space) / 2 || !self.disk.exists(&self.path)? {
             return Ok(false);
@@ -33,7 +33,7 @@ impl Reserve {
         Ok(true)
     }
 
-    /// Allocates the file if at least twice its size is free.
+    /// Allocates the reserve file if the disk's free space is at least twice the reserve's size.
     pub fn allocate_if_room(&mut self, space: DiskSpace) -> Result<(), StorageError> {
         if !self.allocated && space.free_bytes >= 2 * size(space) {
             self.disk.allocate(&self.path, size(space))?;

@@ -169,7 +169,8 @@ struct SystemLock {
 impl DiskLock for SystemLock {}
 
 impl Drop for SystemLock {
-    /// Closing the file is not enough: a child that another thread has forked shares it until the child calls `exec`.
+    /// Unlocks explicitly. Closing the file is not enough: a child that another thread has forked shares the descriptor
+    /// until it calls `exec`.
     fn drop(&mut self) {
         let _ = self.file.unlock(); // on failure, the last close releases the lock
     }
@@ -180,7 +181,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_dropped_lock_is_free_while_a_copy_of_its_descriptor_is_open() {
+    fn dropping_a_lock_releases_it_even_if_a_copy_of_its_descriptor_is_still_open() {
         let folder = tempfile::tempdir().expect("a temporary directory");
         let path = folder.path().join("lock");
         let file = File::create(&path).expect("a new file");

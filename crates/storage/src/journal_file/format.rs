@@ -21,7 +21,7 @@ const VERSION: u8 = 1;
 
 const HEAD_BYTES: usize = 1 + 4 + 4 + 4;
 
-/// The size of the mark, and so the offset of the first record.
+/// The size of the file header (the mark), and so the offset of the first record.
 pub(super) const MARK_BYTES: usize = 16;
 
 pub(super) const MAX_RECORD_BYTES: usize = 16 << 20;
@@ -46,7 +46,7 @@ pub(super) fn encode(offset: u64, content: &[u8]) -> Result<Vec<u8>, StorageErro
     Ok(bytes)
 }
 
-/// Encodes the mark of a file that is synced up to offset `synced`.
+/// Encodes the header of a file that is synced up to offset `synced`.
 pub(super) fn mark(synced: u64) -> [u8; MARK_BYTES] {
     let mut bytes = [0; MARK_BYTES];
     bytes[0] = VERSION;
@@ -60,9 +60,9 @@ pub(super) fn mark(synced: u64) -> [u8; MARK_BYTES] {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Decoded {
     pub(super) records: Vec<Vec<u8>>,
-    /// The length of the mark and the valid records. Any bytes after them are a torn tail, to be truncated.
+    /// The length of the header and the valid records. Any bytes after them are a torn tail, to be truncated.
     pub(super) valid_bytes: usize,
-    /// The synced offset stored in the mark.
+    /// The synced offset stored in the header.
     pub(super) synced: u64,
 }
 
@@ -77,7 +77,7 @@ pub(super) fn decode(path: &Path, bytes: &[u8]) -> Result<Decoded, StorageError>
                 found.records.push(content.to_vec());
                 found.valid_bytes += HEAD_BYTES + content.len();
             }
-            // The header checksum matched, so a newer version wrote this record.
+            // The header checksum matched, so this record is not torn: a newer version wrote it.
             Err(what @ Damage::Version { .. }) => return Err(StorageError::damaged(path, what)),
             Err(_) if planted(Bug::DamageTakenForTail) => return Ok(found),
             Err(what) if (found.valid_bytes as u64) < synced => return Err(StorageError::damaged(path, what)),

@@ -8,7 +8,7 @@ use super::format::{MARK_BYTES, decode, encode, mark};
 
 const HEAD_BYTES: usize = 13;
 
-/// Encodes a journal whose mark is at offset `synced`.
+/// Encodes a journal whose header gives `synced` as the synced offset.
 fn journal(records: &[&[u8]], synced: u64) -> Vec<u8> {
     let mut bytes = mark(synced).to_vec();
     for record in records {
@@ -17,7 +17,7 @@ fn journal(records: &[&[u8]], synced: u64) -> Vec<u8> {
     bytes
 }
 
-/// Fixes the checksums of the mark and all records, and the length of the last record.
+/// Fixes the checksums of the file header and all records, and the length of the last record.
 #[expect(clippy::ptr_arg, reason = "a target's repair may change the length")]
 fn mend(bytes: &mut Vec<u8>) {
     if let Some(synced) = bytes.get(8..MARK_BYTES).and_then(|synced| synced.try_into().ok()).map(u64::from_le_bytes) {

@@ -23,7 +23,7 @@ pub(crate) struct Queue {
     state: Mutex<State>,
     /// Signalled when a change is queued or the queue is closed.
     filled: Condvar,
-    /// Signalled when a group has been written or the engine has failed.
+    /// Signalled when a group commit has finished or the engine has failed.
     drained: Condvar,
 }
 
@@ -42,7 +42,7 @@ struct Waiting {
     on_durable: OnDurable,
 }
 
-/// Changes that are written together.
+/// Changes that are written together and share one sync (a group commit).
 pub(crate) struct Group {
     pub(crate) changes: Vec<Change>,
     /// The sequence number of the group's last change.
@@ -121,7 +121,7 @@ impl Queue {
         Work::Group(Group { changes, last, callbacks, bytes })
     }
 
-    /// Completes a durable group: evicts cached payloads beyond `recent_bytes` and runs the callbacks.
+    /// Completes a group commit: evicts cached payloads beyond `recent_bytes` and runs the callbacks.
     pub(crate) fn written(&self, group: Group, recent_bytes: usize) {
         let Group { changes, last, callbacks, bytes } = group;
         drop(changes);

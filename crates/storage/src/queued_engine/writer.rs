@@ -1,4 +1,4 @@
-//! The writer loop, which writes queued changes in groups and removes purged data in between.
+//! The writer loop, which writes queued changes in group commits and removes purged data in between.
 
 use std::ops::ControlFlow;
 
@@ -24,7 +24,7 @@ pub(super) struct WriteLoop {
 }
 
 impl WriteLoop {
-    /// Writes groups, and removes purged data in between, until the queue is closed or a write fails.
+    /// Runs group commits, and removes purged data in between, until the queue is closed or a write fails.
     pub(super) fn run(mut self, queue: &Queue) {
         // An earlier process may have left purged data behind.
         let mut next = self.remove_purged(queue);
@@ -34,8 +34,8 @@ impl WriteLoop {
     }
 
     /// Writes the queued changes as one group, then removes some purged data. Waits for a change unless
-    /// `has_other_work` is set. Continues with whether purged data remains, or breaks if the queue is closed or the
-    /// engine has failed.
+    /// `has_other_work` is set. Returns `Continue(true)` if purged data remains, and `Break` if the queue is closed or
+    /// the engine has failed.
     pub(super) fn step(&mut self, queue: &Queue, has_other_work: bool) -> ControlFlow<(), bool> {
         match queue.take(has_other_work) {
             Work::Nothing => {}

@@ -18,7 +18,7 @@
 
 use crate::error::{Damage, Item};
 
-/// The unit that a disk writes atomically. Groups are aligned to it, so no write touches already synced data.
+/// The unit that a disk writes atomically. Record groups are aligned to it, so no write touches already synced data.
 pub(super) const SECTOR: usize = 512;
 
 /// Bytes before the first group of a segment.
@@ -74,7 +74,7 @@ impl SegmentHead {
     }
 }
 
-/// The header of a group.
+/// The header of a group of records, the unit that is recovered atomically.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct GroupHead {
     /// The log position of the group's first byte.
@@ -83,7 +83,7 @@ pub(super) struct GroupHead {
     pub(super) durable: u64,
     /// The checksum of the last record before the group.
     pub(super) chain: u32,
-    /// The total size of its records.
+    /// The total size of the group's records.
     pub(super) length: u32,
 }
 
@@ -132,7 +132,7 @@ pub(super) struct StoredRecord<'a> {
     pub(super) kind: u8,
     pub(super) content: &'a [u8],
     pub(super) crc: u32,
-    /// Its stored size, including the header.
+    /// The record's stored size, including its header.
     pub(super) length: usize,
 }
 

@@ -4,14 +4,14 @@ use crate::segment_engine::content::Content;
 use crate::segment_engine::format::{self, GROUP_HEAD, GroupHead};
 use crate::segment_engine::locations::Location;
 
-/// A group under construction.
+/// A group of records that is being encoded.
 pub(super) struct Group {
-    /// Room for the head, and the records so far.
+    /// Room for the group's header, followed by the records so far.
     bytes: Vec<u8>,
     position: u64,
     /// The checksum of the last record before the group.
     chain: u32,
-    /// The checksum of its last record.
+    /// The checksum of the group's last record.
     last: u32,
 }
 

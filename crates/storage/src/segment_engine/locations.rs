@@ -16,7 +16,7 @@ use crate::segment_engine::format::{self, RECORD_HEAD};
 /// The location of a record, and the chained checksum needed to verify it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Location {
-    /// Its byte position in the log.
+    /// The record's byte position in the log.
     pub(super) position: u64,
     /// The checksum of the previous record.
     pub(super) previous_crc: u32,

@@ -25,9 +25,9 @@ pub(super) struct Recovered {
     pub(super) view: View,
     pub(super) metadata: Metadata,
     pub(super) locations: Locations,
-    /// The byte position after its last valid group.
+    /// The byte position after the log's last valid group of records.
     pub(super) end: u64,
-    /// The checksum of its last record.
+    /// The checksum of the log's last record.
     pub(super) chain: u32,
     /// Whether the first `Resume` record has been applied.
     resumed: bool,
@@ -91,7 +91,8 @@ impl Recovered {
         self.metadata.apply(content);
         let first = self.view.bounds().first;
         match content {
-            // Records before the oldest segment are gone. `check_complete` checks at the end that they were purged.
+            // Records before the oldest segment are gone. After the replay, `check_complete` verifies that they were
+            // purged.
             Content::Resume { start, next } if !self.resumed => self.view = empty_view(start.map(|_| *next)),
             Content::Append { index, payload } => {
                 let record = Record { index: *index, payload: Bytes::copy_from_slice(payload) };

@@ -57,7 +57,7 @@ impl<'a> Scan<'a> {
         let rest = self.rest();
         let head = GroupHead::decode(rest, self.position);
         if head.is_some_and(|head| head.chain != self.chain) {
-            // The header is valid for this position, but belongs to a different history.
+            // The header is valid for this position, but its checksum chain comes from a different log history.
             return Err(self.damaged(Damage::Checksum { item: Item::Group(self.position) }));
         }
         match head.and_then(|head| self.operations(head)) {

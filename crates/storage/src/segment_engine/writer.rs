@@ -1,4 +1,4 @@
-//! Appends groups to the last segment, and deletes segments whose records are all purged.
+//! Appends groups of records to the last segment, and deletes segments whose records are all purged.
 
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -17,7 +17,7 @@ use crate::sync_times::SyncTimer;
 /// The size at which the next write starts a new segment. Purges free disk space in steps of this size.
 pub(super) const SEGMENT_BYTES: u64 = 32 << 20;
 
-/// The size at which a group is closed and the write continues in a new one.
+/// The size at which a group of records is closed and the write continues in a new group.
 const GROUP_BYTES: usize = 8 << 20;
 
 /// How many zero bytes are preallocated after the last group, at most one segment's size. If the file's blocks and
@@ -35,7 +35,7 @@ pub(super) struct Writer {
     pub(super) end: u64,
     /// The checksum of the last record.
     pub(super) chain: u32,
-    /// The segment being written. Each process starts a new one, and never writes to an earlier process's.
+    /// The segment being written. Each process starts a new segment, and never writes to that of an earlier process.
     pub(super) current: Option<Current>,
 }
 
@@ -46,8 +46,8 @@ pub(super) struct Current {
 }
 
 impl Writer {
-    /// Starts a segment at the end of the log. An existing file of that name is overwritten: it holds no acknowledged
-    /// write, or the log would end later.
+    /// Starts a segment at the end of the log. An existing file of that name is overwritten: if it held an acknowledged
+    /// write, recovery would have found a later end of the log.
     fn begin_segment(&mut self) -> Result<Current, StorageError> {
         let path = locations::path(&self.folder, self.end);
         drop(self.disk.create(&path)?);

@@ -16,7 +16,7 @@ use std::path::Path;
 use crate::disk::{Disk, SystemDisk};
 use crate::error::StorageError;
 
-/// sled's default.
+/// sled's default segment size.
 const SEGMENT_BYTES: u32 = 512 << 10;
 
 const HEADER_BYTES: usize = 20;
@@ -35,7 +35,8 @@ struct StoredHeader {
     is_valid: bool,
 }
 
-/// Durably moves the anchor to the segment in which sled's last recovery ended, unless it is there or beyond.
+/// Durably moves the anchor, from which sled's recovery starts, forward to the segment in which the last recovery
+/// ended. Does nothing if the anchor is already there or beyond.
 pub(super) fn advance(folder: &Path) -> Result<(), StorageError> {
     let position = |name: &String| i64::from_str_radix(name.strip_prefix("snap.")?, 16).ok();
     let Some(recovered) = SystemDisk.list(folder)?.iter().filter_map(position).max() else { return Ok(()) };

@@ -11,8 +11,9 @@ use crate::sled_engine::value::{
 /// A batch that reaches this size is closed at the next record boundary, where a crash is harmless.
 const BATCH_BYTES: usize = 1 << 20;
 
-/// The corresponding limit in keys. sled applies a batch in random order, so a large one splits and merges leaves all
-/// over the tree. 190,000 removals took 7 s and 2 GB in one batch, but 3 s and no extra memory in batches of 1,000.
+/// A batch is also closed at this many keys. sled applies a batch in random order, so a large one splits and merges
+/// leaves all over the tree. 190,000 removals took 7 s and 2 GB in one batch, but 3 s and no extra memory in batches of
+/// 1,000.
 pub(super) const BATCH_KEYS: usize = 1000;
 
 /// Batches that must be applied in order.
@@ -38,7 +39,8 @@ pub(super) struct Batches {
 }
 
 impl Batches {
-    /// Batches a group's changes and its write number. `next` is the log's next index before these changes.
+    /// Converts the changes of one group commit, and its write number, to batches. `next` is the log's next index
+    /// before these changes.
     pub(super) fn of<'a>(changes: impl IntoIterator<Item = &'a Change>, write_number: u64, next: u64) -> Self {
         let mut batches = Self { next, ..Self::default() };
         for change in changes {

@@ -17,7 +17,7 @@ use crate::sled_engine::value::{LOG_PREFIX, piece_key};
 /// sled's cache capacity. sled is known to use several times as much memory.
 const CACHE_BYTES: u64 = 8 << 20;
 
-/// Makes durable what sled wrote to its file.
+/// A function that syncs sled's data file.
 pub(crate) type SyncFile = Box<dyn FnMut() -> io::Result<()> + Send>;
 
 /// An open database, locked to this process.
@@ -80,7 +80,7 @@ impl SledStore {
             synced.map_err(|error| StorageError::io(&path, "syncing", error))?;
         }
         SystemDisk.sync_folder(folder)?;
-        anchor::advance(folder)?; // for 0.1.0, which deletes the new snapshot without this step
+        anchor::advance(folder)?; // for a rollback: 0.1.0 deletes snapshots without moving the anchor
         SystemDisk.sync_folder(folder_of(folder))?;
         Ok(Self { db, folder: folder.to_owned(), _closing: Closing::of(folder)?, _lock: lock })
     }

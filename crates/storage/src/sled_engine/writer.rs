@@ -1,4 +1,4 @@
-//! Writes groups to sled, and deletes purged records in between.
+//! Writes group commits to sled, and deletes purged records in between.
 
 use std::sync::{Arc, PoisonError, RwLockWriteGuard};
 
@@ -11,9 +11,10 @@ use crate::sled_engine::batches::{BATCH_KEYS, Batches};
 use crate::sled_engine::store::SyncFile;
 use crate::sync_times::SyncTimer;
 
-/// How many purged keys are deleted between two groups. It rises to twice the keys that the last group inserted.
+/// How many purged keys are deleted between two group commits, or twice the keys that the last commit inserted if that
+/// is more.
 ///
-/// Each deletion takes sled about ten microseconds, which delays the next group.
+/// Each deletion takes sled about ten microseconds, which delays the next commit.
 const SWEEP_KEYS: usize = 128;
 
 pub(super) struct Writer {
@@ -27,7 +28,7 @@ pub(super) struct Writer {
     start: u64,
     /// Whether purged records before `start` may still be stored.
     unswept: bool,
-    /// How many keys the next sweep may remove.
+    /// How many purged keys the next `remove_purged` call may delete.
     sweep_keys: usize,
 }
 

@@ -40,7 +40,7 @@ fn snapshot_files() {
     Target::new(env!("CARGO_MANIFEST_DIR"), "snapshot_files")
         .sample(snapshot(b"meta", &[b"one", b"two"]))
         .sample(snapshot(b"", &[]))
-        // The file is copied to a disk in memory first, and its content is collected.
+        // The input is first copied to an in-memory disk, and the decoded content is then collected in a buffer.
         .takes(8)
         // The buffers for the metadata and for a chunk are allocated whole before they are read.
         .beside(CHUNK_BYTES.max(MAX_META_BYTES))

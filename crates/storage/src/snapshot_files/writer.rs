@@ -97,7 +97,7 @@ impl SnapshotWriter {
 impl Drop for SnapshotWriter {
     fn drop(&mut self) {
         if !self.finished {
-            // If this fails too, the next `SnapshotFiles::open` removes it.
+            // If the removal fails, the next `SnapshotFiles::open` removes the file.
             let _ = self.files.disk.remove(&self.temporary_path);
         }
     }

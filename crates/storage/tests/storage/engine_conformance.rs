@@ -242,7 +242,7 @@ fn large_and_empty_payloads_come_back_whole(engine: &dyn LogEngine) {
 }
 
 fn a_long_log_is_read_back_in_pieces(engine: &dyn LogEngine) {
-    // More than an engine keeps in memory.
+    // Append more than an engine caches in memory, so that some reads go to the disk.
     for step in 0..90 {
         append(engine, vec![record(step, &pattern(step, 1 << 20))]);
     }

@@ -12,7 +12,7 @@ use expect_test::expect;
 const PATH: &str = "/data/journal";
 
 #[test]
-fn records_come_back_in_order() {
+fn a_reopened_journal_returns_its_records_in_append_order() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("journal");
     let (mut journal, records) = JournalFile::open(Arc::new(SystemDisk), &path).unwrap();
@@ -117,7 +117,7 @@ fn a_journal_keeps_its_golden_bytes() {
 }
 
 #[test]
-fn every_changed_bit_is_refused() {
+fn a_journal_with_any_flipped_bit_is_refused() {
     let (disk, whole, _) = small_file();
     for place in 0..whole.len() {
         for bit in 0..8 {
@@ -129,14 +129,14 @@ fn every_changed_bit_is_refused() {
 }
 
 #[test]
-fn a_moved_record_is_refused() {
+fn a_journal_with_a_moved_record_is_refused() {
     let (disk, whole, ends) = small_file();
     expect_damage(&disk, &whole[ends[0]..]);
     expect_damage(&disk, &[&whole[..ends[1]], &whole[ends[0]..]].concat());
 }
 
 #[test]
-fn rewriting_replaces_all_records_or_none() {
+fn rewriting_a_journal_durably_replaces_all_its_records() {
     let disk = disk();
     let (mut journal, _) = open(&disk);
     for _ in 0..100 {
@@ -166,7 +166,7 @@ fn an_oversized_record_is_refused_and_changes_nothing() {
     assert_eq!(open(&disk).1, [b"fine"]);
 }
 
-/// Includes an empty record and one of zeros.
+/// Sample records, including an empty one and one that is all zeros.
 const SMALL: [&[u8]; 4] = [b"first", b"", &[0; 40], b"last"];
 
 /// A synced journal with the records of [`SMALL`], its bytes, and where each record ends.

@@ -9,10 +9,11 @@ use antfarm_model::Span;
 use super::ClusterSpec;
 use crate::Ports;
 
-/// Longer than a loaded machine stalls a process.
+/// An election timeout longer than any stall of a process on a loaded machine.
 const LONG_ELECTION_TIMEOUT_MS: u64 = 3_000;
 
-/// Adds long election timeouts to queen settings that have none. A queen accepts at most half of `lease.ttl`.
+/// Adds long election timeouts to queen settings that have none. They are capped at half of `lease.ttl`, the most that
+/// a queen accepts.
 pub(super) fn with_long_election_timeouts(settings: &str) -> String {
     if settings.contains("election_timeout") {
         return settings.to_owned();

@@ -43,7 +43,8 @@ impl ClusterSpec {
 
     /// Keeps the product's election timeouts, for a test of failover. The test must tolerate an election at any time.
     ///
-    /// Otherwise the timeouts are 2 to 3 s, or the longest that `lease.ttl` allows, unless the settings name their own.
+    /// Without this, the timeouts are 2 to 3 s, or the longest that `lease.ttl` allows, unless the queen settings set
+    /// them.
     #[must_use]
     pub fn default_timeouts(mut self) -> Self {
         self.default_timeouts = true;

@@ -12,7 +12,7 @@ pub(super) fn prefix(pid: u32, number: u32) -> String {
     format!("{PREFIX}{pid}-{number}-")
 }
 
-/// Removes the networks whose owner has exited.
+/// Removes the networks whose owning test process has exited.
 pub(super) fn sweep() {
     let Ok(entries) = fs::read_dir(FOLDER) else { return }; // no namespace was ever created
     let names = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok());

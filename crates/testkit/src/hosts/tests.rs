@@ -24,7 +24,7 @@ fn names() -> Vec<String> {
 
 #[test]
 #[ignore = "needs root, iproute2 and iptables"]
-fn a_cut_blocks_connections_until_it_is_healed() {
+fn a_partition_blocks_connections_until_it_is_healed() {
     let hosts = pair();
     let right = (hosts.address("right"), PORT);
     let _listener = hosts.inside("right", || TcpListener::bind(right)).expect("it can listen");
@@ -42,7 +42,7 @@ fn a_cut_blocks_connections_until_it_is_healed() {
 
 #[test]
 #[ignore = "needs root, iproute2 and iptables"]
-fn a_one_way_cut_drops_packets_in_one_direction_only() {
+fn a_one_way_partition_drops_packets_in_one_direction_only() {
     let hosts = pair();
     let bind = |name| hosts.inside(name, || UdpSocket::bind((hosts.address(name), PORT))).expect("it can listen");
     let (left, right) = (bind("left"), bind("right"));
@@ -121,7 +121,7 @@ fn only_the_namespaces_of_dead_processes_are_cleaned_up() {
     assert!(names().contains(&left));
     killed.kill().and_then(|()| killed.wait()).expect("it is a child");
     let _hosts = pair();
-    // Another test may be in the middle of the same sweep.
+    // Another test may be removing the same namespaces right now.
     wait_until("the sweep", SOON, || {
         ensure!(!names().contains(&left), "{} is left", left_behind.name());
         Ok(())

@@ -87,7 +87,7 @@ fn a_child_that_starts_before_its_parent_ends_is_detected() {
 }
 
 #[test]
-fn a_late_start_of_an_old_epoch_is_found() {
+fn an_attempt_that_starts_after_its_epoch_has_ended_is_detected() {
     assert!(
         panic_message(&SOUND, |ledger| ledger.nothing_started_in_epoch_after(1, 152)).contains("started in epoch 1")
     );

@@ -5,14 +5,14 @@ use serde_json::{Value, json};
 use super::Workflow;
 use crate::Scratch;
 
-/// The number of tasks at each depth, and of edges into them.
+/// The number of tasks at each depth of a workflow, and the number of edges into each depth.
 struct Shape {
     name: &'static str,
     tasks: &'static [usize],
     edges: &'static [usize],
 }
 
-/// Counted in workflows of the WfCommons WfInstances collection.
+/// Shapes measured from workflows in the WfCommons WfInstances collection.
 const SHAPES: [Shape; 14] = [
     Shape { name: "1000genome", tasks: &[572, 22, 308], edges: &[0, 550, 616] },
     Shape {
@@ -66,7 +66,7 @@ impl Shape {
         let mut tasks = Vec::new();
         let mut previous = 0..0;
         for (&width, &edges) in self.tasks.iter().zip(self.edges) {
-            // Parents come from the previous layer in turn, and from earlier layers when a task needs more.
+            // Parents are taken round-robin from the previous layer, and from earlier layers when a task needs more.
             let mut nearest = previous.clone().cycle();
             for position in 0..width {
                 let count = edges / width + usize::from(position < edges % width);
@@ -88,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn generated_workflows_have_the_layers_of_their_shapes() {
+    fn generated_workflows_have_the_specified_number_of_tasks_at_each_depth() {
         for (shape, workflow) in SHAPES.iter().zip(Workflow::generate_all(&Scratch::new())) {
             let mut depths: BTreeMap<_, _> = workflow.nodes().map(|task| (task, 0)).collect();
             for (parent, child) in workflow.links() {

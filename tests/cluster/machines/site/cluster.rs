@@ -10,7 +10,7 @@ use super::https::Https;
 use super::{QUEENS, SOON, Site};
 
 impl Site {
-    /// Sends a request to a queen's HTTP API from its own host.
+    /// Sends a request to a queen's HTTP API from that queen's host.
     pub(crate) fn ask(
         &self,
         queen: &str,
@@ -67,7 +67,7 @@ impl Site {
         });
     }
 
-    /// Waits until a graph has succeeded, as a queen sees it.
+    /// Waits until `queen` reports that a graph has succeeded.
     pub(crate) fn succeeds(&self, queen: &str, graph: &str, within: Duration) {
         let graph = wait_until(&format!("the end of graph {graph}"), within, || {
             let graph = self.json(queen, &format!("/v1/graphs/{graph}"))?;

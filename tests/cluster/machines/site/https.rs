@@ -10,7 +10,7 @@ use antfarm_tls::Trust;
 use anyhow::Context;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-/// The queen on the host in whose network namespace the request is made.
+/// The queen's HTTP address, as seen from inside its host's network namespace.
 const ADDRESS: &str = "127.0.0.1:7101";
 
 const RESPONSE_WITHIN: Duration = Duration::from_secs(30);
@@ -21,7 +21,7 @@ pub(crate) struct Https {
 }
 
 impl Https {
-    /// Uses the CA and token in a directory from `cluster init`.
+    /// Creates a client with the CA and token from a directory that `cluster init` wrote.
     pub(super) fn of(directory: &Path) -> anyhow::Result<Self> {
         let exports = std::fs::read_to_string(directory.join("client.env"))?;
         let token = exports.trim_end().rsplit_once('=').context("the token is last")?.1.to_owned();

@@ -56,14 +56,14 @@ pub(super) fn lay_out(scratch: &Scratch, hosts: &Hosts) {
     symlink(tarball(), scratch.path(WORKSTATION).join("antfarm.tar.gz")).expect("a link can be made");
 }
 
-/// The `/etc/hosts` of a host. As on Debian, its own name resolves to loopback.
+/// The `/etc/hosts` of a host. As on Debian, the host's own name resolves to loopback.
 fn host_names(hosts: &Hosts, own: &str) -> String {
     let line =
         |host: &str| format!("{} {host}\n", if host == own { [127, 0, 1, 1].into() } else { hosts.address(host) });
     HOSTS.map(line).concat()
 }
 
-/// The package of the binary under test, built once for all sites.
+/// The release tarball of the binary under test, built once per test process.
 fn tarball() -> &'static Path {
     static TARBALL: LazyLock<PathBuf> = LazyLock::new(|| {
         let mut package = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy/package.sh"));

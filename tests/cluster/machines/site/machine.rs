@@ -7,13 +7,14 @@ use antfarm_testkit::{Hosts, Scratch, child_processes};
 
 use super::layout::OWN_FOLDERS;
 
-/// A running host. It ends when its init process does.
+/// A running host. The host stops when its init process exits.
 pub(super) struct Machine {
     first: Child,
 }
 
 impl Machine {
-    /// Starts the host's init process in new namespaces. That reads from a pipe, so it exits when this process does.
+    /// Starts the host's init process in new namespaces. Init reads from a pipe, so it exits when the test process
+    /// does.
     pub(super) fn boot(name: &'static str, hosts: &Hosts, scratch: &Scratch) -> Self {
         let mut command = hosts.command(name, "unshare");
         command.args(["--mount", "--uts", "--pid", "--fork", "--kill-child", "--mount-proc", "sh", "-eu", "-c"]);

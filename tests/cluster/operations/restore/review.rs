@@ -1,4 +1,5 @@
-//! What happened between a backup and its restore is reported, left to finish, decided and resumed.
+//! Tests of attempts that ran between a backup and its restore: foragers report them, irrevocable ones may finish, and
+//! the operator decides their outcomes and resumes the graphs.
 
 use std::fs;
 
@@ -9,11 +10,12 @@ use serde_json::{Value, json};
 use super::{SHORT_LEASE, config, get, offline, path};
 use crate::support::given::{GRAPH_WITHIN, SOON};
 
-/// Takes `"DIR/NAME"`. Appends to `DIR/NAME.began`, waits for `DIR/NAME.go`, appends to `DIR/NAME.ended` and prints 7.
+/// A script whose input is `"DIR/NAME"`. It appends to `DIR/NAME.began`, waits for `DIR/NAME.go`, appends to
+/// `DIR/NAME.ended` and prints 7.
 const STEP: &str =
     r#"p=$(tr -d '"'); echo >> "$p.began"; until [ -e "$p.go" ]; do sleep 0.05; done; echo >> "$p.ended"; echo 7"#;
 
-/// Takes `"FILE"`, waits for it and prints it.
+/// A script whose input is `"FILE"`. It waits for that file and prints its contents.
 const LIST: &str = r#"p=$(tr -d '"'); until [ -s "$p" ]; do sleep 0.05; done; cat "$p""#;
 
 fn start(spec: ClusterSpec) -> Cluster {
@@ -49,7 +51,7 @@ fn back_up(cluster: &Cluster) {
     let _ = cluster.antfarm(&["cluster", "backup", &path(cluster, "backup")]).exits(0);
 }
 
-/// Returns what the command printed for the last queen.
+/// Restores every queen from the backup, and returns the command's output for the last queen.
 fn restore(cluster: &Cluster, options: &[&str]) -> Value {
     let (file, mut printed) = (path(cluster, "backup"), Value::Null);
     cluster.queens().iter().for_each(|queen| queen.kill());
@@ -91,7 +93,7 @@ fn attempts(review: &Value) -> Vec<String> {
     rows(&review["attempts"], &["graph", "node", "outcome"])
 }
 
-/// Previews a decision, confirms it, and returns the instances.
+/// Previews and confirms a `cluster decide` command, and returns the instances that it decided.
 fn decide_all(cluster: &Cluster, arguments: &[&str]) -> Vec<String> {
     let command = [&["cluster", "decide", "--json"], arguments].concat();
     let preview = cluster.antfarm(&command).exits(0).json();
@@ -103,7 +105,7 @@ fn decide_all(cluster: &Cluster, arguments: &[&str]) -> Vec<String> {
 }
 
 #[test]
-fn one_items_report_does_not_settle_a_list_that_the_backup_lacks() {
+fn a_report_for_one_item_does_not_decide_a_for_each_whose_list_is_not_in_the_backup() {
     let cluster = start(Cluster::spec().foragers(1).slots(1).queen_settings(SHORT_LEASE));
     let pay = json!({"tool": "pay", "for_each": {"$ref": "list"}, "args": {"$item": ""}});
     cluster.submit(&json!({"id": "g", "nodes": {"list": step(&cluster, "list", "items", &[]), "pay": pay}}));
@@ -126,7 +128,7 @@ fn one_items_report_does_not_settle_a_list_that_the_backup_lacks() {
 }
 
 #[test]
-fn attempts_at_a_computed_list_are_matched_by_their_arguments() {
+fn after_a_restore_reported_attempts_are_matched_to_for_each_items_by_their_arguments() {
     let cluster = start(Cluster::spec().foragers(1).slots(4).queen_settings(SHORT_LEASE));
     let list = |names: [&str; 2]| {
         cluster.scratch().write("items", &json!(names.map(|who| path(&cluster, who))).to_string());
@@ -160,7 +162,7 @@ fn attempts_at_a_computed_list_are_matched_by_their_arguments() {
 }
 
 #[test]
-fn an_irrevocable_program_of_a_lost_graph_finishes_and_other_programs_are_cancelled() {
+fn a_restore_lets_irrevocable_programs_of_lost_graphs_finish_and_cancels_other_programs() {
     let cluster = start(Cluster::spec().foragers(1).slots(2).queen_settings(SHORT_LEASE));
     assert!(cluster.antfarm(&["cluster", "review"]).exits(4).stderr.contains("never restored"));
     back_up(&cluster);
@@ -177,7 +179,7 @@ fn an_irrevocable_program_of_a_lost_graph_finishes_and_other_programs_are_cancel
 }
 
 #[test]
-fn confirmed_results_are_reported_after_a_forager_restart_and_decided_in_bulk() {
+fn results_lost_by_a_restore_are_reported_by_a_restarted_forager_and_decided_in_bulk() {
     let cluster = start(Cluster::spec().foragers(2).slots(4).queen_settings(SHORT_LEASE));
     let [present, absent] = cluster.foragers() else { panic!("there are two") };
     absent.stop();
@@ -225,7 +227,7 @@ fn confirmed_results_are_reported_after_a_forager_restart_and_decided_in_bulk() 
 }
 
 #[test]
-fn a_deadline_that_passes_during_the_pause_starts_no_undo_step() {
+fn waiving_a_deadline_that_passed_during_a_restore_pause_starts_no_undo_step() {
     let cluster = start(Cluster::spec().foragers(1).queen_settings(SHORT_LEASE));
     let (mut work, mut undo) = (step(&cluster, "step", "work", &[]), step(&cluster, "step", "undo", &["work"]));
     (work["deadline"], undo["when"]) = (json!("8s"), json!("failure"));
@@ -243,7 +245,7 @@ fn a_deadline_that_passes_during_the_pause_starts_no_undo_step() {
 }
 
 #[test]
-fn the_assumed_lease_is_printed_and_corrected_by_a_forager_or_the_operator() {
+fn restore_prints_the_assumed_lease_ttl_which_a_forager_or_the_operator_can_correct() {
     let cluster = start(Cluster::spec().foragers(1).queen_settings(SHORT_LEASE));
     let set_ttl = |from: &str, to: &str| {
         for queen in cluster.queens() {

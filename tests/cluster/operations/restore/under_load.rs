@@ -15,7 +15,8 @@ use crate::support::given::{GRAPH_WITHIN, append, single};
 
 const GRAPHS: usize = 10;
 
-/// Chains of distinct nodes for a tool that no forager has, so that all stay open. Returns their number.
+/// Starts a cluster with chains of distinct nodes, which never finish because no forager has their tool. Also returns
+/// the number of nodes.
 fn large_cluster() -> (Cluster, usize) {
     let nodes = std::env::var("ANTFARM_OPEN_NODES").map_or(1_000_000, |text| text.parse().expect("a number"));
     let cluster = Cluster::spec().default_timeouts().exclusive().foragers(2).start();
@@ -116,7 +117,7 @@ fn start_and_compare<'a>(cluster: &Cluster, nodes: usize, writes: &'a [Write]) -
 
 #[test]
 #[ignore = "long: backs up and restores a million open nodes"]
-fn long_check_backup_and_restore_under_load() {
+fn long_check_backup_and_restore_succeed_under_load() {
     let (cluster, nodes) = large_cluster();
     let (file, epoch) = (path(&cluster, "backup"), cluster.leader().epoch());
     let (backup, writes) = Load::run(&cluster, |load| {
@@ -158,12 +159,12 @@ fn long_check_backup_and_restore_under_load() {
 
 #[test]
 #[ignore = "long: recovers a million open nodes from two lost disks"]
-fn long_check_recovery_from_two_lost_disks_under_load() {
+fn long_check_recovery_from_two_lost_disks_succeeds_under_load() {
     let (cluster, nodes) = large_cluster();
     let (survivor, writes) = Load::run(&cluster, |load| {
         load.await_more(1_000);
         let (leader, followers) = cluster.leader_and_followers();
-        // The worst case: the leader's disk is among the lost ones.
+        // The worst case: the leader is one of the two queens that lose their disks.
         for queen in [leader, followers[0]] {
             queen.kill();
             wipe(&cluster, queen);

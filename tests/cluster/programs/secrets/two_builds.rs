@@ -1,4 +1,4 @@
-//! Masking between this version and 0.1.1, which knows neither the flag nor `on_masked`.
+//! Masking in clusters that mix this version with 0.1.1, which supports neither the masked flag nor `on_masked`.
 
 use antfarm_testkit::binary;
 
@@ -14,7 +14,7 @@ fn replace_forager(cluster: &Cluster, is_old: bool) {
     start_forager(cluster, is_old);
 }
 
-/// Edits the configuration for that build, and starts it.
+/// Adapts the forager's configuration to the old or the current build, and starts that build.
 fn start_forager(cluster: &Cluster, is_old: bool) {
     let (forager, file) = (cluster.forager(1), "forager-1.toml");
     let config = std::fs::read_to_string(cluster.scratch().path(file)).expect("it has a configuration");
@@ -23,7 +23,7 @@ fn start_forager(cluster: &Cluster, is_old: bool) {
     forager.start_with(&if is_old { V0_1_1.binary() } else { binary().to_owned() });
 }
 
-/// Waits for the first attempt of a graph to succeed with the masked path, and returns whether it has the flag.
+/// Waits for a graph's first attempt to succeed with a masked result, and returns whether it is flagged as masked.
 fn is_flagged(cluster: &Cluster, id: &str) -> bool {
     cluster.wait_for_success(id, SOON);
     let node = show(cluster, &format!("{id}/only"));
@@ -33,7 +33,7 @@ fn is_flagged(cluster: &Cluster, id: &str) -> bool {
 
 #[test]
 #[ignore = "needs the released binaries in ANTFARM_RELEASES"]
-fn a_forager_that_is_rolled_back_reports_the_masked_results_of_its_journal_and_keeper() {
+fn a_rolled_back_forager_still_reports_masked_results_from_its_journal_and_its_keeper() {
     let cluster = start("warehouse");
     start_waiting(&cluster, "journaled", "lenient", "first");
     start_waiting(&cluster, "running", "lenient", "second");
@@ -48,7 +48,7 @@ fn a_forager_that_is_rolled_back_reports_the_masked_results_of_its_journal_and_k
 
 #[test]
 #[ignore = "needs the released binaries in ANTFARM_RELEASES"]
-fn a_forager_with_a_busy_old_keeper_withholds_tools_that_fail_on_masking() {
+fn a_forager_with_a_busy_old_keeper_does_not_offer_tools_that_set_on_masked_to_fail() {
     let cluster = start("warehouse");
     assert!(cluster.forager(1).stop().success());
     start_forager(&cluster, true);
@@ -66,7 +66,7 @@ fn a_forager_with_a_busy_old_keeper_withholds_tools_that_fail_on_masking() {
 
 #[test]
 #[ignore = "needs the released binaries in ANTFARM_RELEASES"]
-fn old_queens_take_a_masked_result_as_a_plain_one() {
+fn old_queens_accept_a_masked_result_without_its_flag() {
     let settings = TOOLS.replace(STRICT, COMMENTED);
     let cluster = Cluster::spec().binary(&V0_1_1.binary()).foragers(1).forager_settings(&settings).start();
     cluster.scratch().write("secret", "warehouse");

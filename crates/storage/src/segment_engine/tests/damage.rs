@@ -19,8 +19,8 @@ fn damage(disk: &MemoryDisk) -> Damage {
     }
 }
 
-/// Flips single bits throughout every segment. Returns how many flips were refused, were harmless, and silently lost
-/// data.
+/// Flips single bits throughout every segment. Returns three counts: flips that were detected, flips that were
+/// harmless, and flips that silently lost data.
 fn change_bits(disk: &MemoryDisk) -> (u32, u32, u32) {
     let whole = whole(disk);
     let (mut refused, mut harmless, mut lost) = (0, 0, 0);
@@ -51,7 +51,7 @@ fn a_flipped_bit_is_either_detected_or_harmless() {
 }
 
 #[test]
-fn with_a_stale_acknowledged_file_only_a_damaged_last_group_passes_as_torn() {
+fn with_a_stale_acknowledged_file_only_damage_to_the_last_write_is_mistaken_for_a_torn_tail() {
     let disk = seasoned();
     let note = Path::new(FOLDER).join("acknowledged");
     let newest = disk.read(&note).unwrap();
@@ -97,7 +97,7 @@ fn the_damage_error_names_the_file_the_position_and_the_remedy() {
 }
 
 #[test]
-fn a_missing_segment_is_refused_wherever_it_was() {
+fn a_missing_first_middle_or_last_segment_is_detected() {
     let whole = MemoryDisk::new();
     let engine = open(&whole).unwrap();
     (0..10).for_each(|step| append(&engine, step * 3..step * 3 + 3).unwrap());
@@ -134,7 +134,7 @@ fn a_segment_under_another_segments_name_is_refused() {
 }
 
 #[test]
-fn a_tail_from_a_different_history_is_refused() {
+fn a_segment_from_a_log_with_a_different_history_is_refused() {
     // Two logs with the same positions and indices, but different histories.
     let log = |vote: &[u8]| {
         let disk = MemoryDisk::new();

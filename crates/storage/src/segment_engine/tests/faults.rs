@@ -50,7 +50,7 @@ fn ended(engine: &crate::QueuedEngine) {
 }
 
 #[test]
-fn no_failed_disk_operation_loses_acknowledged_records() {
+fn a_failure_of_any_disk_operation_loses_no_acknowledged_record() {
     const EIO: i32 = 5;
     const ENOSPC: i32 = 28;
     let whole = MemoryDisk::new();

@@ -19,7 +19,7 @@ struct Torn {
     contents_after: Contents,
 }
 
-/// Makes a last write, to an existing segment or to a new one.
+/// Builds a log and performs its last write, either to an existing segment or to a new one.
 fn torn(new_segment: bool) -> Torn {
     let disk = seasoned();
     let mut engine = open(&disk).unwrap();
@@ -68,7 +68,7 @@ impl Torn {
 fn recovery_tolerates_any_missing_sectors_of_the_last_write() {
     for new_segment in [false, true] {
         let torn = torn(new_segment);
-        // Skip the preallocated zeros, which `grown` below treats as a single case.
+        // Skip the sectors of preallocated zeros. `grown` below covers them: either all are present or none.
         let mut sectors = torn.sectors();
         let used = torn.new.iter().rposition(|byte| *byte != 0).unwrap() / SECTOR + 1;
         sectors.retain(|sector| *sector < used);

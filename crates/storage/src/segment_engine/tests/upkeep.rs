@@ -80,7 +80,7 @@ fn queued_changes_are_readable_but_lost_in_a_crash() {
 }
 
 #[test]
-fn each_engine_refuses_the_others_directory_and_leaves_it_intact() {
+fn each_engine_refuses_a_directory_of_the_other_engine_and_leaves_it_intact() {
     let (sled, segments) = (folder(), folder());
     drop(SledEngine::open(sled.path()).unwrap());
     let engine = SegmentEngine::open(Arc::new(SystemDisk), segments.path()).unwrap();

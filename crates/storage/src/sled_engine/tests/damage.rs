@@ -82,7 +82,7 @@ fn a_newer_format_version_is_refused() {
 }
 
 #[test]
-fn acknowledged_writes_that_sled_lost_are_noticed() {
+fn acknowledged_writes_that_sled_lost_are_detected() {
     let folder = folder();
     let engine = open(&folder);
     wait(|done| engine.append(records(0..5), done)).unwrap();

@@ -46,9 +46,10 @@ fn the_log_opens_after_a_power_cut_during_its_creation() {
     }
 }
 
-/// Rewriting one record leaves whole segments without a live page, among them the one that anchors sled's recovery.
+/// Rewriting one record leaves whole segments without a live page, including the segment from which sled's recovery
+/// starts.
 #[test]
-fn reopening_without_a_write_in_between_loses_nothing() {
+fn reopening_repeatedly_without_writing_loses_no_records() {
     let folder = folder();
     for round in 0..16 {
         let written = vec![record(0, &[round; 4_000])];
@@ -65,9 +66,10 @@ fn reopening_without_a_write_in_between_loses_nothing() {
     }
 }
 
-/// Opening rewrites the header of a live segment in place. The rewrite changes its checksum and its stable position.
+/// Opening the engine rewrites the header of a live segment in place, which changes the header's checksum and stable
+/// position.
 #[test]
-fn a_torn_rewrite_of_the_anchor_loses_nothing() {
+fn a_torn_rewrite_of_a_sled_segment_header_loses_no_records() {
     const SEGMENT_BYTES: usize = 512 << 10;
     let folder = folder();
     let written: Vec<_> = (0..30).map(|index| record(index, &vec![7; 40_000])).collect();

@@ -30,7 +30,7 @@ fn large_records_survive_a_restart_without_creating_unsynced_blob_files() {
 }
 
 #[test]
-fn a_group_larger_than_a_batch_is_written_whole() {
+fn a_write_that_spans_several_sled_batches_is_stored_completely() {
     let folder = folder();
     let engine = open(&folder);
     let many: Vec<_> = (0..40_000).map(|index| record(index, &[3; 300])).collect();
@@ -42,7 +42,7 @@ fn a_group_larger_than_a_batch_is_written_whole() {
 }
 
 #[test]
-fn a_purge_that_was_interrupted_is_completed() {
+fn an_interrupted_purge_is_completed_after_a_restart() {
     let folder = folder();
     let engine = open(&folder);
     wait(|done| engine.append(records(0..10), done)).unwrap();

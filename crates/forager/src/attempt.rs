@@ -1,4 +1,4 @@
-//! The vocabulary of a running attempt, which the event loop, the executor and the keeper share.
+//! Types that describe a running attempt, shared by the event loop, the executor and the keeper.
 
 mod exit;
 mod log;
@@ -29,23 +29,23 @@ pub(crate) enum AttemptEvent {
         end: End,
         /// The program's log. Empty for a built-in tool.
         log: Log,
-        /// Whether masking changed its standard output.
+        /// Whether masking secrets changed the program's standard output.
         masked: bool,
     },
-    /// The keeper's reply to a log request; `None` if it does not have the attempt.
+    /// The keeper's reply to a log request. `slice` is `None` if the keeper does not have the attempt.
     LiveLog { request: LogRequest, slice: Option<Slice> },
     /// The log store's reply to a log request.
     StoredLog { request: LogRequest, slice: Option<Slice> },
-    /// The log so far, to be stored in case the keeper dies.
+    /// The attempt's log so far, which the forager stores in case the keeper dies.
     Checkpoint(Log),
 }
 
 /// How an attempt's execution ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum End {
-    /// It ended without being stopped.
+    /// The attempt ended without being stopped.
     Finished(Outcome),
-    /// It was stopped.
+    /// The attempt was stopped.
     Stopped {
         cause: StopCause,
         /// The outcome, if the program still exited with a status instead of being killed by a signal.
@@ -56,7 +56,7 @@ pub(crate) enum End {
 /// The channel that carries attempt events to the event loop.
 pub(crate) type AttemptEvents = mpsc::Sender<(AttemptRef, AttemptEvent)>;
 
-/// A request to stop.
+/// A request to stop an attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Stop {
     /// How long a program has between SIGTERM and SIGKILL.
@@ -67,7 +67,7 @@ pub(crate) struct Stop {
 /// Why an attempt is stopped. This is sent to the keeper, so variants may only be appended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum StopCause {
-    /// The leader cancelled it.
+    /// The leader cancelled the attempt.
     Cancelled,
     /// The lease has expired, or the forager is shutting down.
     Interrupted,
@@ -78,7 +78,7 @@ pub(crate) enum StopCause {
 pub(crate) struct ResultLimit(Arc<AtomicUsize>);
 
 impl ResultLimit {
-    /// No queen accepts a larger result.
+    /// The upper bound of the limit, because no queen accepts a larger result.
     const MAX_BYTES: usize = 1 << 20;
 
     pub(crate) fn new(bytes: usize) -> Self {

@@ -1,4 +1,5 @@
-//! The cluster that a data directory belongs to, on disk: `[version u8][payload][crc-32c u32, little endian]`.
+//! The file that records which cluster a data directory belongs to: `[version u8][payload][crc-32c u32, little
+//! endian]`.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -9,7 +10,7 @@ use crate::cluster_identity::ClusterIdentity;
 
 const VERSION: u8 = 1;
 
-/// The binding is kept in a separate file, which Antfarm 0.1.0 ignores.
+/// Stores the cluster that the forager is bound to. It is a separate file, so that Antfarm 0.1.0 can ignore it.
 pub(crate) struct BindingFile {
     disk: Arc<dyn Disk>,
     path: PathBuf,
@@ -17,7 +18,7 @@ pub(crate) struct BindingFile {
 }
 
 impl BindingFile {
-    /// Reads the file. Without one, the forager is not bound yet.
+    /// Reads the file. If it does not exist, the forager is not bound to a cluster yet.
     pub(crate) fn open(disk: Arc<dyn Disk>, path: PathBuf) -> Result<Self, StorageError> {
         let cluster = match disk.read(&path) {
             Ok(bytes) => decode(&bytes).map_err(|what| StorageError::Damaged { path: path.clone(), what })?,
@@ -31,7 +32,7 @@ impl BindingFile {
         &self.cluster
     }
 
-    /// Replaces the binding durably.
+    /// Durably replaces the stored cluster identity.
     pub(crate) fn store(&mut self, cluster: ClusterIdentity) -> Result<(), StorageError> {
         write_atomically(self.disk.as_ref(), &self.path, &encode(&cluster))?;
         self.cluster = cluster;
@@ -67,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn binding_matches_golden_bytes_and_corruption_is_detected() {
+    fn the_cluster_binding_file_matches_its_golden_bytes_and_corruption_is_detected() {
         let cluster = ClusterIdentity { name: Name::new("a").ok(), uid: Name::new("7f").ok(), ..ClusterIdentity::ANY };
         let bytes = encode(&cluster);
         assert_eq!(bytes[..bytes.len() - 4], [1, 1, 1, b'a', 1, 2, b'7', b'f', 1]);

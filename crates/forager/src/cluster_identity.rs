@@ -10,13 +10,14 @@ use tokio_tungstenite::tungstenite::http::HeaderMap;
 /// The known parts of a cluster's identity. Its stored fields are version 1 of the binding file's payload.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ClusterIdentity {
-    /// `None` from a 0.1.0 queen.
+    /// The cluster's name. `None` from a 0.1.0 queen.
     pub(crate) name: Option<Name>,
-    /// `None` at feature level 1, and from a queen that has not applied the id yet.
+    /// The cluster's unique id. `None` at feature level 1, and from a queen that has not applied the id yet.
     pub(crate) uid: Option<Name>,
     /// False if the cluster has accepted writes without a unique id.
     pub(crate) uid_from_bootstrap: bool,
-    /// The number above which a restored cluster's epochs and fences lie. Each handshake repeats it.
+    /// For a restored cluster, the number that all its epochs and fences exceed. It is not stored, because each
+    /// handshake repeats it.
     #[serde(skip)]
     pub(crate) restore_base: Option<u64>,
 }
@@ -38,7 +39,7 @@ impl ClusterIdentity {
     /// Whether a forager that is bound to this cluster may use a queen of `other`.
     pub(crate) fn admits(&self, other: &Self) -> bool {
         if self.uid.is_some() {
-            // A leader has always applied the id, so refusing a queen without one delays no work.
+            // A leader always knows the unique id, so refusing a queen that reports none delays no work.
             return self.uid == other.uid;
         }
         let always_had_uid = other.uid.is_some() && other.uid_from_bootstrap;
@@ -47,7 +48,8 @@ impl ClusterIdentity {
 
     /// Returns the restore base of `other` if it was restored from a backup of this cluster or of a common ancestor.
     ///
-    /// A restore keeps the first half of the unique id. It is zero if the backup had no id; the name then decides.
+    /// A restore keeps the first half of the unique id. That half is zero if the backup had no id; only the names are
+    /// then compared.
     pub(crate) fn restored_as(&self, other: &Self) -> Option<u64> {
         let families = self.family().zip(other.family());
         let is_related = other.matches_name(self.name.as_ref()) && families.is_none_or(|(ours, theirs)| ours == theirs);
@@ -63,7 +65,7 @@ impl ClusterIdentity {
         self.name.as_ref().zip(name).is_none_or(|(own, name)| own == name)
     }
 
-    /// Combines this with what an admitted queen reports.
+    /// Combines this identity with the one that an admitted queen reports.
     pub(crate) fn merged(&self, other: &Self) -> Self {
         Self {
             name: other.name.clone().or_else(|| self.name.clone()),
@@ -93,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn a_restored_cluster_is_related_by_name_and_by_the_first_half_of_its_id() {
+    fn a_restored_cluster_is_recognized_by_its_name_and_the_first_half_of_its_unique_id() {
         let restored = |name, uid| ClusterIdentity { restore_base: Some(9), ..cluster(name, uid, false) };
         let others = [
             restored("a", "12"),
@@ -108,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn a_binding_follows_upgrades_and_rollbacks_and_refuses_other_clusters() {
+    fn a_bound_forager_admits_its_cluster_across_upgrades_and_rollbacks_and_refuses_others() {
         let (released, level_1, upgraded) = (cluster("", "", false), cluster("a", "", false), cluster("a", "1", false));
         let (starting, new) = (cluster("a", "", true), cluster("a", "2", true));
         let queens = [&released, &level_1, &upgraded, &starting, &new, &cluster("b", "", false)];

@@ -82,7 +82,7 @@ pub struct ForagerConfig {
     /// Whether the forager offers the built-in tools.
     #[serde(default = "default_builtin_tools")]
     pub builtin_tools: bool,
-    /// Matched against the `requires` of nodes.
+    /// The forager's labels, which the leader matches against the `requires` of nodes.
     #[serde(default)]
     pub labels: BTreeMap<Name, String>,
     /// The tools that are external programs, by name.
@@ -102,7 +102,7 @@ pub const DEFAULT_KILL_GRACE: Span = Span::from_secs(2);
 /// The upper bound of `slots`, so that all running attempts fit into one list in a protocol message.
 pub const MAX_SLOTS: u32 = 16_384;
 
-/// The maximum number of tools, so that they fit into a hello.
+/// The maximum number of tools, so that their names fit into the forager's hello message.
 const MAX_TOOLS: usize = 1_000;
 
 /// The maximum number of configured queen addresses.

@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn an_epoch_survives_a_power_cut_right_after_it_was_raised() {
+    fn a_raised_epoch_survives_an_immediate_power_cut() {
         let disk = MemoryDisk::new();
         disk.create_folders(Path::new("/f")).expect("a memory disk accepts writes");
         let mut file = open(&disk).expect("there is none yet");
@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn epoch_matches_golden_bytes_and_corruption_is_detected() {
+    fn the_epoch_file_matches_its_golden_bytes_and_corruption_is_detected() {
         let golden = [1, 0, 7, 0, 0, 0, 0, 0, 0, 0, 0xca, 0x8e, 0xd2, 0xd2];
         assert_eq!(encode(Epoch(7)), golden, "{:02x?}", encode(Epoch(7)));
         for at in 0..golden.len() {

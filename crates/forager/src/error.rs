@@ -28,7 +28,7 @@ pub enum StartError {
          directory once the cluster has closed this forager's attempts"
     )]
     EpochDamaged,
-    /// The journal or the epoch file is missing, although the other one shows that it existed.
+    /// Either the journal or the epoch file is missing, although the remaining file shows that both existed.
     #[error(
         "{} is missing, so this forager has lost its record of attempts or leaders: restore the data \
          directory, or wipe it once the cluster has closed this forager's attempts",

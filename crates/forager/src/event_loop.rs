@@ -35,7 +35,7 @@ const EVENTS_PER_ITERATION: usize = 1_024;
 /// The longest sleep between iterations.
 const MAX_SLEEP: Duration = Duration::from_secs(1);
 
-/// The parts of a forager. Each owns its state.
+/// The forager's event loop, made of components that each own their state.
 pub(crate) struct EventLoop {
     env: Env,
     cluster: Cluster,
@@ -128,7 +128,8 @@ impl EventLoop {
         attempts.adjust_prefetch(cluster)?;
         cluster.send_due_heartbeats(attempts.table());
         attempts.commit(cluster.identity())?;
-        // This iteration may have reported a requeued attempt as running. A new hello corrects that.
+        // An attempt that `launch` requeues may already have been reported as running in this iteration. A new hello
+        // corrects that report.
         if attempts.launch() {
             cluster.send_hello_to_leader(attempts.table(), shutdown.is_draining());
         }
@@ -142,7 +143,8 @@ impl EventLoop {
         match event {
             Event::Opened { session, address, cluster, outgoing } => {
                 if self.cluster.admit(session, address, cluster, outgoing) {
-                    // A restored cluster learns from this how long its predecessor's leases were.
+                    // Report the longest recent lease, so that a restored cluster knows how long its predecessor's
+                    // leases may last.
                     if let Some(longest) = self.attempts.longest_lease() {
                         self.cluster.sessions().reply(session, Extension::LongestLease(longest));
                     }
@@ -213,15 +215,15 @@ impl EventLoop {
             attempts.resend_prefetch_offer();
         }
         if welcome.incarnation.is_some() {
-            // The lease counts from the hello, which may predate this leader's election, so it may have expired
-            // already. An immediate heartbeat gets a new one within a round trip.
+            // The lease counts from when the hello was sent, which may predate this leader's election, so it may have
+            // expired already. An immediate heartbeat gets a new lease within a round trip.
             cluster.send_heartbeat(session, attempts.table());
         }
         Ok(())
     }
 
-    /// Handles a message above protocol level 1. An attempt's key and grace are the same under every leader, so they
-    /// need no fencing.
+    /// Handles a message above protocol level 1. An attempt's idempotency key and disconnect grace are the same under
+    /// every leader, so their epoch is not checked.
     fn handle_extension(&mut self, session: SessionNo, extension: &Extension) {
         let Self { cluster, attempts, logs, .. } = self;
         if let Extension::LogRead(LogRead { request, attempt, offset }) = *extension {
@@ -265,7 +267,8 @@ impl EventLoop {
         timers.into_iter().flatten().fold(self.cluster.heartbeat_due_in(now).min(MAX_SLEEP), Duration::min)
     }
 
-    /// Takes the lengths that the input channels had when this iteration began.
+    /// Publishes the forager's status. The argument holds the lengths of the input channels at the start of this
+    /// iteration.
     fn publish_status(&mut self, [events, attempt_events]: [QueueLength; 2]) {
         let table = self.attempts.table();
         let [held, unconfirmed] = table.queues();

@@ -53,8 +53,8 @@ pub struct ForagerHandle {
 }
 
 impl Forager {
-    /// Starts a forager. It locks the data directory, resumes the attempts that the keeper still has, kills what is
-    /// left of other attempts of the previous process, and connects to the queens.
+    /// Starts a forager. It locks the data directory, resumes the attempts that the keeper still has, kills the
+    /// remaining processes of all other earlier attempts, and connects to the queens.
     ///
     /// The journal, epoch file and ledgers are on `disk`. The keeper and programs use real directories in `data_dir`.
     pub async fn start(

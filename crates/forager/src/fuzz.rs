@@ -57,7 +57,7 @@ fn records_of_the_journal() {
         .sample(written(&records()))
         // Three input bytes can decode to a record and the reference counts of its `Arc<str>`.
         .takes((GROWTH * size_of::<Record>() + 2 * TEXT_BYTES) / 3)
-        // A range of a few bytes can expand to many reports.
+        // A few input bytes can encode a range of instances, which expands to many reports.
         .beside(2 * GROWTH * MAX_ATTEMPTS * (size_of::<Report>() + size_of::<ForagerMessage>()))
         .dense(move |elements| written(&(0..elements).map(registered).collect::<Vec<_>>()))
         .run(decode, |_, records| {
@@ -109,7 +109,7 @@ fn argument_templates() {
     Target::new(FOLDER, "argument_templates")
         .samples(["--out={{ a.0 }}.gz", "{{ files... }}", "{{{{ {{ . }}"])
         .tokens(&["{{", "}}", "{", ".", "...", " "])
-        // Five bytes of text can be a part with two strings.
+        // Five bytes of input can decode to a placeholder that holds two strings.
         .takes(GROWTH * 16)
         .dense(|elements| "{{a}}".repeat(elements).into())
         .run(

@@ -1,6 +1,6 @@
-//! A bounded record of the attempts that this forager started, for the review after a restore.
+//! A bounded record of the attempts that this forager started, which the operator reviews after a restore.
 //!
-//! The journal forgets an attempt once a leader confirms its end, but a restore can lose that confirmation. The
+//! The journal discards an attempt once a leader confirms its end, but a restore can lose that confirmation. The
 //! history has its own file, so that older versions can still read the journal.
 
 #[cfg(test)]
@@ -22,7 +22,7 @@ use serde::{Deserialize, Serialize};
 use crate::journal::JournalState;
 use crate::report::Report;
 
-/// The ended attempts that are kept: this many irrevocable ones, and as many others.
+/// How many ended irrevocable attempts are kept. The same limit applies separately to all other attempts.
 const MAX_ENDED: usize = 16_384;
 
 /// The file grows at least to this size before it is rewritten.
@@ -31,7 +31,8 @@ const COMPACT_AFTER_BYTES: u64 = 4 << 20;
 /// The most changes in one record of the file.
 const CHANGES_PER_RECORD: usize = 512;
 
-/// A record of the file is a JSON list of these. A version that cannot read one starts a new history.
+/// A change to the history. Each record in the file is a JSON list of changes. A version that cannot read a record
+/// starts a new history.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Change {
@@ -57,7 +58,7 @@ pub(crate) struct History {
 #[derive(Default)]
 struct Window {
     ended: VecDeque<AttemptRef>,
-    /// None that ended after this time is missing.
+    /// The time from which the window is complete: every attempt that ended later is in it.
     since: u64,
 }
 
@@ -87,7 +88,8 @@ impl History {
             is_intact &= changes.is_some();
             changes.into_iter().flatten().for_each(|change| history.apply(change));
         }
-        // Another registration in the journal means that a version without a history has run meanwhile.
+        // If the journal has a different registration, an older version that keeps no history has run meanwhile, so the
+        // history has a gap.
         if !is_intact || history.incarnation != incarnation {
             history.apply(Change::Since { irrevocable: now, others: now });
             history.incarnation = incarnation;
@@ -121,7 +123,8 @@ impl History {
         self.record(Change::Registered(incarnation));
     }
 
-    /// The start of an irrevocable attempt is durable after the next [`History::commit`].
+    /// Records an attempt's start. For an irrevocable attempt, the record is durable after the next
+    /// [`History::commit`].
     pub(crate) fn started(&mut self, Assign { attempt, work, .. }: &Assign, now: u64) {
         let is_irrevocable = work.effects == EffectClass::Irrevocable;
         let args = work.args.as_str();
@@ -147,7 +150,7 @@ impl History {
     pub(crate) fn ended(&mut self, report: &Report, now: u64) {
         let attempt = report.attempt();
         let Some(past) = self.attempts.get(&(attempt.fence, attempt)) else { return };
-        // A decision would store a masked result without saying so.
+        // A masked result is not kept, because an operator's decision would store it without the masked flag.
         let is_kept = |result: &&str| {
             past.effects == EffectClass::Irrevocable && !report.is_masked() && result.len() <= PastEnd::MAX_RESULT_BYTES
         };

@@ -7,16 +7,17 @@ use serde::{Deserialize, Serialize};
 
 use crate::config::OnMasked;
 
-/// A version of the keeper protocol. A keeper outlives an upgrade of its forager, so the two use the lower of theirs.
+/// A version of the keeper protocol. A keeper outlives an upgrade of its forager, so the two use the lower of their
+/// levels.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct KeeperLevel(u16);
 
 impl KeeperLevel {
-    /// The level of 0.1.0, which neither offers nor announces one.
+    /// The level of 0.1.0, which does not negotiate a level.
     pub(crate) const FIRST: Self = Self(1);
     pub(crate) const LATEST: Self = Self(3);
 
-    /// The level to use with a forager that made this offer. A missing or invalid one means the first level.
+    /// The level to use with a forager that offered `offer`. A missing or invalid offer means level 1.
     pub(crate) fn negotiate(offer: Option<&str>) -> Self {
         offer.and_then(|text| text.parse().ok()).map_or(Self::FIRST, |offer: u16| Self(offer.clamp(1, Self::LATEST.0)))
     }
@@ -25,7 +26,8 @@ impl KeeperLevel {
         self.0 < Self::LATEST.0
     }
 
-    /// Whether the keeper sends its level, and the graces and exit rules of its attempts, to a forager that attaches.
+    /// Whether the keeper sends its level, and its attempts' disconnect graces and exit rules, to a forager that
+    /// attaches.
     pub(crate) fn has_extended_inventory(self) -> bool {
         self.0 >= 2
     }
@@ -40,7 +42,7 @@ impl KeeperLevel {
         self.0 >= 2
     }
 
-    /// Whether the keeper sends checkpoints, and more of a log than its last 64 KiB.
+    /// Whether the keeper sends log checkpoints, and more of a log than its last 64 KiB.
     pub(crate) fn sends_whole_logs(self) -> bool {
         self.0 >= 2
     }
@@ -50,7 +52,7 @@ impl KeeperLevel {
         self.0 >= 3
     }
 
-    /// Whether the keeper can start a program with other than the default options, one of which is `on_masked`.
+    /// Whether the keeper can start a program with non-default options, given this value of `on_masked`.
     pub(crate) fn supports_options(self, on_masked: OnMasked) -> bool {
         match on_masked {
             OnMasked::Warn => self.0 >= 2,
@@ -75,13 +77,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn negotiation_picks_the_lower_level_and_the_first_without_a_valid_offer() {
+    fn negotiation_picks_the_lower_keeper_level_or_level_1_if_the_offer_is_missing_or_invalid() {
         let offers = [None, Some("x"), Some("0"), Some("2"), Some("3"), Some("9")];
         assert_eq!(offers.map(|offer| KeeperLevel::negotiate(offer).0), [1, 1, 1, 2, 3, 3]);
     }
 
     #[test]
-    fn options_need_level_2_and_failing_on_a_masked_result_level_3() {
+    fn start_options_require_keeper_level_2_and_on_masked_fail_requires_level_3() {
         let supported = |on_masked| [1, 2, 3].map(|level| KeeperLevel(level).supports_options(on_masked));
         assert_eq!([OnMasked::Warn, OnMasked::Fail].map(supported), [[false, true, true], [false, false, true]]);
     }

@@ -36,7 +36,7 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(3);
 /// A failing disk is logged at most this often.
 const WARNING_INTERVAL: Duration = Duration::from_mins(1);
 
-/// The bounds of the store.
+/// The size and age limits of the log store.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Retention {
     pub(crate) max_bytes: u64,
@@ -46,14 +46,15 @@ pub(crate) struct Retention {
 /// The state of the attempt that a log belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Stage {
-    /// Stored like a failure, because a checkpoint is needed only if the attempt is interrupted.
+    /// The attempt is still running. Its log is retained like a failure's, because it is needed only if the attempt is
+    /// interrupted.
     Running,
     Succeeded,
-    /// Any other end. The keeper holds the attempt until [`LogStore::take_settled`] has returned it.
+    /// The attempt ended without success. The keeper retains it until [`LogStore::take_settled`] has returned it.
     Failed,
 }
 
-/// The handle to the store. Only [`close`](Self::close) waits.
+/// The handle to the log store. Only [`close`](Self::close) waits for the disk.
 pub(crate) struct LogStore {
     env: Env,
     shared: Arc<Shared>,
@@ -94,7 +95,7 @@ impl LogStore {
         Self { env: env.clone(), shared, reads, closed }
     }
 
-    /// Stores a log in place of an earlier one of the same attempt.
+    /// Stores a log, replacing any earlier log of the same attempt.
     pub(crate) fn save(&self, attempt: AttemptRef, mut log: Log, stage: Stage) {
         log.shrink_to_fit(); // the memory limit counts only kept bytes
         let entry = Entry { attempt, log: Arc::new(log), stage, saved_ms: self.env.wall_ms() };
@@ -102,21 +103,22 @@ impl LogStore {
         self.shared.has_work.notify_one();
     }
 
-    /// Returns a slice that is in memory. Otherwise the reply follows as [`AttemptEvent::StoredLog`].
+    /// Returns the requested slice if the log is in memory. Otherwise the reply follows as [`AttemptEvent::StoredLog`].
     pub(crate) fn read(&self, attempt: AttemptRef, request: LogRequest) -> Option<Slice> {
         let slice = self.shared.unsaved().find(&attempt).map(|log| log.slice(request.offset));
         if slice.is_none() {
-            let _ = self.reads.try_send((attempt, request)); // the queen's request then times out
+            let _ = self.reads.try_send((attempt, request)); // if this fails, the queen's request times out
         }
         slice
     }
 
-    /// The failed attempts whose logs were written or given up since the last call.
+    /// The failed attempts whose logs have been written or abandoned since the last call, and which the keeper may
+    /// discard.
     pub(crate) fn take_settled(&self) -> Vec<AttemptRef> {
         self.shared.unsaved().take_settled()
     }
 
-    /// Writes the remaining logs, and returns the last settled attempts.
+    /// Writes the remaining logs, and returns the last attempts that the keeper may discard.
     pub(crate) async fn close(self) -> Vec<AttemptRef> {
         drop(self.reads);
         if tokio::time::timeout(FLUSH_TIMEOUT, self.closed).await.is_err() {

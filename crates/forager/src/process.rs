@@ -1,4 +1,4 @@
-//! Finds, identifies and kills processes: groups, descendants, and leftovers of a previous forager.
+//! Finds, identifies and kills processes: groups, descendants, and those that a previous forager left running.
 //!
 //! A lookup has three results: found, gone, or an error. An error never counts as gone.
 
@@ -28,8 +28,8 @@ pub(crate) use tree::{children, kill_descendants};
 /// The environment variable that identifies a sentry. Programs do not inherit it.
 pub const SENTRY_VARIABLE: &str = "ANTFARM_SENTRY";
 
-/// Precedes the mark of a sentry that runs one guarded attempt after another. A 0.1.0 forager cannot read such a mark,
-/// and so kills the sentry and its descendants when the lease ends.
+/// The prefix of `SENTRY_VARIABLE`'s value for a sentry that is reused for guarded attempts. A 0.1.0 forager cannot
+/// parse such a value, and so kills the sentry and its descendants when the lease ends.
 pub(crate) const LEASE_PREFIX: &str = "lease-";
 
 /// The environment variable that identifies an attempt's processes, even those that left its process group.

@@ -1,4 +1,4 @@
-//! Removes what a program left behind, whatever its permissions and depth.
+//! Removes the directory tree that a program left behind, whatever its permissions and depth.
 
 use std::ffi::OsString;
 use std::fs::{self, File, Permissions};
@@ -27,7 +27,7 @@ pub(crate) fn make_writable(path: &Path) -> io::Result<()> {
     Directory::open(path)?.make_writable()
 }
 
-/// Walks without recursion and with at most three descriptors, because the program chooses the depth.
+/// Removes a tree without recursion and with at most three descriptors, because a program can make it arbitrarily deep.
 fn remove(path: &Path) -> io::Result<()> {
     if unlink(path)? {
         return Ok(());
@@ -104,7 +104,8 @@ impl Directory {
 /// Creates the parent of the working directories. Without a running keeper, its contents are stale and are removed.
 pub(crate) async fn prepare_work_dir(dir: &Path, has_keeper: bool) -> io::Result<()> {
     tokio::fs::create_dir_all(dir).await?;
-    // A program may have changed its mode. If that cannot be undone, creating a working directory reports it.
+    // A program may have changed the directory's mode. If this cannot undo that, creating a working directory reports
+    // the error later.
     let _ = make_writable(dir);
     if has_keeper {
         return Ok(());
@@ -123,7 +124,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_start_removes_read_only_leftovers_and_leaves_link_targets_alone() {
+    async fn startup_removes_read_only_working_directories_without_changing_link_targets() {
         let root = tempfile::tempdir().expect("a temporary directory");
         let script = "mkdir -p outside work/1/a/b; touch outside/kept work/1/a/b/file; ln outside/kept work/1/hard
             ln -s \"$PWD/outside\" work/1/a/link; ln -s ../outside work/2
@@ -139,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn a_tree_deeper_than_the_longest_path_is_removed() {
+    fn a_tree_deeper_than_the_maximum_path_length_is_removed() {
         let root = tempfile::tempdir_in(antfarm_testkit::temp_root()).expect("a temporary directory");
         let mut directory = Directory::open(root.path()).expect("it exists");
         for _ in 0..1_100 {

@@ -36,7 +36,7 @@ impl Report {
         Self { attempt, masked: false, message: Box::new(Returned { attempts: vec![attempt] }.into()) }
     }
 
-    /// Records whether masking changed the result. Only a success has one.
+    /// Records whether masking changed the result. Only a successful attempt has a result.
     pub(crate) fn with_masked(self, masked: bool) -> Self {
         Self { masked: masked && self.is_success(), ..self }
     }
@@ -75,8 +75,8 @@ impl Report {
         size_of::<Self>() + text
     }
 
-    /// Encodes reports for the journal as binary protocol frames. Those are already frozen and versioned, and merge
-    /// consecutive instances with the same outcome.
+    /// Encodes reports for the journal as binary protocol frames, whose format is already stable and versioned, and
+    /// which merge consecutive instances with the same outcome.
     pub(crate) fn encode(reports: &[Self]) -> Vec<Vec<u8>> {
         let messages: Vec<ForagerMessage> = reports.iter().map(|report| report.message().clone()).collect();
         let frames = Codec::Binary.encode(&messages, LARGEST_FRAME_BYTES);

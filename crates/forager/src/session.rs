@@ -18,10 +18,11 @@ pub(crate) use connector::{Connector, Context};
 pub(crate) use labels::announce;
 pub(crate) use socket::secure;
 
-/// The capacity of a session's send queue, four times that of a hello with all reports. A full queue ends the session.
+/// The capacity of a session's send queue: four times what a hello and all reports need. A full queue ends the session.
 pub(crate) const OUTGOING_MESSAGES: usize = 4 * MAX_MESSAGES;
 
-/// Extensions that wait to be sent. Most are replies to log reads, of which a queen has at most this many open.
+/// The capacity of a session's queue of extension messages. Most are replies to log reads, and a queen has at most this
+/// many reads pending.
 const OUTGOING_EXTENSIONS: usize = 64;
 
 /// The queues from the event loop to a session. Dropping them ends the session.
@@ -29,7 +30,7 @@ const OUTGOING_EXTENSIONS: usize = 64;
 pub(crate) struct Outgoing {
     /// Messages that are queued together become one frame.
     pub(crate) messages: mpsc::Sender<Queued>,
-    /// Sent while no message waits.
+    /// Extension messages, which are sent only while `messages` is empty.
     pub(crate) extensions: mpsc::Sender<Extension>,
 }
 
@@ -37,12 +38,12 @@ pub(crate) struct Outgoing {
 #[derive(Debug)]
 pub(crate) struct Queued {
     pub(crate) message: ForagerMessage,
-    /// Whether it is a result that masking changed.
+    /// Whether the message is a result that masking changed.
     pub(crate) masked: bool,
 }
 
 impl Queued {
-    /// The extension that replaces the message in a session whose level allows it.
+    /// For a masked result, the extension message that replaces it if the session's protocol level allows.
     fn as_extension(&self) -> Option<Extension> {
         let ForagerMessage::Result(TaskResult { attempt, outcome: Outcome::Succeeded { result } }) = &self.message
         else {
@@ -74,7 +75,7 @@ pub(crate) enum Event {
         /// The messages, in order.
         messages: Vec<QueenMessage>,
     },
-    /// A queen sent a message above level 1.
+    /// A queen sent a message above protocol level 1.
     Extension { session: SessionNo, extension: Extension },
     /// A session has closed.
     Closed {

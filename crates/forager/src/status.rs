@@ -11,7 +11,7 @@ use crate::config::QueenAddress;
 pub struct Status {
     /// The highest epoch seen so far, or 0.
     pub epoch_seen: Epoch,
-    /// Its incarnation, once a leader has given it one.
+    /// The forager's incarnation, once a leader has assigned one.
     pub incarnation: Option<Incarnation>,
     /// The address of the current leader.
     pub leader: Option<QueenAddress>,

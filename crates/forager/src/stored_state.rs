@@ -18,8 +18,8 @@ pub(crate) struct StoredState {
 }
 
 impl StoredState {
-    /// Opens both files, and fails if one was lost. That is detectable because the journal is created before any epoch
-    /// is stored, and an epoch is stored before any registration.
+    /// Opens both files, and fails if one was lost. A loss is detectable because the journal is created before any
+    /// epoch is stored, and an epoch is stored before any registration.
     pub(crate) fn open(disk: &Arc<dyn Disk>, data: &Path) -> Result<Self, StartError> {
         let epoch = EpochFile::open(Arc::clone(disk), data.join("epoch"))?;
         let path = data.join("journal");
@@ -56,7 +56,7 @@ mod tests {
     }
 
     #[test]
-    fn restart_without_an_epoch_file_is_allowed_before_the_first_leader() {
+    fn a_missing_epoch_file_is_allowed_if_the_forager_never_had_a_leader() {
         let disk: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
         disk.create_folders(Path::new("/f")).expect("a memory disk accepts writes");
         for _ in 0..2 {

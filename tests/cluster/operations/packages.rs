@@ -1,4 +1,5 @@
-//! The `.deb` and the tarball install a host that runs a graph, also over an installation with one user.
+//! A host installed from the `.deb` or the tarball runs a graph, even if it was first set up with the single user
+//! `antfarm`.
 
 use std::path::Path;
 

@@ -31,8 +31,8 @@ const EXCERPT_CHARACTERS: usize = 80;
 /// Separates standard error from standard output in the log of a failed program.
 const STDOUT_HEADING: &str = "--- standard output ---\n";
 
-/// Returns how an attempt ended. Completes its log with the end of standard error, and with standard output unless that
-/// became the result.
+/// Returns how an attempt ended. Appends the end of standard error to `log`, followed by standard output if the program
+/// did not succeed.
 pub(crate) fn interpret_exit(ended: &ExitReport, rules: &ExitRules, result_bytes: usize, log: &mut Log) -> End {
     log.push(&ended.log);
     let own = outcome(ended, rules, result_bytes);
@@ -45,7 +45,7 @@ pub(crate) fn interpret_exit(ended: &ExitReport, rules: &ExitRules, result_bytes
     }
 }
 
-/// A failure whose message fits the protocol, with room for a note from the leader.
+/// Builds a failure, and shortens its message to fit the protocol's limit with room for a note from the leader.
 pub(crate) fn failure(kind: FailureKind, mut message: String) -> Outcome {
     message.truncate(message.floor_char_boundary(2 * MESSAGE_BYTES - 256));
     Outcome::Failed { kind, message: message.into() }
@@ -131,7 +131,8 @@ fn with_tail(summary: String, printed: &[u8]) -> String {
     if tail.is_empty() { summary } else { format!("{summary}: {tail}") }
 }
 
-/// Standard output may displace at most half of the last 64 KiB, which is all that a 0.1.0 queen shows.
+/// Appends standard output to the log. A 0.1.0 queen shows only the last 64 KiB, so up to half of that is reserved for
+/// standard error.
 fn append_output(log: &mut Log, ended: &ExitReport) {
     if ended.output.is_empty() {
         return;

@@ -1,4 +1,4 @@
-//! What is kept of one log: its beginning, its end, and the number of bytes between them.
+//! The retained part of a log: its beginning, its end, and the number of bytes omitted between them.
 //!
 //! An offset is a position in everything that the program wrote, so it stays valid when bytes are dropped.
 
@@ -22,8 +22,8 @@ pub(crate) struct Log {
     tail: VecDeque<u8>,
 }
 
-/// A log in the keeper protocol and in a file: its kept bytes, the length of their head, and the number of bytes
-/// omitted after the head. Frozen.
+/// The serialized form of a log: its kept bytes, the length of their head, and the number of bytes omitted after the
+/// head. The keeper protocol and log files use it, so it must not change.
 type Parts = (Vec<u8>, usize, u64);
 
 /// A queen's request for a log.
@@ -31,7 +31,7 @@ type Parts = (Vec<u8>, usize, u64);
 pub(crate) struct LogRequest {
     pub(crate) session: SessionNo,
     pub(crate) number: u64,
-    /// `None` asks for the end of the log, in a reply of protocol level 1.
+    /// Where to start reading. `None` requests the end of the log, in a reply of protocol level 1.
     pub(crate) offset: Option<u64>,
 }
 
@@ -72,18 +72,18 @@ impl Log {
         self.head.len() + self.tail.len()
     }
 
-    /// The slice at `offset`, or the last one.
+    /// The slice that starts at `offset`, or the end of the log if `offset` is `None`.
     pub(crate) fn slice(&self, offset: Option<u64>) -> Slice {
         let (start, range) = locate(self.head.len(), self.omitted, self.kept_bytes(), offset);
         Slice { start, bytes: self.copy(range), total: self.total() }
     }
 
-    /// The last [`LARGEST_LOG_BYTES`].
+    /// The last [`LARGEST_LOG_BYTES`] bytes of the log.
     pub(crate) fn end(&self) -> Vec<u8> {
         self.slice(None).bytes
     }
 
-    /// The log before its [`end`](Self::end), if it is longer than that.
+    /// The part of the log that precedes [`end`](Self::end), or `None` if there is no such part.
     pub(crate) fn before_end(&self) -> Option<Self> {
         let len = self.kept_bytes().checked_sub(LARGEST_LOG_BYTES).filter(|len| *len > 0)?;
         Some((self.copy(0..len), self.head.len(), self.omitted).into())
@@ -131,7 +131,8 @@ fn locate(head: usize, omitted: u64, kept: usize, offset: Option<u64>) -> (u64, 
 }
 
 impl Slice {
-    /// The reply to a read at `offset`. A character or a CRLF that the next chunk may complete is left to that chunk.
+    /// Builds the reply to a read at `offset`. An incomplete UTF-8 character or CRLF at the end is left for the next
+    /// chunk.
     pub(crate) fn into_chunk(mut self, request: u64, offset: u64, running: bool) -> LogChunk {
         let more = self.start.saturating_add(self.bytes.len() as u64) < self.total;
         if if more { self.bytes.len() == LARGEST_LOG_BYTES } else { running } {

@@ -1,4 +1,5 @@
-//! How a program is started, and how it exited. These types are part of the keeper protocol, so they are frozen.
+//! How a program is started, and how it exited. These types are part of the keeper protocol, so their encoding must not
+//! change.
 
 use std::path::PathBuf;
 
@@ -16,7 +17,7 @@ pub(crate) const SIGKILL: i32 = 9;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Start {
     pub(crate) attempt: AttemptRef,
-    /// The mark in the environment of the attempt's processes.
+    /// A number that identifies the attempt's processes, and is set in their environment.
     pub(crate) mark: u64,
     /// Whether the program must stop when the lease ends.
     pub(crate) guarded: bool,
@@ -30,7 +31,7 @@ pub(crate) struct Start {
     pub(crate) output_bytes: u64,
 }
 
-/// What level 2 adds to a [`Start`].
+/// The options that level 2 of the keeper protocol adds to a [`Start`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct StartOptions {
     /// The working directory, instead of an empty one.
@@ -38,17 +39,19 @@ pub(crate) struct StartOptions {
     /// The variables in [`Start::environment`] whose values are masked in everything that the program prints.
     pub(crate) secret_variables: Vec<String>,
     pub(crate) rules: ExitRules,
-    /// Not part of the frozen encoding: `KeeperRequest::StartWithMasking` carries it.
+    /// What to do if masking changes the result. It is not serialized here, because this encoding must not change;
+    /// `KeeperRequest::StartWithMasking` carries it.
     #[serde(skip)]
     pub(crate) on_masked: OnMasked,
 }
 
-/// How to interpret an exit. The keeper holds it, so that it also applies after the forager restarts.
+/// How to interpret a program's exit. The keeper stores these rules, so that they still apply after the forager
+/// restarts.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ExitRules {
     pub(crate) output: OutputFormat,
     pub(crate) no_retry_exit_codes: Vec<i32>,
-    /// Whether `output` is a field of the node instead of a key of the tool.
+    /// Whether the program is a node's `run` command, so that `output` is set on the node instead of the tool.
     pub(crate) is_shell: bool,
 }
 
@@ -58,25 +61,25 @@ pub(crate) struct ExitReport {
     pub(crate) exit: Exit,
     /// The cause, if the program was stopped.
     pub(crate) stopped: Option<StopCause>,
-    /// Its standard output. If that was too large, its end, or nothing from a 0.1.0 keeper.
+    /// The program's standard output. If it exceeded the limit, this is only its end, or empty from a 0.1.0 keeper.
     pub(crate) output: Vec<u8>,
     /// Whether standard output exceeded its limit.
     pub(crate) too_large: bool,
-    /// The end of its standard error.
+    /// The end of the program's standard error.
     pub(crate) log: Vec<u8>,
-    /// If masking changed `output`, what the tool asked for in that case. Not part of the frozen encoding:
-    /// `KeeperEvent::EndedMasked` carries it.
+    /// The tool's `on_masked` setting, if masking changed `output`. It is not serialized here, because this encoding
+    /// must not change; `KeeperEvent::EndedMasked` carries it.
     #[serde(skip)]
     pub(crate) masked: Option<OnMasked>,
 }
 
 impl ExitReport {
-    /// An end without any output.
+    /// An exit report without any output.
     pub(crate) fn without_output(exit: Exit, stopped: Option<StopCause>) -> Self {
         Self { exit, stopped, output: Vec::new(), too_large: false, log: Vec::new(), masked: None }
     }
 
-    /// The end of a program that was not started, with the reason.
+    /// The exit report of a program that was not started, with the reason.
     pub(crate) fn not_started(reason: String, stopped: Option<StopCause>) -> Self {
         Self::without_output(Exit::NotStarted(reason), stopped)
     }
@@ -85,11 +88,11 @@ impl ExitReport {
 /// How a program ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Exit {
-    /// It exited with this status.
+    /// The program exited with this status.
     Code(i32),
-    /// It was killed by this signal.
+    /// The program was killed by this signal.
     Signal(i32),
-    /// It was not started. The text is the reason, for the user.
+    /// The program was not started. The text is the reason, for the user.
     NotStarted(String),
     /// The exit was not observed, for example because the sentry or keeper died.
     Unknown,

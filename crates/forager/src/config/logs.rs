@@ -25,7 +25,7 @@ impl Default for ForagerLogs {
 }
 
 impl ForagerLogs {
-    /// Defaults are not printed, so that 0.1.0 can read the file.
+    /// Whether all values are the defaults. The section is then not printed, so that 0.1.0 can read the file.
     pub(super) fn is_default(&self) -> bool {
         *self == Self::default()
     }

@@ -24,13 +24,15 @@ pub struct ForagerOptions {
     /// The working directory of those commands. Without it, each attempt gets an empty one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shell_cwd: Option<PathBuf>,
-    /// Whether a forager with a `prefetch` of 0 sizes its own. A file turns this on by leaving out `prefetch`.
+    /// Whether the forager sizes its prefetch automatically when `prefetch` is 0. A configuration file turns this on by
+    /// omitting `prefetch`.
     #[serde(skip)]
     pub auto_prefetch: bool,
-    /// The keys beside `command`, for the tools that have any.
+    /// Each tool's settings other than `command`, for the tools that have any.
     #[serde(skip)]
     pub programs: BTreeMap<Name, ProgramOptions>,
-    /// The directories below which the built-in `append` may write. `None` means nowhere with TLS, anywhere without.
+    /// The directories below which the built-in `append` may write. With `None`, it may write nowhere if TLS is on, and
+    /// anywhere if TLS is off.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub append_dirs: Option<Vec<PathBuf>>,
     /// Bounds of the attempt logs on disk.
@@ -39,12 +41,13 @@ pub struct ForagerOptions {
     /// Turns TLS on.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tls: Option<ForagerTls>,
-    /// The operator's token, which a drill's canary presents instead of a certificate. It is never in a file.
+    /// The operator's token, which a drill's canary forager presents instead of a certificate. It is never stored in a
+    /// file.
     #[serde(skip)]
     pub canary_token: Option<TokenSecret>,
 }
 
-/// The `[tls]` section. Only a drill's canaries may omit the certificate.
+/// The `[tls]` section. Only the canary foragers that a drill starts may omit the certificate.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 #[non_exhaustive]
@@ -53,7 +56,7 @@ pub struct ForagerTls {
     pub ca: Option<PathBuf>,
     /// The PEM file of this forager's certificate chain.
     pub cert: Option<PathBuf>,
-    /// The PEM file of its private key.
+    /// The PEM file of the certificate's private key.
     pub key: Option<PathBuf>,
 }
 
@@ -85,7 +88,7 @@ impl ForagerOptions {
         Some(Files { ca: tls.ca?, cert: tls.cert?, key: tls.key? })
     }
 
-    /// The directories that `append` is confined to, if it is.
+    /// The directories that `append` may write to, or `None` if it may write anywhere.
     pub(crate) fn append_confinement(&self) -> Option<Vec<PathBuf>> {
         self.append_dirs.clone().or_else(|| self.tls.as_ref().map(|_| Vec::new()))
     }
@@ -124,7 +127,7 @@ impl ForagerConfig {
             }
             *address = address.trim_start_matches("https://").to_owned();
         }
-        // Errors in the text have line numbers, and those in a table do not.
+        // Parse the original text when possible, because errors from a parsed table have no line numbers.
         let config: Self = if has_options { table.try_into().map_err(invalid)? } else { Self::parse(text)? };
         let is_canary = config.name.as_str().starts_with("drill-");
         if options.tls.as_ref().is_some_and(|tls| tls.cert.is_some() || !is_canary) && options.tls_files().is_none() {
@@ -183,7 +186,8 @@ impl ForagerConfig {
     }
 }
 
-/// Explains each key under `[tools]` that belongs elsewhere, as after appending to the file or pasting a tools file.
+/// Explains each key under `[tools]` that belongs elsewhere. Such keys typically come from appending to the file, or
+/// from pasting in a tools file.
 fn misplaced_keys(file: &Table) -> Vec<String> {
     const MANIFEST_KEYS: [&str; 9] = [
         "cost_class",
@@ -227,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn tls_section_round_trips_and_confines_append() {
+    fn the_tls_section_round_trips_and_restricts_the_append_tool_to_append_dirs() {
         let (config, options) = parse("https://", TLS).expect("it is valid");
         let printed = config.print_with_options(&options).expect("it is UTF-8");
         assert_eq!(ForagerConfig::parse_with_options(&printed), Ok((config, options.clone())));
@@ -240,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn prefetch_is_automatic_unless_the_file_sets_it() {
+    fn prefetch_is_automatic_unless_the_configuration_file_sets_it() {
         for (text, is_auto) in [("", true), ("prefetch = 0", false), ("prefetch = 4", false)] {
             let (config, options) = parse("", text).expect("it is valid");
             assert_eq!(options.auto_prefetch, is_auto, "{text}");
@@ -288,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn a_scheme_that_contradicts_the_tls_section_is_refused() {
+    fn a_queen_url_whose_scheme_contradicts_the_tls_section_is_refused() {
         let cases =
             [("https://", "", "needs a [tls]"), ("http://", TLS, "write https://"), ("", "[tls]\nca = 'a'", "`cert`")];
         for (scheme, rest, named) in cases {

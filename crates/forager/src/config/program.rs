@@ -1,4 +1,4 @@
-//! The keys of a `[tools.NAME]` table beside `command`.
+//! The keys of a `[tools.NAME]` table other than `command`.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -14,7 +14,8 @@ use super::{Template, read_secret};
 #[serde(deny_unknown_fields, default)]
 #[expect(clippy::manual_non_exhaustive, reason = "serde reads the private field")]
 pub struct ProgramOptions {
-    /// Belongs to [`ToolProgram`](super::ToolProgram). It is here so that the error for an unknown key lists all keys.
+    /// A placeholder, so that the error for an unknown key also lists `command`. [`ToolProgram`](super::ToolProgram)
+    /// holds the value.
     #[serde(skip_serializing, deserialize_with = "ignore")]
     command: (),
     /// Arguments that follow `command`, filled from the node's `args`.
@@ -32,7 +33,7 @@ pub struct ProgramOptions {
     /// Environment variables with the files that hold their values.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub secret_env: BTreeMap<String, PathBuf>,
-    /// What happens if masking one of those values changes the result.
+    /// What happens if masking a `secret_env` value changes the result.
     #[serde(skip_serializing_if = "is_default")]
     pub on_masked: OnMasked,
     /// Exit statuses after which the node fails without a retry.
@@ -40,7 +41,8 @@ pub struct ProgramOptions {
     pub no_retry_exit_codes: Vec<i32>,
 }
 
-/// What happens to an attempt whose result is changed by masking a secret. Sent to the keeper: variants are appended.
+/// What happens to an attempt whose result is changed by masking a secret. This is sent to the keeper, so variants may
+/// only be appended.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
@@ -57,7 +59,7 @@ impl ProgramOptions {
     pub(super) const KEYS: [&str; 7] =
         ["argv", "output", "cwd", "env", "secret_env", "on_masked", "no_retry_exit_codes"];
 
-    /// Resolves relative paths against `directory`, which is that of the file.
+    /// Resolves relative paths against `directory`, which is that of the configuration file.
     pub fn resolve(&mut self, directory: &Path) {
         for path in self.cwd.iter_mut().chain(self.secret_env.values_mut()) {
             let joined = directory.join(&path);

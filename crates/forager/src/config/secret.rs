@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::{Mode, OFlags};
 
-/// Masking a shorter value would garble ordinary output.
+/// The minimum length of a secret. Masking a shorter value would garble ordinary output.
 const MIN_BYTES: usize = 4;
 
 const MAX_BYTES: usize = 64 << 10;

@@ -33,7 +33,7 @@ pub(crate) enum Part {
 pub(crate) struct Field {
     /// The path as written, such as `rows.0`.
     pub(crate) name: String,
-    /// The same as a JSON pointer.
+    /// The same path as a JSON pointer.
     pub(crate) pointer: String,
 }
 

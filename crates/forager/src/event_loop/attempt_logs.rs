@@ -8,7 +8,7 @@ use crate::attempt::{Log, LogRequest, Slice};
 use crate::keeper::KeeperClient;
 use crate::logs::{LogStore, Stage};
 
-/// The keeper has the log of a running attempt, and the store all others.
+/// Gives access to attempt logs. The keeper has the logs of running attempts, and the log store has all others.
 pub(crate) struct AttemptLogs {
     store: LogStore,
     keeper: KeeperClient,
@@ -28,7 +28,8 @@ impl AttemptLogs {
     /// Stores the final log of an attempt.
     pub(super) fn ended(&mut self, attempt: AttemptRef, log: Log, is_success: bool, is_program: bool) {
         let is_empty = log.kept_bytes() == 0;
-        // The keeper holds a failure until its log is written, so that a crash of this process cannot lose it.
+        // The keeper retains a failed attempt until its log is on disk, so that a forager crash cannot lose the log.
+        // Other attempts can be released sooner.
         if is_program && (is_success || is_empty) {
             self.settled.push(attempt);
         }
@@ -37,7 +38,8 @@ impl AttemptLogs {
         }
     }
 
-    /// Lets the keeper discard the attempts whose logs it need not hold. Their outcomes must be in the journal.
+    /// Lets the keeper discard the ended attempts whose logs it no longer has to retain. Their outcomes must already be
+    /// in the journal.
     pub(super) fn release_settled(&mut self) {
         self.settled.append(&mut self.store.take_settled());
         if !self.settled.is_empty() {
@@ -60,13 +62,13 @@ impl AttemptLogs {
         }
     }
 
-    /// Writes the remaining logs, and returns the attempts that this settled.
+    /// Writes the remaining logs, and returns the attempts that the keeper may now discard.
     pub(super) async fn close(self) -> Vec<AttemptRef> {
         self.store.close().await
     }
 }
 
-/// Answers a log request in the form of its protocol level.
+/// Answers a log request with the message type that the request's protocol level expects.
 pub(super) fn reply(request: LogRequest, slice: Option<Slice>, running: bool, sessions: &mut Sessions) {
     let LogRequest { session, number: request, offset } = request;
     if let Some(offset) = offset {

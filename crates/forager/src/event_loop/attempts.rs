@@ -119,7 +119,7 @@ impl Attempts {
         self.now = self.env.monotonic();
     }
 
-    /// The time until the lease or the prefetch needs an iteration.
+    /// The time until the event loop must next run to enforce the lease or adjust the prefetch.
     pub(super) fn next_timer_in(&self, monotonic: Duration) -> Option<Duration> {
         let lease = self.table.has_guarded().then(|| self.lease.next_stop_in(self.env.boot_time())).flatten();
         let prefetch = [self.prefetcher.as_ref().and_then(Prefetcher::due_at), self.return_due_at()];
@@ -185,8 +185,8 @@ impl Attempts {
         }
     }
 
-    /// Whether the attempt must wait for a lease, as attempts that may not overlap do. Without a lease the forager may
-    /// have been declared lost, and a delayed assignment may already have been resolved or reassigned.
+    /// Whether the attempt must wait for a lease, as guarded and irrevocable attempts must. Without a lease the forager
+    /// may have been declared lost, and a delayed assignment may already have been resolved or reassigned.
     fn needs_lease(&self, assign: &Assign) -> bool {
         !assign.work.effects.may_overlap() && !self.lease.holds(self.env.boot_time())
     }
@@ -207,15 +207,15 @@ impl Attempts {
     }
 
     /// Starts queued attempts that were waiting for a lease or a slot, if they were assigned in the current epoch to
-    /// the current incarnation. The others wait until the new leader assigns them again: those of a lost incarnation
-    /// were closed, and may have been reassigned.
+    /// the current incarnation. Other queued attempts wait until the new leader assigns them again, because the leader
+    /// closes a lost incarnation's attempts and may have reassigned them.
     pub(super) fn fill_slots(&mut self, cluster: &Cluster) -> Result<(), StorageError> {
         let current = (cluster.epoch(), cluster.identity().incarnation());
         let is_ready = |assign: &&Assign| {
             let is_current = (assign.epoch, Some(assign.incarnation)) == current;
             is_current && self.has_slot(assign.work.class) && !self.needs_lease(assign)
         };
-        // Without limits per class, the first ones fill the free slots.
+        // Without per-class limits, the oldest ready attempts take the free slots, so the rest need not be examined.
         let free = (self.config.slots as usize).saturating_sub(self.table.running_count());
         let most = if free == 0 || self.config.class_slots.is_empty() { free } else { usize::MAX };
         let ready = self.table.unstarted().map(|(assign, _)| assign).filter(is_ready).take(most);
@@ -244,8 +244,8 @@ impl Attempts {
         self.recorder.commit(identity, &self.table)
     }
 
-    /// Launches the attempts whose start has been journaled. If the lease expired during the write, those that need it
-    /// are queued again. Returns whether any was.
+    /// Launches the attempts whose start has been journaled. If the lease expired during the write, those that need a
+    /// lease are queued again. Returns whether any attempt was requeued.
     pub(super) fn launch(&mut self) -> bool {
         let mut has_requeued = false;
         for attempt in std::mem::take(&mut self.starts) {
@@ -313,7 +313,7 @@ impl Attempts {
         Ok(())
     }
 
-    /// Returns to the leader those of the attempts that are still queued, as `task.recall` requests. Unknown ones are
+    /// Handles `task.recall` by returning to the leader the listed attempts that are still queued. Unknown attempts are
     /// ignored; only `task.cancel` prevents their later start.
     pub(super) fn return_queued(&mut self, attempts: &[AttemptRef], cluster: &mut Cluster) -> Result<(), StorageError> {
         for attempt in attempts {
@@ -378,7 +378,8 @@ impl Attempts {
         Ok(())
     }
 
-    /// Handles `task.confirmed`. The record need not be synced, because the leader confirms a repeated report again.
+    /// Handles `task.confirmed`. The journal record need not be synced: if it is lost, the forager repeats the report
+    /// and the leader confirms it again.
     pub(super) fn confirm(&mut self, attempts: &[AttemptRef]) -> Result<(), StorageError> {
         if let Some(prefetcher) = &mut self.prefetcher {
             prefetcher.confirmed(attempts, self.now);
@@ -397,7 +398,8 @@ impl Attempts {
         lease_ms: u64,
         cluster: &Cluster,
     ) -> Result<(), StorageError> {
-        // A restored cluster assumes that its predecessor's guarded attempts end with their old lease.
+        // A restored cluster assumes that its predecessor's guarded attempts end with their old lease, so do not renew
+        // the lease while any of them runs.
         let is_old = |(attempt, running): (_, &Running)| running.is_guarded() && cluster.precedes_restore(attempt);
         if self.table.has_guarded() && self.table.running().any(is_old) {
             return Ok(());
@@ -443,7 +445,7 @@ impl Attempts {
         }
     }
 
-    /// When the oldest prefetched attempt has waited too long, on the monotonic clock.
+    /// The monotonic time at which the oldest prefetched attempt will have waited too long and must be returned.
     fn return_due_at(&self) -> Option<Duration> {
         Some(self.prefetcher.as_ref()?.longest_wait() + self.waiting_for_slots().next()?.1)
     }

@@ -44,7 +44,7 @@ pub(crate) struct Cluster {
     epoch: EpochFile,
     identity: Identity,
     heartbeat_interval: Duration,
-    /// On the monotonic clock.
+    /// When the last heartbeat was sent, on the monotonic clock.
     last_heartbeat_at: Duration,
     stale_messages: u64,
     /// The highest epoch that an assignment came from.
@@ -157,7 +157,7 @@ impl Cluster {
         }
     }
 
-    /// Applies what a welcome says about the queens. Returns the sender's epoch if it is the leader.
+    /// Applies the member list and settings in a queen's welcome. Returns the sender's epoch if it is the leader.
     pub(super) fn learn_from_welcome(&mut self, session: SessionNo, welcome: &Welcome) -> Option<Epoch> {
         self.sessions.welcomed(session, welcome.member);
         // A follower's settings may be out of date.
@@ -245,7 +245,8 @@ impl Cluster {
         self.sessions.send(session, heartbeat.into());
     }
 
-    /// Makes every session end with a goodbye. No iteration may follow.
+    /// Makes every session send a goodbye message when it closes. The event loop must not run another iteration
+    /// afterwards.
     pub(super) fn prepare_goodbye(&self, table: &AttemptTable) {
         assert_eq!(table.running_count(), 0, "a goodbye gives up the lease");
         let ended = table.ended().map(Report::attempt).collect();

@@ -1,4 +1,4 @@
-//! Tracks the open sessions with queens, which of them is the leader's, and their outgoing messages.
+//! Tracks the open sessions with queens, their outgoing messages, and which session is the leader's.
 
 mod connectors;
 
@@ -83,7 +83,8 @@ impl Sessions {
             self.connectors.lost(member);
         }
         if self.leader == Some(session) {
-            // Another queen will be elected, and it may have restarted since the last try to connect to it.
+            // A new leader will be elected, and it may be a queen that has restarted since the last connection attempt,
+            // so retry all addresses now.
             self.leader = None;
             self.connectors.retry_now();
         }
@@ -158,15 +159,15 @@ impl Sessions {
         }
     }
 
-    /// Reconnects at once if there is no session with the announced leader. It may have restarted just before its
-    /// election, while the forager is still backing off.
+    /// Reconnects at once if there is no session with the announced leader. That queen may have restarted just before
+    /// its election, while the forager is still backing off.
     pub(super) fn reconnect_to(&self, leader: MemberId) {
         if !self.open.values().any(|session| session.member == Some(leader)) {
             self.connectors.retry_now();
         }
     }
 
-    /// Records that a leader answered a hello. Returns when the oldest hello that it may have answered was sent.
+    /// Records that a leader answered a hello. Returns the send time of the oldest hello that this answer may refer to.
     pub(super) fn hello_answered(&mut self, session: SessionNo) -> Option<Duration> {
         self.open.get_mut(&session)?.hello_sent_at.take()
     }
@@ -214,20 +215,22 @@ impl Sessions {
         }
     }
 
-    /// Replies to an extension at once. The reply is dropped if the session is gone or too far behind.
+    /// Sends an extension message on a session immediately. The message is dropped if the session has closed or its
+    /// queue is full.
     pub(super) fn reply(&self, session: SessionNo, extension: Extension) {
         if let Some(session) = self.open.get(&session) {
-            let _ = session.outgoing.extensions.try_send(extension); // the queen's request then times out
+            let _ = session.outgoing.extensions.try_send(extension); // if this fails, the queen's request times out
         }
     }
 
-    /// Sends an extension to the leader at once. Returns false if there is none, or its session is too far behind.
+    /// Sends an extension message to the leader immediately. Returns false if there is no leader, or its queue is full.
     pub(super) fn try_send_to_leader(&self, extension: Extension) -> bool {
         let leader = self.leader.and_then(|leader| self.open.get(&leader));
         leader.is_some_and(|leader| leader.outgoing.extensions.try_send(extension).is_ok())
     }
 
-    /// Queues an attempt's final report for the leader. Without a leader, it follows the hello to the next one.
+    /// Queues an attempt's final report for the leader. If there is no leader, the report is sent after the hello to
+    /// the next leader.
     pub(super) fn report_to_leader(&mut self, report: &Report) {
         if let Some(leader) = self.leader {
             self.report(leader, report);
@@ -265,7 +268,7 @@ impl Sessions {
         QueueLength { name: "messages to a queen", length, limit: OUTGOING_MESSAGES }
     }
 
-    /// Sets the last message of every session.
+    /// Sets the goodbye message that every session sends last.
     pub(super) fn set_goodbye(&self, goodbye: Goodbye) {
         self.connectors.context().goodbye.get_or_init(|| goodbye);
     }

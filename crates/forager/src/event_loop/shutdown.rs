@@ -11,7 +11,7 @@ use super::table::AttemptTable;
 /// How long a drained forager waits for its last reports to be confirmed. The journal keeps them in any case.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A request from the forager's handle. Each overrides those listed before it.
+/// A shutdown request from the forager's handle. Each variant overrides those listed before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum ShutdownRequest {
     /// Finish running attempts, return the others, then exit.
@@ -44,7 +44,7 @@ impl Shutdown {
         self.give_up_at.map(|at| at.saturating_sub(monotonic))
     }
 
-    /// Acts on a request, unless it or a stronger one is in effect.
+    /// Begins the requested shutdown, unless the same or a stronger request is already in effect.
     pub(super) fn begin(
         &mut self,
         request: ShutdownRequest,

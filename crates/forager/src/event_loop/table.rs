@@ -33,7 +33,7 @@ pub(crate) struct AttemptTable {
     recent: BTreeSet<AttemptRef>,
     recent_order: VecDeque<AttemptRef>,
     taken: [u32; CostClass::ALL.len()],
-    /// The part of `taken` that is queued and not started, per cost class.
+    /// The number of queued attempts per cost class. They are also counted in `taken`.
     queued: [u32; CostClass::ALL.len()],
     guarded: usize,
     digest: RunningDigest,
@@ -45,27 +45,27 @@ pub(super) struct Running {
     pub(super) assign: Option<Arc<Assign>>,
     pub(super) effects: EffectClass,
     pub(super) mark: u64,
-    /// When its slot was taken, on the monotonic clock.
+    /// When the attempt took its slot, on the monotonic clock.
     pub(super) began: Duration,
     class: CostClass,
     process: Option<ProcessMark>,
     run: Option<Run>,
     is_stopping: bool,
-    /// A restored cluster cancelled it, and it was left to finish.
+    /// Whether a restored cluster cancelled this irrevocable attempt, and the forager let it finish anyway.
     pub(super) is_spared: bool,
 }
 
 /// The local state of an attempt.
 pub(super) enum AttemptState<'a> {
-    /// The forager has no record of it.
+    /// The forager has no record of the attempt.
     New,
-    /// It is queued and has not started.
+    /// The attempt is queued and has not started.
     Unstarted,
-    /// It runs, or is about to.
+    /// The attempt is running, or is about to be launched.
     Running(&'a mut Running),
-    /// It has ended, and the leader has not confirmed that yet.
+    /// The attempt has ended, and the leader has not confirmed its report yet.
     Ended(&'a Report),
-    /// It has ended, and the leader confirmed that recently.
+    /// The attempt has ended, and the leader recently confirmed its report.
     Confirmed,
 }
 
@@ -83,12 +83,12 @@ impl Running {
         self.is_stopping
     }
 
-    /// Whether its tool was called.
+    /// Whether the attempt's tool has been called.
     pub(super) fn is_launched(&self) -> bool {
         self.run.is_some()
     }
 
-    /// Whether it runs under the keeper, and so outlives this process.
+    /// Whether the attempt runs under the keeper, and so outlives this process.
     pub(super) fn is_program(&self) -> bool {
         self.run.as_ref().is_some_and(Run::is_program)
     }
@@ -214,7 +214,7 @@ impl AttemptTable {
         assert!(before.is_none(), "an attempt ends once");
     }
 
-    /// Drops a confirmed report. Returns whether it was held.
+    /// Drops a confirmed report. Returns whether the table had the report.
     pub(super) fn remove_report(&mut self, attempt: &AttemptRef) -> bool {
         let Some(report) = self.ended.remove(attempt) else { return false };
         self.ended_bytes -= report.size();
@@ -264,7 +264,8 @@ impl AttemptTable {
         self.ended.len()
     }
 
-    /// The number of held attempts and the size of unconfirmed reports. If either is full, no attempt is accepted.
+    /// The number of attempts in the table and the size of unconfirmed reports, with their limits. At either limit, the
+    /// forager accepts no new attempt.
     pub(super) fn queues(&self) -> [QueueLength; 2] {
         let held = self.running.len() + self.unstarted.len() + self.ended.len();
         [

@@ -15,7 +15,7 @@ const MAX_TOTAL_BYTES: usize = 1 << 20;
 /// What the kernel counts for each string besides its text: a NUL and a pointer.
 const OVERHEAD_BYTES: usize = 9;
 
-/// Why `args` cannot be passed to a program. Another attempt would get the same `args`.
+/// Why `args` cannot be passed to a program. A retry would not help, because it would get the same `args`.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum ArgumentError {
     #[error("the tool's argv needs {{{{ {0:.200} }}}}, but the node's args have no such field")]
@@ -105,7 +105,7 @@ fn text<'a>(name: &str, json: &'a str) -> Result<Cow<'a, str>, ArgumentError> {
     text.map(Cow::Owned).ok_or_else(|| ArgumentError::Unrepresentable(name.to_owned()))
 }
 
-/// The bytes used so far.
+/// The bytes that arguments or variables have used so far, counted against `MAX_TOTAL_BYTES`.
 #[derive(Default)]
 struct Budget(usize);
 
@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_stays_one_argument_unless_it_is_spread() {
+    fn a_placeholder_yields_exactly_one_argument_unless_it_spreads_a_list() {
         let cases: [(&str, &[&str]); 14] = [
             ("{{ file }}", &["a b; $(rm x)"]),
             ("{{flag}}", &["-rf"]),
@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn invalid_templates_and_unusable_values_name_their_cause() {
+    fn errors_for_invalid_templates_and_unusable_values_name_the_cause() {
         let large = json!({"long": "x".repeat(MAX_ARGUMENT_BYTES), "many": vec![1; 200_000]}).to_string();
         assert!(filled("{{ long }}", &large).is_ok());
         for (template, json, cause) in [

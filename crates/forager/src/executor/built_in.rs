@@ -116,7 +116,7 @@ fn fail(args: &JsonText) -> Outcome {
     failed(FailureKind::Exit, message)
 }
 
-/// The maximum length of the message of `fail`.
+/// The maximum length of the `fail` tool's failure message.
 const MESSAGE_CHARACTERS: usize = 1_024;
 
 fn succeeded() -> Outcome {

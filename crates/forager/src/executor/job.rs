@@ -29,7 +29,7 @@ pub(crate) struct Context {
     pub(crate) disk: Arc<dyn Disk>,
     /// The forager's name.
     pub(crate) forager: Name,
-    /// The directories that `append` is confined to, if it is.
+    /// The directories that `append` may write to, or `None` if it may write anywhere.
     pub(crate) append_dirs: Option<Vec<PathBuf>>,
     pub(crate) result_bytes: ResultLimit,
 }

@@ -10,7 +10,7 @@ use crate::executor::arguments::{ArgumentError, ShellCall, fill};
 use crate::executor::{Job, Program};
 use crate::process::MARK_VARIABLE;
 
-/// `-e` fails a script of several lines at the first command that fails.
+/// The shell command line. With `-e`, a multi-line script fails at the first command that fails.
 const SHELL: [&str; 4] = ["/bin/sh", "-e", "-c", "--"];
 
 /// Why a program cannot be started.
@@ -18,7 +18,7 @@ const SHELL: [&str; 4] = ["/bin/sh", "-e", "-c", "--"];
 pub(crate) enum PrepareError {
     #[error("{PERMANENT_FAILURE}{0}")]
     Arguments(#[from] ArgumentError),
-    /// Retried, because the file may appear, or exist on another forager.
+    /// A secret cannot be read. The attempt is retried, because the file may appear later or exist on another forager.
     #[error(transparent)]
     Secret(#[from] SecretError),
 }
@@ -40,7 +40,7 @@ pub(crate) fn prepare(
         input: String::new(),
         output_bytes: result_bytes as u64,
     };
-    // The keeper may have been started in another directory.
+    // Make the path absolute, because the keeper may have been started in another directory.
     let absolute = |cwd: &PathBuf| std::path::absolute(cwd).unwrap_or_else(|_| cwd.clone());
     let options = match program {
         Program::Configured { command, options } => {

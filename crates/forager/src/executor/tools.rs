@@ -27,7 +27,8 @@ pub(crate) enum Program {
 }
 
 impl Program {
-    /// Whether a keeper of this level can run the program. The forager alone handles `argv` and `env`.
+    /// Whether a keeper with this protocol level can run the program. `argv` and `env` work at any level, because the
+    /// forager handles them.
     fn is_supported_by(&self, keeper: KeeperLevel) -> bool {
         let Self::Configured { options, .. } = self else { return keeper.supports_options(OnMasked::Warn) };
         let mut rest = options.clone();

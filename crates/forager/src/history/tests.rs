@@ -1,4 +1,4 @@
-//! The history survives restarts, stays bounded, and never claims to reach further back than it does.
+//! Tests that the attempt history survives restarts, stays bounded, and never claims to cover more time than it does.
 
 use antfarm_model::{CostClass, Epoch, GraphNo, Name, NodeNo};
 use antfarm_protocol::{JsonText, Work};
@@ -48,7 +48,7 @@ fn read_all(history: &History, from: u64, before: u64) -> (Vec<PastAttempt>, [u6
 }
 
 #[test]
-fn outcomes_survive_a_restart_and_an_attempt_that_never_ran_is_left_out() {
+fn outcomes_survive_a_restart_and_attempts_that_never_ran_are_omitted() {
     let disk = disk();
     let mut history = open(&disk, None, 5);
     history.registered(Incarnation(1));
@@ -66,7 +66,7 @@ fn outcomes_survive_a_restart_and_an_attempt_that_never_ran_is_left_out() {
 }
 
 #[test]
-fn a_program_whose_result_was_refused_is_not_reported_as_failed() {
+fn a_program_with_an_invalid_or_oversized_result_is_recorded_as_unknown_not_failed() {
     let mut history = open(&disk(), None, 0);
     for (fence, kind) in (1..).zip([FailureKind::Exit, FailureKind::BadResult, FailureKind::ResultTooLarge]) {
         let attempt = start(&mut history, fence, EffectClass::Irrevocable);
@@ -78,7 +78,7 @@ fn a_program_whose_result_was_refused_is_not_reported_as_failed() {
 }
 
 #[test]
-fn other_work_does_not_push_out_irrevocable_or_running_attempts() {
+fn finished_pure_attempts_do_not_evict_irrevocable_or_running_attempts_from_the_history() {
     let disk = disk();
     let mut history = open(&disk, None, 0);
     run(&mut history, 1, EffectClass::Irrevocable);
@@ -91,7 +91,7 @@ fn other_work_does_not_push_out_irrevocable_or_running_attempts() {
 }
 
 #[test]
-fn a_gap_or_damage_moves_the_start_of_the_history() {
+fn after_a_gap_or_corruption_the_history_is_complete_only_from_the_time_of_reopening() {
     let disk = disk();
     drop(open(&disk, Some(1), 5));
     assert_eq!(read_all(&open(&disk, Some(2), 50), 0, 99).1, [50, 50], "an older version registered in between");

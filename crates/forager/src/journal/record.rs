@@ -1,4 +1,5 @@
-//! The records of the journal. Frozen: variants are appended, and a changed field is a new version.
+//! The records of the journal. Their encoding is stable: variants may only be appended, and changing a field needs a
+//! new format version.
 
 use std::sync::Arc;
 
@@ -20,7 +21,7 @@ pub(super) const MAX_REPORTS: usize = MAX_ATTEMPTS;
 /// A journal record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Record {
-    /// A leader gave the process an incarnation, on this boot of the machine.
+    /// A leader assigned this process an incarnation, during this boot of the machine.
     Registered(Registration),
     /// An attempt is about to start. Its processes carry `mark` in their environment, and the next forager process
     /// needs the other fields to resume it.
@@ -33,14 +34,14 @@ pub(crate) enum Record {
     Confirmed(Vec<AttemptRef>),
 }
 
-/// Directly before an `Ended` in its batch, marks those results as masked. Versions up to 0.1.1 never write this record
-/// and read it as a no-op, whereas a new variant would keep them from starting after a rollback.
+/// A marker that flags the results in the following `Ended` record as masked. Versions up to 0.1.1 never write this
+/// record and read it as a no-op, whereas a new variant would keep them from starting after a rollback.
 const MASKED: Record = Record::Confirmed(Vec::new());
 
-/// graph, node, index, fence
+/// A stored attempt: its graph, node, index and fence.
 type AttemptV1 = (u64, u32, u32, u64);
 
-/// Defines the frozen stored form of a fieldless enum, with conversions in both directions.
+/// Defines the stable stored form of a fieldless enum, with conversions in both directions.
 macro_rules! stored_enum {
     ($name:ident = $frozen:ident { $($variant:ident),* }) => {
         #[derive(Serialize, Deserialize)]

@@ -32,7 +32,7 @@ pub(crate) struct Registration {
 /// An attempt that was started.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct OpenAttempt {
-    /// The mark in the environment of the attempt's processes.
+    /// A number that identifies the attempt's processes, and is set in their environment.
     pub(crate) mark: u64,
     pub(crate) class: CostClass,
     pub(crate) effects: EffectClass,

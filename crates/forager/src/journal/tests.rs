@@ -136,7 +136,7 @@ fn masked_results_keep_their_flag_through_restarts_and_compaction() {
 }
 
 #[test]
-fn a_masked_result_is_stored_as_records_that_0_1_1_reads() {
+fn a_masked_result_is_journaled_in_records_that_version_0_1_1_can_read() {
     let report = Report::result(attempt(1), Outcome::Succeeded { result: JsonText::null() });
     let (mut masked, mut released) = (Vec::new(), Vec::new());
     encode(&Record::Ended(vec![report.clone().with_masked(true)]), &mut masked);

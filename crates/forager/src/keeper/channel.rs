@@ -24,7 +24,8 @@ const READ_BYTES: usize = 64 << 10;
 pub(super) struct Channel<In> {
     incoming: mpsc::Receiver<In>,
     outgoing: mpsc::Sender<Vec<u8>>,
-    /// Frames that wait for room in `outgoing`. Roughly bounded by the number of attempts, since neither side resends.
+    /// Frames that wait for room in `outgoing`. Their number is roughly bounded by the number of attempts, since
+    /// neither side resends.
     outbox: VecDeque<Vec<u8>>,
 }
 
@@ -54,7 +55,7 @@ impl<In: DeserializeOwned + Send + 'static> Channel<In> {
         env.spawn(async move {
             let mut frames = Vec::new();
             while to_write.recv_many(&mut frames, OUTGOING).await > 0 {
-                // Small frames share a write, and large ones are not copied for it.
+                // Join small frames into one write. Large frames are written separately, to avoid copying them.
                 if frames.iter().all(|frame| frame.len() <= READ_BYTES) {
                     let joined = frames.concat();
                     frames.clear();

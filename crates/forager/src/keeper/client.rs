@@ -25,8 +25,8 @@ use crate::process::{Leftover, ProcessMark};
 
 pub(crate) use connection::{Connection, find, start};
 
-/// The capacity of the request queue. An attempt queues at most a start, two stops and a forget, and no other attempt
-/// takes its place while those are pending.
+/// The capacity of the request queue. An attempt queues at most one start, two stops and one `forget`, and no other
+/// attempt takes its place while those are pending.
 const COMMANDS: usize = 8 * MAX_ATTEMPTS;
 
 /// The maximum number of pending log requests. Further ones are answered without a log.
@@ -35,8 +35,8 @@ const MAX_LOG_READS: usize = 64;
 /// The interval between pings while the keeper has programs.
 const PING_INTERVAL: Duration = Duration::from_secs(1);
 
-/// After this many unanswered pings in a row, the keeper is considered hung and is killed with its programs. Pings are
-/// counted instead of time, so that a pause of the forager itself adds only one.
+/// After this many unanswered pings in a row, the keeper is considered hung and is killed with its programs. The limit
+/// counts pings instead of time, so that a pause of the forager itself counts as only one missed ping.
 const MAX_UNANSWERED_PINGS: u32 = 30;
 
 /// How long an idle keeper may take to exit after a shutdown request.
@@ -60,7 +60,7 @@ pub(crate) struct KeeperClient {
     lease: Arc<watch::Sender<Deadlines>>,
 }
 
-/// Not `Debug`, because a start holds secrets.
+/// A request to the client's task. It does not derive `Debug`, because a start request holds secrets.
 enum Command {
     Start(Box<(Start, StartOptions)>, Span),
     Send(Box<KeeperRequest>),
@@ -165,7 +165,7 @@ struct Client {
     /// The pending log requests, by their number in the keeper protocol.
     log_reads: BTreeMap<u64, (AttemptRef, LogRequest)>,
     next_log_read: u64,
-    /// The beginning of the log of the attempt whose end comes next.
+    /// The beginning of a long log, held until the exit report that follows it arrives.
     log_start: Log,
     pings: Interval,
     unanswered_pings: u32,
@@ -385,7 +385,7 @@ impl Client {
         if let Some(keeper) = connection.process().filter(|_| !guarded.is_empty()) {
             guarded::kill(keeper, &guarded).await;
         }
-        // Enforce only once. The keeper's report, or its loss, still ends these attempts.
+        // Kill these programs only once. Their attempts still end when the keeper reports them or dies.
         self.programs.values_mut().filter(|program| is_due(program)).for_each(|program| program.guarded = false);
     }
 

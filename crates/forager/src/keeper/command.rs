@@ -8,7 +8,7 @@ use tokio::process::{Child, Command};
 use crate::keeper::KeeperError;
 use crate::process::{LEASE_PREFIX, ProcessMark, SENTRY_VARIABLE, open_files};
 
-/// The running binary, even if its file was replaced. So a keeper or sentry has the same version as its parent.
+/// The running binary, even if its file was replaced, so that a keeper or sentry has the same version as its parent.
 pub(super) const THIS_PROGRAM: &str = "/proc/self/exe";
 
 /// The process name that `ps` shows.
@@ -20,7 +20,7 @@ const NAME: &str = "antfarm";
 pub struct KeeperCommand {
     /// The program.
     pub program: PathBuf,
-    /// When this process exits, the keeper and its programs exit too.
+    /// A process whose exit makes the keeper and its programs exit too.
     pub exit_with: Option<ProcessMark>,
 }
 
@@ -44,7 +44,8 @@ impl KeeperCommand {
     }
 }
 
-/// What a sentry may run. It is in the sentry's environment, so a forager can find attempts without the keeper.
+/// Which attempts a sentry may run. This is set in the sentry's environment, so a forager can find attempts without the
+/// keeper.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum SentryMark {
     /// Only the attempt with this mark.
@@ -55,8 +56,9 @@ pub(super) enum SentryMark {
     Unguarded(u64),
 }
 
-/// The command that starts a sentry. The mark in its environment lets a forager find it without the keeper. `dir`,
-/// the working directory of its first attempt, only shows an operator which forager it belongs to.
+/// The command that starts a sentry. `mark` is set in its environment, so that a forager can find it without the
+/// keeper. `dir`, the working directory of its first attempt, is passed only to show an operator which forager the
+/// sentry belongs to.
 pub(super) fn sentry(dir: &Path, mark: SentryMark) -> Command {
     let mark = match mark {
         SentryMark::Attempt(mark) | SentryMark::Unguarded(mark) => format!("{mark:016x}"),

@@ -26,7 +26,7 @@ impl Deadlines {
         Self { stop_at: now, kill_at: now.saturating_add(grace).min(LATEST) }
     }
 
-    /// The deadlines of an attempt with this disconnect grace. No grace extends a missing or revoked lease.
+    /// Extends these deadlines by an attempt's disconnect grace. A missing or revoked lease is never extended.
     #[must_use]
     pub(crate) fn extended(self, grace: Duration) -> Self {
         let later = |at: Duration| at.saturating_add(grace).min(LATEST);
@@ -68,7 +68,7 @@ const MAX_DRIFT: Duration = Duration::from_millis(50);
 /// Detects that the machine was suspended.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Suspension {
-    /// The lead of the boot-time clock over the monotonic clock at the last check.
+    /// How far the boot-time clock was ahead of the monotonic clock at the last check.
     clock_offset: Duration,
 }
 
@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn earlier_deadline_wins_and_the_wait_is_until_the_next_one() {
+    fn combining_deadlines_keeps_the_earlier_ones_and_next_in_counts_to_the_next_deadline() {
         let lease = Deadlines { stop_at: ms(800), kill_at: ms(1_000) };
         let stop = Deadlines::within(ms(500), ms(400));
         let both = lease.earliest(stop);
@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn suspension_is_detected_once_and_small_drift_is_ignored() {
+    fn a_machine_suspension_is_detected_once_and_small_clock_drift_is_ignored() {
         let mut suspension = Suspension::since(ms(100), ms(40));
         assert!(!suspension.detect(ms(200), ms(140)));
         assert!(!suspension.detect(ms(340), ms(240)), "40 ms of drift are tolerated");

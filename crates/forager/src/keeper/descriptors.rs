@@ -27,7 +27,7 @@ pub(super) fn send_with(
     Ok(sendmsg(socket, &[IoSlice::new(frame)], &mut ancillary, SendFlags::NOSIGNAL)?)
 }
 
-/// A sentry's end of the connection.
+/// A sentry's end of its connection to the keeper.
 pub(super) struct Control {
     stream: UnixStream,
     /// The received descriptors, in order.

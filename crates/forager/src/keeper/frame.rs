@@ -81,7 +81,7 @@ impl FrameBuffer {
         let Some(body) = rest.get(..length) else { return Ok(None) };
         let message = decode(body)?;
         self.0.drain(..LENGTH_BYTES + length);
-        self.0.shrink_to(2 * INITIAL_BYTES); // large arguments would stay allocated for the life of a sentry
+        self.0.shrink_to(2 * INITIAL_BYTES); // otherwise large arguments would stay allocated for the life of a sentry
         Ok(Some(message))
     }
 }

@@ -18,7 +18,7 @@ pub enum KeeperKind {
 }
 
 impl KeeperKind {
-    /// Kills the processes of attempts that no keeper supervises, and returns their number. A simulation leaves none.
+    /// Kills the processes of attempts that no keeper supervises, and returns their number, which is 0 in a simulation.
     ///
     /// If the keeper has died, `gone` is its data directory, and its reusable sentries are killed too.
     pub(crate) async fn kill_leftovers(&self, left: &[Leftover], gone: Option<&Path>) -> Result<usize, KeeperError> {

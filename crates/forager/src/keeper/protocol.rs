@@ -1,4 +1,5 @@
-//! The messages between forager, keeper and sentry. Frozen: variants are appended, and a changed field needs a new one.
+//! The messages between forager, keeper and sentry. Their encoding is stable: variants may only be appended, and
+//! changing a field needs a new variant.
 
 use std::ffi::{CStr, CString};
 use std::path::PathBuf;
@@ -15,8 +16,8 @@ use crate::process::ProcessMark;
 /// Environment variables, which need not be UTF-8. A `CString` is decoded in one piece, not byte by byte.
 pub(crate) type Environment = Vec<(CString, CString)>;
 
-/// The variable in [`KeeperRequest::Attach`] by which a forager offers a protocol level. A 0.1.0 keeper accepts it
-/// there, but would close the connection on an unknown message.
+/// The environment variable in [`KeeperRequest::Attach`] by which a forager offers a protocol level. A 0.1.0 keeper
+/// tolerates an extra variable, but would close the connection on an unknown message.
 pub(super) const LEVEL_VARIABLE: &CStr = c"ANTFARM_KEEPER_LEVEL";
 
 /// From a forager to its keeper.
@@ -36,12 +37,12 @@ pub(crate) enum KeeperRequest {
         attempt: AttemptRef,
         /// The time between SIGTERM and SIGKILL.
         grace_ms: u64,
-        /// Only the cause of the first request is kept.
+        /// Why the program is stopped. Only the cause of the first stop request is kept.
         cause: StopCause,
     },
     /// Lets the keeper discard these attempts, whose outcomes are in the journal.
     Forget {
-        /// Ended attempts. A running one is ignored.
+        /// The ended attempts to discard. A running attempt in this list is ignored.
         attempts: Vec<AttemptRef>,
     },
     /// Requests the end of a program's log.
@@ -71,13 +72,13 @@ pub(crate) enum KeeperEvent {
     Holding(HeldAttempt),
     /// Ends the list of held attempts.
     Attached {
-        /// The last lease that the keeper received.
+        /// The last lease deadlines that the keeper received.
         lease: Deadlines,
     },
     /// A program has started.
     Started {
         attempt: AttemptRef,
-        /// The process, which leads a group.
+        /// The program's process, which leads a process group.
         program: ProcessMark,
     },
     /// A program has ended, and none of the attempt's processes remains. The keeper retains this until `Forget`.
@@ -95,7 +96,7 @@ pub(crate) enum KeeperEvent {
     },
     /// The answer to `Ping`.
     Pong,
-    /// The negotiated level, sent first. Needs level 2.
+    /// The negotiated protocol level, sent before any other event. Needs level 2.
     Level(KeeperLevel),
     /// The disconnect grace of a held attempt, sent before `Attached`. Needs level 2.
     Grace { attempt: AttemptRef, grace_ms: u64 },
@@ -105,7 +106,7 @@ pub(crate) enum KeeperEvent {
     LogCheckpoint { attempt: AttemptRef, log: Log },
     /// The part of a long log before [`ExitReport::log`]. Directly precedes its `Ended`. Needs level 2.
     LogStart(Log),
-    /// The rules of a held attempt that has other than the default ones, sent before `Attached`. Needs level 2.
+    /// The exit rules of a held attempt, sent before `Attached` unless they are the defaults. Needs level 2.
     Rules { attempt: AttemptRef, rules: ExitRules },
     /// Like `Ended`, with [`ExitReport::masked`]. Needs level 3.
     EndedMasked { attempt: AttemptRef, ended: ExitReport, on_masked: OnMasked },
@@ -115,13 +116,13 @@ pub(crate) enum KeeperEvent {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct HeldAttempt {
     pub(crate) attempt: AttemptRef,
-    /// The mark in the environment of the attempt's processes.
+    /// A number that identifies the attempt's processes, and is set in their environment.
     pub(crate) mark: u64,
     /// Whether the program must stop when the lease ends.
     pub(crate) guarded: bool,
     /// The program's process, once its start was reported.
     pub(crate) program: Option<ProcessMark>,
-    /// Whether the attempt has ended. Its `Ended` then follows `Attached`.
+    /// Whether the attempt has ended. If so, its `Ended` event follows `Attached`.
     pub(crate) has_ended: bool,
 }
 

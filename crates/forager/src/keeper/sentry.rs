@@ -89,7 +89,8 @@ fn become_subreaper() -> Result<(), String> {
     set_child_subreaper(Some(getpid())).map_err(|error| format!("the sentry cannot become a child subreaper: {error}"))
 }
 
-/// Reads the next program, whether it is guarded, and its deadlines. Late deadlines for the previous one are ignored.
+/// Reads the next program, whether it is guarded, and its deadlines. Late deadline updates for the previous program are
+/// ignored.
 fn next(control: &mut Control, frames: &mut FrameBuffer) -> io::Result<Option<(Program, bool, Deadlines)>> {
     loop {
         match frames.next().map_err(io::Error::other)? {
@@ -127,13 +128,13 @@ impl Supervisor<'_> {
     fn run(mut self) -> (Exit, bool) {
         let mut children = Children::of(self.program);
         let group = Group::of(self.id());
-        // Without a pidfd the sentry cannot wait for the program, so it kills it.
+        // Without a pidfd the sentry cannot wait for the program, so the program is killed at once.
         if let Ok(ended) = pidfd_open(self.program, PidfdFlags::empty()) {
             self.wait(&ended, &mut children, group);
         } else {
             self.stopped = true;
         }
-        // One signal kills the whole group. Its id cannot be reused while the program is unreaped.
+        // One signal kills the whole process group. The group id cannot be reused while the program is unreaped.
         if !children.program_has_ended() {
             group.inspect(|group| group.kill());
         }

@@ -68,7 +68,7 @@ async fn run(env: Env, data: PathBuf, exit_with: Option<ProcessMark>) -> Result<
     let parent = match parent.map_err(|source| KeeperError::Kernel { what: "watch the --exit-with process", source })? {
         None => None,
         Some(Some(parent)) => Some(parent),
-        Some(None) => return Ok(()), // that process has already exited
+        Some(None) => return Ok(()), // the `exit_with` process has already exited
     };
     // Fails only if this process already leads a group, as when it is started from a shell.
     let _ = setsid();
@@ -226,7 +226,8 @@ impl Server {
         }
     }
 
-    /// Replaces the attached forager, and sends the new one all attempts. The old one's unread messages are discarded.
+    /// Replaces the attached forager, and sends all attempts to the new forager. The old forager's unread messages are
+    /// discarded.
     fn attach(&mut self, mut forager: Channel<KeeperRequest>, mut environment: Environment) {
         let offer = environment.pop_if(|(name, _)| name.as_c_str() == LEVEL_VARIABLE);
         let level = KeeperLevel::negotiate(offer.as_ref().and_then(|(_, value)| value.to_str().ok()));

@@ -32,16 +32,16 @@ pub struct ProgramCall {
     pub command: Vec<String>,
     /// The environment variables that the attempt sets.
     pub environment: BTreeMap<String, String>,
-    /// Its standard input.
+    /// The program's standard input.
     pub input: String,
 }
 
 /// The normal exit of a simulated program.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProgramEnd {
-    /// Its exit code.
+    /// The program's exit code.
     pub code: i32,
-    /// Its standard output.
+    /// The program's standard output.
     pub output: String,
 }
 

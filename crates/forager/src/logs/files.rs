@@ -1,7 +1,8 @@
 //! The log directory: one file per attempt, bounded by size and age.
 //!
-//! A file holds the kept bytes and nothing else. Its name holds the rest, so that one listing rebuilds the index:
-//! `GRAPH-NODE-INDEX-FENCE-SAVED_MS-LENGTH-HEAD_LENGTH-OMITTED.{failed,succeeded}`. Files are not synced.
+//! A file holds only the retained bytes of a log. The metadata is in the file name, so that one directory listing
+//! rebuilds the index: `GRAPH-NODE-INDEX-FENCE-SAVED_MS-LENGTH-HEAD_LENGTH-OMITTED.{failed,succeeded}`. Files are not
+//! synced.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -15,10 +16,10 @@ use super::unsaved::Entry;
 use super::{Retention, Stage};
 use crate::attempt::{Log, Slice};
 
-/// Files count in whole blocks, which also bounds their number.
+/// File sizes are rounded up to blocks of this size, so the size limit also bounds the number of files.
 pub(super) const BLOCK_BYTES: u64 = 4 << 10;
 
-/// Logs leave this much of the file system to the journal and to programs, or a sixteenth if that is less.
+/// The disk space that logs leave free for the journal and for programs, or a sixteenth of the disk if that is less.
 const MIN_FREE_BYTES: u64 = 256 << 20;
 
 pub(super) struct Files {
@@ -32,7 +33,7 @@ pub(super) struct Files {
     failures: Class,
 }
 
-/// The files of successes, or of failures.
+/// The log files of either the successful or the failed attempts.
 #[derive(Default)]
 struct Class {
     by_age: BTreeSet<(u64, AttemptRef)>,
@@ -76,7 +77,7 @@ impl Files {
         Ok(())
     }
 
-    /// Deletes what exceeds the bounds. Returns the time before which logs have expired.
+    /// Deletes the logs that exceed the size or age limit. Returns the time before which logs have expired.
     pub(super) fn expire(&mut self, now_ms: u64) -> u64 {
         let oldest_ms = self.oldest_ms(now_ms);
         for is_failure in [false, true] {
@@ -88,7 +89,8 @@ impl Files {
         oldest_ms
     }
 
-    /// A file that cannot be read counts as missing. One that a crash cut short is returned as far as it goes.
+    /// Reads a slice of a log. An unreadable file counts as missing, and a file truncated by a crash is returned as far
+    /// as it goes.
     pub(super) fn read(&self, attempt: &AttemptRef, offset: Option<u64>, now_ms: u64) -> Option<Slice> {
         let name = self.index.get(attempt).filter(|name| name.saved_ms >= self.oldest_ms(now_ms))?;
         let read = self.disk.read(&self.path(name));
@@ -112,7 +114,8 @@ impl Files {
         Ok(())
     }
 
-    /// Only a failure evicts failures. They get three quarters of the budget, so that successes always have room too.
+    /// Evicts old logs to make room for a new one. A failure's log is evicted only for another failure. Failures get at
+    /// most three quarters of the budget, so that successes always have room too.
     fn make_room(&mut self, name: &FileName) -> Result<(), WriteError> {
         let space = self.disk.space(self.dir.parent().unwrap_or(&self.dir));
         let available = space.map_or(u64::MAX, |space| {
@@ -142,7 +145,7 @@ impl Files {
         written.inspect_err(|_| drop(self.disk.remove(&path)))
     }
 
-    /// Indexes a file, and deletes the attempt's earlier one.
+    /// Adds a file to the index, and deletes the same attempt's earlier file.
     fn insert(&mut self, name: FileName) {
         if self.index.get(&name.attempt) == Some(&name) {
             return;
@@ -154,7 +157,7 @@ impl Files {
         class.bytes += name.cost();
     }
 
-    /// Deletes the oldest file of a class as long as `is_due` holds for its time.
+    /// Deletes the oldest log of a failure, or of a success, for as long as `is_due` holds for that log's save time.
     fn evict_while(&mut self, is_failure: bool, is_due: impl Fn(&Self, u64) -> bool) {
         while let Some((saved_ms, attempt)) = self.class(is_failure).by_age.first().copied()
             && is_due(self, saved_ms)

@@ -12,7 +12,7 @@ fn attempt(fence: u64) -> AttemptRef {
     AttemptRef { graph: GraphNo(1), node: NodeNo(2), index: 3, fence: Fence(fence) }
 }
 
-/// The log of attempt `fence`, saved at that millisecond.
+/// The log of the attempt with this fence. The fence is also its save time, in milliseconds.
 fn entry(fence: u64, stage: Stage) -> Entry {
     let mut log = Log::default();
     log.push(fence.to_string().as_bytes());
@@ -49,7 +49,7 @@ fn failure_logs_survive_eviction_by_successes_and_a_restart() {
 }
 
 #[test]
-fn age_and_a_lowered_limit_delete_logs_but_no_other_files() {
+fn expiry_and_a_lowered_size_limit_delete_logs_but_no_other_files() {
     let (disk, dir) = (MemoryDisk::new(), Path::new("/f/logs"));
     let mut files = open(&disk, RETENTION);
     for (fence, stage) in [(1, Stage::Failed), (2, Stage::Failed), (3, Stage::Succeeded)] {
@@ -70,7 +70,7 @@ fn age_and_a_lowered_limit_delete_logs_but_no_other_files() {
 }
 
 #[test]
-fn memory_is_bounded_while_the_disk_hangs_and_drops_successes_first() {
+fn while_the_disk_hangs_unsaved_logs_are_bounded_and_logs_of_successes_are_dropped_first() {
     let (mut unsaved, count) = (Unsaved::default(), unsaved::MAX_ENTRIES as u64);
     unsaved.push(entry(0, Stage::Failed));
     (1..=count).for_each(|fence| unsaved.push(entry(fence, Stage::Succeeded)));

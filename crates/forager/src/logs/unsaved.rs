@@ -16,20 +16,20 @@ pub(super) struct Entry {
     pub(super) attempt: AttemptRef,
     pub(super) log: Arc<Log>,
     pub(super) stage: Stage,
-    /// Wall time.
+    /// When the log was saved, in wall-clock milliseconds.
     pub(super) saved_ms: u64,
 }
 
 #[derive(Default)]
 pub(super) struct Unsaved {
-    /// Oldest first, each with whether writing it has failed.
+    /// The logs, oldest first, each with a flag for whether writing it has failed.
     entries: VecDeque<(Entry, bool)>,
     bytes: usize,
     settled: Vec<AttemptRef>,
 }
 
 impl Unsaved {
-    /// When it is full, drops the oldest success, or else the oldest log.
+    /// Adds a log. If the memory limit is reached, drops the oldest log of a success, or else the oldest log.
     pub(super) fn push(&mut self, entry: Entry) {
         if let Some(at) = self.entries.iter().position(|(earlier, _)| earlier.attempt == entry.attempt) {
             self.remove(at);

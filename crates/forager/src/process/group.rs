@@ -17,8 +17,8 @@ impl Group {
         self.signal(Signal::TERM);
     }
 
-    /// Sends SIGKILL to the group. The leader must be unreaped or identified by its mark; otherwise the group id may
-    /// have been reused.
+    /// Sends SIGKILL to the group. The group's leader must be unreaped, or verified by its start time; otherwise the
+    /// group id may have been reused.
     pub(crate) fn kill(self) {
         self.signal(Signal::KILL);
     }

@@ -16,10 +16,10 @@ const ROUNDS: u32 = 40;
 /// For this many rounds, a sentry without descendants may exit by itself before it is killed.
 const GRACE_ROUNDS: u32 = 10;
 
-/// Identifies the processes of an attempt that is not supervised.
+/// Identifies the processes of an attempt that no keeper supervises.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Leftover {
-    /// The mark in their environment.
+    /// The number that identifies the attempt's processes, set in their environment.
     pub(crate) mark: u64,
     /// The program, which leads a process group.
     pub(crate) program: Option<ProcessMark>,
@@ -65,10 +65,12 @@ fn kill_group(leader: ProcessMark, ids: &[u32]) -> io::Result<usize> {
     Ok(members + 1)
 }
 
-/// Kills a process that carries one of the marks. It is pinned during the inspection, so its pid cannot be reused.
+/// Kills a process whose environment has one of `marks`. A pidfd pins it during the inspection, so its pid cannot be
+/// reused.
 ///
-/// A sentry is killed last, because its descendants are found through it. Only it can be sure that none remains, so at
-/// first it is just resumed in case it is paused; it then exits by itself, since its keeper is gone.
+/// A sentry is killed last, because its descendants are found through it. Only the sentry can be sure that no
+/// descendant remains, so at first it is just resumed in case it is paused; it then exits by itself, since its keeper
+/// is gone.
 fn kill_marked(id: u32, marks: &BTreeSet<u64>, may_exit_itself: bool) -> io::Result<usize> {
     let Some(pinned) = PinnedProcess::open(id)? else { return Ok(0) };
     let is_ours = |mark: Option<u64>| mark.is_some_and(|mark| marks.contains(&mark)) && !pinned.has_ended();

@@ -14,7 +14,7 @@ use crate::process::proc_files::status;
 pub struct ProcessMark {
     /// The pid.
     pub id: u32,
-    /// When it started, in the kernel's ticks since boot.
+    /// When the process started, in kernel ticks since boot.
     pub started_ticks: u64,
 }
 
@@ -30,7 +30,8 @@ impl ProcessMark {
     /// Stands in for a start time that could not be read.
     pub(crate) const UNKNOWN_START: u64 = 0;
 
-    /// The process with that id. `None` if it cannot be inspected, which does not prove that it is gone.
+    /// Identifies the process with this pid. Returns `None` if it cannot be inspected, which does not prove that it is
+    /// gone.
     pub fn of(id: u32) -> Option<Self> {
         status(id).ok()?.map(|status| Self { id, started_ticks: status.started_ticks })
     }
@@ -63,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn mark_round_trips_and_invalid_text_is_rejected() {
+    fn a_pid_and_start_time_round_trip_as_text_and_invalid_text_is_rejected() {
         let own = ProcessMark::of(std::process::id()).expect("this process runs");
         assert_eq!(own.to_string().parse(), Ok(own));
         for text in ["", "1", "1:", ":1", "1:2:3", "a:1"] {

@@ -15,10 +15,11 @@ use crate::process::proc_files::malformed;
 /// Passes the original soft limit from the keeper to a sentry.
 const VARIABLE: &str = "ANTFARM_OPEN_FILES";
 
-/// Both ends of two pipes while a program starts, plus a socket and a pidfd each for its sentry and for an idle one.
+/// The descriptors that one slot needs: both ends of two pipes while a program starts, plus a socket and a pidfd each
+/// for its sentry and for an idle sentry.
 const PER_SLOT: u64 = 8;
 
-/// For the keeper's own files, and for finding and killing processes.
+/// The descriptors reserved for the keeper's own files, and for finding and killing processes.
 const RESERVED: u64 = 64;
 
 /// The limits that the keeper process started with.
@@ -39,12 +40,12 @@ pub(crate) fn sentry_variable() -> Option<(&'static str, String)> {
 /// Gives a sentry, and so its programs, the original soft limit.
 pub(crate) fn restore() {
     if let Some(limit) = std::env::var(VARIABLE).ok().and_then(|limit| limit.parse().ok()) {
-        // Where limits cannot be changed, `raise` failed too.
+        // An error is harmless: if limits cannot be changed, `raise` failed too.
         let _ = setrlimit(Resource::Nofile, Rlimit { current: Some(limit), ..getrlimit(Resource::Nofile) });
     }
 }
 
-/// Lowers the slots to what both the running keeper and a replacement could serve.
+/// Lowers the slot count to fit the open-file limits of both the running keeper and any keeper that replaces it.
 ///
 /// The running keeper may have been started by an earlier forager, with another limit.
 pub(crate) fn fit_slots(config: &mut ForagerConfig, keeper: u32) {

@@ -25,20 +25,21 @@ impl PinnedProcess {
         let Some(pid) = pid(id) else { return Ok(None) };
         match pidfd_open(pid, PidfdFlags::empty()) {
             Ok(descriptor) => Ok(Some(Self { id, descriptor }).filter(|pinned| !pinned.has_ended())),
-            // Depending on the kernel, an id that names only a thread or a group causes one of the last two.
+            // Depending on the kernel, an id that names only a thread or a process group causes `EINVAL` or `ENOENT`.
             Err(Errno::SRCH | Errno::INVAL | Errno::NOENT) => Ok(None),
             Err(error) => Err(error.into()),
         }
     }
 
-    /// Pins the marked process. Returns `None` if it has exited, and an error if the pid's owner cannot be identified.
+    /// Pins the process that `mark` identifies. Returns `None` if it has exited, and an error if the process that now
+    /// has its pid cannot be identified.
     pub(crate) fn marked(mark: ProcessMark) -> io::Result<Option<Self>> {
         let Some(pinned) = Self::open(mark.id)? else { return Ok(None) };
         match status(mark.id)?.filter(|_| mark.started_ticks != ProcessMark::UNKNOWN_START) {
-            // The status is that of the held process only if it still runs after the read.
+            // The status belongs to the pinned process only if that process is still running after the read.
             _ if pinned.has_ended() => Ok(None),
             Some(status) => Ok((status.started_ticks == mark.started_ticks).then_some(pinned)),
-            // The id now belongs to another user.
+            // The pid now belongs to another user's process.
             None if pid(mark.id).map(test_kill_process) == Some(Err(Errno::PERM)) => Ok(None),
             None => Err(io::Error::other(format!("process {} is running and cannot be identified", mark.id))),
         }
@@ -48,7 +49,7 @@ impl PinnedProcess {
         self.id
     }
 
-    /// Whether all its threads are known to have exited, reaped or not.
+    /// Whether all threads of the process are known to have exited, even if it has not been reaped.
     pub(crate) fn has_ended(&self) -> bool {
         let mut polled = [PollFd::new(&self.descriptor, PollFlags::IN)];
         let no_wait = Timespec { tv_sec: 0, tv_nsec: 0 };
@@ -121,7 +122,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_unknown_start_time_does_not_prove_an_exit() {
+    fn looking_up_a_process_with_an_unknown_start_time_is_an_error_and_not_an_exit() {
         let own = ProcessMark::of(std::process::id()).expect("this process runs");
         let find = |started_ticks| PinnedProcess::marked(ProcessMark { started_ticks, ..own });
         assert!(matches!(find(own.started_ticks), Ok(Some(_))));

@@ -20,17 +20,17 @@ pub(crate) fn load_average_percent() -> u32 {
     u32::try_from(load * 100 / LOAD_SCALE).unwrap_or(u32::MAX)
 }
 
-/// The mark of the attempt for which a process is the sentry.
+/// If a process is the sentry of an attempt, the number that identifies that attempt's processes.
 pub(crate) fn sentry_mark(id: u32) -> io::Result<Option<u64>> {
     Ok(variable(&environment(id)?, SENTRY_VARIABLE))
 }
 
-/// The data directory's mark, if a process is a sentry whose attempts all end with the lease.
+/// If a process is a sentry whose attempts all end with the lease, the number that identifies its data directory.
 pub(crate) fn lease_sentry_mark(id: u32) -> io::Result<Option<u64>> {
     Ok(mark_after(&environment(id)?, &format!("{SENTRY_VARIABLE}={LEASE_PREFIX}")))
 }
 
-/// The mark of the attempt that a program or one of its descendants belongs to.
+/// The number in a process's environment that identifies the attempt it belongs to.
 pub(super) fn attempt_mark(id: u32) -> io::Result<Option<u64>> {
     Ok(variable(&environment(id)?, MARK_VARIABLE))
 }
@@ -84,7 +84,7 @@ fn environment(id: u32) -> io::Result<Vec<u8>> {
     Ok(Vec::new())
 }
 
-/// Reads the hexadecimal mark in the variable `name`.
+/// Parses the hexadecimal value of the environment variable `name`.
 fn variable(environment: &[u8], name: &str) -> Option<u64> {
     mark_after(environment, &format!("{name}="))
 }
@@ -110,7 +110,8 @@ fn numbered_entries(directory: &str) -> io::Result<Vec<u32>> {
     entries.filter_map(Result::transpose).collect()
 }
 
-/// A missing process causes `ENOENT` on open and `ESRCH` on read. Any other error leaves its fate unknown.
+/// Maps a missing process to `None`: it causes `ENOENT` on open and `ESRCH` on read. After any other error, the process
+/// may still be running.
 fn none_if_exited<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     match result {
         Err(error) if matches!(Errno::from_io_error(&error), Some(Errno::NOENT | Errno::SRCH)) => Ok(None),
@@ -130,7 +131,8 @@ pub(super) fn malformed(path: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("cannot parse {path}"))
 }
 
-/// The name, in parentheses, may hold any bytes. The final newline shows that the read was complete.
+/// Parses `/proc/ID/stat`. The process name, in parentheses, may hold any bytes. The final newline shows that the read
+/// was complete.
 fn parse(stat: &[u8]) -> Option<ProcessStatus> {
     let stat = String::from_utf8_lossy(stat);
     let (_, fields) = stat.strip_suffix('\n')?.rsplit_once(')')?;
@@ -149,7 +151,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn stat_parses_with_any_process_name_but_not_when_truncated() {
+    fn proc_stat_is_parsed_with_any_process_name_but_rejected_when_truncated() {
         for name in [&b"a) b"[..], b"\xd0\xbe\xd0", b"", b") Z 9 9\n"] {
             let stat = [b"42 (", name, b") S 1 40 40 0 -1 4194560 1 0 0 0 0 0 0 0 20 0 1 0 987654 0 0\n"].concat();
             assert_eq!(parse(&stat), Some(ProcessStatus { parent: 1, group: 40, started_ticks: 987_654 }));
@@ -160,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn only_two_errors_mean_that_a_process_is_gone() {
+    fn only_enoent_and_esrch_mean_that_a_process_is_gone() {
         let is_gone = |errno: Errno| none_if_exited::<()>(Err(errno.into())).is_ok();
         assert!([Errno::NOENT, Errno::SRCH].into_iter().all(is_gone));
         assert!(
@@ -169,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mark_is_found_by_the_whole_name_of_its_variable() {
+    fn an_environment_variable_is_matched_only_by_its_whole_name() {
         let environment = b"ANTFARM_RUNS=1\0ANTFARM_RUN=00ff\0ANTFARM_RUN_2=3\0";
         assert_eq!(variable(environment, MARK_VARIABLE), Some(255));
         assert_eq!(variable(environment, SENTRY_VARIABLE), None);

@@ -12,7 +12,8 @@ use crate::process::proc_files::has_child_lists;
 
 /// Returns an error that names the missing requirement.
 pub(crate) fn check_requirements() -> Result<(), KeeperError> {
-    // The flag was added in the minimum kernel version. SIGCONT has no effect on a running process.
+    // `NONBLOCK` was added in the minimum supported kernel, so this probes the version. SIGCONT has no effect on a
+    // running process.
     let probe = pidfd_open(getpid(), PidfdFlags::NONBLOCK).and_then(|own| pidfd_send_signal(own, Signal::CONT));
     probe.map_err(|error| without_pidfds(error.into()))?;
     check_proc().map_err(|source| KeeperError::Kernel { what: "find its descendants in /proc", source })
@@ -45,13 +46,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_error_names_the_minimum_kernel() {
+    fn the_error_for_missing_pidfd_support_names_the_minimum_kernel_version() {
         let error = without_pidfds(rustix::io::Errno::NOSYS.into()).to_string();
         assert!(error.contains("Linux 5.10 or later"), "{error}");
     }
 
     #[test]
-    fn the_topmost_mount_decides_whether_processes_are_hidden() {
+    fn the_topmost_proc_mount_decides_whether_hidepid_is_in_effect() {
         let (open, hidden) = ("proc /proc proc rw 0 0\n", "proc /proc proc rw,hidepid=invisible 0 0\n");
         assert!(hides_processes(&[open, hidden].concat()));
         assert!(!hides_processes(&[hidden, open].concat()));

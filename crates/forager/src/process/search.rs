@@ -21,7 +21,8 @@ impl Search {
         Self { empty_scans: 0, has_logged: false, backoff: Backoff::new() }
     }
 
-    /// Records how many processes a scan found. Returns the pause before the next scan, or `None` if none is left.
+    /// Records how many processes a scan found. Returns the pause before the next scan, or `None` once all are known to
+    /// be gone.
     pub(crate) fn record(&mut self, count: &io::Result<usize>) -> Option<Duration> {
         if let Err(error) = count
             && !std::mem::replace(&mut self.has_logged, true)
@@ -47,7 +48,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failed_scan_never_ends_a_search() {
+    fn a_failed_scan_never_counts_as_proof_that_processes_are_gone() {
         let mut search = Search::new();
         assert!([Ok(0), failed(), failed(), Ok(0)].iter().all(|count| search.record(count).is_some()));
         assert_eq!(search.record(&Ok(0)), None);

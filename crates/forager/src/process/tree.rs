@@ -46,8 +46,9 @@ fn scan(root: u32) -> (BTreeMap<u32, u32>, io::Result<()>) {
 
 /// Verifies that a process descends from `root`. A scan cannot prove that, because pids may have been reused since.
 ///
-/// It walks from child to parent with both pinned. A link is proven if the child still names the parent after that is
-/// pinned, and both are still running afterwards. A process stays a descendant of a subreaper until that one exits.
+/// This walks from child to parent, with both pinned by pidfds. A link is proven if the child still names the same
+/// parent after the parent is pinned, and both are still running afterwards. A process stays a descendant of a
+/// subreaper until the subreaper exits.
 fn descends(pinned: &PinnedProcess, root: u32) -> io::Result<bool> {
     let mut ancestor = None;
     loop {
@@ -111,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn kill_below_spares_the_root_and_unrelated_processes() {
+    fn kill_descendants_spares_the_root_and_unrelated_processes() {
         let unrelated = Family::of("exec sleep 600", 0);
         let family = Family::of("sleep 600 & wait; exec sleep 600", 1);
         while kill_descendants(family.id()).expect("/proc is readable") > 0 {}

@@ -29,7 +29,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// If a connection attempt is still pending after these delays, another one starts in parallel.
 const OVERLAP_AFTER: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(3)];
 
-/// The time limit for opening a replacement, which must get several tries within a lease.
+/// The time limit for opening a replacement for a stalled connection. It is short, so that several tries fit into one
+/// lease.
 const REPLACE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The shortest pause between two tries to replace a connection.
@@ -42,7 +43,7 @@ const STABLE_AFTER: Duration = Duration::from_secs(1);
 pub(crate) struct Context {
     pub(crate) env: Env,
     pub(crate) net: Net,
-    /// Sent instead of a certificate by the canary of a drill.
+    /// The token that a drill's canary forager sends instead of a certificate.
     pub(crate) canary_token: Option<TokenSecret>,
     /// The channel to the event loop.
     pub(crate) events: mpsc::Sender<Event>,
@@ -155,8 +156,9 @@ async fn reconnect_forever(address: &QueenAddress, context: &Context) {
     }
 }
 
-/// Returns the first result of overlapping tries. A queen that loses power during a handshake never answers it, and
-/// waiting that out could cost the lease. A try over a slow link is left to finish.
+/// Connects, starting further tries in parallel while earlier ones are pending, and returns the first result. A queen
+/// that loses power during a handshake never answers, and waiting for the timeout could cost the lease. Earlier tries
+/// are not cancelled, because the link may only be slow.
 async fn connect_overlapping(address: &QueenAddress, context: &Context) -> Result<Connection, ConnectError> {
     let after = async |delay| {
         tokio::time::sleep(delay).await;
@@ -170,7 +172,7 @@ async fn connect_overlapping(address: &QueenAddress, context: &Context) -> Resul
     }
 }
 
-/// Runs a session. Returns the connection that replaces it, if it stalled.
+/// Runs a session. If its connection stalled, returns the replacement connection.
 async fn serve(connection: Connection, address: &QueenAddress, context: &Context) -> Option<Connection> {
     let Connection { socket, cluster, level, watchdog } = connection;
     let session = SessionNo(context.next.fetch_add(1, Ordering::Relaxed));
@@ -191,8 +193,8 @@ async fn serve(connection: Connection, address: &QueenAddress, context: &Context
     replacement
 }
 
-/// Opens a replacement for a stalled connection. The old one is kept until that works, since it may still recover
-/// first if the queen or the whole link is down.
+/// Opens a replacement for a stalled connection. The old connection is kept until the new one is open, since it may
+/// recover first if the queen or the whole link is down.
 async fn replace_when_stalled(watchdog: &Watchdog, address: &QueenAddress, context: &Context) -> Connection {
     loop {
         watchdog.stalled().await;

@@ -3,7 +3,8 @@
 use antfarm_model::{Labels, MAX_LABEL_BYTES, MAX_LABELS};
 use antfarm_protocol::{Extension, ForagerLabels};
 
-/// Labels past the limits are left out instead of refused, because 0.1.0 accepted any.
+/// Builds the labels message. Labels beyond the limits are omitted instead of refused, because 0.1.0 accepted any
+/// labels.
 pub(crate) fn announce(all: &Labels) -> Option<Extension> {
     let short = all.iter().filter(|(_, value)| value.len() <= MAX_LABEL_BYTES);
     let labels: Labels = short.take(MAX_LABELS).map(|(name, value)| (name.clone(), value.clone())).collect();

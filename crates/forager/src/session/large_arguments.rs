@@ -10,7 +10,7 @@ use antfarm_protocol::{ArgsPart, AttemptRef, JsonText, MAX_MESSAGES, QueenMessag
 pub(super) struct LargeArguments {
     partial: String,
     complete: Option<JsonText>,
-    /// For each attempt, how many of its next assignments use them.
+    /// For each attempt, how many of its upcoming assignments refer to the transferred arguments.
     expected: BTreeMap<AttemptRef, usize>,
 }
 
@@ -47,7 +47,7 @@ impl LargeArguments {
         if self.expected.len() > MAX_MESSAGES { Err(TransferError::TooManyExpected) } else { Ok(()) }
     }
 
-    /// All attempts share one copy of the text.
+    /// Puts the transferred arguments into the assignments that refer to them. All attempts share one copy of the text.
     pub(super) fn fill_in(&mut self, messages: &mut [QueenMessage]) -> Result<(), TransferError> {
         for message in messages {
             if let QueenMessage::Assign(assign) = message
@@ -66,7 +66,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parts_must_arrive_in_order_and_a_new_transfer_replaces_an_unfinished_one() {
+    fn argument_parts_must_arrive_in_order_and_a_new_transfer_replaces_an_unfinished_one() {
         let mut arguments = LargeArguments::default();
         let mut add = |offset, total, text: &str| {
             let added = arguments.add(&ArgsPart { offset, total, text: text.to_owned() });

@@ -26,10 +26,10 @@ const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
 /// Why a session ends.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum CloseReason {
-    /// The queen closed it.
+    /// The queen closed the session.
     #[error("closed by the queen")]
     ByQueen,
-    /// The event loop closed it, or has exited.
+    /// The event loop closed the session, or has exited.
     #[error("closed by the forager")]
     ByEventLoop,
     /// The read timeout expired.
@@ -41,7 +41,7 @@ pub(super) enum CloseReason {
     /// The queen sent an invalid frame.
     #[error(transparent)]
     Decode(#[from] DecodeError),
-    /// Large arguments did not arrive properly.
+    /// The queen broke the protocol for transferring large arguments.
     #[error(transparent)]
     Transfer(#[from] TransferError),
     /// An outgoing message cannot be encoded, which is a bug.
@@ -49,7 +49,7 @@ pub(super) enum CloseReason {
     Encode(#[from] EncodeError),
 }
 
-/// What both directions of a session use.
+/// The state that the reading and writing halves of a session share.
 #[derive(Clone, Copy)]
 pub(super) struct Pump<'a> {
     pub(super) session: SessionNo,
@@ -174,7 +174,8 @@ async fn send(
     if let Some(goodbye) = goodbye
         && sink.send(Message::text(goodbye.encode())).await.is_ok()
     {
-        // The queen closes the session. Closing it first, with unread data, would reset it and could lose the goodbye.
+        // Wait for the queen to close the session. Closing it here with unread data would reset the connection, and
+        // could lose the goodbye message.
         tokio::time::sleep(CLOSE_TIMEOUT).await;
     }
     CloseReason::ByEventLoop

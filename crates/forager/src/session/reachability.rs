@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// Queens that are only starting or restarting cause no warning within this time.
+/// How long an outage lasts before the first warning, so that queens that are only starting or restarting cause none.
 const FIRST_WARNING_AFTER: Duration = Duration::from_secs(2);
 
 const WARNING_INTERVAL: Duration = Duration::from_secs(30);
@@ -12,7 +12,7 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(30);
 #[derive(Debug, Default)]
 pub(crate) struct Reachability {
     sessions: usize,
-    /// Set during an outage.
+    /// When the next warning is due. Set only while no queen is reachable.
     warn_at: Option<Duration>,
     has_warned: bool,
     /// The latest failure of each address since the last warning.
@@ -26,7 +26,7 @@ impl Reachability {
         std::mem::take(&mut self.has_warned)
     }
 
-    /// Records the end of a session. One that closed at once did not end the outage.
+    /// Records the end of a session. Only a session that was stable counts as the end of an outage.
     pub(super) fn closed(&mut self, was_stable: bool) {
         self.sessions -= 1;
         if was_stable {
@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn a_warning_gives_the_cause_for_each_queen() {
+    fn the_unreachable_warning_gives_the_cause_for_each_queen() {
         let mut reachability = Reachability::default();
         reachability.failed("a:1", "refused".into(), Duration::ZERO);
         let warning = reachability.failed("b:1", "timed out".into(), FIRST_WARNING_AFTER);

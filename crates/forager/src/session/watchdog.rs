@@ -15,15 +15,15 @@ use antfarm_protocol::{ForagerMessage, QueenMessage, transfer_time};
 use tokio::io::{AsyncRead, ReadBuf};
 use tokio::time::{Instant, sleep_until};
 
-/// An answer may take this fraction of a lease.
+/// An answer is overdue after the lease length divided by this.
 const LEASE_DIVISOR: u64 = 5;
-/// The timeout until the connection has carried a lease.
+/// The answer timeout until a lease has been granted on this connection.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(2);
 /// The longest wait for the answer to the first hello. No lease is known by then, and it may be a short one.
 const HELLO_TIMEOUT: Duration = Duration::from_millis(1_500);
-/// Allows for a slow round trip, however short the lease is.
+/// The minimum answer timeout, which allows for a slow round trip however short the lease is.
 const MIN_TIMEOUT: Duration = Duration::from_millis(500);
-/// Most unanswered heartbeats tracked.
+/// The maximum number of unanswered heartbeats that are tracked.
 const MAX_PENDING: usize = 1_024;
 
 /// Watches one connection. Clones share their state.
@@ -46,7 +46,7 @@ struct Traffic {
 }
 
 impl Watchdog {
-    /// Wraps the stream, so that part of a frame counts as progress.
+    /// Wraps the stream, so that receiving even part of a frame counts as progress.
     pub(super) fn watch(&self, stream: Stream) -> Stream {
         let (reader, writer) = tokio::io::split(stream);
         Box::new(tokio::io::join(Watched { reader, watchdog: self.clone() }, writer))
@@ -68,7 +68,8 @@ impl Watchdog {
         traffic.written = traffic.written.wrapping_add(bytes);
     }
 
-    /// For a replacement: a queen that is slow to answer twice is busy, and more connections would not help it.
+    /// Stops timing hellos, for a replacement connection: a queen that is slow to answer twice is busy, and more
+    /// connections would not help it.
     pub(super) fn ignore_hellos(&self) {
         self.traffic().ignores_hellos = true;
     }
@@ -154,11 +155,11 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn slow_upload_is_tolerated_and_a_stall_is_detected_in_a_fifth_of_a_lease() {
+    async fn a_slow_upload_is_tolerated_and_a_stall_is_detected_within_a_fifth_of_the_lease() {
         let watchdog = Watchdog::default();
         watchdog.begin_write(&[], 5_000_000);
         beat(&watchdog, 1);
-        sleep(Duration::from_millis(8_150)).await; // 5 Mbit/s and a round trip
+        sleep(Duration::from_millis(8_150)).await; // the upload at 5 Mbit/s, plus a round trip
         assert!(!watchdog.is_stalled());
         watchdog
             .received(&[HeartbeatAck { epoch: None, incarnation: None, sequence: 1, lease_ms: Some(4_000) }.into()]);
@@ -170,7 +171,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_frame_that_arrives_slowly_is_progress() {
+    async fn a_connection_is_not_stalled_while_bytes_of_a_frame_keep_arriving() {
         let (watchdog, (near, mut far)) = (Watchdog::default(), tokio::io::duplex(1));
         let mut stream = watchdog.watch(Box::new(near));
         beat(&watchdog, 1);

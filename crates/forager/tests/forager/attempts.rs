@@ -25,7 +25,7 @@ fn cancelled(fence: u64, started: bool) -> ForagerMessage {
 }
 
 #[tokio::test]
-async fn an_attempt_is_accepted_run_reported_and_forgotten() {
+async fn an_attempt_is_accepted_run_reported_and_discarded_once_confirmed() {
     let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
     let forager = start(fixture.config(&[&queen])).await;
     let (mut session, hello) = queen.lead(3).await;
@@ -160,7 +160,7 @@ async fn attempt_cancelled_before_its_assignment_is_never_started() {
 }
 
 #[tokio::test]
-async fn a_log_can_be_read_while_it_is_written_and_afterwards() {
+async fn a_log_can_be_read_while_its_attempt_runs_and_after_it_ends() {
     let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
     let script = "echo one >&2; echo $$ > $1/ready; while [ ! -e $1/go ]; do sleep 0.01; done; echo two >&2";
     let _forager = start(fixture.config_with(&[&queen], script)).await;
@@ -171,7 +171,7 @@ async fn a_log_can_be_read_while_it_is_written_and_afterwards() {
     let log = |request, found, text: &str| ForagerMessage::from(Log { request, found, text: text.into() });
     loop {
         session.send([LogRequest { request: 1, attempt: attempt(10) }]).await;
-        // The pipe may not have been read yet.
+        // Retry, because the keeper may not have read the program's output yet.
         if session.receive().await == log(1, true, "one\n") {
             break;
         }

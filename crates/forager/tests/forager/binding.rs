@@ -6,7 +6,7 @@ use antfarm_protocol::headers::{CLUSTER_NAME, CLUSTER_UID};
 use crate::queen::{Fixture, Queen, start};
 
 #[tokio::test]
-async fn sessions_with_another_cluster_end_at_the_first_epoch_and_after_a_restart() {
+async fn after_following_a_leader_a_forager_refuses_other_clusters_even_after_a_restart() {
     for header in [CLUSTER_NAME, CLUSTER_UID] {
         let (fixture, mut own, mut foreign) = (Fixture::new(), Queen::new(1).await, Queen::new(2).await);
         (own.headers, foreign.headers) = (vec![(header, "a")], vec![(header, "b")]);

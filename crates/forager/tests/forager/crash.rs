@@ -54,7 +54,7 @@ async fn programs_survive_a_forager_crash_and_the_next_forager_reports_their_res
 }
 
 #[tokio::test]
-async fn program_that_exits_without_a_forager_is_reported_once_per_restart_until_confirmed() {
+async fn an_exit_while_the_forager_is_down_is_reported_after_each_restart_until_confirmed() {
     let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
     let script = "echo $$ > $1/pid; until [ -e $1/go ]; do sleep 0.01; done; echo said >&2; exit 3";
     let config = fixture.config_with(&[&queen], script);
@@ -158,7 +158,7 @@ async fn second_forager_cannot_use_the_same_data_directory() {
 }
 
 #[tokio::test]
-async fn a_forager_that_cannot_write_stops_and_leaves_nothing_running() {
+async fn a_forager_that_cannot_write_its_journal_stops_and_kills_its_programs() {
     let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
     let disk = MemoryDisk::new();
     let config = fixture.config_with(&[&queen], "echo $$ > $1/pid; trap '' TERM; sleep 600; sleep 600");

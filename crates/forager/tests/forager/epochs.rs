@@ -32,7 +32,7 @@ async fn result_is_resent_to_each_new_leader_until_confirmed() {
 }
 
 #[tokio::test]
-async fn a_lower_epoch_is_ignored_even_by_the_next_process() {
+async fn messages_from_a_lower_epoch_are_ignored_even_after_a_forager_restart() {
     let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
     let forager = start(fixture.config(&[&queen])).await;
     let (mut session, _) = queen.lead(5).await;

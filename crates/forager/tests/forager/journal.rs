@@ -22,7 +22,7 @@ fn rebooted() -> Host {
 }
 
 #[tokio::test]
-async fn guarded_and_irrevocable_starts_and_results_survive_a_power_cut() {
+async fn journaled_starts_and_results_of_guarded_and_irrevocable_attempts_survive_a_power_cut() {
     let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
     let disk = MemoryDisk::new();
     let mut config = fixture.config_with(&[&queen], "test $ANTFARM_FENCE = 10 || exec sleep 600");
@@ -58,7 +58,7 @@ async fn hello_after_a_power_cut_reports_the_reboot_and_omits_unsynced_attempts(
     let process = another_process();
     let forager = process.spawn(start_on(Arc::new(disk.clone()), config.clone())).await.expect("it starts");
     let (mut session, _) = queen.lead(3).await;
-    // A start in the same iteration as the registration would be synced with it.
+    // Wait for the registration first: a start in the same iteration would be synced along with it.
     until(&forager, |status| status.incarnation.is_some()).await;
     let mut unsynced = fixture.append(10, 600_000);
     Arc::make_mut(&mut unsynced.work).effects = EffectClass::Idempotent;

@@ -1,4 +1,4 @@
-//! Guarded attempts run only under a lease; irrevocable ones begin only under one.
+//! Guarded attempts run only while the forager has a lease; irrevocable attempts need a lease only to start.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -58,7 +58,7 @@ async fn guarded_attempt_starts_with_the_lease_and_is_killed_when_it_expires() {
 }
 
 #[tokio::test]
-async fn irrevocable_attempt_needs_a_lease_to_start_but_survives_its_expiry() {
+async fn an_irrevocable_attempt_needs_a_lease_to_start_but_keeps_running_after_the_lease_expires() {
     let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
     let forager = start(fixture.config_with(&[&queen], "echo $$ > $1/$ANTFARM_FENCE; exec sleep 600")).await;
     let mut session = queen.session().await;
@@ -81,7 +81,7 @@ async fn irrevocable_attempt_needs_a_lease_to_start_but_survives_its_expiry() {
 }
 
 #[tokio::test]
-async fn renewals_keep_a_guarded_attempt_running() {
+async fn lease_renewals_keep_a_guarded_attempt_running() {
     let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
     let _forager = start(fixture.config(&[&queen])).await;
     let mut session = queen.session().await;
@@ -103,7 +103,7 @@ async fn renewals_keep_a_guarded_attempt_running() {
 }
 
 #[tokio::test]
-async fn a_heartbeat_follows_the_registration_at_once_and_brings_the_lease() {
+async fn a_forager_sends_a_heartbeat_right_after_registration_to_obtain_a_lease() {
     let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
     let _forager = start(fixture.config(&[&queen])).await;
     let mut session = queen.session().await;
@@ -188,7 +188,7 @@ async fn a_lease_counts_from_when_its_heartbeat_was_sent() {
     session.lead(3, None).await;
     session.send([fixture.append(10, 0)]).await;
     let Some(ForagerMessage::Heartbeat(first)) = session.next().await else { panic!("it sends a heartbeat at once") };
-    // After twenty more heartbeats, a lease counted from the first one has already expired.
+    // After twenty more heartbeats, a lease that counts from the first heartbeat has already expired.
     for _ in 0..20 {
         assert!(matches!(session.next().await, Some(ForagerMessage::Heartbeat(_))));
     }
@@ -199,7 +199,8 @@ async fn a_lease_counts_from_when_its_heartbeat_was_sent() {
     assert!(matches!(session.receive().await, ForagerMessage::Accept(_)));
 }
 
-/// Once `is_tired` is set, simulates a suspension of one second at the next random number, such as an attempt's mark.
+/// An environment that simulates a machine suspension of one second. Once `is_tired` is set, the suspension happens at
+/// the next request for a random number, such as when an attempt starts.
 struct Suspendable {
     system: SystemEnvironment,
     is_tired: Arc<AtomicBool>,
@@ -230,7 +231,7 @@ impl Environment for Suspendable {
 }
 
 #[tokio::test]
-async fn hello_is_corrected_if_the_lease_expires_just_before_a_launch() {
+async fn a_second_hello_corrects_the_first_if_the_lease_expires_just_before_a_launch() {
     let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
     let is_tired = Arc::new(AtomicBool::new(false));
     let env = Env::new(Suspendable {
@@ -247,7 +248,8 @@ async fn hello_is_corrected_if_the_lease_expires_just_before_a_launch() {
     let leading = Welcome { epoch: Some(Epoch(4)), leading: true, ..session.welcome() };
     session.send([assign.clone(), assign, leading.into()]).await;
     assert_eq!(session.hello().await.running, [attempt(10)]);
-    // The attempt starts only if the leader resends it, which it will not do while it considers it running.
+    // The attempt starts only if the leader resends it, and the leader will not do that while it believes that the
+    // attempt is running.
     let hello = timeout(TIMEOUT, session.hello()).await.expect("it corrects itself");
     assert_eq!((hello.running, hello.unstarted), (vec![], vec![attempt(10)]));
     assert!(fixture.ledger().is_empty());

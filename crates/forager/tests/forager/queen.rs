@@ -39,7 +39,7 @@ pub(crate) struct Fixture {
 pub(crate) struct Queen {
     id: MemberId,
     listener: Box<dyn Listener>,
-    /// Added to the response of each handshake.
+    /// Extra headers for the response to each WebSocket handshake.
     pub(crate) headers: Vec<(&'static str, &'static str)>,
 }
 
@@ -59,14 +59,14 @@ impl Fixture {
         self.dir.path().join(name)
     }
 
-    /// Kills the keeper of its forager.
+    /// Kills the keeper of the test's forager.
     pub(crate) async fn kill_keeper(&self) {
         let keeper = self.keeper();
         antfarm_testkit::kill(keeper);
         is_gone(keeper.cast_unsigned()).await;
     }
 
-    /// The pid of its forager's keeper.
+    /// The pid of the keeper of the test's forager.
     pub(crate) fn keeper(&self) -> i32 {
         antfarm_testkit::keeper_of(&self.path("data")).expect("there is a keeper")
     }
@@ -131,7 +131,8 @@ pub(crate) async fn start_at(host: Host, disk: Arc<dyn Disk>, config: ForagerCon
             let env = Env::new(SystemEnvironment::current());
             let (disk, net) = (Arc::clone(&disk), Net::new(TcpNetwork));
             match Forager::start(env, disk, net, host.clone(), config.clone()).await {
-                // A child that another test has just forked shares this process's locks until it calls `exec`.
+                // Retry, because a child that another test has just forked shares this process's locks until it calls
+                // `exec`.
                 Err(StartError::Storage(StorageError::Locked { .. })) => tokio::task::yield_now().await,
                 started => return started.expect("it starts"),
             }
@@ -145,7 +146,7 @@ pub(crate) fn another_process() -> Runtime {
     Builder::new_multi_thread().worker_threads(1).enable_all().build().expect("a runtime")
 }
 
-/// Ends another process as SIGKILL would.
+/// Ends a simulated process as SIGKILL would.
 pub(crate) async fn kill(process: Runtime) {
     let killed = tokio::task::spawn_blocking(|| process.shutdown_timeout(TIMEOUT));
     killed.await.expect("a runtime shuts down");
@@ -253,7 +254,7 @@ impl Queen {
         self.listener.local_address().parse().expect("an address")
     }
 
-    /// Waits for the next forager to connect, skipping the overlapping tries that it has given up.
+    /// Waits for the next forager to connect, skipping parallel connection attempts that the forager has abandoned.
     pub(crate) async fn session(&mut self) -> Session {
         loop {
             let Some(mut session) = self.handshake().await else { continue };

@@ -8,7 +8,7 @@ use crate::queen::{Fixture, Queen, Session, assign, attempt, is_alive, name, sta
 /// Starts a background process in a new session, and prints the pids of the sentry and of that process.
 const SCRIPT: &str = "setsid sleep 600 >/dev/null 2>&1 &\necho \"[$PPID, $!]\"\n";
 
-/// The same script as `t`, which is guarded, and as `p`, which is pure.
+/// A configuration that runs the same script as two tools: `t`, which is guarded, and `p`, which is pure.
 fn config(fixture: &Fixture, queen: &Queen) -> ForagerConfig {
     let mut config = fixture.config_with(&[queen], SCRIPT);
     let command = vec!["/bin/sh".to_owned(), fixture.path("t").display().to_string()];

@@ -33,7 +33,7 @@ async fn refusal_closes_the_session_and_the_forager_retries() {
 }
 
 #[tokio::test]
-async fn an_unanswered_handshake_is_overlapped_by_another() {
+async fn an_unanswered_handshake_makes_the_forager_open_a_second_connection_in_parallel() {
     let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
     let _forager = start(fixture.config(&[&queen])).await;
     let mut unanswered = queen.accept().await;
@@ -103,7 +103,7 @@ async fn two_addresses_of_one_queen_share_one_session() {
 /// After this many sessions that close at once, the reconnect delay is at least a second.
 const SHORT_SESSIONS: usize = 7;
 
-/// A reconnect within this time must have skipped that delay.
+/// A reconnect within this time must have skipped the backoff delay.
 const AT_ONCE: Duration = Duration::from_millis(900);
 
 #[tokio::test]
@@ -122,7 +122,7 @@ async fn losing_the_leader_skips_the_reconnect_backoff_for_other_queens() {
 }
 
 #[tokio::test]
-async fn announced_leader_is_dialed_at_once_despite_backoff() {
+async fn a_forager_connects_to_an_announced_leader_at_once_despite_backoff() {
     let (fixture, mut one, mut two) = (Fixture::new(), Queen::new(1).await, Queen::new(2).await);
     let _forager = start(fixture.config(&[&one, &two])).await;
     let mut follower = one.session().await;

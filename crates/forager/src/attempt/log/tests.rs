@@ -23,7 +23,7 @@ fn read_all(slice: impl Fn(u64) -> Slice) -> String {
 }
 
 #[test]
-fn a_long_log_keeps_its_beginning_and_its_end_and_counts_the_rest() {
+fn a_long_log_keeps_its_beginning_and_end_and_counts_the_omitted_bytes() {
     let text: String = (0..200_000).flat_map(|number: u32| [number.to_string(), "\n".to_owned()]).collect();
     let whole = HEAD_BYTES + TAIL_BYTES;
     for len in [0, 1, LARGEST_LOG_BYTES, LARGEST_LOG_BYTES + 1, HEAD_BYTES + 1, whole, whole + 1, text.len()] {
@@ -36,7 +36,7 @@ fn a_long_log_keeps_its_beginning_and_its_end_and_counts_the_rest() {
         assert!(read_all(|offset| log.slice(Some(offset))) == expected, "{len} bytes");
         assert!(log.slice(None).bytes == last, "{len} bytes");
         assert!(log.slice(Some(u64::MAX)).bytes.is_empty());
-        // The keeper sends the last slice separately.
+        // The keeper sends the end of a log separately from the rest, so check that the two parts rejoin.
         let mut joined = Log::from(log.before_end().unwrap_or_default().to_parts());
         joined.push(&log.end());
         assert!(read_all(|offset| joined.slice(Some(offset))) == expected, "{len} bytes");
@@ -44,7 +44,7 @@ fn a_long_log_keeps_its_beginning_and_its_end_and_counts_the_rest() {
 }
 
 #[test]
-fn a_character_is_never_split_between_chunks() {
+fn a_utf8_character_is_never_split_between_log_chunks() {
     let text = "€".repeat(LARGEST_LOG_BYTES);
     let log = log_of(text.as_bytes());
     assert!(read_all(|offset| log.slice(Some(offset))) == text);

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use antfarm_protocol::{AttemptKey, AttemptRef, MAX_ATTEMPTS};
 
-/// This many of the latest keys are never dropped, because their assignments may be on their way.
+/// The number of newest keys that are never dropped, because their assignments may still arrive.
 const RECENT_KEYS: usize = 2 * MAX_ATTEMPTS;
 
-/// At this many keys, older ones are dropped unless their attempts are held.
+/// When this many keys are stored, the older ones are dropped unless the forager has their attempts.
 const MAX_KEYS: usize = 2 * RECENT_KEYS;
 
 #[derive(Default)]
@@ -41,7 +41,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn unused_keys_are_dropped_but_held_and_recent_ones_stay() {
+    fn old_idempotency_keys_are_dropped_unless_the_forager_has_their_attempts() {
         let attempt =
             |fence: usize| AttemptRef { graph: GraphNo(1), node: NodeNo(0), index: 0, fence: Fence(fence as u64) };
         let mut keys = Keys::default();

@@ -10,22 +10,22 @@ use crate::attempt::{Stop, StopCause};
 use crate::event_loop::table::AttemptTable;
 use crate::keeper::{Deadlines, Suspension};
 
-/// At this many disconnect graces, those whose assignment never arrived are dropped.
+/// When this many disconnect graces are stored, those whose assignment never arrived are dropped.
 const MAX_GRACES: usize = 2 * MAX_ATTEMPTS;
 
 /// The time allowed for processes to exit after SIGKILL.
 const KILL_MARGIN: Duration = Duration::from_millis(100);
 
-/// A lease, measured on the clock that counts suspension.
+/// A lease, measured on the boot-time clock, which keeps running while the machine is suspended.
 pub(crate) struct Lease {
     /// From this time on, no guarded attempt starts and the running ones are stopped.
     stop_at: Duration,
     /// The time between SIGTERM and SIGKILL.
     kill_grace: Duration,
-    /// The disconnect graces of attempts that have not ended.
+    /// For each unfinished attempt with a disconnect grace, how long it may outlive the lease.
     graces: BTreeMap<AttemptRef, Span>,
     suspension: Suspension,
-    /// The longest recent grant, and when the last one of its epoch ends.
+    /// The longest lease granted recently, and the time at which the latest grant of that epoch expires.
     longest: Option<(LongestLease, Duration)>,
 }
 
@@ -41,8 +41,8 @@ impl Lease {
         Deadlines { stop_at: self.stop_at, kill_at: self.stop_at + self.kill_grace }
     }
 
-    /// Applies a grant of `length`, counted from `sent_at`. The stop begins early enough for all processes to be dead
-    /// when the lease ends.
+    /// Applies a grant of `length`, counted from `sent_at`. Guarded attempts are stopped early enough for all their
+    /// processes to be dead when the lease ends.
     pub(super) fn renew(&mut self, sent_at: Duration, length: Duration, kill_grace: Duration) {
         let grace = kill_grace.min(length / 4);
         let margin = KILL_MARGIN.min(length / 20);
@@ -52,7 +52,7 @@ impl Lease {
         }
     }
 
-    /// A shorter grant of a later epoch replaces the longest one only when that has run out.
+    /// Tracks the longest granted lease. A shorter grant from a later epoch replaces it only after it has expired.
     pub(super) fn record_grant(&mut self, sent_at: Duration, grant: LongestLease) {
         let longest = match self.longest {
             Some((old, _)) if old.epoch == grant.epoch && old.lease_ms > grant.lease_ms => old,
@@ -93,7 +93,7 @@ impl Lease {
         self.graces.get(attempt).copied().unwrap_or_default()
     }
 
-    /// Time until the lease ends, or after that until the next disconnect grace does.
+    /// The time until the lease ends or, if it has ended, until the next attempt's disconnect grace ends.
     pub(super) fn next_stop_in(&self, boot_time: Duration) -> Option<Duration> {
         if self.holds(boot_time) {
             return self.stop_at.checked_sub(boot_time);
@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn stop_begins_early_enough_to_finish_before_the_lease_ends() {
+    fn guarded_attempts_are_stopped_early_enough_to_exit_before_the_lease_ends() {
         let mut lease = inherited(Deadlines::PAST, ms(500), ms(500));
         assert!(!lease.holds(ms(500)));
         lease.renew(ms(1_000), ms(10_000), ms(2_000));
@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn delayed_grant_neither_shortens_nor_extends_the_lease() {
+    fn a_delayed_grant_neither_shortens_nor_extends_the_lease() {
         let mut lease = inherited(Deadlines::PAST, ms(0), ms(0));
         lease.renew(ms(5_000), ms(1_000), ms(2_000));
         let stop_at = lease.stop_at;
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn inherited_lease_stays_valid_and_can_be_renewed() {
+    fn a_lease_inherited_from_the_previous_process_stays_valid_and_can_be_renewed() {
         let due = Deadlines { stop_at: ms(900), kill_at: ms(1_000) };
         let mut lease = inherited(due, ms(500), ms(500));
         assert!(lease.holds(ms(899)) && !lease.holds(ms(900)));
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn the_longest_grant_is_remembered_until_it_has_run_out_under_a_later_leader() {
+    fn a_shorter_lease_from_a_new_leader_replaces_the_longest_lease_only_after_that_expires() {
         let mut lease = inherited(Deadlines::PAST, ms(0), ms(0));
         let grants = [(0, 1, 900), (5_000, 1, 10), (5_500, 2, 100), (6_000, 2, 100), (6_010, 3, 200)];
         let longest = grants.map(|(at, epoch, lease_ms)| {
@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn a_suspension_ends_the_lease() {
+    fn suspending_the_machine_revokes_the_lease() {
         let mut lease = inherited(Deadlines::PAST, ms(100), ms(40));
         lease.renew(ms(100), ms(10_000), ms(0));
         lease.check_suspension(ms(200), ms(140));

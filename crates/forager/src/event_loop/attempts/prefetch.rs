@@ -1,6 +1,6 @@
-//! Sizes the prefetch of a forager that has none configured.
+//! Chooses how many attempts a forager queues beyond its slots (the prefetch depth), if `prefetch` is not configured.
 //!
-//! Time is cut into windows of a few commit latencies. The depth follows the number of short attempts that ended
+//! Time is divided into windows of a few commit latencies. The depth follows the number of short attempts that ended
 //! within one window, so a full queue drains in about a window.
 
 use std::collections::BTreeMap;
@@ -11,35 +11,36 @@ use antfarm_protocol::{AttemptRef, Prefetch};
 
 use crate::config::MAX_SLOTS;
 
-/// A window is this many times the delay from a result to its confirmation, so that the depth can double in each.
+/// The length of a window, in multiples of the delay from a result to its confirmation. It is long enough for the depth
+/// to double in each window.
 const LATENCIES: u32 = 4;
 const MIN_WINDOW: Duration = Duration::from_millis(50);
 const MAX_WINDOW: Duration = Duration::from_millis(500);
 
-/// An attempt that waits for a slot for this many windows is returned.
+/// An attempt that has waited this many windows for a slot is returned to the leader.
 const WAIT_WINDOWS: u32 = 4;
 
-/// Nothing is prefetched for this long after a return, since run times are evidently hard to predict.
+/// How long prefetching pauses after an attempt had to be returned, which shows that run times are hard to predict.
 const PAUSE: Duration = Duration::from_secs(5);
 
-/// All times are on the monotonic clock.
+/// Adapts the prefetch depth, and the tools to prefetch, to recent run times. All times are on the monotonic clock.
 pub(super) struct Prefetcher {
     slots: u32,
     offer: Prefetch,
-    /// The offer that the current leader was sent.
+    /// The prefetch offer that was last sent to the current leader.
     sent: Option<Prefetch>,
     has_offered: bool,
-    /// The depth before the last window ended. Assignments for it may still be on their way.
+    /// The prefetch depth before the last window ended. Assignments based on that depth may still arrive.
     previous_depth: u32,
     window: Duration,
     window_start: Duration,
     /// The number and total run time of each tool's attempts that ended in this window.
     runs: BTreeMap<Name, (u32, Duration)>,
-    /// How many of them were shorter than a window.
+    /// How many attempts that ended in this window ran for less than a window.
     short_runs: u32,
     /// The result whose confirmation is being timed, and when it was reported.
     timed: Option<(AttemptRef, Duration)>,
-    /// The shortest such delay in this window.
+    /// The shortest delay from a result to its confirmation in this window.
     latency: Option<Duration>,
     paused_until: Duration,
 }
@@ -62,9 +63,9 @@ impl Prefetcher {
         }
     }
 
-    /// Passes the offer to `send` unless the leader has it. `send` returns whether it succeeded.
+    /// Passes the prefetch offer to `send` unless the leader already has it. `send` returns whether it succeeded.
     pub(super) fn send_offer(&mut self, send: impl FnOnce(Prefetch) -> bool) {
-        // An offer of nothing needs no repetition, unless the cluster may still have an earlier one.
+        // An empty offer is sent only if the cluster may still have an earlier, non-empty one.
         self.has_offered |= self.offer.depth > 0;
         if self.has_offered && self.sent.as_ref() != Some(&self.offer) && send(self.offer.clone()) {
             self.sent = Some(self.offer.clone());
@@ -107,14 +108,15 @@ impl Prefetcher {
         }
     }
 
-    /// Withdraws the offer because an attempt has waited too long.
+    /// Withdraws the prefetch offer because an attempt has waited too long for a slot.
     pub(super) fn pause(&mut self, now: Duration) {
         (self.offer, self.previous_depth, self.paused_until) = (Prefetch::default(), 0, now + PAUSE);
     }
 
-    /// Raises the depth as soon as this window justifies it, and lowers it when the window ends.
+    /// Raises the prefetch depth as soon as the current window justifies it, and lowers it only when the window ends.
     pub(super) fn update(&mut self, now: Duration) {
-        // Unless the slots turn over twice in a window, they wait for the leader too little to matter.
+        // Prefetching helps only if each slot finishes at least two attempts per window. Otherwise slots spend little
+        // of their time waiting for the leader.
         let is_busy = self.short_runs >= 2 * self.slots && now >= self.paused_until;
         let justified = if is_busy { 1 << self.short_runs.ilog2() } else { 0 };
         let justified = Prefetch::MAX_DEPTH.min(MAX_SLOTS - self.slots).min(justified);
@@ -131,7 +133,8 @@ impl Prefetcher {
         }
     }
 
-    /// A tool stays in the offer until its attempts in one window take longer than a window on average.
+    /// Sets the offered depth, and updates the offered tools: a tool is removed once its average run time in a window
+    /// exceeds the window's length.
     fn set_depth(&mut self, depth: u32) {
         let tools = &mut self.offer.tools;
         for (tool, (count, total)) in &self.runs {
@@ -170,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn the_depth_follows_the_rate_of_short_attempts_and_ends_with_them() {
+    fn the_prefetch_depth_follows_the_rate_of_short_attempts_and_drops_to_zero_without_them() {
         let mut prefetcher = Prefetcher::new(8, ms(0));
         assert_eq!(end(&mut prefetcher, 15, "a", 1, 10), "0 []");
         assert_eq!(end(&mut prefetcher, 1, "a", 1, 11), r#"16 ["a"]"#);
@@ -184,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn long_tools_are_never_offered() {
+    fn long_running_tools_are_never_offered_for_prefetch() {
         let mut prefetcher = Prefetcher::new(8, ms(0));
         assert_eq!(end(&mut prefetcher, 500, "long", 51, 10), "0 []");
         assert_eq!(end(&mut prefetcher, 40, "short", 1, 50), r#"32 ["short"]"#);
@@ -193,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_leader_widens_the_window() {
+    fn slow_confirmations_from_the_leader_lengthen_the_measurement_window() {
         let mut prefetcher = Prefetcher::new(8, ms(0));
         end(&mut prefetcher, 8, "a", 60, 5);
         prefetcher.confirmed(&[ATTEMPT], ms(50));

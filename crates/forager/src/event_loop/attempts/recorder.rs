@@ -24,13 +24,14 @@ impl Recorder {
         &self.history
     }
 
-    /// A registration is durable before any work of its incarnation starts.
+    /// Records a registration. It is synced, so that it is durable before any attempt of its incarnation starts.
     pub(crate) fn registered(&mut self, registration: Registration) -> Result<(), StorageError> {
         self.history.registered(registration.incarnation);
         self.journal.append_synced(&Record::Registered(registration))
     }
 
-    /// Synced for guarded and irrevocable attempts, which must not run twice unnoticed even after a power cut.
+    /// Records an attempt's start. It is synced for guarded and irrevocable attempts, which must not run twice
+    /// unnoticed even after a power cut.
     pub(super) fn started(&mut self, assign: &Assign, mark: u64, wall_ms: u64) -> Result<(), StorageError> {
         let Work { class, effects, .. } = *assign.work;
         self.history.started(assign, wall_ms);
@@ -41,7 +42,7 @@ impl Recorder {
         }
     }
 
-    /// Not synced for a pure attempt, whose outcome can be recomputed after a power cut.
+    /// Records an attempt's outcome. It is not synced for a pure attempt, which can run again after a power cut.
     pub(super) fn ended(&mut self, report: &Report, effects: EffectClass, wall_ms: u64) -> Result<(), StorageError> {
         if effects == EffectClass::Pure {
             self.journal.append_report(report.clone())?;

@@ -15,14 +15,15 @@ use crate::config::{ForagerConfig, QueenAddress};
 use crate::event_loop::sessions::Sessions;
 use crate::session::SessionNo;
 
-/// A refused queen is dialed again every few seconds, but logged only this often.
+/// The forager reconnects to a refused queen every few seconds, but logs the refusal only this often.
 const LOG_INTERVAL: Duration = Duration::from_mins(1);
 
 pub(super) struct Binding {
     file: BindingFile,
     /// When each refused address was last logged, in monotonic time.
     logged: BTreeMap<QueenAddress, (ClusterIdentity, Duration)>,
-    /// The restore base of the cluster whose leader was followed last.
+    /// The number that all epochs and fences of the current cluster exceed if it was restored from a backup; otherwise
+    /// 0.
     restore_base: u64,
 }
 
@@ -83,7 +84,8 @@ impl Binding {
         self.logged.insert(address, (cluster, now));
     }
 
-    /// Stores a session's cluster durably, and closes other clusters' sessions. Call before its epoch has any effect.
+    /// Durably binds the forager to a session's cluster, and closes sessions with other clusters. Call this before
+    /// acting on that session's epoch.
     pub(super) fn bind(&mut self, session: SessionNo, sessions: &mut Sessions) -> Result<(), StorageError> {
         let Some(cluster) = sessions.cluster(session) else { return Ok(()) };
         self.restore_base = cluster.restore_base.unwrap_or(0).max(self.restore_base);

@@ -17,7 +17,7 @@ pub(super) struct Connectors {
     context: Arc<Context>,
     configured: Vec<QueenAddress>,
     members: BTreeSet<QueenAddress>,
-    /// Addresses of queens with which there is a session at another address.
+    /// Unused addresses of queens that the forager already reaches at another address.
     aliases: BTreeMap<QueenAddress, MemberId>,
     open: BTreeMap<QueenAddress, Connector>,
 }

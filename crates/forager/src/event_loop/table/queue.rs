@@ -7,14 +7,15 @@ use antfarm_protocol::{Assign, AttemptRef};
 
 #[derive(Default)]
 pub(super) struct Queue {
-    /// By arrival number, with the monotonic time of the arrival.
+    /// The queued attempts by arrival number, each with its monotonic arrival time.
     waiting: BTreeMap<u64, (Assign, Duration)>,
     numbers: BTreeMap<AttemptRef, u64>,
     next: u64,
 }
 
 impl Queue {
-    /// Returns whether the attempt is new. One that is assigned again keeps its place.
+    /// Queues an attempt, and returns whether it is new. An attempt that is assigned again keeps its place in the
+    /// queue.
     pub(super) fn insert(&mut self, assign: Assign, now: Duration) -> bool {
         self.next += 1;
         let number = *self.numbers.entry(assign.attempt).or_insert(self.next);

@@ -31,7 +31,7 @@ fn assign(fence: u64, effects: EffectClass) -> Assign {
 }
 
 #[test]
-fn slot_counts_guarded_count_and_digest_track_running_attempts() {
+fn slot_counts_the_guarded_count_and_the_digest_track_the_running_attempts() {
     let mut table = AttemptTable::default();
     table.enqueue(assign(1, EffectClass::Guarded), Duration::ZERO);
     table.enqueue(assign(1, EffectClass::Guarded), Duration::ZERO);
@@ -58,7 +58,7 @@ fn unstarted_attempts_keep_the_order_of_their_first_arrival() {
 }
 
 #[test]
-fn held_attempts_are_bounded_by_count_and_by_bytes() {
+fn the_attempt_table_is_bounded_by_attempt_count_and_by_report_bytes() {
     let mut table = AttemptTable::default();
     for fence in 0..MAX_ATTEMPTS as u64 {
         assert!(table.has_capacity());

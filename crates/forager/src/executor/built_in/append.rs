@@ -159,7 +159,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn dots_and_links_do_not_lead_out_of_an_allowed_directory() {
+    fn dot_dot_and_symlinks_cannot_escape_an_allowed_directory() {
         let root = tempfile::tempdir().expect("a directory");
         let at = |path: &str| root.path().join(path);
         for directory in ["in/deep", "inside"] {

@@ -45,7 +45,7 @@ async fn built_in_tools_return_their_documented_outcomes() {
 }
 
 #[tokio::test]
-async fn sleep_spin_and_append_stop_when_cancelled() {
+async fn the_sleep_spin_and_append_tools_stop_when_cancelled() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let harness = Harness::new(dir.path());
     for name in ["sleep", "spin", "append"] {

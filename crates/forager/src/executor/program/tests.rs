@@ -124,7 +124,7 @@ async fn exit_status_and_output_determine_the_failure_kind() {
 }
 
 #[tokio::test]
-async fn failed_start_reports_its_cause() {
+async fn a_program_that_cannot_start_fails_with_the_cause() {
     let script = Script::new("");
     fs::set_permissions(script.path("t"), fs::Permissions::from_mode(0o644)).expect("it is ours");
     for (program, says) in [("t", "is not executable"), ("u", "does not exist"), (".", "is not executable")] {
@@ -136,7 +136,7 @@ async fn failed_start_reports_its_cause() {
 }
 
 #[tokio::test]
-async fn the_end_of_standard_error_is_kept() {
+async fn the_log_keeps_the_end_of_a_programs_standard_error() {
     let script = Script::new("head -c 300000 /dev/zero | tr '\\0' e >&2; printf the-end >&2; exit 1");
     let (end, log) = script.start("null").end().await;
     assert_eq!(log.len(), 64 << 10);
@@ -169,7 +169,7 @@ async fn cancelled_program_that_exits_cleanly_keeps_its_result() {
 }
 
 #[tokio::test]
-async fn nothing_that_a_program_started_outlives_it() {
+async fn no_process_that_a_program_started_outlives_the_program() {
     let script = Script::new(
         "sleep 600 & echo $! > ../../../child; setsid env -i sh -c 'echo $$ > ../../../other; exec sleep 600' &
          until [ -s ../../../other ]; do sleep 0.01; done; echo 1",

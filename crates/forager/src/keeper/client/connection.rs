@@ -54,7 +54,7 @@ pub(crate) struct Inventory {
     pub(crate) rules: BTreeMap<AttemptRef, ExitRules>,
     /// The keeper's attempts at the time of attaching.
     pub(crate) held: Vec<HeldAttempt>,
-    /// The last lease that the keeper received.
+    /// The last lease deadlines that the keeper received.
     pub(crate) lease: Deadlines,
 }
 
@@ -119,7 +119,8 @@ pub(crate) async fn find(env: &Env, keeper_kind: &KeeperKind, data: &Path) -> Re
     }
     let dir = data.join(KEEPER_DIR);
     create_private_dir(&dir)?;
-    // A live keeper also closes connections, for example after a slow greeting. Only a closed socket proves its exit.
+    // A closed connection does not prove that the keeper has exited: a live keeper also closes one, for example after a
+    // late attach message. Only a closed listening socket proves it.
     let mut backoff = process::Backoff::new();
     for _ in 0..ATTACH_TRIES {
         let Some(stream) = connect(&dir).await? else { return Ok(None) };
@@ -131,7 +132,8 @@ pub(crate) async fn find(env: &Env, keeper_kind: &KeeperKind, data: &Path) -> Re
     Err(KeeperError::Taken { folder: dir })
 }
 
-/// Stops an idle keeper of an older version. A busy one stays, and limits the forager to its level.
+/// Stops an idle keeper of an older version. A busy keeper is left running, which limits the forager to that keeper's
+/// protocol level.
 async fn replace_if_outdated(connection: Connection) -> Option<Connection> {
     if connection.inventory.level.is_outdated() {
         if connection.inventory.held.is_empty() {
@@ -165,7 +167,8 @@ async fn start_process(context: &Context, command: &KeeperCommand) -> Result<Con
     let mut child = command.spawn(&context.data, open_log(&log, &dir)?)?;
     let attached = async {
         loop {
-            // Checked before connecting: if the child exited because another keeper has the lock, that one is used.
+            // Check for an exit before connecting: if the child exited because another keeper has the lock, the
+            // connection below reaches that keeper.
             let has_ended = child.try_wait().is_ok_and(|status| status.is_some());
             if let Some(stream) = connect(&dir).await?
                 && let Some(connection) = attach_process(&context.env, stream, &dir).await?
@@ -207,7 +210,7 @@ async fn connect(dir: &Path) -> Result<Option<UnixStream>, KeeperError> {
     }
 }
 
-/// Attaches. Returns `None` if the keeper closed the connection or had to be killed.
+/// Attaches to a keeper process. Returns `None` if the keeper closed the connection or had to be killed.
 async fn attach_process(env: &Env, stream: UnixStream, dir: &Path) -> Result<Option<Connection>, KeeperError> {
     let peer = stream.peer_cred().ok().and_then(|peer| peer.pid()).and_then(|pid| u32::try_from(pid).ok());
     // Open the pidfd first. If the keeper then replies, it was alive at this point, so its pid was not reused.
@@ -252,7 +255,7 @@ fn send_attach(
     }
 }
 
-/// Reads the keeper's inventory. Returns `None` if the connection closes first.
+/// Reads the attempts and the lease that the keeper reports on attach. Returns `None` if the connection closes first.
 async fn read_inventory(channel: &mut Channel<KeeperEvent>) -> Option<Inventory> {
     let mut inventory = Inventory::EMPTY;
     loop {

@@ -8,8 +8,9 @@ use crate::process::{PinnedProcess, Search, children, kill_descendants, lease_se
 /// The maximum number of kill rounds. Processes that are stuck in the kernel are then left to the keeper.
 const ROUNDS: u32 = 40;
 
-/// Kills the descendants of the sentries with these marks, of the sentries for attempts without a grace, and of the
-/// keeper where they have no sentry. The sentries themselves are left to their keeper. The lease must have ended.
+/// Kills the programs under the sentries with these marks, those under sentries whose attempts end with the lease, and
+/// any of the keeper's descendants that have no sentry. The sentries themselves are left to the keeper. The lease must
+/// have ended.
 pub(super) async fn kill(keeper: &PinnedProcess, marks: &BTreeSet<u64>) {
     let mut search = Search::new();
     let mut rounds = 0;

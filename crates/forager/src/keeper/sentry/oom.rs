@@ -4,12 +4,13 @@ use std::fs::{File, OpenOptions};
 use std::io::Read;
 use std::os::unix::fs::FileExt;
 
-/// Counts a program as if it used half of the machine's memory in addition to its own.
+/// The increase of a program's `oom_score_adj`, which counts it as if it also used half of the machine's memory.
 const RAISE: i32 = 500;
 
 const MAX_SCORE: i32 = 1_000;
 
-/// The sentry's `oom_score_adj`. It is best effort: where the file cannot be written, programs inherit the forager's.
+/// The sentry's `oom_score_adj`. Changing it is best effort: if the file cannot be written, programs inherit the
+/// forager's score.
 pub(super) struct OomScore(Option<(File, i32)>);
 
 impl OomScore {

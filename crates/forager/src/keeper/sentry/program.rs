@@ -22,7 +22,7 @@ pub(super) struct Program {
     pub(super) environment: Environment,
     pub(super) dir: PathBuf,
     pub(super) input: String,
-    /// Its standard output and its standard error.
+    /// The pipes for the program's standard output and standard error.
     pub(super) pipes: [OwnedFd; DESCRIPTORS],
 }
 
@@ -52,7 +52,7 @@ fn memory_file(text: &str) -> io::Result<File> {
 }
 
 fn describe_spawn_error(path: &str, dir: &Path, error: &io::Error) -> String {
-    // The trailing dot also needs permission to enter the directory.
+    // Appending `.` makes this also check the permission to enter the directory.
     if let Err(error) = dir.join(".").metadata() {
         format!("the working directory {} cannot be used: {error}", dir.display())
     } else if error.kind() == io::ErrorKind::NotFound {

@@ -17,12 +17,12 @@ pub(super) struct Attempt {
     pub(super) guarded: bool,
     /// The disconnect grace: how long the attempt may outlive the lease.
     pub(super) grace: Span,
-    /// Kept for the next forager that attaches.
+    /// How to interpret the program's exit. Kept for the next forager that attaches.
     pub(super) rules: ExitRules,
     /// When the keeper received the attempt, on the monotonic clock.
     pub(super) received_at: Duration,
     pub(super) program: Option<ProcessMark>,
-    /// Shared with the task that reads the program's pipes.
+    /// The program's log, shared with the task that reads the program's pipes.
     pub(super) log: watch::Sender<Log>,
     pub(super) checkpoint: Checkpoint,
     pub(super) ended: Option<ExitReport>,
@@ -45,12 +45,12 @@ impl StopSchedule {
         self.lease.earliest(self.stop)
     }
 
-    /// Whether no stop was requested and none is due.
+    /// Whether the attempt may keep running: no stop was requested and no deadline has passed.
     pub(super) fn allows(self, boot_time: Duration) -> bool {
         self.cause.is_none() && boot_time < self.deadlines().stop_at
     }
 
-    /// Why the attempt was stopped. Without a stop request, the lease expired.
+    /// Why the attempt was stopped. If no stop was requested, the cause is an expired lease.
     pub(super) fn cause(self) -> StopCause {
         self.cause.unwrap_or(StopCause::Interrupted)
     }

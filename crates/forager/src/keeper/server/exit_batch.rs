@@ -65,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn batch_is_due_at_the_earliest_deadline_of_its_reports() {
+    fn a_batch_of_exit_reports_is_due_at_the_earliest_deadline_among_them() {
         let mut exit_batch = ExitBatch::default();
         assert_eq!(exit_batch.due_in(ms(0)), None);
         exit_batch.add(attempt(1), ms(80), ms(1_000));

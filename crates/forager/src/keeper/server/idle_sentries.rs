@@ -1,6 +1,6 @@
-//! The pool of idle sentries, whose last attempt left no process and which can run another.
+//! The pool of idle sentries. A sentry whose last attempt left no process behind can run another attempt.
 //!
-//! Starting a sentry takes longer than running a short program.
+//! Reuse matters because starting a sentry takes longer than running a short program.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -25,8 +25,8 @@ impl IdleSentries {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Hands work to the most recently idle sentry with the same mark, so that surplus ones time out. Returns the work
-    /// if there is none.
+    /// Hands work to the most recently idle sentry with the same mark, so that surplus sentries time out. Returns the
+    /// work if no such sentry is idle.
     pub(super) fn offer(&self, mut work: Work) -> Option<Work> {
         let mut idle_sentries = self.lock();
         while let Some(at) = idle_sentries.iter().rposition(|(mark, _)| *mark == work.1.mark) {

@@ -8,16 +8,16 @@ use super::attempt::Attempt;
 use crate::keeper::protocol::KeeperEvent;
 use crate::keeper_level::KeeperLevel;
 
-/// The shortest time before a checkpoint, and between two.
+/// The minimum time before an attempt's first log checkpoint, and between two checkpoints.
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(2);
 
-/// A checkpoint rewrites the whole log, so larger logs get fewer.
+/// Limits the write rate of checkpoints. Each rewrites the whole log, so larger logs are checkpointed less often.
 const CHECKPOINT_BYTES_PER_SECOND: usize = 32 << 10;
 
 /// The latest checkpoint of a log.
 pub(super) struct Checkpoint {
     total: u64,
-    /// The earliest time for the next one, on the monotonic clock.
+    /// The earliest time for the next checkpoint, on the monotonic clock.
     next_at: Duration,
 }
 

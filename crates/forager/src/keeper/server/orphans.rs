@@ -17,8 +17,8 @@ impl Sentries {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Must be called right after the spawn, with no `await` in between. The keeper has one thread, so no search can
-    /// then mistake the sentry for an orphan.
+    /// Registers a sentry. Call this right after the spawn, with no `await` in between: the keeper has one thread, so
+    /// no scan can then mistake the sentry for an orphan.
     pub(super) fn add(&self, id: u32) {
         self.lock().insert(id);
     }
@@ -41,13 +41,13 @@ impl Sentries {
 
 /// Kills an orphan and its descendants. It is an unreaped child, so its pid cannot have been reused.
 fn kill_orphan(orphan: u32) -> io::Result<usize> {
-    // Descendants that this misses become orphans themselves.
+    // Any descendant that this call misses becomes an orphan itself, and a later scan finds it.
     let _ = kill_descendants(orphan);
     if let Some(pinned) = PinnedProcess::open(orphan)? {
         pinned.kill();
     }
     if let Some(pid) = i32::try_from(orphan).ok().and_then(Pid::from_raw) {
-        // If it has not exited yet, the next scan finds it again.
+        // If the orphan has not exited yet, the next scan finds it again.
         let _ = waitid(WaitId::Pid(pid), WaitIdOptions::EXITED | WaitIdOptions::NOHANG);
     }
     Ok(1)

@@ -77,7 +77,7 @@ struct Sentry {
     child: Child,
     id: u32,
     control: UnixStream,
-    /// Whether a message is partly written, so that the connection cannot carry another.
+    /// Whether a message is only partly written, in which case the connection cannot carry another message.
     has_partial_request: bool,
 }
 

@@ -100,7 +100,7 @@ fn keeper_stays_alive_until_its_results_are_acknowledged() {
 }
 
 #[tokio::test]
-async fn attached_keeper_exits_only_on_request_and_with_no_running_program() {
+async fn a_keeper_with_an_attached_forager_exits_only_on_request_and_with_no_running_program() {
     let (mut server, clocks) = server();
     let (ours, _theirs) = UnixStream::pair().expect("a socket pair");
     server.attach(Channel::open(&Env::new(SystemEnvironment::current()), ours), Vec::new());
@@ -147,7 +147,7 @@ fn suspension_revokes_the_lease_until_the_next_grant() {
 }
 
 #[test]
-fn exit_report_is_delayed_only_if_others_run_and_no_stop_was_requested() {
+fn an_exit_report_is_delayed_only_if_other_attempts_run_and_no_stop_was_requested() {
     let (mut server, clocks) = server();
     let [one, two, three] = [1, 2, 3].map(|fence| AttemptRef { fence: Fence(fence), ..attempt() });
     let end = |server: &mut Server, attempt| {
@@ -169,7 +169,7 @@ fn exit_report_is_delayed_only_if_others_run_and_no_stop_was_requested() {
 }
 
 #[test]
-fn disconnect_grace_extends_a_running_attempt_but_allows_no_start() {
+fn a_disconnect_grace_lets_a_running_attempt_outlive_the_lease_but_allows_no_new_start() {
     let (mut server, clocks) = server();
     let second = Duration::from_secs(1);
     let with_grace = |attempt| {

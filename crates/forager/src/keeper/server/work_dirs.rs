@@ -92,7 +92,8 @@ impl WorkDirs {
     /// Removes the free directories.
     pub(super) fn remove_free(&self) {
         for dir in std::mem::take(&mut self.lock().free) {
-            // If another process has written into it, the next forager removes it at startup.
+            // This fails if another process has written into the directory. The next forager then removes it at
+            // startup.
             let _ = fs::remove_dir(&dir.path);
         }
     }
@@ -112,7 +113,8 @@ impl WorkDir {
     /// Whether the directory is still empty, with the same inode, mode, owner and change time.
     fn is_untouched(&self) -> bool {
         let is_same = fs::symlink_metadata(&self.path).is_ok_and(|now| Stamp::of(&now) == self.created);
-        // The change time is coarse, so it can miss a write in the clock tick of the creation.
+        // Also list the directory: the change time is coarse, so it can miss a write in the same clock tick as the
+        // creation.
         is_same && fs::read_dir(&self.path).is_ok_and(|mut entries| entries.next().is_none())
     }
 }
@@ -154,7 +156,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn directory_is_reused_only_if_untouched() {
+    async fn a_working_directory_is_reused_only_if_its_attempt_left_it_untouched() {
         assert!(is_reused_after(|_| {}).await);
         let touches: [fn(&Path); 6] = [
             |path| fs::write(path.join("file"), "left").expect("it can be written"),
@@ -176,7 +178,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn remove_spare_deletes_all_free_directories() {
+    async fn remove_free_deletes_all_unused_working_directories() {
         let parent = tempfile::tempdir().expect("a temporary directory");
         let left = || fs::read_dir(parent.path()).expect("it is a folder").count();
         let work_dirs = WorkDirs::new(parent.path().to_owned());

@@ -8,8 +8,9 @@ use rustix::process::{Pid, Resource, Rlimit, getrlimit, prlimit};
 use super::*;
 use crate::process::{Leftover, MARK_VARIABLE, kill_leftovers};
 
-/// Leaves its group, takes a name that is not UTF-8, and exits its main thread, so `/proc` shows a zombie. A second
-/// thread then prints the pid. With an argument it is also not dumpable, like `ssh-agent`, so `hidepid` hides it.
+/// A C program that leaves its process group, takes a name that is not UTF-8, and exits its main thread, so `/proc`
+/// shows a zombie. A second thread then prints the pid. With an argument the program is also not dumpable, like
+/// `ssh-agent`, so `hidepid` hides it.
 const ODD_PROCESS: &str = r#"
     #include <pthread.h>
     #include <stdio.h>
@@ -28,7 +29,7 @@ const ODD_PROCESS: &str = r#"
     }
 "#;
 
-/// Starts two odd processes, and records their pids and the sentry's.
+/// A script that runs `ODD_PROCESS` twice, once hidden, and records both pids and the sentry's pid.
 const TREE: &str = "cd ../../..; echo $PPID > sentry; ./odd > visible & ./odd hidden > hidden & wait";
 
 fn with_odd_process(text: &str) -> Script {
@@ -70,7 +71,7 @@ async fn sentry_and_keeper_each_kill_processes_that_look_dead_or_are_hidden() {
 }
 
 #[tokio::test]
-async fn a_leftover_is_found_by_its_mark_after_its_main_thread_exits() {
+async fn an_orphan_whose_main_thread_has_exited_is_found_by_its_environment_and_killed() {
     let script = with_odd_process("");
     let mark = u64::from(std::process::id());
     let output = fs::File::create(script.path("pid")).expect("the directory is writable");
@@ -82,7 +83,7 @@ async fn a_leftover_is_found_by_its_mark_after_its_main_thread_exits() {
 }
 
 #[tokio::test]
-async fn a_keeper_without_descriptors_reports_no_end_until_the_program_is_dead() {
+async fn a_keeper_that_runs_out_of_file_descriptors_reports_no_exit_until_the_program_is_dead() {
     let script = Script::new("echo $PPID > ../../../sentry; exec sleep 120");
     let mut running = script.start("null");
     let program = running.process().await;

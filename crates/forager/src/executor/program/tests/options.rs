@@ -1,8 +1,8 @@
-//! The keys beside `command`, and the shell tool.
+//! Tests of the tool settings other than `command`, and of the shell tool.
 
 use super::*;
 
-/// Runs `script` as a tool with these keys. Returns its result or failure message, and its log.
+/// Runs `script` as a tool with the TOML settings in `keys`. Returns its result or failure message, and its log.
 async fn run(dir: &Script, keys: &str, script: &str, args: &str) -> (String, String) {
     let mut options: ProgramOptions = toml::from_str(keys).expect("valid keys");
     options.resolve(dir.dir.path());
@@ -48,7 +48,7 @@ async fn output_becomes_the_result_in_the_configured_format() {
 }
 
 #[tokio::test]
-async fn a_failure_keeps_standard_output_without_displacing_standard_error() {
+async fn the_log_of_a_failure_includes_standard_output_without_displacing_standard_error() {
     let dir = Script::new("");
     let (message, log) = run(&dir, "", "echo table missing; exit 1", "null").await;
     assert_eq!((&*message, &*log), ("failed: exit code 1: table missing", "table missing\n"));
@@ -59,7 +59,7 @@ async fn a_failure_keeps_standard_output_without_displacing_standard_error() {
 }
 
 #[tokio::test]
-async fn only_listed_statuses_and_argument_errors_are_permanent() {
+async fn only_no_retry_exit_codes_and_argument_errors_cause_permanent_failures() {
     let dir = Script::new("");
     let keys = "no_retry_exit_codes = [2]\nargv = ['{{ status }}']";
     for (args, expected) in [
@@ -73,7 +73,7 @@ async fn only_listed_statuses_and_argument_errors_are_permanent() {
 }
 
 #[tokio::test]
-async fn a_program_gets_its_directory_and_variables() {
+async fn a_program_gets_its_configured_working_directory_and_environment_variables() {
     let dir = Script::new("contents");
     let keys = "cwd = '.'\nenv = { HOME = 'other' }\noutput = 'text'";
     assert_eq!(run(&dir, keys, "echo $(cat t) $HOME", "null").await.0, "\"contents other\"");
@@ -94,7 +94,8 @@ async fn a_secret_is_read_for_each_attempt_and_masked() {
         let found = run(&dir, keys, "echo ${#TOKEN} $TOKEN; echo $TOKEN >&2", "null").await;
         assert_eq!(found, (format!("\"{} ***\"", secret.len()), "***\n".to_owned()));
     }
-    // The limits of the log and of the message both fall inside a copy of the secret.
+    // The output repeats the secret, so that both the log and the failure message are truncated in the middle of a
+    // copy.
     let (message, log) = run(&dir, keys, "yes $TOKEN. | head -n 20000 | tee /dev/stderr; exit 1", "null").await;
     assert!(log.len() > 60_000 && !log.contains('Q') && !message.contains('Q'), "{message}");
     assert_eq!(run(&dir, "output = 'text'", "echo ${TOKEN-unset}", "null").await.0, "\"unset\"");
@@ -106,7 +107,7 @@ async fn a_secret_is_read_for_each_attempt_and_masked() {
 }
 
 #[tokio::test]
-async fn a_masked_result_stays_json_unless_the_tool_chooses_to_fail() {
+async fn a_masked_result_stays_valid_json_or_fails_the_attempt_if_on_masked_is_fail() {
     let dir = Script::new("2718281828");
     let keys = "secret_env = { PIN = 't' }";
     assert_eq!(run(&dir, keys, "echo [1, $PIN]", "null").await.0, r#"[1, "***"]"#);
@@ -138,7 +139,7 @@ async fn external_sigkill_hints_at_memory_and_programs_get_a_higher_oom_score() 
 }
 
 #[tokio::test]
-async fn a_shell_command_gets_its_arguments_only_as_variables() {
+async fn a_shell_command_gets_its_arguments_only_as_environment_variables() {
     let dir = Script::new("");
     let shell = async |args: &str| finish(&dir, Tool::Program(Arc::new(Program::Shell { cwd: None })), args).await;
     let args = r#"{"run": "cat; printf '%s|' \"$A\" \"$B\"", "env": {"A": "$(exit 1); *", "B": [1.0, null]}}"#;

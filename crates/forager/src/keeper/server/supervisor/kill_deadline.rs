@@ -9,7 +9,8 @@ use tokio::sync::watch;
 use super::StopSchedule;
 use crate::process::{PinnedProcess, Search, kill_descendants};
 
-/// The longest sleep between clock checks. Timers do not count suspension, so a longer one could miss the deadline.
+/// The longest sleep between clock checks. Timers pause while the machine is suspended, so a longer sleep could miss
+/// the deadline.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// How long a resumed sentry may take to send its final report before it is killed.

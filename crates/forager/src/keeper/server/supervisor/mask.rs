@@ -76,7 +76,7 @@ pub(super) struct Masker<'a> {
     length: u64,
     /// The start and end of each match that has not been replaced yet.
     found: BTreeMap<u64, u64>,
-    /// Where the last mask ends. A match that starts before it extends that mask.
+    /// The stream position at which the last mask ends. A match that starts before this position extends that mask.
     masked_until: u64,
 }
 
@@ -86,7 +86,7 @@ impl<'a> Masker<'a> {
         Self { secrets, scanner, pending, length: 0, found, masked_until: 0 }
     }
 
-    /// Returns the bytes that are now safe to keep.
+    /// Consumes the next bytes of the stream, and returns the masked output that is now final.
     pub(super) fn push<'b>(&mut self, bytes: &'b [u8]) -> Cow<'b, [u8]> {
         if self.secrets.is_empty() {
             return Cow::Borrowed(bytes);
@@ -96,13 +96,13 @@ impl<'a> Masker<'a> {
         Cow::Owned(self.release(self.scanner.undecided_from().unwrap_or(self.length)))
     }
 
-    /// Returns the rest when the stream has ended.
+    /// Returns the remaining masked output, once the stream has ended.
     pub(super) fn finish(&mut self, end: StreamEnd) -> Vec<u8> {
         self.scan_end(end);
         self.release(self.length)
     }
 
-    /// Whether it has replaced anything.
+    /// Whether the masker has replaced anything.
     pub(super) fn has_masked(&self) -> bool {
         self.masked_until > 0
     }
@@ -125,7 +125,7 @@ impl<'a> Masker<'a> {
         self.scanner.finish(&mut search);
     }
 
-    /// Returns the masked bytes before `until`, where no further match can start.
+    /// Returns the masked bytes before the position `until`. No further match may start before that position.
     fn release(&mut self, until: u64) -> Vec<u8> {
         let mut safe = Vec::with_capacity(self.pending.len());
         while let Some(first) = self.found.first_entry().filter(|first| *first.key() < until) {

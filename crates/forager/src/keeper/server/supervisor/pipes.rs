@@ -18,7 +18,7 @@ const FIRST_CHUNK_BYTES: usize = 1 << 10;
 /// The read size once a program has filled the initial buffer.
 const CHUNK_BYTES: usize = 16 << 10;
 
-/// By how much JSON output may exceed its limit before masking, which can shorten it.
+/// How far unmasked JSON output may exceed the output limit, since masking can make it shorter.
 const MAX_MASKED_BYTES: usize = 1 << 20;
 
 /// The keeper's ends of a program's standard output and standard error.
@@ -28,7 +28,8 @@ pub(super) struct Pipes {
 }
 
 impl Pipes {
-    /// Also returns the program's ends. With `merged`, both lead to the log through one pipe, which keeps their order.
+    /// Opens the pipes, and also returns the program's ends. With `merged`, both streams go to the log through one
+    /// pipe, which preserves their order.
     pub(super) fn open(merged: bool) -> io::Result<(Self, [OwnedFd; DESCRIPTORS])> {
         let (stderr, err) = pipe()?;
         if merged {
@@ -60,7 +61,7 @@ pub(super) struct Output<'a> {
     secrets: &'a Secrets,
     masker: Masker<'a>,
     bytes: Vec<u8>,
-    /// JSON output before masking, from which the result is masked again once its syntax is known.
+    /// The unmasked JSON output. It is masked again when complete, in a way that keeps the JSON valid.
     unmasked: Option<Vec<u8>>,
     tail: Log,
     limit: usize,
@@ -70,9 +71,9 @@ pub(super) struct Output<'a> {
 /// The masked standard output of a program that has ended.
 pub(super) struct Captured {
     pub(super) bytes: Vec<u8>,
-    /// It exceeded the limit, and `bytes` is only its end.
+    /// Whether the output exceeded the limit, so that `bytes` holds only its end.
     pub(super) too_large: bool,
-    /// Masking changed it.
+    /// Whether masking changed the output.
     pub(super) masked: bool,
 }
 

@@ -11,7 +11,7 @@ impl State {
     pub(super) const START: Self = Self(0);
 }
 
-/// A trie of the patterns, with 24 bytes for each byte of them. It treats `+` as a space, which it stands for in URLs.
+/// A trie of the patterns, which takes 24 bytes per pattern byte. It treats `+` as a space, as URLs do.
 pub(super) struct Automaton {
     nodes: Vec<Node>,
     /// The children of the start state, which most input bytes look up.
@@ -23,7 +23,7 @@ struct Node {
     byte: u8,
     child: State,
     sibling: State,
-    /// The state of its longest proper suffix.
+    /// The failure link: the state of this node's longest proper suffix.
     fallback: State,
     depth: u32,
     /// The length of the longest pattern that ends here, or 0.
@@ -92,7 +92,7 @@ impl Automaton {
         new
     }
 
-    /// Breadth first, because a node's fallback follows from those of shallower nodes.
+    /// Computes the failure links breadth first, because a node's link depends on those of shallower nodes.
     fn link_fallbacks(&mut self) {
         let mut parents: VecDeque<State> = self.first.into_iter().filter(|state| *state != State::START).collect();
         while let Some(parent) = parents.pop_front() {

@@ -17,7 +17,7 @@ pub(super) enum Decoded {
     Character(char),
 }
 
-/// Decodes bytes of which every shorter prefix was [`Decoded::Incomplete`].
+/// Decodes a possible escape sequence. Every shorter prefix of `bytes` must have been [`Decoded::Incomplete`].
 pub(super) fn decode(bytes: &[u8]) -> Decoded {
     let decoded = match bytes {
         [b'\\', rest @ ..] => backslash(rest),
@@ -34,7 +34,8 @@ pub(super) fn decode(bytes: &[u8]) -> Decoded {
     if decoded == Decoded::Incomplete && bytes.len() >= MAX_ESCAPE_BYTES { Decoded::Invalid } else { decoded }
 }
 
-/// The escapes of JSON, HTTP's quoted strings, and the string literals of C, Go, Python, Rust and shells.
+/// Decodes the backslash escapes of JSON, HTTP's quoted strings, and the string literals of C, Go, Python, Rust and
+/// shells.
 fn backslash(rest: &[u8]) -> Decoded {
     match rest {
         [] => Decoded::Incomplete,

@@ -13,11 +13,12 @@ enum Unit {
     Character,
     /// A number, `true`, `false` or `null`.
     Scalar,
-    /// Punctuation or white space, which always stays.
+    /// Punctuation or white space, which is never replaced.
     Syntax,
 }
 
-/// Replaces what the sorted, disjoint `ranges` touch: part of a string by `***`, and a whole scalar by `"***"`.
+/// Masks the sorted, disjoint `ranges` of a JSON text. Inside a string, `***` replaces the range; any other scalar is
+/// replaced whole by `"***"`.
 ///
 /// Returns `None` if `text` is not JSON, or if a range has nothing to replace.
 pub(super) fn mask(text: &[u8], ranges: &[Range<usize>]) -> Option<Vec<u8>> {

@@ -5,18 +5,19 @@ use std::fmt::Write as _;
 /// Shorter lines of a multi-line secret, such as a lone brace, are not masked on their own.
 const MIN_LINE_BYTES: usize = 8;
 
-/// A longer secret is not used as a password in an HTTP header.
+/// The longest secret that is also searched for as a password in an HTTP header.
 const MAX_PASSWORD_BYTES: usize = 1 << 10;
 
-/// Ordinary text would contain a shorter pattern, such as the Base64 of a two-letter secret in Latin-1.
+/// The minimum length of a pattern. Shorter ones, such as the Base64 of a two-letter Latin-1 secret, would match
+/// ordinary text.
 const MIN_PATTERN_BYTES: usize = 4;
 
-/// The punctuation that a form encoder leaves as it is, and its spelling of a space: in Go and Python, in Java and
-/// `URLSearchParams`, in PHP, and in `encodeURIComponent`.
+/// For each common form encoder, the punctuation that it leaves unescaped and its encoding of a space. They cover Go,
+/// Python, Java, `URLSearchParams`, PHP and `encodeURIComponent`.
 const FORM_ENCODERS: [(&[u8], &str); 5] =
     [(b"-._~", "+"), (b"-._~", "%20"), (b"-._*", "+"), (b"-._", "+"), (b"-._~!*'()", "%20")];
 
-/// A quote inside quotes: in shells (two ways), in SQL and YAML, and in CSV.
+/// The ways to escape a quote inside a quoted string: in shells (two ways), in SQL and YAML, and in CSV.
 const QUOTES: [(char, &str); 4] = [('\'', r"'\''"), ('\'', r#"'"'"'"#), ('\'', "''"), ('"', r#""""#)];
 
 /// The letters and digits of both Base64 alphabets.
@@ -25,7 +26,7 @@ const BASE64: &[u8; 62] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz
 /// The last two characters of the standard and of the URL-safe alphabet.
 const BASE64_SYMBOLS: [[u8; 2]; 2] = [*b"+/", *b"-_"];
 
-/// All patterns of one secret. Their total length is linear in its own.
+/// All patterns of one secret. Their total length is linear in the secret's length.
 pub(super) fn of(value: &str) -> Vec<Vec<u8>> {
     let value = value.trim();
     let lines = value.lines().map(str::trim).filter(|line| line.len() >= MIN_LINE_BYTES);
@@ -36,7 +37,7 @@ pub(super) fn of(value: &str) -> Vec<Vec<u8>> {
     }
     patterns.extend(base64(value.as_bytes()));
     if value.len() <= MAX_PASSWORD_BYTES {
-        // In `Authorization: Basic`, some clients send Latin-1, and those of OAuth 2 encode the secret as a form value.
+        // In `Authorization: Basic`, some clients send the secret as Latin-1, and OAuth 2 clients form-encode it first.
         patterns.extend(base64(&latin_1(value)));
         patterns.extend(FORM_ENCODERS.iter().flat_map(|encoder| base64(form_encoded(value, *encoder).as_bytes())));
     }
@@ -46,7 +47,7 @@ pub(super) fn of(value: &str) -> Vec<Vec<u8>> {
     patterns
 }
 
-/// One byte for each character that has one, as in HTTP headers and in Python's `\xe4`; UTF-8 for the others.
+/// Encodes `text` as Latin-1, as HTTP headers and Python's `\xe4` do. Characters outside Latin-1 stay UTF-8.
 fn latin_1(text: &str) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(text.len());
     for character in text.chars() {

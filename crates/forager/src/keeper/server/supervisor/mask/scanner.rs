@@ -1,8 +1,9 @@
-//! Searches a stream as it is, and under every nesting of escape schemes.
+//! Searches a stream for secrets, both as it is and under every nesting of escape schemes.
 //!
 //! Each scheme is decoded in a branch of its own, so a secret that contains `%41` is still found in JSON. A branch
-//! exists only from its first escape until no match is under way; otherwise it would equal its parent. Creating one
-//! copies only the partial matches read since the branches were last dropped, which keeps the total time linear.
+//! exists only from its first escape until no partial match remains; at other times it would equal its parent. Creating
+//! a branch copies only the partial matches read since the branches were last dropped, which keeps the total time
+//! linear.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -44,20 +45,20 @@ impl Search<'_> {
 
 pub(super) struct Scanner {
     state: State,
-    /// Where each byte that `state` stands for starts in the stream.
+    /// The stream position of each byte of the partial match that `state` represents.
     starts: VecDeque<u64>,
     /// The number of bytes since the last white space.
     word_bytes: usize,
     /// Whether the last byte was the `\r` of a wrapped line.
     in_line_break: bool,
-    /// How many more encodings may be removed.
+    /// How many more layers of encoding may be decoded.
     nesting: u8,
     branches: Vec<Branch>,
 }
 
 struct Branch {
     scheme: Scheme,
-    /// The beginning of an escape.
+    /// The bytes of an escape sequence that is not complete yet.
     held: Vec<Symbol>,
     scanner: Scanner,
 }
@@ -66,7 +67,7 @@ struct Branch {
 enum Scheme {
     /// Escapes that start with this byte.
     Escapes(u8),
-    /// Line breaks in a long word.
+    /// Line breaks inside a long word, as in wrapped Base64.
     Wrapping,
 }
 
@@ -104,7 +105,7 @@ impl Scanner {
         }
     }
 
-    /// The first position at which a later byte may still complete a match.
+    /// The earliest stream position at which a match may start that later bytes could still complete.
     pub(super) fn undecided_from(&self) -> Option<u64> {
         let held = self.branches.iter().filter_map(|branch| Some(branch.held.first()?.start));
         let nested = self.branches.iter().filter_map(|branch| branch.scanner.undecided_from());
@@ -145,7 +146,7 @@ impl Scanner {
         if self.nesting > 0 && self.branches.iter().all(|branch| branch.scheme != scheme) {
             let nesting = if scheme == Scheme::Wrapping { 0 } else { self.nesting - 1 };
             let mut scanner = self.copy(nesting);
-            scanner.word_bytes = scanner.word_bytes.saturating_sub(1); // it has not received the current byte yet
+            scanner.word_bytes = scanner.word_bytes.saturating_sub(1); // the copy has not received the current byte yet
             self.branches.push(Branch { scheme, held: Vec::new(), scanner });
         }
     }
@@ -187,7 +188,8 @@ impl Branch {
         }
     }
 
-    /// Passes on the first held byte as it is. The others may contain another escape.
+    /// Abandons an invalid escape: passes its first byte on unchanged, and rescans the rest, which may contain another
+    /// escape.
     fn reject(&mut self, search: &mut Search<'_>) {
         let held = std::mem::take(&mut self.held);
         let Some((first, rest)) = held.split_first() else { return };

@@ -88,7 +88,7 @@ fn invalid_escapes_pass_through_and_do_not_prevent_masking() {
 }
 
 #[test]
-fn a_basic_header_is_masked_whichever_library_form_encoded_the_secret() {
+fn a_form_encoded_secret_in_a_basic_auth_header_is_masked_for_every_common_encoder() {
     for encoded in ["a~b%2Ac%21+d", "a~b%2Ac%21%20d", "a%7Eb*c%21+d", "a%7Eb%2Ac%21+d", "a~b*c!%20d"] {
         let header = base64(format!("id:{encoded}").as_bytes(), "+/");
         let padding = &header[header.trim_end_matches('=').len()..];
@@ -97,12 +97,12 @@ fn a_basic_header_is_masked_whichever_library_form_encoded_the_secret() {
 }
 
 #[test]
-fn a_short_secret_masks_no_ordinary_text() {
+fn a_short_secret_does_not_cause_ordinary_text_to_be_masked() {
     check(&["ää"], "ää 5O Tk k5 5OQ", "*** 5O Tk k5 5OQ");
 }
 
 #[test]
-fn a_secret_is_masked_under_any_three_encoders() {
+fn a_secret_is_masked_under_up_to_three_nested_encodings() {
     let mut dice = Random::named("encoders");
     for _ in 0..ROUNDS {
         let secret = random_secret(&mut dice);
@@ -117,7 +117,8 @@ fn a_secret_is_masked_under_any_three_encoders() {
         }
         let (secrets, input) = (Secrets::new([&*secret].into_iter()), parts.concat());
         let output = masked(&secrets, input.as_bytes(), StreamEnd::Complete, || dice.in_range(1..20));
-        // Decoded in another order, a final backslash pairs with that of the next escape, so the mask takes part of it.
+        // If the layers are decoded in another order, a secret's final backslash pairs with the backslash of the next
+        // escape, so the mask may cover part of that escape.
         let kept = |skipped: usize| format!("{}***{}{}", parts[0], &parts[2][skipped..], parts[3]);
         let most_skipped = if secret.ends_with('\\') { parts[2].len() } else { 0 };
         assert!(
@@ -128,7 +129,7 @@ fn a_secret_is_masked_under_any_three_encoders() {
 }
 
 #[test]
-fn base64_keeps_only_the_characters_that_encode_other_bytes() {
+fn masking_base64_hides_every_character_that_depends_only_on_the_secret() {
     let mut dice = Random::named("base64");
     for _ in 0..ROUNDS {
         let secret = random_secret(&mut dice);
@@ -152,7 +153,7 @@ fn base64_keeps_only_the_characters_that_encode_other_bytes() {
 }
 
 #[test]
-fn a_stream_that_may_be_cut_does_not_end_with_part_of_a_secret() {
+fn a_partial_secret_at_the_end_of_a_possibly_truncated_stream_is_masked() {
     let secrets = Secrets::new(["wJalrXUtn/K7MDENG"].into_iter());
     for (input, expected) in [("key wJalrXUtn%2FK7%4", "key ***"), ("key wJalrXUt", "key ***"), ("a w", "a w")] {
         assert_eq!(masked(&secrets, input.as_bytes(), StreamEnd::MaybeCut, || 1), expected);
@@ -161,7 +162,7 @@ fn a_stream_that_may_be_cut_does_not_end_with_part_of_a_secret() {
 }
 
 #[test]
-fn a_finished_line_is_not_held_back() {
+fn the_masker_returns_a_complete_line_without_buffering_any_of_it() {
     let secrets = Secrets::new(["hunter2"].into_iter());
     for line in ["50%\n", "a \\\n", "a &\n", "hunter\n"] {
         assert_eq!(Masker::new(&secrets).push(line.as_bytes()), line.as_bytes());

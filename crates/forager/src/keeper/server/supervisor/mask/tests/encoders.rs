@@ -5,7 +5,7 @@ use serde_json::Value;
 
 type Encoder = (&'static str, fn(&str, &mut Random) -> String);
 
-/// These may be applied to the output of any other.
+/// Encoders that may be applied to the output of any other encoder.
 pub(super) const NESTABLE: [Encoder; 13] = [
     ("serde_json", |text, _| json(text)),
     ("Go's encoding/json", |text, _| escape(&json(text), |c| "<>&".contains(c), |c| utf16(c, false))),
@@ -22,7 +22,7 @@ pub(super) const NESTABLE: [Encoder; 13] = [
     ("numeric HTML references", |text, _| escape(text, |c| !is_in(c, ""), |c| format!("&#{};", u32::from(c)))),
 ];
 
-/// These are recognized only when they are applied to the secret itself.
+/// Encoders that the masker recognizes only when they are applied directly to the secret.
 pub(super) const INNERMOST: [Encoder; 5] = [
     ("bash's set -x", |text, _| text.replace('\'', r"'\''")),
     ("Python's shlex.quote", |text, _| text.replace('\'', r#"'"'"'"#)),

@@ -25,7 +25,7 @@ use crate::writer::Writer;
 /// The pause between writes while no fault is starting. It keeps the drill's load small.
 const WRITE_PAUSE: Duration = Duration::from_millis(50);
 
-/// Writes have no pause until this long after a fault starts.
+/// The writer sends without pauses until this long after a fault starts.
 const BURST: Duration = Duration::from_millis(150);
 
 /// A random wait before the fault, so that it does not always hit the same phase of the cluster's timers.
@@ -38,7 +38,7 @@ pub(crate) struct Unconfirmed(pub(crate) String);
 
 pub(crate) struct Trial<'a> {
     pub(crate) session: &'a Session<'a>,
-    /// The prefix of its graphs and files.
+    /// The name prefix of the trial's graphs and files.
     pub(crate) name: String,
     /// The cluster before the first fault.
     pub(crate) before: Healthy,
@@ -49,7 +49,7 @@ pub(crate) struct Trial<'a> {
     hold: HoldFile,
 }
 
-/// The long-running canaries end when this is dropped.
+/// A file that keeps the long-running canaries alive. Dropping this removes the file, which ends them.
 struct HoldFile(PathBuf);
 
 impl Drop for HoldFile {
@@ -76,7 +76,7 @@ impl<'a> Trial<'a> {
         .await?;
         let hold = HoldFile(canaries.file(&name, "hold"));
         fs::write(&hold.0, "").with_context(|| format!("cannot write {}", hold.0.display()))?;
-        // Without a pin, a canary can move to the other forager.
+        // `LoseForager` leaves the canaries unpinned, so that they can move to the other forager.
         let nodes = canaries.names().zip(1..).map(|(forager, number)| {
             let mut node = json!({"tool": canaries.tool});
             if scenario != Scenario::LoseForager {
@@ -124,11 +124,11 @@ impl<'a> Trial<'a> {
         outcome.writes = writer.writes();
         outcome.unacknowledged = writer.pending_since().map(|sent| Write { sent, acked: outcome.time.end });
         drop(hold);
-        // A long outage, or a stall of this host, ends the canaries' leases by design.
+        // A long outage, or a stall of this host, lets the canaries' leases expire, so reissues are then expected.
         let silence = outcome.longest_silence();
         let is_outage = matches!(excuse, AllowedReissues::None) && silence >= before.fault_duration();
         let audited = async {
-            session.canaries.start()?; // a killed one must report its attempts
+            session.canaries.start()?; // restart any killed forager, so that it reports its attempts
             audit(session, &name, &if is_outage { AllowedReissues::All } else { excuse }, &mut outcome).await?;
             let lost_leases = is_outage && outcome.reissued > 0 && outcome.scenario != Scenario::Manual;
             ensure!(!lost_leases, "the canaries lost their leases while no write succeeded for {silence:.1?}");
@@ -160,7 +160,7 @@ impl<'a> Trial<'a> {
         }
     }
 
-    /// Marks seats as disturbed by the drill.
+    /// Tells the monitor that the drill deliberately disturbs the queens at these seats.
     pub(crate) fn target(&self, seats: impl IntoIterator<Item = usize>) {
         self.session.monitor.excuse(seats);
     }
@@ -192,7 +192,8 @@ impl<'a> Trial<'a> {
         Ok(self.record_fault(label, sent + Duration::from_micros(fault.delay_us)))
     }
 
-    /// Lets the writer get a write in flight, for a fault that this process causes itself. Returns the fault's start.
+    /// Waits until a write is in flight, then records and returns the start of a fault that this process injects
+    /// itself.
     pub(crate) async fn begin_fault(&mut self, label: String) -> Duration {
         self.writer.burst_until(now() + BURST);
         sleep(WRITE_PAUSE).await;

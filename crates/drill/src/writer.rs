@@ -25,7 +25,7 @@ struct Log {
     writes: Vec<Write>,
     /// When the unacknowledged write was sent.
     pending_since: Option<Duration>,
-    /// Why its latest try failed.
+    /// Why the latest try of the unacknowledged write failed.
     error: Option<String>,
 }
 
@@ -54,7 +54,7 @@ impl Writer {
         Self { task, log, burst_until }
     }
 
-    /// The acknowledged writes. The position is the number of the graph.
+    /// The acknowledged writes, indexed by the number of the submitted graph.
     pub fn writes(&self) -> Vec<Write> {
         self.log.borrow().writes.clone()
     }
@@ -62,7 +62,7 @@ impl Writer {
     /// Waits for an acknowledgement after `moment`, on the monotonic clock.
     pub async fn acked_after(&self, moment: Duration) {
         let is_late = |log: &Log| log.writes.last().is_some_and(|write| write.acked > moment);
-        let _ = self.log.clone().wait_for(is_late).await; // the task ends only with this value
+        let _ = self.log.clone().wait_for(is_late).await; // the sender lives as long as `self`
     }
 
     /// Writes without pauses until `moment`, so that a write is in flight when a fault starts.

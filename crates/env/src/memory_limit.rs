@@ -14,7 +14,7 @@ type ReadFile<'a> = &'a dyn Fn(&Path) -> Option<String>;
 
 fn lowest(read: ReadFile<'_>, data: Option<u64>, address_space: Option<u64>) -> Option<u64> {
     let physical = read(Path::new("/proc/meminfo")).and_then(|text| field_bytes(&text, "MemTotal:"));
-    // Code and reserved ranges take address space that the heap cannot have.
+    // Code and reserved ranges count against `RLIMIT_AS`, so the heap can use only the rest.
     let address_space = address_space.map(|limit| {
         let status = read(Path::new("/proc/self/status")).unwrap_or_default();
         let [all, heap] = ["VmSize:", "VmData:"].map(|name| field_bytes(&status, name).unwrap_or(0));
@@ -55,7 +55,7 @@ mod tests {
     }
 
     #[test]
-    fn resource_limits_count_if_they_are_below_physical_memory() {
+    fn resource_limits_apply_if_they_are_below_physical_memory() {
         let files = [("/proc/meminfo", "MemTotal:  8 kB\n"), ("/proc/self/status", "VmSize:\t3 kB\nVmData:\t2 kB\n")];
         assert_eq!(limit(&files, Some(9_000), None), Some(8_192));
         assert_eq!(limit(&files, Some(5_000), None), Some(5_000));
@@ -64,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn the_lowest_limit_of_a_cgroup_and_its_ancestors_counts() {
+    fn the_lowest_limit_of_a_cgroup_and_its_ancestors_applies() {
         let v2 = [
             ("/proc/self/cgroup", "0::/slice/queen\n"),
             ("/sys/fs/cgroup/slice/queen/memory.max", "max\n"),

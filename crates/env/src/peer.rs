@@ -5,9 +5,9 @@ use std::fmt;
 /// The other end of an accepted connection.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Peer {
-    /// The address that it connected from.
+    /// The address that the peer connected from.
     pub address: String,
-    /// The identity in its verified client certificate. `None` without TLS, or if it presented no certificate.
+    /// The identity in the peer's verified client certificate. `None` without TLS or without a certificate.
     pub identity: Option<Identity>,
     /// Whether the connection uses TLS.
     pub encrypted: bool,

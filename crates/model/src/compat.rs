@@ -17,9 +17,9 @@ use crate::{
 pub struct Graph {
     /// The name, which is also the submission's idempotency key.
     pub id: Name,
-    /// What a failed node does to the rest.
+    /// What a failed node does to the rest of the graph.
     pub on_failure: OnFailure,
-    /// What an expired node does to the rest.
+    /// What an expired node does to the rest of the graph.
     pub on_deadline: OnDeadline,
     /// At least one node; no cycle among their dependencies.
     pub nodes: Vec<Node>,
@@ -64,7 +64,7 @@ pub struct Workflow {
     pub graph: Graph,
     /// Only nodes whose controls differ from the default have an entry.
     pub controls: BTreeMap<NodeNo, Control>,
-    /// Its `max_parallel` and `requires`.
+    /// The graph's `max_parallel` and its nodes' `requires`.
     pub constraints: Constraints,
 }
 
@@ -138,7 +138,7 @@ impl GraphDefinition {
         (0..).map(NodeNo).zip(&self.nodes).filter_map(|(no, node)| Some((no, node.control()?))).collect()
     }
 
-    /// Its `max_parallel`, and the labels of the nodes that require any.
+    /// The graph's `max_parallel`, and the labels of the nodes that require any.
     pub fn constraints(&self) -> Constraints {
         let requires = (0..).map(NodeNo).zip(&self.nodes).filter_map(|(no, node)| Some((no, node.requires.clone()?)));
         Constraints { max_parallel: self.max_parallel, requires: requires.collect() }

@@ -7,9 +7,9 @@ use crate::{Dependency, NodeDefinition, Span};
 /// The fields of a node that determine when and how often it runs. Few nodes have any, so they are stored apart.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Control {
-    /// The condition on the nodes before it.
+    /// The condition on the node's predecessors under which it runs.
     pub when: When,
-    /// The list that has an instance for each item.
+    /// The list to iterate over. The node gets one instance per item.
     pub for_each: Option<ForEach>,
     /// The values that the scheduler puts into the arguments, sorted by offset.
     pub placeholders: Vec<Placeholder>,
@@ -22,12 +22,12 @@ pub struct Control {
 /// The condition under which a node runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub enum When {
-    /// Its dependencies have succeeded.
+    /// All of the node's dependencies have succeeded.
     #[default]
     Success,
-    /// All nodes before it have ended, and one of them failed, expired or was stopped by a failure.
+    /// All of the node's predecessors have ended, and one failed, expired or was stopped by a failure.
     Failure,
-    /// All nodes before it have ended.
+    /// All of the node's predecessors have ended, with any outcome.
     Always,
 }
 
@@ -45,12 +45,12 @@ pub enum ForEach {
     },
 }
 
-/// A place in the arguments for a value that is not a result.
+/// A position in a node's arguments where the scheduler inserts `$item` or `$failures`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Placeholder {
     /// The byte offset of the `null` that the value replaces.
     pub at: u32,
-    /// The value.
+    /// The variable whose value is inserted.
     pub variable: Variable,
     /// The JSON pointer to a part of the value; empty for all of it.
     pub pointer: Arc<str>,
@@ -83,7 +83,7 @@ impl ForEach {
 }
 
 impl NodeDefinition {
-    /// A copy of its control fields; `None` if all have their defaults.
+    /// A copy of the node's control fields; `None` if all have their defaults.
     pub fn control(&self) -> Option<Control> {
         let control = Control {
             when: self.when,
@@ -95,7 +95,7 @@ impl NodeDefinition {
         (control != Control::default()).then_some(control)
     }
 
-    /// Replaces its control fields.
+    /// Replaces the node's control fields.
     pub fn set_control(&mut self, Control { when, for_each, placeholders, deadline, not_before }: Control) {
         (self.when, self.for_each, self.placeholders) = (when, for_each.map(Box::new), placeholders);
         (self.relative_deadline, self.relative_not_before) = (deadline, not_before);

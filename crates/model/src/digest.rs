@@ -18,7 +18,8 @@ impl GraphDefinition {
         self.digest_with(&self.controls(), &self.constraints())
     }
 
-    /// The digest of the fields that every release has. A newer field is added on top, unless it has its default value.
+    /// The digest of the fields that every release has. The full digest adds each newer field unless it has its default
+    /// value.
     fn plain_digest(&self) -> [u8; 32] {
         let Self { id, on_failure, on_deadline, max_parallel: _, nodes } = self;
         let mut form = Form(Sha256::new_with_prefix(b"antfarm graph 1\n"));

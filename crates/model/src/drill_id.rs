@@ -18,12 +18,12 @@ pub struct DrillId(pub u64);
 pub struct InvalidDrillId;
 
 impl DrillId {
-    /// The start of the name of each of its canary graphs, foragers and tools.
+    /// The name prefix of the drill's canary graphs, foragers and tools.
     pub fn prefix(self) -> String {
         format!("{self}.")
     }
 
-    /// Whether this is the name of one of its canaries.
+    /// Whether `name` belongs to one of the drill's canaries.
     pub fn owns(self, name: &str) -> bool {
         name.split_once('.').is_some_and(|(id, _)| id.parse() == Ok(self))
     }
@@ -49,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_id_has_one_spelling_and_owns_only_names_with_its_prefix() {
+    fn a_drill_id_parses_only_in_canonical_form_and_owns_only_names_with_its_prefix() {
         let id = DrillId(0xab);
         assert_eq!("drill-00000000000000ab".parse(), Ok(id));
         for text in ["drill-ab", "drill-00000000000000AB", "drill-+0000000000000ab", "nightly", ""] {

@@ -69,7 +69,7 @@ fn read_with_jiff(text: &str) -> Result<u64, Reason> {
     }
     refuse_ambiguous(text)?;
     let text = text.to_ascii_lowercase();
-    // jiff allows a fraction only up to hours, because its days can vary in length. Ours cannot.
+    // jiff rejects fractional days, because calendar days vary in length. Our days are always 24 hours.
     let number = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
     let hours = match &text[number.len()..] {
         _ if !number.contains('.') || !is_number(number.trim_end()) => None,
@@ -111,8 +111,8 @@ fn is_number(text: &str) -> bool {
 }
 
 impl Span {
-    /// Deserializes the text of a duration, for `#[serde(deserialize_with)]`. It is not parsed, but a bare number gets
-    /// an error that asks for a unit.
+    /// Deserializes a duration as unparsed text, for `#[serde(deserialize_with)]`. A bare number fails with an error
+    /// that asks for a unit.
     pub fn deserialize_text<'de, D: Deserializer<'de>, T: From<String>>(deserializer: D) -> Result<T, D::Error> {
         struct Text;
 

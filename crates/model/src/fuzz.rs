@@ -15,7 +15,7 @@ const GROWTH: usize = 3;
 /// Memory for all reported errors, with their paths and messages.
 const FAULTS_BYTES: usize = document::MAX_FAULTS * (2 << 10);
 
-/// The tokens that the YAML parser keeps while it looks for the colon of a key, 1,024 characters ahead.
+/// Memory for the tokens that the YAML parser buffers while it looks up to 1,024 characters ahead for a key's colon.
 const LOOK_AHEAD_BYTES: usize = 640 << 10;
 
 /// A sample graph that uses a wide range of fields.
@@ -92,7 +92,7 @@ fn graph(bytes: &[u8]) -> Option<Graph> {
     told(document::graph(bytes, &limits(bytes)))
 }
 
-/// Aliases and parameters get a small budget, so that the memory bound stays meaningful for the rest.
+/// Uses small limits for input with aliases or parameters, whose expansion would otherwise exceed the memory bound.
 fn limits(bytes: &[u8]) -> Limits {
     let small = Limits { nodes: 100, graph_bytes: 64 << 10, ..Limits::default() };
     if document::may_expand(bytes) { small } else { Limits::default() }
@@ -304,7 +304,7 @@ fn item_digests() {
     Target::new(FOLDER, "item_digests")
         .sample(r#"{"rows": [10, {"a/b": "\u00e4"}], "x": null}"#)
         .tokens(TOKENS)
-        // An element of two bytes takes a pointer and a length in a list that grows.
+        // Each two-byte element of the input needs a pointer and a length in a growing `Vec`.
         .takes(8 * GROWTH)
         .dense(|elements| many("[", "1,", "1]", elements))
         .run(digest, |bytes, found| assert_eq!(digest(&[b" ", bytes, b"\n"].concat()), Some(found)));

@@ -26,21 +26,22 @@ pub enum OnDeadline {
     FailGraph,
     /// The successors of the expired node are skipped; the graph expires at its end.
     SkipSuccessors,
-    /// Successors that only come `after` the expired node run; those that need its result are skipped.
+    /// Successors that list the expired node only in `after` still run; those that need its result are skipped.
     Continue,
 }
 
 /// A checked task graph. The order of `nodes` is the submission order; a [`NodeNo`] is a position in it.
 ///
-/// This is Antfarm's own record, which gains fields between releases. [`Workflow`](crate::Workflow) is the stable form.
+/// This type is internal to Antfarm and gains fields between releases. [`Workflow`](crate::Workflow) is the stable
+/// form.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[doc(hidden)]
 pub struct GraphDefinition {
     /// The name, which is also the submission's idempotency key.
     pub id: Name,
-    /// What a failed node does to the rest.
+    /// What a failed node does to the rest of the graph.
     pub on_failure: OnFailure,
-    /// What an expired node does to the rest.
+    /// What an expired node does to the rest of the graph.
     pub on_deadline: OnDeadline,
     /// The most attempts of the graph that are open at one time; at least 1.
     pub max_parallel: Option<u32>,
@@ -48,21 +49,21 @@ pub struct GraphDefinition {
     pub nodes: Vec<NodeDefinition>,
 }
 
-/// A vertex: one call of a tool, or an array of them.
+/// A node of a graph: one call of a tool, or an array of calls.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[doc(hidden)]
 pub struct NodeDefinition {
     /// The name, unique in its graph.
     pub id: Name,
-    /// The tool that it calls.
+    /// The tool that the node calls.
     pub tool: Name,
     /// The tool's arguments.
     pub args: Args,
     /// The values that the scheduler puts into the arguments, sorted by offset.
     pub placeholders: Vec<Placeholder>,
-    /// Nodes that must have succeeded before, without duplicates; those of `args.references` are not repeated here.
+    /// The nodes that must succeed first, without duplicates. Dependencies in `args.references` are not repeated here.
     pub after: Vec<Dependency>,
-    /// The condition on the nodes before it.
+    /// The condition on the node's predecessors under which it runs.
     pub when: When,
     /// After this moment the node expires.
     pub deadline: Option<WallTime>,
@@ -72,17 +73,17 @@ pub struct NodeDefinition {
     pub not_before: Option<WallTime>,
     /// The earliest start, counted from the submission.
     pub relative_not_before: Option<Span>,
-    /// The time limit of an attempt. `None` uses the manifest's.
+    /// The time limit of an attempt. `None` uses the manifest's timeout.
     pub timeout: Option<Span>,
-    /// The number of retries after the first attempt. `None` uses the manifest's.
+    /// The number of retries after the first attempt. `None` uses the manifest's value.
     pub retries: Option<u32>,
-    /// The only forager that may run it.
+    /// The only forager that may run the node.
     pub pin: Option<Name>,
-    /// The labels that a forager needs to run it; never empty.
+    /// The labels that a forager needs to run the node; never an empty set.
     pub requires: Option<Arc<Labels>>,
     /// The number of instances, at least 1, if the node is an array.
     pub array: Option<u32>,
-    /// The list that has an instance for each item.
+    /// The list to iterate over. The node gets one instance per item.
     pub for_each: Option<Box<ForEach>>,
 }
 

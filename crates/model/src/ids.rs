@@ -21,7 +21,7 @@ macro_rules! number {
 }
 
 number!(
-    /// A submission, numbered in order of acceptance. Never reused.
+    /// The number of a graph, assigned in the order in which submissions are accepted. Never reused.
     GraphNo(u64)
 );
 number!(
@@ -29,11 +29,11 @@ number!(
     NodeNo(u32)
 );
 number!(
-    /// A forager's name, numbered in the order of first registration: the registry order.
+    /// The number of a forager name, assigned at its first registration. This defines the registry order.
     ForagerNo(u32)
 );
 number!(
-    /// A tool's name, numbered in order of first appearance.
+    /// The number of a tool name, assigned in order of first appearance.
     ToolNo(u32)
 );
 number!(
@@ -45,8 +45,8 @@ number!(
     Epoch(u64)
 );
 number!(
-    /// The log index of the entry that made an assignment, shifted above the base of the latest restore. It increases
-    /// with each attempt of an instance.
+    /// A fencing token, which increases with each attempt of an instance. It is the log index of the entry that made
+    /// the assignment, offset to lie above the base of the latest restore.
     Fence(u64)
 );
 number!(

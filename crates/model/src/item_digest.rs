@@ -1,11 +1,13 @@
-//! The digest that identifies a `for_each` item in idempotency keys. Targets store those keys, so it must never change.
+//! The digest that identifies a `for_each` item in idempotency keys. External systems store those keys, so the digest
+//! must never change.
 
 use std::collections::BTreeMap;
 
 use serde_json::value::RawValue;
 use sha2::{Digest, Sha256};
 
-/// Values that are nested deeper are compared as text. Each level scans its contents again.
+/// Values nested deeper than this are hashed as plain text. This bounds the cost, since each level rescans its
+/// contents.
 const MAX_DEPTH: usize = 16;
 
 /// The first 128 bits of the SHA-256 of a JSON value.
@@ -62,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn spelling_makes_no_difference() {
+    fn whitespace_key_order_and_escapes_do_not_change_an_item_digest() {
         assert_eq!(item_digest(r#"{"a":[1,"é/"],"b":null}"#), item_digest(r#" { "b": null, "a": [1, "\u00e9\/"] } "#));
     }
 

@@ -18,7 +18,7 @@ pub fn labels_fit(labels: &Labels) -> bool {
     labels.len() <= MAX_LABELS && labels.values().all(|value| value.len() <= MAX_LABEL_BYTES)
 }
 
-/// An upper bound of the stored size of labels, and about their size in memory.
+/// An upper bound on the stored size of labels, which also approximates their size in memory.
 pub fn label_bytes(labels: &Labels) -> usize {
     labels.iter().map(|(name, value)| 80 + name.as_str().len() + value.len()).sum()
 }

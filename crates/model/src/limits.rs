@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 pub struct Limits {
     /// The text of a graph, in bytes.
     pub graph_bytes: u64,
-    /// The nodes of a graph. It may have ten times as many instances.
+    /// The number of nodes in a graph. A graph may have ten times as many instances.
     pub nodes: u32,
     /// A Raft entry, in bytes.
     pub entry_bytes: u32,

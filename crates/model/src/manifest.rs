@@ -47,7 +47,8 @@ impl fmt::Display for CostClass {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum EffectClass {
-    /// A computation: reissued when its forager is suspect; two may run, the first result wins.
+    /// A computation without side effects. It is reissued when its forager is suspect; if two attempts run, the first
+    /// result wins.
     Pure,
     /// A call that deduplicates itself by the idempotency key: reissued when its forager is suspect.
     Idempotent,
@@ -115,7 +116,7 @@ impl Backoff {
     }
 }
 
-/// The description of a tool. A tool without one is unknown.
+/// The description of a tool. Graphs may use only tools that have a manifest.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Manifest {
     /// The name that nodes use for the tool.

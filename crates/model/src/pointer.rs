@@ -57,7 +57,7 @@ pub fn list_len(json: &str) -> Option<usize> {
     serde_json::from_str::<Vec<IgnoredAny>>(json).ok().map(|items| items.len())
 }
 
-/// Divides a non-empty pointer into its first step, unescaped, and the pointer of the rest.
+/// Splits a non-empty pointer into its first step, unescaped, and the remaining pointer.
 pub(crate) fn split_first(pointer: &str) -> Option<(Cow<'_, str>, &str)> {
     let steps = pointer.strip_prefix('/')?;
     let end = steps.find('/').unwrap_or(steps.len());
@@ -86,7 +86,7 @@ impl Steps<'_> {
     }
 }
 
-/// What a step leads to: the value itself, or a value to step into.
+/// Deserializes the value that a step selected: returns it if no steps remain, and otherwise descends into it.
 struct Rest<'p>(Option<Steps<'p>>);
 
 impl<'de> DeserializeSeed<'de> for Rest<'_> {
@@ -200,7 +200,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_examples_of_the_rfc_hold() {
+    fn the_rfc_6901_examples_select_the_expected_values() {
         let json = r#"{"foo": ["bar", "baz"], "": 0, "a/b": 1, "c%d": 2, "e^f": 3, "g|h": 4, "i\\j": 5, "k\"l": 6, " ": 7, "m~n": 8}"#;
         let cases = [
             ("", Some(json)),
@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn escapes_are_decoded_once() {
+    fn pointer_escapes_are_decoded_only_once() {
         assert_eq!(find(r#"{"~1": 1, "/": 2}"#, "/~01"), Some("1"));
         assert_eq!(find(r#"{"~1": 1, "/": 2}"#, "/~1"), Some("2"));
     }
@@ -263,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn pointer_syntax_is_checked() {
+    fn malformed_pointers_are_refused() {
         assert_eq!(check(""), Ok(()));
         assert_eq!(check("/a~0b/~1"), Ok(()));
         assert_eq!(check("a"), Err(InvalidPointer::NoSlash));

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Order {
-    /// The earliest deadline, then submission order.
+    /// The instance with the earliest deadline. Ties go to the earlier submission.
     #[default]
     Deadline,
     /// An instance of the graph with the fewest open attempts in the class.
@@ -17,11 +17,11 @@ pub enum Order {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Placement {
-    /// The one that registered first.
+    /// The forager that registered first.
     #[default]
     RegistryOrder,
-    /// The one with the smallest share of its slots in use.
+    /// The forager with the smallest share of its slots in use.
     LeastLoaded,
-    /// Each in turn.
+    /// Each forager in turn (round robin).
     Spread,
 }

@@ -6,15 +6,15 @@ use serde::{Deserialize, Serialize};
 /// `{"run": COMMAND, "output": FORMAT, "env": ARGS}`, where `output` is omitted for [`OutputFormat::Log`].
 pub const SHELL_TOOL: &str = "antfarm.shell";
 
-/// Starts the message of a failure that another attempt would only repeat. From feature level 2, it is not retried.
+/// The message prefix of a failure that a retry would only repeat. From feature level 2, such a failure is not retried.
 ///
-/// It is part of the message because 0.1.0 queens and journals pass that on unchanged, but reject a new failure kind.
+/// A prefix is used because 0.1.0 queens and journals pass messages on unchanged, but would reject a new failure kind.
 pub const PERMANENT_FAILURE: &str = "permanent failure: ";
 
 /// The longest command-line argument, or `NAME=VALUE` in an environment, that Linux accepts (`MAX_ARG_STRLEN` less the NUL).
 pub const MAX_ARGUMENT_BYTES: usize = (128 << 10) - 1;
 
-/// How a program's standard output becomes its result. Sent to the keeper: variants are appended.
+/// How a program's standard output becomes its result. This type is sent to the keeper, so only append variants.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
@@ -40,10 +40,10 @@ impl OutputFormat {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum InvalidVariable {
-    /// A shell could not refer to it.
+    /// The name is not a valid shell variable name.
     #[error("an environment variable's name consists of A-Z, a-z, 0-9 and '_', and does not start with a digit")]
     Malformed,
-    /// The forager sets it.
+    /// The name is reserved for a variable that the forager sets.
     #[error("environment variables that start with ANTFARM_ are reserved")]
     Reserved,
 }

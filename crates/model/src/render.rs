@@ -11,7 +11,8 @@ pub trait Results {
     /// The result of an instance, as JSON text, if it has one. The index of a plain node is 0.
     fn result(&self, node: NodeNo, index: u32) -> Option<&str>;
 
-    /// An index of that result. Without one, following a pointer scans the whole result.
+    /// The pointer index of an instance's result, if one exists. Without it, following a pointer scans the whole
+    /// result.
     fn pointer_index(&self, _node: NodeNo, _index: u32) -> Option<&PointerIndex> {
         None
     }
@@ -22,14 +23,14 @@ pub trait Results {
 pub enum Referent<'a> {
     /// A result or a part of one, as JSON text.
     Text(&'a str),
-    /// The list of all results of an array node with this many instances. They have not been looked up.
+    /// The list of all results of an array node with this many instances. The results are not looked up yet.
     List(u32),
 }
 
 /// Why arguments could not be rendered.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RenderError {
-    /// A node's result has no such part.
+    /// The JSON pointer selects nothing in the node's result.
     #[error("the result of the node has nothing at {pointer:?}, which reference {reference} of the arguments names")]
     MissingPointer {
         /// The position in [`Args::references`].
@@ -122,7 +123,7 @@ impl Reference {
     }
 }
 
-/// A text that refuses to grow beyond a limit.
+/// A string buffer that fails instead of growing beyond a limit.
 struct Bounded {
     text: String,
     limit: usize,
@@ -160,7 +161,7 @@ mod tests {
     use super::*;
     use crate::Dependency;
 
-    /// Node 0 is plain, node 1 an array of as many instances as it has results.
+    /// Mock results. Node 0 is a plain node, and node 1 is an array with one instance per result.
     struct Table(BTreeMap<(u32, u32), &'static str>);
 
     impl Results for Table {
@@ -211,13 +212,13 @@ mod tests {
     }
 
     #[test]
-    fn arguments_may_be_a_reference_as_a_whole() {
+    fn a_reference_can_replace_the_entire_arguments() {
         assert_eq!(render(&args("null", &[(1, None, "")])).as_deref(), Ok(r#"["zero",{"x":1}]"#));
         assert_eq!(render(&args("{}", &[])).as_deref(), Ok("{}"));
     }
 
     #[test]
-    fn a_missing_part_is_named() {
+    fn a_pointer_that_selects_nothing_fails_with_its_node_and_pointer() {
         for (node, pointer) in [(0, "/rows/2"), (1, "/2"), (1, "/x"), (1, "/1/y")] {
             let missing = RenderError::MissingPointer { reference: 0, node: NodeNo(node), pointer: pointer.to_owned() };
             assert_eq!(render(&args("[null]", &[(node, None, pointer)])), Err(missing));
@@ -225,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_result_is_named() {
+    fn a_reference_to_a_missing_result_fails_with_its_instance() {
         let missing = RenderError::MissingResult { reference: 0, node: NodeNo(1), index: 2 };
         assert_eq!(render(&args("[null]", &[(1, Some(2), "")])), Err(missing));
         let missing = RenderError::MissingResult { reference: 0, node: NodeNo(7), index: 0 };
@@ -233,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn the_size_limit_is_exact() {
+    fn rendering_succeeds_at_the_size_limit_and_fails_one_byte_over() {
         let args = args("[null]", &[(1, Some(0), "")]);
         assert_eq!(args.render(&table(), 8).as_deref(), Ok("[\"zero\"]"));
         assert_eq!(args.render(&table(), 7), Err(RenderError::TooLarge { limit: 7 }));

@@ -104,7 +104,7 @@ fn reason(text: &str) -> String {
     impossible_date(text).unwrap_or_else(|| format!("expected a date, a time and a time zone, such as {EXAMPLE}"))
 }
 
-/// What is wrong with the three numbers at the start of a text, if they are not a date with the year first.
+/// Explains why the three numbers that start `text` are not a valid year-month-day date. `None` if they are valid.
 fn impossible_date(text: &str) -> Option<String> {
     let mut fields = text.split(|c: char| !c.is_ascii_digit()).map(str::parse::<i16>);
     let (year, month, day) = (fields.next()?.ok()?, fields.next()?.ok()?, fields.next()?.ok()?);
@@ -129,7 +129,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_time_is_read_with_its_offset() {
+    fn a_time_is_parsed_with_its_utc_offset() {
         let moment = WallTime(1_796_104_800_000);
         assert_eq!("2026-12-01T06:00:00Z".parse(), Ok(moment));
         assert_eq!("2026-12-01T07:30:00+01:30".parse(), Ok(moment));

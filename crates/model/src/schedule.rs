@@ -16,13 +16,13 @@ use crate::{Name, Span, WallTime};
 pub struct Schedule {
     /// Has at most [`Self::MAX_ID_LENGTH`] characters.
     pub id: Name,
-    /// When it runs.
+    /// When the schedule runs.
     pub timing: Timing,
     /// An IANA name, such as `Europe/Berlin` or `UTC`.
     pub timezone: Arc<str>,
     /// What happens when a run is due while an earlier one is unfinished.
     pub overlap: Overlap,
-    /// What happens to times that passed while the cluster had no leader.
+    /// What happens to runs that became due while the cluster had no leader.
     pub catch_up: CatchUp,
     /// The graph document as JSON, with its parameters unresolved.
     pub graph: Arc<str>,
@@ -51,19 +51,19 @@ pub enum Overlap {
     Allow,
 }
 
-/// The policy for times that passed while the cluster had no leader.
+/// The policy for runs that became due while the cluster had no leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub enum CatchUp {
-    /// Run the most recent one.
+    /// Start only the most recent missed run.
     #[default]
     Latest,
-    /// Run all of them, up to a bound.
+    /// Start all missed runs, up to a bound.
     All,
-    /// Run none of them.
+    /// Skip all missed runs.
     None,
 }
 
-/// The time of one run. The offset is data, so that building the run's graph needs no time zone database.
+/// The time of one run. It includes the UTC offset, so that building the run's graph needs no time zone database.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ScheduledTime {
     /// The instant.
@@ -130,7 +130,7 @@ impl ScheduledTime {
         timestamp(self.at).display_with_offset(self.offset()).to_string()
     }
 
-    /// The values of [`Schedule::TIME_PARAMS`]. They have whole seconds, also for a trigger.
+    /// The values of [`Schedule::TIME_PARAMS`], truncated to whole seconds even for a manually triggered run.
     pub(crate) fn params(self) -> [String; 3] {
         let time = Self { at: WallTime(self.at.0 - self.at.0 % 1_000), ..self };
         let at = timestamp(time.at);

@@ -29,7 +29,7 @@ impl FromStr for Size {
         if text.len() > LONGEST_TEXT || ["", "k", "m", "g", "t", "p", "e"].contains(&&*split(text).1.to_lowercase()) {
             return Err(invalid());
         }
-        // The library saturates on overflow.
+        // The `bytesize` parser saturates on overflow, so treat `u64::MAX` as an error.
         let size = text.trim().parse().ok().filter(|size: &ByteSize| size.0 < u64::MAX);
         size.map(|size| Self(size.0)).ok_or_else(invalid)
     }

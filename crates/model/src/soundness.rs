@@ -97,7 +97,7 @@ fn list_fits(node: &NodeDefinition) -> bool {
     }
 }
 
-/// Whether each placeholder has a `null` of its own, in order.
+/// Whether the placeholders are sorted and each points to a `null` that no reference or other placeholder uses.
 fn placeholders_fit(node: &NodeDefinition) -> bool {
     let is_free = |at: u32| {
         node.args.json.get(at as usize..).is_some_and(|rest| rest.starts_with(Reference::PLACEHOLDER))
@@ -124,12 +124,12 @@ mod tests {
     }
 
     #[test]
-    fn a_parsed_graph_is_sound() {
+    fn a_parsed_graph_passes_the_soundness_check() {
         assert_eq!(graph().check_sound(), Ok(()));
     }
 
     #[test]
-    fn each_broken_invariant_has_its_error() {
+    fn each_broken_graph_invariant_yields_its_own_error() {
         let of = |node, index| Dependency { node: NodeNo(node), index };
         assert_eq!(spoilt(Vec::clear), Err(Unsound::Empty));
         assert_eq!(spoilt(|nodes| nodes[0].array = Some(0)), Err(Unsound::Empty));

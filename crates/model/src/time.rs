@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 #[serde(transparent)]
 pub struct WallTime(pub u64);
 
-/// A moment on the cluster's own counter: milliseconds for which the cluster had a leader.
+/// A moment in the cluster's elapsed time: the total milliseconds during which the cluster has had a leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Elapsed(pub u64);

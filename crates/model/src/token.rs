@@ -9,11 +9,11 @@ use sha2::{Digest, Sha256};
 /// What a token may do. Each role includes the ones before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum TokenRole {
-    /// Reads everything except the list of tokens.
+    /// May read everything except the list of tokens.
     Read,
-    /// Also submits and controls graphs.
+    /// May also submit and control graphs.
     Submit,
-    /// Does everything.
+    /// May do everything.
     Operate,
 }
 
@@ -63,7 +63,7 @@ impl TokenSecret {
         &self.0
     }
 
-    /// The hash under which a cluster knows it.
+    /// The hash by which the cluster identifies this secret.
     pub fn hash(&self) -> TokenHash {
         TokenHash::of(self.0.as_bytes())
     }
@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hash_has_exactly_64_digits_of_either_case() {
+    fn a_token_hash_must_have_64_hex_digits_in_either_case() {
         let hash = TokenHash::of(b"x");
         let text = hash.to_string();
         assert_eq!((text.parse(), text.to_uppercase().parse()), (Ok(hash), Ok(hash)));

@@ -20,7 +20,7 @@ pub struct Rate {
     pub count: u32,
     /// The period.
     pub per: Span,
-    /// How many may start at once after a pause; at least 1.
+    /// How many attempts may start at once after an idle period; at least 1.
     pub burst: u32,
 }
 

@@ -32,7 +32,7 @@ impl NodeDefinition {
 struct LatestEnds(Vec<Option<WallTime>>);
 
 impl LatestEnds {
-    /// Computes them by depth-first search with an explicit stack.
+    /// Computes the end times by depth-first search with an explicit stack.
     fn of(nodes: &[NodeDefinition], now: WallTime) -> Self {
         let mut latest = Self(vec![None; nodes.len()]);
         let mut entered = vec![false; nodes.len()];

@@ -15,7 +15,7 @@ macro_rules! bugs {
             /// All bugs, in order of their numbers.
             pub const ALL: [Self; [$($number),*].len()] = [$(Self::$name),*];
 
-            /// Its number in the catalogue.
+            /// The bug's number in the catalogue.
             pub const fn number(self) -> u8 {
                 match self { $(Self::$name => $number),* }
             }

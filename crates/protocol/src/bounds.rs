@@ -6,7 +6,7 @@ pub const LARGEST_FRAME_BYTES: usize = 64 << 20;
 /// The maximum number of messages in a frame.
 pub const MAX_MESSAGES: usize = 16_384;
 
-/// The maximum number of attempts in a list. The three lists of a hello fit into a JSON frame of 4 MiB.
+/// The maximum number of attempts in a list, chosen so that a hello's three lists fit into a JSON frame of 4 MiB.
 pub const MAX_ATTEMPTS: usize = 16_384;
 
 /// The maximum number of tools or cluster members in a list.
@@ -24,7 +24,7 @@ pub const LARGEST_ARGS_BYTES: usize = 64 << 20;
 /// The frame size that senders aim for, so that a slow link shows progress to the receiver.
 pub(crate) const SMALL_FRAME_BYTES: usize = 256 << 10;
 
-/// How long `bytes` take at 4 Mbit/s, which leaves room for overhead on the slowest supported link. Timeouts add this.
+/// The time to send `bytes` at 4 Mbit/s, the slowest supported link less overhead. Callers add it to their timeouts.
 pub const fn transfer_time(bytes: usize) -> std::time::Duration {
     std::time::Duration::from_micros(2 * bytes as u64)
 }

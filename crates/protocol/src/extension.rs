@@ -76,7 +76,8 @@ pub struct ClusterLimits {
     pub result_bytes: u32,
 }
 
-/// Lets a guarded attempt outlive the lease. Precedes each assignment of the attempt, and never changes.
+/// Lets a guarded attempt outlive the forager's lease. The leader sends it, unchanged, before each assignment of the
+/// attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Grace {
     /// The attempt.
@@ -115,14 +116,14 @@ impl AttemptKeys {
     }
 }
 
-/// The last message of a process that runs nothing and will start nothing.
+/// A forager process's last message, sent once it runs no attempts and will start none.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Goodbye {
-    /// The name in its hellos.
+    /// The forager's name, as in its hellos.
     pub name: Name,
-    /// The process number in its hellos.
+    /// The forager's process number, as in its hellos.
     pub process: u64,
-    /// Attempts that have ended and are not confirmed.
+    /// Attempts that have ended, but whose results no leader has confirmed.
     pub ended: Vec<AttemptRef>,
 }
 
@@ -133,7 +134,8 @@ pub struct ForagerLabels {
     pub labels: Labels,
 }
 
-/// The work that a forager without a configured prefetch takes beyond its slots, until it sends another offer.
+/// A forager's offer to queue attempts beyond its slots, sent if it has no configured prefetch. A later offer replaces
+/// it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Prefetch {
     /// The number of attempts, at most [`Prefetch::MAX_DEPTH`].
@@ -147,18 +149,19 @@ impl Prefetch {
     pub const MAX_DEPTH: u32 = 1_024;
 }
 
-/// A part of arguments that are too large for an assignment. A session holds one set of them at a time.
+/// One part of arguments that are too large to fit in an assignment. A session stores one set of such arguments at a
+/// time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ArgsPart {
-    /// The position of `text`, in bytes. A part at 0 replaces what the session holds.
+    /// The byte offset of `text` in the arguments. A part at offset 0 replaces the session's stored arguments.
     pub offset: usize,
     /// The length of the whole JSON text, at most [`LARGEST_ARGS_BYTES`]. 0 only frees the session's arguments.
     pub total: usize,
-    /// The part.
+    /// This part's slice of the JSON text.
     pub text: String,
 }
 
-/// Precedes an assignment whose arguments are the ones that the session holds.
+/// Tells the forager that the following assignment uses the session's stored arguments.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UseArgs {
     /// The attempt.
@@ -172,14 +175,14 @@ pub struct LogRead {
     pub request: u64,
     /// The attempt.
     pub attempt: AttemptRef,
-    /// A position in everything that the attempt has logged, in bytes.
+    /// The byte offset to read from, counted from the start of the attempt's output.
     pub offset: u64,
 }
 
 /// The reply to a [`LogRead`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogChunk {
-    /// The number of the request.
+    /// The id of the request that this answers.
     pub request: u64,
     /// Whether the forager has a log of the attempt.
     pub found: bool,
@@ -285,7 +288,7 @@ pub(crate) mod tests {
     ];
 
     #[test]
-    fn extensions_keep_their_documented_bytes_and_need_their_level() {
+    fn extensions_match_their_documented_bytes_and_are_rejected_below_their_protocol_level() {
         for text in GOLDEN {
             assert!(include_str!("../DESIGN.md").contains(text), "{text}");
             let level = if text.contains("task.keys") || text.contains("masked_result") { 3 } else { 2 };
@@ -295,7 +298,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn the_history_messages_keep_their_documented_bytes_and_need_level_3() {
+    fn history_messages_match_their_documented_bytes_and_require_protocol_level_3() {
         for text in [
             r#"{"type":"forager.lease","epoch":7,"lease_ms":9990}"#,
             r#"{"type":"queen.history_read","request":5,"from":70,"before":9000,"after":null}"#,
@@ -308,7 +311,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_key_must_fit_into_an_environment_variable() {
+    fn an_idempotency_key_that_is_too_long_or_contains_nul_is_rejected() {
         for key in ["a\\u0000b".to_owned(), "k".repeat(AttemptKeys::MAX_KEY_BYTES + 1)] {
             let text = GOLDEN.iter().find(|text| text.contains("task.keys")).expect("it is there");
             assert_eq!(Extension::decode_at(text.replace("9f2c", &key).as_bytes(), ProtocolLevel::V3), None);
@@ -316,7 +319,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_session_has_the_lower_of_both_levels() {
+    fn a_session_negotiates_the_lower_of_the_two_protocol_levels() {
         let offers = [None, Some("x"), Some("0"), Some("1"), Some("2"), Some("9")];
         assert_eq!(offers.map(|offer| ProtocolLevel::V2.negotiate(offer).0), [1, 1, 1, 1, 2, 2]);
     }

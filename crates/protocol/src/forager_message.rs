@@ -46,7 +46,7 @@ pub enum ForagerMessage {
     Log(Log),
 }
 
-/// Shows that the forager is alive, and requests a lease, which counts from when this was sent.
+/// Shows that the forager is alive, and requests a lease. The lease starts when the heartbeat is sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Heartbeat {
     /// The highest epoch that the forager has seen, or 0.
@@ -75,7 +75,7 @@ pub struct Accept {
     pub attempts: Vec<AttemptRef>,
 }
 
-/// The attempt was not started and never will be.
+/// Reports that the forager has not started an attempt and never will.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reject {
     /// The rejected attempt.
@@ -109,7 +109,7 @@ pub struct Cancelled {
     pub started: bool,
 }
 
-/// The attempts were not started and never will be.
+/// Gives attempts back to the leader. The forager has not started them and never will.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Returned {
     /// The returned attempts.
@@ -119,7 +119,7 @@ pub struct Returned {
 /// The answer to a [`LogRequest`](crate::LogRequest).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Log {
-    /// The number of the request.
+    /// The id of the request that this answers.
     pub request: u64,
     /// Whether the forager has a log of the attempt.
     pub found: bool,

@@ -1,7 +1,7 @@
 //! Headers of the WebSocket handshake that identify a queen's cluster. Antfarm 0.1.0 neither sends nor reads them.
 
-/// Request: the forager binds to a cluster. If the cluster gets its unique id during the session, the queen closes the
-/// session, so that the next handshake delivers the id.
+/// Request: the forager binds itself to the cluster's unique id. If the cluster gets that id during the session, the
+/// queen closes the session, so that the next handshake delivers the id.
 pub const BINDS: &str = "antfarm-binds";
 
 /// Response: the cluster's name.
@@ -10,7 +10,7 @@ pub const CLUSTER_NAME: &str = "antfarm-cluster-name";
 /// Response: the cluster's unique id, if the queen knows one.
 pub const CLUSTER_UID: &str = "antfarm-cluster-uid";
 
-/// Response: present unless the cluster has accepted writes without a unique id, as an upgraded cluster has.
+/// Response: present unless the cluster accepted writes before it had a unique id, as happens in an upgraded cluster.
 pub const UID_FROM_BOOTSTRAP: &str = "antfarm-uid-from-bootstrap";
 
 /// Response: present if the cluster was restored. All its epochs and fences lie above this decimal number.

@@ -1,4 +1,4 @@
-//! The level 3 messages with which a restored cluster learns what a forager did for its predecessor.
+//! The protocol level 3 messages with which a restored cluster learns which attempts a forager ran before the restore.
 
 use std::sync::Arc;
 
@@ -10,9 +10,9 @@ use crate::attempt::AttemptRef;
 /// Requests the next chunk of a forager's history, which is ordered by fence and then by instance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HistoryRead {
-    /// Repeated in the reply.
+    /// The request id, repeated in the reply.
     pub request: u64,
-    /// The lowest fence of interest, except that running attempts are always listed.
+    /// The lowest fence to list. Running attempts are listed even if their fence is lower.
     pub from: Fence,
     /// Only attempts with a lower fence are listed.
     pub before: Fence,
@@ -23,11 +23,11 @@ pub struct HistoryRead {
 /// The reply to a [`HistoryRead`]. Times are the forager's, in milliseconds since 1970.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HistoryChunk {
-    /// The number of the request.
+    /// The id of the request that this answers.
     pub request: u64,
     /// The history has every irrevocable attempt that ended after this time.
     pub irrevocable_since: u64,
-    /// The same for the other effect classes.
+    /// The history has every attempt of the other effect classes that ended after this time.
     pub others_since: u64,
     /// At most [`HistoryChunk::MAX_ATTEMPTS`].
     pub attempts: Vec<PastAttempt>,
@@ -45,18 +45,18 @@ impl HistoryChunk {
 pub struct PastAttempt {
     /// The attempt.
     pub attempt: AttemptRef,
-    /// Its effect class.
+    /// The attempt's effect class.
     pub effects: EffectClass,
-    /// `None` if a process without a history started it.
+    /// `None` if a forager process that kept no history started the attempt.
     pub start: Option<PastStart>,
-    /// `None` while it runs.
+    /// `None` while the attempt runs.
     pub end: Option<PastEnd>,
 }
 
 /// What an attempt's assignment contained.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PastStart {
-    /// When it started.
+    /// When the attempt started, in milliseconds since 1970.
     pub at: u64,
     /// The graph's id.
     pub graph: Name,
@@ -83,9 +83,9 @@ impl PastStart {
 /// How an attempt ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PastEnd {
-    /// When.
+    /// When the attempt ended, in milliseconds since 1970.
     pub at: u64,
-    /// How.
+    /// The attempt's outcome.
     pub outcome: PastOutcome,
     /// The JSON result of an irrevocable attempt, if masking left it unchanged and it has at most
     /// [`PastEnd::MAX_RESULT_BYTES`].
@@ -101,23 +101,23 @@ impl PastEnd {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum PastOutcome {
-    /// With a result.
+    /// The attempt produced a result.
     Succeeded,
     /// The program reported an error or did not start.
     Failed,
-    /// A leader stopped it.
+    /// A leader cancelled the attempt.
     Cancelled,
-    /// By a signal, or with its forager's process, lease or host.
+    /// A signal ended the attempt, or its forager's process, lease or host ended.
     Interrupted,
     /// A power cut lost the record of its end, or the program exited with status 0 and its result was refused.
     Unknown,
 }
 
-/// The longest recent lease of a forager. It is sent when a session opens.
+/// The longest lease that a forager was recently granted. The forager sends it when a session opens.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LongestLease {
-    /// The epoch of the leader that granted it.
+    /// The epoch of the leader that granted the lease.
     pub epoch: Epoch,
-    /// Its length.
+    /// The lease's duration.
     pub lease_ms: u64,
 }

@@ -49,7 +49,7 @@ pub(crate) struct Typed {
     pub(crate) name: String,
 }
 
-/// The messages of an array, each read as soon as its end is found; the first one that is refused ends the reading.
+/// Decodes the messages of a JSON array one at a time, and stops at the first invalid one.
 struct Messages<D> {
     read: Vec<D>,
     refused: Option<DecodeError>,

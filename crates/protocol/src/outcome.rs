@@ -21,7 +21,7 @@ pub enum Outcome {
         /// A description of the failure, such as the end of standard error.
         message: Arc<str>,
     },
-    /// The attempt ended with its forager's process, lease or machine. It is not running, and its progress is unknown.
+    /// The attempt stopped because its forager's process, lease or machine ended. How far it got is unknown.
     Interrupted,
 }
 
@@ -33,7 +33,7 @@ pub enum FailureKind {
     Exit,
     /// The program exited with status 75, so a retry may succeed.
     Temporary,
-    /// The target refused the fence (exit code 76).
+    /// The external system that the program writes to rejected the fencing token (exit code 76).
     Fenced,
     /// The program was killed by a signal that its forager did not send.
     Signal,

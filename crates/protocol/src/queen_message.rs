@@ -29,7 +29,7 @@ pub enum QueenMessage {
     /// Cancels an attempt.
     #[serde(rename = "task.cancel")]
     Cancel(Cancel),
-    /// Lets the forager forget ended attempts.
+    /// Acknowledges the final reports of attempts, so the forager can discard them.
     #[serde(rename = "task.confirmed")]
     Confirmed(Confirmed),
     /// Requests the end of an attempt's log.
@@ -59,11 +59,11 @@ pub struct Welcome {
     /// The members of the cluster; a forager keeps a session with each.
     #[serde(default)]
     pub members: Vec<MemberAddress>,
-    /// The forager's incarnation. Only a leader that has registered the forager sets it, and assignments may follow.
+    /// The forager's incarnation, set only by a leader that has registered the forager. Assignments may then follow.
     #[serde(default)]
     pub incarnation: Option<Incarnation>,
-    /// The length of a lease for guarded attempts. It counts from when the forager sent the session's oldest hello that
-    /// no welcome with an incarnation has answered.
+    /// The length of a lease for guarded attempts. The lease starts when the forager sent its oldest unanswered hello
+    /// on this session; only a welcome with an incarnation counts as an answer.
     #[serde(default)]
     pub lease_ms: Option<u64>,
     /// The interval at which the forager must send heartbeats.
@@ -100,7 +100,7 @@ pub struct HeartbeatAck {
 pub struct Cancel {
     /// The leader's epoch.
     pub epoch: Epoch,
-    /// The addressed incarnation. Any other ignores the message.
+    /// The forager incarnation that this is addressed to. Any other incarnation ignores the message.
     pub incarnation: Incarnation,
     /// The attempt to cancel.
     pub attempt: AttemptRef,
@@ -112,20 +112,20 @@ pub struct Cancel {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum CancelReason {
-    /// Its graph was cancelled or failed.
+    /// The attempt's graph was cancelled or failed.
     GraphStopped,
-    /// Its deadline passed.
+    /// The node's deadline passed.
     Deadline,
-    /// It exceeded its timeout.
+    /// The attempt exceeded its timeout.
     Timeout,
-    /// Another attempt at the same instance won.
+    /// Another attempt of the same instance finished first.
     Superseded,
-    /// The leader does not know it.
+    /// The leader does not know the attempt.
     Unknown,
 }
 
-/// Lets the forager forget the final reports of these attempts: results, cancellations, rejections or returns. They are
-/// committed, or were discarded because the attempts are unknown.
+/// Acknowledges the final reports of these attempts (results, cancellations, rejections or returns), so the forager can
+/// discard them. The leader has committed the reports, or dropped them because the attempts are unknown.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Confirmed {
     /// The leader's epoch.
@@ -139,7 +139,7 @@ pub struct Confirmed {
 pub struct Recall {
     /// The leader's epoch.
     pub epoch: Epoch,
-    /// The addressed incarnation. Any other ignores the message.
+    /// The forager incarnation that this is addressed to. Any other incarnation ignores the message.
     pub incarnation: Incarnation,
     /// The attempts to return.
     pub attempts: Vec<AttemptRef>,

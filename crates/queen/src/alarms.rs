@@ -64,7 +64,7 @@ impl Alarms {
         Some((peer.report.as_ref()?.status.version.clone(), peer.lag_entries))
     }
 
-    /// The committed entries that this queen had not applied at the last polls.
+    /// How many committed entries this queen had not applied, as of the latest polls of its peers.
     pub(crate) fn own_lag(&self) -> u64 {
         let alarm_state = self.alarm_state();
         alarm_state

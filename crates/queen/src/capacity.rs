@@ -24,7 +24,7 @@ pub(crate) const MEMORY_REMEDY: &str = "delete graphs with `antfarm graph delete
 /// Advice for an operator when disk space is short.
 pub(crate) const DISK_REMEDY: &str = "free space on that disk, or delete graphs with `antfarm graph delete`";
 
-/// A refused submission triggers a new measurement of the state only after this multiple of the last one's duration.
+/// Before a refusal, the state is measured again only if this multiple of the last measurement's duration has passed.
 const REFUSAL_PAUSE_FACTOR: u32 = 4;
 
 /// Upper bound on the pause between measurements. A duration can be inflated by waiting for the CPU or for `apply`.
@@ -55,7 +55,7 @@ struct Accounting {
 struct Measurement {
     state_bytes: u64,
     index: LogIndex,
-    /// The sum of `applied_bytes` and `expanded_bytes` at that time.
+    /// The sum of `applied_bytes` and `expanded_bytes` at the time of the measurement.
     growth_bytes: u64,
     started_at: Duration,
     took: Duration,

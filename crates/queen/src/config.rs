@@ -93,7 +93,7 @@ pub struct SchedulerConfig {
     /// How long an assignment may stay unacknowledged before the same attempt is sent again.
     #[serde(with = "text::span")]
     pub assign_timeout: Span,
-    /// Always the default. [`QueenOptions::placement`] selects another policy.
+    /// Has only one value. [`QueenOptions::placement`] overrides it to select another policy.
     pub placement: Placement,
     /// An instance fails as poison after this many foragers in a row are lost while holding it.
     pub poison_limit: u32,

@@ -43,7 +43,7 @@ struct Injected {
     number: u64,
     kind: FaultKind,
     delay: Duration,
-    /// Dropping it heals the fault. Its receiver is dropped when the fault ends.
+    /// Dropping this sender heals the fault. The receiver is dropped when the fault ends.
     heal_on_drop: Option<oneshot::Sender<()>>,
 }
 
@@ -103,7 +103,7 @@ impl Faults {
                 tracing::warn!(%drill, fault = kind.as_str(), ?duration, "injecting a drill fault");
                 let _closed = gate.as_deref().map(Gate::close);
                 if let Some(fault) = process_fault(kind, duration) {
-                    let _ = signals.try_send(fault); // full only if the embedding program does not read it
+                    let _ = signals.try_send(fault); // full only if the host program ignores process faults
                 }
                 sleep_until(start + duration).await;
             };

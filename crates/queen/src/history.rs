@@ -24,7 +24,7 @@ const MAX_SAMPLES: usize = 300;
 const CHECK_WITH_LEADER: Duration = Duration::from_secs(1);
 const CHECK_WITHOUT_LEADER: Duration = Duration::from_millis(25);
 
-/// A leader that was not seen for longer than this starts a new record.
+/// If a leader was not seen for longer than this, its next sighting starts a new record.
 const MAX_GAP_MS: u64 = 3_000;
 
 /// A cheap handle to the history of one queen.
@@ -66,7 +66,7 @@ impl Recorder {
             sample,
             |sample| sample.at_ms,
             |known, new| {
-                // A copy from another member may have counted this entry already.
+                // History merged from another member may have counted this entry already.
                 if new.index > known.index {
                     *known =
                         Sample { succeeded: known.succeeded + new.succeeded, failed: known.failed + new.failed, ..new };
@@ -155,7 +155,7 @@ fn add_drill(history: &mut History, mut drill: DrillRecord) {
     insert(&mut history.drills, MAX_DRILLS, drill, |drill| (drill.started_ms, drill.id.clone()), |_, _| ());
 }
 
-/// Inserts into a sorted list, or combines with the item that has the same key. Keeps the `limit` last items.
+/// Inserts into a sorted list, or combines with the item that has the same key. Keeps the last `limit` items.
 fn insert<T, K: Ord>(list: &mut Vec<T>, limit: usize, new: T, key: impl Fn(&T) -> K, combine: impl FnOnce(&mut T, T)) {
     match list.binary_search_by_key(&key(&new), &key) {
         Ok(position) => combine(&mut list[position], new),
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn an_entry_counts_once_whether_it_is_applied_before_or_after_a_merge() {
+    fn an_entry_is_counted_once_whether_it_is_applied_before_or_after_a_history_merge() {
         let (peer, entries) = (Recorder::default(), [(1, 1_100), (2, 1_900), (3, 2_000), (4, 2_500)]);
         entries[..3].iter().for_each(|(index, at)| apply(&peer, *index, *at));
         for replayed in 0..=entries.len() {
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn leader_records_of_one_epoch_merge_only_if_a_peer_covers_the_gap() {
+    fn leader_records_of_one_epoch_merge_only_if_another_record_covers_the_gap() {
         let seen = |since_ms, until_ms| LeaderRecord { epoch: 1, member: 1, since_ms, until_ms };
         let recorder = Recorder::default();
         let add = |leaders| recorder.merge(History { leaders, ..History::default() });

@@ -65,7 +65,7 @@ impl Default for Counters {
             register(&registry, Histogram::with_opts(HistogramOpts::new(name, help).buckets(LATENCY_BUCKETS.into())))
         };
         let http_errors = by_label("antfarm_http_errors_total", "status", "HTTP error responses, except from /readyz.");
-        // Prometheus sees the first increase of a series only if it has scraped the zero.
+        // Initialize each series to zero, or Prometheus would miss its first increase.
         for kind in antfarm_api::ProblemType::ALL {
             http_errors.with_label_values(&[kind.status().to_string()]).reset();
         }
@@ -110,12 +110,12 @@ fn register<C: Collector + Clone + 'static>(registry: &Registry, collector: prom
 }
 
 impl Metrics {
-    /// This queen became leader.
+    /// Counts a leadership that this queen started.
     pub(crate) fn leader_changed(&self) {
         self.0.leader_changes.inc();
     }
 
-    /// This queen was elected, for this reason.
+    /// Counts an election that this queen won, by its cause.
     pub(crate) fn elected(&self, cause: ElectionCause) {
         self.0.elections.with_label_values(&[cause.as_str()]).inc();
     }
@@ -151,12 +151,12 @@ impl Metrics {
         self.0.results.with_label_values(&[state.as_str()]).inc_by(number);
     }
 
-    /// A forager reported a result that masking changed.
+    /// Counts a result in which a forager masked a secret.
     pub(crate) fn masked_result(&self) {
         self.0.masked_results.inc();
     }
 
-    /// Runs of a schedule were started, skipped or refused.
+    /// Counts the runs of a schedule that were started, skipped or refused.
     pub(crate) fn schedule_runs(&self, runs: &RunRecord) {
         let outcome = match &runs.outcome {
             RunOutcome::Started { .. } => "started",
@@ -181,7 +181,7 @@ impl Metrics {
         self.0.reissues.with_label_values(&["suspect"]).inc();
     }
 
-    /// A message of a former leadership, incarnation or attempt was ignored; `kind` is its `type`.
+    /// Counts an ignored message from a former leadership, incarnation or attempt. `kind` is the message's `type`.
     pub(crate) fn stale_message(&self, kind: &'static str) {
         self.0.stale_messages.with_label_values(&[kind]).inc();
     }
@@ -196,7 +196,7 @@ impl Metrics {
         self.0.commit_latency.observe(latency.as_secs_f64());
     }
 
-    /// A copy of a request got the remembered answer.
+    /// Counts a repeated request that was answered with its stored response.
     pub(crate) fn request_repeated(&self) {
         self.0.repeated_requests.inc();
     }
@@ -227,7 +227,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_leadership_of_another_epoch_is_not_shown_as_leading() {
+    fn a_queen_is_shown_as_leader_only_in_the_epoch_that_it_leads() {
         let metrics = Metrics::default();
         assert!(!metrics.leads(Epoch(0)), "it waits for the others, or to be added");
         assert!(!metrics.leads(Epoch(8)));
@@ -239,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn counters_and_buckets_are_written_as_the_first_release_wrote_them() {
+    fn counters_and_histogram_buckets_keep_the_format_of_the_first_release() {
         let metrics = Metrics::default();
         metrics.elected(ElectionCause::Silence);
         metrics.assigned(CostClass::Io, 2);

@@ -30,7 +30,7 @@ pub(crate) const PATH: &str = "/v1/cluster?scope=member";
 #[derive(Debug, Clone)]
 pub(crate) struct Report {
     pub(crate) status: LocalStatus,
-    /// How far its wall clock is ahead of this queen's.
+    /// How far the member's wall clock is ahead of this queen's.
     pub(crate) skew_ms: i64,
     /// The maximum error of `skew_ms`: half the round-trip time.
     pub(crate) skew_error_ms: u64,

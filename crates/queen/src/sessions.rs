@@ -29,7 +29,7 @@ use renewal::Renewals;
 pub(crate) use socket::upgrade;
 pub(crate) use transfer::Transfer;
 
-/// Most events queued for the leader task. Sessions stop reading while the queue is full.
+/// Maximum number of events queued for the leader task. Sessions stop reading while the queue is full.
 pub(crate) const MAX_QUEUED_EVENTS: usize = 4_096;
 
 /// Limit on the total size of the queued messages.
@@ -54,13 +54,13 @@ pub(crate) enum SessionEvent {
     Opened(SessionId, SessionSender, ProtocolLevel),
     /// The forager sent its labels.
     Labels(SessionId, Labels),
-    /// The forager changed how much work it takes beyond its slots.
+    /// The forager changed how many attempts it queues beyond its slots.
     Prefetch(SessionId, antfarm_protocol::Prefetch),
     /// The forager has stopped cleanly.
     Goodbye(SessionId, Goodbye),
     /// Messages arrived. The permit holds their share of the size limit until they are handled.
     Received(SessionId, Vec<ForagerMessage>, OwnedSemaphorePermit),
-    /// A result arrived that masking changed.
+    /// The forager sent a result in which it masked a secret.
     MaskedResult(SessionId, MaskedResult, OwnedSemaphorePermit),
     /// The connection is gone.
     Closed(SessionId),
@@ -89,7 +89,8 @@ pub(crate) enum ForagerHistory {
 pub(crate) struct Batch {
     pub(crate) extensions: Vec<Extension>,
     pub(crate) messages: Vec<QueenMessage>,
-    /// Starts after the messages, and replaces an unfinished transfer. Later batches overtake it.
+    /// A transfer of large arguments. It starts after `messages` and replaces any unfinished transfer; later batches
+    /// overtake it.
     pub(crate) transfer: Option<Arc<Transfer>>,
 }
 
@@ -98,7 +99,8 @@ pub(crate) struct Batch {
 pub(crate) struct SessionSender(mpsc::Sender<Batch>);
 
 impl SessionSender {
-    /// Queues messages. Returns false if the session's channel is full. A closed session reports its own end.
+    /// Queues messages. Returns false if the session's channel is full. A closed channel is not an error here, because
+    /// the session reports its closing separately.
     pub(crate) fn send(&self, batch: Batch) -> bool {
         (batch.messages.is_empty() && batch.extensions.is_empty() && batch.transfer.is_none())
             || !matches!(self.0.try_send(batch), Err(mpsc::error::TrySendError::Full(_)))
@@ -162,7 +164,7 @@ impl Sessions {
 
     /// Queues the messages of a frame of `bytes`, waiting for room. Returns false if the leader task has ended.
     async fn deliver(&self, id: SessionId, messages: Vec<ForagerMessage>, bytes: usize) -> bool {
-        let share = self.reserve(bytes.max(size_of_val(messages.as_slice()))).await; // ranges expand when decoded
+        let share = self.reserve(bytes.max(size_of_val(messages.as_slice()))).await; // decoded ranges are larger
         self.events.send(SessionEvent::Received(id, messages, share)).await.is_ok()
     }
 

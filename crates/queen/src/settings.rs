@@ -23,7 +23,7 @@ pub(crate) struct ClusterSettings {
 #[derive(Default)]
 struct Observed {
     stored: Option<Settings>,
-    /// A majority of the voters is configured like this queen.
+    /// Whether a majority of the voters has the same configured values as this queen.
     has_majority: bool,
 }
 

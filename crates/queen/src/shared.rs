@@ -31,7 +31,7 @@ pub(crate) struct Parts {
     /// Takes precedence over `config` for the values that are replicated.
     pub(crate) settings: ClusterSettings,
     pub(crate) env: Env,
-    /// Uses `tls`, if that is set.
+    /// The network, wrapped in TLS if `tls` is set.
     pub(crate) net: Net,
     pub(crate) tls: Option<Tls>,
     /// Used here only for statistics. The replica does all the writing.

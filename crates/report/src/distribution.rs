@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::markup::{LEFT, RIGHT, ROW, open_chart, round_values, row_top, tick_label};
 use crate::spread::{Spread, format_ms, millis};
 
-/// Smaller values are drawn at this one, because the axis cannot show zero.
+/// Smaller measurements are drawn at this value, because a logarithmic axis cannot show zero.
 const MIN_MS: f64 = 0.1;
 
 /// A strip plot with a dot per measurement and a bar at the median. It displays as SVG.
@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn degenerate_series_have_finite_coordinates() {
+    fn empty_constant_and_extreme_series_render_with_finite_coordinates() {
         for ms in [&[][..], &[0], &[5, 5], &[u64::MAX]] {
             let svg = svg(ms, None);
             assert!(!svg.contains("NaN") && !svg.contains("inf"), "{svg}");

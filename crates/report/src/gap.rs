@@ -6,13 +6,13 @@ use std::time::Duration;
 /// An acknowledged write, on one monotonic clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Write {
-    /// When it was first sent. Retries do not reset this.
+    /// When the write was first sent. Retries do not reset this.
     pub sent: Duration,
-    /// When it was acknowledged.
+    /// When the write was acknowledged.
     pub acked: Duration,
 }
 
-/// The longest gap that overlaps `window`, in full. Time in which no client was waiting is not a gap.
+/// The longest gap that overlaps `window`, not clipped to it. Time in which no client was waiting is not a gap.
 pub fn longest_gap(writes: &[Write], window: &Range<Duration>) -> Option<Range<Duration>> {
     let mut writes = writes.to_vec();
     writes.sort_unstable_by_key(|write| write.acked);
@@ -38,7 +38,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pause_of_the_client_is_not_a_gap() {
+    fn a_pause_between_a_clients_writes_is_not_a_write_gap() {
         assert_eq!(gap(&[(0, 1), (50, 53), (60, 61)], 0..99), Some(50..53));
     }
 

@@ -13,7 +13,7 @@ pub struct Page {
     pub title: String,
     /// Whether the reported run passed.
     pub passed: bool,
-    /// The reasons why it failed.
+    /// The reasons why the run failed.
     pub problems: Vec<String>,
     /// Names and values shown below the heading.
     pub facts: Vec<(String, String)>,

@@ -42,7 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_spread_consists_of_measured_values() {
+    fn percentiles_are_measured_values_and_not_interpolated() {
         let times: Vec<Duration> = (1..=200).rev().map(Duration::from_millis).collect();
         assert_eq!(Spread::of(&times), Some(Spread { median_ms: 100.0, p99_ms: 198.0, max_ms: 200.0 }));
         assert_eq!(Spread::of(&times[..1]), Some(Spread { median_ms: 200.0, p99_ms: 200.0, max_ms: 200.0 }));
@@ -50,7 +50,7 @@ mod tests {
     }
 
     #[test]
-    fn the_unit_follows_the_rounded_value() {
+    fn the_time_unit_is_chosen_after_rounding() {
         assert_eq!([9.44, 99.96, 999.6].map(format_ms), ["9.4 ms", "100 ms", "1.00 s"]);
     }
 }

@@ -38,7 +38,7 @@ pub struct Mark {
     pub time: Range<Duration>,
     /// Shown inside the mark if it fits, and always as a tooltip.
     pub label: String,
-    /// Its color.
+    /// The mark's color.
     pub tone: Tone,
 }
 
@@ -107,7 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn marks_are_clipped_to_the_window() {
+    fn timeline_marks_are_clipped_to_the_time_window() {
         let at = Duration::from_secs;
         let mark = |time: Range<u64>, label: &str| Mark {
             time: at(time.start)..at(time.end),

@@ -53,7 +53,7 @@ pub enum AuthorityError {
     /// The key file is malformed.
     #[error("the CA key is not an unencrypted PKCS #8 key; convert it with `openssl pkcs8 -topk8 -nocrypt`")]
     NoKey,
-    /// The key is another certificate's.
+    /// The key does not match the certificate.
     #[error("the CA key does not belong to the first CA certificate")]
     KeyMismatch,
     /// The CA has expired.
@@ -104,7 +104,7 @@ impl Authority {
         &self.certificate
     }
 
-    /// All its certificates as PEM, in the form that [`Authority::load`] reads.
+    /// The CA's certificate chain as PEM, in the form that [`Authority::load`] reads.
     pub fn chain(&self) -> String {
         self.chain.concat()
     }

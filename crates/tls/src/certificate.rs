@@ -32,11 +32,11 @@ pub struct Validity {
 /// The parts of an X.509 certificate that Antfarm uses.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Certificate {
-    /// `None` unless it has exactly one well-formed `antfarm://` URI.
+    /// `None` unless the certificate has exactly one well-formed `antfarm://` URI.
     pub subject: Option<Subject>,
-    /// Its DNS names and IP addresses.
+    /// The certificate's DNS names and IP addresses.
     pub hosts: Vec<String>,
-    /// When it is valid.
+    /// When the certificate is valid.
     pub validity: Validity,
     pub(crate) is_ca: bool,
     pub(crate) public_key: Vec<u8>,
@@ -86,7 +86,7 @@ impl Certificate {
         })
     }
 
-    /// Whether it names `issuer` as its issuer. This does not check the signature.
+    /// Whether this certificate names `issuer` as its issuer. This does not check the signature.
     pub fn names_issuer(&self, issuer: &Self) -> bool {
         self.issuer_name == issuer.subject_name
     }

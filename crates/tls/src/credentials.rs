@@ -30,7 +30,7 @@ pub struct Files {
     pub ca: PathBuf,
     /// The daemon's certificate, followed by any intermediate ones.
     pub cert: PathBuf,
-    /// Its private key.
+    /// The daemon's private key.
     pub key: PathBuf,
 }
 
@@ -115,7 +115,7 @@ impl Credentials {
         Ok(credentials)
     }
 
-    /// Verifies the chain of the server with this name, or else of a client.
+    /// Verifies `chain` as the certificate of `server`, or as a client certificate if `server` is `None`.
     pub(crate) fn verify(&self, chain: &[CertificateDer], server: Option<&ServerName>) -> Result<(), rustls::Error> {
         let (own, intermediates) = chain.split_first().ok_or(rustls::Error::NoCertificatesPresented)?;
         match server {
@@ -127,7 +127,8 @@ impl Credentials {
     }
 }
 
-/// Ignores trusted CAs that did not sign the chain, such as the other one during a rotation.
+/// When the chain and its CAs expire. Ignores trusted CAs that did not sign the chain, such as a second CA during a
+/// rotation.
 fn expiry(chain: &[Certificate], trusted: &[Certificate]) -> Expiry {
     let issuers = trusted.iter().filter(|ca| chain.iter().any(|certificate| certificate.names_issuer(ca)));
     let root = issuers.map(|ca| ca.validity).max_by_key(|validity| validity.not_after);

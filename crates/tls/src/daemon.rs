@@ -35,18 +35,18 @@ struct Inner {
     checked_at: AtomicU64,
     /// The certificates of foragers. Each is owned by its connection.
     foragers: Mutex<Vec<Weak<(String, Validity)>>>,
-    /// The foragers that were disconnected by the expiry of their certificates, until they return.
+    /// The foragers that were disconnected because their certificates expired. Each is kept until it reconnects.
     expired: Mutex<BTreeMap<String, Arc<(String, Validity)>>>,
 }
 
 /// When a daemon's certificates expire.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Expiry {
-    /// Its own certificate.
+    /// The daemon's own certificate.
     pub own: Validity,
-    /// The CA certificate of its chain that expires first.
+    /// The CA certificate in the daemon's chain that expires first.
     pub ca: Validity,
-    /// Of the foragers connected to it, the one whose certificate expires first.
+    /// The connected forager whose certificate expires first.
     pub forager: Option<(String, Validity)>,
 }
 
@@ -102,7 +102,7 @@ impl Tls {
         self.0.credentials.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// The credentials, and a revision that is no newer than they are.
+    /// The current revision and credentials. The revision is read first, so a concurrent reload cannot be missed.
     pub(crate) fn revised_credentials(&self) -> (u64, Arc<Credentials>) {
         (self.revision(), self.credentials())
     }

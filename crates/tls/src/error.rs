@@ -27,7 +27,7 @@ pub enum LoadError {
     /// A file does not hold a supported private key.
     #[error("{} is not a PEM file with an unencrypted RSA, ECDSA or Ed25519 private key", .0.display())]
     NoKey(PathBuf),
-    /// The key is not the certificate's.
+    /// The key does not match the certificate.
     #[error("the key in {} does not belong to the certificate in {}", key.display(), cert.display())]
     KeyMismatch {
         /// The key file.
@@ -49,7 +49,7 @@ pub enum LoadError {
         .0.display()
     )]
     NoSubject(PathBuf),
-    /// The certificate is another daemon's.
+    /// The certificate belongs to another daemon.
     #[error("{} belongs to {found}, but the configuration is for {identity} of cluster {cluster}", cert.display())]
     OtherSubject {
         /// The certificate file.
@@ -66,7 +66,7 @@ pub enum LoadError {
     NoSystemRoots,
 }
 
-/// One end does not accept the other. A retry does not help until a file or a configuration changes.
+/// One end of a TLS handshake rejected the other. A retry does not help until a file or a configuration changes.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Refusal {
     #[error("TLS: {}", describe(.0))]

@@ -20,7 +20,8 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a refused peer has to read the reason. Closing a socket with unread data would reset it instead.
 const LINGER: Duration = Duration::from_secs(1);
 
-/// The first byte of a TLS handshake record. No HTTP request starts with it, and a Raft hello is longer.
+/// The first byte of a TLS handshake record. Neither an HTTP request nor a Raft hello, whose length is greater, starts
+/// with it.
 const HANDSHAKE_RECORD: u8 = 22;
 
 /// Each combination of host and cause is logged once in this period, and at most `MAX_LOGGED` of them.

@@ -27,7 +27,7 @@ pub(crate) struct PeerCheck {
     server: Option<ServerName<'static>>,
     revision: u64,
     not_after: i64,
-    /// The credentials of the handshake.
+    /// The credentials that the handshake used.
     used: Arc<Credentials>,
     forager: Option<Arc<(String, Validity)>>,
 }
@@ -67,7 +67,8 @@ impl PeerCheck {
             }
             return Err(refusal.into());
         }
-        // The chain may hold an expired certificate that its verification does not need.
+        // The chain may hold an expired certificate that verification does not need, so move the next check past the
+        // current time.
         (self.revision, self.not_after) = (revision, self.not_after.max(self.tls.checked_at()));
         Ok(())
     }

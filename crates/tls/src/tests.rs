@@ -114,7 +114,7 @@ async fn until(what: &str, mut holds: impl FnMut() -> bool) {
 }
 
 #[tokio::test]
-async fn a_queen_learns_the_role_and_name_of_its_peer() {
+async fn a_queen_learns_its_peers_role_and_name_from_the_certificate() {
     let ca = authority();
     let (queen, worker) = (Host::new(&ca, "c", QUEEN), Host::new(&ca, "c", forager()));
     assert_eq!(peer(&worker.net(), &queen.net()).await, (Some(forager()), true));
@@ -154,7 +154,7 @@ async fn plaintext_works_in_both_directions_only_when_it_is_allowed() {
 }
 
 #[tokio::test]
-async fn a_rotation_keeps_connections_until_their_ca_is_removed() {
+async fn ca_rotation_keeps_connections_open_until_their_ca_is_no_longer_trusted() {
     let (old, new) = (authority(), authority());
     let (queen, worker) = (Host::new(&old, "c", QUEEN), Host::new(&old, "c", forager()));
     let (tls, worker_net) = (queen.start(), worker.net());
@@ -177,7 +177,7 @@ async fn a_rotation_keeps_connections_until_their_ca_is_removed() {
 }
 
 #[tokio::test]
-async fn an_expired_certificate_ends_its_connections_and_opens_no_more() {
+async fn an_expired_certificate_closes_existing_connections_and_prevents_new_ones() {
     let ca = authority();
     let (queen, worker) = (Host::new(&ca, "c", QUEEN), Host::new(&ca, "c", forager()));
     let tls = queen.start();
@@ -200,7 +200,7 @@ async fn an_expired_certificate_ends_its_connections_and_opens_no_more() {
 }
 
 #[test]
-fn unusable_files_are_named_with_the_cause() {
+fn errors_for_unusable_tls_files_name_the_file_and_the_cause() {
     type Damage<'a> = &'a dyn Fn(&Host);
     let (ca, other) = (authority(), authority());
     let error = |damage: Damage| {
@@ -227,7 +227,7 @@ fn unusable_files_are_named_with_the_cause() {
 }
 
 #[test]
-fn a_ca_needs_its_own_key_and_no_certificate_outlives_it() {
+fn a_ca_loads_only_with_its_own_key_and_issues_no_certificate_that_outlives_it() {
     let (one, other) = (Authority::generate("c", now()).expect("a CA"), Authority::generate("c", now()).expect("a CA"));
     assert!(matches!(Authority::load(&one.cert, &other.key), Err(AuthorityError::KeyMismatch)));
     let both = format!("{}{}", one.key, one.cert);

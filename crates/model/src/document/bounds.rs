@@ -10,10 +10,10 @@ pub const MAX_DEPTH: usize = 64;
 /// How many values (not counting keys) a document may have for each node that the limits allow.
 pub const VALUES_PER_NODE: u64 = 8;
 
-/// Values that aliases may add to a document. Parameters may add as many again.
+/// The maximum number of values that aliases may add to a document. Parameters may add as many again.
 const MAX_COPIED_VALUES: u64 = 500_000;
 
-/// Bytes of keys and scalars that aliases may add. Parameters may add as many again.
+/// The maximum bytes of keys and scalars that aliases may add to a document. Parameters may add as many again.
 const MAX_COPIED_BYTES: u64 = 32 << 20;
 
 /// Whether a document may use aliases or parameters, so that its size does not predict the cost of reading it.
@@ -35,11 +35,11 @@ pub(super) struct Bounds {
 /// The size of a tree.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Extent {
-    /// Values inside it, at any depth.
+    /// The number of values in the tree, at any depth.
     values: u64,
-    /// Bytes of its keys and scalars.
+    /// The total bytes of the tree's keys and scalars.
     bytes: u64,
-    /// Levels of values inside it.
+    /// The tree's nesting depth.
     levels: usize,
 }
 
@@ -73,7 +73,7 @@ impl Bounds {
         }
     }
 
-    /// Counts a copy that replaces one value at `depth`. Call it before making the copy.
+    /// Counts an alias or parameter expansion that replaces one value at `depth`. Call this before copying the value.
     pub(super) fn count_copy(&mut self, extent: Extent, depth: usize, position: Position) -> Result<(), Fault> {
         if depth + extent.levels > MAX_DEPTH {
             return Err(too_deep(position));
@@ -91,7 +91,7 @@ impl Bounds {
         Err(at(position, format!("aliases or parameters expand to more than {limit}; use fewer or smaller ones")))
     }
 
-    /// Counts one value that has `depth` lists and maps around it.
+    /// Counts one value that is nested inside `depth` lists and maps.
     pub(super) fn count(&mut self, depth: usize, position: Position) -> Result<(), Fault> {
         self.values += 1;
         if depth > MAX_DEPTH {

@@ -1,4 +1,4 @@
-//! Turns the tree of a document into that of one run: parameters are filled in, and the id is final.
+//! Expands a document's tree for one submission: substitutes the parameters and determines the final id.
 //!
 //! The result has no `params` and no `x-` keys. Written as JSON and read again without options, it is the same graph.
 
@@ -52,7 +52,7 @@ pub(super) fn apply<'a>(tree: &mut Tree<'a>, limits: &Limits, options: &'a ReadO
 
 struct Expander<'e, 'a> {
     params: &'e Params<'a>,
-    /// `None` once the budget is exceeded, which is reported only once.
+    /// The remaining expansion budget. It becomes `None` when exceeded, so that the error is reported only once.
     bounds: Option<Bounds>,
     faults: &'e mut Faults,
 }
@@ -82,7 +82,7 @@ impl<'a> Expander<'_, 'a> {
         });
     }
 
-    /// Like `pin`, `requires` decides where a node runs.
+    /// Refuses parameters in `requires`, which decides where a node runs, as `pin` does.
     fn labels(&mut self, labels: &mut Tree<'a>, path: &Path<'_>) {
         if self.refuse_param(labels, path, "requires") {
             return;
@@ -96,7 +96,8 @@ impl<'a> Expander<'_, 'a> {
         });
     }
 
-    /// The `args` of a `run` node are environment variables. Their names, and those that load code, are the author's.
+    /// Expands the `args` of a `run` node, which are environment variables. Parameters may neither choose the
+    /// variables' names nor set variables that load code.
     fn variables(&mut self, args: &mut Tree<'a>, path: &Path<'_>) {
         if self.refuse_param(args, path, "the names of environment variables") {
             return;
@@ -146,7 +147,8 @@ impl<'a> Expander<'_, 'a> {
         }
     }
 
-    /// Replaces each `{{ NAME }}` of a declared parameter. Other braces stay, because programs have templates too.
+    /// Replaces each `{{ NAME }}` that names a declared parameter. Other braces are left alone, because they may be
+    /// templates for the program.
     fn interpolate(&mut self, text: &mut Cow<'a, str>, path: &Path<'_>, position: Position) {
         let (mut filled, mut done) = (String::new(), 0);
         while let Some((range, param)) = self.params.first_in(&text[done..]) {
@@ -170,7 +172,7 @@ impl<'a> Expander<'_, 'a> {
         }
     }
 
-    /// Reports a parameter where none is allowed. Returns whether there is one.
+    /// Reports an error if `tree` uses a parameter, and returns whether it does.
     fn refuse_param(&mut self, tree: &Tree<'_>, path: &Path<'_>, what: &str) -> bool {
         let is_param = is_param(tree);
         if is_param {
@@ -217,7 +219,8 @@ impl<'a> Expander<'_, 'a> {
     }
 }
 
-/// Appends a value to an id. Characters that names lack become `-`, and a hash then keeps different values apart.
+/// Appends a value to an id. Characters that are invalid in names become `-`, and a hash is then appended so that
+/// different values still give different ids.
 fn push_part(id: &mut String, value: &str) {
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
     id.extend(value.chars().map(|c| if is_allowed(c) { c } else { '-' }));

@@ -34,7 +34,7 @@ impl Faults {
         self.kept.len() + self.more
     }
 
-    /// Whether further errors are only counted.
+    /// Whether the error limit is reached, so that further errors are only counted.
     pub(super) fn is_full(&self) -> bool {
         self.kept.len() == MAX_FAULTS
     }

@@ -1,4 +1,4 @@
-//! A map whose keys are the fields of a type.
+//! Reads a map as a fixed set of named fields, and reports unknown and missing ones.
 
 use super::faults::Faults;
 use super::path::Path;

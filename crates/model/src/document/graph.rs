@@ -50,7 +50,7 @@ fn expanded<'a>(bytes: &'a [u8], limits: &Limits, options: &'a ReadOptions) -> R
     }
 }
 
-/// Expansion removes `params`. It is listed for the messages about unknown fields.
+/// The top-level fields of a graph. Expansion has already removed `params`; it is listed only for error messages.
 const FIELDS: [&str; 7] = ["id", "on_failure", "on_deadline", "defaults", "params", "nodes", "max_parallel"];
 const ON_FAILURE: [(&str, OnFailure); 2] = [("fail_graph", OnFailure::FailGraph), ("continue", OnFailure::Continue)];
 const ON_DEADLINE: [(&str, OnDeadline); 3] = [

@@ -13,7 +13,7 @@ use super::{Key, Position, Tree, Value, duplicates, json_string};
 pub(super) enum Dialect {
     /// No extensions.
     Strict,
-    /// Trailing commas and `#` comments: the parts of YAML that cannot turn a typing error into a value.
+    /// Accepts trailing commas and `#` comments. Unlike the rest of YAML, these cannot turn a typo into a valid value.
     Tolerant,
 }
 

@@ -1,7 +1,7 @@
-//! Literals: `{$ref: {$literal: VALUE}}` stands for `VALUE`, in which no key has a special meaning.
+//! The escape `{$ref: {$literal: VALUE}}`, which passes `VALUE` as data even if it contains special keys.
 //!
-//! The escape is a form of `$ref` because any other map was valid data before the escape existed. It is part of the tree,
-//! so it survives when a client expands a document and submits it as JSON.
+//! The escape is a form of `$ref` because any other map was valid data before the escape existed. It is part of the
+//! tree, so it survives when a client expands a document and submits it as JSON.
 
 use std::borrow::Cow;
 
@@ -10,10 +10,10 @@ use super::{Key, Tree, Value};
 const OUTER_KEY: &str = "$ref";
 const INNER_KEY: &str = "$literal";
 
-/// Keys that make a map in `args` something other than data.
+/// Keys that turn a map in `args` into a reference or a variable instead of data.
 pub(super) const SPECIAL_KEYS: [&str; 3] = ["$ref", "$item", "$failures"];
 
-/// The end of a message about a `$ref` that may have been meant as data.
+/// The hint appended to an error about a `$ref` that may have been meant as data.
 pub(super) const HINT: &str = "to pass a $ref key on as data, wrap its map: {$ref: {$literal: {$ref: ...}}}";
 
 /// The value that `tree` escapes, if it is a literal.

@@ -125,7 +125,7 @@ impl TryFrom<ManifestDocument> for Manifest {
 /// The longest disconnect grace.
 const MAX_GRACE: Span = Span::from_secs(24 * 3_600);
 
-/// Checks the `disconnect_grace` of a manifest with these effects. Zero is the same as none.
+/// Validates `disconnect_grace` for a tool of this effect class. Zero is the same as no grace.
 pub fn disconnect_grace(text: Option<&str>, effects: EffectClass) -> Result<Option<Span>, Fault> {
     let invalid = |message| Err(fault("disconnect_grace", message));
     match text.map(str::parse::<Span>) {

@@ -14,7 +14,7 @@ pub struct ReadOptions {
     pub id: Option<Name>,
     /// Appended to the id after a `-`. The id is shortened if the result would be too long for a name.
     pub id_suffix: Option<Name>,
-    /// Values for the document's `params`, as on a command line. Each takes the type of its default.
+    /// Values for the document's `params`, as command-line text. Each is parsed as the type of the parameter's default.
     pub params: BTreeMap<String, String>,
 }
 
@@ -41,7 +41,7 @@ impl ReadOptions {
 }
 
 impl Format {
-    /// The format of a file with this extension, which has no dot.
+    /// The format of a file with this extension, given without the dot.
     pub fn of_extension(extension: &str) -> Self {
         match extension.to_ascii_lowercase().as_str() {
             "json" => Self::Json,
@@ -54,7 +54,7 @@ impl Format {
     /// The format of a body with this `Content-Type`.
     pub fn of_media_type(content_type: &str) -> Self {
         let media_type = content_type.split(';').next().unwrap_or_default().trim();
-        // The last word of the subtype covers `application/json`, `text/x-yaml` and `application/graph+json`.
+        // Matching the subtype's last word handles `application/json`, `text/x-yaml` and `application/graph+json`.
         media_type.rsplit_once(['/', '+', '-']).map_or(Self::Detect, |(_, word)| Self::of_extension(word))
     }
 }

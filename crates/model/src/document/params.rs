@@ -25,7 +25,7 @@ pub(super) const REQUIRED: &str = "is required and has no value";
 /// The most names that a message lists.
 const MAX_LISTED: usize = 20;
 
-/// The parameters of one submission. One whose declaration or value is invalid has `None`, and an error was reported.
+/// The parameters of one submission. A parameter is `None` if an error was reported for its declaration or value.
 #[derive(Default)]
 pub(super) struct Params<'a>(BTreeMap<Cow<'a, str>, Option<Param<'a>>>);
 
@@ -53,7 +53,7 @@ const TYPES: [(&str, Type); 5] = [
 ];
 
 impl<'a> Params<'a> {
-    /// Combines the value of `params`, if the graph has one, with the given values.
+    /// Combines the graph's `params` declarations, if any, with the values that the submission supplies.
     pub(super) fn read(
         declared: Option<Tree<'a>>,
         given: &'a BTreeMap<String, String>,
@@ -85,7 +85,7 @@ impl<'a> Params<'a> {
         params
     }
 
-    /// Looks up a name that is used at `position`.
+    /// Looks up the parameter that the document uses at `position`.
     pub(super) fn find(
         &self,
         name: &str,
@@ -136,7 +136,7 @@ fn is_name_byte(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-')
 }
 
-/// The given value in the declared type, or else the default.
+/// The supplied value, parsed as the declared type, or else the parameter's default.
 fn value<'a>(
     name: &str,
     declaration: Tree<'a>,
@@ -183,7 +183,7 @@ impl Type {
         }
     }
 
-    /// Reads a given value. It has no place in the document, so all its parts get `position`.
+    /// Parses a supplied value. The value is not in the document, so all of its parts get `position`.
     fn read<'a>(self, text: &'a str, position: Position, limits: &Limits) -> Result<Tree<'a>, String> {
         let expected = match self {
             Self::String => return Ok(Tree { value: Value::String(Cow::Borrowed(text)), position }),

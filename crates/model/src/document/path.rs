@@ -40,7 +40,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_path_is_written_from_the_root() {
+    fn a_path_is_formatted_from_the_root_to_the_value() {
         let nodes = Path::Key(&Path::Root, "nodes");
         let third = Path::Index(&nodes, 3);
         assert_eq!(Path::Root.to_string(), "");

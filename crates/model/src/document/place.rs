@@ -21,7 +21,7 @@ impl<'t> Place<'t, '_> {
         faults.add(self.path, self.tree.position, message);
     }
 
-    /// A string.
+    /// Reads a string.
     pub(super) fn text(self, faults: &mut Faults) -> Option<&'t str> {
         match &self.tree.value {
             Value::String(text) => return Some(text),
@@ -34,7 +34,7 @@ impl<'t> Place<'t, '_> {
         None
     }
 
-    /// A whole number within a range.
+    /// Reads an integer within `range`.
     pub(super) fn whole_number(self, range: RangeInclusive<u32>, faults: &mut Faults) -> Option<u32> {
         let Value::Number(text) = &self.tree.value else {
             self.wrong_type(faults, "a whole number");
@@ -48,7 +48,7 @@ impl<'t> Place<'t, '_> {
         number
     }
 
-    /// One of a few words.
+    /// Reads a string that must be one of `words`, and returns the matching value.
     pub(super) fn one_of<T: Copy>(self, words: &[(&str, T)], faults: &mut Faults) -> Option<T> {
         let text = self.text(faults)?;
         let found = words.iter().find(|(word, _)| *word == text).map(|(_, value)| *value);

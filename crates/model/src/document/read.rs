@@ -9,7 +9,7 @@ use super::{Format, Tree, json, ndjson, yaml};
 
 /// A document that was read to its end.
 pub(super) struct Reading<'a> {
-    /// The tree. With duplicate keys, the first ones are in it.
+    /// The parsed tree. Of duplicate keys, it keeps the first.
     pub(super) tree: Tree<'a>,
     /// The errors in the text.
     pub(super) faults: Faults,

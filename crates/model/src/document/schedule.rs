@@ -18,7 +18,7 @@ impl Schedule {
     }
 }
 
-/// Compiles `tree`, which is the schedule's graph. A time parameter that the graph mentions needs no declaration.
+/// Compiles the schedule's graph, `tree`, for one run. The graph may use the time parameters without declaring them.
 pub(super) fn compile_run(
     schedule: &Schedule,
     id: Name,

@@ -21,7 +21,7 @@ pub struct ScheduleFile<'a> {
 pub type NextTime<'f> = &'f dyn Fn(&Timing, &str) -> Result<ScheduledTime, (&'static str, String)>;
 
 impl<'a> ScheduleFile<'a> {
-    /// Whether a document is meant as a schedule rather than a graph. It may be invalid as either.
+    /// Whether a document looks like a schedule rather than a graph. This does not validate it.
     pub fn is_schedule(bytes: &[u8], limits: &Limits, format: Format) -> bool {
         match read::read(bytes, limits, format) {
             Ok(read::Reading { tree, .. }) => {
@@ -32,7 +32,7 @@ impl<'a> ScheduleFile<'a> {
         }
     }
 
-    /// Parses JSON or YAML. The errors are those of the text.
+    /// Parses JSON or YAML, without validating the schedule's fields.
     pub fn parse(bytes: &'a [u8], limits: &Limits, format: Format) -> Result<Self, Vec<Fault>> {
         let mut tree = parse(bytes, limits, format).map_err(|mut faults| {
             let line = cron_line(bytes);
@@ -62,7 +62,7 @@ impl<'a> ScheduleFile<'a> {
         if let Value::String(path) = &self.graph()?.value { Some(path) } else { None }
     }
 
-    /// Replaces `graph` with the content of a graph file. The errors are those of that text.
+    /// Replaces `graph` with the content of a graph file. Returns the errors from parsing that file.
     pub fn set_graph(&mut self, bytes: &'a [u8], limits: &Limits, format: Format) -> Result<(), Vec<Fault>> {
         let graph = parse(bytes, limits, format)?;
         if !matches!(graph.value, Value::Map(_)) {
@@ -111,7 +111,7 @@ impl<'a> ScheduleFile<'a> {
         }
         let graph = fields.required("graph", &mut faults, |place, faults| graph_text(place, &params, faults));
 
-        // Placeholders stand for invalid fields, so that the other fields are checked too.
+        // Substitute dummy values for invalid fields, so that the other fields can still be checked.
         let timing = timing.unwrap_or(Timing::Every(Span::from_secs(1)));
         let time = next_time(&timing, timezone).map_err(|(name, message)| self.fault(name, &mut faults, message));
         let (Some(graph), Some(tree)) = (graph, self.graph()) else { return Err(faults.finish()) };
@@ -134,7 +134,7 @@ impl<'a> ScheduleFile<'a> {
         }
     }
 
-    /// Turns an error of the graph into one of the schedule.
+    /// Converts an error in the graph to an error in the schedule that contains the graph.
     pub fn in_graph(Fault { path, position, message }: Fault) -> Fault {
         let dot = if path.is_empty() || path.starts_with('[') { "" } else { "." };
         let message = match message.strip_prefix(params::REQUIRED) {
@@ -196,7 +196,7 @@ fn cron_line(bytes: &[u8]) -> Option<u32> {
     (1..).zip(bytes.split(|byte| *byte == b'\n')).find(|(_, line)| line.starts_with(b"cron:")).map(|(number, _)| number)
 }
 
-/// Each value becomes the text that `--param` would take.
+/// Reads the schedule's `params`, converting each value to the text that `--param` would take.
 fn param_values(place: Place<'_, '_>, faults: &mut Faults) -> Option<BTreeMap<String, String>> {
     let Value::Map(entries) = &place.tree.value else {
         place.wrong_type(faults, "a map from parameter name to value");
@@ -260,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_gets_its_time_whether_or_not_the_graph_declares_the_parameters() {
+    fn a_run_gets_the_time_parameters_whether_or_not_its_graph_declares_them() {
         let text = "id: etl\nevery: 1h\nparams: {n: 3, l: [a]}\ngraph:\n  id: other\n  params: {n: 1, l: [], scheduled_date: x}\n  \
                     nodes: {a: {tool: t, args: ['{{ scheduled_time }}', '{{ scheduled_date }}', {$param: scheduled_local_time}, {$param: n}, {$param: l}]}}";
         let (schedule, workflow) = read(text).expect("a valid schedule");
@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn the_longest_id_leaves_room_for_the_time() {
+    fn the_longest_schedule_id_still_yields_valid_run_ids() {
         let id = "x".repeat(Schedule::MAX_ID_LENGTH);
         let (schedule, _) = read(&format!("id: {id}\nevery: 1h\ngraph: {{nodes: {{a: {{tool: t}}}}}}")).expect("valid");
         assert_eq!(

@@ -11,7 +11,7 @@ pub const MAX_LIMIT: u32 = 1_000_000;
 
 const MAX_PERIOD: Span = Span::from_secs(31 * 24 * 3_600);
 
-/// No valid rate is longer than this.
+/// The maximum length of a rate's text. No valid rate is longer.
 const MAX_RATE_BYTES: usize = 64;
 
 const EXPECTED: &str = "expected a count and a period, such as 5/s, 100/min or 1/2s";
@@ -64,7 +64,7 @@ fn read_rate(text: &str) -> Result<(u32, Span), String> {
     Ok((count, per))
 }
 
-/// The `rate` of a manifest, such as `5/s`. It does not include the burst.
+/// Formats the rate as in a manifest, such as `5/s`, without the burst.
 impl fmt::Display for Rate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let period = self.per.to_string();

@@ -12,7 +12,7 @@ pub type Position = (u32, u32);
 pub struct Tree<'a> {
     /// The value.
     pub value: Value<'a>,
-    /// Where it begins.
+    /// Where the value begins in the text.
     pub position: Position,
 }
 
@@ -25,7 +25,7 @@ pub enum Value<'a> {
     Bool(bool),
     /// A number as JSON text: digits beyond 2^53 and trailing zeros survive.
     Number(Cow<'a, str>),
-    /// A text, without escapes.
+    /// A string, with its escapes decoded.
     String(Cow<'a, str>),
     /// A list.
     List(Vec<Tree<'a>>),
@@ -36,9 +36,9 @@ pub enum Value<'a> {
 /// A key of a map and where it begins.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Key<'a> {
-    /// The key, without escapes.
+    /// The key, with its escapes decoded.
     pub text: Cow<'a, str>,
-    /// Where it begins.
+    /// Where the key begins in the text.
     pub position: Position,
 }
 

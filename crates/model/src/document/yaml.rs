@@ -23,8 +23,9 @@ const TAG_NAMESPACE: &str = "tag:yaml.org,2002:";
 /// Reads a text that is one YAML document. Empty documents before and after it are ignored.
 pub(super) fn read(text: &str, bounds: Bounds) -> Result<Reading<'_>, Stop> {
     match read_with(text, bounds.clone(), options(true)) {
-        // People close a bracket at the indentation of its key, which most parsers accept and the specification does
-        // not. The strict parser goes first, because it finds an unclosed bracket or quote on the next line.
+        // Retry leniently if a closing bracket is indented like its key, which is common but violates the
+        // specification. The strict parser runs first, because it reports an unclosed bracket or quote as early as the
+        // next line.
         Err(Stop::Syntax(fault)) if is_at_closing_bracket(text, &fault) => read_with(text, bounds, options(false)),
         Err(Stop::Syntax(mut fault)) => {
             let lines = fault.position.map_or(0, |(line, _)| line as usize);
@@ -80,7 +81,7 @@ struct Reader<'a> {
     bounds: Bounds,
     faults: Faults,
     is_sound: bool,
-    /// The complete values that have an anchor, by the parser's id for it.
+    /// The fully parsed values that have an anchor, keyed by the parser's anchor id.
     anchors: BTreeMap<usize, (Value<'a>, Extent)>,
     /// Whether the document declares `%YAML 1.1`.
     is_1_1: bool,

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use super::Value;
 
-/// The meaning of a plain scalar, or why JSON has no such value.
+/// Resolves an unquoted scalar to a JSON value, or returns why JSON cannot represent it.
 pub(super) fn resolve(text: Cow<'_, str>) -> Result<Value<'_>, &'static str> {
     match &*text {
         text if is_null(text) => return Ok(Value::Null),
@@ -23,7 +23,7 @@ pub(super) fn is_null(text: &str) -> bool {
     matches!(text, "" | "~" | "null" | "Null" | "NULL")
 }
 
-/// The meaning of a scalar with a tag such as `!!int`, which is given without its `!!`.
+/// Resolves a scalar that has a tag such as `!!int`. `tag` omits the `!!`.
 pub(super) fn resolve_tagged<'a>(text: Cow<'a, str>, tag: &str) -> Result<Value<'a>, &'static str> {
     if matches!(tag, "str" | "timestamp" | "merge") {
         return Ok(Value::String(text));

@@ -35,7 +35,7 @@ fn write(yaml: &mut String, tree: &Tree<'_>, indent: usize) {
         Value::Map(entries) => {
             yaml.push('\n');
             for (key, value) in entries {
-                // A key after a question mark may have any length.
+                // Use YAML's explicit `? key` form, which has no limit on the key's length.
                 yaml.extend(std::iter::repeat_n(' ', indent));
                 yaml.push_str("? ");
                 quote(yaml, &key.text);

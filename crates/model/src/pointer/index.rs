@@ -33,8 +33,8 @@ impl PointerIndex {
 
     /// Indexes `json` in two passes.
     ///
-    /// Returns `None` for a text of 4 GiB or more, and for one that has both duplicate keys and a value that cannot be
-    /// decoded, such as `1e999`. There, [`find`] also depends on the shadowed values.
+    /// Returns `None` for a text of 4 GiB or more. Also returns `None` if the text has both duplicate keys and a value
+    /// that cannot be decoded, such as `1e999`, because the result of [`find`] then depends on the shadowed values.
     pub fn new(json: &str) -> Option<Self> {
         u32::try_from(json.len()).ok()?;
         if serde_json::from_str::<IgnoredAny>(json).is_err() {
@@ -73,7 +73,7 @@ impl PointerIndex {
         json.get(value.range())
     }
 
-    /// The heap memory that it owns.
+    /// The heap memory that the index uses, in bytes.
     pub fn bytes(&self) -> usize {
         let members = self.tables.iter().map(|(_, table)| match table {
             Table::Array(items) => size_of_val(&**items),
@@ -215,7 +215,7 @@ mod tests {
     const KEYS: [&str; 9] = ["a", "a", r"\u0061", "0", "1", "", "/", "~", r"\udc00"];
     const STEPS: [&str; 8] = ["/a", "/0", "/1", "/", "/~1", "/~0", "/01", ""];
 
-    /// Padding puts containers on both sides of the size from which they are indexed.
+    /// Generates JSON, padded so that some containers are large enough to be indexed and others are not.
     fn json() -> impl Strategy<Value = String> {
         select(&SCALARS[..]).prop_map(String::from).prop_recursive(3, 40, 4, |inner| {
             let member = (select(&KEYS[..]), inner.clone()).prop_map(|(key, value)| format!("\"{key}\" :{value}"));
@@ -228,7 +228,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn the_index_finds_what_a_scan_finds(json in json(), suffix in select(&["", "", "", " ", "]"][..])) {
+        fn an_indexed_lookup_returns_the_same_value_as_a_scan(json in json(), suffix in select(&["", "", "", " ", "]"][..])) {
             let json = json + suffix;
             let index = PointerIndex::new(&json);
             prop_assume!(index.is_some());
@@ -248,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn a_shadowed_value_that_cannot_be_decoded_prevents_indexing() {
+    fn json_with_an_undecodable_value_under_a_duplicate_key_is_not_indexed() {
         let json = format!(r#"{{"a": 1e999, "a": [1]{:200}}}"#, "");
         assert_eq!((find(&json, "/a/0"), PointerIndex::new(&json)), (None, None));
     }

@@ -72,13 +72,13 @@ fn same_graph(text: &str) -> Graph {
 
 proptest! {
     #[test]
-    fn no_bytes_cause_a_panic(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
+    fn arbitrary_bytes_never_panic_the_parser(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
         let _ = document::graph(&bytes, &Limits::default());
         let _ = document::parse_ndjson_graph(&bytes, &Limits::default());
     }
 
     #[test]
-    fn no_syntax_causes_a_panic(text in any_syntax()) {
+    fn arbitrary_json_and_yaml_syntax_never_panics_the_parser(text in any_syntax()) {
         let _ = document::graph(text.as_bytes(), &Limits::default());
         let _ = document::parse_ndjson_graph(text.as_bytes(), &Limits::default());
         let _ = pointer::find(&text, "/a/0");
@@ -109,7 +109,7 @@ proptest! {
     }
 
     #[test]
-    fn a_pointer_agrees_with_serde_json(value in any_json(), steps in prop::collection::vec("[a~/0-9]{0,3}", 0..4)) {
+    fn pointer_lookup_agrees_with_serde_json(value in any_json(), steps in prop::collection::vec("[a~/0-9]{0,3}", 0..4)) {
         let text = value.to_string();
         let escape = |step: &String| format!("/{}", step.replace('~', "~0").replace('/', "~1"));
         let pointer = steps.iter().map(escape).collect::<Vec<_>>().concat();

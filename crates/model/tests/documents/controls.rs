@@ -15,7 +15,7 @@ fn workflow(nodes: &str) -> Workflow {
 }
 
 #[test]
-fn a_graph_without_the_features_keeps_its_data_and_its_digest() {
+fn item_and_failures_keys_are_plain_data_in_a_graph_without_for_each_or_when() {
     let nodes = r#"a: {tool: t, args: [{$item: ""}, {$failures: 1, x: 2}]}"#;
     let graph = accept(&format!("{{id: g, nodes: {{{nodes}}}}}"));
     assert_eq!(&*graph.nodes[0].args.json, r#"[{"$item":""},{"$failures":1,"x":2}]"#);
@@ -23,7 +23,7 @@ fn a_graph_without_the_features_keeps_its_data_and_its_digest() {
 }
 
 #[test]
-fn every_control_changes_the_digest() {
+fn for_each_when_and_relative_times_each_change_the_graph_digest() {
     let fields =
         ["", "when: always", "when: failure", "for_each: []", "for_each: [1]", "for_each: [2]", "deadline: 1h"];
     let digests = fields.map(|field| workflow(&format!("a: {{tool: t, {field}}}")).digest());
@@ -31,7 +31,7 @@ fn every_control_changes_the_digest() {
 }
 
 #[test]
-fn a_duration_is_a_relative_time_and_is_checked_against_the_timeouts() {
+fn durations_in_deadline_and_not_before_are_relative_and_can_cause_a_timeout_warning() {
     let workflow = workflow("a: {tool: t, not_before: 1h, deadline: 1h30m, timeout: 1h}");
     let control = &workflow.controls[&NodeNo(0)];
     assert_eq!((control.not_before, control.deadline), (Some(Span(3_600_000)), Some(Span(5_400_000))));
@@ -49,7 +49,7 @@ fn a_conditional_node_without_dependencies_waits_for_the_rest_of_the_graph() {
 }
 
 #[test]
-fn the_reader_of_plain_graphs_refuses_controls() {
+fn the_legacy_graph_reader_refuses_a_conditional_node() {
     check(
         "{id: g, nodes: {a: {tool: t, when: always}}}",
         &expect!["nodes.a: has for_each, when, requires or a relative time; read this document with `graph_with`"],
@@ -57,7 +57,7 @@ fn the_reader_of_plain_graphs_refuses_controls() {
 }
 
 #[test]
-fn invalid_controls_are_reported() {
+fn invalid_for_each_when_and_relative_times_are_reported() {
     let text = r#"
 id: g
 nodes:

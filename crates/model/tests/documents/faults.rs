@@ -46,7 +46,7 @@ nodes:
 }
 
 #[test]
-fn a_graph_is_a_map_with_id_and_nodes() {
+fn a_graph_must_be_a_map_with_id_and_nodes() {
     check(
         "[]",
         &expect![
@@ -152,7 +152,7 @@ nodes:
 }
 
 #[test]
-fn references_are_checked() {
+fn invalid_references_are_reported() {
     check(
         "id: g
 nodes:
@@ -293,7 +293,7 @@ fn a_graph_over_the_node_limit_is_refused() {
 }
 
 #[test]
-fn a_node_fits_into_half_an_entry() {
+fn a_node_larger_than_half_a_raft_entry_is_refused() {
     let limits = Limits { entry_bytes: 2_000, ..Limits::default() };
     let graph = |length: usize| format!("id: g\nnodes: {{a: {{tool: t, args: {}}}}}", "x".repeat(length));
     assert!(document::graph(graph(900).as_bytes(), &limits).is_ok());

@@ -36,7 +36,7 @@ fn declared_json_is_strict() {
 }
 
 #[test]
-fn media_types_and_extensions_name_formats() {
+fn the_format_is_derived_from_the_media_type_or_file_extension() {
     let media_types = [
         ("Application/JSON; charset=utf-8", Format::Json),
         ("application/graph+json", Format::Json),

@@ -33,7 +33,7 @@ fn only(node: u32) -> Dependency {
 }
 
 #[test]
-fn the_example_is_compiled() {
+fn the_example_graph_compiles_to_the_expected_nodes() {
     let graph = accept(EXAMPLE);
     assert_eq!((graph.on_failure, graph.on_deadline), (OnFailure::FailGraph, OnDeadline::FailGraph));
     let [fetch, clean, score, fan] = &graph.nodes[..] else { panic!("four nodes") };
@@ -62,13 +62,13 @@ fn a_graph_round_trips_through_json() {
 }
 
 #[test]
-fn the_digest_is_stable() {
+fn the_graph_digest_matches_its_golden_value() {
     let hex: Vec<String> = accept(EXAMPLE).digest().iter().map(|byte| format!("{byte:02x}")).collect();
     expect!["86d14c36bc4bb70c7a3a1c10beb5f42a5f10b0ae50ddac65d8ee18490d2613c0"].assert_eq(&hex.concat());
 }
 
 #[test]
-fn every_difference_changes_the_digest() {
+fn every_change_to_a_graph_changes_its_digest() {
     let base = "id: g\nnodes: {a: {tool: t}, b: {tool: t, args: {x: {$ref: a}}}}\n";
     let changes = [
         ("id: g", "id: h"),
@@ -146,7 +146,7 @@ fn numbers_in_arguments_keep_their_digits() {
 }
 
 #[test]
-fn the_caller_can_supply_the_id() {
+fn an_id_from_the_caller_overrides_the_documents_id() {
     let name = Name::new("mine").expect("a valid name");
     for text in ["nodes: {a: {tool: t}}", "id: theirs\nnodes: {a: {tool: t}}"] {
         let graph = graph_with_id(text.as_bytes(), &Limits::default(), &name).map_err(|faults| super::lines(&faults));
@@ -155,7 +155,7 @@ fn the_caller_can_supply_the_id() {
 }
 
 #[test]
-fn a_tree_may_be_compiled_on_its_own() {
+fn compiling_a_parsed_tree_gives_the_same_graph_as_reading_the_text() {
     let limits = Limits::default();
     let compiled = parse(EXAMPLE.as_bytes(), &limits).and_then(|tree| document::graph_from_tree(&tree, &limits));
     assert_eq!(compiled.ok(), Some(accept(EXAMPLE)));

@@ -101,7 +101,7 @@ fn nesting_depth_is_limited() {
 }
 
 #[test]
-fn bytes_and_values_are_limited() {
+fn documents_over_the_byte_or_value_limit_are_refused() {
     let limits = Limits { graph_bytes: 100, nodes: 2, ..Limits::default() };
     let faults = |text: &str| document::parse(text.as_bytes(), &limits).map(|_| ()).map_err(|faults| lines(&faults));
     assert_eq!(faults(&format!("[{}]", " ".repeat(98))), Ok(()));
@@ -115,7 +115,7 @@ fn bytes_and_values_are_limited() {
 }
 
 #[test]
-fn other_encodings_are_refused() {
+fn encodings_other_than_utf_8_are_refused() {
     check_tree(b"{\"a\":\n \"\xff\"}", &expect!["2:3: the document is not UTF-8: invalid byte 0xff"]);
     check_tree(b"{\"a\": \"\xed\xa0\x80\"}", &expect!["1:8: the document is not UTF-8: invalid byte 0xed"]);
 }

@@ -18,7 +18,7 @@ fn rate(text: &str) -> String {
 }
 
 #[test]
-fn a_rate_has_the_usual_spellings() {
+fn common_rate_formats_are_parsed() {
     let spellings = [
         ("5/s", &["5/s", "5/sec", "5/second", " 5 / s ", "5 per second", "5/1s", "5/S", "5/1000ms"][..]),
         ("100/min", &["100/min", "100/m", "100/minute", "100/60s", "100 per minute"]),
@@ -68,7 +68,7 @@ fn all_invalid_limits_are_reported_at_once() {
 }
 
 #[test]
-fn constraints_are_read_and_each_changes_the_digest() {
+fn max_parallel_and_requires_are_parsed_and_each_changes_the_digest() {
     let workflow = read("params: {n: 4}, max_parallel: {$param: n},", "requires: {gpu: a100}").expect("it is valid");
     assert_eq!((workflow.check_sound(), workflow.constraints.max_parallel), (Ok(()), Some(4)));
     assert_eq!(workflow.constraints.requires.keys().collect::<Vec<_>>(), [&NodeNo(1)]);
@@ -83,7 +83,7 @@ fn constraints_are_read_and_each_changes_the_digest() {
 }
 
 #[test]
-fn invalid_constraints_are_refused() {
+fn invalid_max_parallel_and_requires_are_refused() {
     let long = format!("requires: {{a: {}}}", "x".repeat(257));
     let invalid = [
         ("max_parallel: 0,", ""),
@@ -110,7 +110,7 @@ fn invalid_constraints_are_refused() {
 }
 
 #[test]
-fn the_reader_of_plain_graphs_does_not_drop_constraints() {
+fn the_legacy_graph_reader_refuses_max_parallel_and_requires() {
     for text in ["{id: g, max_parallel: 1, nodes: {a: {tool: t}}}", "{id: g, nodes: {a: {tool: t, requires: {a: b}}}}"]
     {
         let faults = document::graph(text.as_bytes(), &Limits::default()).expect_err(text);

@@ -26,7 +26,7 @@ nodes:
 }
 
 #[test]
-fn a_reference_of_json_schema_gets_a_message_that_names_the_escape() {
+fn a_json_schema_ref_is_refused_with_a_hint_about_the_literal_escape() {
     check(
         "id: g\nnodes:\n  a: {tool: t, args: [{$ref: '#/$defs/A'}, {$ref: 'https://example.com/a.json'}]}\n",
         &expect![[r##"

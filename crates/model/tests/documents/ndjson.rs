@@ -13,7 +13,7 @@ fn check(text: &str, expected: &Expect) {
 }
 
 #[test]
-fn lines_are_the_graph_and_its_nodes() {
+fn an_ndjson_graph_equals_the_same_graph_in_yaml() {
     let text = "{\"id\": \"g\", \"defaults\": {\"retries\": 1}}\r\n\n{\"id\": \"b\", \"tool\": \"echo\", \"args\": {\"$ref\": \"a\"}}\r\n{\"id\": \"a\", \"tool\": \"noop\"}";
     let graph = document::parse_ndjson_graph(text.as_bytes(), &Limits::default()).map_err(|faults| lines(&faults));
     let same = accept("id: g\nnodes:\n  b: {tool: echo, args: {$ref: a}, retries: 1}\n  a: {tool: noop, retries: 1}\n");
@@ -45,7 +45,7 @@ fn node_errors_have_their_line_number() {
 }
 
 #[test]
-fn the_first_line_is_the_graph_without_nodes() {
+fn the_first_line_must_be_the_graph_without_nodes() {
     check("", &expect!["1:1: the document is empty; its first line must be the graph without nodes"]);
     check("[]\n", &expect!["1:1: the first line must be the graph without nodes, a map, not a list"]);
     check("{\"id\": \"g\"}\n", &expect!["1:1: nodes: a graph has at least one node"]);

@@ -44,14 +44,14 @@ fn read(text: &str, params: &[(&str, &str)]) -> Result<Graph, String> {
 }
 
 #[test]
-fn a_graph_with_parameters_equals_the_one_with_their_values() {
+fn a_graph_with_parameters_equals_the_graph_with_their_values_inlined() {
     let written_out =
         "{id: etl-1, nodes: {load: {tool: t, array: {count: 2}, timeout: 1h, args: ['1', false, [a], {}, '7']}}}";
     assert_eq!(read(GRAPH, &[("date", "1")]), Ok(accept(written_out)));
 }
 
 #[test]
-fn a_value_takes_the_type_of_its_default() {
+fn a_parameter_value_is_parsed_as_the_type_of_its_default() {
     let given = [
         ("date", "007"),
         ("shards", "5"),
@@ -90,7 +90,7 @@ fn missing_unknown_and_mistyped_values_are_reported_together() {
 }
 
 #[test]
-fn special_keys_in_a_value_are_not_interpreted() {
+fn special_keys_in_a_parameter_value_are_not_interpreted() {
     let text = "{id: g, params: {v: [{$ref: a}]}, nodes: {a: {tool: t}, b: {tool: t, args: {$param: v}}}}";
     let given = r#"[{"$ref":"a"},{"x":{"$item":""}},{"$param":"v"},{"$ref":{"$literal":1}}]"#;
     for (params, expected) in [(&[][..], r#"[{"$ref":"a"}]"#), (&[("v", given)], given)] {
@@ -137,7 +137,7 @@ nodes:
 }
 
 #[test]
-fn wrong_uses_and_declarations_are_named() {
+fn invalid_parameter_uses_and_declarations_are_reported() {
     check(
         "id: g-{{ list }}-{{ other }}
 params: {date: x, list: [], a b: 1, n: {$required: integer}}
@@ -158,7 +158,7 @@ nodes:
 }
 
 #[test]
-fn the_key_is_data_in_a_graph_without_parameters_and_in_a_literal() {
+fn the_param_key_is_data_inside_a_literal_or_in_a_graph_without_parameters() {
     for (params, args) in [("", "{$param: p}"), ("params: {p: 1},", "{$ref: {$literal: {$param: p}}}")] {
         let graph = read(&format!("{{id: g, {params} nodes: {{a: {{tool: t, args: {args}}}}}}}"), &[]);
         assert_eq!(&*graph.expect("it is valid").nodes[0].args.json, r#"{"$param":"p"}"#);
@@ -166,7 +166,7 @@ fn the_key_is_data_in_a_graph_without_parameters_and_in_a_literal() {
 }
 
 #[test]
-fn parameters_count_against_the_expansion_budget_and_the_depth() {
+fn parameters_count_against_the_expansion_budget_and_the_depth_limit() {
     let graph = |args: &str| format!("id: g\nparams: {{p: []}}\nnodes: {{a: {{tool: t, args: [{args}]}}}}");
     let long = format!("[\"{}\"]", "x".repeat(1 << 20));
     let error = read(&graph(&"{$param: p},".repeat(1_000)), &[("p", &long)]).expect_err("it is too large");
@@ -177,7 +177,7 @@ fn parameters_count_against_the_expansion_budget_and_the_depth() {
 }
 
 #[test]
-fn different_values_give_different_ids() {
+fn different_parameter_values_give_different_graph_ids() {
     let id = |date| read(GRAPH, &[("date", date)]).expect("it is valid").id.to_string();
     expect![[r#"
         etl-2026-12-01
@@ -188,7 +188,7 @@ fn different_values_give_different_ids() {
 }
 
 #[test]
-fn a_suffix_follows_the_final_id_and_always_fits() {
+fn an_id_suffix_is_appended_last_and_truncates_an_id_that_is_too_long() {
     let mut options = options(&[("date", "1")]);
     options.id_suffix = Name::new("abc").ok();
     let id = |options: &ReadOptions| read_with(GRAPH, options).expect("it is valid").id.to_string();
@@ -198,14 +198,14 @@ fn a_suffix_follows_the_final_id_and_always_fits() {
 }
 
 #[test]
-fn extension_keys_hold_shared_anchors() {
+fn keys_starting_with_x_are_ignored_and_can_hold_yaml_anchors() {
     let shared = "$schema: s\nx-base: &base {tool: t, retries: 1}\nid: g\nnodes: {a: *base, b: {<<: *base, after: a}}";
     let written_out = "{id: g, nodes: {a: {tool: t, retries: 1}, b: {tool: t, retries: 1, after: [a]}}}";
     assert_eq!(read(shared, &[]), Ok(accept(written_out)));
 }
 
 #[test]
-fn a_string_takes_declared_parameters_but_a_command_does_not() {
+fn parameters_are_interpolated_into_strings_but_refused_in_run_commands() {
     let graph = |node: &str| format!("{{id: g, params: {{d: null, n: 2, l: []}}, nodes: {{a: {{{node}}}}}}}");
     let filled =
         read(&graph("tool: t, args: ['s-{{ d }}.{{n}}', '{{{ n }}} {{ .Id }} {{ other }}']"), &[("d", "{{ n }}")]);

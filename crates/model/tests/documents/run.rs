@@ -23,7 +23,7 @@ nodes:
 }
 
 #[test]
-fn data_cannot_choose_the_command_or_the_code_that_it_loads() {
+fn references_cannot_set_a_run_command_or_variables_that_load_code() {
     let text = r#"
 id: g
 nodes:

@@ -25,7 +25,7 @@ fn listed_by_parser(text: &str, before: &str) -> BTreeSet<String> {
 }
 
 #[test]
-fn the_schema_has_the_fields_of_the_parser() {
+fn the_schema_and_the_parser_accept_the_same_fields() {
     let schema = schema();
     let places = [
         ("", "{id: g, nodes: {a: {tool: t}}, zzzzzz: 1}"),
@@ -41,7 +41,7 @@ fn the_schema_has_the_fields_of_the_parser() {
 }
 
 #[test]
-fn the_schema_has_the_words_of_the_parser() {
+fn the_schema_and_the_parser_accept_the_same_enum_values() {
     let schema = schema();
     let places = [
         ("/properties/on_failure", "{id: g, nodes: {a: {tool: t}}, on_failure: zzzzzz}"),
@@ -66,7 +66,7 @@ fn the_examples_match_the_schema() {
 }
 
 #[test]
-fn the_schema_tells_valid_nodes_from_invalid_ones() {
+fn the_schema_accepts_valid_nodes_and_rejects_invalid_ones() {
     let valid = [
         "{tool: t, after: b, timeout: {$param: p}, array: {count: {$param: p}}, deadline: 2h}",
         "{run: make, output: lines, for_each: {$ref: b}, when: always}",
@@ -92,7 +92,7 @@ fn the_schema_tells_valid_nodes_from_invalid_ones() {
 }
 
 #[test]
-fn the_schedule_schema_has_the_fields_of_the_parser_and_checks_an_inline_graph() {
+fn the_schedule_schema_matches_the_parsers_fields_and_validates_an_inline_graph() {
     let limits = Limits::default();
     let file = ScheduleFile::parse(b"zzzzzz: 1", &limits, Format::Detect).expect("it is YAML");
     let checked = file.check(&limits, &ReadOptions::default(), &|_, _| Ok(ScheduledTime::utc(WallTime(0))));
@@ -118,7 +118,7 @@ fn matches(text: &str) -> bool {
     is_valid(&serde_json::from_str(&json(&tree)).expect("it is JSON"), &schema, &schema)
 }
 
-/// Validates the structure. It ignores patterns and bounds, and fails on a keyword that it does not know.
+/// A minimal JSON Schema validator. It ignores patterns and bounds, and fails on unknown keywords.
 fn is_valid(value: &Value, schema: &Value, root: &Value) -> bool {
     let Some(keywords) = schema.as_object() else { return schema == true };
     let list = |rule: &Value| rule.as_array().cloned().unwrap_or_else(|| vec![rule.clone()]);

@@ -30,7 +30,7 @@ fn a_path_whose_timeouts_exceed_the_deadline_gets_a_warning() {
 }
 
 #[test]
-fn timeouts_that_fit_exactly_get_no_warning() {
+fn timeouts_that_end_exactly_at_the_deadline_get_no_warning() {
     check(
         "
   a: {tool: t, timeout: 10m}
@@ -41,7 +41,7 @@ fn timeouts_that_fit_exactly_get_no_warning() {
 }
 
 #[test]
-fn not_before_and_deadlines_that_have_passed_count_too() {
+fn a_late_not_before_or_a_past_deadline_gets_a_warning() {
     check(
         "
   b: {tool: t, not_before: 2030-01-02T00:00:00Z, timeout: 1h, deadline: 2030-01-02T00:30:00Z}
@@ -67,7 +67,7 @@ fn a_node_delays_its_successors_only_until_its_deadline() {
 }
 
 #[test]
-fn a_chain_of_a_hundred_thousand_nodes_is_followed_to_its_end_and_warnings_are_bounded() {
+fn a_chain_of_100000_nodes_is_fully_checked_and_yields_a_bounded_number_of_warnings() {
     let node = |node: u32| {
         let deadline = if node >= 99_900 { ", \"deadline\": \"2030-01-02T03:00:00Z\"" } else { "" };
         format!("\"n{node}\": {{\"tool\": \"t\", \"after\": [\"n{}\"]{deadline}}}", node + 1)

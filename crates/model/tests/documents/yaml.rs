@@ -33,7 +33,7 @@ fn a_byte_order_mark_comments_and_any_line_end_are_accepted() {
 }
 
 #[test]
-fn aliases_repeat_the_latest_anchor() {
+fn an_alias_resolves_to_the_latest_anchor_of_that_name() {
     check(
         "a: &a [x, &b {y: 1}]\nb: *a\nc: *b\nd: &a name\n*a : *a\n",
         &expect![[r#"{"a":["x",{"y":1}],"b":["x",{"y":1}],"c":{"y":1},"d":"name","name":"name"}"#]],
@@ -67,7 +67,7 @@ fn a_quoted_merge_key_is_data() {
 }
 
 #[test]
-fn core_tags_set_the_type() {
+fn a_core_schema_tag_sets_the_type_of_its_value() {
     check(
         "a: [!!str 007, ! 1, !!int '2', !!float 3, !!bool 'true', !!null '', !!timestamp 2026-12-01]\n!!str 1: !!map {b: !!seq []}\n",
         &expect![[r#"{"a":["007","1",2,3.0,true,null,"2026-12-01"],"1":{"b":[]}}"#]],
@@ -84,7 +84,7 @@ fn core_tags_set_the_type() {
 }
 
 #[test]
-fn what_yaml_1_1_reads_differently_is_refused_where_it_is_declared() {
+fn a_yaml_1_1_document_is_refused_if_a_scalar_differs_from_yaml_1_2() {
     check("%YAML 1.1\n---\na: ['no', true, 10, 2026-12-01]\n", &expect![[r#"{"a":["no",true,10,"2026-12-01"]}"#]]);
     check(
         "%YAML 1.1\n---\na: [no, 1_000]\n",
@@ -95,7 +95,7 @@ fn what_yaml_1_1_reads_differently_is_refused_where_it_is_declared() {
 }
 
 #[test]
-fn expansion_has_a_budget_of_values_and_bytes() {
+fn alias_expansion_is_limited_in_values_and_bytes() {
     let laughs = |first: &str, levels| {
         let levels: Vec<String> = (1..levels).map(|n| format!("a{n}: &a{n} [*a{0}, *a{0}]\n", n - 1)).collect();
         format!("a0: &a0 {first}\n{}", levels.concat())
@@ -116,7 +116,7 @@ fn expansion_has_a_budget_of_values_and_bytes() {
 }
 
 #[test]
-fn depth_is_counted_after_expansion() {
+fn the_depth_limit_applies_after_alias_expansion() {
     let nested = |levels: usize, inner: &str| format!("{}{inner}{}", "[".repeat(levels), "]".repeat(levels));
     let text = |levels| format!("a: &a {}\nb: {}\n", nested(40, "x"), nested(levels, "*a"));
     assert!(document::parse(text(23).as_bytes(), &Limits::default()).is_ok());
@@ -124,7 +124,7 @@ fn depth_is_counted_after_expansion() {
 }
 
 #[test]
-fn a_reference_without_a_space_is_an_error_unless_it_is_quoted() {
+fn a_missing_space_after_the_ref_key_is_an_error_unless_quoted() {
     check("a: {$ref:b#/x}\n", &expect![[r#"1:5: a: a space is missing after "$ref:"; write {$ref: b#/x}"#]]);
     check("a: {'$ref:b': null}\n", &expect![[r#"{"a":{"$ref:b":null}}"#]]);
 }
@@ -138,7 +138,7 @@ fn a_bracket_may_close_at_the_indentation_of_its_key() {
 }
 
 #[test]
-fn keys_are_strings() {
+fn non_string_keys_are_refused() {
     check(
         "1: a\ntrue: b\n~: c\n'2': d\n? [x]\n: e\n? {y: z}\n: f\n",
         &expect![[r#"

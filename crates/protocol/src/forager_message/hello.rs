@@ -49,7 +49,7 @@ pub struct Hello {
     /// The queued attempts that have not started.
     #[serde(default)]
     pub unstarted: Vec<AttemptRef>,
-    /// Attempts that have ended and are not confirmed; a report of each end follows.
+    /// Attempts that have ended, but whose results no leader has confirmed. A report for each follows the hello.
     #[serde(default)]
     pub ended: Vec<AttemptRef>,
 }

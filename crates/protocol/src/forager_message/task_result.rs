@@ -8,7 +8,7 @@ use crate::attempt::AttemptRef;
 use crate::json_text::JsonText;
 use crate::outcome::{FailureKind, Outcome};
 
-/// How an attempt ended. Kept by the forager, and sent again to every new leader, until it is confirmed.
+/// How an attempt ended. The forager keeps it and resends it to every new leader until one confirms it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(into = "Flat", try_from = "Flat")]
 pub struct TaskResult {

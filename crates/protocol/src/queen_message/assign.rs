@@ -8,13 +8,13 @@ use serde::{Deserialize, Serialize};
 use crate::attempt::AttemptRef;
 use crate::json_text::JsonText;
 
-/// Assigns an attempt. The leader resends it when in doubt, and the forager starts it only once.
+/// Assigns an attempt. The leader may send it more than once, and the forager starts the attempt only once.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(into = "Flat", from = "Flat")]
 pub struct Assign {
     /// The leader's epoch.
     pub epoch: Epoch,
-    /// The addressed incarnation. Any other ignores the message.
+    /// The forager incarnation that this is addressed to. Any other incarnation ignores the message.
     pub incarnation: Incarnation,
     /// The attempt to run.
     pub attempt: AttemptRef,

@@ -99,7 +99,7 @@ impl From<&ForagerMessage> for ForagerMessageV1 {
 }
 
 impl ForagerMessageV1 {
-    /// Converts the leading messages that form one range. Also returns their number.
+    /// Converts the leading messages that form one range, and also returns how many messages that was.
     pub(crate) fn of_first(messages: &[ForagerMessage]) -> (Self, usize) {
         let follows = |one: &ForagerMessage, next: &ForagerMessage| match (one, next) {
             (ForagerMessage::Result(one), ForagerMessage::Result(next)) => one.is_followed_by(next),
@@ -113,7 +113,8 @@ impl ForagerMessageV1 {
         (frozen, length as usize)
     }
 
-    /// Appends the messages that this stands for. Fails if they are more than `room`.
+    /// Expands this wire message and appends the result to `messages`. Fails if it expands to more than `room`
+    /// messages.
     pub(crate) fn thaw(self, room: usize, messages: &mut Vec<ForagerMessage>) -> Result<(), DecodeError> {
         let message = match self {
             Self::Result { attempts, outcome } => {

@@ -57,7 +57,7 @@ pub(crate) struct AssignV1 {
 }
 
 impl QueenMessageV1 {
-    /// Converts the leading messages that form one range. Also returns their number.
+    /// Converts the leading messages that form one range, and also returns how many messages that was.
     pub(crate) fn of_first(messages: &[QueenMessage]) -> (Self, usize) {
         let follows = |one: &QueenMessage, next: &QueenMessage| match (one, next) {
             (QueenMessage::Assign(one), QueenMessage::Assign(next)) => one.is_followed_by(next),
@@ -71,7 +71,8 @@ impl QueenMessageV1 {
         (frozen, count as usize)
     }
 
-    /// Appends the messages that this stands for. Fails if they are more than `room`.
+    /// Expands this wire message and appends the result to `messages`. Fails if it expands to more than `room`
+    /// messages.
     pub(crate) fn thaw(self, room: usize, messages: &mut Vec<QueenMessage>) -> Result<(), DecodeError> {
         let message = match self {
             Self::Assign(assign) => {

@@ -17,7 +17,7 @@ fn cancelled(fence: u64) -> ForagerMessage {
 }
 
 #[test]
-fn messages_that_do_not_fit_into_one_frame_go_into_several_in_order() {
+fn messages_that_exceed_one_frame_are_split_across_frames_in_order() {
     let messages: Vec<_> = (0..1_000).map(cancelled).collect();
     for codec in Codec::ALL {
         let frames = codec.encode(&messages, 1_000).expect("each message is small");
@@ -36,7 +36,7 @@ fn empty_message_list_encodes_to_no_frames() {
 }
 
 #[test]
-fn a_message_larger_than_a_frame_is_not_sent() {
+fn encoding_a_message_larger_than_a_frame_fails() {
     let result = JsonText::new(format!("{:?}", "x".repeat(2_000))).expect("a string is JSON");
     let large = TaskResult { attempt: attempt(1), outcome: Outcome::Succeeded { result } }.into();
     let messages = [cancelled(1), large, cancelled(2)];
@@ -47,7 +47,7 @@ fn a_message_larger_than_a_frame_is_not_sent() {
 }
 
 #[test]
-fn a_frame_larger_than_allowed_is_not_read() {
+fn decoding_a_frame_over_the_size_limit_fails() {
     for codec in Codec::ALL {
         let frames = codec.encode(&[cancelled(1)], LIMIT).expect("it is small");
         let bytes = frames[0].as_bytes();
@@ -58,7 +58,7 @@ fn a_frame_larger_than_allowed_is_not_read() {
 }
 
 #[test]
-fn the_longest_list_fits_into_a_frame_and_a_longer_one_is_refused_by_both_ends() {
+fn a_list_at_the_length_limit_fits_a_frame_and_a_longer_one_fails_to_encode_and_decode() {
     let attempts = |count: usize| (0..count as u64).map(|fence| attempt(u64::MAX - fence)).collect::<Vec<_>>();
     let longest = Accept { attempts: attempts(MAX_ATTEMPTS) }.into();
     let longer = Accept { attempts: attempts(MAX_ATTEMPTS + 1) }.into();

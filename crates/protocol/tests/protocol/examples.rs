@@ -9,7 +9,7 @@ use serde_json::Value;
 
 const PAGE: &str = include_str!("../../DESIGN.md");
 
-/// The JSON blocks in one section of the page.
+/// The JSON blocks in one section of `DESIGN.md`.
 fn examples(heading: &str) -> Vec<String> {
     let (_, rest) = PAGE.split_once(&format!("\n## {heading}\n")).expect("the heading is there");
     let section = rest.split("\n## ").next().unwrap_or(rest);
@@ -17,7 +17,8 @@ fn examples(heading: &str) -> Vec<String> {
     blocks.map(|block| block.split("```").next().unwrap_or(block).to_owned()).collect()
 }
 
-/// Returns the golden lines, a binary frame and the exact JSON for each example, and the message types seen.
+/// Returns the golden lines (each example's binary frame and exact JSON), and the message types that the examples
+/// cover.
 fn golden<M: Message + Debug + PartialEq>(heading: &str) -> (String, BTreeSet<String>) {
     let (mut lines, mut types) = (String::new(), BTreeSet::new());
     for example in examples(heading) {

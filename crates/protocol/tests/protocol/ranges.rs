@@ -107,7 +107,7 @@ fn empty_oversized_or_overflowing_range_is_refused() {
 }
 
 #[test]
-fn several_frames_are_filled_in_order() {
+fn a_range_over_the_message_limit_is_split_across_frames_in_order() {
     let messages = results(MAX_MESSAGES + 2);
     let frames = Codec::Binary.encode(&messages, LIMIT).expect("they are small");
     let read = frames.iter().flat_map(|frame| {

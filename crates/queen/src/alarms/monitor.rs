@@ -12,13 +12,14 @@ use super::rules::{self, Observations};
 use crate::settings;
 use crate::shared::Shared;
 
-/// Durations are counted in ticks, so a pause of this process raises no alarm.
+/// The sampling interval. Durations are counted in ticks, not read from a clock, so a pause of this process raises no
+/// alarm.
 const TICK: Duration = Duration::from_millis(250);
 
 /// The ticks over which fsync times are averaged.
 const SYNC_WINDOW: usize = 40;
 
-/// A new cluster replicates its settings within this time. One that has not is assumed to be at feature level 1.
+/// A new cluster replicates its settings within this time. Otherwise the cluster is assumed to be at feature level 1.
 const REPLICATION_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
@@ -115,7 +116,7 @@ impl Monitor {
         };
         let voters = status.members.iter().filter(|(_, member)| member.voter);
         shared.settings.observe_voters(voters.map(|(id, _)| file_of(*id)));
-        // Until the settings are replicated, the leader's are in force.
+        // Until the settings are replicated, the leader's own settings apply, so compare with those.
         self.seen.setting_differences = match status.leader.and_then(file_of) {
             Some(leaders) if !shared.settings.is_replicated() => settings::differences(&own, leaders),
             Some(_) | None => shared.settings.differences(),

@@ -18,9 +18,9 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 /// What this queen knows of another member.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Peer {
-    /// Its last response, until it counts as unreachable.
+    /// The peer's last response. Cleared once the peer counts as unreachable.
     pub(super) report: Option<Report>,
-    /// The time spent on polls that failed since its last response.
+    /// The time spent on failed polls since the peer's last response.
     pub(super) silent_for: Duration,
     /// The log index of the latest common checkpoint, if the peer's digest differs from this queen's there.
     pub(super) differs_at: Option<u64>,

@@ -42,7 +42,7 @@ pub(super) struct Observations {
     pub(super) regressed: Vec<(MemberId, bool)>,
     /// The number of recent syncs.
     pub(super) syncs: u32,
-    /// Their total duration.
+    /// The total duration of the recent syncs.
     pub(super) sync_time: Duration,
     pub(super) disk_stalled_for: Duration,
     pub(super) resources: Resources,

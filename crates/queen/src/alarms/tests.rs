@@ -30,7 +30,7 @@ fn secs(seconds: u64) -> Duration {
 }
 
 #[test]
-fn an_election_or_a_backlog_is_not_a_stall() {
+fn a_short_election_or_a_moving_backlog_raises_no_commit_stalled_alarm() {
     check(|seen| (seen.leaderless_for, seen.pending_entries) = (secs(4), 10_000), &[]);
     check(|seen| (seen.leaderless_for, seen.expected_delay) = (secs(15), secs(10)), &[]);
     check(|seen| seen.leaderless_for = secs(5), &["commit_stalled 1!"]);
@@ -69,7 +69,7 @@ fn skew_is_blamed_on_the_clock_that_disagrees_with_the_median() {
 }
 
 #[test]
-fn a_different_digest_is_blamed_on_the_minority() {
+fn a_digest_mismatch_is_blamed_on_the_minority_of_members() {
     check(|seen| peer(seen, 3).differs_at = Some(7), &["digests_differ 3!"]);
     check(|seen| seen.peers.values_mut().for_each(|peer| peer.differs_at = Some(7)), &["digests_differ 1!"]);
 }
@@ -83,7 +83,7 @@ fn differing_settings_are_a_warning_and_a_regressed_log_is_critical_until_repair
 }
 
 #[test]
-fn a_certificate_warns_a_month_ahead_or_after_two_thirds_of_a_short_life() {
+fn certificate_expiry_warns_30_days_ahead_or_after_two_thirds_of_a_short_lifetime() {
     let on_day = |day: i64, lifetimes: &'static [i64]| {
         move |seen: &mut Observations| {
             let validity = |days: &i64| antfarm_tls::Validity { not_before: 0, not_after: days * 86_400 };

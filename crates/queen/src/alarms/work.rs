@@ -32,7 +32,8 @@ pub(super) async fn run(shared: &Shared) {
         let before = (applied, assignments);
         (applied, assignments) = (*shared.replica.applied().borrow(), shared.metrics.assignments());
         let own = shared.clone();
-        // The other alarms share this task, and must not wait for `apply` to release the state.
+        // Scan on a blocking thread: the other alarms share this task, and must not wait for `apply` to release the
+        // state.
         let work = shared.env.blocking(move || {
             if applied == before.0 {
                 own.replica.checkpoints().take_while_idle();
@@ -69,8 +70,8 @@ fn examine(shared: &Shared, is_assigning: bool) -> Work {
     })
 }
 
-/// Whether an instance waits only for a busy forager or a limit, which is normal. Even a busy forager has a free slot
-/// between two attempts.
+/// Whether an instance waits only for a busy forager or a limit, which is normal and raises no alarm. A free slot alone
+/// proves nothing, because even a busy forager has one between two attempts.
 fn waits_for_turn(reason: &Reason, is_assigning: bool) -> bool {
     matches!(
         reason,

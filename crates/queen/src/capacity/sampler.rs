@@ -12,7 +12,7 @@ use crate::shared::Shared;
 const INTERVAL: Duration = Duration::from_millis(250);
 const MEMORY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The pause between two measurements of the state, as a multiple of the time that one takes.
+/// The pause between two measurements of the state, as a multiple of a measurement's duration.
 const PAUSE_FACTOR: u32 = 50;
 
 pub(crate) struct Sampler {
@@ -20,7 +20,7 @@ pub(crate) struct Sampler {
     disk: Arc<dyn Disk>,
     reserve: Reserve,
     memory_due_at: Duration,
-    /// The last attempt to free or reserve space failed, and that was logged.
+    /// Whether the last attempt to free or reserve space failed, so that repeated failures are logged only once.
     failing: bool,
 }
 
@@ -31,7 +31,7 @@ impl Sampler {
         Self { shared, disk, reserve, memory_due_at: Duration::ZERO, failing: false }.step().await
     }
 
-    /// Never returns.
+    /// Samples memory and disk periodically. Never returns.
     pub(crate) async fn run(mut self) {
         loop {
             tokio::time::sleep(INTERVAL).await;

@@ -1,4 +1,4 @@
-//! Compares the size of the state with one queen's memory and disk. Pure.
+//! Pure functions that compare the size of the state with one queen's memory and disk.
 
 use antfarm_api::views::Resources;
 use antfarm_model::GraphDefinition;
@@ -29,7 +29,7 @@ pub(crate) enum Pressure {
     HoldAssignments,
 }
 
-/// The memory and disk space that something needs.
+/// The memory and disk space that a submission or the whole state needs.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Demand {
     pub(crate) state_bytes: u64,
@@ -45,7 +45,8 @@ impl Demand {
     }
 }
 
-/// A quarter of the spare memory: a queen holds two states while it installs a snapshot, and the allocator adds overhead.
+/// The default limit is a quarter of the spare memory: a queen holds two states while it installs a snapshot, and the
+/// allocator adds overhead.
 pub(super) fn default_state_limit(memory_bytes: u64) -> u64 {
     spare(memory_bytes) / 4
 }
@@ -84,15 +85,15 @@ pub(crate) fn disk_pressure(resources: &Resources, demand: Demand) -> Pressure {
     }
 }
 
-/// The free space that is not needed for snapshots: the stored one must be able to grow to the size of the state, with
-/// room to write the next one beside it.
+/// The free disk space that is not reserved for snapshots. The stored snapshot must be able to grow to the size of the
+/// state, with room to write the next one beside it.
 pub(crate) fn headroom(resources: &Resources, Demand { state_bytes, log_bytes }: Demand) -> Option<u64> {
     let snapshots = state_bytes + state_bytes.saturating_sub(resources.snapshot_bytes);
     Some(resources.disk_free_bytes?.saturating_sub(snapshots + LOG_AMPLIFICATION * log_bytes))
 }
 
-/// Whether a snapshot and a purge would free space that matters. The log is kept well below the headroom, because sled
-/// is slow to return space to the file system.
+/// Whether taking a snapshot and purging the log would free significant space. The log is kept well below the headroom,
+/// because sled is slow to return space to the file system.
 pub(super) fn should_compact(resources: &Resources, state_bytes: u64, stored_log_bytes: u64) -> bool {
     let Some(headroom) = headroom(resources, Demand { state_bytes, log_bytes: 0 }) else { return false };
     let reclaimable = stored_log_bytes + resources.snapshot_bytes.saturating_sub(state_bytes);
@@ -131,14 +132,14 @@ mod tests {
     }
 
     #[test]
-    fn a_terabyte_that_is_nine_tenths_full_is_under_no_pressure() {
+    fn a_large_disk_that_is_90_percent_full_causes_no_pressure_or_compaction() {
         let laptop = disk(1_000_000, 100_000, 1_000);
         assert_eq!(disk_pressure(&laptop, state(4_000)), Normal);
         assert!(!should_compact(&laptop, 4_000 * MIB, 1_000 * MIB));
     }
 
     #[test]
-    fn writing_a_snapshot_takes_no_headroom() {
+    fn writing_a_snapshot_does_not_reduce_the_disk_headroom() {
         assert_eq!(headroom(&disk(64, 55, 5), state(20)), headroom(&disk(64, 40, 20), state(20)));
     }
 
@@ -151,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn many_small_values_need_more_memory_than_one_long_one() {
+    fn many_small_values_need_more_parsing_memory_than_one_value_of_the_same_size() {
         assert!(can_parse(&b"aa".repeat(10_000), MIB));
         assert!(!can_parse(&b"0,".repeat(10_000), MIB));
     }

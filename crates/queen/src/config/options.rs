@@ -14,7 +14,8 @@ use super::{QueenConfig, Size};
 /// Sections that hold only options. Version 0.1.0 rejects them, even if they are empty.
 pub(super) const SECTIONS: [&str; 3] = ["tls", "auth", "drills"];
 
-/// Further settings of a queen. Callers build `QueenConfig` with literals, so new keys go here.
+/// Additional settings of a queen. New keys go here, because a new `QueenConfig` field would break callers' struct
+/// literals.
 ///
 /// Each field is serialized under its full dotted key and has an `option` row in `config/settings.rs`. Defaults are not
 /// serialized, so that older versions can read a printed configuration.
@@ -49,7 +50,7 @@ pub struct QueenOptions {
     /// The PEM file of this queen's certificate chain.
     #[serde(rename = "tls.cert", skip_serializing_if = "Option::is_none")]
     pub tls_cert: Option<PathBuf>,
-    /// The PEM file of its private key.
+    /// The PEM file of this queen's private key.
     #[serde(rename = "tls.key", skip_serializing_if = "Option::is_none")]
     pub tls_key: Option<PathBuf>,
     /// Whether plaintext connections work too, while a cluster moves to TLS.
@@ -113,7 +114,7 @@ impl QueenOptions {
         Table::try_from(self).expect("options are valid TOML values")
     }
 
-    /// Errors other than values out of bounds.
+    /// Validates the options, except for bounds, which are checked with the other settings.
     pub(super) fn errors(&self) -> impl Iterator<Item = String> {
         let is_name =
             |host: &str| !host.is_empty() && host.chars().all(|c| c.is_ascii_alphanumeric() || "-._".contains(c));
@@ -142,7 +143,7 @@ mod tests {
     use crate::QueenConfig;
 
     #[test]
-    fn drills_are_off_by_default_and_a_misspelled_key_is_named() {
+    fn drills_are_off_by_default_and_a_misspelled_drills_key_is_reported() {
         let default = QueenConfig::example().print();
         let parse = |section: &str| QueenConfig::parse_with_options(&format!("{default}{section}"), &[]);
         assert!(!parse("").expect("it is valid").1.drills_enabled);
@@ -156,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn order_and_placement_survive_printing_and_a_wrong_one_lists_the_choices() {
+    fn order_and_placement_round_trip_through_printing_and_an_invalid_value_lists_the_choices() {
         let default = QueenConfig::example().print();
         assert!(default.contains("\n# order = \"fair\"\n"), "0.1.0 must be able to read it");
         let parse = |key: &str, value: &str| QueenConfig::parse_with_options(&default, &[(key.into(), value.into())]);
@@ -171,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn allowed_hosts_are_checked_and_survive_printing() {
+    fn allowed_hosts_are_validated_and_round_trip_through_printing() {
         let parse = |hosts: &str| {
             QueenConfig::parse_with_options(&QueenConfig::example().print(), &[("allowed_hosts".into(), hosts.into())])
         };

@@ -51,7 +51,8 @@ fn unfold_raft(table: &mut Table) {
     }
 }
 
-/// Ids are compared before their types are checked, so one in quotes would be reported as missing.
+/// Checks that member ids are integers. Ids are compared before deserialization, so a quoted id would otherwise be
+/// reported as missing.
 fn check_ids(table: &Table) -> Result<(), String> {
     let members = table.get("initial_members").and_then(Value::as_array).into_iter().flatten();
     let listed = members.map(|member| ("initial_members: id", member.get("id")));

@@ -7,7 +7,7 @@ pub(super) struct Setting {
     pub(super) bounds: Bounds,
     /// The description that is printed above the key.
     pub(super) meaning: &'static str,
-    /// Whether it belongs to `QueenOptions` instead of `QueenConfig`.
+    /// Whether the key belongs to `QueenOptions` instead of `QueenConfig`.
     pub(super) is_option: bool,
 }
 

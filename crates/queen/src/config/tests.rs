@@ -102,7 +102,7 @@ fn a_printed_configuration_shows_descriptions_defaults_and_bounds() {
 }
 
 #[test]
-fn every_key_is_listed_among_the_settings() {
+fn every_configuration_key_has_a_row_in_the_settings_table() {
     let table = check::table(&QueenConfig::example());
     let listed = |key: &str| settings::SETTINGS.iter().any(|setting| setting.key == key);
     for (key, value) in &table {

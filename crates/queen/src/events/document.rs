@@ -17,12 +17,13 @@ pub(crate) struct Published {
     pub(super) node: Option<(Box<str>, bool)>,
     pub(super) forager: Option<Name>,
     pub(super) event: Event,
-    /// The token whose request caused it.
+    /// The name of the token whose request caused the event.
     pub(super) by: Option<Name>,
 }
 
 impl Published {
-    /// Resolves the event's names. Returns `None` for an author marker, or if the same entry removed the subject.
+    /// Resolves the event's names. Returns `None` for an event that only records the author, or if the same entry
+    /// removed the event's subject.
     pub(crate) fn new(subjects: &Subjects, index: LogIndex, event: &Event) -> Option<Self> {
         let graph = |graph| Some(&subjects.graph(graph)?.graph().id);
         let name = |forager| subjects.forager(forager).cloned();

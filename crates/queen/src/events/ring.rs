@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reader_ahead_of_the_ring_waits_for_its_position() {
+    fn a_reader_ahead_of_the_ring_skips_events_up_to_its_position() {
         let mut ring = Ring::new(LogIndex(10));
         let mut cursor = ring.after(LogIndex(12)).expect("it will come");
         ring.push(LogIndex(12), vec![event(12, "known")]);
@@ -154,14 +154,14 @@ mod tests {
     }
 
     #[test]
-    fn a_position_before_the_first_event_is_gone() {
+    fn a_position_before_the_oldest_buffered_event_fails_as_evicted() {
         let ring = Ring::new(LogIndex(10));
         assert_eq!(ring.after(LogIndex(9)).err(), Some(Evicted { oldest: LogIndex(10) }));
         assert!(ring.after(LogIndex(10)).is_ok());
     }
 
     #[test]
-    fn the_ring_evicts_old_events_and_a_slow_reader_gets_gone() {
+    fn a_full_ring_evicts_old_events_and_a_slow_reader_fails_as_evicted() {
         let mut ring = Ring::new(LogIndex(0));
         let mut slow = ring.after(LogIndex(0)).expect("it is kept");
         for index in 1..=MAX_EVENTS as u64 + 10 {

@@ -11,7 +11,7 @@ use antfarm_env::{Listener, Net, Network, Stream};
 use futures_util::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// Open by default. Passing an open gate costs one atomic load.
+/// Blocks traffic while it is closed. It starts open, and passing an open gate costs one atomic load.
 #[derive(Default)]
 pub(super) struct Gate {
     closed: AtomicBool,
@@ -32,7 +32,7 @@ impl Gate {
         self.closed.load(Ordering::SeqCst)
     }
 
-    /// Whether anything had to wait since the last [`Gate::reset`].
+    /// Whether the gate has stalled any traffic since the last [`Gate::reset`].
     pub(super) fn has_held(&self) -> bool {
         self.held.load(Ordering::SeqCst)
     }

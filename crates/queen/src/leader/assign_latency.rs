@@ -14,7 +14,7 @@ const MAX_TRACKED: usize = 100_000;
 
 #[derive(Default)]
 pub(super) struct AssignLatency {
-    /// Monotonic times.
+    /// The monotonic time at which each tracked instance became ready.
     ready_at: BTreeMap<InstanceId, Duration>,
 }
 
@@ -53,7 +53,7 @@ impl AssignLatency {
         self.forget(first(graph)..first(GraphNo(graph.0 + 1)));
     }
 
-    /// Visits only tracked instances: one event can cover millions.
+    /// Stops tracking a range of instances. Visits only the tracked ones, because one event can cover millions.
     fn forget(&mut self, range: Range<InstanceId>) {
         while let Some(id) = self.ready_at.range(range.clone()).next().map(|(id, _)| *id) {
             self.ready_at.remove(&id);

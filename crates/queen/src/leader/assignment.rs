@@ -8,17 +8,17 @@ use antfarm_scheduler::{AttemptId, GraphRecord, InstanceId, Rule, Settings, Stat
 
 use super::convert;
 
-/// Bytes of arguments that one dispatch renders before it releases the state lock and the leader task.
+/// Bytes of arguments that one dispatch may render before it releases the state lock and yields.
 const MAX_RENDERED_BYTES: usize = 1 << 20;
 
-/// A reference counts as this many bytes, however short its value is.
+/// Each reference counts as this many bytes against the rendering budget, however short its value is.
 const REFERENCE_BYTES: usize = 32;
 
 pub(super) struct AssignmentBuilder<'a> {
     state: &'a State,
     epoch: Epoch,
     now: WallTime,
-    /// The node rendered last. Its instances share their arguments, unless those contain an item.
+    /// The most recently rendered node. Its instances share their arguments, unless the arguments use `$item`.
     cached: Option<(InstanceId, Arc<Work>)>,
     rendered_bytes: usize,
 }
@@ -28,7 +28,7 @@ impl<'a> AssignmentBuilder<'a> {
         Self { state, epoch, now, cached: None, rendered_bytes: 0 }
     }
 
-    /// Whether further assignments must wait for the next dispatch.
+    /// Whether the rendering budget is used up, so that further assignments must wait for the next dispatch.
     pub(super) fn is_spent(&self) -> bool {
         self.rendered_bytes >= MAX_RENDERED_BYTES
     }
@@ -72,7 +72,8 @@ fn render(
     let shape = graph.shape();
     let (tool, node) = (shape.tool(no), shape.node(no));
     let (Some(name), Some(node)) = (state.tool_name(tool.tool), node) else { return Ok(None) };
-    // `apply` checked the setting when the node became ready, and it may have been lowered since.
+    // Use the hard maximum: `apply` checked the configured limit when the node became ready, and that limit may have
+    // been lowered since.
     let limit = if state.follows(Rule::ArgumentLimit) {
         Settings::MAX_ARGS_BYTES as usize
     } else {

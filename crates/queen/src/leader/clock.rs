@@ -10,7 +10,7 @@ use antfarm_model::{Elapsed, Span, WallTime};
 use antfarm_planted::{Bug, planted};
 use antfarm_scheduler::Now;
 
-/// Clones share the wall time.
+/// The cluster's time during one leadership. Clones share the wall time.
 #[derive(Debug, Clone)]
 pub(super) struct Clock {
     env: Env,
@@ -31,8 +31,8 @@ struct Wall {
 impl Clock {
     /// Starts the clock at these readings.
     pub(super) fn new(env: Env, wall: WallTime, elapsed: Elapsed) -> Self {
-        // A delay between the two readings must overestimate suspensions, so boot time is read first here and last in
-        // `suspended`.
+        // Read boot time first here and last in `suspended`, so that a delay between the two clock readings can only
+        // overestimate a suspension.
         let boot_time = env.boot_time();
         let began = env.monotonic();
         let boot_ahead = boot_time.saturating_sub(began);

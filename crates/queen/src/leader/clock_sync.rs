@@ -11,23 +11,23 @@ use tokio::sync::oneshot;
 use super::clock::Clock;
 use crate::shared::Shared;
 
-/// Interval between readings during a leadership.
+/// Interval between readings of the voters' clocks during a leadership.
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// Timeout of one such reading.
+/// Timeout of one reading of the voters' clocks.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Timeouts for successive tries at the start of a leadership. A silent voter other than the last leader adds the first
 /// one to every failover; the longer ones allow for a slow network.
 const START_TIMEOUTS: [Duration; 3] = [Duration::from_millis(30), Duration::from_millis(200), TIMEOUT];
 
-/// Smaller differences are not corrected.
+/// Clock differences below this are not corrected.
 const TOLERANCE: Span = Span(500);
 
-/// A reading that took longer is stale: the process has stalled.
+/// A reading that took longer than this is stale, because the process has stalled.
 const MAX_READING: Span = Span::from_secs(5);
 
-/// Corrects a clock until it is dropped.
+/// Keeps correcting the leader's clock until this value is dropped.
 pub(super) struct ClockSync {
     _stop: oneshot::Sender<()>,
 }
@@ -100,8 +100,8 @@ impl MajorityTime {
         Some(Self { at_least: *readings.iter().nth_back(minority)?, at_most: *readings.get(minority)? })
     }
 
-    /// Moves the clock to the nearer bound if it is outside. The voters read their clocks between `asked_at` and now, so a
-    /// delay on the network never looks like a difference.
+    /// Moves the clock to the nearer bound if it is outside the bounds. The voters read their clocks between `asked_at`
+    /// and now, and the comparison allows for that, so network delay never looks like clock skew.
     fn correct(self, clock: &Clock, asked_at: WallTime, level: FeatureLevel) {
         let can_rewind = Rule::WallRewind.applies_at(level);
         clock.hold_wall(if can_rewind { WallTime::default() } else { clock.now().wall });
@@ -132,7 +132,7 @@ mod tests {
 
     use super::*;
 
-    /// Zero stands for a voter that does not reply.
+    /// Builds the voters' clock readings. Zero stands for a voter that does not reply.
     fn clocks(readings: &[u64]) -> BTreeMap<MemberId, Option<WallTime>> {
         (1..).map(MemberId).zip(readings.iter().map(|ms| (*ms > 0).then_some(WallTime(*ms)))).collect()
     }

@@ -70,7 +70,7 @@ impl Connections {
         touched
     }
 
-    /// Drops all queued messages except log requests, which need no authority and have a client waiting.
+    /// Drops all queued messages except log requests, which do not depend on leadership and have a client waiting.
     pub(super) fn discard_unsent(&mut self) {
         for connection in self.all.values_mut() {
             connection.extensions.retain(|extension| matches!(extension, Extension::LogRead(_)));
@@ -84,7 +84,7 @@ pub(super) struct Connection {
     sender: SessionSender,
     level: ProtocolLevel,
     pub(super) labels: Labels,
-    /// The latest prefetch offer, until it is proposed.
+    /// The forager's latest prefetch offer, kept until the leader proposes it.
     pub(super) prefetch: Option<Prefetch>,
     extensions: Vec<Extension>,
     unsent: Vec<QueenMessage>,

@@ -14,7 +14,7 @@ use crate::shared::Shared;
 /// Timeout for the barrier entry of a second leadership in the same epoch.
 const BARRIER_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Every part of a leadership reads this; none changes it.
+/// The fixed values of one leadership, shared read-only by all of its parts.
 #[derive(Clone)]
 pub(super) struct Context {
     pub(super) shared: Shared,

@@ -19,7 +19,7 @@ use super::large_arguments::{Delivery, LargeArguments};
 use super::proposals::{Item, Origin, Proposals};
 use super::sessions::ActiveSessions;
 
-/// Pause after a dispatch that spent its budget, in which entries are applied and messages are handled.
+/// Pause after a dispatch that used up its rendering budget, so that entries can be applied and messages handled.
 const RESUME_AFTER: Duration = Duration::from_millis(1);
 
 /// Interval between checks whether a transfer of large arguments has ended.
@@ -33,11 +33,11 @@ pub(super) struct Dispatcher {
     dispatched: LogIndex,
     /// Foragers that the next dispatch compares even if their attempts did not change.
     recheck: Vec<ForagerNo>,
-    /// The forager at which the last dispatch spent its budget. The next one starts after it.
+    /// The forager at which the last dispatch used up its budget. The next dispatch starts after that forager.
     spent_at: Option<ForagerNo>,
     large_arguments: LargeArguments,
     item_keys: ItemKeys,
-    /// An assignment of the last dispatch waits for its large arguments or its key.
+    /// Whether an assignment of the last dispatch still waits for its large arguments or its idempotency key.
     awaits_transfer: bool,
 }
 
@@ -67,7 +67,7 @@ impl Dispatcher {
         }
     }
 
-    /// Whether the forager still runs attempts that the state has closed, as it does when it returns after a loss.
+    /// Whether the forager still runs attempts that the state has closed, as happens when a lost forager reconnects.
     pub(super) fn runs_closed_attempts(&self, state: &State, forager: ForagerNo) -> bool {
         self.held.get(&forager).into_iter().flatten().any(|(id, held)| !held.ended && state.holder(id).is_none())
     }
@@ -77,7 +77,7 @@ impl Dispatcher {
         held.filter(|(_, held)| held.acknowledged && !held.ended).map(|(id, _)| *id).collect()
     }
 
-    /// Forgets attempts whose results are confirmed.
+    /// Stops tracking attempts whose results are confirmed.
     pub(super) fn forget(&mut self, forager: ForagerNo, attempts: &[AttemptRef]) {
         let Some(held) = self.held.get_mut(&forager) else { return };
         for attempt in attempts {
@@ -85,8 +85,8 @@ impl Dispatcher {
         }
     }
 
-    /// Makes the next dispatch repeat the assignments and cancellations that got no reply within `assign_timeout`.
-    /// Also frees the keys of finished lists.
+    /// Makes the next dispatch repeat the assignments and cancellations that got no reply within `assign_timeout`. Also
+    /// frees the cached idempotency keys of finished `for_each` lists.
     pub(super) fn schedule_resends(&mut self, context: &Context) {
         let now = context.clock.now().elapsed;
         let timeout = context.shared.config.scheduler.assign_timeout;
@@ -141,7 +141,7 @@ impl Dispatcher {
                 let (Some(session), Some(held)) = (sessions.of(no), self.held.get_mut(&no)) else { continue };
                 let Some(connection) = connections.get_mut(session.id) else { continue };
                 if in_flight.touches_forager(no) {
-                    self.recheck.push(no); // a proposal may be about to replace it or declare it lost
+                    self.recheck.push(no); // a pending proposal may replace this forager or declare it lost
                 } else if session.incarnation == forager.incarnation {
                     let waits = pass.send_open(forager, held, connection);
                     pass.cancel_unknown(forager, held, connection);
@@ -208,7 +208,7 @@ struct Pass<'a> {
 
 impl Pass<'_> {
     /// Sends the missing assignments and cancellations for the forager's open attempts. Returns whether an assignment
-    /// waits for its large arguments or its key.
+    /// waits for its large arguments or its idempotency key.
     fn send_open(
         &mut self,
         forager: &Forager,
@@ -231,7 +231,8 @@ impl Pass<'_> {
             }
         }
         if forager.prefetch > 0 || forager.open_count() > forager.slots {
-            // The forager starts attempts in this order. Prefetched ones must not take the slots meant for others.
+            // The forager starts attempts in the order sent, so prefetched attempts go last and cannot take slots meant
+            // for others.
             unsent.sort_by_cached_key(|id| (!self.state.needs_slot(id.instance.graph, id.instance.node), id.fence));
         }
         let mut keys = Vec::new();
@@ -263,7 +264,8 @@ impl Pass<'_> {
         waits
     }
 
-    /// Returns `None` if there is nothing to send. If the assignment is ready and has an item key, adds that to `keys`.
+    /// Builds an assignment, or returns `None` if there is nothing to send. A ready assignment's `for_each` idempotency
+    /// key is added to `keys`.
     fn prepare(
         &mut self,
         forager: &Forager,
@@ -277,7 +279,7 @@ impl Pass<'_> {
         let (graph, node) = (self.state.graph(id.instance.graph)?, id.instance.node);
         let takes_keys = connection.can(Capability::ItemKeys);
         if !takes_keys && graph.needs_item_keys(node) {
-            // Placement avoids this, unless the forager was rolled back after it got the attempt.
+            // Placement avoids old foragers, so this one was downgraded after the attempt was assigned to it.
             return Some(Delivery::Impossible("the keys of for_each items need a forager newer than 0.1.1".into()));
         }
         let mut key = None;

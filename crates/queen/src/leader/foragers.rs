@@ -184,8 +184,8 @@ impl Foragers {
         }
     }
 
-    /// Handles a heartbeat that its session could not answer. Returns whether the lease waits for a sweep to clear the
-    /// forager's silence mark.
+    /// Handles a heartbeat that the session's own task could not answer. Returns whether the lease must wait until the
+    /// planner clears the state's record that the forager is silent.
     pub(super) fn on_heartbeat(
         &mut self,
         connection: &mut Connection,
@@ -206,7 +206,7 @@ impl Foragers {
         self.context.read(|state| state.silent_since(session.forager).is_some())
     }
 
-    /// Accounts for the leases that sessions have renewed.
+    /// Processes the lease renewals that session tasks have granted since the last call.
     pub(super) fn take_renewals(&mut self) {
         for (forager, (at, ack)) in self.context.shared.sessions.renewals.take() {
             self.liveness.seen(forager, at);
@@ -224,7 +224,7 @@ impl Foragers {
         self.levels.record(&self.context, &self.sessions, connections, proposals);
     }
 
-    /// At feature level 1 a clean stop cannot be recorded, and the lease simply expires.
+    /// Handles a forager's clean stop. Feature level 1 cannot record it, so there the lease simply expires.
     pub(super) fn on_goodbye(
         &mut self,
         id: SessionId,
@@ -293,8 +293,8 @@ impl Foragers {
         }
     }
 
-    /// Turns a rejection into a command. It counts as a return, without a penalty, if closed attempts still occupy the
-    /// forager's slots, or if the work exceeds its slots after it has lowered its prefetch.
+    /// Turns a rejection into a command. The rejection counts as a return, without a penalty, if closed attempts still
+    /// occupy the forager's slots, or if the forager has lowered its prefetch below the work assigned to it.
     fn on_reject(&mut self, forager: ForagerNo, attempt: AttemptRef, reason: RejectReason) -> Command {
         let attempts = convert::attempt_id(attempt).into();
         if reason == RejectReason::Draining {
@@ -334,7 +334,7 @@ impl Foragers {
         }
     }
 
-    /// Lets the forager delete these results from its journal.
+    /// Acknowledges these results, so the forager can delete them from its journal.
     fn confirm(&mut self, id: SessionId, attempts: &[AttemptRef]) {
         if let Some(session) = self.sessions.by_id(id) {
             self.dispatcher.forget(session.forager, attempts);
@@ -408,7 +408,8 @@ impl Foragers {
         }
     }
 
-    /// Flushes the outbox first, so that a forager receives its welcome before any assignment.
+    /// Sends assignments and cancellations. Flushes the outbox first, so that a forager receives its welcome before any
+    /// assignment.
     pub(super) fn dispatch(&mut self, connections: &mut Connections, in_flight: &InFlight, proposals: &mut Proposals) {
         // A welcome prompts an immediate heartbeat, so the lease does not wait for the next interval.
         for session in self.leases.take_eligible(&self.sessions, in_flight) {

@@ -12,7 +12,8 @@ use antfarm_scheduler::{AttemptId, Capability, GraphRecord};
 use super::connections::{Connection, Connections};
 use crate::sessions::Transfer;
 
-/// No further transfer starts while the arguments in use take this much memory. Unused ones are cached up to this size.
+/// No new transfer starts while the arguments in use take this much memory. Unused arguments are cached up to this
+/// size.
 const MAX_BYTES: usize = 128 << 20;
 
 /// Queen and forager release arguments that no assignment has used for this long.
@@ -30,7 +31,7 @@ pub(super) struct LargeArguments(Vec<(Arc<JsonText>, Elapsed)>);
 pub(super) struct SessionArguments {
     args: Option<Weak<JsonText>>,
     transfer: Weak<Transfer>,
-    /// The attempt that waits for them. Until it is sent, they are neither replaced nor evicted.
+    /// The attempt that waits for these arguments. Until its assignment is sent, they are neither replaced nor evicted.
     reserved: Option<(AttemptId, Arc<JsonText>)>,
 }
 
@@ -68,7 +69,7 @@ impl LargeArguments {
             return Delivery::Ready(assign);
         }
         if is_old {
-            // Placement avoids this, unless the forager was rolled back after it got the attempt.
+            // Placement avoids old foragers, so this one was downgraded after the attempt was assigned to it.
             let why = format!("arguments of {bytes} bytes need a forager newer than 0.1.0");
             return Delivery::Impossible(why.into());
         }

@@ -111,8 +111,8 @@ impl Leadership {
             !matches!(command, Command::Access(AccessCommand::Author(_)))
                 || self.context.read(|state| state.permits(command).is_ok())
         });
-        // A command above the cluster's level must not reach the log: older members would stop at it.
-        // They also stop at `RaiseFeatureLevel`, so the commands after one are checked only by `apply`.
+        // A command above the cluster's feature level must not reach the log, because older members would halt on it.
+        // They halt on `RaiseFeatureLevel` anyway, so the commands after it are left for `apply` to check.
         let mut before_raise =
             request.commands.iter().take_while(|it| !matches!(it, Command::RaiseFeatureLevel { .. }));
         let permitted = self.context.read(|state| before_raise.try_for_each(|command| state.permits(command)));
@@ -203,8 +203,8 @@ impl Leadership {
         Ok(())
     }
 
-    /// Stores `settings` if this leadership already uses them, as it does when the feature level has just been raised.
-    /// Returns false if they need a new leadership.
+    /// Proposes `settings` if this leadership already uses them, as it does just after the feature level was raised.
+    /// Returns false if they differ, and so need a new leadership.
     pub(super) fn try_store(&mut self, settings: Settings) -> bool {
         let is_in_use = settings == self.context.settings;
         if is_in_use {
@@ -217,7 +217,7 @@ impl Leadership {
     /// Runs the checks that depend only on time.
     pub(super) fn tick(&mut self) {
         self.planner.request_sweep();
-        // A partitioned leader receives no message that deposes it.
+        // A partitioned leader never receives a message that deposes it, so it must detect the lost quorum itself.
         if self.context.shared.replica.has_lost_quorum() {
             self.quorum_check.require();
         }
@@ -282,7 +282,7 @@ impl Leadership {
 
     /// Proposes queued commands and new decisions until the pipeline is full, then dispatches the applied state.
     pub(super) async fn flush(&mut self, connections: &mut Connections) -> Result<(), Loss> {
-        // This must also run during a quorum check: overdue starts would wake the task in a busy loop.
+        // This must also run during a quorum check. Otherwise overdue start reports would wake the task in a busy loop.
         self.foragers.queue_due_starts(&mut self.proposals);
         self.planner.check_rates(&self.context);
         if self.quorum_check.is_pending() {
@@ -314,7 +314,7 @@ impl Leadership {
     async fn propose(&mut self, number: u64, items: Vec<Item>) -> Result<(), Loss> {
         let Context { shared, epoch, clock, .. } = &self.context;
         let now = clock.now();
-        // Last, because answers are matched to items by position.
+        // The rewind command goes last, because answers are matched to items by position.
         let rewind = self.context.read(|state| state.needs_rewind(now.wall)).then_some(Command::RewindWall);
         let commands = items.iter().flat_map(|item| item.commands.iter().cloned()).chain(rewind).collect();
         let entry = Entry { epoch: *epoch, wall: now.wall, elapsed: now.elapsed, commands };

@@ -10,10 +10,11 @@ use super::context::Context;
 use super::sessions::{ActiveSessions, Session};
 use crate::sessions::Permit;
 
-/// Dropping this revokes all permits.
+/// Grants leases, and issues the permits with which sessions renew them. Dropping this revokes all permits.
 pub(super) struct Leases {
     context: Context,
-    /// Foragers that were denied a lease because of a silence mark or a command in flight.
+    /// Foragers that were denied a lease because the state records them as silent, or a command about them is in
+    /// flight.
     denied: BTreeSet<ForagerNo>,
 }
 
@@ -38,7 +39,7 @@ impl Leases {
         renewals.renew(session.id, heartbeat)
     }
 
-    /// Takes the sessions that were denied a lease and could have one now.
+    /// Removes and returns the sessions that were denied a lease but are now eligible.
     pub(super) fn take_eligible(&mut self, sessions: &ActiveSessions, in_flight: &InFlight) -> Vec<Session> {
         let denied = self.denied.iter().filter_map(|forager| sessions.of(*forager));
         let (eligible, waiting): (Vec<_>, _) =
@@ -54,13 +55,14 @@ impl Drop for Leases {
     }
 }
 
-/// Stops the renewals that `command` rules out. Returns false if a renewal has made the command out of date.
+/// Revokes the renewal permits that conflict with `command`. Returns false if a recent renewal has made the command
+/// stale.
 pub(super) fn revoke_for(context: &Context, sessions: &ActiveSessions, command: &Command) -> bool {
     let renewals = &context.shared.sessions.renewals;
     if let Command::Lose { forager, .. } | Command::Lease(LeaseCommand::MarkSilent { forager, .. }) = command {
         return renewals.revoke_if_silent(*forager, sessions.of(*forager).map(|session| session.id));
     }
-    // The decision may have waited for `apply` while renewals continued.
+    // The forager may have renewed its lease while this decision waited for `apply`.
     if let Command::Suspect { forager, .. } = command {
         return renewals.revoke_if_silent(*forager, None);
     }

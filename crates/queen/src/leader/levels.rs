@@ -11,11 +11,12 @@ use super::context::Context;
 use super::proposals::{Item, Origin, Proposals};
 use super::sessions::{ActiveSessions, Session};
 
-/// The foragers whose sessions have not been compared with the state. They wait here until the cluster is upgraded.
+/// Tracks the foragers whose session values still have to be compared with the state. At a feature level that cannot
+/// store those values, the foragers stay here until the upgrade.
 #[derive(Default)]
 pub(super) struct Levels {
     unchecked: BTreeSet<ForagerNo>,
-    /// The cluster's level at the last comparison.
+    /// The cluster's feature level at the last comparison.
     cluster: Option<FeatureLevel>,
 }
 

@@ -14,7 +14,8 @@ use super::context::Context;
 pub(super) struct Outages(BTreeMap<ForagerNo, Renewal>);
 
 struct Renewal {
-    /// The middle of the latest lease. Foragers stop their programs well before its end.
+    /// The midpoint of the latest lease. A later renewal counts as a disruption, because foragers stop their programs
+    /// well before a lease ends.
     due_at: Elapsed,
     /// When the latest disruption ended.
     resumed_at: Option<Elapsed>,

@@ -11,15 +11,15 @@ use super::lease::revoke_for;
 use super::proposals::{Item, Origin};
 use super::sessions::ActiveSessions;
 
-/// Minimum uncommitted progress of a rate limit's wait that justifies a log entry of its own.
+/// An entry that only advances the clock is committed for a rate limit only after this much uncommitted waiting time.
 const MIN_SAVED_RATE_WAIT: Span = Span::from_secs(1);
 
 pub(super) struct Planner {
     /// The effects of proposals that are not applied yet, so that nothing is decided twice.
     in_flight: InFlight,
-    /// An input of `decide` changed since it last ran.
+    /// Whether an input of `decide` has changed since it last ran.
     dirty: bool,
-    /// The next decision also looks for suspect and lost foragers.
+    /// Whether the next decision also looks for suspect and lost foragers.
     sweep: bool,
     /// When a rate limit next allows an assignment.
     permit_at: Option<Elapsed>,
@@ -76,7 +76,7 @@ impl Planner {
         items.extend(foreseen);
     }
 
-    /// Forgets a proposal that was applied or has failed.
+    /// Stops counting a proposal as in flight, after it was applied or has failed.
     pub(super) fn settle(&mut self, number: u64) {
         self.in_flight.settle(number);
     }
@@ -127,8 +127,8 @@ fn decision(commands: Vec<Command>) -> Option<Item> {
     (!commands.is_empty()).then_some(Item { commands, origin: Origin::Planner })
 }
 
-/// Whether to commit an empty entry just to advance the clock. A new leader repeats the uncommitted part of a lease or
-/// rate limit wait, so that part is kept below an eighth of both the wait and the duration of this leadership.
+/// Whether to commit an empty entry just to advance the clock. After a failover, the uncommitted part of a lease or
+/// rate limit wait starts over, so that part is kept below an eighth of both the wait and this leadership's duration.
 fn must_save_wait(context: &Context, state: &State, now: Now) -> bool {
     let (led_for, unsaved) = (now.elapsed.since(context.clock.started_at()), now.elapsed.since(state.elapsed()));
     let is_overdue = |wait: Span| unsaved.0 > led_for.min(wait).0 / 8;

@@ -38,7 +38,7 @@ pub(super) enum Origin {
     /// A scheduling decision. If the log rejects it, the planner decides again.
     Planner,
     Client(oneshot::Sender<Result<Answers, ProposeFailure>>),
-    /// A forager's results. They are confirmed whatever the answer.
+    /// A forager's results. The leader confirms them to the forager whether they are accepted or refused.
     Results(ForagerNo, Vec<AttemptRef>),
     /// A registration whose session waits for its incarnation.
     Registration(SessionId),
@@ -57,7 +57,7 @@ pub(super) fn fail_all(items: impl IntoIterator<Item = Item>, failure: ProposeFa
 pub(super) struct Settled {
     pub(super) number: u64,
     pub(super) items: Vec<Item>,
-    /// Monotonic time.
+    /// The monotonic time at which the entry was proposed.
     pub(super) proposed_at: Duration,
     pub(super) result: Result<Arc<Outcome>, ProposeError>,
 }

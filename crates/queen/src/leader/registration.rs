@@ -35,7 +35,8 @@ pub(super) fn admit(context: &Context, sessions: &ActiveSessions, id: SessionId,
     }
     context.read(|state| {
         let Some(record) = state.forager_named(hello.name.as_str()) else { return Admission::Register };
-        // A hello sent before the welcome arrived names no incarnation, but its session may already have one.
+        // A hello that the forager sent before its welcome arrived has no incarnation, although its session may already
+        // have one.
         let session = sessions.of(record.no).filter(|session| session.id == id);
         let incarnation = hello.incarnation.or(session.map(|session| session.incarnation));
         if !record.lost && (incarnation == Some(record.incarnation) || record.is_process(hello.process)) {
@@ -90,7 +91,8 @@ impl PendingRegistration {
 fn command(context: &Context, hello: &Hello) -> Command {
     let held = hello.running.iter().chain(&hello.unstarted).chain(&hello.ended);
     let held = held.map(|attempt| convert::attempt_id(*attempt));
-    // Open attempts can be taken over, and lost ones refunded. Leaving out the rest bounds the size of the entry.
+    // List only attempts that are open or were lost: the new incarnation can take over the former, and the latter can
+    // have their loss refunded. Omitting the rest bounds the size of the entry.
     let known = context.read(|state| {
         let Some(former) = state.forager_named(hello.name.as_str()) else { return Vec::new() };
         let was_lost = |id: &AttemptId| {

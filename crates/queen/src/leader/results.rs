@@ -17,14 +17,14 @@ use super::sessions::Session;
 use crate::config::Size;
 use crate::sessions::SessionId;
 
-/// How long a reported start is held back. In that time its result may arrive and replace it, or it may share another
-/// entry. An entry with only starts would delay the results behind it by one sync.
+/// How long a start report is delayed, so that the result can replace it or it can share another entry. An entry with
+/// only starts would delay the results behind it by one sync.
 const START_DELAY: Duration = Duration::from_millis(2);
 
 /// A forager's message about attempts.
 pub(super) struct Report {
     pub(super) message: ForagerMessage,
-    /// Whether it is a result that masking changed.
+    /// Whether the report is a result in which the forager masked a secret.
     pub(super) masked: bool,
 }
 
@@ -125,7 +125,7 @@ pub(super) fn enforce_size_limit(outcome: AttemptOutcome, limit: Size) -> Attemp
     outcome
 }
 
-/// Marks a success as changed by masking.
+/// Flags a successful outcome as having had secrets masked in its result.
 pub(super) fn mark_masked(outcome: AttemptOutcome) -> AttemptOutcome {
     if let AttemptOutcome::Succeeded { result } = outcome {
         AttemptOutcome::SucceededMasked { result }
@@ -134,7 +134,8 @@ pub(super) fn mark_masked(outcome: AttemptOutcome) -> AttemptOutcome {
     }
 }
 
-/// Counts a masked result. Below feature level 3, which cannot record the flag, logs it and drops it.
+/// Counts a masked result in the metrics. Below feature level 3, which cannot store the masked flag, logs and clears
+/// the flag.
 fn account_for_masking(context: &Context, attempt: AttemptRef, mut command: Command) -> Command {
     if let Command::End { outcome, .. } = &mut command
         && let AttemptOutcome::SucceededMasked { result } = outcome
@@ -148,7 +149,7 @@ fn account_for_masking(context: &Context, attempt: AttemptRef, mut command: Comm
     command
 }
 
-/// Explains why a permanent failure is still retried at feature level 1.
+/// At feature level 1, extends the message of a permanent failure to explain why it is still retried.
 pub(super) fn note_feature_level(context: &Context, mut outcome: AttemptOutcome) -> AttemptOutcome {
     if outcome.is_permanent_failure()
         && context.read(|state| !state.follows(Rule::PermanentFailures))

@@ -143,7 +143,7 @@ fn plan(pending: &[PendingSchedule], now: WallTime, limits: &Limits) -> Vec<Plan
         bytes += COMMAND_BYTES + command.size();
         is_first || bytes <= limits.entry_bytes as usize / 2
     };
-    // Graphs come last, so that a shortage of capacity cannot keep a cursor from moving.
+    // Commands that start runs come last, so that a capacity shortage cannot stop schedules from advancing.
     let plans: Vec<_> = pending.iter().map(|pending| (pending, plan_times(pending, now))).collect();
     let advances = plans.iter().filter_map(|(_, (command, _))| Some((command.clone()?, None)));
     let starts = plans.iter().flat_map(|(pending, (_, runs))| {
@@ -160,7 +160,7 @@ fn plan_times(pending: &PendingSchedule, now: WallTime) -> (Option<ScheduleComma
     let definition = pending.record().definition();
     let calendar = match Calendar::of(definition) {
         Ok(calendar) => calendar,
-        // The leader that accepted it may have had a newer time zone database.
+        // The leader that accepted the schedule may have had a newer time zone database.
         Err(error) => {
             tracing::error!(schedule = %definition.id, %error, "cannot evaluate the schedule; pausing it");
             return (Some(ScheduleCommand::Pause(definition.id.clone())), Vec::new());

@@ -13,7 +13,7 @@ pub(super) struct ActiveSessions {
     by_id: BTreeMap<SessionId, Session>,
 }
 
-/// A session belongs to one incarnation and never carries messages for another.
+/// A registered forager's session. It belongs to one incarnation and never carries messages for another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Session {
     pub(super) id: SessionId,

@@ -127,7 +127,7 @@ impl Task {
             (Some(_), Hint::Leading { .. } | Hint::Following { .. }) => self.step_down(),
             (None, Hint::Leading { .. }) => {}
             (None, Hint::Following { leader }) => {
-                // A forager that has no session with the new leader then connects to it at once.
+                // Announce the new leader, so that a forager without a session to it connects at once.
                 if self.hint != hint && leader.is_some() {
                     self.announce_leader();
                 }
@@ -211,7 +211,7 @@ impl Task {
     }
 
     fn tick(&mut self, events: &mut mpsc::Receiver<SessionEvent>) {
-        // Queued heartbeats come first, or they would count as missed.
+        // Handle queued heartbeats before the tick, or they would count as missed.
         for _ in 0..MAX_QUEUED_EVENTS {
             let Ok(event) = events.try_recv() else { break };
             self.on_session_event(event);
@@ -433,7 +433,7 @@ impl Task {
         self.send();
     }
 
-    /// The only place where messages leave for foragers.
+    /// Sends the queued messages. This is the only place where the leader task sends to foragers.
     fn send(&mut self) {
         self.step_down_if_failed();
         for id in self.connections.send() {

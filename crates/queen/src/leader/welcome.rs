@@ -24,8 +24,8 @@ pub(super) fn from_follower(shared: &Shared) -> Welcome {
 
 fn base(shared: &Shared) -> Welcome {
     let mut members = shared.replica.status().members;
-    // A learner may belong to another cluster, which a forager cannot detect without a unique id, so learners are left
-    // out. If one is promoted and elected, the welcome that announces the new leader lists it.
+    // Without a unique cluster id, a forager cannot detect a learner that belongs to another cluster, so list only
+    // voters. If a learner is later promoted and elected, the welcome that announces it as leader lists it.
     if shared.replica.cluster_uid().borrow().is_none() {
         members.retain(|_, status| status.voter);
     }

@@ -63,7 +63,7 @@ fn replication(page: &mut Page, status: &ReplicaStatus) {
     }
 }
 
-/// O(graphs from before the latest restore).
+/// Adds the gauges for a restored cluster. Takes time linear in the graphs from before the latest restore.
 fn restore(page: &mut Page, state: &State) {
     let (mut paused, mut undecided) = (0_u64, 0_u64);
     for graph in state.graphs_before(GraphNo(state.restore_base().unwrap_or(0))) {
@@ -75,7 +75,7 @@ fn restore(page: &mut Page, state: &State) {
     page.gauge("antfarm_restore_undecided_instances", help, undecided);
 }
 
-/// O(foragers).
+/// Adds the gauges for the scheduler's work. Takes time linear in the number of foragers.
 fn work(page: &mut Page, state: &State) {
     page.gauge("antfarm_graphs", "Stored graphs, including finished ones.", state.graph_count());
     let requests = state.request_counts();

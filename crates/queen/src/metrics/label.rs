@@ -1,4 +1,4 @@
-//! How endings are called in documents and metrics.
+//! The names of attempt endings in API documents and metric labels.
 
 use antfarm_scheduler::{Ending, FailureKind, RejectReason};
 

@@ -92,7 +92,8 @@ impl Page {
     pub(super) fn encode(mut self, epoch: Epoch) -> String {
         self.gauge("antfarm_epoch", "Epoch of this queen's current Raft term.", 0_u64);
         let text = TextEncoder::new().encode_to_string(&self.0).expect("every family has a name and a series");
-        // The encoder takes only floats, which would round the epochs of a restored cluster.
+        // Write the epoch as text: the encoder takes only floats, which would round the large epochs of a restored
+        // cluster.
         format!("{}{epoch}\n", text.strip_suffix("0\n").expect("the epoch is the last sample"), epoch = epoch.0)
     }
 }
@@ -116,7 +117,7 @@ impl Value for usize {
     }
 }
 
-/// In seconds.
+/// Durations are reported in seconds.
 impl Value for Duration {
     fn to_f64(self) -> f64 {
         self.as_secs_f64()
@@ -128,7 +129,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn syncs_are_written_as_a_cumulative_histogram() {
+    fn fsync_times_are_exported_as_a_cumulative_histogram() {
         let mut times = SyncTimes { total: Duration::from_millis(1003), ..SyncTimes::default() };
         (times.counts[1], times.counts[6], times.counts[12]) = (2, 1, 1);
         let mut page = Page::new(&Registry::new());

@@ -21,9 +21,9 @@ pub(crate) struct ReadyAge([BTreeMap<InstanceId, Sample>; CostClass::ALL.len()])
 
 #[derive(Debug, Clone, Copy)]
 struct Sample {
-    /// Monotonic.
+    /// The monotonic time at which the instance was sampled.
     seen_at: Duration,
-    /// An instance with more attempts than this has left the queue in between.
+    /// The instance's attempt count when sampled. A higher count means that it has left the queue since.
     attempts: u32,
 }
 
@@ -39,7 +39,7 @@ impl ReadyAge {
             if samples.len() > MAX_SAMPLES {
                 downsample(samples);
             }
-            // The first instance keeps its age if the last one is paused or cancelled.
+            // Sample the front of each queue too, so that the age survives if the last instance is paused or cancelled.
             for id in state.ready_fronts(class).take(MAX_QUEUES).chain(state.ready_backs(class).take(MAX_QUEUES)) {
                 if let Some(attempts) = attempts_if_ready(id) {
                     samples.entry(id).or_insert(Sample { seen_at: now, attempts });

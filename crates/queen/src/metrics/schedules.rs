@@ -7,7 +7,7 @@ use antfarm_scheduler::{GraphState, RunOutcome, ScheduleRecord, State};
 
 use super::page::Page;
 
-/// O(schedules).
+/// Adds the schedule gauges. Takes time linear in the number of schedules.
 pub(super) fn add(page: &mut Page, state: &State, now: WallTime) {
     let (mut paused, mut failing, mut queued, mut earliest) = (0, 0_u64, 0, now);
     for schedule in state.schedules() {

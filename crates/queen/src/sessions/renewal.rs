@@ -10,8 +10,8 @@ use antfarm_protocol::{Heartbeat, HeartbeatAck};
 
 use super::SessionId;
 
-/// Computes a lease without reading the state. Returns the time of the grant, or `None` to leave the heartbeat to the
-/// leader task.
+/// Computes a lease without reading the state. Returns the time of the grant with the acknowledgement, or `None` to
+/// leave the heartbeat to the leader task.
 pub(crate) type Permit = Box<dyn Fn(&Heartbeat) -> Option<(Elapsed, HeartbeatAck)> + Send>;
 
 #[derive(Default)]
@@ -20,7 +20,7 @@ pub(crate) struct Renewals(Mutex<Table>);
 #[derive(Default)]
 struct Table {
     permits: BTreeMap<SessionId, (ForagerNo, Permit)>,
-    /// The latest grant to each forager, until the leader has taken it.
+    /// The latest lease granted to each forager, kept until the leader task collects it.
     unseen: BTreeMap<ForagerNo, (Elapsed, HeartbeatAck)>,
 }
 
@@ -47,7 +47,8 @@ impl Renewals {
         self.table().permits.remove(&id);
     }
 
-    /// Revokes the permit of the forager's session. Does nothing and returns false if it has a grant that was not taken.
+    /// Revokes the session's permit, unless the forager has a renewal that the leader task has not collected yet.
+    /// Returns false in that case.
     pub(crate) fn revoke_if_silent(&self, forager: ForagerNo, id: Option<SessionId>) -> bool {
         let mut table = self.table();
         let is_silent = !table.unseen.contains_key(&forager);
@@ -74,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_permit_is_not_revoked_for_silence_if_a_renewal_raced_with_it() {
+    fn a_renewal_permit_is_not_revoked_for_silence_if_a_renewal_raced_with_the_revocation() {
         let (renewals, id, forager) = (Renewals::default(), SessionId(1), ForagerNo(2));
         let heartbeat = Heartbeat { epoch_seen: Epoch(1), sequence: 1, load: Load::default(), running_digest: 0 };
         let ack = HeartbeatAck { epoch: None, incarnation: None, sequence: 1, lease_ms: Some(9) };

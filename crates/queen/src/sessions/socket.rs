@@ -47,7 +47,8 @@ pub(crate) fn upgrade(shared: Shared, request: &HeaderMap, name: PermittedName, 
         .and_then(Codec::choose)
         .unwrap_or(Codec::Json);
     let offer = request.get(headers::LEVEL).and_then(|level| level.to_str().ok());
-    // Each release has raised both levels, so a queen that acts as an older one also speaks its protocol.
+    // Each release has raised the feature and protocol levels together, so a queen that emulates an older release also
+    // uses that release's protocol.
     let format = Format { codec, bytes, level: ProtocolLevel(shared.replica.max_level().0).negotiate(offer) };
     // axum runs this callback on a task of its own, so spawn the session on this queen's `Env`.
     let mut response = upgrade

@@ -48,7 +48,7 @@ pub(crate) async fn is_ready(cluster: &Cluster, queen: usize) -> bool {
 }
 
 #[tokio::test(start_paused = true)]
-async fn stalled_commits_fail_readiness_on_all_queens() {
+async fn stalled_commits_make_readiness_checks_fail_on_all_queens() {
     let cluster = Cluster::of(3, &[]).await;
     let followers = cluster.followers().await;
     let hold = |held| followers.iter().for_each(|id| cluster.engine(*id).hold(held));
@@ -82,7 +82,7 @@ async fn a_stopped_queen_shows_in_the_metrics_until_it_returns() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_diverged_replica_is_found_whether_the_cluster_is_idle_or_busy() {
+async fn a_diverged_replica_raises_an_alarm_whether_the_cluster_is_idle_or_busy() {
     for submissions in [0, 24] {
         let mut cluster = Cluster::of(3, &[]).await;
         cluster.submit("original").await;
@@ -111,7 +111,7 @@ async fn a_diverged_replica_is_found_whether_the_cluster_is_idle_or_busy() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn waiting_for_a_busy_forager_is_healthy_but_waiting_for_a_missing_tool_is_not() {
+async fn waiting_for_a_missing_tool_raises_an_alarm_but_waiting_for_a_busy_forager_does_not() {
     let cluster = Cluster::of(1, &[]).await;
     let (mut busy, _) = Forager::registered(&cluster, hello("busy")).await;
     let tools = vec![Name::new("sleep").expect("a name")];
@@ -132,7 +132,7 @@ async fn waiting_for_a_busy_forager_is_healthy_but_waiting_for_a_missing_tool_is
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_unknown_outcome_is_an_alarm_until_it_is_decided() {
+async fn an_unknown_outcome_raises_an_alarm_until_an_operator_decides_it() {
     let cluster = Cluster::of(1, &[]).await;
     let echo = Manifest::new(Name::new("echo").expect("a name"), CostClass::Io);
     let echo = Manifest { effects: EffectClass::Irrevocable, retries: 0, ..echo };

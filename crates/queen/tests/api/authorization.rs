@@ -15,7 +15,7 @@ use tokio::time::{sleep, timeout};
 use crate::cluster::{BOOTSTRAP, Cluster, PATIENCE, http};
 use crate::tokens::{THREE, create};
 
-/// Handlers reject the query, so a request that reaches one changes nothing.
+/// Builds a request with an unknown query parameter. Handlers reject it, so even an authorized request changes nothing.
 fn request(operation: Operation) -> Builder {
     let path = operation.path().split(['{', '}']).step_by(2).collect::<Vec<_>>().join("9");
     Request::builder().method(operation.method()).uri(format!("{path}?unknown=1"))
@@ -40,7 +40,7 @@ pub(crate) async fn send(
 }
 
 #[test]
-fn only_health_checks_and_the_front_page_are_open_and_a_reader_changes_nothing() {
+fn only_health_checks_and_the_dashboard_are_public_and_the_read_role_allows_only_get() {
     let with = |access| Operation::ALL.iter().copied().filter(move |operation| operation.access() == access);
     assert_eq!(with(Access::Public).map(Operation::path).collect::<Vec<_>>(), ["/", "/healthz", "/readyz"]);
     assert_eq!(with(Access::Forager).collect::<Vec<_>>(), [Operation::ForagerSession]);

@@ -99,7 +99,7 @@ async fn a_stopped_queen_with_a_full_disk_does_not_block_submissions() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_log_is_purged_as_soon_as_a_snapshot_fits() {
+async fn on_a_full_disk_the_log_is_purged_as_soon_as_there_is_room_for_a_snapshot() {
     let mut cluster = Cluster::of(1, &[]).await;
     submit(&cluster, "g", nodes(300)).await.expect("there is room");
     for (free_mib, is_purged) in [(0, false), (2, true)] {

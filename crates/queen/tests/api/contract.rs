@@ -77,7 +77,7 @@ async fn leaders_and_followers_reject_bad_requests_with_problem_documents() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_missing_result_is_null_in_a_node_and_omitted_in_a_list() {
+async fn a_missing_result_is_null_in_a_node_view_and_omitted_in_a_node_list() {
     let cluster = Cluster::of(1, &[]).await;
     cluster.submit("g").await;
     let text = async |path| read(&cluster.client(), path).await.expect("it exists").text();

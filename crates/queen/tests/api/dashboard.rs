@@ -64,7 +64,7 @@ async fn the_content_security_policy_allows_connections_only_to_members() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_overview_shows_a_stopped_member_and_no_leader_without_a_quorum() {
+async fn the_overview_shows_stopped_members_as_unreachable_and_no_leader_once_quorum_is_lost() {
     let mut cluster = Cluster::of(3, &[]).await;
     let (leader, followers) = (cluster.leader().await, cluster.followers().await);
     cluster.stop(followers[0]).await;
@@ -82,7 +82,7 @@ async fn the_overview_shows_a_stopped_member_and_no_leader_without_a_quorum() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_history_survives_a_restart_of_every_queen_in_turn() {
+async fn the_cluster_history_survives_a_rolling_restart() {
     let mut cluster = Cluster::with_auth(THREE, &[]).await;
     cluster.client().start_drill(DrillId(7), "test").await.expect("no other drill runs");
     sleep(POLLED).await;
@@ -122,7 +122,7 @@ async fn graphs_are_searched_and_paged_in_both_orders() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn structure_progress_and_timeline_describe_a_running_graph() {
+async fn the_structure_progress_and_timeline_routes_describe_a_running_graph() {
     let cluster = Cluster::of(1, &[]).await;
     let (mut forager, _) = Forager::registered(&cluster, hello("f")).await;
     submit(

@@ -39,7 +39,7 @@ async fn isolate(cluster: &Cluster, queen: usize) -> Result<FaultView, ProblemTy
 }
 
 #[tokio::test(start_paused = true)]
-async fn faults_are_forbidden_by_default() {
+async fn fault_injection_is_disabled_by_default() {
     assert_eq!(isolate(&in_drill(3, &[]).await, 1).await, Err(ProblemType::Forbidden));
 }
 
@@ -65,7 +65,7 @@ async fn a_fault_that_would_break_the_quorum_is_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_fault_needs_a_running_drill_the_current_process_and_term_and_a_safe_duration() {
+async fn fault_requests_need_a_running_drill_the_current_process_and_term_and_a_safe_duration() {
     let cluster = in_drill(3, ENABLED).await;
     let valid = request(&cluster, 1, FaultKind::Kill).await;
     assert_eq!(valid.duration_ms, 4_000);
@@ -85,7 +85,7 @@ async fn a_fault_needs_a_running_drill_the_current_process_and_term_and_a_safe_d
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_repeated_request_causes_one_fault() {
+async fn a_repeated_fault_request_injects_the_fault_only_once() {
     let cluster = in_drill(3, ENABLED).await;
     let request = request(&cluster, 1, FaultKind::Pause).await;
     let next_fault = async || timeout(Duration::from_secs(5), cluster.queen(1).process_fault()).await.ok();

@@ -58,7 +58,7 @@ async fn all_queens_stream_the_same_events_from_the_same_position() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_position_from_before_a_restart_returns_410_gone() {
+async fn an_event_position_from_before_a_restart_returns_410_gone() {
     let mut cluster = Cluster::of(1, &[]).await;
     cluster.submit("g").await;
     cluster.stop(1).await;

@@ -11,7 +11,8 @@ use crate::forager::{Forager, hello};
 
 const COPIES: usize = 70;
 
-/// Runs `part` on a forager of level 1. Three instances of `all` then have 4.2 MB of arguments, which this returns.
+/// Runs the node `part` on a protocol level 1 forager. The three instances of `all` then have 4.2 MB of arguments,
+/// which this returns.
 async fn fan_in(cluster: &Cluster) -> (Forager, String) {
     let (mut old, _) = Forager::registered(cluster, hello("old")).await;
     let all = json!({"tool": "echo", "array": {"count": 3}, "args": vec![json!({"$ref": "part"}); COPIES]});
@@ -29,7 +30,7 @@ async fn fan_in(cluster: &Cluster) -> (Forager, String) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_transfer_serves_an_array_and_does_not_hold_up_heartbeats() {
+async fn large_arguments_are_transferred_once_per_array_and_do_not_delay_heartbeats() {
     let cluster = Cluster::of(1, &[]).await;
     let (mut old, expected) = fan_in(&cluster).await;
     let (_, before) = old.beat().await;
@@ -45,7 +46,7 @@ async fn one_transfer_serves_an_array_and_does_not_hold_up_heartbeats() {
         let (extension, messages) = forager.frame().await;
         if let Some(Extension::ArgsPart(part)) = &extension {
             if part.total == 0 {
-                break; // released after it was idle
+                break; // the queen released the idle arguments
             }
             assert_eq!(part.offset, received.len(), "it is sent once");
             received.push_str(&part.text);
@@ -64,7 +65,7 @@ async fn one_transfer_serves_an_array_and_does_not_hold_up_heartbeats() {
             }
         }
         if may_beat {
-            tokio::time::sleep(Duration::from_millis(105)).await; // a part at 5 Mbit/s
+            tokio::time::sleep(Duration::from_millis(105)).await; // one part's transfer time at 5 Mbit/s
             sent += 1;
             forager
                 .say(Heartbeat { epoch_seen: Epoch(0), sequence: sent, load: Load::default(), running_digest: 0 })
@@ -75,7 +76,7 @@ async fn one_transfer_serves_an_array_and_does_not_hold_up_heartbeats() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn oversized_arguments_at_level_1_fail_with_an_upgrade_hint() {
+async fn oversized_arguments_at_feature_level_1_fail_with_an_upgrade_hint() {
     let cluster = Cluster::with_levels(&[FeatureLevel::V1], &[]).await;
     fan_in(&cluster).await;
     let reason = cluster.client().graph("g").await.expect("it exists").troubles[0].reason.clone().expect("it failed");

@@ -26,7 +26,7 @@ async fn fan_out(cluster: &Cluster, slots: u32, count: u32, reference: fn(u32) -
 }
 
 #[tokio::test(start_paused = true)]
-async fn every_node_that_points_into_a_large_result_becomes_ready() {
+async fn every_node_that_references_part_of_a_large_result_becomes_ready() {
     let cluster = Cluster::of(1, &[]).await;
     let mut forager = fan_out(&cluster, 1, 10_000, |at| format!("a#/{}", 9_999 - at)).await;
     assert_eq!(assignment(&mut forager).await.work.args.as_str(), "9999");

@@ -135,7 +135,7 @@ impl Forager {
         assert!(matches!(next, Some(Ok(Message::Close(_))) | None), "{next:?}");
     }
 
-    /// Skips messages until `is` returns a value, and returns that value.
+    /// Skips messages until the closure `is` returns `Some`, and returns that value.
     pub(crate) async fn until<T>(&mut self, is: impl Fn(QueenMessage) -> Option<T>) -> T {
         loop {
             if let Some(found) = is(self.next().await) {

@@ -86,7 +86,7 @@ async fn a_leader_stall_extends_heartbeat_deadlines() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_silent_forager_is_lost_within_a_second_after_its_lease() {
+async fn a_silent_forager_is_declared_lost_within_a_second_of_its_lease_expiring() {
     for failover in [false, true] {
         let cluster = Cluster::of(3, &[]).await;
         let (mut forager, _) = Forager::registered(&cluster, hello("f")).await;

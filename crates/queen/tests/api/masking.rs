@@ -7,9 +7,9 @@ use crate::cluster::{Cluster, read, tick};
 use crate::forager::{Forager, hello};
 
 #[tokio::test(start_paused = true)]
-async fn a_cluster_below_level_3_counts_a_masked_result_but_does_not_record_the_flag() {
+async fn below_feature_level_3_a_masked_result_is_counted_in_metrics_but_not_flagged() {
     for level in [FeatureLevel::V2, FeatureLevel::V3] {
-        // Queens of this version lead a cluster that one member keeps at `level`.
+        // The third member supports only `level`, which holds the whole cluster at that feature level.
         let mut cluster = Cluster::with_levels(&[FeatureLevel::V3, FeatureLevel::V3, level], &[]).await;
         let graph = r#"{"id": "g", "nodes": {"a": {"tool": "echo", "array": {"count": 7}}}}"#;
         cluster.client().submit(graph, "application/json").await.expect("it is valid");

@@ -29,7 +29,7 @@ fn member(view: &ClusterView, id: usize) -> Option<&MemberView> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_queen_is_added_promoted_and_removed_through_any_queen() {
+async fn a_member_can_be_added_promoted_and_removed_through_a_follower() {
     let mut cluster = Cluster::of(3, &[]).await;
     let new = cluster.join().await;
     let (any, id) = (cluster.client_of(&cluster.followers().await[..1]), new as u64);
@@ -82,7 +82,7 @@ async fn invalid_membership_changes_are_refused_with_the_matching_problem() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_queen_that_joins_is_not_ready_before_it_is_a_member() {
+async fn a_joining_queen_is_not_ready_until_it_becomes_a_member() {
     let mut cluster = Cluster::of(1, &[]).await;
     let new = cluster.join().await;
     let own = cluster.client_within(&[new], Duration::from_millis(500));

@@ -39,7 +39,7 @@ async fn the_leader_shows_how_far_each_follower_is_behind() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_age_of_ready_work_grows_while_its_queue_moves_and_survives_a_failover() {
+async fn the_oldest_ready_age_metric_grows_while_the_queue_drains_and_survives_a_failover() {
     let mut cluster = Cluster::of(3, &[]).await;
     let leader = cluster.leader().await;
     assert_eq!(metric(&cluster, leader, AGE).await, Some(0));
@@ -65,7 +65,7 @@ async fn the_age_of_ready_work_grows_while_its_queue_moves_and_survives_a_failov
 }
 
 #[tokio::test(start_paused = true)]
-async fn http_errors_are_counted_by_status_without_readiness_probes() {
+async fn http_errors_are_counted_by_status_except_for_readiness_probes() {
     let mut cluster = Cluster::of(3, &[]).await;
     let [missing, unavailable] = [404, 503].map(|status| format!("antfarm_http_errors_total{{status=\"{status}\"}}"));
     assert_eq!(metric(&cluster, 1, &missing).await, Some(0));

@@ -28,7 +28,7 @@ struct Addresses {
 }
 
 impl MemoryNetwork {
-    /// The same network, for a peer whose connections count as made with a certificate for `identity`.
+    /// A handle to the same network whose connections appear to present a certificate for `identity`.
     pub(crate) fn certified(&self, identity: Identity) -> Self {
         Self(self.0.clone(), Some(identity))
     }

@@ -1,4 +1,4 @@
-//! A change takes effect at most once, and every copy of it gets the first one's answer.
+//! A write takes effect at most once, and every retry of it gets the original response.
 
 use std::time::Duration;
 
@@ -48,7 +48,7 @@ async fn raw(cluster: &Cluster, queen: usize, line: &str, headers: &str) -> Stri
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_late_copy_does_not_undo_a_later_write_after_a_failover_and_a_restart() {
+async fn a_delayed_duplicate_does_not_undo_a_later_write_after_a_failover_and_a_restart() {
     let mut cluster = Cluster::of(3, &[]).await;
     let client = cluster.client();
     let view: PositionView = read(&client, "/v1/cluster/position").await.expect("it exists").json().expect("a view");
@@ -69,7 +69,7 @@ async fn a_late_copy_does_not_undo_a_later_write_after_a_failover_and_a_restart(
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_copy_gets_the_first_answer_even_if_the_state_has_changed() {
+async fn a_repeated_request_gets_the_original_response_even_if_the_state_has_changed() {
     let cluster = Cluster::of(1, &[]).await;
     let (client, none) = (cluster.client(), json!({}));
     let early = keyed("early", Method::POST, "/v1/graphs/g/cancel", &none);
@@ -92,7 +92,7 @@ async fn a_copy_gets_the_first_answer_even_if_the_state_has_changed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_key_belongs_to_one_request_of_one_token() {
+async fn an_idempotency_key_is_scoped_to_its_token_and_cannot_be_reused_for_another_request() {
     let cluster = Cluster::with_auth(THREE, &[]).await;
     let other = cluster.client_as(&[1, 2, 3], &create(&cluster, "other", TokenRole::Operate, None).await);
     assert_eq!(status(&cluster.client(), &put_tool("k", "pure")).await, Ok(200));
@@ -103,7 +103,7 @@ async fn a_key_belongs_to_one_request_of_one_token() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_malformed_key_or_an_unknown_position_changes_nothing() {
+async fn a_malformed_idempotency_key_or_one_with_an_unknown_position_is_refused() {
     let cluster = Cluster::of(3, &[]).await;
     cluster.submit("g").await;
     for (headers, problem) in [
@@ -120,7 +120,7 @@ async fn a_malformed_key_or_an_unknown_position_changes_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn late_copies_do_not_move_a_member_or_the_leadership_back() {
+async fn delayed_duplicates_do_not_revert_a_member_address_change_or_a_leadership_transfer() {
     let mut cluster = Cluster::of(3, &[]).await;
     let (client, new) = (cluster.client(), cluster.join().await);
     client.add_member(new as u64, &http(new), &raft(new)).await.expect("the id is free");
@@ -170,7 +170,7 @@ async fn a_forwarded_trigger_starts_at_most_one_run_while_the_leader_changes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn below_level_3_a_key_is_ignored_and_one_with_a_position_is_refused() {
+async fn below_feature_level_3_idempotency_keys_are_ignored_or_refused_if_they_have_a_position() {
     let cluster = Cluster::with_levels(&[FeatureLevel::V2], &[]).await;
     let client = cluster.client();
     assert_eq!(get(&client, "/v1/cluster/position").await, json!({"position": null}));

@@ -19,7 +19,7 @@ fn assigned(message: QueenMessage) -> Option<AttemptRef> {
     if let QueenMessage::Assign(assign) = message { Some(assign.attempt) } else { None }
 }
 
-/// A reader that never finishes blocks `apply`, and the waiting `apply` blocks the leader task on the only worker.
+/// A state read that never finishes blocks `apply`, which in turn blocks the leader task on the only worker thread.
 #[test]
 fn leases_are_renewed_while_apply_is_blocked() {
     let runtime = |workers| {
@@ -60,7 +60,7 @@ fn leases_are_renewed_while_apply_is_blocked() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_silent_forager_gets_no_lease_until_its_mark_is_cleared() {
+async fn a_forager_recorded_as_silent_gets_no_lease_until_that_record_is_cleared() {
     let cluster = Cluster::of(1, &[]).await;
     let is_marked = || cluster.queen(1).read(|state| state.silent_since(ForagerNo(0)).is_some());
     let (mut forager, _) = Forager::registered(&cluster, hello("f")).await;
@@ -93,7 +93,7 @@ async fn the_progress_of_a_long_rate_limit_wait_is_committed_periodically() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_interruptions_during_steady_renewal_count_as_poison() {
+async fn interruptions_count_toward_the_poison_limit_only_without_a_lease_outage() {
     let cluster = Cluster::of(1, &[]).await;
     let (mut forager, incarnation) = Forager::registered(&cluster, hello("f")).await;
     cluster.submit("g").await;
@@ -111,7 +111,7 @@ async fn only_interruptions_during_steady_renewal_count_as_poison() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn slots_filled_by_closed_attempts_do_not_count_against_a_returning_forager() {
+async fn a_reconnected_forager_is_not_penalized_for_rejecting_work_while_closed_attempts_fill_its_slots() {
     let cluster = Cluster::of(1, &[]).await;
     let (mut forager, _) = Forager::registered(&cluster, hello("f")).await;
     cluster.submit("g").await;

@@ -115,7 +115,7 @@ async fn a_cluster_killed_during_its_first_start_still_reaches_the_latest_featur
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_first_start_with_an_older_member_keeps_the_level_that_it_supports() {
+async fn a_cluster_killed_during_its_first_start_keeps_the_feature_level_of_an_older_member() {
     let newest = [FeatureLevel::LATEST; 3];
     for old in [FeatureLevel::V1, FeatureLevel::V2] {
         let mixed = [FeatureLevel::LATEST, FeatureLevel::LATEST, old];

@@ -138,7 +138,7 @@ async fn metrics_report_leadership_ready_nodes_and_free_slots() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_wait_ends_when_the_graph_ends() {
+async fn waiting_for_a_graph_returns_when_the_graph_finishes() {
     let cluster = cluster_with_graph().await;
     let client = cluster.client();
     let watch = client.watch_graph("g").await.expect("it is there");

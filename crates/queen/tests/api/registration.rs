@@ -54,7 +54,7 @@ async fn a_second_process_gets_a_forager_name_only_after_the_lease_expires() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_process_with_the_journal_takes_over_at_once_and_detaches_the_old_session() {
+async fn a_process_that_inherits_the_forager_journal_takes_over_at_once_and_detaches_the_old_session() {
     let cluster = Cluster::of(1, &[]).await;
     let (mut first, incarnation) = Forager::registered(&cluster, hello("f")).await;
     cluster.submit("g").await;
@@ -85,7 +85,7 @@ async fn a_superseded_session_is_detached_even_if_its_successor_has_disconnected
         assert!(began.elapsed() < PATIENCE, "the registration is never committed");
         tick().await;
     }
-    first.next().await; // the welcome
+    first.next().await; // skip the welcome
     is_dismissed(&mut first).await;
 }
 

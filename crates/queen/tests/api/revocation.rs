@@ -16,7 +16,7 @@ async fn is_turned_away(forager: &mut Forager) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_revoked_forager_loses_its_sessions_at_once_and_its_attempts_after_its_lease() {
+async fn a_revoked_forager_loses_its_sessions_at_once_and_its_attempts_when_its_lease_expires() {
     let cluster = Cluster::of(3, &[]).await;
     let (mut at_leader, incarnation) = Forager::registered(&cluster, hello("f")).await;
     let mut at_follower = Forager::connect_to(&cluster, cluster.followers().await[0]).await;
@@ -46,7 +46,7 @@ async fn a_revoked_forager_loses_its_sessions_at_once_and_its_attempts_after_its
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_name_can_be_revoked_before_it_registers_and_others_are_unaffected() {
+async fn a_forager_name_can_be_revoked_before_it_registers_without_affecting_other_foragers() {
     let mut cluster = Cluster::of(1, &[]).await;
     let revoked = cluster.client().revoke_forager("f").await.expect("it is a name");
     cluster.cut_power().await;

@@ -29,7 +29,7 @@ async fn make_leader(cluster: &Cluster, id: u64) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_rolling_restart_with_a_shorter_lease_waits_out_the_old_one() {
+async fn shortening_the_lease_ttl_by_rolling_restart_does_not_cut_existing_leases_short() {
     let mut cluster = Cluster::of(3, &[("lease.ttl", "30s")]).await;
     let ends_at = lease_of_new_forager(&cluster, "f").await;
     let ends_at = Instant::now() + ends_at;
@@ -62,7 +62,7 @@ async fn changed_settings_take_effect_only_when_a_majority_of_voters_has_them() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_queen_with_lower_limits_in_its_file_applies_those_of_the_cluster() {
+async fn a_queen_configured_with_lower_limits_still_applies_the_clusters_replicated_limits() {
     let mut cluster = Cluster::of(3, &[]).await;
     let lower = |config: &mut antfarm_queen::QueenConfig| {
         let limits = &mut config.limits;
@@ -79,7 +79,7 @@ async fn a_queen_with_lower_limits_in_its_file_applies_those_of_the_cluster() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_upgrade_stores_the_settings_that_are_in_use() {
+async fn raising_the_feature_level_replicates_the_settings_in_use() {
     let levels = [FeatureLevel::V1, FeatureLevel::LATEST, FeatureLevel::LATEST];
     let mut cluster = Cluster::with_levels(&levels, &[("lease.ttl", "30s")]).await;
     cluster.restart_with(1, |_| {}).await;

@@ -13,17 +13,18 @@ use crate::cluster::{Cluster, PATIENCE, http};
 use crate::forager::{Forager, hello};
 
 #[tokio::test(start_paused = true)]
-async fn after_a_storage_failure_foragers_get_no_lease_confirmation_or_leader_welcome() {
+async fn after_a_storage_failure_a_queen_grants_no_leases_confirms_no_results_and_stops_leading() {
     let cluster = Cluster::of(1, &[]).await;
     let (mut forager, incarnation) = Forager::registered(&cluster, hello("f")).await;
     cluster.submit("g").await;
     let attempt = forager.until(assigned).await;
     fail_background_write(&cluster, &mut forager).await;
 
-    // A leader would confirm the result of an unknown attempt without a write, and resend the open one after the hello.
+    // Neither message needs a write: a healthy leader would confirm the unknown attempt's result, and resend the open
+    // attempt after the hello.
     forager.say(TaskResult { attempt: AttemptRef { index: 1, ..attempt }, outcome: Outcome::Interrupted }).await;
     forager.say(Hello { incarnation: Some(incarnation), ..hello("f") }).await;
-    // Confirmations and assignments would follow the first acknowledgement.
+    // Send two heartbeats, because any confirmation or assignment would arrive after the first acknowledgement.
     let (first, mut messages) = forager.beat().await;
     let (second, later) = forager.beat().await;
     messages.extend(later);
@@ -56,7 +57,8 @@ pub(crate) fn assigned(message: QueenMessage) -> Option<AttemptRef> {
     if let QueenMessage::Assign(assign) = message { Some(assign.attempt) } else { None }
 }
 
-/// Fails the periodic write of the commit index. Raft does not wait for it, and so still considers the queen its leader.
+/// Makes the periodic write of the commit index fail. Raft does not wait for that write, so it still considers the
+/// queen the leader.
 async fn fail_background_write(cluster: &Cluster, forager: &mut Forager) {
     let engine = cluster.engine(1);
     engine.hold(true);

@@ -69,7 +69,7 @@ fn padded(nodes: u64, padding: &str) -> String {
 }
 
 #[tokio::test(start_paused = true)]
-async fn concurrent_and_repeated_submissions_enter_the_log_once() {
+async fn concurrent_and_repeated_submissions_of_a_graph_enter_the_log_only_once() {
     for nodes in [25, 200] {
         let cluster = Cluster::of(3, &SMALL_ENTRIES).await;
         let submit =
@@ -89,7 +89,7 @@ async fn an_upload_resumes_under_the_next_leader() {
     let (client, next) = (cluster.client(), cluster.followers().await[0]);
     let logged = || cluster.engine(next).log_bytes();
     let interrupt = async {
-        // A sleep would end only after the whole upload, when all tasks are idle.
+        // Advance the paused clock by hand: a sleep would end only when all tasks are idle, after the whole upload.
         let began = tokio::time::Instant::now();
         while logged() < 300_000 {
             assert!(began.elapsed() < crate::cluster::PATIENCE, "the upload does not start");
@@ -112,7 +112,7 @@ async fn a_body_that_is_too_large_is_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_graph_is_paused_resumed_cancelled_and_removed() {
+async fn a_graph_can_be_paused_resumed_cancelled_and_removed() {
     let cluster = Cluster::of(1, &[]).await;
     let client = cluster.client();
     cluster.submit("g").await;

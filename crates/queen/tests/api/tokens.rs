@@ -32,7 +32,7 @@ async fn listed(client: &Client) -> Vec<(String, TokenState)> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_follower_that_lags_accepts_a_new_token_and_the_leader_refuses_a_revoked_one() {
+async fn a_lagging_follower_accepts_a_new_token_and_a_revoked_token_is_still_refused() {
     let cluster = Cluster::with_auth(THREE, &[("drills.enabled", "true")]).await;
     let (leader, follower) = (cluster.leader().await, cluster.followers().await[0]);
     let old = create(&cluster, "old", TokenRole::Read, None).await;
@@ -117,7 +117,7 @@ async fn known_tokens_work_without_a_quorum_and_still_expire() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn at_level_1_only_the_bootstrap_token_exists() {
+async fn at_feature_level_1_only_the_bootstrap_token_exists() {
     let cluster = Cluster::with_auth(&[FeatureLevel::V1, FeatureLevel::V2, FeatureLevel::V2], &[]).await;
     cluster.submit("g").await;
     assert_eq!(list_graphs(&cluster.client_as(ALL, "aft_unknown")).await, Err(ProblemType::Unauthorized));
@@ -138,7 +138,7 @@ async fn a_leader_with_authentication_off_still_checks_tokens_for_followers() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn creation_is_safe_to_retry_and_errors_do_not_repeat_a_secret() {
+async fn token_creation_is_safe_to_retry_and_its_errors_never_echo_a_secret() {
     let cluster = Cluster::with_auth(&THREE[..1], &[]).await;
     let hash = TokenHash([1; 32]).to_string();
     for (name, body, expected) in [
@@ -163,7 +163,7 @@ async fn creation_is_safe_to_retry_and_errors_do_not_repeat_a_secret() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn every_queen_shows_who_made_each_change() {
+async fn every_queen_reports_which_token_made_each_change() {
     let mut cluster = Cluster::with_auth(THREE, &[]).await;
     let follower = cluster.followers().await[0];
     let ops = cluster.client_as(&[follower], &create(&cluster, "ops", TokenRole::Operate, None).await);

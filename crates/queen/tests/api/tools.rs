@@ -36,7 +36,7 @@ async fn a_tool_in_use_cannot_be_deleted() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn limits_are_checked_shown_and_removed() {
+async fn tool_limits_are_validated_returned_and_removable() {
     let cluster = Cluster::of(1, &[]).await;
     let client = cluster.client();
     let tool = |json| serde_json::from_value::<ToolDefinition>(json).expect("a manifest");
@@ -58,7 +58,7 @@ async fn limits_are_checked_shown_and_removed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn changing_a_manifest_keeps_the_limits_and_the_grace() {
+async fn changing_a_manifest_keeps_its_tool_limits_and_disconnect_grace() {
     let cluster = Cluster::of(1, &[]).await;
     let client = cluster.client();
     let tool = json!({
@@ -73,7 +73,7 @@ async fn changing_a_manifest_keeps_the_limits_and_the_grace() {
     expected.manifest.retries = 7;
     assert_eq!(client.tool_definition("t").await, Ok(expected.clone()));
 
-    // Only guarded tools have a grace.
+    // Only guarded tools have a disconnect grace.
     manifest.effects = EffectClass::Pure;
     client.put_tool(&manifest).await.expect("it is valid");
     (expected.manifest, expected.disconnect_grace) = (manifest, None);
@@ -81,7 +81,7 @@ async fn changing_a_manifest_keeps_the_limits_and_the_grace() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn limits_and_policies_ask_for_an_upgrade_at_level_1() {
+async fn tool_limits_constraints_and_scheduling_policies_require_feature_level_2() {
     let levels = [FeatureLevel::V1, FeatureLevel::LATEST, FeatureLevel::LATEST];
     let mut cluster = Cluster::with_levels(&levels, &[("scheduler.order", "fair")]).await;
     cluster.restart_with(1, |_| {}).await;

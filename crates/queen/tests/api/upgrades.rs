@@ -20,7 +20,7 @@ async fn assert_refused(cluster: &Cluster, reason: &str) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_new_cluster_starts_at_the_highest_common_level() {
+async fn a_new_cluster_starts_at_the_highest_feature_level_that_all_members_support() {
     let mixed = [(&[V1, NEW, NEW][..], V1), (&[NEW, V2, V1], V1), (&[V2, NEW, NEW], V2), (&[NEW, NEW, V2], V2)];
     for (levels, expected) in [(&[NEW][..], NEW), (&[NEW; 3], NEW)].into_iter().chain(mixed) {
         assert_eq!(level(&Cluster::with_levels(levels, &[]).await).await, expected.0, "{levels:?}");
@@ -56,7 +56,7 @@ async fn an_old_or_unreachable_member_blocks_the_upgrade_even_as_a_learner() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_old_build_stops_at_a_newer_entry_or_snapshot() {
+async fn an_old_build_halts_on_a_log_entry_or_snapshot_in_a_newer_format() {
     for (build, graphs) in [(V1, 0), (V1, 100), (V2, 0), (V2, 100)] {
         let mut cluster = Cluster::of(3, &[("storage.snapshot_floor", "1KiB"), ("storage.entries_kept", "16")]).await;
         for number in 0..graphs {
@@ -74,7 +74,7 @@ async fn an_old_build_stops_at_a_newer_entry_or_snapshot() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cluster_gets_its_unique_id_with_level_2_and_keeps_it() {
+async fn a_cluster_gets_its_unique_id_at_feature_level_2_and_keeps_it() {
     let uid = async |cluster: &Cluster| cluster.client().cluster_status().await.expect("it responds").cluster_uid;
     let mut cluster = Cluster::with_levels(&[V1], &[]).await;
     cluster.stop(1).await;

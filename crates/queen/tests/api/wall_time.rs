@@ -17,7 +17,7 @@ async fn error_secs(cluster: &Cluster, graph: &str) -> u64 {
 }
 
 #[tokio::test(start_paused = true)]
-async fn cluster_time_follows_the_clocks_a_year_ahead_and_back_without_ending_retention() {
+async fn cluster_time_follows_a_one_year_clock_jump_and_back_without_expiring_finished_graphs() {
     let mut cluster = Cluster::of(3, &[]).await;
     cluster.submit("ended").await;
     cluster.client().cancel("ended").await.expect("it runs");
@@ -43,7 +43,7 @@ async fn a_new_leader_rewinds_cluster_time_before_its_first_write() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn at_level_1_cluster_time_goes_back_only_after_the_upgrade() {
+async fn cluster_time_cannot_move_back_until_the_cluster_is_upgraded_from_feature_level_1() {
     let mut cluster = Cluster::with_levels(&[FeatureLevel::V1], &[]).await;
     cluster.stop(1).await;
     cluster.start(1).await;

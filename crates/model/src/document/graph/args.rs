@@ -11,7 +11,7 @@ use super::reference::Reader;
 
 const REFERENCE_KEY: &str = "$ref";
 
-/// A key that denotes a variable in this graph, and whether the current node has that variable.
+/// A special key such as `$item`, the variable that it denotes, and whether the current node may use that variable.
 pub(super) type Special = (&'static str, Variable, bool);
 
 /// Writes the arguments of one node.
@@ -117,7 +117,7 @@ impl<'c, 't, 'p> ArgsCompiler<'c, 't, 'p> {
         }
     }
 
-    /// Writes the placeholder of a reference, `{"$ref": "…"}` alone in its map.
+    /// Writes the `null` that stands for a reference. `$ref` must be the only key in its map.
     fn reference(&mut self, target: &Tree<'_>, keys: usize, place: Place<'_, '_>) {
         let at = self.json.len();
         self.json.push_str(Reference::PLACEHOLDER);
@@ -132,14 +132,15 @@ impl<'c, 't, 'p> ArgsCompiler<'c, 't, 'p> {
         let path = Path::Key(place.path, REFERENCE_KEY);
         let target = Place { tree: target, path: &path };
         let Some(text) = target.text(self.faults) else { return };
-        // JSON Schema and OpenAPI refer to a part of their own document or to a URL.
+        // A `$ref` to a fragment or URL is probably JSON Schema or OpenAPI data, so the error explains how to escape
+        // it.
         if text.starts_with('#') || text.split('#').next().is_some_and(|name| name.contains(['/', ':'])) {
             return target.fault(self.faults, || {
                 format!("{} is not a reference such as fetch#/rows; {}", quote(text), literal::HINT)
             });
         }
         let Some((of, pointer)) = self.reader.reference(target, text, self.faults) else { return };
-        // Arguments of more than 4 GiB are refused as too large for a node, whatever their references are.
+        // Saturating is safe: a node with more than 4 GiB of arguments is refused as too large anyway.
         let at = u32::try_from(at).unwrap_or(u32::MAX);
         self.references.push(Reference { at, of, pointer });
     }

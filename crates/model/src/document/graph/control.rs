@@ -12,7 +12,7 @@ use crate::document::quote::quote;
 use crate::document::{Value, literal};
 use crate::{Dependency, ForEach, Limits, NodeDefinition, NodeNo, Span, WallTime, When};
 
-/// A literal list is stored in one snapshot record.
+/// The maximum size of a literal `for_each` list, which must fit in one snapshot record.
 const MAX_LIST_BYTES: usize = 16 << 20;
 
 /// A deadline or an earliest start.
@@ -36,7 +36,7 @@ impl Moment {
         if let Ok(moment) = text.parse().map(Self::At).or_else(|_| text.parse().map(Self::After)) {
             return Some(moment);
         }
-        // Report the error of the parser for the form that the text resembles.
+        // The text is neither a time nor a duration. Report the parse error for whichever it resembles.
         match text.trim_start().split_once(|c: char| !c.is_ascii_digit()) {
             Some(("", _)) if !text.contains(':') => {
                 place.fault(faults, || format!("must be {EXPECTED}, not {}", quote(text)));
@@ -47,7 +47,7 @@ impl Moment {
         None
     }
 
-    /// The absolute time and the relative one, of which at most one exists.
+    /// Splits into an absolute and a relative time. At most one of them is `Some`.
     pub(super) fn split(moment: Option<Self>) -> (Option<WallTime>, Option<Span>) {
         match moment {
             Some(Self::At(time)) => (Some(time), None),
@@ -56,7 +56,7 @@ impl Moment {
         }
     }
 
-    /// Reads `not_before`, which must leave some time until the deadline.
+    /// Reads `not_before`, which must be earlier than the deadline.
     pub(super) fn read_before(place: Place<'_, '_>, deadline: Option<Self>, faults: &mut Faults) -> Option<Self> {
         let start = Self::read(place, faults)?;
         let too_late = match (start, deadline) {
@@ -100,8 +100,8 @@ pub(super) fn for_each(place: Place<'_, '_>, reader: Reader<'_, '_, '_>, faults:
     }
 }
 
-/// Makes each conditional node without dependencies wait for the whole graph, except for other such nodes and what
-/// follows them. Returns the number of added dependencies as an error if it exceeds `limits.nodes`.
+/// Makes each finalizer (a conditional node without dependencies) wait for all nodes except finalizers and their
+/// successors. Fails with the number of added dependencies if that exceeds `limits.nodes`.
 pub(super) fn attach_finalizers(nodes: &mut [NodeDefinition], limits: &Limits) -> Result<(), usize> {
     let is_finalizer =
         |(_, node): &(NodeNo, &NodeDefinition)| node.when != When::Success && node.dependencies().next().is_none();
@@ -119,7 +119,7 @@ pub(super) fn attach_finalizers(nodes: &mut [NodeDefinition], limits: &Limits) -
             unvisited.extend(&successors[no.0 as usize]);
         }
     }
-    // A conditional node waits for all nodes before its dependencies too, so the last ones are enough.
+    // A conditional node also waits for its indirect predecessors, so depending on the sink nodes is enough.
     let is_last =
         |(no, next): &(NodeNo, &Vec<NodeNo>)| !excluded.contains(no) && next.iter().all(|no| excluded.contains(no));
     let last: Vec<Dependency> =

@@ -7,7 +7,7 @@ use crate::document::faults::Faults;
 use crate::document::quote::quote;
 use crate::{Name, NodeDefinition};
 
-/// The most nodes of a cycle that its error names.
+/// The maximum number of nodes that a cycle error lists.
 const NAMED_NODES: usize = 10;
 
 /// Reports an error for every strongly connected component of more than one node.
@@ -31,7 +31,7 @@ fn dependencies(node: &NodeDefinition) -> impl Iterator<Item = usize> {
 struct Reached {
     /// Tarjan's low-link: the earliest visited node that is known to be reachable from this one.
     low: usize,
-    /// Whether its component is still open.
+    /// Whether the node is still on Tarjan's stack, with no component assigned yet.
     is_open: bool,
 }
 
@@ -90,7 +90,7 @@ fn lower(reached: &mut Option<Reached>, low: usize) {
     }
 }
 
-/// A shortest cycle through the component's first node. It starts there, and each node depends on the next.
+/// A shortest cycle that starts at the component's first node. Each node in it depends on the next.
 fn cycle(nodes: &[NodeDefinition], component: &[usize]) -> Vec<usize> {
     let first = component[0];
     let mut came_from = BTreeMap::new();

@@ -20,9 +20,9 @@ pub(super) struct Declared<'t> {
     pub(super) name: Option<&'t str>,
     /// The position of the name.
     pub(super) position: Position,
-    /// Its fields.
+    /// The node's fields.
     pub(super) tree: &'t Tree<'t>,
-    /// How many instances it has.
+    /// How many instances the node has.
     pub(super) size: Size,
 }
 
@@ -35,7 +35,7 @@ pub(super) enum Size {
     Array(u32),
     /// An array whose count is invalid.
     Unclear,
-    /// It has `for_each` with a reference, or with an empty list.
+    /// The node has `for_each` with a reference, or with an empty list.
     Dynamic,
 }
 
@@ -115,7 +115,7 @@ impl<'t, 'p> Declarations<'t, 'p> {
         self.by_name.get(name).copied()
     }
 
-    /// The ending of a message about an unknown name.
+    /// The "did you mean" suffix for an error about an unknown name. May be empty.
     pub(super) fn suggestion(&self, name: &str) -> String {
         let few = self.nodes.len() <= SUGGESTION_NODES;
         if few { suggestion::ending(name, self.by_name.keys().copied()) } else { String::new() }
@@ -125,7 +125,7 @@ impl<'t, 'p> Declarations<'t, 'p> {
         let path = Path::Index(self.path, self.nodes.len());
         let id = match &tree.value {
             Value::Map(entries) => entries.iter().find(|(key, _)| key.text == "id"),
-            // Compiling the node reports that it is not a map.
+            // No error here: compiling the node later reports that it is not a map.
             Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::List(_) => {
                 return self.add(None, tree.position, tree, limits, faults);
             }

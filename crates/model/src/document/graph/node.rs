@@ -16,7 +16,7 @@ use crate::document::path::Path;
 use crate::document::place::{Place, parsed};
 use crate::{Args, Dependency, Labels, Limits, Manifest, Name, NodeDefinition, Reference, SHELL_TOOL, Variable, When};
 
-/// The fields of a node in a list. In a map the key is the id.
+/// The fields of a node in the list form of `nodes`. In the map form, the key replaces `id`.
 const FIELDS: [&str; 15] = [
     "id",
     "tool",
@@ -46,13 +46,14 @@ pub(super) struct Compiler<'c, 't, 'p> {
     defaults: Defaults,
     node_bytes: usize,
     faults: &'c mut Faults,
-    /// Names of tools and foragers that were checked; many nodes share them.
+    /// A cache of validated tool and forager names, which many nodes share.
     names: BTreeMap<&'t str, Name>,
     no_args: Arc<str>,
     stand_in: Name,
     /// The distinct values of `requires`; many nodes share them.
     label_sets: BTreeSet<Arc<Labels>>,
-    /// In a graph without `for_each` or `when`, `$item` or `$failures` is data.
+    /// The variables that this graph can use. Without `for_each`, `$item` is plain data, as is `$failures` without
+    /// `when`.
     variables: Vec<(&'static str, Variable)>,
 }
 
@@ -219,7 +220,7 @@ fn without_implied(mut after: Vec<Dependency>, references: &[Reference]) -> Vec<
     said.sort_unstable();
     after.sort_unstable();
     after.dedup();
-    // A whole node sorts before its instances, and implies them.
+    // A dependency on a whole node sorts before those on its instances, and makes them redundant.
     let mut whole = None;
     after.retain(|one| {
         let is_new = whole != Some(one.node);

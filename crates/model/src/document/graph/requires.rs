@@ -29,7 +29,8 @@ pub(super) fn read(place: Place<'_, '_>, faults: &mut Faults) -> Option<Labels> 
     (!labels.is_empty()).then_some(labels)
 }
 
-/// Labels are compared as text, so a number or a boolean, which has several spellings, needs quotes.
+/// Reads a label value. Labels are compared as text, so numbers and booleans, which have several spellings, must be
+/// quoted.
 fn value(place: Place<'_, '_>, faults: &mut Faults) -> Option<String> {
     if let Value::Bool(value) = place.tree.value {
         place.fault(faults, || format!("must be a string; put it in quotes: \"{value}\""));

@@ -7,7 +7,8 @@ use crate::document::place::Place;
 use crate::document::{Value, json_string};
 use crate::{Args, MAX_ARGUMENT_BYTES, OutputFormat, Placeholder, SHELL_TOOL, check_variable_name};
 
-/// Variables that decide which code a shell or an interpreter loads. So do those that start with `LD_`.
+/// Environment variables that decide which code a shell or an interpreter loads. Names that start with `LD_` also
+/// count.
 const CODE_VARIABLES: [&str; 12] = [
     "PATH",
     "IFS",
@@ -23,7 +24,7 @@ const CODE_VARIABLES: [&str; 12] = [
     "RUBYOPT",
 ];
 
-/// Precedes the node's `args`, which are the last of the shell tool's arguments.
+/// The JSON that precedes the node's `args`, which are the last field of the shell tool's arguments.
 const ENV_KEY: &str = ",\"env\":";
 
 /// The `run` and `output` of a node.
@@ -71,12 +72,12 @@ impl<'t> Run<'t> {
 
 /// Turns the JSON that [`Run::wrap`] wrote back into the node's fields, without braces.
 pub(in crate::document) fn node_fields(json: &str) -> Option<String> {
-    // The key cannot occur inside the command, where quotes are escaped.
+    // `ENV_KEY` cannot occur inside the command, because quotes are escaped there.
     let (head, args) = json.strip_prefix('{')?.strip_suffix('}')?.split_once(ENV_KEY)?;
     head.starts_with("\"run\":").then(|| format!("{head},\"args\":{args}"))
 }
 
-/// Whether a variable decides which code runs, so that data must not set it.
+/// Whether an environment variable decides which code runs, so that parameters and results must not set it.
 pub(in crate::document) fn is_code_variable(name: &str) -> bool {
     CODE_VARIABLES.contains(&name) || name.starts_with("LD_")
 }
@@ -103,7 +104,7 @@ fn command<'t>(place: Place<'t, '_>, faults: &mut Faults) -> Option<&'t str> {
     None
 }
 
-/// The names are literal, so the graph's author decides which variables data can reach.
+/// Checks a `run` node's variables. Their names must be literal, so that only the graph's author chooses which are set.
 fn check_variables(place: Place<'_, '_>, faults: &mut Faults) -> Option<()> {
     let Value::Map(entries) = &place.tree.value else {
         place.wrong_type(faults, "a map of environment variables in a node with run");

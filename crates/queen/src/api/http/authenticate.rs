@@ -22,10 +22,11 @@ use super::leader::{LeaderCheck, Resend};
 use super::problem::{Kind, Problem};
 use crate::api::Api;
 
-/// Unknown tokens that may be checked with the leader at the same time. This bounds the load that invalid tokens cause.
+/// Maximum number of concurrent lookups of unknown tokens at the leader. This bounds the load that invalid tokens
+/// cause.
 pub(crate) const MAX_TOKEN_LOOKUPS: usize = 64;
 
-/// Bounds on the body of the leader's response.
+/// Maximum size of the body of the leader's response.
 const MAX_RESPONSE_BYTES: usize = 16 << 10;
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -97,7 +98,7 @@ impl Api {
     pub(crate) fn revalidate(&self, caller: &Caller) -> Result<(), Denial> {
         self.shared.replica.read(|state| match self.valid_token(state, caller.hash) {
             Ok(_) => Ok(()),
-            // The leader validated the token. This queen is lagging, or is not configured with that bootstrap token.
+            // The leader validated the token, so accept it if this queen is lagging or lacks that bootstrap token.
             Err(Denial::Unknown)
                 if state.applied().index < caller.valid_at || caller.name.as_str() == Token::BOOTSTRAP =>
             {
@@ -125,7 +126,7 @@ impl Api {
         state.wall().max(WallTime(self.shared.env.wall_ms()))
     }
 
-    /// Makes a linearizable request for the token's own record, with the client's header.
+    /// Asks the leader for the token's record in a linearizable read, passing on the client's `Authorization` header.
     async fn authenticate_at_leader(&self, headers: &HeaderMap, hash: TokenHash) -> Result<Caller, Unauthenticated> {
         let undecided = |problem: Problem| Unauthenticated::Undecided(problem.into_response());
         let _permit = self.token_lookups.try_acquire().map_err(|_| {
@@ -166,7 +167,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_request_presents_exactly_one_bearer_token() {
+    fn a_request_must_have_exactly_one_well_formed_bearer_token() {
         let read = |values: &[&str]| {
             presented(&values.iter().map(|value| (header::AUTHORIZATION, value.parse().expect("a value"))).collect())
         };

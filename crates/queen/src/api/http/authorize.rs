@@ -60,13 +60,14 @@ pub(crate) fn as_caller(operation: Operation, handler: MethodRouter<Api>) -> Met
 async fn run(api: Api, operation: Operation, handler: MethodRouter<Api>, request: Request) -> Response {
     let (parts, body) = request.into_parts();
     let api = Api { caller: parts.extensions.get::<Caller>().cloned(), ..api };
-    // Reading the body took time, and a new leader has only now applied the revocations of the previous one.
+    // Check the token again: reading the body took time, and a new leader may only now have applied earlier
+    // revocations.
     if let Err(denial) = api.check_caller() {
         return api.deny(&parts, denial);
     }
     let response = api.clone().call(handler, Request::from_parts(parts.clone(), body)).await;
     let is_read = operation.method() == Method::GET;
-    // A read can wait for a minute.
+    // A read can wait for a minute, during which the token may expire or be revoked.
     if is_read && let Err(denial) = api.check_caller() {
         return api.deny(&parts, denial);
     }
@@ -95,8 +96,8 @@ impl Api {
         self.caller.as_ref().map_or(Ok(()), |caller| self.revalidate(caller))
     }
 
-    /// Whether a current member asks, on its own behalf, for one of the statuses that queens exchange. A forwarded
-    /// request arrives with a queen's certificate too, but speaks for a client.
+    /// Whether a current member requests, on its own behalf, one of the status routes that queens poll. A forwarded
+    /// request also arrives with a queen's certificate, but acts for a client.
     fn is_query_of_a_member(&self, request: &Parts) -> bool {
         let Some(Peer { identity: Some(Identity::Queen(id)), .. }) = request.extensions.get::<Peer>() else {
             return false;
@@ -159,7 +160,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_flood_of_one_kind_of_refusal_is_counted_and_hides_no_other_kind() {
+    fn refusal_logging_is_rate_limited_per_kind_and_counts_the_suppressed_lines() {
         let (log, start) = (RefusalLog::default(), Duration::ZERO);
         assert_eq!([(); 3].map(|()| log.admit("missing", start)), [Some(0), None, None]);
         assert_eq!(log.admit("revoked", start), Some(0));

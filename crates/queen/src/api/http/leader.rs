@@ -20,34 +20,34 @@ use super::forward::{FORWARDED, ForwardFailure};
 use super::problem::{EXPIRED, Kind, NOT_LEADING, Problem, concerns_one_copy};
 use crate::api::Api;
 
-/// How long to wait for a leader, plus the time of a failover at the measured latency. This covers many elections, and
-/// a client that then tries the other queens for 2 s still has its response within 4 s.
+/// How long to wait for a leader; the measured failover time is added. This covers many elections, yet a client that
+/// then tries the other queens for 2 s still gets a response within 4 s.
 const FIND_LEADER_TIMEOUT: Duration = Duration::from_millis(1_200);
 
 /// The bounds of the pause between tries, which is a quarter of the time waited so far. A change of leadership ends the
-/// pause. A new leader needs a few milliseconds to confirm its leadership.
+/// pause early. The minimum is about the time that a new leader needs to confirm its leadership.
 const MIN_RETRY_DELAY: Duration = Duration::from_millis(3);
 const MAX_RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// What a leader confirms before it runs a handler.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum LeaderCheck {
-    /// It has applied everything that was committed. For handlers that read the state.
+    /// The leader has applied every committed entry. For handlers that read the state.
     Current,
     /// A quorum responded recently. For handlers that only propose.
     Quorum,
 }
 
-/// Whether a request may be sent again after a copy that may have arrived.
+/// Whether a request may be resent when an earlier copy may have reached the leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Resend {
-    /// It has a key.
+    /// Yes: the request has an idempotency key.
     Keyed,
-    /// A late copy of a success is harmless.
+    /// Yes: repeating the request after it has succeeded is harmless.
     Harmless,
-    /// It may once this queen has given it a key.
+    /// Yes, once this queen has added an idempotency key.
     NeedKey,
-    /// It may not.
+    /// No: the request could take effect twice.
     Never,
 }
 
@@ -57,11 +57,11 @@ struct Delivery<'a> {
     body: &'a Bytes,
     resend: Resend,
     began: Instant,
-    /// Whether it is a write, and a copy that got no response may have arrived.
+    /// Whether the request is a write and an unanswered copy of it may have reached the leader.
     may_take_effect: bool,
     /// The leader that last failed to respond.
     silent_leader: Option<MemberId>,
-    /// The position of its key, if this queen supplied the key.
+    /// The position in the request's idempotency key, if this queen generated the key.
     own_position: Option<u64>,
 }
 
@@ -146,11 +146,11 @@ impl Api {
                 return no_quorum(within, delivery.may_take_effect).into_response();
             }
             let pause = (began.elapsed() / 4).clamp(MIN_RETRY_DELAY, MAX_RETRY_DELAY);
-            let _ = timeout(pause, leadership.changed()).await; // either way, look again
+            let _ = timeout(pause, leadership.changed()).await; // retry on a change or on timeout
         }
     }
 
-    /// Forwards the request. `None` if there was no response and it may be sent again.
+    /// Forwards the request. Returns `None` if the leader did not respond and the request may be resent.
     async fn send_to(&self, leader: MemberId, delivery: &mut Delivery<'_>) -> Option<Response> {
         // Do not send another copy to a leader that was silent, until it passes a health check.
         if delivery.silent_leader == Some(leader) && !self.is_alive(leader).await {
@@ -205,7 +205,7 @@ impl Api {
         }
     }
 
-    /// Whether this leader has applied every token revocation that an earlier one acknowledged, or checks no tokens.
+    /// Whether this leader has applied every token revocation of earlier leaders. Always true with authentication off.
     fn knows_revocations(&self) -> bool {
         let replica = &self.shared.replica;
         !self.shared.options.auth_enabled || {
@@ -232,13 +232,15 @@ impl Delivery<'_> {
         self.parts.headers.insert(headers::IDEMPOTENCY_KEY, value);
     }
 
-    /// The leader's position, if this queen lags so far that its own key was too old and no copy can take effect.
+    /// The leader's position, with which to generate a new idempotency key. `Some` only if this queen lagged so far
+    /// that its key had already expired, and no earlier copy of the request can take effect.
     fn fresh_position(&self, response: &Response) -> Option<u64> {
         let own = self.own_position.filter(|_| !self.may_take_effect && response.headers().contains_key(EXPIRED))?;
         response.headers().get(headers::POSITION)?.to_str().ok()?.parse().ok().filter(|position| own < *position)
     }
 
-    /// Whether this error would hide that an earlier copy may take effect. Without a key, every error would.
+    /// Whether returning this error would hide that an earlier copy of the request may still take effect. Without an
+    /// idempotency key, every client error would.
     fn is_misleading(&self, response: &Response) -> bool {
         let is_unkeyed_refusal = self.resend == Resend::Harmless && response.status().is_client_error();
         self.may_take_effect && (is_unkeyed_refusal || concerns_one_copy(response))

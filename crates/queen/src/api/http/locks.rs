@@ -1,4 +1,4 @@
-//! Locks that make equal requests take turns.
+//! Per-key locks that serialize identical requests.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};

@@ -26,14 +26,15 @@ use bytes::Bytes;
 use super::problem::{Kind, Problem};
 use crate::api::{Api, MAX_INLINE_BYTES};
 
-/// How the handler of a change runs.
+/// How the handler of a write request runs.
 #[derive(Clone)]
 pub(crate) enum Handling {
-    /// Its proposal is guarded by the request's id, if there is one. The flag is set once the proposal was applied.
+    /// The handler proposes its command, deduplicated by the request's id if there is one. The flag is set once the
+    /// proposal is applied.
     New(Option<Identified>, Arc<AtomicBool>),
-    /// It changes something outside the state. The request's first copy started in this epoch.
+    /// The handler changes Raft's membership or leadership. The request's first copy started in this epoch.
     Started(Epoch),
-    /// It changes nothing and describes this earlier success.
+    /// The handler changes nothing, and only builds the response from this stored reply of an earlier copy.
     Repeated(Reply),
 }
 
@@ -46,7 +47,7 @@ struct Call {
     body: Bytes,
 }
 
-/// Wraps the handler of a changing operation.
+/// Wraps the handler of a write operation, so that each request takes effect at most once.
 pub(crate) fn at_most_once(operation: Operation, handler: MethodRouter<Api>) -> MethodRouter<Api> {
     let method = MethodFilter::try_from(operation.method()).expect("operations use standard methods");
     on(method, async move |State(api): State<Api>, request: Request| {
@@ -57,7 +58,7 @@ pub(crate) fn at_most_once(operation: Operation, handler: MethodRouter<Api>) -> 
     })
 }
 
-/// The key in a request's headers.
+/// Parses the `Idempotency-Key` header, if the request has one.
 fn request_key(headers: &HeaderMap) -> Result<Option<RequestKey>, Problem> {
     let mut values = headers.get_all(headers::IDEMPOTENCY_KEY).iter();
     let Some(value) = values.next() else { return Ok(None) };
@@ -69,8 +70,8 @@ fn request_key(headers: &HeaderMap) -> Result<Option<RequestKey>, Problem> {
 }
 
 impl Api {
-    /// The key that the cluster will remember, if the request has one. Below feature level 3, only a key with a position
-    /// counts: this queen lags, or the key is from another cluster and must be refused.
+    /// The request's idempotency key, if the cluster will use it. Below feature level 3, keys are ignored unless they
+    /// have a position, which means that this queen lags, or that the key is from another cluster and must be refused.
     pub(crate) fn effective_key(&self, headers: &HeaderMap) -> Result<Option<RequestKey>, Problem> {
         let key = request_key(headers);
         if self.request_position().is_some() {
@@ -127,7 +128,8 @@ impl Call {
         self.finish(request, response).await
     }
 
-    /// Logs an answer that no applied command has recorded. If another copy was faster, its answer counts.
+    /// Commits the request's answer if no applied command has recorded it. If another copy finished first, returns that
+    /// copy's answer.
     async fn finish(&self, request: Identified, response: Response) -> Result<Response, Problem> {
         if let Some(earlier) = self.repeat(&request).await? {
             return Ok(earlier);
@@ -143,7 +145,7 @@ impl Call {
         let has_succeeded = error.is_none();
         match self.record(RequestCommand::Finish { request, error }).await {
             Ok(_) => Ok(response),
-            // The change is made, and may have cost this queen its leadership. `Start` holds off late copies.
+            // The change succeeded, and may have deposed this queen. The committed `Start` already blocks late copies.
             Err(_) if has_succeeded && self.is_outside_the_state() => Ok(response),
             Err(problem) => self.repeat(&request).await?.ok_or(problem),
         }
@@ -151,7 +153,8 @@ impl Call {
 
     async fn identify(&self) -> Result<Option<Identified>, Problem> {
         let api = &self.api;
-        // Even a request that is sent only once must stop late copies of earlier ones from starting again.
+        // Generate a key for a membership or leadership change that has none, so that it still blocks late copies of
+        // earlier changes.
         let supplied = || api.request_position().filter(|_| self.is_outside_the_state()).map(|at| api.new_key(at));
         let Some(key) = api.effective_key(&self.parts.headers)?.or_else(supplied) else { return Ok(None) };
         let token = api.caller.as_ref().map(|caller| caller.name.clone());
@@ -161,7 +164,7 @@ impl Call {
         Ok(Some(if self.body.len() <= MAX_INLINE_BYTES { hash() } else { api.shared.env.blocking(hash).await }))
     }
 
-    /// Whether Raft makes the change, and not a command.
+    /// Whether the operation changes Raft's membership or leadership instead of proposing a command.
     fn is_outside_the_state(&self) -> bool {
         use Operation::{MoveMember, PutMember, RemoveMember, TransferLeadership};
         matches!(self.operation, PutMember | MoveMember | RemoveMember | TransferLeadership)
@@ -171,7 +174,7 @@ impl Call {
         self.api.shared.replica.read(|state| state.request(request).map(Option::<&RequestAnswer>::cloned))
     }
 
-    /// The response to a request that already has its answer.
+    /// Replays the stored answer to this request. Returns `None` if there is none yet.
     async fn repeat(&self, request: &Identified) -> Result<Option<Response>, Problem> {
         let mut response = match self.remembered(request)? {
             None | Some(RequestAnswer::Started(_)) => return Ok(None),

@@ -64,7 +64,7 @@ impl Api {
         let (allowed, config, name) = (&self.shared.options.allowed_hosts, &self.shared.config, name_of(host));
         let matches = |other: &str| name_of(other).eq_ignore_ascii_case(name);
         allowed.is_empty()
-            || name.parse::<IpAddr>().is_ok() // an address cannot be rebound
+            || name.parse::<IpAddr>().is_ok() // DNS rebinding cannot affect an IP address
             || allowed.iter().any(|other| matches(other))
             || matches(config.advertised_http())
             || self.http_address(config.id).is_some_and(|own| matches(&own))
@@ -77,7 +77,7 @@ fn is_same_origin(origin: &str, host: &str) -> bool {
         Some(("http" | "ws", authority)) => (authority, ":80"),
         Some(("https" | "wss", authority)) => (authority, ":443"),
         Some(_) => return false,
-        // Some WebSocket libraries omit the scheme. Browsers do so only in `null`, which any page can cause.
+        // Some WebSocket libraries omit the scheme. Browsers do so only in the origin `null`, which any page can send.
         None => return origin != "null" && name_of(origin).eq_ignore_ascii_case(name_of(host)),
     };
     let authority = authority.trim_end_matches('/').trim_end_matches(default_port);
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn the_origin_of_a_member_has_its_scheme_host_and_port() {
+    fn a_member_origin_must_match_in_scheme_host_and_port() {
         assert!(is_origin_of("https://q:7101", "https", "q:7101"));
         assert!(is_origin_of("http://localhost:7101", "http", "127.0.0.1:7101"));
         for origin in

@@ -106,8 +106,8 @@ impl IntoResponse for Problem {
     }
 }
 
-/// Whether this error says nothing about other copies of the request. It is read from the head, because a forwarded
-/// body is passed on unread.
+/// Whether this error applies only to this copy of the request, so that another copy may still take effect. Uses only
+/// the status and headers, because a forwarded body is passed on unread.
 pub(crate) fn concerns_one_copy(response: &Response) -> bool {
     let status = response.status();
     status.is_server_error()
@@ -120,7 +120,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_forwarding_queen_and_a_client_agree_on_which_problems_end_a_request() {
+    fn forwarding_queens_and_clients_agree_on_which_errors_are_final_for_all_retries() {
         for &kind in Kind::ALL {
             let ends_all_copies = kind.is_conclusive() || kind == Kind::RequestExpired;
             assert_eq!(concerns_one_copy(&Problem::new(kind, "").into_response()), !ends_all_copies, "{kind:?}");

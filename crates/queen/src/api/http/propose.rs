@@ -19,7 +19,7 @@ const QUORUM_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 const PROPOSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl Api {
-    /// Proposes the one command of the request being handled.
+    /// Proposes the single command of the current request.
     pub(crate) async fn propose(&self, command: Command) -> Result<Reply, Problem> {
         self.propose_together(self.attributed(command)).await
     }
@@ -29,8 +29,8 @@ impl Api {
         author.into_iter().chain([command]).collect()
     }
 
-    /// Records in the log that the caller made a change that is not a command. Does nothing without a caller, or at
-    /// feature level 1.
+    /// Records in the log that the caller made a change through Raft instead of a command, such as a membership change.
+    /// Does nothing without a caller, or at feature level 1.
     pub(crate) async fn announce(&self, action: &'static str, member: Option<MemberId>) -> Result<(), Problem> {
         let action = Name::new(action).expect("actions are names");
         let command = Command::Access(AccessCommand::Announce { action, member });
@@ -40,8 +40,8 @@ impl Api {
         Ok(())
     }
 
-    /// Proposes all commands of the request being handled in one entry, and returns the answer to the last. A handler does
-    /// this at most once, because it uses up the request's id.
+    /// Proposes all commands of the current request in one entry, and returns the answer to the last command. A handler
+    /// may call this only once, because it consumes the request's id.
     pub(crate) async fn propose_together(&self, mut commands: Vec<Command>) -> Result<Reply, Problem> {
         match &self.handling {
             None | Some(Handling::Started(_)) => self.propose_unguarded(commands).await,
@@ -58,14 +58,16 @@ impl Api {
         }
     }
 
-    /// Like [`propose_together`](Self::propose_together), for commands that every copy of a request may apply.
+    /// Like [`propose_together`](Self::propose_together), but without deduplication, for commands that are safe to
+    /// apply repeatedly.
     pub(crate) async fn propose_unguarded(&self, commands: Vec<Command>) -> Result<Reply, Problem> {
         let mut proposal = pin!(self.shared.proposal_queue.propose(commands));
         let mut deadline = Instant::now() + PROPOSE_TIMEOUT;
         let applied = self.shared.replica.applied();
         let mut last_applied = *applied.borrow();
         let mut answers = loop {
-            // The queue is bounded and in order, so each applied entry brings this proposal closer.
+            // Extend the deadline while entries are being applied: the queue is bounded and ordered, so this proposal
+            // is advancing.
             let now_applied = *applied.borrow();
             if std::mem::replace(&mut last_applied, now_applied) != now_applied {
                 deadline = Instant::now() + PROPOSE_TIMEOUT;

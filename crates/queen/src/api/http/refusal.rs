@@ -10,7 +10,8 @@ impl From<Refusal> for Problem {
     fn from(refusal: Refusal) -> Self {
         let detail = refusal.to_string();
         match refusal {
-            // From level 2, the shell tool always has a manifest.
+            // From feature level 2 the shell tool always has a manifest, so this refusal means that the cluster is at
+            // level 1.
             Refusal::UnknownTools(names) if names.iter().any(|name| name.as_str() == SHELL_TOOL) => {
                 let refusal = Refusal::UpgradeRequired { needed: Rule::ShellTool.since(), current: FeatureLevel::V1 };
                 Self::new(Kind::FeatureLevelTooLow, format!("the graph has a node with `run`: {refusal}"))

@@ -1,4 +1,4 @@
-//! Cluster status, request key position and leadership transfer routes.
+//! Routes for the cluster status, the current position for idempotency keys, and leadership transfer.
 
 pub(crate) mod backup;
 pub(crate) mod digest;

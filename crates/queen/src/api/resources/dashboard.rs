@@ -64,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn gzip_needs_a_positive_weight() {
+    fn gzip_is_used_only_if_accept_encoding_lists_it_with_a_nonzero_weight() {
         let accepts = |text| accepts_gzip(&HeaderValue::from_static(text));
         assert_eq!(
             ["gzip, deflate, br", "br, GZIP;q=0.5", "gzip; q=0", "br", ""].map(accepts),

@@ -107,8 +107,8 @@ impl Api {
         2 * self.shared.config.raft.election_timeout_max.to_std() + self.shared.replica.latency().failover()
     }
 
-    /// The longest fault that stops no guarded work. Foragers start stopping it at 70 % of a lease, and the lease can
-    /// be one heartbeat old when the fault starts.
+    /// The longest fault that stops no guarded attempts. Foragers start stopping them after 70 % of a lease, and the
+    /// lease can be one heartbeat old when the fault starts.
     pub(crate) fn max_fault(&self) -> Duration {
         let policy = self.shared.settings.current().policy;
         (policy.lease_ttl.to_std() / 2).saturating_sub(policy.heartbeat.to_std()).min(MAX_FAULT)

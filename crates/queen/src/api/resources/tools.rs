@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn declaring_the_shell_tool_adds_no_retries() {
+    fn a_shell_tool_manifest_defaults_to_no_retries() {
         assert_eq!(read(SHELL_TOOL, r#"{"cost_class": "cpu"}"#), Ok(Manifest::shell()));
     }
 

@@ -153,7 +153,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_has_a_host_and_a_port() {
+    fn a_member_address_needs_a_host_and_a_valid_port() {
         for good in ["10.0.0.4:7101", "queen-4.example.org:1", "[::1]:7101"] {
             assert_eq!(address("http", good.to_owned()), Ok(good.to_owned()));
         }

@@ -1,4 +1,4 @@
-//! Compares the restored state with the foragers' histories. Queens store none of those.
+//! Compares the restored state with the foragers' histories, which it fetches because queens do not store them.
 
 mod evidence;
 
@@ -18,10 +18,10 @@ use crate::api::http::problem::Problem;
 use crate::sessions::ForagerHistory;
 use evidence::Evidence;
 
-/// Foragers whose histories are read at the same time.
+/// Maximum number of foragers whose histories are read concurrently.
 const CONCURRENT_READS: usize = 32;
 
-/// More chunks than any forager's history has.
+/// Maximum number of chunks read from one forager. No valid history is this long.
 const MAX_CHUNKS: usize = 256;
 
 /// What one forager reported.
@@ -68,7 +68,8 @@ pub(crate) async fn show(
     while let Some((name, record)) = records.next().await {
         foragers.push(record.view(&name, backup_at));
         match record {
-            // Matching an attempt can render its arguments, so the lock is released after each.
+            // Matching an attempt can render its arguments, which is slow, so release the state lock after each
+            // attempt.
             Record::History { attempts, .. } => {
                 for past in attempts {
                     replica.read(|state| evidence.add(state, &name, past));
@@ -107,7 +108,8 @@ fn paused(graphs: &[GraphRecord], now: WallTime) -> Vec<RestoredGraph> {
 }
 
 impl Api {
-    /// A history that breaks off counts as missing, so that nobody takes a part for the whole.
+    /// Reads a forager's history. An incomplete one counts as missing, so that nobody mistakes it for the whole
+    /// history.
     async fn read_history(&self, forager: ForagerNo, from: Fence, before: Fence) -> Record {
         let mut attempts: Vec<PastAttempt> = Vec::new();
         for _ in 0..MAX_CHUNKS {

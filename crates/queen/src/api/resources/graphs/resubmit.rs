@@ -9,7 +9,8 @@ use crate::api::Api;
 use crate::api::http::indexed::Indexed;
 use crate::api::http::problem::Problem;
 
-/// Whether an identical graph was submitted and removed. It will not run again, so its tools need no manifests.
+/// Whether an identical graph was submitted and has been removed. Such a graph will not run again, so its tools need no
+/// manifests.
 pub(crate) fn was_removed(replica: &Replica, graph: &GraphDefinition) -> bool {
     let removed = replica.read(|state| state.removed_graph(&graph.id).map(|summary| summary.digest));
     removed.is_some_and(|digest| digest == graph.digest())

@@ -21,13 +21,13 @@ use crate::api::http::problem::{Kind, Problem};
 use crate::api::{Api, MAX_INLINE_BYTES};
 use crate::capacity::watermarks::{Demand, rounded};
 
-/// What a graph's bytes may take of an entry: the rest is for what travels with them.
+/// A graph's bytes may take 1/N of a log entry. The rest is left for other commands and encoding overhead.
 const GRAPH_SHARE_OF_ENTRY: usize = 2;
 
-/// The most sets of required labels that a submission compares with the foragers.
+/// The maximum number of distinct `requires` sets that a submission checks against the foragers' labels.
 const MAX_CHECKED_REQUIREMENTS: usize = 16;
 
-/// 201 for a new graph, 200 for the same one again.
+/// Submits a graph. Returns 201 if it is new, and 200 for an identical resubmission.
 pub(crate) async fn submit(
     State(api): State<Api>,
     headers: HeaderMap,
@@ -95,7 +95,7 @@ fn read_options(headers: &HeaderMap, query: Vec<(String, String)>) -> Result<Rea
     Ok(options)
 }
 
-/// The response of [`Bug::AckBeforeCommit`].
+/// The premature success response that the planted bug [`Bug::AckBeforeCommit`] sends.
 fn uncommitted(id: &str) -> Response {
     let view = serde_json::json!({
         "id": id, "state": "running", "submitted_at": WallTime(0).to_string(), "nodes": CountsView::default(),
@@ -132,13 +132,13 @@ impl Api {
         (!is_met).then(|| Fault { path: format!("nodes.{node}.requires"), position: None, message: message.to_owned() })
     }
 
-    /// Reads a large graph when it is its turn, on a thread that may be held up.
+    /// Waits for a parsing permit, then runs `read` on a blocking thread.
     pub(crate) async fn read_large<T: Send + 'static>(
         &self,
         read: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Problem> {
         let permit = acquire_permit(&self.large_graphs).await?;
-        // The turn ends with the reading, also when the client does not wait for it.
+        // The closure owns the permit, so it is held until parsing ends even if the client disconnects.
         let read = move || (read(), drop(permit)).0;
         Ok(self.shared.env.blocking(read).await)
     }
@@ -147,18 +147,18 @@ impl Api {
 /// A graph that can be proposed.
 pub(crate) struct ParsedGraph {
     id: String,
-    /// Its bytes for the log.
+    /// The encoded graph, as stored in the log.
     bytes: Vec<u8>,
     demand: Demand,
-    /// What speaks against it all the same.
+    /// Problems that do not prevent the submission.
     warnings: Vec<Fault>,
     /// The first node with `run`.
     run_node: Option<Name>,
-    /// Sets of required labels, each with the first node that has it.
+    /// Each distinct set of required labels, with the first node that requires it.
     requirements: BTreeMap<Arc<Labels>, Name>,
 }
 
-/// A graph; or everything that is wrong with it, unknown tools among it.
+/// Parses and validates a graph. On failure, returns all errors, including unknown tools.
 pub(crate) fn read(
     body: &[u8],
     options: &ReadOptions,
@@ -206,7 +206,8 @@ fn uses_only(graph: &GraphDefinition, known: &[String]) -> bool {
     graph.nodes.iter().all(|node| is_known(node.tool.as_str(), known))
 }
 
-/// `known` is in order. For the shell tool, `apply` decides by the feature level.
+/// Whether `tool` is in `known`, which must be sorted. The shell tool always passes, because `apply` checks it against
+/// the feature level.
 fn is_known(tool: &str, known: &[String]) -> bool {
     tool == SHELL_TOOL || known.binary_search_by(|name| name.as_str().cmp(tool)).is_ok()
 }
@@ -216,7 +217,7 @@ pub(crate) fn unknown_in_graph(graph: &GraphDefinition, known: &[String]) -> Vec
     unknown.take(document::MAX_FAULTS).map(|node| fault(node.id.as_str(), None, node.tool.as_str(), known)).collect()
 }
 
-/// As above, with the places in the text.
+/// Returns an error, with its position in the text, for each node whose tool is not in `known`.
 pub(crate) fn unknown_in_tree(tree: &Tree<'_>, known: &[String]) -> Vec<Fault> {
     let mut faults = Vec::new();
     for (id, node) in entries(tree).filter(|(key, _)| *key == "nodes").flat_map(|(_, nodes)| entries(nodes)) {
@@ -259,13 +260,13 @@ mod tests {
     }
 
     #[test]
-    fn known_tools_are_no_fault() {
+    fn a_graph_that_uses_only_known_tools_has_no_errors() {
         assert!(faults(r#"{"id": "g", "nodes": {"a": {"tool": "echo"}}}"#, false).is_empty());
         assert!(faults("{\"id\": \"g\"}\n{\"id\": \"a\", \"tool\": \"sleep\"}\n", true).is_empty());
     }
 
     #[test]
-    fn unknown_tools_are_told_with_the_other_faults_by_place() {
+    fn unknown_tools_are_reported_with_their_positions_alongside_other_errors() {
         let errors = faults("id: g\nnodes:\n  a: {tool: ecko}\n  b: {tool: echo, after: [c]}\n", false);
         assert_eq!(errors.len(), 2, "{errors:?}");
         assert!(errors[0].starts_with("3:13: nodes.a.tool: the tool ecko has no manifest"), "{errors:?}");
@@ -274,7 +275,7 @@ mod tests {
     }
 
     #[test]
-    fn unknown_tools_of_many_lines_are_told_too() {
+    fn unknown_tools_are_reported_for_ndjson_graphs_too() {
         let errors = faults("{\"id\": \"g\"}\n{\"id\": \"a\", \"tool\": \"x\"}\n", true);
         assert_eq!(errors.len(), 1, "{errors:?}");
         assert!(errors[0].starts_with("nodes.a.tool: the tool x has no manifest"), "{errors:?}");

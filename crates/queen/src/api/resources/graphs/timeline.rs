@@ -35,7 +35,7 @@ pub(crate) async fn show(
     let last_ms = snapshot.graph.finished_at.map_or(now, |(at, _)| at).0.max(first_ms + 1);
     let start_ms = query.from_ms.unwrap_or(0).clamp(first_ms, last_ms - 1);
     let end_ms = query.to_ms.unwrap_or(u64::MAX).clamp(start_ms + 1, last_ms);
-    // A clock correction can put attempts outside the graph's own times, so only a requested bound excludes any.
+    // A clock correction can put attempts outside the graph's start and end, so filter only by the bounds in the query.
     let is_wanted = move |bar: &Bar| {
         query.to_ms.is_none_or(|to| bar.assigned_ms <= to)
             && query.from_ms.zip(bar.closed_ms).is_none_or(|(from, closed)| closed >= from)
@@ -173,7 +173,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn load_is_the_mean_number_of_open_attempts_in_each_interval() {
+    fn timeline_load_is_the_mean_number_of_open_attempts_in_each_interval() {
         let mut load = Load::default();
         for offsets in [[0, 1_200], [5, 25], [1_195, 9_999], [30, 30], [50, 40], [5_000, 6_000]] {
             load.add(offsets, 1_200);

@@ -65,7 +65,7 @@ impl Api {
             }
         };
         let permit = if parts.len() > 1 { Some(acquire_permit(&self.uploads).await?) } else { None };
-        // The task outlives a client that disconnects, so its retry does not propose what is still in flight.
+        // The task keeps running if the client disconnects, so a retry does not propose parts that are still in flight.
         let (api, (sender, outcome)) = (self.clone(), oneshot::channel());
         self.shared.env.spawn(async move {
             let _ = sender.send(api.propose_parts(upload, parts).await);
@@ -118,7 +118,8 @@ impl Api {
     }
 }
 
-/// The upload's id and parts. Builds that hash differently only lose the ability to resume each other's uploads.
+/// Returns the upload's id and parts. The hash may differ between builds, which only prevents resuming an upload across
+/// them.
 fn split(bytes: &[u8], part_bytes: usize) -> (u64, Vec<Arc<[u8]>>) {
     let mut hasher = DefaultHasher::new();
     hasher.write_usize(part_bytes);

@@ -62,7 +62,8 @@ pub(crate) async fn post(
 }
 
 impl Api {
-    /// A client can claim any name, so the record also names its token.
+    /// The `by` text to record for a decision. A client can claim any name, so this adds the name of the client's
+    /// token.
     fn decider(&self, claimed: &str) -> Result<Arc<str>, Problem> {
         let by = bounded_text("by", claimed, "somebody")?;
         Ok(match &self.caller {

@@ -13,7 +13,7 @@ const NEXT_TIMES: usize = 5;
 /// A copy of a schedule, so that its calendar is evaluated without holding the state lock.
 pub(super) struct Snapshot {
     pub(super) record: ScheduleRecord,
-    /// The number of its unfinished graphs.
+    /// The number of the schedule's unfinished graphs.
     pub(super) running: usize,
     blockers: Vec<Blocker>,
 }

@@ -10,7 +10,7 @@ use antfarm_scheduler::{Activation, AttemptId, Ending, FailureKind, GraphRecord,
 
 use crate::convert::ToApi;
 
-/// If an instance has several attempts, the one that comes last here describes it.
+/// Outcomes in ascending precedence. An instance with several attempts reports the outcome that comes last here.
 const PRECEDENCE: [Reported; 7] = [
     Reported::None,
     Reported::Failed,
@@ -28,14 +28,16 @@ pub(super) struct Evidence {
     /// Keyed in the order of the response, so that the least important attempts are dropped first.
     attempts: BTreeMap<(bool, Fence, InstanceId), LostAttempt>,
     undecided: BTreeMap<InstanceId, Undecided>,
-    /// Nodes with an attempt at an item of another list. It could have been any of their items.
+    /// Nodes with a reported attempt that matches no current instance, because the `for_each` list may have changed.
+    /// The attempt could belong to any of the node's items.
     unmatched: BTreeMap<(GraphNo, NodeNo), Reported>,
     truncated: bool,
 }
 
 struct Undecided {
     view: UndecidedInstance,
-    /// The fences of its unproven attempts that the state knows, until a forager reports them.
+    /// The fences of the instance's recorded attempts whose ending is unproven. Each is removed when a forager reports
+    /// it.
     unreported: BTreeSet<Fence>,
 }
 
@@ -124,7 +126,7 @@ impl Evidence {
         }
     }
 
-    /// The attempts, the undecided instances, and whether any are left out.
+    /// Returns the attempts, the undecided instances, and whether either list was truncated.
     pub(super) fn finish(self) -> (Vec<LostAttempt>, Vec<UndecidedInstance>, bool) {
         let undecided = self.undecided.into_iter().map(|(id, Undecided { mut view, unreported })| {
             let doubts =
@@ -136,7 +138,7 @@ impl Evidence {
     }
 }
 
-/// `None` if the decision is about an attempt of the new cluster.
+/// Describes an instance that needs a decision. Returns `None` if its last attempt was made after the restore.
 fn undecided(graph: &GraphRecord, id: InstanceId, base: Fence) -> Option<Undecided> {
     let closed = &graph.instance(id.node, id.index)?.closed;
     let fence = closed.last().map(|last| last.fence).filter(|fence| *fence < base)?;

@@ -11,11 +11,6 @@ mod resources;
 use std::sync::Arc;
 
 use antfarm_model::TokenHash;
-use axum::extract::Request;
-use axum::response::Response;
-use axum::routing::MethodRouter;
-use hyper::service::Service as _;
-use hyper_util::service::TowerToHyperService;
 use tokio::sync::Semaphore;
 
 use self::http::{authenticate, authorize, locks, once};
@@ -91,12 +86,5 @@ impl Api {
             digest: Arc::default(),
         };
         Self { parts: Arc::new(parts), caller: None, handling: None }
-    }
-
-    /// Runs a handler with this clone as its state, so that it sees `caller` and `handling`.
-    async fn call(self, handler: MethodRouter<Self>, request: Request) -> Response {
-        let handler: MethodRouter = handler.with_state(self);
-        let Ok(response) = TowerToHyperService::new(handler).call(request).await;
-        response
     }
 }

@@ -8,6 +8,7 @@ pub(crate) mod authorize;
 pub(crate) mod body;
 pub(crate) mod extract;
 pub(crate) mod forward;
+pub(crate) mod handler;
 pub(crate) mod indexed;
 pub(crate) mod leader;
 pub(crate) mod locks;

@@ -17,10 +17,10 @@ use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use axum::routing::{MethodFilter, MethodRouter, on};
 
 use super::authenticate::{Caller, Denial, Unauthenticated};
 use super::forward::FORWARDED;
+use super::handler::Handler;
 use super::problem::{Kind, Problem};
 use crate::api::Api;
 use crate::peers;
@@ -52,12 +52,11 @@ pub(crate) async fn authorize(State(api): State<Api>, request: Request, next: Ne
 }
 
 /// Wraps a handler, so that its [`Api`] knows the caller and attributes every proposal to it.
-pub(crate) fn as_caller(operation: Operation, handler: MethodRouter<Api>) -> MethodRouter<Api> {
-    let method = MethodFilter::try_from(operation.method()).expect("operations use standard methods");
-    on(method, move |State(api): State<Api>, request: Request| run(api, operation, handler, request))
+pub(crate) fn as_caller(operation: Operation, handler: Handler) -> Handler {
+    Handler::new(move |State(api): State<Api>, request: Request| run(api, operation, handler, request))
 }
 
-async fn run(api: Api, operation: Operation, handler: MethodRouter<Api>, request: Request) -> Response {
+async fn run(api: Api, operation: Operation, handler: Handler, request: Request) -> Response {
     let (parts, body) = request.into_parts();
     let api = Api { caller: parts.extensions.get::<Caller>().cloned(), ..api };
     // Check the token again: reading the body took time, and a new leader may only now have applied earlier
@@ -65,7 +64,7 @@ async fn run(api: Api, operation: Operation, handler: MethodRouter<Api>, request
     if let Err(denial) = api.check_caller() {
         return api.deny(&parts, denial);
     }
-    let response = api.clone().call(handler, Request::from_parts(parts.clone(), body)).await;
+    let response = handler.run(api.clone(), Request::from_parts(parts.clone(), body)).await;
     let is_read = operation.method() == Method::GET;
     // A read can wait for a minute, during which the token may expire or be revoked.
     if is_read && let Err(denial) = api.check_caller() {

@@ -20,9 +20,9 @@ use axum::extract::{Request, State};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{MethodFilter, MethodRouter, on};
 use bytes::Bytes;
 
+use super::handler::Handler;
 use super::problem::{Kind, Problem};
 use crate::api::{Api, MAX_INLINE_BYTES};
 
@@ -42,15 +42,14 @@ pub(crate) enum Handling {
 struct Call {
     api: Api,
     operation: Operation,
-    handler: MethodRouter<Api>,
+    handler: Handler,
     parts: Parts,
     body: Bytes,
 }
 
 /// Wraps the handler of a write operation, so that each request takes effect at most once.
-pub(crate) fn at_most_once(operation: Operation, handler: MethodRouter<Api>) -> MethodRouter<Api> {
-    let method = MethodFilter::try_from(operation.method()).expect("operations use standard methods");
-    on(method, async move |State(api): State<Api>, request: Request| {
+pub(crate) fn at_most_once(operation: Operation, handler: Handler) -> Handler {
+    Handler::new(async move |State(api): State<Api>, request: Request| {
         let (parts, body) = request.into_parts();
         // `at_leader` has read the body within its limit.
         let body = to_bytes(body, usize::MAX).await.map_err(|error| Problem::bad_request(error.to_string()))?;
@@ -209,6 +208,6 @@ impl Call {
 
     async fn run(&self, handling: Handling) -> Response {
         let request = Request::from_parts(self.parts.clone(), Body::from(self.body.clone()));
-        Api { handling: Some(handling), ..self.api.clone() }.call(self.handler.clone(), request).await
+        self.handler.run(Api { handling: Some(handling), ..self.api.clone() }, request).await
     }
 }

@@ -6,9 +6,10 @@ use axum::extract::{DefaultBodyLimit, Request, State};
 use axum::http::{HeaderValue, Method, header};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{MethodFilter, MethodRouter, on};
+use axum::routing::{MethodFilter, on};
 
 use super::authorize::{as_caller, authorize};
+use super::handler::Handler;
 use super::indexed::INDEX;
 use super::leader::{LeaderCheck, LeaderRoute, at_leader};
 use super::once::at_most_once;
@@ -34,6 +35,8 @@ pub(crate) fn router(api: Api) -> Router {
         let handler = if operation.takes_request_key() { at_most_once(operation, handler) } else { handler };
         let needs_token = api.shared.options.auth_enabled && matches!(operation.access(), Access::Token(_));
         let handler = if needs_token { as_caller(operation, handler) } else { handler };
+        let method = MethodFilter::try_from(operation.method()).expect("operations use standard methods");
+        let handler = on(method, move |State(api): State<Api>, request: Request| handler.run(api, request));
         let handler = match route {
             Some(route) => handler.layer(from_fn_with_state((api.clone(), operation, route), at_leader)),
             None => handler,
@@ -56,80 +59,79 @@ pub(crate) fn router(api: Api) -> Router {
 }
 
 /// The handler of an operation, and how the leader runs it. Without a `LeaderRoute`, the receiving queen responds itself.
-fn handler(operation: Operation) -> (MethodRouter<Api>, Option<LeaderRoute>) {
+fn handler(operation: Operation) -> (Handler, Option<LeaderRoute>) {
     let route = |check, body_bytes: fn(antfarm_model::Limits) -> u64| Some(LeaderRoute { check, body_bytes });
     let current = route(LeaderCheck::Current, |_| MAX_SMALL_BODY);
     let proposed = route(LeaderCheck::Quorum, |_| MAX_SMALL_BODY);
     let submitted = route(LeaderCheck::Quorum, |limits| limits.graph_bytes);
-    let method = MethodFilter::try_from(operation.method()).expect("operations use standard methods");
     match operation {
-        Operation::FrontPage => (on(method, dashboard::show), None),
-        Operation::OpenApi => (on(method, openapi), None),
-        Operation::GraphSchema => (on(method, graph_schema), None),
-        Operation::Health => (on(method, health::alive), None),
-        Operation::Readiness => (on(method, health::ready), None),
-        Operation::Metrics => (on(method, health::metrics), None),
-        Operation::Events => (on(method, events::stream), None),
-        Operation::ForagerSession => (on(method, session::open), None),
-        Operation::ShowCluster => (on(method, cluster::show), None),
-        Operation::ShowOverview => (on(method, overview::show), None),
-        Operation::ShowHistory => (on(method, overview::history), None),
-        Operation::ShowPosition => (on(method, cluster::position), current),
-        Operation::PutMember => (on(method, members::put), proposed),
-        Operation::RemoveMember => (on(method, members::delete), proposed),
-        Operation::MoveMember => (on(method, members::relocate), proposed),
-        Operation::Backup => (on(method, backup::get), current),
-        Operation::ShowRestore => (on(method, restore::show), current),
-        Operation::UpgradeCluster => (on(method, upgrade::post), current),
-        Operation::TransferLeadership => (on(method, cluster::transfer), current),
-        Operation::ListGraphs => (on(method, graphs::list), current),
-        Operation::SubmitGraph => (on(method, submit::submit), submitted),
-        Operation::ShowGraph => (on(method, graphs::show), current),
-        Operation::DeleteGraph => (on(method, graphs::delete), current),
-        Operation::CancelGraph => (on(method, graphs::cancel), current),
-        Operation::PauseGraph => (on(method, graphs::pause), current),
-        Operation::ResumeGraph => (on(method, resume::post), current),
-        Operation::RetryGraph => (on(method, retry::post), current),
-        Operation::ShowStructure => (on(method, structure::show), current),
-        Operation::ShowProgress => (on(method, structure::progress), current),
-        Operation::ShowTimeline => (on(method, timeline::show), current),
-        Operation::ListResults => (on(method, results::list), current),
-        Operation::ListNodes => (on(method, nodes::list), current),
-        Operation::ShowNode => (on(method, nodes::show), current),
-        Operation::ShowResult => (on(method, results::show), current),
-        Operation::ExplainNode => (on(method, explain::show), current),
-        Operation::ListAttempts => (on(method, attempts::list), current),
-        Operation::ShowLog => (on(method, logs::show), current),
-        Operation::ReadLog => (on(method, logs::read), current),
-        Operation::DecideNode => (on(method, decide::post), current),
-        Operation::ListSchedules => (on(method, schedules::list), current),
-        Operation::ShowSchedule => (on(method, schedules::show), current),
-        Operation::PutSchedule => (on(method, schedules::put), current),
-        Operation::DeleteSchedule => (on(method, schedules::delete), current),
-        Operation::PauseSchedule => (on(method, schedules::pause), current),
-        Operation::ResumeSchedule => (on(method, schedules::resume), current),
-        Operation::TriggerSchedule => (on(method, schedules::trigger), current),
-        Operation::BackfillSchedule => (on(method, schedules::backfill), current),
-        Operation::ListForagers => (on(method, foragers::list), current),
-        Operation::ShowForager => (on(method, foragers::show), current),
-        Operation::DrainForager => (on(method, foragers::drain), current),
-        Operation::RemoveForager => (on(method, foragers::remove), current),
-        Operation::UndrainForager => (on(method, foragers::undrain), current),
-        Operation::RevokeForager => (on(method, foragers::revoke), proposed),
-        Operation::ListRevokedForagers => (on(method, foragers::list_revoked), current),
-        Operation::ShowOwnToken => (on(method, tokens::show_own), current),
-        Operation::ListTokens => (on(method, tokens::list), current),
-        Operation::CreateToken => (on(method, tokens::create), current),
-        Operation::RevokeToken => (on(method, tokens::revoke), proposed),
-        Operation::ListTools => (on(method, tools::list), current),
-        Operation::ShowTool => (on(method, tools::show), current),
-        Operation::PutTool => (on(method, tools::put), proposed),
-        Operation::DeleteTool => (on(method, tools::delete), proposed),
-        Operation::ShowDrill => (on(method, drills::show), None),
-        Operation::PutDrill => (on(method, drills::put), proposed),
-        Operation::EndDrill => (on(method, drills::end), proposed),
-        Operation::InjectFault => (on(method, faults::inject), None),
-        Operation::HealFault => (on(method, faults::heal), None),
+        Operation::FrontPage => (Handler::new(dashboard::show), None),
+        Operation::OpenApi => (Handler::new(openapi), None),
+        Operation::GraphSchema => (Handler::new(graph_schema), None),
+        Operation::Health => (Handler::new(health::alive), None),
+        Operation::Readiness => (Handler::new(health::ready), None),
+        Operation::Metrics => (Handler::new(health::metrics), None),
+        Operation::Events => (Handler::new(events::stream), None),
+        Operation::ForagerSession => (Handler::new(session::open), None),
+        Operation::ShowCluster => (Handler::new(cluster::show), None),
+        Operation::ShowOverview => (Handler::new(overview::show), None),
+        Operation::ShowHistory => (Handler::new(overview::history), None),
+        Operation::ShowPosition => (Handler::new(cluster::position), current),
+        Operation::PutMember => (Handler::new(members::put), proposed),
+        Operation::RemoveMember => (Handler::new(members::delete), proposed),
+        Operation::MoveMember => (Handler::new(members::relocate), proposed),
+        Operation::Backup => (Handler::new(backup::get), current),
+        Operation::ShowRestore => (Handler::new(restore::show), current),
+        Operation::UpgradeCluster => (Handler::new(upgrade::post), current),
+        Operation::TransferLeadership => (Handler::new(cluster::transfer), current),
+        Operation::ListGraphs => (Handler::new(graphs::list), current),
+        Operation::SubmitGraph => (Handler::new(submit::submit), submitted),
+        Operation::ShowGraph => (Handler::new(graphs::show), current),
+        Operation::DeleteGraph => (Handler::new(graphs::delete), current),
+        Operation::CancelGraph => (Handler::new(graphs::cancel), current),
+        Operation::PauseGraph => (Handler::new(graphs::pause), current),
+        Operation::ResumeGraph => (Handler::new(resume::post), current),
+        Operation::RetryGraph => (Handler::new(retry::post), current),
+        Operation::ShowStructure => (Handler::new(structure::show), current),
+        Operation::ShowProgress => (Handler::new(structure::progress), current),
+        Operation::ShowTimeline => (Handler::new(timeline::show), current),
+        Operation::ListResults => (Handler::new(results::list), current),
+        Operation::ListNodes => (Handler::new(nodes::list), current),
+        Operation::ShowNode => (Handler::new(nodes::show), current),
+        Operation::ShowResult => (Handler::new(results::show), current),
+        Operation::ExplainNode => (Handler::new(explain::show), current),
+        Operation::ListAttempts => (Handler::new(attempts::list), current),
+        Operation::ShowLog => (Handler::new(logs::show), current),
+        Operation::ReadLog => (Handler::new(logs::read), current),
+        Operation::DecideNode => (Handler::new(decide::post), current),
+        Operation::ListSchedules => (Handler::new(schedules::list), current),
+        Operation::ShowSchedule => (Handler::new(schedules::show), current),
+        Operation::PutSchedule => (Handler::new(schedules::put), current),
+        Operation::DeleteSchedule => (Handler::new(schedules::delete), current),
+        Operation::PauseSchedule => (Handler::new(schedules::pause), current),
+        Operation::ResumeSchedule => (Handler::new(schedules::resume), current),
+        Operation::TriggerSchedule => (Handler::new(schedules::trigger), current),
+        Operation::BackfillSchedule => (Handler::new(schedules::backfill), current),
+        Operation::ListForagers => (Handler::new(foragers::list), current),
+        Operation::ShowForager => (Handler::new(foragers::show), current),
+        Operation::DrainForager => (Handler::new(foragers::drain), current),
+        Operation::RemoveForager => (Handler::new(foragers::remove), current),
+        Operation::UndrainForager => (Handler::new(foragers::undrain), current),
+        Operation::RevokeForager => (Handler::new(foragers::revoke), proposed),
+        Operation::ListRevokedForagers => (Handler::new(foragers::list_revoked), current),
+        Operation::ShowOwnToken => (Handler::new(tokens::show_own), current),
+        Operation::ListTokens => (Handler::new(tokens::list), current),
+        Operation::CreateToken => (Handler::new(tokens::create), current),
+        Operation::RevokeToken => (Handler::new(tokens::revoke), proposed),
+        Operation::ListTools => (Handler::new(tools::list), current),
+        Operation::ShowTool => (Handler::new(tools::show), current),
+        Operation::PutTool => (Handler::new(tools::put), proposed),
+        Operation::DeleteTool => (Handler::new(tools::delete), proposed),
+        Operation::ShowDrill => (Handler::new(drills::show), None),
+        Operation::PutDrill => (Handler::new(drills::put), proposed),
+        Operation::EndDrill => (Handler::new(drills::end), proposed),
+        Operation::InjectFault => (Handler::new(faults::inject), None),
+        Operation::HealFault => (Handler::new(faults::heal), None),
     }
 }
 

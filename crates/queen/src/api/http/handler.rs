@@ -1,0 +1,26 @@
+//! One type for all request handlers, so that axum's services are compiled once instead of once per route.
+
+use std::sync::Arc;
+
+use axum::extract::Request;
+use axum::response::Response;
+use futures_util::future::BoxFuture;
+
+use crate::api::Api;
+
+/// A handler together with its extractors. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Handler(Arc<dyn Fn(Api, Request) -> ResponseFuture + Send + Sync>);
+
+type ResponseFuture = BoxFuture<'static, Response>;
+
+impl Handler {
+    pub(crate) fn new<T>(handler: impl axum::handler::Handler<T, Api, Future = ResponseFuture>) -> Self {
+        Self(Arc::new(move |api, request| handler.clone().call(request, api)))
+    }
+
+    /// Runs the handler with `api` as its state, so that it sees the `caller` and `handling` of that clone.
+    pub(crate) fn run(&self, api: Api, request: Request) -> ResponseFuture {
+        (self.0)(api, request)
+    }
+}

@@ -3,7 +3,7 @@
 use std::future::Future;
 use std::sync::Arc;
 
-use antfarm_env::Env;
+use antfarm_env::{Env, Task};
 use tokio::sync::watch;
 
 /// Spawns tasks that end when the replica stops. Cheap to clone.
@@ -21,6 +21,11 @@ impl Tasks {
 
     /// Runs a task until it ends or the replica stops, which cancels it at its next `await`.
     pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        self.spawn_boxed(Box::pin(task));
+    }
+
+    /// Not generic, so that the wrapper is compiled once.
+    fn spawn_boxed(&self, task: Task) {
         let mut stop = self.stop.subscribe();
         self.env.spawn(async move {
             tokio::select! {

@@ -61,6 +61,7 @@ impl Outcomes {
     }
 
     /// Like [`next_with_time`](Self::next_with_time), with the graphs and foragers of the events as that entry left them.
+    #[doc(hidden)]
     pub async fn next_with_subjects(&mut self) -> Result<(Arc<Outcome>, WallTime, Arc<Subjects>), Gap> {
         match self.0.recv().await {
             Ok(Item::Applied(outcome, wall, subjects)) => Ok((outcome, wall, subjects)),

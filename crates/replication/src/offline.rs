@@ -89,6 +89,7 @@ impl Store {
 
     /// Like [`Store::restore`], but assumes that the previous cluster granted leases of up to `lease`, which must be
     /// equal on all queens.
+    #[doc(hidden)]
     pub fn restore_assuming<'a>(
         &'a self,
         state: State,

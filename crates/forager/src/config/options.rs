@@ -157,6 +157,7 @@ impl ForagerConfig {
     }
 
     /// One error for each key under `[tools]` that belongs elsewhere. Parsing reports them together.
+    #[doc(hidden)]
     pub fn misplaced_keys(text: &str) -> Vec<String> {
         text.parse().map(|table| misplaced_keys(&table)).unwrap_or_default()
     }

@@ -35,6 +35,7 @@ pub struct ProgramOptions {
     pub secret_env: BTreeMap<String, PathBuf>,
     /// What happens if masking a `secret_env` value changes the result.
     #[serde(skip_serializing_if = "is_default")]
+    #[doc(hidden)]
     pub on_masked: OnMasked,
     /// Exit statuses after which the node fails without a retry.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -46,6 +47,7 @@ pub struct ProgramOptions {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
+#[doc(hidden)]
 pub enum OnMasked {
     /// The attempt succeeds with the masked result, and is marked as masked.
     #[default]

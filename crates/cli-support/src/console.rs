@@ -104,6 +104,7 @@ impl Console {
     }
 
     /// Prints a status message to standard error, unless `--quiet` is set.
+    #[doc(hidden)]
     pub fn info(&self, text: &str) {
         if !self.0.quiet {
             self.notice(text);
@@ -118,6 +119,7 @@ impl Console {
     }
 
     /// Prints a message to standard error, even with `--quiet`.
+    #[doc(hidden)]
     pub fn notice(&self, text: &str) {
         let text = escape::text(text);
         let mut progress = self.lock_progress();

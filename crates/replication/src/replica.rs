@@ -111,6 +111,7 @@ impl Replica {
     }
 
     /// Confirms leadership with a quorum read, waits until all earlier entries are applied, and returns the epoch.
+    #[doc(hidden)]
     pub async fn confirm_leadership(&self) -> Result<ConfirmedLeadership, NotLeading> {
         self.core.confirm_leadership().await
     }

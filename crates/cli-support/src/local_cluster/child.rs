@@ -146,12 +146,14 @@ impl Running {
 }
 
 /// Whether SIGKILL, SIGTERM or SIGINT ended the child, in which case its log has no explanation.
+#[doc(hidden)]
 pub fn was_terminated(status: ExitStatus) -> bool {
     let signals = [Signal::KILL, Signal::TERM, Signal::INT];
     status.signal().is_some_and(|signal| signals.iter().any(|one| one.as_raw() == signal))
 }
 
 /// Describes an exit status for a message, such as `exited with status 3`.
+#[doc(hidden)]
 pub fn describe_exit(status: ExitStatus) -> String {
     match (status.signal(), status.code()) {
         (Some(signal), _) => format!("was killed by signal {signal}"),

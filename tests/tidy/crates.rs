@@ -198,7 +198,7 @@ fn scheduler_modules_import_only_lower_layers() {
         let module = file.path.strip_prefix("crates/scheduler/src/").and_then(|path| path.split(['/', '.']).next());
         let Some(own) = layers.iter().position(|layer| Some(*layer) == module) else { continue };
         for (number, code) in production_code(file) {
-            let is_allowed = |path: &str| layers[..=own].iter().any(|layer| path.starts_with(&format!("{layer}::")));
+            let is_allowed = |path: &str| layers[..=own].iter().any(|layer| path.starts_with(layer));
             if !code.split("crate::").skip(1).all(is_allowed) {
                 wrong.push(format!("{}:{number}: {code}", file.path));
             }

@@ -2,6 +2,7 @@
 
 mod access;
 mod blocker;
+mod codec_error;
 mod drill;
 mod entry;
 mod event;
@@ -23,6 +24,7 @@ use crate::state::{
 };
 pub use access::{AccessCommand, AccessEvent};
 pub use blocker::{Blocker, BlockerState};
+pub use codec_error::CodecError;
 pub use drill::DrillCommand;
 pub use entry::Entry;
 pub use event::Event;
@@ -30,7 +32,7 @@ pub use lease::LeaseCommand;
 pub use outcome::{Outcome, Refusal};
 pub use request::RequestCommand;
 pub use restore::{Activation, PassedDeadlines, RestoreCommand};
-pub use schedule::{Advance, ScheduleCommand};
+pub use schedule::ScheduleCommand;
 
 /// One change to the state. Names are resolved to numbers before proposal, unless they may not have a number yet.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

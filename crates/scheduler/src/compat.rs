@@ -12,12 +12,11 @@ use antfarm_model::{
     FeatureLevel, ForagerNo, Graph, Incarnation, PERMANENT_FAILURE, ProtocolLevel, ToolLimits, Workflow,
 };
 
-use crate::command::{AttemptOutcome, Command, Entry, GraphSource, LeaseCommand, LimitedTool};
+use crate::command::{AttemptOutcome, CodecError, Command, Entry, GraphSource, LeaseCommand, LimitedTool};
 use crate::machine::State;
 use crate::state::{AttemptHistory, Instance, Tool};
-use crate::storage::{CodecError, decode_entry, encode_graph};
-
 pub use crate::state::{AttemptHistory as Story, Penalties as Standing, ToolQuarantine as ToolStanding};
+use crate::storage::{decode_entry, encode_graph};
 
 impl Instance {
     /// The former name of [`Instance::history_mut`].

@@ -35,7 +35,7 @@ mod storage;
 pub use apply::{Draft, Drafts};
 pub use collections::{Chunked, Garbage};
 pub use command::{
-    AccessCommand, AccessEvent, Activation, Advance, AttemptOutcome, Command, Decision, DrillCommand, Entry, Event,
+    AccessCommand, AccessEvent, Activation, AttemptOutcome, CodecError, Command, Decision, DrillCommand, Entry, Event,
     GraphSource, LeaseCommand, LimitedTool, Outcome, Refusal, Registration, Retry, ScheduleCommand, Verdict,
 };
 pub use compat::{Standing, Story, ToolStanding};
@@ -46,14 +46,14 @@ pub use decide::{
 pub use explain::{Cause, Explanation, Obstacle, Reason, explain, explain_dependencies};
 pub use machine::State;
 pub use state::{
-    Attempt, AttemptHistory, AttemptId, AttemptTimes, Attempts, CancelReason, ClosedAttempt, ClusterUid, Counts,
-    Decided, Drill, DrillOutcome, Ending, FailureKind, Forager, ForagerState, GraphPhase, GraphRecord, GraphSpec,
-    GraphState, GraphSummary, Instance, InstanceId, InstanceState, Instances, LeaseTerms, NodeSpec, OlderAttempts,
-    OpenAttempt, Penalties, Policy, Position, RejectReason, Reply, RestorePlan, Run, RunKind, RunOutcome, RunRecord,
-    RunTotals, ScheduleEvent, ScheduleRecord, Settings, Shape, SkipReason, Stamp, Times, Token, ToolQuarantine,
-    ToolUsage, VerdictKind,
+    Advance, Attempt, AttemptHistory, AttemptId, AttemptTimes, Attempts, CancelReason, ClosedAttempt, ClusterUid,
+    Counts, Decided, Drill, DrillOutcome, Ending, FailureKind, Forager, ForagerState, GraphPhase, GraphRecord,
+    GraphSpec, GraphState, GraphSummary, Instance, InstanceId, InstanceState, Instances, LeaseTerms, NodeSpec,
+    OlderAttempts, OpenAttempt, Penalties, Policy, Position, RejectReason, Reply, RestorePlan, Run, RunKind,
+    RunOutcome, RunRecord, RunTotals, ScheduleEvent, ScheduleRecord, Settings, Shape, SkipReason, Stamp, Times, Token,
+    ToolQuarantine, ToolUsage, VerdictKind,
 };
-pub use storage::{CodecError, LoadError, Snapshot};
+pub use storage::{LoadError, Snapshot};
 
 // For Antfarm's own crates. These may change in any release.
 #[doc(hidden)]

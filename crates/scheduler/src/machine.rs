@@ -27,7 +27,8 @@ use crate::collections::Garbage;
 use crate::index::Index;
 use crate::levels::Rule;
 use crate::state::{
-    AttemptId, Core, Forager, ForagerRecord, GENERATION_SHIFT, GraphRecord, Instance, InstanceId, Position, ToolRecord,
+    AttemptId, Backlog, Core, Forager, ForagerRecord, GENERATION_SHIFT, GraphRecord, Instance, InstanceId, Position,
+    ToolRecord,
 };
 pub use subjects::Subjects;
 
@@ -253,7 +254,7 @@ impl State {
     }
 
     /// Work units for each of the three phases of an entry: timers, commands and backlog.
-    pub const DEFAULT_WORK_BUDGET: u32 = 1 << 17;
+    pub const DEFAULT_WORK_BUDGET: u32 = Backlog::DEFAULT_BUDGET;
 
     /// Whether a graph has work that the next entry continues.
     pub fn has_backlog(&self) -> bool {

@@ -65,8 +65,10 @@ pub(crate) use restore::{Activated, Restore, RestoredGraph, RestoredRecord};
 pub use restore::{Predecessor, RestorePause, RestorePlan};
 pub(crate) use result_index::ResultIndex;
 pub(crate) use retry::Scope;
+pub use schedule::{
+    Advance, Run, RunKind, RunOutcome, RunRecord, RunTotals, ScheduleEvent, ScheduleRecord, SkipReason, Times,
+};
 pub(crate) use schedule::{Next, Pause, Queued, Schedules, definition_bytes};
-pub use schedule::{Run, RunKind, RunOutcome, RunRecord, RunTotals, ScheduleEvent, ScheduleRecord, SkipReason, Times};
 pub use settings::{Policy, Settings};
 pub(crate) use shape::{Anchor, Outline, QueueKey, Scheduled, Successor, ToolUse};
 pub use shape::{GraphSpec, NodeSpec, Shape};

@@ -4,6 +4,5 @@ mod codec;
 mod feature_level;
 mod snapshot;
 
-pub use codec::CodecError;
 pub(crate) use codec::{decode_entry, decode_graph, encode_graph};
 pub use snapshot::{LoadError, Snapshot};

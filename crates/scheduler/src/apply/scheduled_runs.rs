@@ -6,11 +6,11 @@ use antfarm_model::{GraphNo, LogIndex, Name, Schedule, WallTime};
 use antfarm_planted::{Bug, planted};
 
 use super::{Answer, Step};
-use crate::command::{Advance, Event, GraphSource, Refusal, ScheduleCommand};
+use crate::command::{Event, GraphSource, Refusal, ScheduleCommand};
 use crate::levels::Rule;
 use crate::machine::State;
 use crate::state::{
-    Pause, Queued, Reply, Run, RunKind, RunOutcome, RunRecord, ScheduleEvent, ScheduleRecord, SkipReason,
+    Advance, Pause, Queued, Reply, Run, RunKind, RunOutcome, RunRecord, ScheduleEvent, ScheduleRecord, SkipReason,
 };
 
 /// Maximum length of a failed run's cause in the history, in bytes.

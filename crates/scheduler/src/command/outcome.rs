@@ -33,7 +33,7 @@ pub enum Refusal {
     },
     /// The submitted bytes do not decode as a graph.
     #[error("the submitted bytes are not a graph: {0}")]
-    BadGraph(crate::storage::CodecError),
+    BadGraph(super::CodecError),
     /// The submitted bytes decode, but the graph fails validation.
     #[error("the submitted graph is not valid: {0}")]
     UnsoundGraph(antfarm_model::Unsound),

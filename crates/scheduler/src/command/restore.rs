@@ -3,6 +3,8 @@
 use antfarm_model::{ForagerNo, GraphNo, Span, WallTime};
 use serde::{Deserialize, Serialize};
 
+use crate::state::Restore;
+
 /// A command that applies only to a cluster restored from a backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RestoreCommand {
@@ -43,5 +45,5 @@ pub struct Activation {
 
 impl Activation {
     /// The placeholder forager of attempts that the previous cluster may have run after the backup.
-    pub const UNKNOWN_FORAGER: ForagerNo = ForagerNo(u32::MAX);
+    pub const UNKNOWN_FORAGER: ForagerNo = Restore::UNKNOWN_FORAGER;
 }

@@ -6,7 +6,7 @@ use antfarm_model::{LogIndex, Name, Schedule, WallTime};
 use serde::{Deserialize, Serialize};
 
 use super::Command;
-use crate::state::{Run, SkipReason, Times, definition_bytes};
+use crate::state::{Advance, Run, definition_bytes};
 
 /// A change to one schedule. The commands that clients send are safe to resend.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -50,21 +50,6 @@ pub enum ScheduleCommand {
         /// The encoded graph, or why it could not be built.
         graph: Result<Arc<[u8]>, Arc<str>>,
     },
-}
-
-/// Advances a schedule's cursor if its version and cursor are unchanged (compare-and-set). Every scheduled time before
-/// `next` is either skipped or due.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Advance {
-    pub(crate) id: Name,
-    pub(crate) version: LogIndex,
-    pub(crate) cursor: WallTime,
-    /// Scheduled times that do not run, regardless of the overlap policy. They precede `due`.
-    pub(crate) skipped: Vec<(Times, SkipReason)>,
-    /// Times to run, in ascending order.
-    pub(crate) due: Vec<WallTime>,
-    /// The next scheduled time; `None` if there are no more.
-    pub(crate) next: Option<WallTime>,
 }
 
 impl ScheduleCommand {

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use antfarm_model::{CatchUp, GraphNo, Name, Overlap, Schedule, Span, Timing, WallTime};
 use antfarm_planted::{Bug, planted};
 
-use crate::command::{Advance, ScheduleCommand};
+use crate::command::ScheduleCommand;
 use crate::machine::State;
-use crate::state::{Next, Run, ScheduleRecord, SkipReason, Times};
+use crate::state::{Advance, Next, Run, ScheduleRecord, SkipReason, Times};
 
 /// The most skipped times that are counted exactly. A longer range gets only a lower bound.
 const MAX_COUNTED: usize = 1_000;

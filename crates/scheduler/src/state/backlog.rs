@@ -6,7 +6,6 @@ use std::sync::Arc;
 use antfarm_model::{GraphNo, NodeNo};
 
 use crate::collections::{allocated, of_map};
-use crate::machine::State;
 
 /// The unfinished tasks of all graphs. Empty at feature level 1.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -90,11 +89,13 @@ pub(crate) struct Checkpoint {
 
 impl Default for Backlog {
     fn default() -> Self {
-        Self { budget: State::DEFAULT_WORK_BUDGET, served: GraphNo(0), tasks: BTreeMap::new() }
+        Self { budget: Self::DEFAULT_BUDGET, served: GraphNo(0), tasks: BTreeMap::new() }
     }
 }
 
 impl Backlog {
+    pub(crate) const DEFAULT_BUDGET: u32 = 1 << 17;
+
     /// Removes and returns the tasks of the next graph in the round robin.
     pub(crate) fn take_next(&mut self) -> Option<(GraphNo, VecDeque<Task>)> {
         let later = self.tasks.range(GraphNo(self.served.0.saturating_add(1))..);

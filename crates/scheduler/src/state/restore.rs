@@ -5,7 +5,7 @@
 
 mod graph;
 
-use antfarm_model::{Elapsed, Fence, LogIndex, Span, WallTime};
+use antfarm_model::{Elapsed, Fence, ForagerNo, LogIndex, Span, WallTime};
 pub use graph::RestorePause;
 pub(crate) use graph::{RestoredGraph, RestoredRecord};
 
@@ -53,6 +53,11 @@ pub struct RestorePlan {
     pub seed: [u64; 2],
     /// Epochs and fences will exceed this, whatever the clocks read. At most [`RestorePlan::MAX_FENCE_ABOVE`].
     pub fence_above: u64,
+}
+
+impl Restore {
+    /// See [`Activation::UNKNOWN_FORAGER`](crate::Activation::UNKNOWN_FORAGER).
+    pub(crate) const UNKNOWN_FORAGER: ForagerNo = ForagerNo(u32::MAX);
 }
 
 impl RestorePlan {

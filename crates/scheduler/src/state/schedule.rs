@@ -17,7 +17,7 @@ use std::sync::Arc;
 use antfarm_model::{Name, Schedule, Timing, WallTime};
 
 use crate::collections::{COUNTERS, SharedMap, allocated, of_text};
-pub use history::{Run, RunKind, RunOutcome, RunRecord, RunTotals, ScheduleEvent, SkipReason, Times};
+pub use history::{Advance, Run, RunKind, RunOutcome, RunRecord, RunTotals, ScheduleEvent, SkipReason, Times};
 pub use record::ScheduleRecord;
 pub(crate) use record::{Next, Pause, Queued};
 

@@ -27,7 +27,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::snapshot::Record;
-use crate::command::{Command, Entry, GraphSource, Refusal};
+use crate::command::{CodecError, Command, Entry, GraphSource, Refusal};
 use crate::state::{Gate, Instance, NodeProgress};
 use frozen::{Frozen, FrozenSlice};
 use v1::entry::{CommandV1, EntryV1};
@@ -45,37 +45,6 @@ enum Kind {
     Entry = 1,
     SnapshotRecord = 2,
     Graph = 3,
-}
-
-/// Why stored bytes could not be decoded.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum CodecError {
-    /// The header's type tag is not the expected one.
-    #[error("the data is of kind {found}, not of kind {expected}: it was stored or sent by something else")]
-    WrongKind {
-        /// The expected kind.
-        expected: u8,
-        /// The kind in the header, 0 if there is none.
-        found: u8,
-    },
-    /// A newer build wrote the data.
-    #[error(
-        "the data has format version {found}, but this build reads up to version {known}: run a newer version of antfarm"
-    )]
-    UnknownVersion {
-        /// The version in the header.
-        found: u16,
-        /// The newest version that this build reads.
-        known: u16,
-    },
-    /// The payload does not decode.
-    #[error("cannot decode the data as kind {kind}, version {version}: it is damaged or truncated")]
-    Malformed {
-        /// The kind in the header.
-        kind: u8,
-        /// The version in the header.
-        version: u16,
-    },
 }
 
 /// The format version of a submitted graph.

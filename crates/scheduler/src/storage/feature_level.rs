@@ -2,8 +2,8 @@
 
 use antfarm_model::FeatureLevel;
 
-use super::codec::{CodecError, GraphFormat};
-use crate::command::{Command, Entry, GraphSource, Refusal};
+use super::codec::GraphFormat;
+use crate::command::{CodecError, Command, Entry, GraphSource, Refusal};
 use crate::machine::State;
 use crate::storage::codec;
 

@@ -15,7 +15,7 @@ use antfarm_model::{
 };
 use antfarm_planted::{Bug, planted};
 
-use super::codec::CodecError;
+use crate::command::CodecError;
 use crate::levels::Rule;
 use crate::machine::State;
 use crate::state::{

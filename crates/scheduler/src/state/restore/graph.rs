@@ -2,8 +2,8 @@
 
 use antfarm_model::{Fence, NodeNo, WallTime};
 
+use super::Restore;
 use crate::collections::{SharedMap, allocated};
-use crate::command::Activation;
 use crate::state::graph::{GraphPhase, GraphRecord};
 use crate::state::ids::{AttemptId, InstanceId};
 use crate::state::instance::{ClosedAttempt, InstanceState};
@@ -75,7 +75,7 @@ impl GraphRecord {
     /// After the backup, the previous cluster may have retried the graph and computed another list. So for a list that
     /// comes from a result, the index identifies the item only for attempts in the instance's history.
     pub fn had_same_item(&self, AttemptId { instance: InstanceId { node, index, .. }, fence }: &AttemptId) -> bool {
-        let is_it = |closed: &ClosedAttempt| closed.fence == *fence && closed.forager != Activation::UNKNOWN_FORAGER;
+        let is_it = |closed: &ClosedAttempt| closed.fence == *fence && closed.forager != Restore::UNKNOWN_FORAGER;
         let is_on_record = || self.instance(*node, *index).is_some_and(|instance| instance.closed.iter().any(is_it));
         self.had_list_before(*node, *fence) && (self.expanded.get(node).is_none() || is_on_record())
     }

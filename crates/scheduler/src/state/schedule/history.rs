@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{GraphNo, Name, Schedule, WallTime};
+use antfarm_model::{GraphNo, LogIndex, Name, Schedule, WallTime};
 use serde::{Deserialize, Serialize};
 
 use crate::state::graph::GraphState;
@@ -165,4 +165,19 @@ impl SkipReason {
             Self::Restored => "restored",
         }
     }
+}
+
+/// Advances a schedule's cursor if its version and cursor are unchanged (compare-and-set). Every scheduled time before
+/// `next` is either skipped or due.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Advance {
+    pub(crate) id: Name,
+    pub(crate) version: LogIndex,
+    pub(crate) cursor: WallTime,
+    /// Scheduled times that do not run, regardless of the overlap policy. They precede `due`.
+    pub(crate) skipped: Vec<(Times, SkipReason)>,
+    /// Times to run, in ascending order.
+    pub(crate) due: Vec<WallTime>,
+    /// The next scheduled time; `None` if there are no more.
+    pub(crate) next: Option<WallTime>,
 }

@@ -6,9 +6,8 @@ use std::sync::Arc;
 use antfarm_model::{GraphNo, LogIndex, Overlap, Schedule, Span, WallTime};
 use antfarm_planted::{Bug, planted};
 
-use super::history::{Run, RunKind, RunOutcome, RunRecord, RunTotals, SkipReason};
+use super::history::{Advance, Run, RunKind, RunOutcome, RunRecord, RunTotals, SkipReason};
 use crate::collections::Memo;
-use crate::command::Advance;
 
 /// A schedule with its cursor, queue and history.
 #[derive(Debug, Clone, PartialEq, Eq)]

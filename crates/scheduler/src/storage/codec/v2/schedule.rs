@@ -5,9 +5,9 @@ use std::sync::Arc;
 use antfarm_model::{CatchUp, Name, Overlap, Schedule, Timing};
 
 use crate::collections::Memo;
-use crate::command::{Advance, ScheduleCommand};
+use crate::command::ScheduleCommand;
 use crate::state::{
-    Next, Pause, Queued, Run, RunKind, RunOutcome, RunRecord, RunTotals, ScheduleRecord, SkipReason, Times,
+    Advance, Next, Pause, Queued, Run, RunKind, RunOutcome, RunRecord, RunTotals, ScheduleRecord, SkipReason, Times,
 };
 use crate::storage::codec::frozen::{Frozen, frozen};
 use crate::storage::codec::v1::snapshot::GraphStateV1;

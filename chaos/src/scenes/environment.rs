@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use antfarm_env::{Env, Environment, Task};
-use antfarm_forager::{Host, Keeping, ProgramCall, ProgramEnd, SimulatedKeeper, Workshop};
+use antfarm_forager::{Host, KeeperKind, ProgramCall, ProgramEnd, ProgramSimulator, SimulatedKeeper};
 use tokio::time::Instant;
 
 use crate::random::Random;
@@ -19,7 +19,7 @@ pub(super) fn env(seed: u64) -> Env {
 /// A machine on which no program ever ends.
 pub(super) fn host(env: &Env) -> Host {
     let keeper = SimulatedKeeper::new(Arc::new(Idle(env.clone())));
-    Host { boot_id: "one".into(), keeper: Keeping::Simulated(keeper) }
+    Host { boot_id: "one".into(), keeper: KeeperKind::Simulated(keeper) }
 }
 
 struct SimulatedEnvironment {
@@ -51,7 +51,7 @@ impl Environment for SimulatedEnvironment {
 
 struct Idle(Env);
 
-impl Workshop for Idle {
+impl ProgramSimulator for Idle {
     fn env(&self) -> Env {
         self.0.clone()
     }

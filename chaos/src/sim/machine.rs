@@ -7,7 +7,9 @@ use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use antfarm_forager::{Forager, ForagerConfig, ForagerOptions, Host as ForagerHost, Keeping, SimulatedKeeper, Status};
+use antfarm_forager::{
+    Forager, ForagerConfig, ForagerOptions, Host as ForagerHost, KeeperKind, SimulatedKeeper, Status,
+};
 use antfarm_model::FeatureLevel;
 use antfarm_queen::{Queen, QueenConfig, QueenHandle};
 use antfarm_storage::MemoryEngine;
@@ -365,7 +367,7 @@ impl Machine {
         let (env, net) = (env(life, &self.clocks), net(&self.fabric, self.host));
         let (disk, exits, number) = (Arc::new(self.disk.clone()), self.exits.clone(), self.number);
         let boot_id = format!("{}-{}", self.name, state.boots).into();
-        let host = ForagerHost { boot_id, keeper: Keeping::Simulated(state.keeper.clone()) };
+        let host = ForagerHost { boot_id, keeper: KeeperKind::Simulated(state.keeper.clone()) };
         let (life_number, shown) = (life.number(), self.status.clone());
         let mut options = ForagerOptions::default();
         options.auto_prefetch = self.auto_prefetch;

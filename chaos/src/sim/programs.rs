@@ -5,7 +5,7 @@ use std::pin::Pin;
 use std::time::Duration;
 
 use antfarm_env::Env;
-use antfarm_forager::{ProgramCall, ProgramEnd, Workshop};
+use antfarm_forager::{ProgramCall, ProgramEnd, ProgramSimulator};
 use serde_json::{Value, json};
 
 use super::sink::Sink;
@@ -30,7 +30,7 @@ pub(super) struct Programs {
     pub(super) sink: Sink,
 }
 
-impl Workshop for Programs {
+impl ProgramSimulator for Programs {
     fn env(&self) -> Env {
         self.env.clone()
     }

@@ -354,6 +354,7 @@ pub enum AttemptOutcome {
 
 impl AttemptOutcome {
     /// The result, if the attempt succeeded.
+    #[doc(hidden)]
     pub const fn result(&self) -> Option<&Arc<str>> {
         match self {
             Self::Succeeded { result } | Self::SucceededMasked { result } => Some(result),

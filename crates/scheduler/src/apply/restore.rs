@@ -33,6 +33,7 @@ impl State {
     /// Like [`State::into_restored`], but assumes that the previous cluster granted leases of up to `lease` after this
     /// state was saved.
     #[must_use]
+    #[doc(hidden)]
     pub fn into_restored_assuming(mut self, plan: RestorePlan, lease: Span) -> Self {
         let last = self.core.applied;
         let unknown = self.unknown_attempt();

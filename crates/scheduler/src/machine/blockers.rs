@@ -11,6 +11,7 @@ const MAX_NAMED: usize = 8;
 
 impl State {
     /// What keeps a schedule from starting a run now: one blocker for each of its first few active graphs.
+    #[doc(hidden)]
     pub fn schedule_blockers(&self, id: &Name) -> Vec<Blocker> {
         let blocking = self.schedule(id).into_iter().flat_map(|record| self.index.schedules.blocking(record));
         blocking.take(MAX_NAMED).filter_map(|graph| self.run_blocker(self.graph(graph)?)).collect()

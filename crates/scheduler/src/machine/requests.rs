@@ -7,6 +7,7 @@ use crate::state::{Request, RequestAnswer, RequestCounts, Requests};
 
 impl State {
     /// The position for a new [`RequestId`], from feature level 3. It never decreases, even across a restore.
+    #[doc(hidden)]
     pub fn request_position(&self) -> Option<u64> {
         self.follows(Rule::RequestKeys).then(|| self.fence(self.applied().index).0)
     }
@@ -15,6 +16,7 @@ impl State {
     ///
     /// # Errors
     /// The id belongs to a different request, or the state cannot tell whether the request is new.
+    #[doc(hidden)]
     pub fn request(&self, request: &Request) -> Result<Option<&RequestAnswer>, Refusal> {
         let requests = &self.core.requests;
         if let Some(known) = requests.get(&request.id) {
@@ -28,6 +30,7 @@ impl State {
     }
 
     /// How many requests are remembered.
+    #[doc(hidden)]
     pub fn request_counts(&self) -> RequestCounts {
         self.core.requests.counts()
     }

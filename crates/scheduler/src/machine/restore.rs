@@ -34,16 +34,19 @@ impl State {
     }
 
     /// What is known about the cluster that the latest restore replaced.
+    #[doc(hidden)]
     pub fn predecessor(&self) -> Option<Predecessor> {
         self.core.restore?.predecessor
     }
 
     /// When the last lease of the previous cluster ends, not counting disconnect graces.
+    #[doc(hidden)]
     pub fn previous_leases_end(&self) -> Option<Elapsed> {
         self.activated().map(|activated| activated.leases_end)
     }
 
     /// Whether the attempt is a previous cluster's and its tool is irrevocable; `None` if the state lacks its node.
+    #[doc(hidden)]
     pub fn is_previous_irrevocable(&self, attempt: &AttemptId) -> Option<bool> {
         if !self.precedes_restore(attempt.fence) {
             return Some(false);

@@ -43,6 +43,7 @@ impl State {
     }
 
     /// Whether [`State::startable_schedules`] yields any schedule.
+    #[doc(hidden)]
     pub fn has_startable_run(&self) -> bool {
         !self.index.schedules.startable.is_empty()
     }

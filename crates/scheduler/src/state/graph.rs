@@ -195,6 +195,7 @@ impl GraphRecord {
     }
 
     /// The number of instances whose result was changed by masking a secret. O(1).
+    #[doc(hidden)]
     pub fn masked_results(&self) -> usize {
         self.results.masked
     }
@@ -321,11 +322,13 @@ impl GraphRecord {
     /// Whether the idempotency keys of a node's instances derive from their items rather than their indexes. They do if
     /// the list came from a result and item keys were enabled when the graph was submitted. A literal list never
     /// changes, so its indexes identify its items.
+    #[doc(hidden)]
     pub fn has_item_keys(&self, node: NodeNo) -> bool {
         self.item_keys && self.expanded.get(&node).is_some() && !planted(Bug::KeyFollowsIndex)
     }
 
     /// Whether a node must not run on a forager that derives keys from indexes. A pure tool has no effect to deduplicate.
+    #[doc(hidden)]
     pub fn needs_item_keys(&self, node: NodeNo) -> bool {
         self.has_item_keys(node) && self.shape.tool(node).effects != EffectClass::Pure
     }

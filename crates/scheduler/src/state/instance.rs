@@ -129,6 +129,7 @@ pub enum Ending {
 
 impl Ending {
     /// Whether the attempt returned a result.
+    #[doc(hidden)]
     pub const fn is_success(self) -> bool {
         matches!(self, Self::Succeeded | Self::SucceededMasked)
     }
@@ -269,6 +270,7 @@ impl Instance {
     }
 
     /// Whether the instance has a result in which masking replaced a secret.
+    #[doc(hidden)]
     pub const fn has_masked_result(&self) -> bool {
         self.masked
     }

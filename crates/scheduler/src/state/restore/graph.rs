@@ -44,6 +44,7 @@ pub(crate) enum RestoredRecord {
 
 impl GraphRecord {
     /// Why a restored graph is paused; `None` once it is resumed or stopped.
+    #[doc(hidden)]
     pub fn restore_pause(&self) -> Option<RestorePause> {
         self.restored.as_ref()?.pause.filter(|_| self.phase == GraphPhase::Paused)
     }
@@ -55,6 +56,7 @@ impl GraphRecord {
     }
 
     /// The first passed deadline of an unfinished node that an operator must waive or let expire.
+    #[doc(hidden)]
     pub fn held_deadline(&self, now: WallTime) -> Option<(NodeNo, WallTime)> {
         let passed = self.shape.schedule().iter().take_while(|(moment, _)| self.holds_deadlines() && *moment <= now);
         let mut deadlines = passed.filter_map(|(moment, item)| match *item {
@@ -66,6 +68,7 @@ impl GraphRecord {
     }
 
     /// Whether the node is a `for_each` node whose list has not been computed, so that it has one placeholder instance.
+    #[doc(hidden)]
     pub fn lacks_list(&self, node: NodeNo) -> bool {
         self.shape.node(node).is_some() && self.shape.expands(node) && self.array_len(node).is_none()
     }
@@ -74,6 +77,7 @@ impl GraphRecord {
     ///
     /// After the backup, the previous cluster may have retried the graph and computed another list. So for a list that
     /// comes from a result, the index identifies the item only for attempts in the instance's history.
+    #[doc(hidden)]
     pub fn had_same_item(&self, AttemptId { instance: InstanceId { node, index, .. }, fence }: &AttemptId) -> bool {
         let is_it = |closed: &ClosedAttempt| closed.fence == *fence && closed.forager != Restore::UNKNOWN_FORAGER;
         let is_on_record = || self.instance(*node, *index).is_some_and(|instance| instance.closed.iter().any(is_it));
@@ -81,12 +85,14 @@ impl GraphRecord {
     }
 
     /// Whether the node's present list, if it has one, is older than an attempt with this fence.
+    #[doc(hidden)]
     pub fn had_list_before(&self, node: NodeNo, fence: Fence) -> bool {
         let listed_at = self.restored.as_ref().and_then(|restored| restored.listed_at.get(&node));
         !self.lacks_list(node) && listed_at.is_none_or(|listed_at| fence >= *listed_at)
     }
 
     /// The instances that need a decision, in order. O(runs of equal instances), plus the instances returned.
+    #[doc(hidden)]
     pub fn undecided(&self) -> impl Iterator<Item = InstanceId> {
         let any = self.counts.of(InstanceState::NeedsDecision) > 0;
         let nodes = (0..).map(NodeNo).take(if any { self.shape.node_count() } else { 0 });

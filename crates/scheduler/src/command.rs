@@ -374,7 +374,7 @@ impl AttemptOutcome {
 pub struct Retry {
     /// The graph.
     pub graph: GraphNo,
-    /// The [run](GraphRecord::run) to retry. Once a later run has begun, the request changes nothing.
+    /// The [run](crate::GraphRecord::run) to retry. Once a later run has begun, the request changes nothing.
     pub run: u32,
     /// A node to rerun together with all its downstream nodes, even if they succeeded.
     pub from: Option<NodeNo>,

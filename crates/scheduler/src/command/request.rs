@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::state::{Request, RequestError};
 
-/// Records a client's request for deduplication. Each variant is refused with [`Refusal::RequestRepeated`] if the
+/// Records a client's request for deduplication. Each variant is refused with [`Refusal::RequestRepeated`](crate::Refusal::RequestRepeated) if the
 /// request already has its final answer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RequestCommand {

@@ -13,7 +13,7 @@ impl State {
         self.core.restore.map(|restore| restore.seed)
     }
 
-    /// Whether the state was restored and no leader has committed an [`Activation`] yet.
+    /// Whether the state was restored and no leader has committed an [`Activation`](crate::Activation) yet.
     pub fn awaits_activation(&self) -> bool {
         self.core.restore.is_some_and(|restore| restore.activated.is_none())
     }

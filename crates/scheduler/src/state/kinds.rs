@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// A [`Verdict`] without its fields.
+/// A [`Verdict`](crate::Verdict) without its fields.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum VerdictKind {

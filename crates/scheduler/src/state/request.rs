@@ -20,7 +20,7 @@ const EXPIRED_PER_ENTRY: usize = 256;
 /// Identifies a request and all its duplicates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct RequestId {
-    /// The [`State::request_position`] that the sender obtained before sending. `None` if the caller chose its own
+    /// The [`State::request_position`](crate::State::request_position) that the sender obtained before sending. `None` if the caller chose its own
     /// idempotency key.
     pub position: Option<u64>,
     /// A hash of the idempotency key and of the name of the sender's token.

@@ -1,7 +1,7 @@
 //! What a cluster records about its latest restore from a backup or recovery from lost disks.
 //!
-//! A restore has two steps. [`State::into_restored`] runs offline, and gives the same state on every queen. The first
-//! leader then commits an [`Activation`], which holds what only one queen can choose: the time and the unique id.
+//! A restore has two steps. [`State::into_restored`](crate::State::into_restored) runs offline, and gives the same state on every queen. The first
+//! leader then commits an [`Activation`](crate::Activation), which holds what only one queen can choose: the time and the unique id.
 
 mod graph;
 
@@ -46,7 +46,7 @@ pub(crate) struct Activated {
     pub(crate) leases_end: Elapsed,
 }
 
-/// The inputs of [`State::into_restored`], which must be equal on all queens of one restore.
+/// The inputs of [`State::into_restored`](crate::State::into_restored), which must be equal on all queens of one restore.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RestorePlan {
     /// Identifies the restore until the cluster has its unique id.

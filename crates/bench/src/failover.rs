@@ -31,8 +31,8 @@ const FORAGERS: u16 = 3;
 const SLOTS: u32 = 32;
 
 /// The number and duration of attempts that run across each fault. They must not be restarted.
-const HELD: u32 = 16;
-const HELD_MS: u64 = 500;
+const LONG_ATTEMPTS: u32 = 16;
+const LONG_ATTEMPT_MS: u64 = 500;
 
 /// How long the cluster may take to recover.
 pub(super) const RECOVERY_TIMEOUT: Duration = Duration::from_secs(30);
@@ -167,14 +167,14 @@ impl Failover {
         trial: u32,
         ledger: &Path,
     ) -> anyhow::Result<(Duration, Duration, Option<Duration>)> {
-        let held = json!({
+        let long_graph = json!({
             "id": format!("held-{trial}"),
             "nodes": {"each": {
-                "tool": "append", "array": {"count": HELD}, "args": {"path": ledger, "ms": HELD_MS},
+                "tool": "append", "array": {"count": LONG_ATTEMPTS}, "args": {"path": ledger, "ms": LONG_ATTEMPT_MS},
             }},
         });
         let Healthy { leader, term, .. } = cluster.healthy().await?;
-        let submitted = cluster.client.submit(held.to_string(), "application/json").await?;
+        let submitted = cluster.client.submit(long_graph.to_string(), "application/json").await?;
         sleep(cluster.env.jitter(MAX_JITTER)).await;
         let at = self.mode.inject(cluster, leader).await?;
         let sighting = timeout(RECOVERY_TIMEOUT, cluster.sightings.above(term)).await;

@@ -15,7 +15,7 @@ use super::cpu::CpuTimes;
 use super::usage::resident_kib;
 
 /// How long the cluster may settle before the measurement starts.
-const SETTLE: Duration = Duration::from_secs(3);
+const SETTLE_TIME: Duration = Duration::from_secs(3);
 
 /// Measure the resource usage of an idle cluster
 ///
@@ -68,7 +68,7 @@ impl Idle {
         };
         let cluster = Cluster::start(shape, &[], target).await?;
         let leader = cluster.healthy().await?.leader;
-        sleep(SETTLE).await;
+        sleep(SETTLE_TIME).await;
         let (before, began) = (CpuTimes::now()?, Instant::now());
         sleep(Duration::from_secs(self.seconds.into())).await;
         let (after, took) = (CpuTimes::now()?, began.elapsed().as_secs_f64());

@@ -10,7 +10,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{MissedTickBehavior, interval};
 
 /// The number of graphs submitted per second. Each graph has one array node.
-const STEPS: u32 = 20;
+const GRAPHS_PER_SECOND: u32 = 20;
 
 /// The most submissions in flight. At this limit, as during an election, the load waits.
 const MAX_IN_FLIGHT: usize = 256;
@@ -21,8 +21,8 @@ pub(super) struct Load(JoinHandle<()>);
 impl Load {
     /// Starts a load of array nodes with `nodes_per_second` instances per second.
     pub(super) fn start(client: Client, nodes_per_second: u32) -> Self {
-        let nodes = nodes_per_second.div_ceil(STEPS);
-        Self::of(client, STEPS, move |_| json!({"each": {"tool": "noop", "array": {"count": nodes}}}))
+        let nodes = nodes_per_second.div_ceil(GRAPHS_PER_SECOND);
+        Self::of(client, GRAPHS_PER_SECOND, move |_| json!({"each": {"tool": "noop", "array": {"count": nodes}}}))
     }
 
     /// Starts a load of `graphs_per_second` graphs per second. `nodes` builds each from its sequence number.

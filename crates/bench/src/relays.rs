@@ -77,12 +77,12 @@ async fn forward(
     isolated: watch::Receiver<Option<u64>>,
 ) -> io::Result<()> {
     from.set_nodelay(true)?;
-    let mut greeting = Vec::new();
+    let mut hello = Vec::new();
     let sender = loop {
-        if from.read_buf(&mut greeting).await? == 0 || greeting.len() > MAX_HELLO_BYTES {
+        if from.read_buf(&mut hello).await? == 0 || hello.len() > MAX_HELLO_BYTES {
             return Ok(());
         }
-        if let Some(sender) = sender(&greeting) {
+        if let Some(sender) = sender(&hello) {
             break sender;
         }
     };
@@ -90,7 +90,7 @@ async fn forward(
     gate.open().await;
     let mut queen = TcpStream::connect(listens).await?;
     queen.set_nodelay(true)?;
-    queen.write_all(&greeting).await?;
+    queen.write_all(&hello).await?;
     let (their_gate, (from_reads, from_writes), (queen_reads, queen_writes)) =
         (gate.clone(), from.split(), queen.split());
     tokio::select! {
@@ -146,9 +146,9 @@ impl Gate {
 }
 
 /// The sender's member id in a hello message, or `None` if that byte has not arrived yet. Small ids take one byte.
-fn sender(greeting: &[u8]) -> Option<u64> {
-    let name_length = usize::from(*greeting.get(NAME_OFFSET)?);
-    greeting.get(NAME_OFFSET + 1 + name_length).map(|member| u64::from(*member))
+fn sender(hello: &[u8]) -> Option<u64> {
+    let name_length = usize::from(*hello.get(NAME_OFFSET)?);
+    hello.get(NAME_OFFSET + 1 + name_length).map(|member| u64::from(*member))
 }
 
 #[cfg(test)]
@@ -159,8 +159,8 @@ mod tests {
     fn the_senders_member_id_is_read_after_the_cluster_name_in_a_hello_message() {
         // The golden bytes of a hello (`crates/replication/src/transport/hello.rs`), after the length and checksum.
         let body = [0x10, 1, 0, 0x41, 0x4e, 0x54, 0x46, 0x51, 0x55, 0x45, 0x4e, 1, 4, 0x61, 0x6e, 0x74, 0x73, 3, 2, 0];
-        let greeting = [&[20, 0, 0, 0, 9, 9, 9, 9][..], &body].concat();
-        assert_eq!(sender(&greeting), Some(3));
-        assert_eq!(sender(&greeting[..25]), None, "not all of it is there");
+        let hello = [&[20, 0, 0, 0, 9, 9, 9, 9][..], &body].concat();
+        assert_eq!(sender(&hello), Some(3));
+        assert_eq!(sender(&hello[..25]), None, "not all of it is there");
     }
 }

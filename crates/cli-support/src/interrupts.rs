@@ -9,14 +9,14 @@ use crate::console::Console;
 /// The conventional exit status after Ctrl-C.
 const INTERRUPTED: i32 = 130;
 
-/// Awaits `wait`. On Ctrl-C, prints `words` and exits, so that the user knows that the awaited work continues without
+/// Awaits `wait`. On Ctrl-C, prints `message` and exits, so that the user knows that the awaited work continues without
 /// this process.
-pub async fn unless_interrupted<T>(console: &Console, words: &str, wait: impl Future<Output = T>) -> T {
+pub async fn unless_interrupted<T>(console: &Console, message: &str, wait: impl Future<Output = T>) -> T {
     tokio::select! {
         end = wait => end,
         Ok(()) = tokio::signal::ctrl_c() => {
             console.end_progress();
-            console.notice(words);
+            console.notice(message);
             std::process::exit(INTERRUPTED)
         }
     }

@@ -199,7 +199,7 @@ fn expand_home(config: &mut ForagerConfig, options: &mut ForagerOptions, base: &
 
 /// A warning if the queen's certificate is not valid for an address that it advertises. This is not an error, because
 /// the addresses in the Raft log can differ from those in the configuration file.
-pub(crate) fn uncovered_address(config: &QueenConfig, options: &QueenOptions) -> Option<String> {
+pub(crate) fn certificate_address_warning(config: &QueenConfig, options: &QueenOptions) -> Option<String> {
     let files = options.tls_files()?;
     let address =
         [config.advertised_http(), config.advertised_raft()].into_iter().find(|address| !files.covers(address))?;

@@ -98,7 +98,7 @@ impl Dev {
         // Read the files first, so that their errors are reported without waiting for a cluster.
         let tools = self.tools.as_deref().map(tools_file::read).transpose()?.unwrap_or_default();
         if let Some(file) = &self.tools {
-            programs::is_runnable(&file.display().to_string(), &tools)?;
+            programs::check_all(&file.display().to_string(), &tools)?;
         }
         if self.exec.is_empty() && self.run.is_set() {
             return Err(Stop::usage("--param and --unique require --exec"));

@@ -64,8 +64,8 @@ fn workflows_of_others() {
             },
             |_, json| {
                 // Check only the syntax. The graph compiler reports invalid dependencies and names.
-                if let Err(faults) = document::parse(json.as_bytes(), &Limits::default()) {
-                    panic!("it is no JSON: {faults:?}");
+                if let Err(errors) = document::parse(json.as_bytes(), &Limits::default()) {
+                    panic!("it is no JSON: {errors:?}");
                 }
             },
         );

@@ -29,7 +29,7 @@ impl Answer {
     }
 
     /// The log index that the response reflects, or an error if the header is missing.
-    pub(crate) fn dated(&self) -> Result<u64, ClientError> {
+    pub(crate) fn require_index(&self) -> Result<u64, ClientError> {
         self.index.ok_or_else(|| self.not_understood("the response has no log index"))
     }
 

@@ -171,7 +171,11 @@ impl Client {
     pub async fn submit(&self, document: impl Into<Bytes>, kind: &'static str) -> Result<Submitted, ClientError> {
         let answer =
             self.ask(&Ask::change(Method::POST, Operation::SubmitGraph.path()).with_body(document, kind)).await?;
-        Ok(Submitted { new: answer.status == StatusCode::CREATED, graph: answer.json()?, index: answer.dated()? })
+        Ok(Submitted {
+            new: answer.status == StatusCode::CREATED,
+            graph: answer.json()?,
+            index: answer.require_index()?,
+        })
     }
 
     /// Lists graphs in submission order.
@@ -185,9 +189,9 @@ impl Client {
     }
 
     /// Returns the current state of a graph, and the log index that it reflects.
-    pub(crate) async fn dated_graph(&self, id: &str) -> Result<(GraphView, u64), ClientError> {
+    pub(crate) async fn graph_with_index(&self, id: &str) -> Result<(GraphView, u64), ClientError> {
         let answer = self.ask(&Ask::read(path(Operation::ShowGraph, &[id]))).await?;
-        Ok((answer.json()?, answer.dated()?))
+        Ok((answer.json()?, answer.require_index()?))
     }
 
     /// Cancels a graph.
@@ -338,7 +342,7 @@ impl Client {
 
     /// Requests the cluster status from every queen, in the order of [`Client::servers`]. A failed request is `None`.
     pub async fn cluster_of_each(&self) -> Vec<Option<ClusterView>> {
-        let asked = self.servers.iter().map(async |server| {
+        let requests = self.servers.iter().map(async |server| {
             let answer = timeout(
                 self.timeout,
                 self.transport.ask(server, &Ask::read(Operation::ShowCluster.path()), Copies::Harmless),
@@ -346,7 +350,7 @@ impl Client {
             .await;
             answer.ok()?.ok()?.json().ok()
         });
-        futures_util::future::join_all(asked).await
+        futures_util::future::join_all(requests).await
     }
 
     /// Transfers leadership to `to`, or by default to the voter with the longest log. Returns the new leader.
@@ -403,23 +407,23 @@ pub(crate) fn encode(body: &impl Serialize) -> Vec<u8> {
 
 #[cfg(test)]
 mod tests {
-    use crate::scripted::{Line, Script};
+    use crate::scripted::{MockQueens, MockResponse};
     use crate::transport::Ask;
 
     #[tokio::test(start_paused = true)]
     async fn the_client_contacts_the_leader_directly_once_a_response_names_it() {
-        let script = Script::default()
-            .say("a:1", Line::answer(200, "antfarm-leader: b:1\r\n", "{}"))
-            .say("b:1", Line::answer(200, "", "{}"))
-            .say("b:1", Line::answer(200, "antfarm-leader: c:1\r\n", "{}"))
-            .say("b:1", Line::answer(200, "", "{}"));
-        let client = script.client();
+        let mock = MockQueens::default()
+            .respond("a:1", MockResponse::new(200, "antfarm-leader: b:1\r\n", "{}"))
+            .respond("b:1", MockResponse::new(200, "", "{}"))
+            .respond("b:1", MockResponse::new(200, "antfarm-leader: c:1\r\n", "{}"))
+            .respond("b:1", MockResponse::new(200, "", "{}"));
+        let client = mock.client();
         for _ in 0..4 {
             client.ask(&Ask::read("/v1/cluster")).await.expect("somebody answers");
         }
-        let asked = script.asked();
+        let requests = mock.requests();
         assert_eq!(
-            asked,
+            requests,
             ["a:1", "b:1", "b:1", "b:1"].map(|queen| format!("{queen} GET /v1/cluster")),
             "c:1 is no server"
         );

@@ -19,17 +19,17 @@ use crate::transport::Ask;
 
 /// A stream that is silent for this long counts as broken, for example because its queen is paused or partitioned.
 /// Queens send a keep-alive every second.
-const SILENT: Duration = Duration::from_secs(3);
+const READ_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How long a queen has to start a stream before the client tries the next one.
-const BEGIN_WITHIN: Duration = Duration::from_secs(1);
+const OPEN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The pause after every queen has failed, and the minimum time between two connections.
 const ROUND_PAUSE: Duration = Duration::from_millis(200);
 
 /// How long to keep retrying a queen that is not ready after another queen has refused permanently. The unready queen
 /// may still have the events that the other has dropped.
-const LAST_HOPE: Duration = Duration::from_secs(5);
+const RETRY_AFTER_REFUSAL: Duration = Duration::from_secs(5);
 
 /// Maximum size of an error response.
 const MAX_PROBLEM_BYTES: usize = 64 << 10;
@@ -60,14 +60,14 @@ pub struct EventStream {
     /// The log index after which to resume. `None` until a stream without a start index has received its first id.
     since: Option<u64>,
     graph: Option<String>,
-    patience: Duration,
+    connect_timeout: Duration,
     /// The index of the next queen to try.
     server: usize,
     connection: Option<Connection>,
     /// When the current series of connection attempts began.
-    alone_since: Option<Instant>,
+    connecting_since: Option<Instant>,
     /// The earliest time to reconnect, so that a queen that closes each stream at once causes no busy loop.
-    ask_from: Instant,
+    reconnect_at: Instant,
     /// Undelivered events of completely received log entries.
     ready: VecDeque<WatchedEvent>,
 }
@@ -78,11 +78,11 @@ struct Connection {
     parser: Parser,
     /// The events received so far of an incomplete log entry.
     partial: Vec<Value>,
-    heard_at: Instant,
+    received_at: Instant,
 }
 
 /// The result of a round in which no queen started a stream.
-struct Fruitless {
+struct FailedRound {
     /// The error to report: the first permanent refusal, or else the last error.
     error: ClientError,
     /// Whether a queen refused only temporarily.
@@ -90,11 +90,21 @@ struct Fruitless {
 }
 
 impl EventStream {
-    /// Creates a stream that fails once it has been unable to connect for `patience`.
-    pub(crate) fn new(client: Client, since: Option<u64>, graph: Option<String>, patience: Duration) -> Self {
+    /// Creates a stream that fails once it has been unable to connect for `connect_timeout`.
+    pub(crate) fn new(client: Client, since: Option<u64>, graph: Option<String>, connect_timeout: Duration) -> Self {
         let server = client.preferred();
-        let (ask_from, ready) = (Instant::now(), VecDeque::new());
-        Self { client, since, graph, patience, server, connection: None, alone_since: None, ask_from, ready }
+        let (reconnect_at, ready) = (Instant::now(), VecDeque::new());
+        Self {
+            client,
+            since,
+            graph,
+            connect_timeout,
+            server,
+            connection: None,
+            connecting_since: None,
+            reconnect_at,
+            ready,
+        }
     }
 
     /// The log index after which the stream would resume.
@@ -146,12 +156,12 @@ impl EventStream {
     /// Connects if necessary, or else reads more of the stream, which may only advance the position. Cancel safe.
     pub(crate) async fn advance(&mut self) -> Result<(), ClientError> {
         let Some(connection) = &mut self.connection else {
-            sleep_until(self.ask_from).await;
+            sleep_until(self.reconnect_at).await;
             self.connection = Some(self.connect().await?);
-            (self.alone_since, self.ask_from) = (None, Instant::now() + ROUND_PAUSE);
+            (self.connecting_since, self.reconnect_at) = (None, Instant::now() + ROUND_PAUSE);
             return Ok(());
         };
-        let Ok(Some(messages)) = timeout_at(connection.heard_at + SILENT, connection.messages()).await else {
+        let Ok(Some(messages)) = timeout_at(connection.received_at + READ_TIMEOUT, connection.messages()).await else {
             self.connection = None;
             return Ok(());
         };
@@ -182,19 +192,19 @@ impl EventStream {
     }
 
     async fn connect(&mut self) -> Result<Connection, ClientError> {
-        let began = *self.alone_since.get_or_insert_with(Instant::now);
+        let began = *self.connecting_since.get_or_insert_with(Instant::now);
         loop {
-            let Fruitless { error, try_again } = match self.round().await {
+            let FailedRound { error, try_again } = match self.round().await {
                 Ok(connection) => return Ok(connection),
-                Err(fruitless) => fruitless,
+                Err(failed) => failed,
             };
-            let patience = match (is_final(&error), try_again) {
+            let limit = match (is_final(&error), try_again) {
                 (true, false) => Duration::ZERO,
-                (true, true) => LAST_HOPE.min(self.patience),
-                (false, _) => self.patience,
+                (true, true) => RETRY_AFTER_REFUSAL.min(self.connect_timeout),
+                (false, _) => self.connect_timeout,
             };
-            if began.elapsed() + ROUND_PAUSE >= patience {
-                self.alone_since = None;
+            if began.elapsed() + ROUND_PAUSE >= limit {
+                self.connecting_since = None;
                 return Err(error);
             }
             sleep(ROUND_PAUSE).await;
@@ -202,23 +212,23 @@ impl EventStream {
     }
 
     /// Tries each queen once.
-    async fn round(&mut self) -> Result<Connection, Fruitless> {
+    async fn round(&mut self) -> Result<Connection, FailedRound> {
         let servers = self.client.servers().len();
-        let mut fruitless = Fruitless { error: ClientError::NoServer, try_again: false };
+        let mut failed = FailedRound { error: ClientError::NoServer, try_again: false };
         for _ in 0..servers {
             let server = self.server % servers;
             self.server = server + 1;
-            let error = match timeout(BEGIN_WITHIN, self.open(server)).await {
+            let error = match timeout(OPEN_TIMEOUT, self.open(server)).await {
                 Ok(Ok(connection)) => return Ok(connection),
                 Ok(Err(error)) => error,
                 Err(_) => ClientError::NoLeader(format!("{} did not start a stream", self.client.servers()[server])),
             };
-            fruitless.try_again |= matches!(error, ClientError::Refused(_)) && !is_final(&error);
-            if !is_final(&fruitless.error) {
-                fruitless.error = error;
+            failed.try_again |= matches!(error, ClientError::Refused(_)) && !is_final(&error);
+            if !is_final(&failed.error) {
+                failed.error = error;
             }
         }
-        Err(fruitless)
+        Err(failed)
     }
 
     async fn open(&self, server: usize) -> Result<Connection, ClientError> {
@@ -229,8 +239,8 @@ impl EventStream {
         let response = response.map_err(|no| ClientError::NoLeader(format!("{server}: {}", no.why)))?;
         let (parts, body) = response.into_parts();
         if parts.status.is_success() {
-            let heard_at = Instant::now();
-            return Ok(Connection { body, parser: Parser::default(), partial: Vec::new(), heard_at });
+            let received_at = Instant::now();
+            return Ok(Connection { body, parser: Parser::default(), partial: Vec::new(), received_at });
         }
         let body = http_body_util::Limited::new(body, MAX_PROBLEM_BYTES).collect().await;
         let body = body.map(http_body_util::Collected::to_bytes).unwrap_or_default();
@@ -251,7 +261,7 @@ impl Connection {
     /// Reads the messages that the next frame completes. Returns `None` if the stream ended or broke.
     async fn messages(&mut self) -> Option<Vec<Message>> {
         let frame = self.body.frame().await?.ok()?;
-        self.heard_at = Instant::now();
+        self.received_at = Instant::now();
         match frame.into_data() {
             Ok(bytes) => self.parser.take(&bytes).ok(),
             Err(_) => Some(Vec::new()), // trailers carry no events
@@ -267,7 +277,7 @@ fn is_final(error: &ClientError) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::scripted::{Line, Script};
+    use crate::scripted::{MockQueens, MockResponse};
 
     /// Reads `number` events as pairs of log index and data.
     async fn read(stream: &mut EventStream, number: usize) -> Vec<(u64, u64)> {
@@ -279,30 +289,31 @@ mod tests {
         read
     }
 
-    fn gone() -> Line {
-        Line::answer(410, "", r#"{"type": "urn:antfarm:problem:gone", "status": 410}"#)
+    fn gone() -> MockResponse {
+        MockResponse::new(410, "", r#"{"type": "urn:antfarm:problem:gone", "status": 410}"#)
     }
 
-    fn not_ready() -> Line {
-        Line::answer(503, "", r#"{"type": "urn:antfarm:problem:not-ready", "status": 503}"#)
+    fn not_ready() -> MockResponse {
+        MockResponse::new(503, "", r#"{"type": "urn:antfarm:problem:not-ready", "status": 503}"#)
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_broken_stream_resumes_on_another_queen_after_the_last_complete_entry() {
-        let script = Script::default()
-            .say("a:1", Line::stream("id: 4\n\nid: 5\ndata: 50\n\ndata: 60\n\n"))
-            .say("b:1", Line::stream("id: 5\n\ndata: 60\n\nid: 6\ndata: 61\n\n"));
-        let mut stream = script.client().events(Some(4), Some("g"));
+        let mock = MockQueens::default()
+            .respond("a:1", MockResponse::stream("id: 4\n\nid: 5\ndata: 50\n\ndata: 60\n\n"))
+            .respond("b:1", MockResponse::stream("id: 5\n\ndata: 60\n\nid: 6\ndata: 61\n\n"));
+        let mut stream = mock.client().events(Some(4), Some("g"));
         assert_eq!(read(&mut stream, 3).await, [(5, 50), (6, 60), (6, 61)]);
-        assert_eq!(script.asked(), ["a:1 GET /v1/events?graph=g 4", "b:1 GET /v1/events?graph=g 5"]);
+        assert_eq!(mock.requests(), ["a:1 GET /v1/events?graph=g 4", "b:1 GET /v1/events?graph=g 5"]);
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_stream_retries_after_gateway_errors_and_does_not_count_that_time_as_idle() {
         for status in [502, 503, 504] {
-            let failing = (0..8).fold(Script::default(), |script, _| script.say("a:1", Line::answer(status, "", "")));
-            let script = failing.say("a:1", Line::stream("id: 5\ndata: 50\n\n").then_silence());
-            let mut stream = script.client().events(Some(4), None);
+            let failing =
+                (0..8).fold(MockQueens::default(), |mock, _| mock.respond("a:1", MockResponse::new(status, "", "")));
+            let mock = failing.respond("a:1", MockResponse::stream("id: 5\ndata: 50\n\n").then_stall());
+            let mut stream = mock.client().events(Some(4), None);
             for expected in [Some(5), None] {
                 let event = stream.next_unless_idle(ROUND_PAUSE).await.expect("the proxy recovers");
                 assert_eq!(event.map(|event| event.index), expected, "{status}");
@@ -312,69 +323,73 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn events_repeated_by_a_lagging_queen_are_delivered_once() {
-        let script = Script::default()
-            .say("a:1", Line::stream("id: 5\ndata: 50\n\n"))
+        let mock = MockQueens::default()
+            .respond("a:1", MockResponse::stream("id: 5\ndata: 50\n\n"))
             // A lagging queen reports an older position and repeats events that the client already has.
-            .say("b:1", Line::stream(": alive\nid: 3\n\nid: 4\ndata: 40\n\nid: 5\ndata: 50\n\nid: 6\ndata: 60\n\n"))
-            .say("a:1", Line::stream("id: 7\ndata: 70\n\n"));
-        let mut stream = script.client().events(Some(4), None);
+            .respond(
+                "b:1",
+                MockResponse::stream(": alive\nid: 3\n\nid: 4\ndata: 40\n\nid: 5\ndata: 50\n\nid: 6\ndata: 60\n\n"),
+            )
+            .respond("a:1", MockResponse::stream("id: 7\ndata: 70\n\n"));
+        let mut stream = mock.client().events(Some(4), None);
         assert_eq!(read(&mut stream, 3).await, [(5, 50), (6, 60), (7, 70)]);
-        assert_eq!(script.asked(), ["a:1 GET /v1/events 4", "b:1 GET /v1/events 5", "a:1 GET /v1/events 6"]);
+        assert_eq!(mock.requests(), ["a:1 GET /v1/events 4", "b:1 GET /v1/events 5", "a:1 GET /v1/events 6"]);
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_silent_stream_is_replaced_after_the_timeout() {
-        let script = Script::default()
-            .say("a:1", Line::stream("id: 5\ndata: 50\n\n").then_silence())
-            .say("b:1", Line::stream("id: 6\ndata: 60\n\n"));
+        let mock = MockQueens::default()
+            .respond("a:1", MockResponse::stream("id: 5\ndata: 50\n\n").then_stall())
+            .respond("b:1", MockResponse::stream("id: 6\ndata: 60\n\n"));
         let began = Instant::now();
-        assert_eq!(read(&mut script.client().events(Some(4), None), 2).await, [(5, 50), (6, 60)]);
-        assert!(began.elapsed() <= SILENT + Duration::from_millis(1), "it took {:?}", began.elapsed());
+        assert_eq!(read(&mut mock.client().events(Some(4), None), 2).await, [(5, 50), (6, 60)]);
+        assert!(began.elapsed() <= READ_TIMEOUT + Duration::from_millis(1), "it took {:?}", began.elapsed());
     }
 
     #[tokio::test(start_paused = true)]
     async fn cancelling_next_does_not_reset_the_silence_timeout() {
-        let script = Script::default()
-            .say("a:1", Line::stream("id: 5\n\n").then_silence())
-            .say("b:1", Line::stream("id: 6\ndata: 60\n\n"));
-        let mut stream = script.client().events(Some(4), None);
+        let mock = MockQueens::default()
+            .respond("a:1", MockResponse::stream("id: 5\n\n").then_stall())
+            .respond("b:1", MockResponse::stream("id: 6\ndata: 60\n\n"));
+        let mut stream = mock.client().events(Some(4), None);
         let began = Instant::now();
         let event = loop {
-            if let Ok(event) = timeout(SILENT * 2 / 3, stream.next()).await {
+            if let Ok(event) = timeout(READ_TIMEOUT * 2 / 3, stream.next()).await {
                 break event.expect("the stream goes on");
             }
         };
         assert_eq!(event.index, 6);
-        assert!(began.elapsed() < SILENT * 2, "it took {:?}", began.elapsed());
+        assert!(began.elapsed() < READ_TIMEOUT * 2, "it took {:?}", began.elapsed());
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_stream_tries_the_next_queen_after_410_gone() {
-        let script = Script::default().say("a:1", gone()).say("b:1", Line::stream("id: 5\ndata: 50\n\n"));
-        assert_eq!(read(&mut script.client().events(Some(4), None), 1).await, [(5, 50)]);
+        let mock =
+            MockQueens::default().respond("a:1", gone()).respond("b:1", MockResponse::stream("id: 5\ndata: 50\n\n"));
+        assert_eq!(read(&mut mock.client().events(Some(4), None), 1).await, [(5, 50)]);
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_stream_retries_after_410_gone_while_another_queen_is_not_ready() {
-        let script = Script::default()
-            .say("a:1", gone())
-            .say("b:1", not_ready())
-            .say("a:1", gone())
-            .say("b:1", Line::stream("id: 5\ndata: 50\n\n"));
-        assert_eq!(read(&mut script.client().events(Some(4), None), 1).await, [(5, 50)]);
+        let mock = MockQueens::default()
+            .respond("a:1", gone())
+            .respond("b:1", not_ready())
+            .respond("a:1", gone())
+            .respond("b:1", MockResponse::stream("id: 5\ndata: 50\n\n"));
+        assert_eq!(read(&mut mock.client().events(Some(4), None), 1).await, [(5, 50)]);
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_stream_fails_if_every_queen_returns_410_gone() {
-        let script = Script::default().say("a:1", gone()).say("b:1", gone());
-        let error = script.client().events(Some(4), None).next().await.expect_err("it is gone");
+        let mock = MockQueens::default().respond("a:1", gone()).respond("b:1", gone());
+        let error = mock.client().events(Some(4), None).next().await.expect_err("it is gone");
         assert!(matches!(&error, ClientError::Refused(problem) if problem.status == 410), "{error}");
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_stream_times_out_if_no_queen_is_reachable() {
         let began = Instant::now();
-        let error = Script::default().client().events(Some(4), None).next().await.expect_err("nobody is there");
+        let error = MockQueens::default().client().events(Some(4), None).next().await.expect_err("nobody is there");
         assert!(matches!(error, ClientError::NoLeader(_)), "{error}");
         assert!(began.elapsed() <= Duration::from_secs(10), "it took {:?}", began.elapsed());
     }

@@ -91,7 +91,7 @@ fn problems() {
 
 #[test]
 fn answers() {
-    fn again<T: Serialize + DeserializeOwned + PartialEq + Debug>(bytes: &[u8]) -> bool {
+    fn round_trips<T: Serialize + DeserializeOwned + PartialEq + Debug>(bytes: &[u8]) -> bool {
         let Ok(value) = serde_json::from_slice::<T>(bytes) else { return false };
         let json = serde_json::to_vec(&value).expect("views are JSON");
         assert_eq!(serde_json::from_slice::<T>(&json).expect("it was just written"), value);
@@ -115,14 +115,14 @@ fn answers() {
         .run(
             |bytes| {
                 let all = [
-                    again::<GraphPage>(bytes),
-                    again::<NodePage>(bytes),
-                    again::<ResultPage>(bytes),
-                    again::<ForagerPage>(bytes),
-                    again::<ToolPage>(bytes),
-                    again::<AttemptPage>(bytes),
-                    again::<ExplanationView>(bytes),
-                    again::<ClusterView>(bytes),
+                    round_trips::<GraphPage>(bytes),
+                    round_trips::<NodePage>(bytes),
+                    round_trips::<ResultPage>(bytes),
+                    round_trips::<ForagerPage>(bytes),
+                    round_trips::<ToolPage>(bytes),
+                    round_trips::<AttemptPage>(bytes),
+                    round_trips::<ExplanationView>(bytes),
+                    round_trips::<ClusterView>(bytes),
                 ];
                 all.contains(&true).then_some(())
             },

@@ -11,7 +11,7 @@ use crate::events::{EventStream, WatchedEvent};
 use crate::views::GraphView;
 
 /// How long an established watch keeps retrying while no queen or no leader responds.
-const WITHOUT_LEADER: Duration = Duration::from_mins(2);
+const RETRY_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// The current state of a graph and its stream of events.
 ///
@@ -25,7 +25,7 @@ pub struct GraphWatch {
     index: u64,
     events: EventStream,
     /// Whether the event that finishes the graph has been returned.
-    told_end: bool,
+    has_returned_end: bool,
 }
 
 /// An update from a watch.
@@ -43,7 +43,7 @@ impl Client {
     /// # Errors
     /// If the graph does not exist, or no leader responds.
     pub async fn watch_graph(&self, id: &str) -> Result<GraphWatch, ClientError> {
-        let (graph, index) = self.dated_graph(id).await?;
+        let (graph, index) = self.graph_with_index(id).await?;
         Ok(GraphWatch::from(self.clone(), graph, index))
     }
 
@@ -56,7 +56,7 @@ impl Client {
 impl GraphWatch {
     fn from(client: Client, graph: GraphView, index: u64) -> Self {
         let events = events(&client, &graph, index);
-        Self { client, graph, index, events, told_end: false }
+        Self { client, graph, index, events, has_returned_end: false }
     }
 
     /// The graph's state, including every event returned so far.
@@ -81,16 +81,16 @@ impl GraphWatch {
                     if let Change::Node { count, from, state, .. } = change {
                         recount(&mut self.graph, count.unwrap_or(1), from, state);
                     } else {
-                        self.look().await?;
+                        self.reread().await?;
                     }
                 }
-                self.told_end |= finished;
+                self.has_returned_end |= finished;
                 return Ok(self.events.pop().map(Seen::Event));
             }
             match self.events.advance().await {
                 Ok(()) => {}
                 Err(ClientError::Refused(problem)) if problem.status == 410 => {
-                    self.look().await?;
+                    self.reread().await?;
                     self.events = events(&self.client, &self.graph, self.index);
                     return Ok(Some(Seen::Gap));
                 }
@@ -110,19 +110,19 @@ impl GraphWatch {
 
     /// A read can be ahead of the stream, so the watch continues until the stream has caught up with it.
     fn is_over(&self) -> bool {
-        let told_all = self.events.peek().is_none() && self.events.position() >= Some(self.index);
-        self.graph.finished_at.is_some() && (self.told_end || told_all)
+        let has_returned_all = self.events.peek().is_none() && self.events.position() >= Some(self.index);
+        self.graph.finished_at.is_some() && (self.has_returned_end || has_returned_all)
     }
 
-    async fn look(&mut self) -> Result<(), ClientError> {
+    async fn reread(&mut self) -> Result<(), ClientError> {
         let began = Instant::now();
         loop {
-            match self.client.dated_graph(&self.graph.id).await {
+            match self.client.graph_with_index(&self.graph.id).await {
                 Ok((graph, index)) => {
                     (self.graph, self.index) = (graph, index);
                     return Ok(());
                 }
-                Err(ClientError::NoLeader(_) | ClientError::OutcomeUnknown(_)) if began.elapsed() < WITHOUT_LEADER => {}
+                Err(ClientError::NoLeader(_) | ClientError::OutcomeUnknown(_)) if began.elapsed() < RETRY_TIMEOUT => {}
                 Err(error) => return Err(error),
             }
         }
@@ -131,7 +131,7 @@ impl GraphWatch {
 
 /// The stream of a graph's events after log index `index`.
 fn events(client: &Client, graph: &GraphView, index: u64) -> EventStream {
-    EventStream::new(client.clone(), Some(index), Some(graph.id.clone()), WITHOUT_LEADER)
+    EventStream::new(client.clone(), Some(index), Some(graph.id.clone()), RETRY_TIMEOUT)
 }
 
 /// Updates the graph's counts for `number` instances that changed state.
@@ -152,10 +152,10 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::scripted::{Line, Script};
+    use crate::scripted::{MockQueens, MockResponse};
 
     /// The response to a read of a three-node graph at log index `index`.
-    fn look(index: u64, state: &str, waiting: u32, succeeded: u32) -> Line {
+    fn graph_response(index: u64, state: &str, waiting: u32, succeeded: u32) -> MockResponse {
         let finished = (state == "succeeded").then_some("2026-11-30T00:00:00Z");
         let states = ["ready", "assigned", "running", "failed", "expired", "cancelled", "skipped", "needs_decision"];
         let mut nodes = json!({"total": 3, "waiting": waiting, "succeeded": succeeded});
@@ -166,103 +166,118 @@ mod tests {
             "id": "g", "state": state, "submitted_at": "2026-11-30T00:00:00Z", "finished_at": finished, "nodes": nodes,
             "number": 1, "digest": "", "on_failure": "fail_graph", "on_deadline": "fail_graph",
         });
-        Line::answer(200, &format!("antfarm-index: {index}\r\n"), &graph.to_string())
+        MockResponse::new(200, &format!("antfarm-index: {index}\r\n"), &graph.to_string())
     }
 
-    fn moved(index: u64, count: u32, from: &str, state: &str) -> String {
+    fn node_event(index: u64, count: u32, from: &str, state: &str) -> String {
         let event = json!({"type": "node", "graph": "g", "node": "n", "count": count, "from": from, "state": state});
         format!("id: {index}\ndata: {event}\n\n")
     }
 
-    fn graph_is(index: u64, state: &str) -> String {
+    fn graph_event(index: u64, state: &str) -> String {
         let event = json!({"type": "graph", "graph": "g", "state": state, "finished": state == "succeeded"});
         format!("id: {index}\ndata: {event}\n\n")
     }
 
     /// Runs a watch to its end. Returns, per update, the log index, graph state, and waiting and succeeded counts.
-    async fn told(script: &Script) -> Vec<(u64, String, u32, u32)> {
-        let mut watch = script.client().watch_graph("g").await.expect("it is there");
-        let mut told = Vec::new();
+    async fn collect_updates(mock: &MockQueens) -> Vec<(u64, String, u32, u32)> {
+        let mut watch = mock.client().watch_graph("g").await.expect("it is there");
+        let mut collected = Vec::new();
         while let Some(seen) = watch.next().await.expect("the watch goes on") {
             let index = match seen {
                 Seen::Event(event) => event.index,
                 Seen::Gap => 0,
             };
             let GraphView { state, nodes, .. } = watch.graph();
-            told.push((index, state.clone(), nodes.waiting, nodes.succeeded));
+            collected.push((index, state.clone(), nodes.waiting, nodes.succeeded));
         }
-        told
+        collected
     }
 
     #[tokio::test(start_paused = true)]
     async fn node_events_update_the_counts_and_the_final_event_triggers_a_read() {
-        let events =
-            [moved(11, 1, "waiting", "ready"), moved(12, 2, "waiting", "succeeded"), graph_is(15, "succeeded")];
-        let script = Script::default()
-            .say("a:1", look(10, "running", 3, 0))
-            .say("a:1", Line::stream(&events.concat()).then_silence())
-            .say("a:1", look(17, "succeeded", 0, 3));
+        let events = [
+            node_event(11, 1, "waiting", "ready"),
+            node_event(12, 2, "waiting", "succeeded"),
+            graph_event(15, "succeeded"),
+        ];
+        let mock = MockQueens::default()
+            .respond("a:1", graph_response(10, "running", 3, 0))
+            .respond("a:1", MockResponse::stream(&events.concat()).then_stall())
+            .respond("a:1", graph_response(17, "succeeded", 0, 3));
         let running = "running".to_owned();
         let expected = [(11, running.clone(), 2, 0), (12, running, 0, 2), (15, "succeeded".to_owned(), 0, 3)];
-        assert_eq!(told(&script).await, expected);
-        assert_eq!(script.asked(), ["a:1 GET /v1/graphs/g", "a:1 GET /v1/events?graph=g 10", "a:1 GET /v1/graphs/g"]);
+        assert_eq!(collect_updates(&mock).await, expected);
+        assert_eq!(mock.requests(), ["a:1 GET /v1/graphs/g", "a:1 GET /v1/events?graph=g 10", "a:1 GET /v1/graphs/g"]);
     }
 
     #[tokio::test(start_paused = true)]
     async fn events_covered_by_a_read_are_delivered_but_not_counted_twice() {
-        let events =
-            [graph_is(11, "paused"), moved(12, 1, "waiting", "succeeded"), moved(14, 1, "waiting", "succeeded")];
-        let script = Script::default()
-            .say("a:1", look(10, "running", 3, 0))
-            .say("a:1", Line::stream(&[events.concat(), graph_is(15, "succeeded")].concat()).then_silence())
-            .say("a:1", look(12, "paused", 2, 1))
-            .say("a:1", look(15, "succeeded", 0, 3));
-        let counts: Vec<(u64, u32, u32)> = told(&script).await.into_iter().map(|(i, _, w, s)| (i, w, s)).collect();
+        let events = [
+            graph_event(11, "paused"),
+            node_event(12, 1, "waiting", "succeeded"),
+            node_event(14, 1, "waiting", "succeeded"),
+        ];
+        let mock = MockQueens::default()
+            .respond("a:1", graph_response(10, "running", 3, 0))
+            .respond(
+                "a:1",
+                MockResponse::stream(&[events.concat(), graph_event(15, "succeeded")].concat()).then_stall(),
+            )
+            .respond("a:1", graph_response(12, "paused", 2, 1))
+            .respond("a:1", graph_response(15, "succeeded", 0, 3));
+        let counts: Vec<(u64, u32, u32)> =
+            collect_updates(&mock).await.into_iter().map(|(i, _, w, s)| (i, w, s)).collect();
         assert_eq!(counts, [(11, 2, 1), (12, 2, 1), (14, 1, 2), (15, 0, 3)]);
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_watch_delivers_every_event_even_if_a_read_is_ahead_of_the_stream() {
-        let script = Script::default()
-            .say("a:1", look(10, "running", 3, 0))
-            .say("a:1", Line::stream(&graph_is(11, "running")))
-            .say("a:1", look(20, "succeeded", 0, 3))
-            .say("b:1", Line::stream(&[moved(12, 3, "waiting", "succeeded"), graph_is(20, "succeeded")].concat()));
-        let indexes: Vec<u64> = told(&script).await.into_iter().map(|(index, ..)| index).collect();
+        let mock = MockQueens::default()
+            .respond("a:1", graph_response(10, "running", 3, 0))
+            .respond("a:1", MockResponse::stream(&graph_event(11, "running")))
+            .respond("a:1", graph_response(20, "succeeded", 0, 3))
+            .respond(
+                "b:1",
+                MockResponse::stream(
+                    &[node_event(12, 3, "waiting", "succeeded"), graph_event(20, "succeeded")].concat(),
+                ),
+            );
+        let indexes: Vec<u64> = collect_updates(&mock).await.into_iter().map(|(index, ..)| index).collect();
         assert_eq!(indexes, [11, 12, 20]);
     }
 
     #[tokio::test(start_paused = true)]
     async fn after_a_gap_the_watch_rereads_the_graph_and_resumes_from_that_index() {
-        let gone = || Line::answer(410, "", r#"{"type": "urn:antfarm:problem:gone", "status": 410}"#);
-        let script = Script::default()
-            .say("a:1", look(10, "running", 3, 0))
-            .say("a:1", Line::stream("id: 11\n\n"))
-            .say("b:1", gone())
-            .say("a:1", gone())
-            .say("a:1", look(90, "running", 1, 2))
-            .say("a:1", Line::stream(&graph_is(91, "succeeded")))
-            .say("a:1", look(91, "succeeded", 0, 3));
-        let indexes: Vec<u64> = told(&script).await.into_iter().map(|(index, ..)| index).collect();
+        let gone = || MockResponse::new(410, "", r#"{"type": "urn:antfarm:problem:gone", "status": 410}"#);
+        let mock = MockQueens::default()
+            .respond("a:1", graph_response(10, "running", 3, 0))
+            .respond("a:1", MockResponse::stream("id: 11\n\n"))
+            .respond("b:1", gone())
+            .respond("a:1", gone())
+            .respond("a:1", graph_response(90, "running", 1, 2))
+            .respond("a:1", MockResponse::stream(&graph_event(91, "succeeded")))
+            .respond("a:1", graph_response(91, "succeeded", 0, 3));
+        let indexes: Vec<u64> = collect_updates(&mock).await.into_iter().map(|(index, ..)| index).collect();
         assert_eq!(indexes, [0, 91]);
-        assert!(script.asked().contains(&"a:1 GET /v1/events?graph=g 90".to_owned()), "{:?}", script.asked());
+        assert!(mock.requests().contains(&"a:1 GET /v1/events?graph=g 90".to_owned()), "{:?}", mock.requests());
     }
 
     #[tokio::test(start_paused = true)]
     async fn watching_a_finished_graph_opens_no_event_stream() {
-        let script = Script::default().say("a:1", look(10, "succeeded", 0, 3));
-        assert!(told(&script).await.is_empty());
-        assert_eq!(script.asked(), ["a:1 GET /v1/graphs/g"]);
+        let mock = MockQueens::default().respond("a:1", graph_response(10, "succeeded", 0, 3));
+        assert!(collect_updates(&mock).await.is_empty());
+        assert_eq!(mock.requests(), ["a:1 GET /v1/graphs/g"]);
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_watch_fails_with_not_found_when_its_graph_is_removed() {
         let removed = json!({"type": "graph_removed", "graph": "g"});
-        let script = Script::default()
-            .say("a:1", look(10, "running", 3, 0))
-            .say("a:1", Line::stream(&format!("id: 11\ndata: {removed}\n\n")))
-            .say("a:1", Line::answer(404, "", r#"{"type": "urn:antfarm:problem:not-found", "status": 404}"#));
-        let watch = script.client().watch_graph("g").await.expect("it is there");
+        let mock = MockQueens::default()
+            .respond("a:1", graph_response(10, "running", 3, 0))
+            .respond("a:1", MockResponse::stream(&format!("id: 11\ndata: {removed}\n\n")))
+            .respond("a:1", MockResponse::new(404, "", r#"{"type": "urn:antfarm:problem:not-found", "status": 404}"#));
+        let watch = mock.client().watch_graph("g").await.expect("it is there");
         assert!(watch.ended().await.expect_err("it is gone").is_not_found());
     }
 }

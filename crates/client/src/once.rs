@@ -49,7 +49,7 @@ impl Client {
             keys += 1;
             match self.search(&ask, copies, server, deadline).await {
                 Err(ClientError::Refused(problem)) if problem.problem_type() == ProblemType::RequestExpired => {
-                    self.transport.forget_position();
+                    self.transport.clear_position();
                     if !is_safe || has_own_key || keys == MAX_KEYS {
                         return Err(ClientError::OutcomeUnknown(problem.detail));
                     }
@@ -72,12 +72,12 @@ impl Client {
         if let Some(known) = self.transport.recent_position().filter(|known| known.position.is_some() || is_safe) {
             return Ok((known.position, self.preferred()));
         }
-        let (ask, asked_at) = (Ask::read(Operation::ShowPosition.path()), Instant::now());
+        let (ask, requested_at) = (Ask::read(Operation::ShowPosition.path()), Instant::now());
         let (answer, server) = self.find(&ask, Copies::Harmless, self.preferred(), deadline).await?;
         // Treat any refusal as no position. Older queens lack the route, and otherwise the write reports its own error.
         let view = answer.json::<antfarm_api::views::PositionView>().ok().filter(|_| answer.status.is_success());
         let position = view.and_then(|view| view.position?.parse().ok());
-        self.transport.note_position(position, asked_at);
+        self.transport.cache_position(position, requested_at);
         Ok((position, if position.is_some() { self.preferred() } else { server }))
     }
 }
@@ -88,20 +88,20 @@ mod tests {
     use hyper::Method;
 
     use super::*;
-    use crate::scripted::{Line, Script};
+    use crate::scripted::{MockQueens, MockResponse};
 
-    const ASK_POSITION: &str = "a:1 GET /v1/cluster/position";
+    const POSITION_REQUEST: &str = "a:1 GET /v1/cluster/position";
 
-    fn at(position: &str) -> Line {
-        Line::answer(200, "", &format!(r#"{{"position": {position}}}"#))
+    fn at(position: &str) -> MockResponse {
+        MockResponse::new(200, "", &format!(r#"{{"position": {position}}}"#))
     }
 
-    fn ok() -> Line {
-        Line::answer(200, "", "{}")
+    fn ok() -> MockResponse {
+        MockResponse::new(200, "", "{}")
     }
 
-    fn problem(kind: ProblemType) -> Line {
-        Line::answer(kind.status(), "", &serde_json::to_string(&Problem::new(kind, "cause".into())).expect("JSON"))
+    fn problem(kind: ProblemType) -> MockResponse {
+        MockResponse::new(kind.status(), "", &serde_json::to_string(&Problem::new(kind, "cause".into())).expect("JSON"))
     }
 
     fn put() -> Ask {
@@ -114,13 +114,13 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn retries_of_a_write_share_an_idempotency_key_and_the_next_write_gets_a_new_key() {
-        let script = Script::default().say("a:1", at(r#""7""#)).say("a:1", Line::silence());
-        let script = script.say("b:1", ok()).say("b:1", ok());
-        let client = script.client();
+        let mock = MockQueens::default().respond("a:1", at(r#""7""#)).respond("a:1", MockResponse::no_response());
+        let mock = mock.respond("b:1", ok()).respond("b:1", ok());
+        let client = mock.client();
         for _ in 0..2 {
             client.ask(&put()).await.expect("b responds");
         }
-        let keys = script.keys();
+        let keys = mock.keys();
         assert!(
             keys.len() == 3 && keys[0].starts_with("antfarm.7.") && keys[0] == keys[1] && keys[1] != keys[2],
             "{keys:?}"
@@ -130,21 +130,28 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn below_feature_level_3_only_a_write_that_is_safe_to_repeat_is_resent() {
         for level in [at("null"), problem(ProblemType::NotFound)] {
-            for lost in [Line::silence(), problem(ProblemType::OutcomeUnknown), Line::answer(504, "", "")] {
-                let script = || Script::default().say("a:1", level.clone()).say("a:1", lost.clone()).say("b:1", ok());
-                let once = script();
+            for lost in
+                [MockResponse::no_response(), problem(ProblemType::OutcomeUnknown), MockResponse::new(504, "", "")]
+            {
+                let mock = || {
+                    MockQueens::default()
+                        .respond("a:1", level.clone())
+                        .respond("a:1", lost.clone())
+                        .respond("b:1", ok())
+                };
+                let once = mock();
                 let result = once.client().ask(&put()).await;
                 assert!(matches!(result, Err(ClientError::OutcomeUnknown(_))), "{result:?}");
-                assert_eq!(once.asked(), [ASK_POSITION, "a:1 PUT /v1/tools/t"]);
-                assert_eq!(script().client().ask(&submit()).await.expect("it is repeated").server, "b:1");
+                assert_eq!(once.requests(), [POSITION_REQUEST, "a:1 PUT /v1/tools/t"]);
+                assert_eq!(mock().client().ask(&submit()).await.expect("it is repeated").server, "b:1");
             }
         }
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_write_refused_with_no_leader_is_resent_to_the_next_queen() {
-        let script = Script::default().say("a:1", at("null")).say("a:1", problem(ProblemType::NoLeader));
-        assert_eq!(script.say("b:1", ok()).client().ask(&put()).await.expect("b responds").server, "b:1");
+        let mock = MockQueens::default().respond("a:1", at("null")).respond("a:1", problem(ProblemType::NoLeader));
+        assert_eq!(mock.respond("b:1", ok()).client().ask(&put()).await.expect("b responds").server, "b:1");
     }
 
     #[tokio::test(start_paused = true)]
@@ -154,24 +161,24 @@ mod tests {
             (r#""7""#, ProblemType::Overloaded, false),
             ("null", ProblemType::Conflict, false),
         ] {
-            let script = Script::default().say("a:1", at(position)).say("a:1", Line::silence());
-            let result = script.say("b:1", problem(kind)).client().ask(&submit()).await;
+            let mock = MockQueens::default().respond("a:1", at(position)).respond("a:1", MockResponse::no_response());
+            let result = mock.respond("b:1", problem(kind)).client().ask(&submit()).await;
             let code = result.as_ref().map_err(ClientError::exit_code).err();
             assert_eq!(code, Some(if is_refused { 4 } else { 3 }), "{kind:?}: {result:?}");
-            let alone = Script::default().say("a:1", at(position)).say("a:1", problem(kind));
+            let alone = MockQueens::default().respond("a:1", at(position)).respond("a:1", problem(kind));
             assert!(matches!(alone.client().ask(&submit()).await, Err(ClientError::Refused(_))));
         }
     }
 
     #[tokio::test(start_paused = true)]
     async fn only_a_write_that_is_safe_to_repeat_is_resent_with_a_new_key_after_its_key_expires() {
-        let script = || {
-            let lines = [at(r#""7""#), problem(ProblemType::RequestExpired), at(r#""9""#), ok()];
-            lines.into_iter().fold(Script::default(), |script, line| script.say("a:1", line))
+        let mock = || {
+            let responses = [at(r#""7""#), problem(ProblemType::RequestExpired), at(r#""9""#), ok()];
+            responses.into_iter().fold(MockQueens::default(), |mock, response| mock.respond("a:1", response))
         };
-        let result = script().client().ask(&put()).await;
+        let result = mock().client().ask(&put()).await;
         assert!(matches!(result, Err(ClientError::OutcomeUnknown(_))), "{result:?}");
-        let renewed = script();
+        let renewed = mock();
         renewed.client().ask(&submit()).await.expect("the second key is accepted");
         assert!(renewed.keys()[1].starts_with("antfarm.9."), "{:?}", renewed.keys());
     }

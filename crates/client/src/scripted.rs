@@ -19,26 +19,26 @@ const BUFFER_BYTES: usize = 64 << 10;
 
 /// One scripted response, and whether the mock closes the connection afterwards.
 #[derive(Debug, Clone)]
-pub(crate) struct Line {
+pub(crate) struct MockResponse {
     text: String,
     then_closes: bool,
 }
 
 /// The responses of each mock queen, one per connection. A queen with no responses left refuses connections.
 #[derive(Clone, Default)]
-pub(crate) struct Script(Arc<Mutex<Parts>>);
+pub(crate) struct MockQueens(Arc<Mutex<State>>);
 
 #[derive(Default)]
-struct Parts {
-    lines: BTreeMap<String, VecDeque<Line>>,
-    asked: Vec<String>,
+struct State {
+    responses: BTreeMap<String, VecDeque<MockResponse>>,
+    requests: Vec<String>,
     keys: Vec<String>,
     last_body: Vec<u8>,
 }
 
-impl Line {
+impl MockResponse {
     /// A complete HTTP response.
-    pub(crate) fn answer(status: u16, headers: &str, body: &str) -> Self {
+    pub(crate) fn new(status: u16, headers: &str, body: &str) -> Self {
         let length = body.len();
         let text =
             format!("HTTP/1.1 {status} X\r\ncontent-length: {length}\r\n{headers}connection: close\r\n\r\n{body}");
@@ -51,20 +51,20 @@ impl Line {
     }
 
     /// No response at all.
-    pub(crate) fn silence() -> Self {
+    pub(crate) fn no_response() -> Self {
         Self { text: String::new(), then_closes: false }
     }
 
     /// Keeps the connection open after the response, without sending anything more.
-    pub(crate) fn then_silence(self) -> Self {
+    pub(crate) fn then_stall(self) -> Self {
         Self { then_closes: false, ..self }
     }
 }
 
-impl Script {
+impl MockQueens {
     /// Queues a response for the queen at `address`.
-    pub(crate) fn say(self, address: &str, line: Line) -> Self {
-        self.with(|parts| parts.lines.entry(address.to_owned()).or_default().push_back(line));
+    pub(crate) fn respond(self, address: &str, response: MockResponse) -> Self {
+        self.with(|state| state.responses.entry(address.to_owned()).or_default().push_back(response));
         self
     }
 
@@ -76,58 +76,58 @@ impl Script {
     }
 
     /// Each request so far, as `a:1 GET /v1/events?graph=g 7`, where 7 is its `Last-Event-ID`.
-    pub(crate) fn asked(&self) -> Vec<String> {
-        self.with(|parts| parts.asked.clone())
+    pub(crate) fn requests(&self) -> Vec<String> {
+        self.with(|state| state.requests.clone())
     }
 
     /// The `Idempotency-Key` of each request that had one.
     pub(crate) fn keys(&self) -> Vec<String> {
-        self.with(|parts| parts.keys.clone())
+        self.with(|state| state.keys.clone())
     }
 
     /// The body of the latest request.
     pub(crate) fn last_body(&self) -> Vec<u8> {
-        self.with(|parts| parts.last_body.clone())
+        self.with(|state| state.last_body.clone())
     }
 
-    fn with<T>(&self, f: impl FnOnce(&mut Parts) -> T) -> T {
+    fn with<T>(&self, f: impl FnOnce(&mut State) -> T) -> T {
         f(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    async fn converse(self, address: String, mut far: DuplexStream, line: Line) {
+    async fn serve(self, address: String, mut server_end: DuplexStream, response: MockResponse) {
         let mut head = String::new();
         while !head.ends_with("\r\n\r\n") {
-            let Ok(byte) = far.read_u8().await else { return };
+            let Ok(byte) = server_end.read_u8().await else { return };
             head.push(char::from(byte));
         }
-        let mut asked = address;
+        let mut summary = address;
         for word in head.split_whitespace().take(2) {
-            let _ = write!(asked, " {word}"); // writing to a String cannot fail
+            let _ = write!(summary, " {word}"); // writing to a String cannot fail
         }
         if let Some((_, rest)) = head.split_once("last-event-id: ") {
-            let _ = write!(asked, " {}", rest.split_whitespace().next().unwrap_or_default()); // cannot fail, as above
+            let _ = write!(summary, " {}", rest.split_whitespace().next().unwrap_or_default()); // cannot fail, as above
         }
         let key = head.lines().find_map(|line| line.strip_prefix("idempotency-key: "));
-        self.with(|parts| (parts.asked.push(asked), parts.keys.extend(key.map(str::to_owned))));
+        self.with(|state| (state.requests.push(summary), state.keys.extend(key.map(str::to_owned))));
         let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
         let mut body = vec![0; length.unwrap_or_default()];
-        let _ = far.read_exact(&mut body).await; // the client may have disconnected
-        self.with(|parts| parts.last_body = body);
-        let _ = far.write_all(line.text.as_bytes()).await; // the client may have disconnected
-        if !line.then_closes {
-            let _ = tokio::io::copy(&mut far, &mut tokio::io::sink()).await; // until the client disconnects
+        let _ = server_end.read_exact(&mut body).await; // the client may have disconnected
+        self.with(|state| state.last_body = body);
+        let _ = server_end.write_all(response.text.as_bytes()).await; // the client may have disconnected
+        if !response.then_closes {
+            let _ = tokio::io::copy(&mut server_end, &mut tokio::io::sink()).await; // until the client disconnects
         }
     }
 }
 
-impl Network for Script {
+impl Network for MockQueens {
     fn connect<'a>(&'a self, address: &'a str) -> Pending<'a, Stream> {
         Box::pin(async move {
-            let line = self.with(|parts| parts.lines.get_mut(address)?.pop_front());
-            let line = line.ok_or(io::ErrorKind::ConnectionRefused)?;
-            let (near, far) = tokio::io::duplex(BUFFER_BYTES);
-            Env::new(SystemEnvironment::current()).spawn(self.clone().converse(address.to_owned(), far, line));
-            Ok(Box::new(near) as Stream)
+            let response = self.with(|state| state.responses.get_mut(address)?.pop_front());
+            let response = response.ok_or(io::ErrorKind::ConnectionRefused)?;
+            let (client_end, server_end) = tokio::io::duplex(BUFFER_BYTES);
+            Env::new(SystemEnvironment::current()).spawn(self.clone().serve(address.to_owned(), server_end, response));
+            Ok(Box::new(client_end) as Stream)
         })
     }
 

@@ -13,7 +13,7 @@ use crate::error::ClientError;
 use crate::transport::{Ask, Copies, NoAnswer, Transport};
 
 /// How long to wait for a response before also sending the request to the next queen.
-const NEXT_AFTER: Duration = Duration::from_millis(300);
+const HEDGE_DELAY: Duration = Duration::from_millis(300);
 
 /// Once a queen reports `no-quorum`, retries end this long after the first `no-quorum` or `outcome-unknown` response.
 /// If that report took longer to arrive, as on a slow network, its latency is used instead.
@@ -113,28 +113,28 @@ impl<'a> Search<'a> {
         let (transport, servers, ask) = (self.transport, self.servers, other.as_ref().unwrap_or(self.ask));
         let mut waiting = (0..servers.len()).map(|step| (first + step) % servers.len());
         let copies = self.copies;
-        let asked =
+        let send_to =
             |server: usize| async move { (server, Instant::now(), transport.ask(&servers[server], ask, copies).await) };
-        let mut under_way = FuturesUnordered::new();
-        let mut ask_next_at = Instant::now();
+        let mut in_flight = FuturesUnordered::new();
+        let mut send_next_at = Instant::now();
         loop {
-            let may_send = self.may_send() && (copies != Copies::One || under_way.is_empty());
+            let may_send = self.may_send() && (copies != Copies::One || in_flight.is_empty());
             if may_send
-                && ask_next_at <= Instant::now()
+                && send_next_at <= Instant::now()
                 && let Some(next) = waiting.next()
             {
-                under_way.push(asked(next));
-                ask_next_at = Instant::now() + NEXT_AFTER;
+                in_flight.push(send_to(next));
+                send_next_at = Instant::now() + HEDGE_DELAY;
             }
-            if under_way.is_empty() {
+            if in_flight.is_empty() {
                 return None;
             }
             let has_next = waiting.len() > 0 && self.may_send() && copies != Copies::One;
-            let until = if has_next { ask_next_at.min(self.end()) } else { self.end() };
-            match timeout_at(until, under_way.next()).await {
-                Ok(Some((server, sent_at, result))) => match self.settle(server, sent_at, result) {
+            let until = if has_next { send_next_at.min(self.end()) } else { self.end() };
+            match timeout_at(until, in_flight.next()).await {
+                Ok(Some((server, sent_at, result))) => match self.final_response(server, sent_at, result) {
                     Some(answer) => return Some((answer, server)),
-                    None => ask_next_at = Instant::now(),
+                    None => send_next_at = Instant::now(),
                 },
                 Ok(None) => return None,
                 Err(_) if Instant::now() >= self.end() => {
@@ -154,11 +154,11 @@ impl<'a> Search<'a> {
             let result = tokio::select! {
                 biased;
                 result = self.transport.ask(&self.servers[server], self.ask, self.copies) => result,
-                _ = timeout(limit, self.until_silent(server)) => {
+                _ = timeout(limit, self.until_unresponsive(server)) => {
                     Err(NoAnswer::sent(&"no response"))
                 }
             };
-            if let Some(answer) = self.settle(server, sent_at, result) {
+            if let Some(answer) = self.final_response(server, sent_at, result) {
                 return Some((answer, server));
             }
             // Extend the deadline once, so that a long upload that a failover interrupts is still retried.
@@ -174,7 +174,7 @@ impl<'a> Search<'a> {
         None
     }
 
-    async fn until_silent(&self, server: usize) {
+    async fn until_unresponsive(&self, server: usize) {
         let (probe, within) = (Ask::read("/healthz"), PROBE_TIMEOUT.min(self.within));
         loop {
             sleep(PROBE_INTERVAL).await;
@@ -196,11 +196,11 @@ impl<'a> Search<'a> {
     }
 
     /// Returns the answer if it is final, and otherwise records why it is not.
-    fn settle(&mut self, server: usize, sent_at: Instant, result: Result<Answer, NoAnswer>) -> Option<Answer> {
+    fn final_response(&mut self, server: usize, sent_at: Instant, result: Result<Answer, NoAnswer>) -> Option<Answer> {
         match result {
-            Ok(answer) => match self.note(&answer, sent_at.elapsed()) {
+            Ok(answer) => match self.classify(&answer, sent_at.elapsed()) {
                 Verdict::Final => Some(answer),
-                Verdict::AskAgain => None,
+                Verdict::Retry => None,
                 Verdict::ThisCopyRefused => {
                     self.refusal = Some((answer, server));
                     None
@@ -221,7 +221,7 @@ impl<'a> Search<'a> {
     }
 
     #[expect(clippy::wildcard_enum_match_arm, reason = "every other problem is final, including future ones")]
-    fn note(&mut self, answer: &Answer, took: Duration) -> Verdict {
+    fn classify(&mut self, answer: &Answer, took: Duration) -> Verdict {
         let Some(problem) = answer.problem() else { return Verdict::Final };
         match problem.problem_type() {
             kind @ (ProblemType::NoQuorum | ProblemType::OutcomeUnknown) => {
@@ -233,12 +233,12 @@ impl<'a> Search<'a> {
                     kind == ProblemType::OutcomeUnknown || problem.detail.contains(Problem::MAY_TAKE_EFFECT);
             }
             ProblemType::NoLeader | ProblemType::NotReady => {}
-            kind if !self.ask.is_read() && !self.copies.share_answer(kind) => return Verdict::ThisCopyRefused,
+            kind if !self.ask.is_read() && !self.copies.is_final_for_all(kind) => return Verdict::ThisCopyRefused,
             _ => return Verdict::Final,
         }
         let Problem { detail, .. } = problem;
         self.last = Some(format!("{}: {detail}", answer.server));
-        Verdict::AskAgain
+        Verdict::Retry
     }
 
     fn end(&self) -> Instant {
@@ -258,32 +258,33 @@ impl<'a> Search<'a> {
 
 enum Verdict {
     Final,
-    AskAgain,
+    Retry,
     ThisCopyRefused,
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::scripted::{Line, Script};
+    use crate::scripted::{MockQueens, MockResponse};
 
     /// A mock cluster at feature level 3: its first response is a position for idempotency keys.
-    fn at_level_3() -> Script {
-        Script::default().say("a:1", Line::answer(200, "", r#"{"position": "7"}"#))
+    fn at_level_3() -> MockQueens {
+        MockQueens::default().respond("a:1", MockResponse::new(200, "", r#"{"position": "7"}"#))
     }
 
     #[tokio::test(start_paused = true)]
     async fn the_next_server_is_tried_after_a_gateway_error() {
         for (status, body) in [(502, "<html>"), (503, r#"{"type": "about:blank", "status": 503}"#), (504, "")] {
-            let script =
-                Script::default().say("a:1", Line::answer(status, "", body)).say("b:1", Line::answer(200, "", ""));
-            assert_eq!(script.client().ask(&Ask::read("/")).await.expect("b responds").server, "b:1");
+            let mock = MockQueens::default()
+                .respond("a:1", MockResponse::new(status, "", body))
+                .respond("b:1", MockResponse::new(200, "", ""));
+            assert_eq!(mock.client().ask(&Ask::read("/")).await.expect("b responds").server, "b:1");
         }
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_write_has_an_unknown_outcome_after_a_gateway_error() {
-        let client = at_level_3().say("a:1", Line::answer(504, "", "")).client();
+        let client = at_level_3().respond("a:1", MockResponse::new(504, "", "")).client();
         let result = client.ask(&Ask::change(hyper::Method::POST, "/")).await;
         assert!(matches!(result, Err(ClientError::OutcomeUnknown(_))), "{result:?}");
     }
@@ -292,7 +293,7 @@ mod tests {
     async fn a_write_has_an_unknown_outcome_if_a_queen_forwarded_it_before_it_lost_its_quorum() {
         let ask = async |detail: &str| {
             let body = serde_json::to_string(&Problem::new(ProblemType::NoQuorum, detail.to_owned())).expect("JSON");
-            let client = at_level_3().say("a:1", Line::answer(503, "", &body)).client();
+            let client = at_level_3().respond("a:1", MockResponse::new(503, "", &body)).client();
             client.ask(&Ask::change(hyper::Method::POST, "/")).await
         };
         // This is the error text of a 0.1.0 queen.
@@ -304,13 +305,13 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_large_body_goes_to_the_next_queen_only_when_the_first_stops_responding() {
-        let ok = || Line::answer(200, "", "");
-        let script = at_level_3().say("a:1", Line::silence()).say("b:1", ok().then_silence());
-        let script = (0..30).fold(script, |script, _| script.say("a:1", ok()));
-        let answer = script.client().ask(&Ask::post("/", vec![0; 1 << 20], "text/plain")).await;
+        let ok = || MockResponse::new(200, "", "");
+        let mock = at_level_3().respond("a:1", MockResponse::no_response()).respond("b:1", ok().then_stall());
+        let mock = (0..30).fold(mock, |mock, _| mock.respond("a:1", ok()));
+        let answer = mock.client().ask(&Ask::post("/", vec![0; 1 << 20], "text/plain")).await;
         assert_eq!(answer.expect("the client outlasts its timeout of 10 s").server, "b:1");
         assert_eq!(
-            script.asked()[1..],
+            mock.requests()[1..],
             [vec!["a:1 POST /"], vec!["a:1 GET /healthz"; 30], vec!["b:1 POST /"]].concat()
         );
     }
@@ -318,8 +319,11 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_500_or_an_unknown_problem_type_is_not_retried() {
         for (status, body) in [(500, ""), (503, r#"{"type": "urn:antfarm:problem:future", "status": 503}"#)] {
-            let result =
-                Script::default().say("a:1", Line::answer(status, "", body)).client().ask(&Ask::read("/")).await;
+            let result = MockQueens::default()
+                .respond("a:1", MockResponse::new(status, "", body))
+                .client()
+                .ask(&Ask::read("/"))
+                .await;
             assert!(matches!(result, Err(ClientError::Refused(_))), "{result:?}");
         }
     }

@@ -71,35 +71,38 @@ impl Client {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::scripted::{Line, Script};
+    use crate::scripted::{MockQueens, MockResponse};
 
     fn manifest() -> ManifestDocument {
         serde_json::from_value(json!({"name": "t", "cost_class": "io", "retries": 7})).expect("a manifest")
     }
 
     /// The body that `put_tool` sends to a queen of an earlier release, after this response to its read.
-    async fn body_after(read: Line) -> Value {
-        let written = Line::answer(200, "", &json!(manifest()).to_string());
-        let script = Script::default().say("a:1", read).say("a:1", not_found()).say("a:1", written);
-        assert_eq!(script.client().put_tool(&manifest()).await, Ok(manifest()));
-        assert_eq!(script.asked(), ["a:1 GET /v1/tools/t", "a:1 GET /v1/cluster/position", "a:1 PUT /v1/tools/t"]);
-        serde_json::from_slice(&script.last_body()).expect("JSON")
+    async fn body_after(read: MockResponse) -> Value {
+        let written = MockResponse::new(200, "", &json!(manifest()).to_string());
+        let mock = MockQueens::default().respond("a:1", read).respond("a:1", not_found()).respond("a:1", written);
+        assert_eq!(mock.client().put_tool(&manifest()).await, Ok(manifest()));
+        assert_eq!(mock.requests(), ["a:1 GET /v1/tools/t", "a:1 GET /v1/cluster/position", "a:1 PUT /v1/tools/t"]);
+        serde_json::from_slice(&mock.last_body()).expect("JSON")
     }
 
-    fn not_found() -> Line {
+    fn not_found() -> MockResponse {
         let problem = antfarm_api::Problem::new(antfarm_api::ProblemType::NotFound, "cause".into());
-        Line::answer(404, "", &json!(problem).to_string())
+        MockResponse::new(404, "", &json!(problem).to_string())
     }
 
     #[tokio::test(start_paused = true)]
     async fn put_tool_adds_no_field_that_the_queen_did_not_send() {
         assert_eq!(body_after(not_found()).await, json!(manifest()));
-        assert_eq!(body_after(Line::answer(200, "", r#"{"name": "t", "cost_class": "cpu"}"#)).await, json!(manifest()));
+        assert_eq!(
+            body_after(MockResponse::new(200, "", r#"{"name": "t", "cost_class": "cpu"}"#)).await,
+            json!(manifest())
+        );
     }
 
     #[tokio::test(start_paused = true)]
     async fn put_tool_keeps_fields_that_this_client_does_not_know() {
-        let read = Line::answer(200, "", r#"{"name": "t", "cost_class": "cpu", "rate": "5/s", "later": [1]}"#);
+        let read = MockResponse::new(200, "", r#"{"name": "t", "cost_class": "cpu", "rate": "5/s", "later": [1]}"#);
         let mut expected = json!(manifest());
         (expected["rate"], expected["later"]) = (json!("5/s"), json!([1]));
         assert_eq!(body_after(read).await, expected);
@@ -107,8 +110,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn put_tool_writes_nothing_if_the_read_fails() {
-        let script = Script::default().say("a:1", Line::answer(200, "", "not JSON"));
-        script.client().put_tool(&manifest()).await.expect_err("the limits are unknown");
-        assert_eq!(script.asked(), ["a:1 GET /v1/tools/t"]);
+        let mock = MockQueens::default().respond("a:1", MockResponse::new(200, "", "not JSON"));
+        mock.client().put_tool(&manifest()).await.expect_err("the limits are unknown");
+        assert_eq!(mock.requests(), ["a:1 GET /v1/tools/t"]);
     }
 }

@@ -24,7 +24,7 @@ const MAX_ANSWER_BYTES: usize = 256 << 20;
 
 /// How long a position is reused for new idempotency keys. On a busy cluster, keys with an older position would expire
 /// sooner.
-const POSITION_FOR: Duration = Duration::from_secs(2);
+const POSITION_TTL: Duration = Duration::from_secs(2);
 
 /// Whether a request may be resent after an earlier copy may have arrived.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,7 +39,7 @@ pub(crate) enum Copies {
 
 impl Copies {
     /// Whether this problem is final for every copy of the request, so that no copy can take effect afterwards.
-    pub(crate) fn share_answer(self, problem: ProblemType) -> bool {
+    pub(crate) fn is_final_for_all(self, problem: ProblemType) -> bool {
         self == Self::Keyed && (problem.is_conclusive() || problem == ProblemType::RequestExpired)
     }
 }
@@ -127,7 +127,7 @@ type IdleConnections = BTreeMap<String, Vec<Sender>>;
 pub(crate) struct ReportedPosition {
     /// `None` below feature level 3.
     pub(crate) position: Option<u64>,
-    asked_at: Instant,
+    requested_at: Instant,
 }
 
 /// The connection pool and credentials, shared by all clones of a client.
@@ -161,12 +161,12 @@ impl Transport {
         let index = header(headers::INDEX).and_then(|index| index.parse().ok());
         let leader = header(headers::LEADER).map(ToOwned::to_owned);
         if let Some(position) = header(headers::POSITION).filter(|_| parts.status.is_success()) {
-            self.note_position(position.parse().ok(), sent_at);
+            self.cache_position(position.parse().ok(), sent_at);
         }
         let answer = Answer { server: server.to_owned(), status: parts.status, index, leader, body };
         if was_resent
             && !ask.is_read()
-            && let Some(problem) = answer.problem().filter(|problem| !copies.share_answer(problem.problem_type()))
+            && let Some(problem) = answer.problem().filter(|problem| !copies.is_final_for_all(problem.problem_type()))
         {
             return Err(NoAnswer::sent(&problem));
         }
@@ -183,22 +183,22 @@ impl Transport {
         [self.env.random(), self.env.random()]
     }
 
-    /// The position that the cluster reported, if it is newer than `POSITION_FOR`.
+    /// The position that the cluster reported, if it is newer than `POSITION_TTL`.
     pub(crate) fn recent_position(&self) -> Option<ReportedPosition> {
         self.position
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
-            .filter(|known| known.asked_at.elapsed() < POSITION_FOR)
+            .filter(|known| known.requested_at.elapsed() < POSITION_TTL)
     }
 
-    pub(crate) fn note_position(&self, position: Option<u64>, asked_at: Instant) {
+    pub(crate) fn cache_position(&self, position: Option<u64>, requested_at: Instant) {
         let mut known = self.position.lock().unwrap_or_else(PoisonError::into_inner);
-        if known.is_none_or(|known| known.asked_at <= asked_at) {
-            *known = Some(ReportedPosition { position, asked_at });
+        if known.is_none_or(|known| known.requested_at <= requested_at) {
+            *known = Some(ReportedPosition { position, requested_at });
         }
     }
 
-    pub(crate) fn forget_position(&self) {
+    pub(crate) fn clear_position(&self) {
         *self.position.lock().unwrap_or_else(PoisonError::into_inner) = None;
     }
 
@@ -219,10 +219,10 @@ impl Transport {
         let mut was_sent = false;
         if let Some(mut sender) = kept.filter(SendRequest::is_ready) {
             // If this idle connection has died unnoticed, the other idle connections to the queen may be dead too.
-            let doubt = DropIdle { transport: self, server };
+            let drop_idle = DropIdle { transport: self, server };
             match sender.try_send_request(self.request(server, ask)?).await {
                 Ok(response) => {
-                    std::mem::forget(doubt);
+                    std::mem::forget(drop_idle);
                     return Ok((response, sender, false));
                 }
                 Err(mut error) => {

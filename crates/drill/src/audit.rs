@@ -29,7 +29,7 @@ pub(crate) enum AllowedReissues {
 pub(crate) async fn audit(
     session: &Session<'_>,
     trial: &str,
-    excuse: &AllowedReissues,
+    allowed_reissues: &AllowedReissues,
     outcome: &mut Outcome,
 ) -> anyhow::Result<()> {
     let writes = (0..outcome.writes.len()).map(|number| write_id(trial, number));
@@ -43,7 +43,7 @@ pub(crate) async fn audit(
     // Once the drill has expired, the leader cancels and removes its graphs, which would look like lost writes.
     session.queens.client.renew_drill(session.id).await.context("cannot check the canaries")?;
     let ledger = Ledger::read(&session.canaries.file(trial, "ledger"))?;
-    ledger.restarts().iter().for_each(|restart| check_restart(restart, excuse, outcome));
+    ledger.restarts().iter().for_each(|restart| check_restart(restart, allowed_reissues, outcome));
     let started: BTreeSet<&str> = ledger.starts().map(|start| start.graph.as_str()).collect();
     let may_be_retired = session.queens.setting("retention.finished")? < now().saturating_sub(outcome.time.start);
     for (id, state) in states? {
@@ -88,9 +88,9 @@ fn check_epochs(outcome: &mut Outcome) {
     }
 }
 
-fn check_restart(restart: &Restart, excuse: &AllowedReissues, outcome: &mut Outcome) {
+fn check_restart(restart: &Restart, allowed_reissues: &AllowedReissues, outcome: &mut Outcome) {
     let Restart { instance, previous_forager, fences: (previous, fence), overlaps } = restart;
-    let is_excused = match excuse {
+    let is_allowed = match allowed_reissues {
         AllowedReissues::None => false,
         AllowedReissues::Forager(name) => name == previous_forager,
         AllowedReissues::All => true,
@@ -99,7 +99,7 @@ fn check_restart(restart: &Restart, excuse: &AllowedReissues, outcome: &mut Outc
         "while its previous attempt was still running"
     } else if fence <= previous {
         "without a higher fencing token"
-    } else if !is_excused {
+    } else if !is_allowed {
         "although the drill did not end its lease"
     } else {
         outcome.reissued += 1;
@@ -118,10 +118,10 @@ mod tests {
 
     #[test]
     fn a_restart_is_a_duplicate_unless_its_lease_ended_its_fence_is_higher_and_it_does_not_overlap() {
-        let is_duplicate = |fences, overlaps, excuse: AllowedReissues| {
+        let is_duplicate = |fences, overlaps, allowed_reissues: AllowedReissues| {
             let mut outcome = Outcome::new(Scenario::LoseForager, 1, Duration::ZERO);
             let restart = Restart { instance: "g/n".to_owned(), previous_forager: "a".to_owned(), fences, overlaps };
-            check_restart(&restart, &excuse, &mut outcome);
+            check_restart(&restart, &allowed_reissues, &mut outcome);
             assert_eq!(outcome.reissued + outcome.count(ViolationKind::DuplicateStart), 1);
             outcome.reissued == 0
         };

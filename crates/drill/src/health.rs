@@ -11,7 +11,7 @@ use antfarm_model::DrillId;
 const FAULT_DURATION: Duration = Duration::from_secs(4);
 
 /// Each queen's status in member order, or the error from requesting it.
-pub(crate) struct Survey(pub(crate) Vec<Result<DrillStatus, String>>);
+pub(crate) struct Statuses(pub(crate) Vec<Result<DrillStatus, String>>);
 
 /// A cluster with full redundancy: one leader, every queen caught up, no alarm, no fault, and no forager missing.
 #[derive(Debug, Clone)]
@@ -21,7 +21,7 @@ pub(crate) struct Healthy {
     pub(crate) leader: usize,
 }
 
-impl Survey {
+impl Statuses {
     pub(crate) fn highest_applied(&self) -> u64 {
         self.0.iter().flatten().map(|status| status.applied_index).max().unwrap_or(0)
     }
@@ -51,21 +51,21 @@ impl Survey {
     /// Describes a fault that the drill did not cause, if any. `victims` has the indexes of the queens that the drill
     /// has disturbed since `before`.
     pub(crate) fn real_fault(&self, before: &Healthy, victims: &BTreeSet<usize>, drill: DrillId) -> Option<String> {
-        let excused = victims.iter().map(|seat| before.queens[*seat].member).collect();
-        let mut bystanders = self.0.iter().enumerate().filter(|(seat, _)| !victims.contains(seat));
-        bystanders.find_map(|(seat, status)| match status {
+        let ignored = victims.iter().map(|queen_index| before.queens[*queen_index].member).collect();
+        let mut undisturbed = self.0.iter().enumerate().filter(|(queen_index, _)| !victims.contains(queen_index));
+        undisturbed.find_map(|(queen_index, status)| match status {
             Err(error) => Some(error.clone()),
-            Ok(status) if status.process != before.queens[seat].process => {
+            Ok(status) if status.process != before.queens[queen_index].process => {
                 Some(format!("queen {} restarted", status.member))
             }
-            Ok(status) => problem(status, &excused, Some(drill)),
+            Ok(status) => problem(status, &ignored, Some(drill)),
         })
     }
 }
 
-/// An alarm or a missing forager, except alarms about `excused` members and the canaries of `drill`.
-fn problem(status: &DrillStatus, excused: &BTreeSet<u64>, drill: Option<DrillId>) -> Option<String> {
-    let alarm = status.alarms.iter().find(|alarm| alarm.member.is_none_or(|member| !excused.contains(&member)));
+/// An alarm or a missing forager, except alarms about `ignored` members and the canaries of `drill`.
+fn problem(status: &DrillStatus, ignored: &BTreeSet<u64>, drill: Option<DrillId>) -> Option<String> {
+    let alarm = status.alarms.iter().find(|alarm| alarm.member.is_none_or(|member| !ignored.contains(&member)));
     let missing = status.missing_foragers.iter().find(|name| drill.is_none_or(|drill| !drill.owns(name)));
     let alarm = alarm.map(|alarm| format!("alarm {}: {}", alarm.name, alarm.message));
     alarm.or_else(|| missing.map(|name| format!("forager {name} sends no heartbeats to queen {}", status.member)))
@@ -82,10 +82,11 @@ impl Healthy {
 
     /// The indexes of the followers, rotated so that each `turn` starts with a different follower.
     pub(crate) fn followers(&self, turn: u32) -> Vec<usize> {
-        let mut seats: Vec<usize> = (0..self.queens.len()).filter(|seat| *seat != self.leader).collect();
-        let first = (turn as usize).checked_rem(seats.len()).unwrap_or(0);
-        seats.rotate_left(first);
-        seats
+        let mut queen_indexes: Vec<usize> =
+            (0..self.queens.len()).filter(|queen_index| *queen_index != self.leader).collect();
+        let first = (turn as usize).checked_rem(queen_indexes.len()).unwrap_or(0);
+        queen_indexes.rotate_left(first);
+        queen_indexes
     }
 
     pub(crate) fn expected_failover(&self) -> Duration {
@@ -106,7 +107,7 @@ mod tests {
 
     const DRILL: DrillId = DrillId(1);
 
-    fn survey(change: impl FnOnce(&mut Vec<DrillStatus>)) -> Survey {
+    fn statuses(change: impl FnOnce(&mut Vec<DrillStatus>)) -> Statuses {
         let status = |member| DrillStatus {
             member,
             process: "first".to_owned(),
@@ -123,7 +124,7 @@ mod tests {
         };
         let mut queens = (1..=3).map(status).collect();
         change(&mut queens);
-        Survey(queens.into_iter().map(Ok).collect())
+        Statuses(queens.into_iter().map(Ok).collect())
     }
 
     fn alarm(member: Option<u64>) -> Alarm {
@@ -133,7 +134,7 @@ mod tests {
     #[test]
     fn a_missing_leader_lagging_queen_alarm_or_missing_forager_makes_the_cluster_unhealthy() {
         let problem =
-            |change: fn(&mut Vec<DrillStatus>)| survey(change).into_healthy(100).map(|healthy| healthy.leader);
+            |change: fn(&mut Vec<DrillStatus>)| statuses(change).into_healthy(100).map(|healthy| healthy.leader);
         assert_eq!(problem(|_| {}), Ok(1));
         assert_eq!(problem(|all| all[1].leader = None), Err("there is no leader".to_owned()));
         assert_eq!(problem(|all| all[0].term = 6), Err("queen 1 does not follow the leader".to_owned()));
@@ -145,9 +146,9 @@ mod tests {
 
     #[test]
     fn only_problems_that_the_drill_did_not_cause_count_as_real_faults() {
-        let before = survey(|_| {}).into_healthy(0).expect("it is healthy");
+        let before = statuses(|_| {}).into_healthy(0).expect("it is healthy");
         let is_real =
-            |change: fn(&mut Vec<DrillStatus>)| survey(change).real_fault(&before, &[1].into(), DRILL).is_some();
+            |change: fn(&mut Vec<DrillStatus>)| statuses(change).real_fault(&before, &[1].into(), DRILL).is_some();
         assert!(!is_real(|all| all[1].process.clear()) && is_real(|all| all[0].process.clear()));
         assert!(
             !is_real(|all| all[0].alarms.push(alarm(Some(2)))) && is_real(|all| all[0].alarms.push(alarm(Some(3))))

@@ -47,20 +47,25 @@ impl Local {
         Ok(Self { client: layout.client(global)?, specs, pids, group, _directory: directory })
     }
 
-    pub(crate) fn pid(&self, seat: usize) -> Option<i32> {
-        self.pids.of(&self.specs[seat].name)
+    pub(crate) fn pid(&self, queen_index: usize) -> Option<i32> {
+        self.pids.of(&self.specs[queen_index].name)
     }
 
     /// Kills a queen. The supervisor restarts it after two seconds.
-    pub(crate) fn kill(&self, seat: usize) -> anyhow::Result<()> {
-        let pid = self.pid(seat).and_then(Pid::from_raw).context("the queen is not running")?;
+    pub(crate) fn kill(&self, queen_index: usize) -> anyhow::Result<()> {
+        let pid = self.pid(queen_index).and_then(Pid::from_raw).context("the queen is not running")?;
         kill_process(pid, Signal::KILL).context("cannot kill the queen")
     }
 
     /// Configures a queen to come back as the new member `id`, with an empty data directory at the same addresses.
     /// Returns its old configuration.
-    pub(crate) fn prepare_replacement(&self, seat: usize, id: u64, join: Vec<String>) -> anyhow::Result<QueenConfig> {
-        let path = &self.specs[seat].config;
+    pub(crate) fn prepare_replacement(
+        &self,
+        queen_index: usize,
+        id: u64,
+        join: Vec<String>,
+    ) -> anyhow::Result<QueenConfig> {
+        let path = &self.specs[queen_index].config;
         let (old, options) = QueenConfig::parse_with_options(&fs::read_to_string(path)?, &[])?;
         let data_dir = old.data_dir.with_file_name(format!("data-{id}"));
         let new = QueenConfig { id: MemberId(id), data_dir, initial_members: Vec::new(), join, ..old.clone() };

@@ -12,7 +12,7 @@ use crate::queens::Queens;
 use crate::wait::now;
 
 const INTERVAL: Duration = Duration::from_millis(250);
-const MIN_SURVEY_TIMEOUT: Duration = Duration::from_millis(500);
+const MIN_STATUS_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// A problem that lasts this long is a real fault.
 const REAL_FAULT_AFTER: Duration = Duration::from_secs(1);
@@ -29,8 +29,8 @@ impl Monitor {
         Self { baseline: baseline.into(), victims: RefCell::default() }
     }
 
-    pub(crate) fn excuse(&self, seats: impl IntoIterator<Item = usize>) {
-        self.victims.borrow_mut().extend(seats);
+    pub(crate) fn add_victims(&self, queen_indexes: impl IntoIterator<Item = usize>) {
+        self.victims.borrow_mut().extend(queen_indexes);
     }
 
     pub(crate) fn victims(&self) -> BTreeSet<usize> {
@@ -39,19 +39,19 @@ impl Monitor {
 
     /// Resumes monitoring the queens that the trial disturbed, with their status in `recovered` as the new baseline.
     pub(crate) fn resume(&self, recovered: &Healthy) {
-        for seat in self.victims.take() {
-            self.baseline.borrow_mut().queens[seat].clone_from(&recovered.queens[seat]);
+        for queen_index in self.victims.take() {
+            self.baseline.borrow_mut().queens[queen_index].clone_from(&recovered.queens[queen_index]);
         }
     }
 
     /// Returns when a real fault has appeared.
     pub(crate) async fn real_fault(&self, queens: &Queens, drill: DrillId) -> String {
-        let timeout = self.baseline.borrow().expected_failover().max(MIN_SURVEY_TIMEOUT);
+        let timeout = self.baseline.borrow().expected_failover().max(MIN_STATUS_TIMEOUT);
         let mut since = None;
         loop {
             sleep(INTERVAL).await;
-            let (began, survey) = (now(), queens.survey_within(timeout).await);
-            match survey.real_fault(&self.baseline.borrow(), &self.victims.borrow(), drill) {
+            let (began, statuses) = (now(), queens.statuses_within(timeout).await);
+            match statuses.real_fault(&self.baseline.borrow(), &self.victims.borrow(), drill) {
                 None => since = None,
                 Some(fault) if began.saturating_sub(*since.get_or_insert(began)) >= REAL_FAULT_AFTER => return fault,
                 Some(_) => {}

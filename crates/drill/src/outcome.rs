@@ -115,7 +115,7 @@ impl Outcome {
     }
 
     /// The longest time without an acknowledgement, whether or not a write was waiting.
-    pub(crate) fn longest_silence(&self) -> Duration {
+    pub(crate) fn longest_ack_interval(&self) -> Duration {
         let acks = || self.writes.iter().map(|write| write.acked);
         let intervals = std::iter::once(self.time.start).chain(acks()).zip(acks().chain([self.time.end]));
         intervals.map(|(start, end)| end.saturating_sub(start)).max().unwrap_or_default()

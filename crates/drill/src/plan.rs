@@ -15,7 +15,7 @@ use crate::queens::Queens;
 use crate::scenario::Scenario;
 
 /// How long to wait for a healthy cluster; enough for a queen that is a few entries behind, or a connecting forager.
-const SETTLE: Duration = Duration::from_secs(3);
+const HEALTHY_TIMEOUT: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Serialize)]
 pub(crate) struct Plan {
@@ -68,7 +68,7 @@ impl Plan {
                 other.id, other.plan
             )));
         }
-        let healthy = queens.healthy("unhealthy", SETTLE).await.map_err(|error| {
+        let healthy = queens.healthy("unhealthy", HEALTHY_TIMEOUT).await.map_err(|error| {
             Stop::refused(format!("the cluster is not healthy: {}; see `antfarm cluster status`", error.root_cause()))
         })?;
         let voters = queens.cluster.cluster.members.iter().filter(|member| member.voter).count();

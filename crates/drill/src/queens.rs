@@ -11,7 +11,7 @@ use anyhow::Context;
 use futures_util::future::join_all;
 use tokio::time::timeout;
 
-use crate::health::{Healthy, Survey};
+use crate::health::{Healthy, Statuses};
 use crate::wait;
 
 /// A queen that takes longer than this to report its status is unreachable.
@@ -25,7 +25,7 @@ pub(crate) struct Queens {
     pub(crate) global: Global,
     /// One client per queen, indexed like `cluster.members`. The drill calls this index the queen's seat; a replacement
     /// queen takes the same index.
-    each: Vec<Client>,
+    clients: Vec<Client>,
 }
 
 impl Queens {
@@ -43,13 +43,13 @@ impl Queens {
         let urls: Vec<String> =
             cluster.cluster.members.iter().map(|member| format!("{}{}", client.scheme(), member.http)).collect();
         let with_short_timeout = Global { timeout: STATUS_TIMEOUT, ..global.clone() };
-        let each =
+        let clients =
             urls.chunks(1).map(|url| connection::client(&with_short_timeout, url)).collect::<anyhow::Result<_>>()?;
-        Ok(Self { client: connection::client(global, &urls)?, cluster, global: global.clone(), each })
+        Ok(Self { client: connection::client(global, &urls)?, cluster, global: global.clone(), clients })
     }
 
-    pub(crate) fn at(&self, seat: usize) -> &Client {
-        &self.each[seat]
+    pub(crate) fn at(&self, queen_index: usize) -> &Client {
+        &self.clients[queen_index]
     }
 
     /// A replicated setting that is a duration.
@@ -58,23 +58,23 @@ impl Queens {
         Ok(text.trim_matches('"').parse::<Span>()?.to_std())
     }
 
-    pub(crate) async fn status(&self, seat: usize) -> Result<DrillStatus, ClientError> {
-        self.each[seat].drill_status().await
+    pub(crate) async fn status(&self, queen_index: usize) -> Result<DrillStatus, ClientError> {
+        self.clients[queen_index].drill_status().await
     }
 
-    pub(crate) async fn survey(&self) -> Survey {
-        self.survey_within(STATUS_TIMEOUT.to_std()).await
+    pub(crate) async fn statuses(&self) -> Statuses {
+        self.statuses_within(STATUS_TIMEOUT.to_std()).await
     }
 
-    pub(crate) async fn survey_within(&self, within: Duration) -> Survey {
-        let statuses = join_all(self.each.iter().map(|queen| timeout(within, queen.drill_status()))).await;
+    pub(crate) async fn statuses_within(&self, within: Duration) -> Statuses {
+        let statuses = join_all(self.clients.iter().map(|queen| timeout(within, queen.drill_status()))).await;
         let named = statuses.into_iter().zip(&self.cluster.cluster.members);
         let statuses = named.map(|(status, member)| match status {
             Ok(Ok(status)) => Ok(status),
             Ok(Err(ClientError::Refused(problem))) => Err(format!("the queen at {} refuses: {problem}", member.http)),
             Ok(Err(_)) | Err(_) => Err(format!("the queen at {} does not respond to this host", member.http)),
         });
-        Survey(statuses.collect())
+        Statuses(statuses.collect())
     }
 
     /// Waits until every queen is healthy and has reached the highest index that any queen had applied when the wait
@@ -82,9 +82,9 @@ impl Queens {
     pub(crate) async fn healthy(&self, failure: &str, within: Duration) -> anyhow::Result<Healthy> {
         let mut target = None;
         wait::until(failure, within, async || {
-            let survey = self.survey().await;
-            let target = *target.get_or_insert(survey.highest_applied());
-            survey.into_healthy(target).map_err(anyhow::Error::msg)
+            let statuses = self.statuses().await;
+            let target = *target.get_or_insert(statuses.highest_applied());
+            statuses.into_healthy(target).map_err(anyhow::Error::msg)
         })
         .await
     }

@@ -156,8 +156,8 @@ impl<'a> Session<'a> {
     }
 
     /// Ends every fault that can end early. A paused or dead queen does not respond.
-    pub(crate) async fn heal(&self, seats: impl IntoIterator<Item = usize>) {
-        join_all(seats.into_iter().map(|seat| self.queens.at(seat).heal_fault(self.id))).await;
+    pub(crate) async fn heal(&self, queen_indexes: impl IntoIterator<Item = usize>) {
+        join_all(queen_indexes.into_iter().map(|queen_index| self.queens.at(queen_index).heal_fault(self.id))).await;
     }
 
     async fn clean_up(&self, state: DrillState, was_interrupted: bool) -> anyhow::Result<()> {

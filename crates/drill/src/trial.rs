@@ -44,7 +44,7 @@ pub(crate) struct Trial<'a> {
     pub(crate) before: Healthy,
     pub(crate) writer: Writer,
     pub(crate) outcome: Outcome,
-    pub(crate) excuse: AllowedReissues,
+    pub(crate) allowed_reissues: AllowedReissues,
     title: String,
     hold: HoldFile,
 }
@@ -100,7 +100,7 @@ impl<'a> Trial<'a> {
         sleep(WRITE_PAUSE + session.env.jitter(JITTER)).await;
         let before = queens.healthy("the cluster did not become healthy", plan.recovery).await?;
         outcome.leaders.push((before.term(), before.leader_id()));
-        Ok(Self { session, name, before, writer, outcome, excuse: AllowedReissues::None, title, hold })
+        Ok(Self { session, name, before, writer, outcome, allowed_reissues: AllowedReissues::None, title, hold })
     }
 
     /// Runs the trial. The outcome keeps its measurements even if the trial ends with an error.
@@ -118,20 +118,21 @@ impl<'a> Trial<'a> {
             self.outcome.evidence = format!("{error:#}");
         }
         self.progress("checking the canaries");
-        let Self { name, before, writer, mut outcome, excuse, hold, .. } = self;
+        let Self { name, before, writer, mut outcome, allowed_reissues, hold, .. } = self;
         writer.stop();
         outcome.time.end = now();
         outcome.writes = writer.writes();
         outcome.unacknowledged = writer.pending_since().map(|sent| Write { sent, acked: outcome.time.end });
         drop(hold);
         // A long outage, or a stall of this host, lets the canaries' leases expire, so reissues are then expected.
-        let silence = outcome.longest_silence();
-        let is_outage = matches!(excuse, AllowedReissues::None) && silence >= before.fault_duration();
+        let ack_interval = outcome.longest_ack_interval();
+        let is_outage = matches!(allowed_reissues, AllowedReissues::None) && ack_interval >= before.fault_duration();
         let audited = async {
             session.canaries.start()?; // restart any killed forager, so that it reports its attempts
-            audit(session, &name, &if is_outage { AllowedReissues::All } else { excuse }, &mut outcome).await?;
+            audit(session, &name, &if is_outage { AllowedReissues::All } else { allowed_reissues }, &mut outcome)
+                .await?;
             let lost_leases = is_outage && outcome.reissued > 0 && outcome.scenario != Scenario::Manual;
-            ensure!(!lost_leases, "the canaries lost their leases while no write succeeded for {silence:.1?}");
+            ensure!(!lost_leases, "the canaries lost their leases while no write succeeded for {ack_interval:.1?}");
             Ok(())
         };
         let audited = audited.await;
@@ -161,13 +162,18 @@ impl<'a> Trial<'a> {
     }
 
     /// Tells the monitor that the drill deliberately disturbs the queens at these seats.
-    pub(crate) fn target(&self, seats: impl IntoIterator<Item = usize>) {
-        self.session.monitor.excuse(seats);
+    pub(crate) fn target(&self, queen_indexes: impl IntoIterator<Item = usize>) {
+        self.session.monitor.add_victims(queen_indexes);
     }
 
-    /// Asks the queen at `seat` to inject a fault, and returns the earliest time at which it starts.
-    pub(crate) async fn inject(&mut self, cluster: &Healthy, seat: usize, kind: FaultKind) -> anyhow::Result<Duration> {
-        let queen = &cluster.queens[seat];
+    /// Asks the queen at `queen_index` to inject a fault, and returns the earliest time at which it starts.
+    pub(crate) async fn inject(
+        &mut self,
+        cluster: &Healthy,
+        queen_index: usize,
+        kind: FaultKind,
+    ) -> anyhow::Result<Duration> {
+        let queen = &cluster.queens[queen_index];
         let request = FaultRequest {
             kind,
             duration_ms: u64::try_from(cluster.fault_duration().as_millis())?,
@@ -175,10 +181,10 @@ impl<'a> Trial<'a> {
             term: queen.term,
             number: queen.fault.map_or(1, |latest| latest.number + 1),
         };
-        self.target([seat]);
+        self.target([queen_index]);
         self.writer.burst_until(now() + cluster.fault_duration());
         let sent = now();
-        let fault = match self.session.queens.at(seat).inject_fault(self.session.id, &request).await {
+        let fault = match self.session.queens.at(queen_index).inject_fault(self.session.id, &request).await {
             Err(ClientError::Refused(problem)) if problem.problem_type() == ProblemType::Conflict => {
                 return Err(Unconfirmed(problem.to_string()).into());
             }

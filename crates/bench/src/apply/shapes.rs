@@ -87,19 +87,19 @@ fn failure(trial: &mut Trial, policy: OnFailure, failures: u32, n: u32, successo
 fn retries(trial: &mut Trial, n: u32) {
     trial.submit(1, Continue, (0..n).map(|at| Node { retries: Some(1), ..node(at) }));
     trial.end((0..n).map(|at| id(at, 0)), failed);
-    trial.pass(LATER);
+    trial.advance_time(LATER);
     trial.expect(Ready, n);
 }
 
 fn expiry(trial: &mut Trial, instances: u32, nodes: impl Iterator<Item = Node>) {
     trial.submit(1, Continue, nodes);
-    trial.pass(LATER);
+    trial.advance_time(LATER);
     trial.expect(Expired, instances);
 }
 
 fn not_before(trial: &mut Trial, n: u32) {
     trial.submit(1, Continue, (0..n).map(|at| Node { not_before: Some(WallTime(1)), ..node(at) }));
-    trial.pass(LATER);
+    trial.advance_time(LATER);
     trial.expect(Ready, n);
 }
 

@@ -121,7 +121,7 @@ impl Trial {
         self.apply(attempts.iter().map(end).collect());
     }
 
-    pub(super) fn pass(&mut self, span: Span) {
+    pub(super) fn advance_time(&mut self, span: Span) {
         self.now = Now { wall: self.now.wall.plus(span), elapsed: self.now.elapsed.plus(span) };
         self.apply(Vec::new());
     }

@@ -20,21 +20,21 @@ pub(super) type Instance = [u64; 3];
 /// The `CLOCK_MONOTONIC` time at which an event was first logged for each instance.
 pub(super) type EventTimes = BTreeMap<Instance, Duration>;
 
-/// Adds the times of the event `what`, which is `ready` or `called`, from a log to `moments`.
-pub(super) fn read(log: &Path, what: &str, moments: &mut EventTimes) -> anyhow::Result<()> {
+/// Adds the times of the event `event`, which is `ready` or `called`, from a log to `times`.
+pub(super) fn read(log: &Path, event: &str, times: &mut EventTimes) -> anyhow::Result<()> {
     let file = File::open(log).with_context(|| format!("cannot read {}", log.display()))?;
     for line in BufReader::new(file).lines() {
         let line = line.with_context(|| format!("cannot read {}", log.display()))?;
-        if let Some((instance, at)) = parse_event(&line, what) {
-            moments.entry(instance).or_insert(at);
+        if let Some((instance, at)) = parse_event(&line, event) {
+            times.entry(instance).or_insert(at);
         }
     }
     Ok(())
 }
 
-fn parse_event(line: &str, what: &str) -> Option<(Instance, Duration)> {
+fn parse_event(line: &str, event: &str) -> Option<(Instance, Duration)> {
     let (at, message) = line.split_once(LOG_PREFIX)?;
-    let numbers = message.strip_prefix(what)?.split_ascii_whitespace().map(|number| number.parse().ok());
+    let numbers = message.strip_prefix(event)?.split_ascii_whitespace().map(|number| number.parse().ok());
     let numbers: Vec<u64> = numbers.collect::<Option<_>>()?;
     Some((numbers.try_into().ok()?, Duration::from_micros(at.trim().parse().ok()?)))
 }

@@ -26,7 +26,7 @@ const WARM_UP: Duration = Duration::from_secs(2);
 
 /// The longest pause between round trips. The pause varies, so that round trips hit every phase of the cluster's
 /// timers.
-const IDLE: Duration = Duration::from_millis(5);
+const MAX_PAUSE: Duration = Duration::from_millis(5);
 
 /// Nodes per graph at the constant rate, in chains of two.
 const NODES: u32 = 10;
@@ -93,7 +93,7 @@ impl Trial {
 async fn round_trips(cluster: &Cluster, number: u32) -> anyhow::Result<Vec<Duration>> {
     let mut times = Vec::new();
     for trip in 0..WARM_TRIPS + number {
-        sleep(cluster.env.jitter(IDLE)).await;
+        sleep(cluster.env.jitter(MAX_PAUSE)).await;
         let time = round_trip(&cluster.client, &format!("trip-{trip}")).await?;
         if trip >= WARM_TRIPS {
             times.push(time);

@@ -12,7 +12,7 @@ use serde_json::json;
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::input::run_args::ParamArgs;
-use crate::input::schedule_file::{FileFault, ScheduleSource};
+use crate::input::schedule_file::{FileError, ScheduleSource};
 use crate::input::source::Source;
 use crate::input::tools_file;
 use crate::output::words;
@@ -49,22 +49,22 @@ impl Check {
             let source = Source::read(file)?;
             let options = self.params.options(file)?;
             let (report, lines) = match check(&source.bytes, &options, known.as_ref(), now()) {
-                Ok(sound) => {
-                    for warning in &sound.warnings {
+                Ok(valid_graph) => {
+                    for warning in &valid_graph.warnings {
                         console.notice(&format!("antfarm: warning: {}: {warning}", source.name));
                     }
-                    valid(&source.name, &sound)
+                    valid(&source.name, &valid_graph)
                 }
                 Err(_) if ScheduleFile::is_schedule(&source.bytes, &Limits::default(), options.format) => {
                     let source = ScheduleSource::new(file, source, options);
-                    check_schedule(&source, known.as_ref(), console).unwrap_or_else(|faults| {
+                    check_schedule(&source, known.as_ref(), console).unwrap_or_else(|errors| {
                         exit = Exit::Refused;
-                        invalid_schedule(source.name(), &faults)
+                        invalid_schedule(source.name(), &errors)
                     })
                 }
-                Err(faults) => {
+                Err(errors) => {
                     exit = Exit::Refused;
-                    invalid(&source.name, &faults)
+                    invalid(&source.name, &errors)
                 }
             };
             reports.push(report);
@@ -117,9 +117,9 @@ fn check(
     match compiled {
         Ok(graph) if unknown.is_empty() => Ok(ValidGraph::of(&graph, now)),
         compiled => {
-            let mut faults: Vec<Fault> = compiled.err().into_iter().flatten().chain(unknown).collect();
-            faults.sort_by_key(|fault| fault.position.unwrap_or((u32::MAX, u32::MAX)));
-            Err(faults)
+            let mut errors: Vec<Fault> = compiled.err().into_iter().flatten().chain(unknown).collect();
+            errors.sort_by_key(|error| error.position.unwrap_or((u32::MAX, u32::MAX)));
+            Err(errors)
         }
     }
 }
@@ -129,35 +129,35 @@ fn check_schedule(
     source: &ScheduleSource,
     known_tools: Option<&BTreeSet<String>>,
     console: &Console,
-) -> Result<(serde_json::Value, String), Vec<FileFault>> {
+) -> Result<(serde_json::Value, String), Vec<FileError>> {
     let (file, now) = (source.parse()?, now());
     let unknown = file.graph().zip(known_tools).map(|(graph, known)| unknown_tools(graph, known)).unwrap_or_default();
     let (schedule, graph) = match source.check(now) {
         Ok(checked) if unknown.is_empty() => checked,
         checked => {
-            let unknown = unknown.into_iter().map(|fault| source.in_file(ScheduleFile::in_graph(fault)));
+            let unknown = unknown.into_iter().map(|error| source.in_file(ScheduleFile::in_graph(error)));
             return Err(checked.err().into_iter().flatten().chain(unknown).collect());
         }
     };
     let calendar = antfarm_calendar::Calendar::of(&schedule).expect("the schedule was checked");
     let times: Vec<_> = calendar.times_after(now).take(5).collect();
-    let sound = ValidGraph::of(&graph, times.first().map_or(now, |time| time.at));
-    for warning in &sound.warnings {
+    let valid_graph = ValidGraph::of(&graph, times.first().map_or(now, |time| time.at));
+    for warning in &valid_graph.warnings {
         console.notice(&format!("antfarm: warning: {}: {warning}", source.name()));
     }
     let times: Vec<String> = times.into_iter().map(antfarm_model::ScheduledTime::local_time).collect();
-    let (mut report, line) = valid(source.name(), &sound);
+    let (mut report, line) = valid(source.name(), &valid_graph);
     report["next"] = json!(times);
     Ok((report, line + &table::fields(&[("  next", times.join("\n"))])))
 }
 
 /// Like [`invalid`], but reports each error with the name of the file that contains it.
-fn invalid_schedule(name: &str, faults: &[FileFault]) -> (serde_json::Value, String) {
-    let (mut report, _) = invalid(name, &faults.iter().map(|(_, fault)| fault.clone()).collect::<Vec<_>>());
-    for (index, (file, _)) in faults.iter().enumerate() {
+fn invalid_schedule(name: &str, errors: &[FileError]) -> (serde_json::Value, String) {
+    let (mut report, _) = invalid(name, &errors.iter().map(|(_, error)| error.clone()).collect::<Vec<_>>());
+    for (index, (file, _)) in errors.iter().enumerate() {
         report["faults"][index]["file"] = json!(file);
     }
-    (report, table::lines(faults.iter().map(|(file, fault)| format!("{file}:{fault}"))))
+    (report, table::lines(errors.iter().map(|(file, error)| format!("{file}:{error}"))))
 }
 
 fn unknown_tools(tree: &Tree<'_>, known: &BTreeSet<String>) -> Vec<Fault> {
@@ -200,15 +200,15 @@ fn valid(name: &str, ValidGraph { nodes, instances, warnings }: &ValidGraph) -> 
     (report, format!("{name}: valid, {sizes}\n"))
 }
 
-fn invalid(name: &str, faults: &[Fault]) -> (serde_json::Value, String) {
-    let reports: Vec<serde_json::Value> = faults
+fn invalid(name: &str, errors: &[Fault]) -> (serde_json::Value, String) {
+    let reports: Vec<serde_json::Value> = errors
         .iter()
-        .map(|fault| {
-            let (line, column) = fault.position.unzip();
-            json!({"path": fault.path, "line": line, "column": column, "message": fault.message})
+        .map(|error| {
+            let (line, column) = error.position.unzip();
+            json!({"path": error.path, "line": line, "column": column, "message": error.message})
         })
         .collect();
-    let lines = table::lines(faults.iter().map(|fault| format!("{name}:{fault}")));
+    let lines = table::lines(errors.iter().map(|error| format!("{name}:{error}")));
     (json!({"file": name, "valid": false, "faults": reports}), lines)
 }
 
@@ -222,8 +222,8 @@ mod tests {
     fn errors_and_unknown_tools_are_reported_together() {
         let text = "id: a\nnodes:\n  x: {tool: nop, after: [y]}\n  z: {tool: noop}\n";
         let known: BTreeSet<String> = ["echo".to_owned(), "noop".to_owned()].into();
-        let faults = check(text.as_bytes(), &ReadOptions::default(), Some(&known), WallTime(0)).expect_err("faults");
-        let (_, lines) = invalid("g.yaml", &faults);
+        let errors = check(text.as_bytes(), &ReadOptions::default(), Some(&known), WallTime(0)).expect_err("faults");
+        let (_, lines) = invalid("g.yaml", &errors);
         let expected = expect![[r#"
             g.yaml:3:13: nodes.x.tool: no tool is named "nop"; known tools: echo, noop; did you mean "noop"?
             g.yaml:3:26: nodes.x.after[0]: no node is named "y"
@@ -235,7 +235,7 @@ mod tests {
     #[test]
     fn check_counts_each_array_element_as_an_instance() {
         let text = r#"{"id": "a", "nodes": [{"id": "x", "tool": "noop", "array": {"count": 7}}, {"id": "y", "tool": "noop"}]}"#;
-        let sound = ValidGraph { nodes: 2, instances: 8, warnings: Vec::new() };
-        assert_eq!(check(text.as_bytes(), &ReadOptions::default(), None, WallTime(0)), Ok(sound));
+        let valid_graph = ValidGraph { nodes: 2, instances: 8, warnings: Vec::new() };
+        assert_eq!(check(text.as_bytes(), &ReadOptions::default(), None, WallTime(0)), Ok(valid_graph));
     }
 }

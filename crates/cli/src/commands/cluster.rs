@@ -137,7 +137,7 @@ impl Status {
         let mut status = client.cluster_status().await?;
         let mut goal = end_of_leaders_log(&status.cluster);
         for _ in 1..MAX_POLLS {
-            if !self.all || missing(&status.cluster, goal).is_empty() {
+            if !self.all || unready_members(&status.cluster, goal).is_empty() {
                 break;
             }
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -155,9 +155,9 @@ impl Status {
             });
             return Ok(Exit::Unknown);
         }
-        let missing = missing(&status.cluster, goal);
-        if self.all && !missing.is_empty() {
-            console.info(&format!("not all members are ready: {}", missing.join(", ")));
+        let unready_members = unready_members(&status.cluster, goal);
+        if self.all && !unready_members.is_empty() {
+            console.info(&format!("not all members are ready: {}", unready_members.join(", ")));
             return Ok(Exit::Unknown);
         }
         if let Some(alarm) = status.alarms.iter().find(|alarm| self.all && alarm.critical) {
@@ -183,7 +183,7 @@ fn end_of_leaders_log(cluster: &ClusterView) -> Option<u64> {
 
 /// Describes the members that are unreachable or have not applied the log index `goal`. The goal is fixed, so that
 /// members can reach it under load.
-fn missing(cluster: &ClusterView, goal: Option<u64>) -> Vec<String> {
+fn unready_members(cluster: &ClusterView, goal: Option<u64>) -> Vec<String> {
     let why = cluster.members.iter().filter_map(|member| match member.applied_index {
         _ if !member.reachable => Some(format!("queen {} is unreachable", member.id)),
         Some(applied) if applied >= goal.unwrap_or(0) => None,
@@ -271,7 +271,7 @@ mod tests {
                 "applied_index": applied, "state_digest": "", "ready": {"cpu": 0, "io": 0, "model": 0}, "open_attempts": 0,
             });
             let cluster: ClusterView = serde_json::from_value(cluster).expect("it is a cluster view");
-            missing(&cluster, end_of_leaders_log(&cluster))
+            unready_members(&cluster, end_of_leaders_log(&cluster))
         };
         assert_eq!(missing_at(40), ["queen 1 is behind", "queen 2 is behind"]);
         assert_eq!(missing_at(63), [""; 0]);

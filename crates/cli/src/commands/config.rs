@@ -7,7 +7,7 @@ use clap::{Args, Subcommand, ValueEnum};
 use serde_json::json;
 
 use crate::console::Console;
-use crate::daemon::{ConfigText, key_and_value, uncovered_address};
+use crate::daemon::{ConfigText, certificate_address_warning, key_and_value};
 use crate::exit::Exit;
 use crate::input::programs;
 
@@ -148,7 +148,7 @@ impl Config {
                 match check.of {
                     Role::Queen => {
                         let (config, options) = text.queen()?;
-                        if let Some(warning) = uncovered_address(&config, &options) {
+                        if let Some(warning) = certificate_address_warning(&config, &options) {
                             console.info(&format!("warning: {warning}"));
                         }
                     }

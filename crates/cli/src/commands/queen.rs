@@ -58,7 +58,7 @@ impl Queen {
         huge_pages::enable();
         run.daemon.log.run(|| {
             let (mut config, options) = run.config()?;
-            if let Some(warning) = daemon::uncovered_address(&config, &options) {
+            if let Some(warning) = daemon::certificate_address_warning(&config, &options) {
                 tracing::warn!("{warning}");
             }
             config.limits.connections = cap_connections(config.limits.connections);

@@ -69,12 +69,12 @@ impl Submit {
         if self.wait {
             for graph in submitted {
                 let id = graph.graph.id.clone();
-                let words = format!("{id} continues; wait for it with `antfarm graph wait {id}`");
+                let message = format!("{id} continues; wait for it with `antfarm graph wait {id}`");
                 let ended = watch::until_ended(client.watch_submitted(graph), client, console);
-                let finished = unless_interrupted(console, &words, ended).await?;
+                let finished = unless_interrupted(console, &message, ended).await?;
                 let graph = &finished.graph;
                 if !console.json() {
-                    console.print(&outcome::sentence(&finished))?;
+                    console.print(&outcome::summary(&finished))?;
                     console.hint(&hints::of(graph));
                 }
                 worst = worst.max(outcome::worst([graph]));

@@ -118,7 +118,7 @@ struct Summary {
 
 impl Summary {
     fn text(&self) -> String {
-        let mut text = outcome::sentence(&self.finished);
+        let mut text = outcome::summary(&self.finished);
         if let Some(attempts) = self.attempts {
             let rate = outcome::seconds(&self.finished.graph).filter(|seconds| *seconds > 0.0);
             let rate = rate.map_or(String::new(), |seconds| {

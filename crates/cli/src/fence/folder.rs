@@ -91,7 +91,7 @@ impl Fences {
 mod tests {
     use super::*;
 
-    const AT_ONCE: Span = Span(0);
+    const NO_WAIT: Span = Span(0);
 
     fn key() -> Key {
         Key::new(b"nightly/clean").expect("a key")
@@ -121,20 +121,20 @@ mod tests {
     #[test]
     fn initializing_a_fence_directory_again_keeps_all_records() {
         let (folder, fences) = folder();
-        assert!(matches!(fences.enter(&key(), Fence(7), AT_ONCE), Ok(Entry::Admitted(_))));
+        assert!(matches!(fences.enter(&key(), Fence(7), NO_WAIT), Ok(Entry::Admitted(_))));
         Fences::init(folder.path()).expect("it may be made again");
-        assert!(matches!(fences.enter(&key(), Fence(6), AT_ONCE), Ok(Entry::Stale(Fence(7)))));
+        assert!(matches!(fences.enter(&key(), Fence(6), NO_WAIT), Ok(Entry::Stale(Fence(7)))));
     }
 
     #[test]
     fn while_a_key_is_locked_newer_fences_wait_and_older_ones_are_refused_at_once() {
         let (_folder, fences) = folder();
-        let inside = fences.enter(&key(), Fence(7), AT_ONCE).expect("nobody is inside");
+        let inside = fences.enter(&key(), Fence(7), NO_WAIT).expect("nobody is inside");
         assert!(matches!(fences.enter(&key(), Fence(8), Span(20)), Err(FenceError::Locked { .. })));
         assert!(matches!(fences.enter(&key(), Fence(6), Span::from_secs(600)), Ok(Entry::Stale(Fence(7)))));
         let other = Key::new(b"nightly/other").expect("a key");
-        assert!(matches!(fences.enter(&other, Fence(1), AT_ONCE), Ok(Entry::Admitted(_))));
+        assert!(matches!(fences.enter(&other, Fence(1), NO_WAIT), Ok(Entry::Admitted(_))));
         drop(inside);
-        assert!(matches!(fences.enter(&key(), Fence(8), AT_ONCE), Ok(Entry::Admitted(_))));
+        assert!(matches!(fences.enter(&key(), Fence(8), NO_WAIT), Ok(Entry::Admitted(_))));
     }
 }

@@ -37,7 +37,7 @@ fn section<'t>(text: &'t str, title: &str) -> Vec<&'t str> {
 }
 
 /// The parse error of an invocation, if any. Supplies the fence that a forager would set in the environment.
-fn fault(call: &[String]) -> Option<String> {
+fn parse_error(call: &[String]) -> Option<String> {
     let mut given = call.to_vec();
     if given.get(1).is_some_and(|command| command == "fence") && !call.iter().any(|word| word == "--init") {
         given.splice(2..2, ["--fence".to_owned(), "1".to_owned()]);
@@ -86,7 +86,7 @@ fn every_help_example_parses() {
     for (path, command) in commands() {
         for line in section(&after_help(&command), "Examples:") {
             for call in calls(line) {
-                assert_eq!(fault(&call), None, "{path}: {line}");
+                assert_eq!(parse_error(&call), None, "{path}: {line}");
             }
         }
     }
@@ -126,7 +126,7 @@ fn every_command_in_the_docs_and_examples_parses() {
                 line.split_once(" --bin antfarm -- ").map_or(line.to_owned(), |(_, call)| format!("antfarm {call}"));
             for call in calls(&line).into_iter().filter(|_| line.starts_with("antfarm ")) {
                 checked += 1;
-                assert_eq!(fault(&call), None, "{}: {line}", page.display());
+                assert_eq!(parse_error(&call), None, "{}: {line}", page.display());
             }
         }
     }

@@ -65,7 +65,7 @@ impl Submission {
         if format == Format::Wfformat || (format == Format::Auto && wfformat::is_wfformat(bytes)) {
             let id = conversion.id.clone().or_else(|| stem(path));
             let converted = Conversion { id, ..conversion.clone() }.convert(bytes);
-            let json = converted.map_err(|faults| invalid_error(name, &faults))?;
+            let json = converted.map_err(|errors| invalid_error(name, &errors))?;
             options.format = document::Format::Json;
             return Self::checked(name, json.as_bytes(), options);
         }
@@ -123,7 +123,7 @@ impl Submission {
     /// Validates a graph and builds the request body. The body is the expanded graph, so the cluster needs neither the
     /// options nor support for parameters and aliases.
     fn checked(name: &str, bytes: &[u8], options: ReadOptions) -> anyhow::Result<Self> {
-        let invalid = |faults: Vec<Fault>| invalid_error(name, &lines(&faults));
+        let invalid = |errors: Vec<Fault>| invalid_error(name, &lines(&errors));
         let graph = document::read_graph(bytes, &LOCAL_LIMITS, &options).map_err(invalid)?;
         let tree = document::expand(bytes, &LOCAL_LIMITS, &options).map_err(invalid)?;
         let json = body::json(&tree);
@@ -136,16 +136,16 @@ impl Submission {
 /// A workflow's default id is its file stem. Standard input has none.
 fn stem(path: &Path) -> Option<Name> {
     let stem = path.file_stem().filter(|_| path.as_os_str() != "-")?;
-    Name::new(&wfformat::sanitised(&stem.to_string_lossy())).ok()
+    Name::new(&wfformat::sanitized(&stem.to_string_lossy())).ok()
 }
 
-fn lines(faults: &[Fault]) -> Vec<String> {
-    faults.iter().map(ToString::to_string).collect()
+fn lines(errors: &[Fault]) -> Vec<String> {
+    errors.iter().map(ToString::to_string).collect()
 }
 
-fn invalid_error(name: &str, faults: &[String]) -> anyhow::Error {
-    let faults: Vec<String> = faults.iter().map(|fault| format!("  {name}:{fault}")).collect();
-    Stop::refused(format!("{name} was not submitted: it is not a valid graph\n{}", faults.join("\n")))
+fn invalid_error(name: &str, errors: &[String]) -> anyhow::Error {
+    let errors: Vec<String> = errors.iter().map(|error| format!("  {name}:{error}")).collect();
+    Stop::refused(format!("{name} was not submitted: it is not a valid graph\n{}", errors.join("\n")))
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use rustix::fs::{Access, access};
 use crate::input::tools_file::{Tool, invalid_error};
 
 /// Checks that every program can run on this machine, and reports all that cannot. `name` is the tools file.
-pub(crate) fn is_runnable(name: &str, tools: &[Tool]) -> anyhow::Result<()> {
+pub(crate) fn check_all(name: &str, tools: &[Tool]) -> anyhow::Result<()> {
     let mut errors = Vec::new();
     for Tool { manifest, command, options, .. } in tools {
         let mut problems = options.unusable_paths();

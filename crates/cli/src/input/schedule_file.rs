@@ -18,7 +18,7 @@ pub(crate) struct ScheduleSource {
 }
 
 /// An error and the name of the file that its position refers to.
-pub(crate) type FileFault = (String, Fault);
+pub(crate) type FileError = (String, Fault);
 
 impl ScheduleSource {
     /// Reads the graph file, if there is one. `schedule` is the content of `path`.
@@ -39,34 +39,34 @@ impl ScheduleSource {
     }
 
     /// The schedule and the graph of its first run after `now`. Tools are not checked.
-    pub(crate) fn check(&self, now: WallTime) -> Result<(Schedule, GraphDefinition), Vec<FileFault>> {
+    pub(crate) fn check(&self, now: WallTime) -> Result<(Schedule, GraphDefinition), Vec<FileError>> {
         let next_time = |timing: &Timing, zone: &str| antfarm_calendar::next_time(timing, zone, now);
         let checked = self.parse()?.compile(&Limits::default(), &self.options, &next_time);
-        checked.map_err(|faults| faults.into_iter().map(|fault| self.in_file(fault)).collect())
+        checked.map_err(|errors| errors.into_iter().map(|error| self.in_file(error)).collect())
     }
 
     /// Finds the file and the position of an error that has only a path.
-    pub(crate) fn locate(&self, path: String, message: String) -> FileFault {
+    pub(crate) fn locate(&self, path: String, message: String) -> FileError {
         let position = self.parse().ok().and_then(|file| error_positions::position(file.tree(), &path));
         self.in_file(Fault { path, position, message })
     }
 
     /// The parsed schedule, with its graph inline.
-    pub(crate) fn parse(&self) -> Result<ScheduleFile<'_>, Vec<FileFault>> {
-        let named = |name: &str, faults: Vec<Fault>| {
-            faults.into_iter().map(|fault| (name.to_owned(), fault)).collect::<Vec<_>>()
+    pub(crate) fn parse(&self) -> Result<ScheduleFile<'_>, Vec<FileError>> {
+        let named = |name: &str, errors: Vec<Fault>| {
+            errors.into_iter().map(|error| (name.to_owned(), error)).collect::<Vec<_>>()
         };
         let limits = Limits::default();
         let mut file = ScheduleFile::parse(&self.schedule.bytes, &limits, self.options.format)
-            .map_err(|faults| named(self.name(), faults))?;
+            .map_err(|errors| named(self.name(), errors))?;
         match &self.graph {
             Some(Ok((graph, format))) => {
-                file.set_graph(&graph.bytes, &limits, *format).map_err(|faults| named(&graph.name, faults))?;
+                file.set_graph(&graph.bytes, &limits, *format).map_err(|errors| named(&graph.name, errors))?;
             }
-            Some(Err(error)) => {
+            Some(Err(why)) => {
                 let position = file.graph().map(|graph| graph.position);
-                let fault = Fault { path: "graph".to_owned(), position, message: error.to_string() };
-                return Err(named(self.name(), vec![fault]));
+                let error = Fault { path: "graph".to_owned(), position, message: why.to_string() };
+                return Err(named(self.name(), vec![error]));
             }
             None => {}
         }
@@ -74,13 +74,13 @@ impl ScheduleSource {
     }
 
     /// Attributes an error under `graph` to the graph file, if there is one.
-    pub(crate) fn in_file(&self, fault: Fault) -> FileFault {
-        let rest = fault.path.strip_prefix("graph").filter(|rest| rest.is_empty() || rest.starts_with(['.', '[']));
+    pub(crate) fn in_file(&self, error: Fault) -> FileError {
+        let rest = error.path.strip_prefix("graph").filter(|rest| rest.is_empty() || rest.starts_with(['.', '[']));
         match (&self.graph, rest) {
             (Some(Ok((graph, _))), Some(rest)) => {
-                (graph.name.clone(), Fault { path: rest.trim_start_matches('.').to_owned(), ..fault })
+                (graph.name.clone(), Fault { path: rest.trim_start_matches('.').to_owned(), ..error })
             }
-            _ => (self.schedule.name.clone(), fault),
+            _ => (self.schedule.name.clone(), error),
         }
     }
 }

@@ -11,7 +11,7 @@ use serde_json::{Map, Value};
 
 use document::Document;
 pub(crate) use document::is_wfformat;
-pub(crate) use names::sanitised;
+pub(crate) use names::sanitized;
 
 /// How the tasks of a workflow become nodes.
 #[derive(Debug, Clone)]
@@ -32,14 +32,14 @@ impl Conversion {
 
     /// The graph as JSON text, or all errors in the workflow.
     pub(crate) fn convert(&self, bytes: &[u8]) -> Result<String, Vec<String>> {
-        let document = Document::read(bytes).map_err(|fault| vec![fault])?;
+        let document = Document::read(bytes).map_err(|error| vec![error])?;
         let tasks = document.tasks()?;
         let names = names::of(tasks.iter().map(|task| task.id));
-        let mut faults = Vec::new();
+        let mut errors = Vec::new();
         let mut json = format!("{{\"id\":{},\"nodes\":{{", quoted(&self.graph_id(&document)));
         for (number, task) in tasks.iter().enumerate() {
             let ms = self.ms(task.runtime_s).unwrap_or_else(|why| {
-                faults.push(format!("task {}: {why}", task.id));
+                errors.push(format!("task {}: {why}", task.id));
                 0
             });
             if number > 0 {
@@ -48,11 +48,11 @@ impl Conversion {
             self.write_node(&mut json, &names[task.id], ms, task.parents.iter().map(|parent| &*names[*parent]));
         }
         json.push_str("}}");
-        if faults.is_empty() { Ok(json) } else { Err(faults) }
+        if errors.is_empty() { Ok(json) } else { Err(errors) }
     }
 
     fn graph_id(&self, document: &Document) -> String {
-        self.id.as_ref().map_or_else(|| names::sanitised(document.name()), ToString::to_string)
+        self.id.as_ref().map_or_else(|| names::sanitized(document.name()), ToString::to_string)
     }
 
     /// A node's duration in milliseconds. At time scale zero, the task needs no recorded runtime.

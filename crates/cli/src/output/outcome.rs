@@ -17,7 +17,7 @@ pub(crate) struct Finished {
 }
 
 /// `nightly succeeded: 163 of 163 nodes succeeded, in 21.4 s`, with a line for each problem. Ends with a line break.
-pub(crate) fn sentence(Finished { graph, masked_results }: &Finished) -> String {
+pub(crate) fn summary(Finished { graph, masked_results }: &Finished) -> String {
     let nodes = &graph.nodes;
     let others = [
         (nodes.failed, "failed"),
@@ -32,7 +32,7 @@ pub(crate) fn sentence(Finished { graph, masked_results }: &Finished) -> String 
     text.extend(others);
     text.push_str(&time);
     text.push('\n');
-    text.push_str(&troubles(graph));
+    text.push_str(&problem_lines(graph));
     text.extend(masked_results.as_ref().map(masking));
     text
 }
@@ -46,7 +46,7 @@ pub(crate) fn masking(MaskedResults { count, first }: &MaskedResults) -> String 
 }
 
 /// A line for each of the first instances that did not succeed, with the reason.
-pub(crate) fn troubles(graph: &GraphView) -> String {
+pub(crate) fn problem_lines(graph: &GraphView) -> String {
     let trouble = |trouble: &TroubleView| {
         let default_reason = if trouble.state == "expired" { "its deadline passed" } else { "no reason was recorded" };
         let why = excerpt::of_failure(trouble.reason.as_deref().unwrap_or(default_reason), &graph.id, &trouble.id);

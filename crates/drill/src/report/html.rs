@@ -10,7 +10,7 @@ use crate::outcome::{Outcome, length};
 use crate::sightings::Kind;
 
 /// A trial's timeline starts this long before its fault.
-const LEAD: Duration = Duration::from_millis(100);
+const LEAD_TIME: Duration = Duration::from_millis(100);
 
 impl Report {
     pub(crate) fn page(&self) -> Page {
@@ -89,7 +89,7 @@ impl Report {
 }
 
 fn trial_timeline(outcome: &Outcome) -> Timeline {
-    let start = outcome.faults.first().map_or(outcome.time.start, |fault| fault.time.start.saturating_sub(LEAD));
+    let start = outcome.faults.first().map_or(outcome.time.start, |fault| fault.time.start.saturating_sub(LEAD_TIME));
     let acks = outcome.writes.iter().map(|write| mark(write.acked..write.acked, "acknowledged".to_owned(), Tone::Good));
     let stale = outcome.sightings.iter().filter_map(|sighting| {
         let (verdict, tone) = match &sighting.kind {

@@ -12,11 +12,11 @@ use crate::wait::{self, now};
 pub(super) async fn lose_quorum(trial: &mut Trial<'_>) -> anyhow::Result<String> {
     let (local, before, within) = (local(trial)?, trial.before.clone(), trial.session.plan.recovery);
     let followers = before.followers(trial.outcome.number / 2);
-    let seats = [followers[0], if trial.outcome.number % 2 == 1 { before.leader } else { followers[1] }];
-    let [first, second] = seats.map(|seat| before.queens[seat].member);
+    let queen_indexes = [followers[0], if trial.outcome.number % 2 == 1 { before.leader } else { followers[1] }];
+    let [first, second] = queen_indexes.map(|queen_index| before.queens[queen_index].member);
     let start = trial.begin_fault(format!("kill queens {first} and {second}")).await;
-    seats.iter().try_for_each(|seat| local.kill(*seat))?;
-    let are_dead = || seats.iter().all(|seat| local.pid(*seat).is_none());
+    queen_indexes.iter().try_for_each(|queen_index| local.kill(*queen_index))?;
+    let are_dead = || queen_indexes.iter().all(|queen_index| local.pid(*queen_index).is_none());
     wait::until("the queens did not die", within, async || are_dead().then_some(()).context("one still runs")).await?;
     let mut outage = now()..now();
     wait::until("no queen was restarted", within, async || {
@@ -41,16 +41,16 @@ pub(super) async fn lose_quorum(trial: &mut Trial<'_>) -> anyhow::Result<String>
 /// Follows "Replace a queen" in `docs/membership.md`.
 pub(super) async fn lose_disk(trial: &mut Trial<'_>) -> anyhow::Result<String> {
     let (local, before, session) = (local(trial)?, trial.before.clone(), trial.session);
-    let (client, within, seat) = (&session.queens.client, session.plan.recovery, before.leader);
+    let (client, within, queen_index) = (&session.queens.client, session.plan.recovery, before.leader);
     let members = &session.queens.cluster.cluster.members;
     let old = before.leader_id();
     let new = before.queens.iter().map(|queen| queen.member).max().unwrap_or(0) + 1;
-    let join = before.followers(0).into_iter().map(|seat| members[seat].raft.clone()).collect();
-    let (config, old_pid) = (local.prepare_replacement(seat, new, join)?, local.pid(seat));
+    let join = before.followers(0).into_iter().map(|queen_index| members[queen_index].raft.clone()).collect();
+    let (config, old_pid) = (local.prepare_replacement(queen_index, new, join)?, local.pid(queen_index));
     let start = trial.begin_fault(format!("destroy queen {old}")).await;
-    local.kill(seat)?;
+    local.kill(queen_index)?;
     wait::until("the queen did not die", within, async || {
-        (local.pid(seat) != old_pid).then_some(()).context("it runs")
+        (local.pid(queen_index) != old_pid).then_some(()).context("it runs")
     })
     .await?;
     std::fs::remove_dir_all(&config.data_dir).context("cannot remove the queen's data")?;
@@ -60,9 +60,9 @@ pub(super) async fn lose_disk(trial: &mut Trial<'_>) -> anyhow::Result<String> {
         Ok(()) | Err(_) => Ok(()),
     })
     .await?;
-    let (http, raft) = (&members[seat].http, &members[seat].raft);
+    let (http, raft) = (&members[queen_index].http, &members[queen_index].raft);
     wait::until("the replacement was not added", within, async || {
-        session.queens.status(seat).await?;
+        session.queens.status(queen_index).await?;
         Ok(client.add_member(new, http, raft).await?)
     })
     .await?;

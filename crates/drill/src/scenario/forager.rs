@@ -12,7 +12,7 @@ pub(super) async fn lose_forager(trial: &mut Trial<'_>) -> anyhow::Result<String
     let ledger = trial.ledger()?;
     let first = ledger.starts().next().context("no canary has started")?;
     let victim = first.forager.clone();
-    trial.excuse = AllowedReissues::Forager(victim.clone());
+    trial.allowed_reissues = AllowedReissues::Forager(victim.clone());
     let start = trial.begin_fault("kill a canary forager".to_owned()).await;
     session.canaries.kill(&victim).await?;
     let lease = session.queens.setting("lease.ttl")?;

@@ -12,12 +12,12 @@ use crate::wait::{self, now};
 /// How long the operator has to cause the fault, and again to repair it.
 const OPERATOR_TIMEOUT: Duration = Duration::from_mins(10);
 
-const SURVEY_INTERVAL: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 pub(super) async fn manual(trial: &mut Trial<'_>) -> anyhow::Result<String> {
     let (before, session) = (trial.before.clone(), trial.session);
-    let seats = 0..before.queens.len();
-    trial.target(seats.clone());
+    let queen_indexes = 0..before.queens.len();
+    trial.target(queen_indexes.clone());
     let pid = session.local.and_then(|local| local.pid(before.leader)).map(|pid| format!(", pid {pid}"));
     session.console.end_progress();
     session.console.notice(&format!(
@@ -31,17 +31,20 @@ pub(super) async fn manual(trial: &mut Trial<'_>) -> anyhow::Result<String> {
     let noticing = async {
         loop {
             let began = now();
-            match session.queens.survey().await.into_healthy(0) {
+            match session.queens.statuses().await.into_healthy(0) {
                 Err(problem) => return problem,
                 Ok(cluster) if cluster.term() != before.term() => return "the leader changed".to_owned(),
                 Ok(cluster) => {
-                    match seats.clone().find(|seat| cluster.queens[*seat].process != before.queens[*seat].process) {
-                        Some(seat) => return format!("queen {} restarted", cluster.queens[seat].member),
+                    match queen_indexes
+                        .clone()
+                        .find(|queen_index| cluster.queens[*queen_index].process != before.queens[*queen_index].process)
+                    {
+                        Some(queen_index) => return format!("queen {} restarted", cluster.queens[queen_index].member),
                         None => healthy_at = began,
                     }
                 }
             }
-            sleep(SURVEY_INTERVAL).await;
+            sleep(POLL_INTERVAL).await;
         }
     };
     let problem = timeout(OPERATOR_TIMEOUT, noticing).await.ok().context("no fault was observed")?;
@@ -49,8 +52,8 @@ pub(super) async fn manual(trial: &mut Trial<'_>) -> anyhow::Result<String> {
     session.console.notice(&format!("Observed: {problem}. Repair the fault when you are ready."));
     trial.record_fault("manual fault".to_owned(), healthy_at);
     let after = wait::until("the fault was not repaired", OPERATOR_TIMEOUT, async || {
-        sleep(SURVEY_INTERVAL).await;
-        let cluster = session.queens.survey().await.into_healthy(0).map_err(anyhow::Error::msg)?;
+        sleep(POLL_INTERVAL).await;
+        let cluster = session.queens.statuses().await.into_healthy(0).map_err(anyhow::Error::msg)?;
         ensure!(trial.writer.error().is_none(), "writes still fail");
         Ok(cluster)
     })

@@ -30,9 +30,9 @@ pub(super) async fn isolate_leader(trial: &mut Trial<'_>) -> anyhow::Result<Stri
 
 pub(super) async fn lose_follower(trial: &mut Trial<'_>) -> anyhow::Result<String> {
     let before = trial.before.clone();
-    let seat = before.followers(trial.outcome.number)[0];
-    let start = trial.inject(&before, seat, FaultKind::Isolate).await?;
-    let (isolated, leader) = observe_and_heal(trial, seat, before.leader, start).await?;
+    let queen_index = before.followers(trial.outcome.number)[0];
+    let start = trial.inject(&before, queen_index, FaultKind::Isolate).await?;
+    let (isolated, leader) = observe_and_heal(trial, queen_index, before.leader, start).await?;
     match leader.applied_index.saturating_sub(isolated.applied_index) {
         0 => Err(Unconfirmed(format!("queen {} did not fall behind", isolated.member)).into()),
         lag => Ok(format!("queen {} fell {lag} entries behind, and caught up", isolated.member)),

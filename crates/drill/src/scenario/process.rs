@@ -49,24 +49,24 @@ pub(super) async fn pause_leader(trial: &mut Trial<'_>) -> anyhow::Result<String
 pub(super) async fn rolling_restart(trial: &mut Trial<'_>) -> anyhow::Result<String> {
     let mut cluster = trial.before.clone();
     let mut members = Vec::new();
-    for seat in cluster.followers(0).into_iter().chain([cluster.leader]) {
-        let start = trial.inject(&cluster, seat, FaultKind::Restart).await?;
-        if seat == cluster.leader {
+    for queen_index in cluster.followers(0).into_iter().chain([cluster.leader]) {
+        let start = trial.inject(&cluster, queen_index, FaultKind::Restart).await?;
+        if queen_index == cluster.leader {
             trial.failover(cluster.term(), start, trial.session.plan.recovery).await?;
         }
-        new_process(trial, &cluster, seat).await?;
-        members.push(cluster.queens[seat].member.to_string());
+        new_process(trial, &cluster, queen_index).await?;
+        members.push(cluster.queens[queen_index].member.to_string());
         cluster = trial.recover().await?;
     }
     Ok(format!("queens {} came back as new processes and caught up, one at a time", members.join(", ")))
 }
 
-async fn new_process(trial: &mut Trial<'_>, before: &Healthy, seat: usize) -> anyhow::Result<()> {
-    let (old, session) = (&before.queens[seat], trial.session);
+async fn new_process(trial: &mut Trial<'_>, before: &Healthy, queen_index: usize) -> anyhow::Result<()> {
+    let (old, session) = (&before.queens[queen_index], trial.session);
     trial.progress(&format!("waiting for queen {} to come back", old.member));
     wait::until(&format!("queen {} did not restart", old.member), session.plan.recovery, async || {
         ensure!(
-            session.queens.status(seat).await?.process != old.process,
+            session.queens.status(queen_index).await?.process != old.process,
             "the old process still runs, as it does if its configuration has become invalid; see its log"
         );
         Ok(())

@@ -29,11 +29,11 @@ impl Wait {
 pub(super) async fn until_finished(ids: &[String], client: &Client, console: &Console) -> anyhow::Result<Exit> {
     let mut graphs = Vec::new();
     for id in ids {
-        let words = format!("{id} continues; wait for it again with `antfarm graph wait {id}`");
+        let message = format!("{id} continues; wait for it again with `antfarm graph wait {id}`");
         let ended = async { watch::until_ended(client.watch_graph(id).await?, client, console).await };
-        graphs.push(unless_interrupted(console, &words, ended).await?);
+        graphs.push(unless_interrupted(console, &message, ended).await?);
     }
-    console.result(&json!({"graphs": graphs}), || graphs.iter().map(outcome::sentence).collect())?;
+    console.result(&json!({"graphs": graphs}), || graphs.iter().map(outcome::summary).collect())?;
     for finished in &graphs {
         console.hint(&hints::of(&finished.graph));
     }

@@ -13,7 +13,7 @@ use crate::commands::check::now;
 use crate::console::Console;
 use crate::exit::Stop;
 use crate::input::run_args::ParamArgs;
-use crate::input::schedule_file::{self, FileFault, ScheduleSource};
+use crate::input::schedule_file::{self, FileError, ScheduleSource};
 use crate::input::source::Source;
 
 /// Create or change schedules
@@ -81,7 +81,7 @@ fn refused(source: &ScheduleSource, error: ClientError) -> anyhow::Error {
     if problem.faults.is_empty() { error.into() } else { invalid(source, &faults.collect::<Vec<_>>()) }
 }
 
-fn invalid(source: &ScheduleSource, faults: &[FileFault]) -> anyhow::Error {
+fn invalid(source: &ScheduleSource, faults: &[FileError]) -> anyhow::Error {
     let lines: Vec<String> = faults.iter().map(|(file, fault)| format!("  {file}:{fault}")).collect();
     Stop::refused(format!("{} was not applied: it is not a valid schedule\n{}", source.name(), lines.join("\n")))
 }

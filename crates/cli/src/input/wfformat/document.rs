@@ -73,19 +73,19 @@ impl Document {
     /// The tasks in document order, or all errors in their links.
     pub(super) fn tasks(&self) -> Result<Vec<Task<'_>>, Vec<String>> {
         let specified = &self.workflow.specification.tasks;
-        let mut faults = Vec::new();
+        let mut errors = Vec::new();
         if specified.is_empty() {
-            faults.push("workflow.specification.tasks is empty; a graph has at least one node".to_owned());
+            errors.push("workflow.specification.tasks is empty; a graph has at least one node".to_owned());
         }
         let mut parents_of = BTreeMap::new();
         for task in specified {
             let parents: BTreeSet<&str> = task.parents.iter().map(String::as_str).collect();
             if parents_of.insert(task.id.as_str(), parents).is_some() {
-                faults.push(format!("task {}: another task has this id", task.id));
+                errors.push(format!("task {}: another task has this id", task.id));
             }
         }
         for task in specified {
-            check_links(task, &parents_of, &mut faults);
+            check_links(task, &parents_of, &mut errors);
         }
         let executed = &self.workflow.execution.tasks;
         let runtimes: BTreeMap<&str, Option<f64>> =
@@ -95,22 +95,22 @@ impl Document {
             parents: distinct(&task.parents),
             runtime_s: runtimes.get(task.id.as_str()).copied().flatten(),
         });
-        if faults.is_empty() { Ok(tasks.collect()) } else { Err(faults) }
+        if errors.is_empty() { Ok(tasks.collect()) } else { Err(errors) }
     }
 }
 
 /// Checks that links name existing tasks, and that each child lists its parent, so that no edge is silently lost.
-fn check_links(task: &SpecifiedTask, parents_of: &BTreeMap<&str, BTreeSet<&str>>, faults: &mut Vec<String>) {
+fn check_links(task: &SpecifiedTask, parents_of: &BTreeMap<&str, BTreeSet<&str>>, errors: &mut Vec<String>) {
     for parent in &task.parents {
         if !parents_of.contains_key(parent.as_str()) {
-            faults.push(format!("task {}: its parent {parent} is not a task of this workflow", task.id));
+            errors.push(format!("task {}: its parent {parent} is not a task of this workflow", task.id));
         }
     }
     for child in &task.children {
         match parents_of.get(child.as_str()) {
-            None => faults.push(format!("task {}: its child {child} is not a task of this workflow", task.id)),
+            None => errors.push(format!("task {}: its child {child} is not a task of this workflow", task.id)),
             Some(parents) if !parents.contains(task.id.as_str()) => {
-                faults.push(format!("task {}: its child {child} does not name it as a parent", task.id));
+                errors.push(format!("task {}: its child {child} does not name it as a parent", task.id));
             }
             Some(_) => {}
         }

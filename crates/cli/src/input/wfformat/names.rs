@@ -11,7 +11,7 @@ pub(super) fn of<'d>(ids: impl Iterator<Item = &'d str> + Clone) -> Names<'d> {
     let mut taken: BTreeSet<String> = ids.clone().filter(|id| Name::new(id).is_ok()).map(str::to_owned).collect();
     let mut names = Names::new();
     for id in ids {
-        let name = if taken.contains(id) { id.to_owned() } else { unused_name(&sanitised(id), &taken) };
+        let name = if taken.contains(id) { id.to_owned() } else { unused_name(&sanitized(id), &taken) };
         taken.insert(name.clone());
         names.insert(id, name);
     }
@@ -19,7 +19,7 @@ pub(super) fn of<'d>(ids: impl Iterator<Item = &'d str> + Clone) -> Names<'d> {
 }
 
 /// Replaces invalid characters with `_`, and truncates to the length of a name.
-pub(crate) fn sanitised(text: &str) -> String {
+pub(crate) fn sanitized(text: &str) -> String {
     let mut name: String =
         text.chars().map(|c| if c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-') { c } else { '_' }).collect();
     if !name.starts_with(|c: char| c.is_ascii_alphanumeric()) {

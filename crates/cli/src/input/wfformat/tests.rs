@@ -37,7 +37,7 @@ fn cake() -> Vec<u8> {
 
 fn compiled(json: &str) -> Graph {
     let limits = Limits { graph_bytes: 256 << 20, ..Limits::default() };
-    document::graph(json.as_bytes(), &limits).unwrap_or_else(|faults| panic!("{faults:?}\n{json}"))
+    document::graph(json.as_bytes(), &limits).unwrap_or_else(|errors| panic!("{errors:?}\n{json}"))
 }
 
 fn edges(graph: &Graph) -> usize {
@@ -78,23 +78,23 @@ fn all_errors_in_a_workflow_are_reported_together() {
         {"id": "b", "parents": [], "children": ["y"]},
         {"id": "b", "parents": []},
     ]);
-    let faults = conversion().convert(&workflow(&tasks, &json!([]))).expect_err("not sound");
+    let errors = conversion().convert(&workflow(&tasks, &json!([]))).expect_err("not sound");
     let expected = expect![[r"
         task b: another task has this id
         task a: its parent z is not a task of this workflow
         task a: its child b does not name it as a parent
         task b: its child y is not a task of this workflow"]];
-    expected.assert_eq(&faults.join("\n"));
+    expected.assert_eq(&errors.join("\n"));
 }
 
 #[test]
 fn a_task_without_a_valid_runtime_is_accepted_only_at_time_scale_zero() {
     let document = workflow(&json!([{"id": "a"}, {"id": "b"}]), &json!([{"id": "a", "runtimeInSeconds": -1}]));
-    let faults = conversion().convert(&document).expect_err("no times");
+    let errors = conversion().convert(&document).expect_err("no times");
     let expected = expect![[r"
         task a: runtimeInSeconds -1 × 0.001 is not a valid duration for a node
         task b: no runtimeInSeconds is recorded; --time-scale 0 runs it without"]];
-    expected.assert_eq(&faults.join("\n"));
+    expected.assert_eq(&errors.join("\n"));
     let json = Conversion { time_scale: 0.0, ..conversion() }.convert(&document).expect("no times are needed");
     assert_eq!(compiled(&json).nodes.len(), 2);
 }
@@ -134,7 +134,7 @@ mod outside_data {
             }
             let bytes = std::fs::read(&file).expect("a file that can be read");
             assert!(is_wfformat(&bytes), "{}", file.display());
-            let json = conversion().convert(&bytes).unwrap_or_else(|faults| panic!("{}: {faults:?}", file.display()));
+            let json = conversion().convert(&bytes).unwrap_or_else(|errors| panic!("{}: {errors:?}", file.display()));
             let graph = compiled(&json);
             let document: Value = serde_json::from_slice(&bytes).expect("JSON");
             let tasks = document["workflow"]["specification"]["tasks"].as_array().expect("a list of tasks");

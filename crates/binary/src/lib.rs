@@ -6,12 +6,12 @@
 //!
 //! It is pure, and the only crate that uses bincode. Its callers define the encoded types and any headers.
 
-mod frugal;
+mod bounded;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use frugal::Owned;
+use bounded::Owned;
 
 /// Encodes a value.
 ///

@@ -30,7 +30,7 @@ fn all() -> Vec<Everything> {
     vec![Everything::Unit, Everything::Newtype("x".into()), tuple, one, list]
 }
 
-fn theirs<T: DeserializeOwned>(bytes: &[u8]) -> Option<(T, usize)> {
+fn plain_bincode<T: DeserializeOwned>(bytes: &[u8]) -> Option<(T, usize)> {
     bincode::serde::decode_from_slice(bytes, bincode::config::standard().with_limit::<65_536>()).ok()
 }
 
@@ -39,7 +39,7 @@ fn values_round_trip_and_trailing_bytes_are_refused() {
     for value in all() {
         let mut bytes = encode(&value);
         assert_eq!(decode::<Everything>(&bytes).as_ref(), Some(&value));
-        assert_eq!(decode_first::<Everything>(&bytes), theirs(&bytes));
+        assert_eq!(decode_first::<Everything>(&bytes), plain_bincode(&bytes));
         bytes.push(0);
         assert_eq!(decode::<Everything>(&bytes), None);
         assert_eq!(decode_first::<Everything>(&bytes), Some((value, bytes.len() - 1)));
@@ -54,7 +54,7 @@ fn mutated_input_decodes_as_in_plain_bincode_or_is_refused() {
     target.takes(36).dense(dense).run(decode_first::<Everything>, |bytes, read| {
         if bytes.len() < 8_000 {
             // Compare the debug output, because NaN does not equal itself.
-            assert_eq!(Some(format!("{read:?}")), theirs::<Everything>(bytes).map(|read| format!("{read:?}")));
+            assert_eq!(Some(format!("{read:?}")), plain_bincode::<Everything>(bytes).map(|read| format!("{read:?}")));
         }
         let (value, consumed) = read;
         assert!(encode(&value).len() <= consumed, "written, it is not longer than it was");
@@ -63,8 +63,8 @@ fn mutated_input_decodes_as_in_plain_bincode_or_is_refused() {
 
 #[test]
 fn huge_length_prefixes_cause_no_large_allocation() {
-    let claims = |bytes: &[u8]| [bytes, &[253, 255, 255, 255, 0, 0, 0, 0, 0]].concat();
+    let huge_prefix = |bytes: &[u8]| [bytes, &[253, 255, 255, 255, 0, 0, 0, 0, 0]].concat();
     let target = Target::new(env!("CARGO_MANIFEST_DIR"), "claims").sample(encode("text"));
-    target.dense(move |_| claims(b"")).run(decode::<String>, |_, _| ());
-    assert_eq!(decode::<Vec<[u64; 16]>>(&claims(b"")), None);
+    target.dense(move |_| huge_prefix(b"")).run(decode::<String>, |_, _| ());
+    assert_eq!(decode::<Vec<[u64; 16]>>(&huge_prefix(b"")), None);
 }

@@ -17,9 +17,9 @@ pub struct Calls {
 impl Calls {
     /// Records a tool call for an instance.
     pub fn note(&mut self, graph: GraphNo, node: NodeNo, index: u32) {
-        let instance = mixed(graph.0) ^ (u64::from(node.0) << 32 | u64::from(index));
+        let instance = splitmix64(graph.0) ^ (u64::from(node.0) << 32 | u64::from(index));
         self.number += 1;
-        self.digest = self.digest.wrapping_add(mixed(instance));
+        self.digest = self.digest.wrapping_add(splitmix64(instance));
     }
 
     /// Merges another set of calls into this one.
@@ -30,7 +30,7 @@ impl Calls {
 }
 
 /// The SplitMix64 finalizer (Steele, Lea and Flood, 2014), a bijection that decorrelates adjacent inputs.
-const fn mixed(number: u64) -> u64 {
+const fn splitmix64(number: u64) -> u64 {
     let number = number.wrapping_add(0x9e37_79b9_7f4a_7c15);
     let number = (number ^ (number >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     let number = (number ^ (number >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);

@@ -50,15 +50,15 @@ impl ClusterIdentity {
     ///
     /// A restore keeps the first half of the unique id. That half is zero if the backup had no id; only the names are
     /// then compared.
-    pub(crate) fn restored_as(&self, other: &Self) -> Option<u64> {
-        let families = self.family().zip(other.family());
-        let is_related = other.matches_name(self.name.as_ref()) && families.is_none_or(|(ours, theirs)| ours == theirs);
+    pub(crate) fn restore_base_of(&self, other: &Self) -> Option<u64> {
+        let prefixes = self.uid_prefix().zip(other.uid_prefix());
+        let is_related = other.matches_name(self.name.as_ref()) && prefixes.is_none_or(|(ours, theirs)| ours == theirs);
         other.restore_base.filter(|_| is_related)
     }
 
-    fn family(&self) -> Option<&str> {
+    fn uid_prefix(&self) -> Option<&str> {
         let uid = self.uid.as_ref()?.as_str();
-        uid.get(..uid.len() / 2).filter(|family| family.bytes().any(|digit| digit != b'0'))
+        uid.get(..uid.len() / 2).filter(|uid_prefix| uid_prefix.bytes().any(|digit| digit != b'0'))
     }
 
     pub(crate) fn matches_name(&self, name: Option<&Name>) -> bool {
@@ -104,7 +104,7 @@ mod tests {
             restored("b", "12"),
             cluster("a", "12", true),
         ];
-        let related = |bound: ClusterIdentity| others.each_ref().map(|other| bound.restored_as(other).is_some());
+        let related = |bound: ClusterIdentity| others.each_ref().map(|other| bound.restore_base_of(other).is_some());
         assert_eq!(related(cluster("a", "11", true)), [true, true, false, false, false]);
         assert_eq!(related(cluster("a", "01", false)), [true, true, true, false, false]);
     }

@@ -87,9 +87,9 @@ impl EventLoop {
             }
         }
         self.cluster.close(&mut inboxes.events).await;
-        let settled = self.logs.close().await;
-        if result.is_ok() && is_handover && !settled.is_empty() {
-            self.attempts.keeper().forget(settled);
+        let releasable = self.logs.close().await;
+        if result.is_ok() && is_handover && !releasable.is_empty() {
+            self.attempts.keeper().forget(releasable);
         }
         drop(data_lock);
         Ok(result?)
@@ -133,7 +133,7 @@ impl EventLoop {
         if attempts.launch() {
             cluster.send_hello_to_leader(attempts.table(), shutdown.is_draining());
         }
-        logs.release_settled();
+        logs.release_ended();
         attempts.send_accepted(cluster);
         cluster.sessions().flush();
         Ok(())
@@ -153,7 +153,7 @@ impl EventLoop {
             }
             Event::Received { session, messages } => {
                 for message in messages {
-                    if self.cluster.fence(session, &message)? {
+                    if self.cluster.check_message(session, &message)? {
                         self.handle_message(session, message)?;
                     }
                 }
@@ -271,7 +271,7 @@ impl EventLoop {
     /// iteration.
     fn publish_status(&mut self, [events, attempt_events]: [QueueLength; 2]) {
         let table = self.attempts.table();
-        let [held, unconfirmed] = table.queues();
+        let [tracked, unconfirmed] = table.queues();
         let status = Status {
             epoch_seen: self.cluster.epoch(),
             incarnation: self.cluster.identity().incarnation(),
@@ -283,7 +283,7 @@ impl EventLoop {
             stale_messages: self.cluster.stale_messages(),
             calls: self.attempts.calls(),
             draining: self.shutdown.is_draining(),
-            queues: [events, attempt_events, self.cluster.sessions().longest_queue(), held, unconfirmed],
+            queues: [events, attempt_events, self.cluster.sessions().longest_queue(), tracked, unconfirmed],
         };
         self.status.send_if_modified(|published| {
             let changed = *published != status;

@@ -32,13 +32,13 @@ use crate::status::Status;
 use crate::stored_state::StoredState;
 
 /// The capacity of the channel from sessions to the event loop, in frames.
-const EVENTS: usize = 1_024;
+const SESSION_EVENT_CAPACITY: usize = 1_024;
 
 /// The capacity of the channel from running attempts to the event loop.
-const ATTEMPT_EVENTS: usize = 4_096;
+const ATTEMPT_EVENT_CAPACITY: usize = 4_096;
 
 /// The capacity of the channel from the handle to the event loop.
-const SHUTDOWN_REQUESTS: usize = 4;
+const SHUTDOWN_REQUEST_CAPACITY: usize = 4;
 
 /// Starts foragers.
 #[derive(Debug, Clone, Copy)]
@@ -89,7 +89,7 @@ impl Forager {
         options: ForagerOptions,
     ) -> Result<ForagerHandle, StartError> {
         config.check_with_options(&options)?;
-        let net = session::secure(&env, net, &config, &options);
+        let net = session::with_tls(&env, net, &config, &options);
         let net = net.map_err(|error| system("loading the TLS files", io::Error::other(error)))?;
         let data =
             std::path::absolute(&config.data_dir).map_err(|source| system("resolving the data directory", source))?;
@@ -106,9 +106,9 @@ impl Forager {
         let prepared = host.keeper.prepare_work_dir(&work, found.as_ref()).await;
         prepared.map_err(|source| system("cleaning up the working directories", source))?;
 
-        let (shutdown_requests, shutdown_requests_in) = mpsc::channel(SHUTDOWN_REQUESTS);
-        let (events, events_in) = mpsc::channel(EVENTS);
-        let (attempt_events, attempt_events_in) = mpsc::channel(ATTEMPT_EVENTS);
+        let (shutdown_requests, shutdown_requests_in) = mpsc::channel(SHUTDOWN_REQUEST_CAPACITY);
+        let (events, events_in) = mpsc::channel(SESSION_EVENT_CAPACITY);
+        let (attempt_events, attempt_events_in) = mpsc::channel(ATTEMPT_EVENT_CAPACITY);
         let (status_out, status) = watch::channel(Status::default());
         let limits = Limits::default();
         let result_bytes = ResultLimit::new(limits.result_bytes as usize);
@@ -156,7 +156,7 @@ impl Forager {
             retry_now: Notify::new(),
             level: level.protocol_level(),
             goodbye: std::sync::OnceLock::new(),
-            labels: session::announce(&config.labels),
+            labels: session::labels_message(&config.labels),
             reachability: std::sync::Mutex::default(),
         };
         let (tools, config) = (Tools::of(&config, &options, level), Arc::new(config));

@@ -50,7 +50,7 @@ fn written(records: &[Record]) -> Vec<u8> {
 }
 
 #[test]
-fn records_of_the_journal() {
+fn fuzzed_journal_batches_are_refused_or_round_trip() {
     let registered = |_| Record::Registered(Registration { incarnation: Incarnation(0), boot_id: "".into() });
     Target::new(FOLDER, "records_of_the_journal")
         .samples(records().iter().map(|record| written(std::slice::from_ref(record))))
@@ -69,7 +69,7 @@ fn records_of_the_journal() {
 }
 
 #[test]
-fn binding_files() {
+fn fuzzed_binding_files_are_refused_or_round_trip() {
     // The checksum is added to every input, so that mutations reach the payload.
     let decode = |body: &[u8]| binding_file::decode(&[body, &crc32c::crc32c(body).to_le_bytes()].concat()).ok();
     Target::new(FOLDER, "binding_files").sample([1, 1, 1, b'a', 1, 2, b'7', b'f', 1]).takes(GROWTH + 1).run(
@@ -81,14 +81,14 @@ fn binding_files() {
 }
 
 #[test]
-fn epoch_files() {
+fn fuzzed_epoch_files_are_refused_or_round_trip() {
     Target::new(FOLDER, "epoch_files")
         .sample([1, 0, 7, 0, 0, 0, 0, 0, 0, 0, 0xca, 0x8e, 0xd2, 0xd2])
         .run(epoch_file::decode, |bytes, epoch| assert_eq!(epoch_file::encode(epoch), bytes));
 }
 
 #[test]
-fn process_marks_and_queen_addresses() {
+fn fuzzed_process_marks_and_queen_addresses_parse_without_panicking() {
     Target::new(FOLDER, "process_marks_and_queen_addresses")
         .samples(["4711:987654", "127.0.0.1:7070", "[::1]:7070", "http://ants.example:7070"])
         .tokens(&[":", "[", "]", "http://", "0", "65536"])
@@ -105,7 +105,7 @@ fn process_marks_and_queen_addresses() {
 }
 
 #[test]
-fn argument_templates() {
+fn fuzzed_argument_templates_are_refused_or_round_trip() {
     Target::new(FOLDER, "argument_templates")
         .samples(["--out={{ a.0 }}.gz", "{{ files... }}", "{{{{ {{ . }}"])
         .tokens(&["{{", "}}", "{", ".", "...", " "])
@@ -119,7 +119,7 @@ fn argument_templates() {
 }
 
 #[test]
-fn configurations_of_foragers() {
+fn fuzzed_forager_configurations_parse_in_bounded_memory_without_panicking() {
     Target::new(FOLDER, "configurations_of_foragers")
         .sample("name = \"f\"\nqueens = [\"127.0.0.1:7070\"]\ndata_dir = \"d\"\n[tools.count]\ncommand = [\"wc\", \"-w\"]\n")
         .tokens(&["[", "]", "[[", "=", "\"", "\'\'\'", "\n", "{", "}", ".", "slots = 3", "[tools.x]", "\\u0000", "#"])

@@ -50,7 +50,7 @@ pub(crate) enum Stage {
     /// interrupted.
     Running,
     Succeeded,
-    /// The attempt ended without success. The keeper retains it until [`LogStore::take_settled`] has returned it.
+    /// The attempt ended without success. The keeper retains it until [`LogStore::take_releasable`] has returned it.
     Failed,
 }
 
@@ -114,8 +114,8 @@ impl LogStore {
 
     /// The failed attempts whose logs have been written or abandoned since the last call, and which the keeper may
     /// discard.
-    pub(crate) fn take_settled(&self) -> Vec<AttemptRef> {
-        self.shared.unsaved().take_settled()
+    pub(crate) fn take_releasable(&self) -> Vec<AttemptRef> {
+        self.shared.unsaved().take_releasable()
     }
 
     /// Writes the remaining logs, and returns the last attempts that the keeper may discard.
@@ -124,7 +124,7 @@ impl LogStore {
         if tokio::time::timeout(FLUSH_TIMEOUT, self.closed).await.is_err() {
             tracing::warn!("the disk is too slow; some attempt logs were not written");
         }
-        self.shared.unsaved().take_settled()
+        self.shared.unsaved().take_releasable()
     }
 }
 
@@ -175,7 +175,7 @@ impl Worker {
             let mut last_error = None;
             for entry in batch {
                 let written = files.write(&entry);
-                shared.unsaved().settle(&entry, written.is_ok());
+                shared.unsaved().record_write(&entry, written.is_ok());
                 last_error = written.err().or(last_error);
             }
             last_error

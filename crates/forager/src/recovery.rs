@@ -20,10 +20,10 @@ pub(crate) async fn recover(
     data: &Path,
     rebooted: bool,
 ) -> Result<(), StartError> {
-    let held = held(found);
+    let at_keeper = keeper_attempts(found);
     let open = std::mem::take(&mut journaled.open);
     let (open, lost): (BTreeMap<_, _>, BTreeMap<_, _>) =
-        open.into_iter().partition(|(attempt, _)| held.contains(attempt));
+        open.into_iter().partition(|(attempt, _)| at_keeper.contains(attempt));
     journaled.open = open;
     // After a reboot no process remains, and the journaled pids belong to unrelated processes.
     if !rebooted {
@@ -42,21 +42,21 @@ pub(crate) async fn recover(
 
 /// The attempts that are running under the keeper, but are not open in the journal.
 pub(crate) fn unjournaled(journaled: &JournalState, found: Option<&Connection>) -> Vec<AttemptRef> {
-    let running = found.iter().flat_map(|found| &found.inventory.held).filter(|held| !held.has_ended);
-    running.map(|held| held.attempt).filter(|attempt| !journaled.open.contains_key(attempt)).collect()
+    let running = found.iter().flat_map(|found| &found.inventory.attempts).filter(|entry| !entry.has_ended);
+    running.map(|entry| entry.attempt).filter(|attempt| !journaled.open.contains_key(attempt)).collect()
 }
 
-fn held(found: Option<&Connection>) -> BTreeSet<AttemptRef> {
-    found.iter().flat_map(|found| &found.inventory.held).map(|held| held.attempt).collect()
+fn keeper_attempts(found: Option<&Connection>) -> BTreeSet<AttemptRef> {
+    found.iter().flat_map(|found| &found.inventory.attempts).map(|entry| entry.attempt).collect()
 }
 
 async fn kill_lost(
     keeper_kind: &KeeperKind,
     lost: &BTreeMap<AttemptRef, OpenAttempt>,
-    gone: Option<&Path>,
+    dead_keeper_dir: Option<&Path>,
 ) -> Result<(), KeeperError> {
     let left: Vec<_> = lost.values().map(|open| Leftover { mark: open.mark, program: open.process }).collect();
-    let processes = keeper_kind.kill_leftovers(&left, gone).await?;
+    let processes = keeper_kind.kill_leftovers(&left, dead_keeper_dir).await?;
     if processes > 0 {
         tracing::warn!(processes, "killed processes left running by a previous forager process");
     }

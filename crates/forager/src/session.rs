@@ -15,8 +15,8 @@ use crate::cluster_identity::ClusterIdentity;
 use crate::config::QueenAddress;
 
 pub(crate) use connector::{Connector, Context};
-pub(crate) use labels::announce;
-pub(crate) use socket::secure;
+pub(crate) use labels::labels_message;
+pub(crate) use socket::with_tls;
 
 /// The capacity of a session's send queue: four times what a hello and all reports need. A full queue ends the session.
 pub(crate) const OUTGOING_MESSAGES: usize = 4 * MAX_MESSAGES;

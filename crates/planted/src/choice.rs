@@ -72,7 +72,7 @@ mod chosen {
 
     /// A value that differs between replicas, like a clock or hash map order. It increases with every call.
     pub fn noise() -> u64 {
-        static LOOKS: AtomicU64 = AtomicU64::new(1);
-        LOOKS.fetch_add(1, Ordering::Relaxed)
+        static CALLS: AtomicU64 = AtomicU64::new(1);
+        CALLS.fetch_add(1, Ordering::Relaxed)
     }
 }

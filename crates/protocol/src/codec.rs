@@ -4,7 +4,7 @@ use crate::bounds::{LARGEST_FRAME_BYTES, SMALL_FRAME_BYTES};
 use crate::direction::Direction;
 use crate::error::{DecodeError, EncodeError};
 use crate::forager_message::ForagerMessage;
-use crate::frame::{Frame, OpenFrame};
+use crate::frame::{Frame, FrameBuilder};
 use crate::queen_message::QueenMessage;
 use crate::{json, wire};
 
@@ -58,7 +58,7 @@ impl Codec {
     ) -> Result<Vec<Frame>, EncodeError> {
         let limit = max_bytes.min(LARGEST_FRAME_BYTES);
         let mut frames = Vec::new();
-        let mut open = OpenFrame::new::<M>(self);
+        let mut open = FrameBuilder::new::<M>(self);
         for message in messages {
             let kind = message.type_name();
             message.check().map_err(|bounded| EncodeError::Unbounded { kind, bounded })?;
@@ -69,10 +69,10 @@ impl Codec {
                 Self::Json => (json::encode(message), 1),
                 Self::Binary => M::to_binary(rest),
             };
-            if !open.takes(&bytes, count, limit.min(target_bytes)) {
-                frames.extend(std::mem::replace(&mut open, OpenFrame::new::<M>(self)).close());
+            if !open.fits(&bytes, count, limit.min(target_bytes)) {
+                frames.extend(std::mem::replace(&mut open, FrameBuilder::new::<M>(self)).close());
             }
-            if !open.takes(&bytes, count, limit) {
+            if !open.fits(&bytes, count, limit) {
                 return Err(EncodeError::TooLarge { kind: message.type_name(), bytes: bytes.len(), limit });
             }
             open.push(&bytes, count);

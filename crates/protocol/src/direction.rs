@@ -74,13 +74,13 @@ impl Direction for ForagerMessage {
     }
 
     fn to_binary(messages: &[Self]) -> (Vec<u8>, usize) {
-        let (frozen, count) = ForagerMessageV1::of_first(messages);
-        (wire::freeze(&frozen), count)
+        let (wire_form, count) = ForagerMessageV1::from_leading_range(messages);
+        (wire::encode_message(&wire_form), count)
     }
 
     fn of_binary(bytes: &[u8], room: usize, messages: &mut Vec<Self>) -> Result<usize, DecodeError> {
-        let (frozen, consumed) = wire::thaw::<ForagerMessageV1>(bytes)?;
-        frozen.thaw(room, messages)?;
+        let (wire_form, consumed) = wire::decode_message::<ForagerMessageV1>(bytes)?;
+        wire_form.expand(room, messages)?;
         Ok(consumed)
     }
 }
@@ -112,13 +112,13 @@ impl Direction for QueenMessage {
     }
 
     fn to_binary(messages: &[Self]) -> (Vec<u8>, usize) {
-        let (frozen, count) = QueenMessageV1::of_first(messages);
-        (wire::freeze(&frozen), count)
+        let (wire_form, count) = QueenMessageV1::from_leading_range(messages);
+        (wire::encode_message(&wire_form), count)
     }
 
     fn of_binary(bytes: &[u8], room: usize, messages: &mut Vec<Self>) -> Result<usize, DecodeError> {
-        let (frozen, consumed) = wire::thaw::<QueenMessageV1>(bytes)?;
-        frozen.thaw(room, messages)?;
+        let (wire_form, consumed) = wire::decode_message::<QueenMessageV1>(bytes)?;
+        wire_form.expand(room, messages)?;
         Ok(consumed)
     }
 }

@@ -33,7 +33,7 @@ impl Frame {
 }
 
 /// A frame that is being filled with encoded messages.
-pub(crate) struct OpenFrame {
+pub(crate) struct FrameBuilder {
     codec: Codec,
     bytes: Vec<u8>,
     messages: usize,
@@ -43,7 +43,7 @@ pub(crate) struct OpenFrame {
 const SEPARATOR_BYTES: usize = 1;
 const END_BYTES: usize = 1;
 
-impl OpenFrame {
+impl FrameBuilder {
     pub(crate) fn new<D: Direction>(codec: Codec) -> Self {
         let bytes = match codec {
             Codec::Json => Vec::new(),
@@ -53,7 +53,7 @@ impl OpenFrame {
     }
 
     /// Whether `message`, which encodes `count` messages, still fits into the frame.
-    pub(crate) fn takes(&self, message: &[u8], count: usize, limit: usize) -> bool {
+    pub(crate) fn fits(&self, message: &[u8], count: usize, limit: usize) -> bool {
         let framing = match self.codec {
             Codec::Json => SEPARATOR_BYTES + END_BYTES,
             Codec::Binary => 0,

@@ -50,13 +50,13 @@ fn in_binary(golden: &str) -> impl Iterator<Item = Vec<u8>> {
     })
 }
 
-/// Joins `elements` copies of `element` with commas, between `before` and `behind`.
-fn array(before: &str, element: &str, behind: &str, elements: usize) -> Vec<u8> {
-    format!("{before}{}{behind}", vec![element; elements].join(",")).into()
+/// Joins `elements` copies of `element` with commas, between `before` and `after`.
+fn array(before: &str, element: &str, after: &str, elements: usize) -> Vec<u8> {
+    format!("{before}{}{after}", vec![element; elements].join(",")).into()
 }
 
 /// Asserts that decoded messages round-trip through both encodings.
-fn is_the_same_again<M: Message + Debug + PartialEq>(messages: &[M]) {
+fn assert_round_trip<M: Message + Debug + PartialEq>(messages: &[M]) {
     for codec in Codec::ALL {
         let frames = codec.encode(messages, LARGEST_FRAME_BYTES).expect("what was read can be written");
         let read = frames.iter().flat_map(|frame| codec.decode::<M>(frame.as_bytes(), LARGEST_FRAME_BYTES));
@@ -69,7 +69,7 @@ fn decode<M: Message>(codec: Codec) -> impl Fn(&[u8]) -> Option<Vec<M>> + Sync {
 }
 
 #[test]
-fn forager_messages_in_json() {
+fn fuzzed_forager_messages_in_json_are_refused_or_round_trip() {
     let attempt = r#"{"graph":1,"node":1,"index":1,"fence":1}"#;
     Target::new(FOLDER, "forager_messages_in_json")
         .samples(in_json(FROM_FORAGER))
@@ -79,11 +79,11 @@ fn forager_messages_in_json() {
         .dense(|elements| array("[", "1", "]", elements))
         .dense(|elements| array("[", r#"{"type":"task.accept","attempts":[]}"#, "]", elements))
         .dense(move |elements| array(r#"{"type":"task.accept","attempts":["#, attempt, "]}", elements))
-        .run(decode::<ForagerMessage>(Codec::Json), |_, messages| is_the_same_again(&messages));
+        .run(decode::<ForagerMessage>(Codec::Json), |_, messages| assert_round_trip(&messages));
 }
 
 #[test]
-fn forager_messages_in_binary() {
+fn fuzzed_forager_messages_in_binary_are_refused_or_round_trip() {
     Target::new(FOLDER, "forager_messages_in_binary")
         .samples(in_binary(FROM_FORAGER))
         .takes((GROWTH * size_of::<ForagerMessage>()).div_ceil(2))
@@ -93,11 +93,11 @@ fn forager_messages_in_binary() {
             [&[1, 1, 0, 2, 252][..], &u32::try_from(elements).expect("few").to_le_bytes(), &[0; 4].repeat(elements)]
                 .concat()
         })
-        .run(decode::<ForagerMessage>(Codec::Binary), |_, messages| is_the_same_again(&messages));
+        .run(decode::<ForagerMessage>(Codec::Binary), |_, messages| assert_round_trip(&messages));
 }
 
 #[test]
-fn queen_messages_in_json() {
+fn fuzzed_queen_messages_in_json_are_refused_or_round_trip() {
     let attempt = r#"{"graph":1,"node":1,"index":1,"fence":1}"#;
     Target::new(FOLDER, "queen_messages_in_json")
         .samples(in_json(FROM_QUEEN))
@@ -105,21 +105,21 @@ fn queen_messages_in_json() {
         .takes((GROWTH * size_of::<QueenMessage>()).div_ceil(49))
         .dense(|elements| array("[", r#"{"type":"task.confirmed","epoch":1,"attempts":[]}"#, "]", elements))
         .dense(move |elements| array(r#"{"type":"task.confirmed","epoch":1,"attempts":["#, attempt, "]}", elements))
-        .run(decode::<QueenMessage>(Codec::Json), |_, messages| is_the_same_again(&messages));
+        .run(decode::<QueenMessage>(Codec::Json), |_, messages| assert_round_trip(&messages));
 }
 
 #[test]
-fn queen_messages_in_binary() {
+fn fuzzed_queen_messages_in_binary_are_refused_or_round_trip() {
     Target::new(FOLDER, "queen_messages_in_binary")
         .samples(in_binary(FROM_QUEEN))
         .takes((GROWTH * size_of::<QueenMessage>()).div_ceil(3))
         .beside(ranges::<QueenMessage>())
         .dense(|elements| [&[2, 1, 0][..], &[4, 1, 0].repeat(elements)].concat())
-        .run(decode::<QueenMessage>(Codec::Binary), |_, messages| is_the_same_again(&messages));
+        .run(decode::<QueenMessage>(Codec::Binary), |_, messages| assert_round_trip(&messages));
 }
 
 #[test]
-fn json_that_is_passed_on() {
+fn fuzzed_json_text_is_refused_or_kept_byte_for_byte() {
     Target::new(FOLDER, "json_that_is_passed_on")
         .sample(r#" {"a": [1, -2.5e3, true, null, "\u00e4\n"]} "#)
         .tokens(TOKENS)
@@ -132,7 +132,7 @@ fn json_that_is_passed_on() {
 }
 
 #[test]
-fn protocol_extensions() {
+fn fuzzed_protocol_extensions_are_refused_or_round_trip() {
     let decode = |bytes: &[u8]| Extension::decode_at(bytes, ProtocolLevel::LATEST);
     Target::new(FOLDER, "protocol_extensions")
         .samples(crate::extension::tests::GOLDEN)

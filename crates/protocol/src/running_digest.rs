@@ -14,7 +14,7 @@ impl RunningDigest {
     /// Adds an attempt that is not in the set, or removes one that is.
     pub fn toggle(&mut self, attempt: &AttemptRef) {
         let fields = [attempt.graph.0, u64::from(attempt.node.0), u64::from(attempt.index), attempt.fence.0];
-        self.0 ^= fields.into_iter().fold(0, |state: u64, field| mix(state.wrapping_add(field)));
+        self.0 ^= fields.into_iter().fold(0, |state: u64, field| splitmix64(state.wrapping_add(field)));
     }
 
     /// The digest as it is sent.
@@ -31,7 +31,7 @@ impl<'a> FromIterator<&'a AttemptRef> for RunningDigest {
     }
 }
 
-const fn mix(number: u64) -> u64 {
+const fn splitmix64(number: u64) -> u64 {
     let number = number.wrapping_add(0x9e37_79b9_7f4a_7c15);
     let number = (number ^ (number >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     let number = (number ^ (number >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);

@@ -23,12 +23,12 @@ pub(crate) fn header<D: Direction>() -> [u8; HEADER_BYTES] {
 }
 
 /// Encodes a wire message.
-pub(crate) fn freeze(message: &impl Serialize) -> Vec<u8> {
+pub(crate) fn encode_message(message: &impl Serialize) -> Vec<u8> {
     antfarm_binary::encode(message)
 }
 
 /// Decodes a wire message from the start of `bytes`, and returns it with the number of bytes consumed.
-pub(crate) fn thaw<T: DeserializeOwned>(bytes: &[u8]) -> Result<(T, usize), DecodeError> {
+pub(crate) fn decode_message<T: DeserializeOwned>(bytes: &[u8]) -> Result<(T, usize), DecodeError> {
     antfarm_binary::decode_first(bytes).ok_or(DecodeError::Malformed)
 }
 

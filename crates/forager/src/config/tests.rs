@@ -2,10 +2,10 @@
 
 use super::*;
 
-const LEAST: &str = "name = \"f\"\nqueens = [\"http://a:1\"]\ndata_dir = \"d\"\n";
+const MINIMAL: &str = "name = \"f\"\nqueens = [\"http://a:1\"]\ndata_dir = \"d\"\n";
 
 fn config(more: &str) -> Result<ForagerConfig, ConfigError> {
-    let config = ForagerConfig::parse(&format!("{LEAST}{more}"))?;
+    let config = ForagerConfig::parse(&format!("{MINIMAL}{more}"))?;
     config.check()?;
     Ok(config)
 }
@@ -28,7 +28,7 @@ fn configuration_round_trips_through_toml() {
 
 #[test]
 fn errors_name_the_unknown_key_or_invalid_value() {
-    for (text, says) in [
+    for (text, expected) in [
         ("slot = 4", "unknown field `slot`"),
         ("slots = 0", "`slots` is 0, but must be from 1 to 16384"),
         ("slots = 4\n[class_slots]\nmodel = 5", "`class_slots.model` is 5 and `slots` is 4"),
@@ -43,14 +43,14 @@ fn errors_name_the_unknown_key_or_invalid_value() {
         ("builtin_tools = false", "no tool is configured"),
     ] {
         let error = config(text).expect_err(text).to_string();
-        assert!(error.contains(says), "{text}: {error}");
+        assert!(error.contains(expected), "{text}: {error}");
     }
 }
 
 #[test]
 fn relative_paths_resolve_against_a_directory() {
     let config = ForagerConfig::parse(&format!(
-        "{LEAST}[tools.t]\ncommand = [\"./t.sh\", \"./x\"]\n[tools.u]\ncommand = [\"u\"]"
+        "{MINIMAL}[tools.t]\ncommand = [\"./t.sh\", \"./x\"]\n[tools.u]\ncommand = [\"u\"]"
     ));
     let config = config.expect("it reads").resolved_in(Path::new("/etc/ants"));
     assert_eq!(config.data_dir, Path::new("/etc/ants/d"));

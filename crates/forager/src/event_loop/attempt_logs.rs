@@ -13,12 +13,12 @@ pub(crate) struct AttemptLogs {
     store: LogStore,
     keeper: KeeperClient,
     /// Attempts that the keeper may discard once the journal is written.
-    settled: Vec<AttemptRef>,
+    releasable: Vec<AttemptRef>,
 }
 
 impl AttemptLogs {
     pub(crate) fn new(store: LogStore, keeper: KeeperClient) -> Self {
-        Self { store, keeper, settled: Vec::new() }
+        Self { store, keeper, releasable: Vec::new() }
     }
 
     pub(super) fn checkpoint(&self, attempt: AttemptRef, log: Log) {
@@ -31,7 +31,7 @@ impl AttemptLogs {
         // The keeper retains a failed attempt until its log is on disk, so that a forager crash cannot lose the log.
         // Other attempts can be released sooner.
         if is_program && (is_success || is_empty) {
-            self.settled.push(attempt);
+            self.releasable.push(attempt);
         }
         if !is_empty {
             self.store.save(attempt, log, if is_success { Stage::Succeeded } else { Stage::Failed });
@@ -40,10 +40,10 @@ impl AttemptLogs {
 
     /// Lets the keeper discard the ended attempts whose logs it no longer has to retain. Their outcomes must already be
     /// in the journal.
-    pub(super) fn release_settled(&mut self) {
-        self.settled.append(&mut self.store.take_settled());
-        if !self.settled.is_empty() {
-            self.keeper.forget(std::mem::take(&mut self.settled));
+    pub(super) fn release_ended(&mut self) {
+        self.releasable.append(&mut self.store.take_releasable());
+        if !self.releasable.is_empty() {
+            self.keeper.forget(std::mem::take(&mut self.releasable));
         }
     }
 

@@ -47,7 +47,7 @@ pub(crate) struct Attempts {
     prefetcher: Option<Prefetcher>,
     calls: Calls,
     /// Attempts that this iteration launches once the journal is written.
-    starts: Vec<AttemptRef>,
+    pending_launches: Vec<AttemptRef>,
     /// Attempts that this iteration reports to the leader in `task.accept`.
     accepted: Vec<AttemptRef>,
     /// The monotonic time at which this iteration began.
@@ -78,7 +78,7 @@ impl Attempts {
             lease,
             keys: Keys::default(),
             calls: Calls::default(),
-            starts: Vec::new(),
+            pending_launches: Vec::new(),
             accepted: Vec::new(),
         }
     }
@@ -234,7 +234,7 @@ impl Attempts {
     fn start(&mut self, assign: Assign) -> Result<(), StorageError> {
         let mark = self.env.random();
         self.recorder.started(&assign, mark, self.env.wall_ms())?;
-        self.starts.push(assign.attempt);
+        self.pending_launches.push(assign.attempt);
         self.table.add_running(assign, mark, self.now);
         Ok(())
     }
@@ -248,7 +248,7 @@ impl Attempts {
     /// lease are queued again. Returns whether any attempt was requeued.
     pub(super) fn launch(&mut self) -> bool {
         let mut has_requeued = false;
-        for attempt in std::mem::take(&mut self.starts) {
+        for attempt in std::mem::take(&mut self.pending_launches) {
             let Some(&Running { assign: Some(ref assign), mark, .. }) = self.table.find(&attempt) else { continue };
             let assign = Arc::clone(assign);
             if self.needs_lease(&assign) {
@@ -294,7 +294,7 @@ impl Attempts {
             AttemptState::Running(running) if running.is_launched() => {
                 if running.effects != EffectClass::Irrevocable || !cluster.precedes_restore(&attempt) {
                     running.stop(Stop { grace: self.config.kill_grace.to_std(), cause: StopCause::Cancelled });
-                } else if !std::mem::replace(&mut running.is_spared, true) {
+                } else if !std::mem::replace(&mut running.is_cancel_ignored, true) {
                     let work = running.assign.as_ref().map(|assign| &assign.work);
                     let node = work.map(|work| format!("{}/{}", work.graph_id, work.node_id));
                     tracing::warn!(%attempt, node, "the restored cluster does not know this irrevocable attempt; letting it finish");
@@ -306,7 +306,7 @@ impl Attempts {
                 tracing::warn!(%attempt, "cancel deferred: too many unacknowledged results; the leader will resend it");
             }
             AttemptState::New | AttemptState::Unstarted | AttemptState::Running(_) => {
-                self.starts.retain(|start| *start != attempt);
+                self.pending_launches.retain(|start| *start != attempt);
                 self.close_unstarted(Report::cancelled(attempt, false), cluster)?;
             }
         }
@@ -327,7 +327,7 @@ impl Attempts {
     /// Returns all unstarted attempts to the leader, including those that this iteration was about to launch.
     pub(super) fn return_all_unstarted(&mut self, cluster: &mut Cluster) -> Result<(), StorageError> {
         let mut unstarted: Vec<_> = self.table.unstarted().map(|(assign, _)| assign.attempt).collect();
-        unstarted.append(&mut self.starts);
+        unstarted.append(&mut self.pending_launches);
         unstarted.into_iter().try_for_each(|attempt| self.close_unstarted(Report::returned(attempt), cluster))
     }
 
@@ -462,7 +462,7 @@ impl Attempts {
 
     /// Kills running attempts without journaling their outcomes. The next process reports them as interrupted.
     pub(super) async fn abandon(&mut self, events: &mut mpsc::Receiver<(AttemptRef, AttemptEvent)>) {
-        for attempt in std::mem::take(&mut self.starts) {
+        for attempt in std::mem::take(&mut self.pending_launches) {
             self.table.remove_running(&attempt);
         }
         self.table.stop_each(Stop { grace: Duration::ZERO, cause: StopCause::Interrupted }, |_, _| true);

@@ -118,7 +118,7 @@ impl Cluster {
     }
 
     /// Checks a message's epoch and incarnation, and returns whether to handle it. A higher epoch is persisted first.
-    pub(super) fn fence(&mut self, session: SessionNo, message: &QueenMessage) -> Result<bool, StorageError> {
+    pub(super) fn check_message(&mut self, session: SessionNo, message: &QueenMessage) -> Result<bool, StorageError> {
         if !self.sessions.is_open(session) {
             return Ok(false);
         }

@@ -247,15 +247,15 @@ impl Sessions {
     /// Passes queued messages to the connection tasks. Drops a session whose queue is full or whose task has ended;
     /// the next session resends the hello and the reports.
     pub(super) fn flush(&mut self) {
-        let mut gone = Vec::new();
+        let mut failed = Vec::new();
         for (no, session) in &mut self.open {
             let is_behind =
                 session.outbox.drain(..).any(|message| session.outgoing.messages.try_send(message).is_err());
             if is_behind || session.outgoing.messages.is_closed() {
-                gone.push(*no);
+                failed.push(*no);
             }
         }
-        for session in gone {
+        for session in failed {
             self.remove(session);
         }
     }

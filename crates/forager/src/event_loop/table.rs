@@ -52,7 +52,7 @@ pub(super) struct Running {
     run: Option<Run>,
     is_stopping: bool,
     /// Whether a restored cluster cancelled this irrevocable attempt, and the forager let it finish anyway.
-    pub(super) is_spared: bool,
+    pub(super) is_cancel_ignored: bool,
 }
 
 /// The local state of an attempt.
@@ -72,7 +72,7 @@ pub(super) enum AttemptState<'a> {
 impl Running {
     fn new(open: OpenAttempt, assign: Option<Arc<Assign>>, began: Duration, run: Option<Run>) -> Self {
         let OpenAttempt { mark, class, effects, process } = open;
-        Self { assign, effects, mark, began, class, process, run, is_stopping: false, is_spared: false }
+        Self { assign, effects, mark, began, class, process, run, is_stopping: false, is_cancel_ignored: false }
     }
 
     pub(super) fn is_guarded(&self) -> bool {
@@ -267,9 +267,9 @@ impl AttemptTable {
     /// The number of attempts in the table and the size of unconfirmed reports, with their limits. At either limit, the
     /// forager accepts no new attempt.
     pub(super) fn queues(&self) -> [QueueLength; 2] {
-        let held = self.running.len() + self.unstarted.len() + self.ended.len();
+        let tracked = self.running.len() + self.unstarted.len() + self.ended.len();
         [
-            QueueLength { name: "attempts held", length: held, limit: MAX_ATTEMPTS },
+            QueueLength { name: "attempts held", length: tracked, limit: MAX_ATTEMPTS },
             QueueLength {
                 name: "bytes of unconfirmed reports",
                 length: self.ended_bytes,

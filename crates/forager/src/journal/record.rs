@@ -43,19 +43,19 @@ type AttemptV1 = (u64, u32, u32, u64);
 
 /// Defines the stable stored form of a fieldless enum, with conversions in both directions.
 macro_rules! stored_enum {
-    ($name:ident = $frozen:ident { $($variant:ident),* }) => {
+    ($name:ident = $stored:ident { $($variant:ident),* }) => {
         #[derive(Serialize, Deserialize)]
-        enum $frozen { $($variant),* }
+        enum $stored { $($variant),* }
 
-        impl From<$name> for $frozen {
+        impl From<$name> for $stored {
             fn from(value: $name) -> Self {
                 match value { $($name::$variant => Self::$variant),* }
             }
         }
 
-        impl From<$frozen> for $name {
-            fn from(value: $frozen) -> Self {
-                match value { $($frozen::$variant => Self::$variant),* }
+        impl From<$stored> for $name {
+            fn from(value: $stored) -> Self {
+                match value { $($stored::$variant => Self::$variant),* }
             }
         }
     };
@@ -78,7 +78,7 @@ pub(crate) fn encode(record: &Record, batch: &mut Vec<u8>) {
     if batch.is_empty() {
         batch.extend_from_slice(&VERSION.to_le_bytes());
     }
-    let frozen = match record {
+    let stored = match record {
         Record::Ended(reports) => {
             for alike in reports.chunk_by(|one, next| one.is_masked() == next.is_masked()) {
                 for report in Report::encode(alike) {
@@ -104,7 +104,7 @@ pub(crate) fn encode(record: &Record, batch: &mut Vec<u8>) {
         }
         Record::Confirmed(attempts) => RecordV1::Confirmed { attempts: attempts.iter().map(to_stored).collect() },
     };
-    batch.extend_from_slice(&antfarm_binary::encode(&frozen));
+    batch.extend_from_slice(&antfarm_binary::encode(&stored));
 }
 
 /// Decodes a batch. Returns `None` if it is malformed or has an unknown version.
@@ -115,9 +115,9 @@ pub(crate) fn decode(batch: &[u8]) -> Option<Vec<Record>> {
     }
     let (mut records, mut ends) = (Vec::new(), 0);
     while !rest.is_empty() {
-        let (frozen, consumed) = antfarm_binary::decode_first::<RecordV1>(rest)?;
+        let (stored, consumed) = antfarm_binary::decode_first::<RecordV1>(rest)?;
         rest = &rest[consumed..];
-        let record = match frozen {
+        let record = match stored {
             RecordV1::Registered { incarnation, boot_id } => {
                 Record::Registered(Registration { incarnation: Incarnation(incarnation), boot_id })
             }

@@ -11,10 +11,10 @@ use tokio::sync::mpsc;
 use crate::keeper::frame::{FrameError, encode, read};
 
 /// The capacity of the queue of received messages.
-const INCOMING: usize = 64;
+const INCOMING_CAPACITY: usize = 64;
 
 /// The capacity of the queue of frames to write.
-const OUTGOING: usize = 64;
+const OUTGOING_CAPACITY: usize = 64;
 
 /// The size of the read buffer.
 const READ_BYTES: usize = 64 << 10;
@@ -33,8 +33,8 @@ impl<In: DeserializeOwned + Send + 'static> Channel<In> {
     pub(super) fn open(env: &Env, stream: impl ByteStream) -> Self {
         let (read_half, mut write_half) = tokio::io::split(stream);
         let mut read_half = BufReader::with_capacity(READ_BYTES, read_half);
-        let (arrived, incoming) = mpsc::channel(INCOMING);
-        let (outgoing, mut to_write) = mpsc::channel::<Vec<u8>>(OUTGOING);
+        let (arrived, incoming) = mpsc::channel(INCOMING_CAPACITY);
+        let (outgoing, mut to_write) = mpsc::channel::<Vec<u8>>(OUTGOING_CAPACITY);
         env.spawn(async move {
             loop {
                 let message = tokio::select! {
@@ -54,7 +54,7 @@ impl<In: DeserializeOwned + Send + 'static> Channel<In> {
         });
         env.spawn(async move {
             let mut frames = Vec::new();
-            while to_write.recv_many(&mut frames, OUTGOING).await > 0 {
+            while to_write.recv_many(&mut frames, OUTGOING_CAPACITY).await > 0 {
                 // Join small frames into one write. Large frames are written separately, to avoid copying them.
                 if frames.iter().all(|frame| frame.len() <= READ_BYTES) {
                     let joined = frames.concat();

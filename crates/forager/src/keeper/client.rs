@@ -19,7 +19,7 @@ use crate::attempt::{
     StopCause, interpret_exit,
 };
 use crate::config::OnMasked;
-use crate::keeper::protocol::{HeldAttempt, KeeperEvent, KeeperRequest};
+use crate::keeper::protocol::{InventoryEntry, KeeperEvent, KeeperRequest};
 use crate::keeper::{Deadlines, KeeperKind};
 use crate::process::{Leftover, ProcessMark};
 
@@ -27,7 +27,7 @@ pub(crate) use connection::{Connection, find, start};
 
 /// The capacity of the request queue. An attempt queues at most one start, two stops and one `forget`, and no other
 /// attempt takes its place while those are pending.
-const COMMANDS: usize = 8 * MAX_ATTEMPTS;
+const COMMAND_CAPACITY: usize = 8 * MAX_ATTEMPTS;
 
 /// The maximum number of pending log requests. Further ones are answered without a log.
 const MAX_LOG_READS: usize = 64;
@@ -71,14 +71,14 @@ enum Command {
 impl KeeperClient {
     /// Starts the client, with the connection to an existing keeper if one was found.
     pub(crate) fn open(context: Context, found: Option<Connection>) -> Self {
-        let (commands, receiver) = mpsc::channel(COMMANDS);
+        let (commands, receiver) = mpsc::channel(COMMAND_CAPACITY);
         let lease = found.as_ref().map_or(Deadlines::PAST, |found| found.inventory.lease);
         let (lease, deadlines) = watch::channel(lease);
         let mut pings = interval(PING_INTERVAL);
         pings.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut programs = BTreeMap::new();
         if let Some(Connection { inventory, .. }) = &found {
-            for &HeldAttempt { attempt, mark, guarded, program: process, .. } in &inventory.held {
+            for &InventoryEntry { attempt, mark, guarded, program: process, .. } in &inventory.attempts {
                 let grace = inventory.graces.get(&attempt).copied().unwrap_or_default();
                 let rules = inventory.rules.get(&attempt).cloned().unwrap_or_default();
                 programs.insert(attempt, Program { mark, guarded, grace, process, rules });

@@ -16,13 +16,13 @@ fn from_hex(digits: &str) -> Vec<u8> {
     bytes.collect::<Result<_, _>>().expect("golden bytes are hexadecimal")
 }
 
-/// Decodes a frame with the async reader. `agrees` compares the result with that of `FrameBuffer`.
+/// Decodes a frame with the async reader. `assert_readers_agree` compares the result with that of `FrameBuffer`.
 fn read<T: DeserializeOwned + PartialEq + Debug>(bytes: &[u8]) -> Option<T> {
     let mut stream = bytes;
     frame::read(&mut stream).now_or_never().expect("a slice never waits").ok()?
 }
 
-fn agrees<T: Serialize + DeserializeOwned + PartialEq + Debug>(bytes: &[u8], message: &T) {
+fn assert_readers_agree<T: Serialize + DeserializeOwned + PartialEq + Debug>(bytes: &[u8], message: &T) {
     let (mut frames, mut rest) = (FrameBuffer::default(), bytes);
     while !rest.is_empty() {
         frames.fill(&mut rest).expect("memory can be read");
@@ -45,25 +45,25 @@ fn fuzz<T: Serialize + DeserializeOwned + PartialEq + Debug>(name: &'static str,
         // Two input bytes can decode to an environment entry of two `Vec`s.
         .takes(GROWTH + GROWTH * size_of::<(Vec<u8>, Vec<u8>)>() / 2)
         .dense(|_| vec![0xff, 0xff, 0x7f, 0])
-        .run(read::<T>, |bytes, message| agrees(bytes, &message));
+        .run(read::<T>, |bytes, message| assert_readers_agree(bytes, &message));
 }
 
 #[test]
-fn keeper_requests() {
+fn fuzzed_keeper_requests_are_refused_or_round_trip() {
     fuzz::<KeeperRequest>("keeper_requests", &[&golden::REQUESTS[..], &[golden::START_WITH_OPTIONS]].concat());
 }
 
 #[test]
-fn keeper_events() {
+fn fuzzed_keeper_events_are_refused_or_round_trip() {
     fuzz::<KeeperEvent>("keeper_events", &[&golden::EVENTS[..], &[golden::RULES]].concat());
 }
 
 #[test]
-fn sentry_requests() {
+fn fuzzed_sentry_requests_are_refused_or_round_trip() {
     fuzz::<SentryRequest>("sentry_requests", &golden::SENTRY_REQUESTS);
 }
 
 #[test]
-fn sentry_events() {
+fn fuzzed_sentry_events_are_refused_or_round_trip() {
     fuzz::<SentryEvent>("sentry_events", &golden::SENTRY_EVENTS);
 }

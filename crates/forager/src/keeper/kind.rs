@@ -20,12 +20,17 @@ pub enum KeeperKind {
 impl KeeperKind {
     /// Kills the processes of attempts that no keeper supervises, and returns their number, which is 0 in a simulation.
     ///
-    /// If the keeper has died, `gone` is its data directory, and its reusable sentries are killed too.
-    pub(crate) async fn kill_leftovers(&self, left: &[Leftover], gone: Option<&Path>) -> Result<usize, KeeperError> {
+    /// If the keeper has died, `dead_keeper_dir` is its data directory, and its reusable sentries are killed too.
+    pub(crate) async fn kill_leftovers(
+        &self,
+        left: &[Leftover],
+        dead_keeper_dir: Option<&Path>,
+    ) -> Result<usize, KeeperError> {
         match self {
             Self::Process(_) if left.is_empty() => Ok(0),
             Self::Process(_) => {
-                let sentries = gone.map(reusable_sentry_mark).transpose()?.map(|mark| Leftover { mark, program: None });
+                let sentries =
+                    dead_keeper_dir.map(reusable_sentry_mark).transpose()?.map(|mark| Leftover { mark, program: None });
                 kill_leftovers(&left.iter().copied().chain(sentries).collect::<Vec<_>>()).await
             }
             Self::Simulated(_) => Ok(0),

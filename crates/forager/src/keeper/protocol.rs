@@ -69,7 +69,7 @@ pub(crate) enum KeeperRequest {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum KeeperEvent {
     /// An attempt that the keeper holds. All of these precede [`KeeperEvent::Attached`].
-    Holding(HeldAttempt),
+    Holding(InventoryEntry),
     /// Ends the list of held attempts.
     Attached {
         /// The last lease deadlines that the keeper received.
@@ -114,7 +114,7 @@ pub(crate) enum KeeperEvent {
 
 /// An attempt that a keeper has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct HeldAttempt {
+pub(crate) struct InventoryEntry {
     pub(crate) attempt: AttemptRef,
     /// A number that identifies the attempt's processes, and is set in their environment.
     pub(crate) mark: u64,
@@ -249,13 +249,13 @@ mod tests {
 
     #[test]
     fn keeper_messages_match_their_golden_bytes() {
-        let held =
-            HeldAttempt { attempt: attempt(), mark: 10, guarded: true, program: Some(program()), has_ended: false };
+        let entry =
+            InventoryEntry { attempt: attempt(), mark: 10, guarded: true, program: Some(program()), has_ended: false };
         let ended =
             |exit| ExitReport { exit, stopped: None, output: vec![1], too_large: false, log: vec![2], masked: None };
         let stopped = ExitReport { stopped: Some(StopCause::Interrupted), too_large: true, ..ended(Exit::Unknown) };
         let events = [
-            KeeperEvent::Holding(held),
+            KeeperEvent::Holding(entry),
             KeeperEvent::Attached { lease: deadlines() },
             KeeperEvent::Started { attempt: attempt(), program: program() },
             KeeperEvent::Ended { attempt: attempt(), ended: ended(Exit::Code(3)) },

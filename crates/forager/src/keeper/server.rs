@@ -46,7 +46,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 const IDLE_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The capacity of the channel from attempt tasks to the server. Senders wait when it is full.
-const REPORTS: usize = 1_024;
+const REPORT_CAPACITY: usize = 1_024;
 
 /// Runs the keeper of a data directory until it is idle or shut down, or the `exit_with` process has exited.
 ///
@@ -149,7 +149,7 @@ enum Input {
 
 impl Server {
     fn new(env: Env, backend: Backend) -> Self {
-        let (reports, reports_in) = mpsc::channel(REPORTS);
+        let (reports, reports_in) = mpsc::channel(REPORT_CAPACITY);
         Self {
             suspension: Suspension::since(env.boot_time(), env.monotonic()),
             env,
@@ -241,9 +241,10 @@ impl Server {
             }
         }
         self.environment = environment.into();
-        let holds = self.attempts.iter().map(|(attempt, entry)| KeeperEvent::Holding(entry.held(*attempt)));
+        let inventory =
+            self.attempts.iter().map(|(attempt, entry)| KeeperEvent::Holding(entry.inventory_entry(*attempt)));
         let ended = self.attempts.iter().flat_map(|(attempt, entry)| entry.exit_events(*attempt, level));
-        for event in holds.chain([KeeperEvent::Attached { lease: self.lease }]).chain(ended) {
+        for event in inventory.chain([KeeperEvent::Attached { lease: self.lease }]).chain(ended) {
             send(&mut forager, &event);
         }
         self.exit_batch.take();

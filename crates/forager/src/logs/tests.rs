@@ -75,9 +75,9 @@ fn while_the_disk_hangs_unsaved_logs_are_bounded_and_logs_of_successes_are_dropp
     unsaved.push(entry(0, Stage::Failed));
     (1..=count).for_each(|fence| unsaved.push(entry(fence, Stage::Succeeded)));
     assert_eq!([0, 1, 2].map(|fence| unsaved.find(&attempt(fence)).is_some()), [true, false, true]);
-    assert_eq!(unsaved.take_settled(), []);
+    assert_eq!(unsaved.take_releasable(), []);
     (1..=count).for_each(|fence| unsaved.push(entry(count + fence, Stage::Failed)));
-    assert_eq!(unsaved.take_settled(), [attempt(0)], "the keeper may discard an evicted failure");
+    assert_eq!(unsaved.take_releasable(), [attempt(0)], "the keeper may discard an evicted failure");
 }
 
 #[test]

@@ -25,7 +25,7 @@ pub(super) struct Unsaved {
     /// The logs, oldest first, each with a flag for whether writing it has failed.
     entries: VecDeque<(Entry, bool)>,
     bytes: usize,
-    settled: Vec<AttemptRef>,
+    releasable: Vec<AttemptRef>,
 }
 
 impl Unsaved {
@@ -50,7 +50,7 @@ impl Unsaved {
     }
 
     /// Records the result of a write, unless a newer log has replaced the entry. A failed write is not repeated.
-    pub(super) fn settle(&mut self, entry: &Entry, is_written: bool) {
+    pub(super) fn record_write(&mut self, entry: &Entry, is_written: bool) {
         let Some(at) = self.entries.iter().position(|(other, _)| Arc::ptr_eq(&other.log, &entry.log)) else {
             return;
         };
@@ -58,7 +58,7 @@ impl Unsaved {
             return self.remove(at);
         }
         self.entries[at].1 = true;
-        self.settled.extend((entry.stage == Stage::Failed).then_some(entry.attempt));
+        self.releasable.extend((entry.stage == Stage::Failed).then_some(entry.attempt));
     }
 
     pub(super) fn expire(&mut self, oldest_ms: u64) {
@@ -67,13 +67,13 @@ impl Unsaved {
         }
     }
 
-    pub(super) fn take_settled(&mut self) -> Vec<AttemptRef> {
-        std::mem::take(&mut self.settled)
+    pub(super) fn take_releasable(&mut self) -> Vec<AttemptRef> {
+        std::mem::take(&mut self.releasable)
     }
 
     fn remove(&mut self, at: usize) {
-        let Some((entry, was_settled)) = self.entries.remove(at) else { return };
+        let Some((entry, write_failed)) = self.entries.remove(at) else { return };
         self.bytes -= entry.log.kept_bytes();
-        self.settled.extend((entry.stage == Stage::Failed && !was_settled).then_some(entry.attempt));
+        self.releasable.extend((entry.stage == Stage::Failed && !write_failed).then_some(entry.attempt));
     }
 }

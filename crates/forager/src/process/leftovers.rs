@@ -11,7 +11,7 @@ use crate::process::search::{Search, sum_all};
 use crate::process::tree::kill_descendants;
 
 /// The maximum number of kill rounds. Several are needed because processes can fork meanwhile and take time to exit.
-const ROUNDS: u32 = 40;
+const MAX_ROUNDS: u32 = 40;
 
 /// For this many rounds, a sentry without descendants may exit by itself before it is killed.
 const GRACE_ROUNDS: u32 = 10;
@@ -35,7 +35,7 @@ pub(crate) async fn kill_leftovers(attempts: &[Leftover]) -> Result<usize, Keepe
     }
     let marks: BTreeSet<u64> = attempts.iter().map(|attempt| attempt.mark).collect();
     let (mut most, mut left, mut search) = (0, Ok(0), Search::new());
-    for round in 0..ROUNDS {
+    for round in 0..MAX_ROUNDS {
         left = processes().and_then(|ids| {
             let groups = attempts.iter().filter_map(|attempt| attempt.program).map(|leader| kill_group(leader, &ids));
             sum_all(groups.chain(ids.iter().map(|id| kill_marked(*id, &marks, round < GRACE_ROUNDS))))

@@ -73,21 +73,21 @@ mod tests {
     use crate::process::is_running;
 
     /// A shell and its children. Dropping it kills them all.
-    struct Family {
+    struct ProcessTree {
         root: Child,
         below: Vec<u32>,
     }
 
-    impl Family {
+    impl ProcessTree {
         /// Runs `script`, and waits until the shell has `below` children.
         fn of(script: &str, below: usize) -> Self {
             let mut shell = Command::new("/bin/sh");
             let root = shell.args(["-c", script]).stdin(Stdio::null()).spawn().expect("there is a shell");
-            let mut family = Self { root, below: Vec::new() };
-            while family.below.len() < below {
-                family.below = children(family.id()).expect("/proc is readable");
+            let mut tree = Self { root, below: Vec::new() };
+            while tree.below.len() < below {
+                tree.below = children(tree.id()).expect("/proc is readable");
             }
-            family
+            tree
         }
 
         fn id(&self) -> u32 {
@@ -95,7 +95,7 @@ mod tests {
         }
     }
 
-    impl Drop for Family {
+    impl Drop for ProcessTree {
         fn drop(&mut self) {
             while kill_descendants(self.id()).is_ok_and(|left| left > 0) {}
             // Fails only if the shell has already exited.
@@ -106,16 +106,16 @@ mod tests {
     #[test]
     fn descendants_are_killed_whatever_their_group_session_and_environment() {
         // The shell is not a subreaper, so orphaned grandchildren would escape. The test uses only direct children.
-        let family = Family::of("setsid env -i sleep 600 & sleep 600 & wait", 2);
-        while kill_descendants(family.id()).expect("/proc is readable") > 0 {}
-        assert!(family.below.iter().all(|id| !is_running(*id)), "{:?}", family.below);
+        let tree = ProcessTree::of("setsid env -i sleep 600 & sleep 600 & wait", 2);
+        while kill_descendants(tree.id()).expect("/proc is readable") > 0 {}
+        assert!(tree.below.iter().all(|id| !is_running(*id)), "{:?}", tree.below);
     }
 
     #[test]
     fn kill_descendants_spares_the_root_and_unrelated_processes() {
-        let unrelated = Family::of("exec sleep 600", 0);
-        let family = Family::of("sleep 600 & wait; exec sleep 600", 1);
-        while kill_descendants(family.id()).expect("/proc is readable") > 0 {}
-        assert!(!is_running(family.below[0]) && is_running(family.id()) && is_running(unrelated.id()));
+        let unrelated = ProcessTree::of("exec sleep 600", 0);
+        let tree = ProcessTree::of("sleep 600 & wait; exec sleep 600", 1);
+        while kill_descendants(tree.id()).expect("/proc is readable") > 0 {}
+        assert!(!is_running(tree.below[0]) && is_running(tree.id()) && is_running(unrelated.id()));
     }
 }

@@ -5,7 +5,7 @@ use antfarm_protocol::{Extension, ForagerLabels};
 
 /// Builds the labels message. Labels beyond the limits are omitted instead of refused, because 0.1.0 accepted any
 /// labels.
-pub(crate) fn announce(all: &Labels) -> Option<Extension> {
+pub(crate) fn labels_message(all: &Labels) -> Option<Extension> {
     let short = all.iter().filter(|(_, value)| value.len() <= MAX_LABEL_BYTES);
     let labels: Labels = short.take(MAX_LABELS).map(|(name, value)| (name.clone(), value.clone())).collect();
     for name in all.keys().filter(|name| !labels.contains_key(*name)) {

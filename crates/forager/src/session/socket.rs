@@ -52,7 +52,12 @@ pub(super) struct Connection {
 }
 
 /// Adds TLS to the network, if it is configured.
-pub(crate) fn secure(env: &Env, net: Net, config: &ForagerConfig, options: &ForagerOptions) -> Result<Net, LoadError> {
+pub(crate) fn with_tls(
+    env: &Env,
+    net: Net,
+    config: &ForagerConfig,
+    options: &ForagerOptions,
+) -> Result<Net, LoadError> {
     let Some(tls) = &options.tls else { return Ok(net) };
     let Some(files) = options.tls_files() else { return Ok(Trust::load(tls.ca.as_deref())?.network(net)) };
     let (cluster, identity) =

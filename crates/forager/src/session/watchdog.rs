@@ -148,7 +148,7 @@ mod tests {
 
     use super::*;
 
-    fn beat(watchdog: &Watchdog, sequence: u64) {
+    fn send_heartbeat(watchdog: &Watchdog, sequence: u64) {
         let heartbeat = Heartbeat { epoch_seen: Epoch(1), sequence, load: Load::default(), running_digest: 0 };
         watchdog.begin_write(&[heartbeat.into()], 0);
         watchdog.end_write();
@@ -158,13 +158,13 @@ mod tests {
     async fn a_slow_upload_is_tolerated_and_a_stall_is_detected_within_a_fifth_of_the_lease() {
         let watchdog = Watchdog::default();
         watchdog.begin_write(&[], 5_000_000);
-        beat(&watchdog, 1);
+        send_heartbeat(&watchdog, 1);
         sleep(Duration::from_millis(8_150)).await; // the upload at 5 Mbit/s, plus a round trip
         assert!(!watchdog.is_stalled());
         watchdog
             .received(&[HeartbeatAck { epoch: None, incarnation: None, sequence: 1, lease_ms: Some(4_000) }.into()]);
         assert_eq!(watchdog.deadline(), None);
-        beat(&watchdog, 2);
+        send_heartbeat(&watchdog, 2);
         let sent_at = Instant::now();
         watchdog.stalled().await;
         assert_eq!(sent_at.elapsed(), Duration::from_millis(800));
@@ -174,7 +174,7 @@ mod tests {
     async fn a_connection_is_not_stalled_while_bytes_of_a_frame_keep_arriving() {
         let (watchdog, (near, mut far)) = (Watchdog::default(), tokio::io::duplex(1));
         let mut stream = watchdog.watch(Box::new(near));
-        beat(&watchdog, 1);
+        send_heartbeat(&watchdog, 1);
         for _ in 0..10 {
             sleep(Duration::from_secs(1)).await;
             assert!(!watchdog.is_stalled());

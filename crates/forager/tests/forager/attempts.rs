@@ -9,7 +9,7 @@ use antfarm_protocol::{
 };
 
 use crate::queen::{
-    Fixture, Queen, assign, attempt, cancel, confirmed, is_alive, pid_in, recall, start, succeeded, until,
+    Fixture, Queen, assign, attempt, cancel, confirmed, is_alive, pid_in, recall, start, succeeded, wait_for_status,
 };
 
 fn accepted(fence: u64) -> ForagerMessage {
@@ -35,9 +35,9 @@ async fn an_attempt_is_accepted_run_reported_and_discarded_once_confirmed() {
     assert_eq!(session.receive().await, succeeded(10, "null"));
     session.send([assign(11, "echo", "[1]")]).await;
     assert_eq!(session.receive().await, succeeded(11, "[1]"), "an instant result needs no accept message");
-    until(&forager, |status| status.unconfirmed == 2).await;
+    wait_for_status(&forager, |status| status.unconfirmed == 2).await;
     session.send([confirmed(3, &[10, 11, 12])]).await;
-    until(&forager, |status| status.unconfirmed == 0).await;
+    wait_for_status(&forager, |status| status.unconfirmed == 0).await;
     assert_eq!(fixture.ledger(), ["start", "end"]);
 }
 
@@ -143,7 +143,7 @@ async fn cancel_kills_the_whole_process_group() {
     session.send([cancel(10)]).await;
     assert_eq!(session.receive().await, cancelled(10, true));
     assert!(!is_alive(child));
-    until(&forager, |status| status.running == 0).await;
+    wait_for_status(&forager, |status| status.running == 0).await;
 }
 
 #[tokio::test]

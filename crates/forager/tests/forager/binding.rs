@@ -14,15 +14,15 @@ async fn after_following_a_leader_a_forager_refuses_other_clusters_even_after_a_
         let mut early = foreign.session().await;
         early.hello().await;
         let (mut session, _) = own.lead(3).await;
-        early.ends().await;
+        early.wait_closed().await;
         forager.stop();
-        session.ends().await;
+        session.wait_closed().await;
         forager.wait().await.expect("it was asked to stop");
 
         let (mut own, mut foreign) = (Queen::new(1).await, Queen::new(2).await);
         (own.headers, foreign.headers) = (vec![(header, "a")], vec![(header, "b")]);
         let _forager = start(fixture.config(&[&own, &foreign])).await;
-        foreign.session().await.ends().await;
+        foreign.session().await.wait_closed().await;
         assert_eq!(own.lead(4).await.1.epoch_seen, Epoch(4));
     }
 }

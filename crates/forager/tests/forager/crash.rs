@@ -9,8 +9,8 @@ use antfarm_protocol::{Accept, Assign, Log, LogRequest};
 use antfarm_storage::{MemoryDisk, StorageError, SystemDisk};
 
 use crate::queen::{
-    Fixture, Queen, another_process, assign, attempt, confirmed, host, interrupted, is_alive, is_gone, kill, pid_in,
-    start, start_on, succeeded, until,
+    Fixture, Queen, assign, attempt, confirmed, host, interrupted, is_alive, kill, pid_in, simulated_process, start,
+    start_on, succeeded, wait_for_exit, wait_for_status,
 };
 
 #[tokio::test]
@@ -19,7 +19,7 @@ async fn programs_survive_a_forager_crash_and_the_next_forager_reports_their_res
     let script =
         "echo $$ > $1/$ANTFARM_FENCE; echo started >&2; until [ -e $1/go ]; do sleep 0.01; done; echo $ANTFARM_FENCE";
     let config = fixture.config_with(&[&queen], script);
-    let process = another_process();
+    let process = simulated_process();
     process.spawn(start(config.clone())).await.expect("it starts");
     let (mut session, _) = queen.lead(3).await;
     let mut irrevocable = assign(11, "t", "null");
@@ -28,7 +28,7 @@ async fn programs_survive_a_forager_crash_and_the_next_forager_reports_their_res
     assert_eq!(session.receive().await, Accept { attempts: vec![attempt(10), attempt(11)] }.into());
     let programs = [pid_in(&fixture.path("10")).await, pid_in(&fixture.path("11")).await];
     kill(process).await;
-    session.ends().await;
+    session.wait_closed().await;
 
     let forager = start(config).await;
     let mut session = queen.session().await;
@@ -58,7 +58,7 @@ async fn an_exit_while_the_forager_is_down_is_reported_after_each_restart_until_
     let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
     let script = "echo $$ > $1/pid; until [ -e $1/go ]; do sleep 0.01; done; echo said >&2; exit 3";
     let config = fixture.config_with(&[&queen], script);
-    let process = another_process();
+    let process = simulated_process();
     process.spawn(start(config.clone())).await.expect("it starts");
     let (mut session, _) = queen.lead(3).await;
     session.send([assign(10, "t", "null")]).await;
@@ -66,10 +66,10 @@ async fn an_exit_while_the_forager_is_down_is_reported_after_each_restart_until_
     let program = pid_in(&fixture.path("pid")).await;
     kill(process).await;
     std::fs::write(fixture.path("go"), "").expect("the temporary directory is writable");
-    is_gone(program).await;
+    wait_for_exit(program).await;
 
     for epoch in [4, 5] {
-        let process = another_process();
+        let process = simulated_process();
         process.spawn(start(config.clone())).await.expect("it starts");
         let (mut session, _) = queen.lead(epoch).await;
         let failed = session.receive().await;
@@ -98,14 +98,14 @@ async fn attempts_of_a_dead_keeper_are_interrupted_after_their_processes_are_kil
     let script = "echo $$ > $1/program-$ANTFARM_FENCE
         setsid env -i /bin/sh -c 'trap \"\" TERM; echo $$ > $0; sleep 600; sleep 600' $1/hidden-$ANTFARM_FENCE & wait";
     let config = fixture.config_with(&[&queen], script);
-    let process = another_process();
+    let process = simulated_process();
     process.spawn(start(config.clone())).await.expect("it starts");
     let (mut session, _) = queen.lead(3).await;
     session.send([assign(10, "t", "null"), fixture.append(11, 600_000)]).await;
     assert_eq!(session.receive().await, Accept { attempts: vec![attempt(10), attempt(11)] }.into());
     let left = [pid_in(&fixture.path("program-10")).await, pid_in(&fixture.path("hidden-10")).await];
     kill(process).await;
-    session.ends().await;
+    session.wait_closed().await;
     assert!(left.iter().all(|pid| is_alive(*pid)), "the processes are still running");
     fixture.kill_keeper().await;
 
@@ -131,16 +131,16 @@ async fn attempts_of_a_dead_keeper_are_interrupted_after_their_processes_are_kil
 #[tokio::test]
 async fn journaled_result_is_reported_after_a_restart() {
     let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
-    let process = another_process();
+    let process = simulated_process();
     let forager = process.spawn(start(fixture.config(&[&queen]))).await.expect("it starts");
     let (mut session, _) = queen.lead(3).await;
     session.send([assign(10, "echo", "[1]"), assign(11, "echo", "[2]")]).await;
     assert_eq!(session.receive().await, succeeded(10, "[1]"));
     assert_eq!(session.receive().await, succeeded(11, "[2]"));
     session.send([confirmed(3, &[11])]).await;
-    until(&forager, |status| status.unconfirmed == 1).await;
+    wait_for_status(&forager, |status| status.unconfirmed == 1).await;
     kill(process).await;
-    session.ends().await;
+    session.wait_closed().await;
 
     let _forager = start(fixture.config(&[&queen])).await;
     let (mut session, hello) = queen.lead(4).await;
@@ -168,7 +168,7 @@ async fn a_forager_that_cannot_write_its_journal_stops_and_kills_its_programs() 
     let pid = pid_in(&fixture.path("pid")).await;
     disk.crash();
     session.send([assign(11, "noop", "null")]).await;
-    session.ends().await;
+    session.wait_closed().await;
     let error = forager.wait().await.expect_err("the journal cannot be written");
     assert!(matches!(error, StopError::Storage(_)), "{error}");
     assert!(!is_alive(pid));

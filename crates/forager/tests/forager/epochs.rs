@@ -3,7 +3,7 @@
 use antfarm_model::Epoch;
 use antfarm_protocol::{Accept, Assign, Welcome};
 
-use crate::queen::{Fixture, Queen, attempt, confirmed, start, succeeded, until};
+use crate::queen::{Fixture, Queen, attempt, confirmed, start, succeeded, wait_for_status};
 
 fn of_epoch(epoch: u64, assign: Assign) -> Assign {
     Assign { epoch: Epoch(epoch), ..assign }
@@ -25,7 +25,7 @@ async fn result_is_resent_to_each_new_leader_until_confirmed() {
     assert_eq!((hello.epoch_seen, &hello.ended[..]), (Epoch(4), &[attempt(10)][..]));
     assert_eq!(second.receive().await, succeeded(10, "null"));
     second.send([confirmed(4, &[10])]).await;
-    until(&forager, |status| status.unconfirmed == 0).await;
+    wait_for_status(&forager, |status| status.unconfirmed == 0).await;
     let (_third, hello) = one.lead(5).await;
     assert_eq!((hello.epoch_seen, hello.ended.len()), (Epoch(5), 0));
     assert_eq!(fixture.ledger(), ["start", "end"]);
@@ -37,19 +37,19 @@ async fn messages_from_a_lower_epoch_are_ignored_even_after_a_forager_restart() 
     let forager = start(fixture.config(&[&queen])).await;
     let (mut session, _) = queen.lead(5).await;
     session.send([of_epoch(4, fixture.append(10, 0))]).await;
-    until(&forager, |status| status.stale_messages == 1).await;
+    wait_for_status(&forager, |status| status.stale_messages == 1).await;
     session.send([Welcome { epoch: Some(Epoch(4)), leading: true, ..session.welcome() }]).await;
-    until(&forager, |status| status.stale_messages == 2).await;
+    wait_for_status(&forager, |status| status.stale_messages == 2).await;
     session.expect_silence().await;
     forager.stop();
-    session.ends().await;
+    session.wait_closed().await;
     forager.wait().await.expect("it was asked to stop");
 
     let forager = start(fixture.config(&[&queen])).await;
     let mut session = queen.session().await;
     assert_eq!(session.hello().await.epoch_seen, Epoch(5));
     session.send([of_epoch(4, fixture.append(10, 0))]).await;
-    until(&forager, |status| status.stale_messages == 1).await;
+    wait_for_status(&forager, |status| status.stale_messages == 1).await;
     assert!(fixture.ledger().is_empty());
 }
 
@@ -61,7 +61,7 @@ async fn running_work_survives_a_change_of_leaders() {
     let mut second = two.session().await;
     second.hello().await;
     first.send([fixture.append(10, 600_000)]).await;
-    until(&forager, |status| status.running == 1).await;
+    wait_for_status(&forager, |status| status.running == 1).await;
     let hello = second.lead(4, Some(60_000)).await;
     assert_eq!(hello.running, [attempt(10)]);
     second.send([of_epoch(4, fixture.append(10, 600_000))]).await;
@@ -77,7 +77,7 @@ async fn queued_attempt_starts_only_after_the_new_leader_resends_it() {
     first.hello().await;
     first.lead(3, None).await;
     first.send([fixture.append(10, 0)]).await;
-    until(&forager, |status| status.unstarted == 1).await;
+    wait_for_status(&forager, |status| status.unstarted == 1).await;
     let mut second = two.session().await;
     second.hello().await;
     let hello = second.lead(4, Some(60_000)).await;

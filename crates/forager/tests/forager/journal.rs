@@ -8,8 +8,8 @@ use antfarm_protocol::{Accept, Assign, Cancelled, ForagerMessage, QueenMessage, 
 use antfarm_storage::MemoryDisk;
 
 use crate::queen::{
-    Fixture, Queen, another_process, assign, attempt, cancel, confirmed, host, interrupted, kill, start, start_at,
-    start_on, succeeded, until,
+    Fixture, Queen, assign, attempt, cancel, confirmed, host, interrupted, kill, simulated_process, start, start_at,
+    start_on, succeeded, wait_for_status,
 };
 
 fn of_epoch_4(assign: Assign) -> Assign {
@@ -27,7 +27,7 @@ async fn journaled_starts_and_results_of_guarded_and_irrevocable_attempts_surviv
     let disk = MemoryDisk::new();
     let mut config = fixture.config_with(&[&queen], "test $ANTFARM_FENCE = 10 || exec sleep 600");
     config.slots = 3;
-    let process = another_process();
+    let process = simulated_process();
     process.spawn(start_on(Arc::new(disk.clone()), config.clone())).await.expect("it starts");
     let (mut session, _) = queen.lead(3).await;
     let mut irrevocable = assign(12, "t", "null");
@@ -55,11 +55,11 @@ async fn hello_after_a_power_cut_reports_the_reboot_and_omits_unsynced_attempts(
     let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
     let disk = MemoryDisk::new();
     let config = fixture.config(&[&queen]);
-    let process = another_process();
+    let process = simulated_process();
     let forager = process.spawn(start_on(Arc::new(disk.clone()), config.clone())).await.expect("it starts");
     let (mut session, _) = queen.lead(3).await;
     // Wait for the registration first: a start in the same iteration would be synced along with it.
-    until(&forager, |status| status.incarnation.is_some()).await;
+    wait_for_status(&forager, |status| status.incarnation.is_some()).await;
     let mut unsynced = fixture.append(10, 600_000);
     Arc::make_mut(&mut unsynced.work).effects = EffectClass::Idempotent;
     session.send([QueenMessage::from(unsynced), assign(11, "dance", "null").into()]).await;
@@ -80,7 +80,7 @@ async fn hello_after_a_power_cut_reports_the_reboot_and_omits_unsynced_attempts(
 #[tokio::test]
 async fn unsynced_records_survive_a_process_crash() {
     let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
-    let process = another_process();
+    let process = simulated_process();
     process.spawn(start(fixture.config(&[&queen]))).await.expect("it starts");
     let (mut session, _) = queen.lead(3).await;
     let mut unsynced = fixture.append(10, 600_000);
@@ -97,7 +97,7 @@ async fn unsynced_records_survive_a_process_crash() {
 #[tokio::test]
 async fn ended_attempt_is_never_started_even_after_a_restart() {
     let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
-    let process = another_process();
+    let process = simulated_process();
     let forager = process.spawn(start(fixture.config(&[&queen]))).await.expect("it starts");
     let mut session = queen.session().await;
     session.hello().await;
@@ -113,7 +113,7 @@ async fn ended_attempt_is_never_started_even_after_a_restart() {
     forager.hand_over();
     let returned = ForagerMessage::from(Returned { attempts: vec![attempt(10)] });
     assert_eq!(session.receive().await, returned);
-    session.ends().await;
+    session.wait_closed().await;
     kill(process).await;
 
     let forager = start(fixture.config(&[&queen])).await;
@@ -131,7 +131,7 @@ async fn ended_attempt_is_never_started_even_after_a_restart() {
         assert_eq!(session.receive().await, reply, "the recorded reply is repeated");
     }
     session.send([confirmed(4, &[10, 11, 12, 13, 14])]).await;
-    until(&forager, |status| status.unconfirmed == 0).await;
+    wait_for_status(&forager, |status| status.unconfirmed == 0).await;
     session.send([10, 11, 12, 13].map(|fence| of_epoch_4(fixture.append(fence, 0)))).await;
     session.expect_silence().await;
     assert!(fixture.ledger().is_empty(), "nothing was ever started");

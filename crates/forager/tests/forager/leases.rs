@@ -13,7 +13,7 @@ use tokio::time::timeout;
 
 use crate::queen::{
     Fixture, Queen, Session, TIMEOUT, assign, attempt, cancel, host, interrupted, is_alive, pid_in, start, succeeded,
-    until,
+    wait_for_status,
 };
 
 /// The answer to a heartbeat, without a lease.
@@ -43,9 +43,9 @@ async fn guarded_attempt_starts_with_the_lease_and_is_killed_when_it_expires() {
     let mut idempotent = assign(11, "t", "null");
     Arc::make_mut(&mut idempotent.work).effects = EffectClass::Idempotent;
     session.send([assign(10, "t", "null"), idempotent]).await;
-    until(&forager, |status| (status.unstarted, status.running) == (1, 1)).await;
+    wait_for_status(&forager, |status| (status.unstarted, status.running) == (1, 1)).await;
     grant(&mut session, 3_000).await;
-    until(&forager, |status| status.running == 2).await;
+    wait_for_status(&forager, |status| status.running == 2).await;
     let guarded = pid_in(&fixture.path("10")).await;
     let other = pid_in(&fixture.path("11")).await;
     while session.receive().await != interrupted(10) {}
@@ -70,14 +70,14 @@ async fn an_irrevocable_attempt_needs_a_lease_to_start_but_keeps_running_after_t
         assign
     };
     session.send([irrevocable(10), assign(11, "t", "null")]).await;
-    until(&forager, |status| (status.unstarted, status.running) == (2, 0)).await;
+    wait_for_status(&forager, |status| (status.unstarted, status.running) == (2, 0)).await;
     grant(&mut session, 3_000).await;
-    until(&forager, |status| status.running == 2).await;
+    wait_for_status(&forager, |status| status.running == 2).await;
     let payment = pid_in(&fixture.path("10")).await;
     while session.receive().await != interrupted(11) {}
     assert!(is_alive(payment), "an irrevocable attempt outlives the lease");
     session.send([irrevocable(12)]).await;
-    until(&forager, |status| (status.unstarted, status.running) == (1, 1)).await;
+    wait_for_status(&forager, |status| (status.unstarted, status.running) == (1, 1)).await;
 }
 
 #[tokio::test]
@@ -133,10 +133,10 @@ async fn messages_for_another_incarnation_are_ignored() {
         session.send([Assign { incarnation: other, ..fixture.append(11, 0) }]).await;
         session.send([Cancel { incarnation: other, ..cancel(10) }]).await;
         ignored += 2;
-        until(&forager, |status| status.stale_messages == ignored).await;
+        wait_for_status(&forager, |status| status.stale_messages == ignored).await;
     }
     session.send([fixture.append(10, 0)]).await;
-    until(&forager, |status| status.unstarted == 1).await;
+    wait_for_status(&forager, |status| status.unstarted == 1).await;
     for other in [Some(Incarnation(4)), None] {
         let Some(ForagerMessage::Heartbeat(heartbeat)) = session.next().await else {
             panic!("it sends only heartbeats")
@@ -158,10 +158,10 @@ async fn attempt_queued_for_an_old_incarnation_does_not_start_under_the_new_leas
     session.hello().await;
     session.lead(3, None).await;
     session.send([fixture.append(10, 0)]).await;
-    until(&forager, |status| status.unstarted == 1).await;
+    wait_for_status(&forager, |status| status.unstarted == 1).await;
     let next = Some(Incarnation(4));
     session.send([Welcome { epoch: Some(Epoch(3)), leading: true, incarnation: next, ..session.welcome() }]).await;
-    until(&forager, |status| status.incarnation == next).await;
+    wait_for_status(&forager, |status| status.incarnation == next).await;
     let sequence = loop {
         if let Some(ForagerMessage::Heartbeat(heartbeat)) = session.next().await {
             break heartbeat.sequence;
@@ -199,12 +199,12 @@ async fn a_lease_counts_from_when_its_heartbeat_was_sent() {
     assert!(matches!(session.receive().await, ForagerMessage::Accept(_)));
 }
 
-/// An environment that simulates a machine suspension of one second. Once `is_tired` is set, the suspension happens at
+/// An environment that simulates a machine suspension of one second. Once `should_suspend` is set, the suspension happens at
 /// the next request for a random number, such as when an attempt starts.
 struct Suspendable {
     system: SystemEnvironment,
-    is_tired: Arc<AtomicBool>,
-    has_slept: AtomicBool,
+    should_suspend: Arc<AtomicBool>,
+    was_suspended: AtomicBool,
 }
 
 impl Environment for Suspendable {
@@ -213,7 +213,7 @@ impl Environment for Suspendable {
     }
 
     fn boot_time(&self) -> Duration {
-        self.system.boot_time() + Duration::from_secs(self.has_slept.load(Ordering::SeqCst).into())
+        self.system.boot_time() + Duration::from_secs(self.was_suspended.load(Ordering::SeqCst).into())
     }
 
     fn wall_ms(&self) -> u64 {
@@ -221,7 +221,7 @@ impl Environment for Suspendable {
     }
 
     fn random(&self) -> u64 {
-        self.has_slept.store(self.is_tired.load(Ordering::SeqCst), Ordering::SeqCst);
+        self.was_suspended.store(self.should_suspend.load(Ordering::SeqCst), Ordering::SeqCst);
         self.system.random()
     }
 
@@ -233,17 +233,17 @@ impl Environment for Suspendable {
 #[tokio::test]
 async fn a_second_hello_corrects_the_first_if_the_lease_expires_just_before_a_launch() {
     let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
-    let is_tired = Arc::new(AtomicBool::new(false));
+    let should_suspend = Arc::new(AtomicBool::new(false));
     let env = Env::new(Suspendable {
         system: SystemEnvironment::current(),
-        is_tired: is_tired.clone(),
-        has_slept: false.into(),
+        should_suspend: should_suspend.clone(),
+        was_suspended: false.into(),
     });
     let started = Forager::start(env, Arc::new(SystemDisk), Net::new(TcpNetwork), host(), fixture.config(&[&queen]));
     let _forager = started.await.expect("it starts");
     let (mut session, _) = queen.lead(3).await;
     session.expect_silence().await;
-    is_tired.store(true, Ordering::SeqCst);
+    should_suspend.store(true, Ordering::SeqCst);
     let assign = QueenMessage::from(fixture.append(10, 0));
     let leading = Welcome { epoch: Some(Epoch(4)), leading: true, ..session.welcome() };
     session.send([assign.clone(), assign, leading.into()]).await;

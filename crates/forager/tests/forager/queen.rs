@@ -63,7 +63,7 @@ impl Fixture {
     pub(crate) async fn kill_keeper(&self) {
         let keeper = self.keeper();
         antfarm_testkit::kill(keeper);
-        is_gone(keeper.cast_unsigned()).await;
+        wait_for_exit(keeper.cast_unsigned()).await;
     }
 
     /// The pid of the keeper of the test's forager.
@@ -142,7 +142,7 @@ pub(crate) async fn start_at(host: Host, disk: Arc<dyn Disk>, config: ForagerCon
 }
 
 /// A separate runtime that stands in for a process. Shutting it down drops its tasks without a graceful stop.
-pub(crate) fn another_process() -> Runtime {
+pub(crate) fn simulated_process() -> Runtime {
     Builder::new_multi_thread().worker_threads(1).enable_all().build().expect("a runtime")
 }
 
@@ -153,7 +153,7 @@ pub(crate) async fn kill(process: Runtime) {
 }
 
 /// Waits until the forager's status satisfies `is`.
-pub(crate) async fn until(forager: &ForagerHandle, is: impl FnMut(&Status) -> bool) {
+pub(crate) async fn wait_for_status(forager: &ForagerHandle, is: impl FnMut(&Status) -> bool) {
     let mut watch = forager.watch();
     let waited = timeout(TIMEOUT, watch.wait_for(is)).await;
     waited.unwrap_or_else(|_| panic!("timed out waiting for the status: {:?}", forager.status())).expect("it runs");
@@ -174,7 +174,7 @@ pub(crate) async fn pid_in(path: &Path) -> u32 {
 }
 
 /// Waits until a process has exited.
-pub(crate) async fn is_gone(pid: u32) {
+pub(crate) async fn wait_for_exit(pid: u32) {
     let gone = async {
         while is_alive(pid) {
             tokio::task::yield_now().await;
@@ -402,7 +402,7 @@ impl Session {
     }
 
     /// Waits until the session has ended.
-    pub(crate) async fn ends(&mut self) {
+    pub(crate) async fn wait_closed(&mut self) {
         while self.next().await.is_some() {}
     }
 }

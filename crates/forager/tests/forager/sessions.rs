@@ -6,7 +6,7 @@ use antfarm_model::{Epoch, MemberId};
 use antfarm_protocol::{MemberAddress, Refused, Welcome};
 use tokio::time::{Instant, timeout};
 
-use crate::queen::{Fixture, Queen, start, until};
+use crate::queen::{Fixture, Queen, start, wait_for_status};
 
 #[tokio::test]
 async fn invalid_frame_closes_the_session_and_the_forager_reconnects() {
@@ -16,7 +16,7 @@ async fn invalid_frame_closes_the_session_and_the_forager_reconnects() {
         let mut session = queen.session().await;
         session.hello().await;
         session.send_bytes(garbage).await;
-        session.ends().await;
+        session.wait_closed().await;
     }
     queen.lead(3).await;
 }
@@ -28,7 +28,7 @@ async fn refusal_closes_the_session_and_the_forager_retries() {
     let mut session = queen.session().await;
     session.hello().await;
     session.send([Refused { reason: "not now".into(), retry: true }]).await;
-    session.ends().await;
+    session.wait_closed().await;
     queen.lead(3).await;
 }
 
@@ -51,7 +51,7 @@ async fn a_connection_whose_hello_is_unanswered_is_replaced() {
     let mut unanswered = queen.session().await;
     unanswered.hello().await;
     tokio::select! {
-        () = unanswered.ends() => panic!("the session was given up before a replacement was tried"),
+        () = unanswered.wait_closed() => panic!("the session was given up before a replacement was tried"),
         _ = queen.accept() => {}
     }
 }
@@ -68,13 +68,13 @@ async fn queens_are_discovered_from_any_welcome_and_removed_only_by_the_leader()
     let mut second = two.session().await;
     second.hello().await;
     second.send([second.welcome()]).await;
-    until(&forager, |status| status.sessions == 2).await;
+    wait_for_status(&forager, |status| status.sessions == 2).await;
     // A follower's member list may be stale, so a queen that it omits is not dropped.
     first.send([Welcome { members: vec![member(&one)], ..first.welcome() }]).await;
     second.expect_silence().await;
     let leading = Welcome { epoch: Some(Epoch(3)), leading: true, ..first.welcome() };
     first.send([Welcome { members: vec![member(&one)], ..leading }]).await;
-    second.ends().await;
+    second.wait_closed().await;
 }
 
 #[tokio::test]
@@ -89,10 +89,10 @@ async fn two_addresses_of_one_queen_share_one_session() {
     two.hello().await;
     one.send([one.welcome()]).await;
     two.send([two.welcome()]).await;
-    until(&forager, |status| status.sessions == 1).await;
+    wait_for_status(&forager, |status| status.sessions == 1).await;
     let mut left = tokio::select! {
-        () = one.ends() => two,
-        () = two.ends() => one,
+        () = one.wait_closed() => two,
+        () = two.wait_closed() => one,
     };
     left.expect_silence().await;
     assert!(!queen.has_pending_connection().await, "the other address is left alone");
@@ -114,7 +114,7 @@ async fn losing_the_leader_skips_the_reconnect_backoff_for_other_queens() {
     for _ in 0..SHORT_SESSIONS {
         drop(two.session().await);
     }
-    until(&forager, |status| status.leader.is_some() && status.sessions == 1).await;
+    wait_for_status(&forager, |status| status.leader.is_some() && status.sessions == 1).await;
     let gone = Instant::now();
     drop((leader, one));
     two.lead(4).await;

@@ -3,7 +3,7 @@
 use antfarm_protocol::{Accept, ForagerMessage, QueenMessage, Reject, RejectReason, Returned};
 
 use crate::queen::{
-    Fixture, Queen, assign, attempt, confirmed, interrupted, is_alive, pid_in, start, succeeded, until,
+    Fixture, Queen, assign, attempt, confirmed, interrupted, is_alive, pid_in, start, succeeded, wait_for_status,
 };
 
 #[tokio::test]
@@ -15,7 +15,7 @@ async fn drained_forager_finishes_running_attempts_returns_the_rest_and_exits() 
     session.lead(3, None).await;
     session.send([assign(10, "sleep", "{\"ms\": 3000}"), fixture.append(11, 0)]).await;
     assert_eq!(session.receive().await, Accept { attempts: vec![attempt(10)] }.into());
-    until(&forager, |status| status.unstarted == 1).await;
+    wait_for_status(&forager, |status| status.unstarted == 1).await;
     forager.drain();
     let returned = ForagerMessage::from(Returned { attempts: vec![attempt(11)] });
     assert_eq!(session.receive().await, returned);
@@ -27,7 +27,7 @@ async fn drained_forager_finishes_running_attempts_returns_the_rest_and_exits() 
     assert_eq!(session.receive().await, returned, "a returned attempt is not started");
     assert_eq!(session.receive().await, succeeded(10, "null"));
     session.send([QueenMessage::from(confirmed(3, &[10, 11, 12]))]).await;
-    session.ends().await;
+    session.wait_closed().await;
     forager.wait().await.expect("it was drained");
     assert!(fixture.ledger().is_empty());
 }
@@ -43,7 +43,7 @@ async fn stopped_forager_kills_its_attempts_and_reports_them_interrupted() {
     forager.stop();
     session.hello().await;
     assert_eq!(session.receive().await, interrupted(10));
-    session.ends().await;
+    session.wait_closed().await;
     forager.wait().await.expect("it was asked to stop");
     assert!(!is_alive(pid));
 }
@@ -61,7 +61,7 @@ async fn handover_keeps_programs_running_and_interrupts_built_in_tools() {
     let hello = session.hello().await;
     assert!(hello.draining && hello.running.contains(&attempt(10)));
     assert_eq!(session.receive().await, interrupted(11), "a built-in tool cannot be handed over");
-    session.ends().await;
+    session.wait_closed().await;
     forager.wait().await.expect("it was asked to hand over");
     assert!(is_alive(pid) && fixture.has_keeper());
 

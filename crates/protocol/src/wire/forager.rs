@@ -11,7 +11,7 @@ use crate::forager_message::{
 };
 use crate::outcome::Outcome;
 use crate::wire::values::{
-    AttemptV1, OutcomeV1, RangeV1, RejectReasonV1, freeze_all, range_length, thaw_all, thaw_range,
+    AttemptV1, OutcomeV1, RangeV1, RejectReasonV1, attempts_from_wire, attempts_to_wire, expand_range, range_length,
 };
 
 #[derive(Serialize, Deserialize)]
@@ -82,7 +82,7 @@ impl From<&ForagerMessage> for ForagerMessageV1 {
                 load_average_percent: heartbeat.load.load_average_percent,
                 running_digest: heartbeat.running_digest,
             },
-            ForagerMessage::Accept(accept) => Self::Accept { attempts: freeze_all(&accept.attempts) },
+            ForagerMessage::Accept(accept) => Self::Accept { attempts: attempts_to_wire(&accept.attempts) },
             ForagerMessage::Reject(reject) => {
                 Self::Reject { attempt: reject.attempt.into(), reason: reject.reason.into() }
             }
@@ -92,7 +92,7 @@ impl From<&ForagerMessage> for ForagerMessageV1 {
             ForagerMessage::Cancelled(cancelled) => {
                 Self::Cancelled { attempt: cancelled.attempt.into(), started: cancelled.started }
             }
-            ForagerMessage::Returned(returned) => Self::Returned { attempts: freeze_all(&returned.attempts) },
+            ForagerMessage::Returned(returned) => Self::Returned { attempts: attempts_to_wire(&returned.attempts) },
             ForagerMessage::Log(log) => Self::Log { request: log.request, found: log.found, text: log.text.clone() },
         }
     }
@@ -100,26 +100,26 @@ impl From<&ForagerMessage> for ForagerMessageV1 {
 
 impl ForagerMessageV1 {
     /// Converts the leading messages that form one range, and also returns how many messages that was.
-    pub(crate) fn of_first(messages: &[ForagerMessage]) -> (Self, usize) {
+    pub(crate) fn from_leading_range(messages: &[ForagerMessage]) -> (Self, usize) {
         let follows = |one: &ForagerMessage, next: &ForagerMessage| match (one, next) {
             (ForagerMessage::Result(one), ForagerMessage::Result(next)) => one.is_followed_by(next),
             (_, _) => false,
         };
-        let mut frozen = Self::from(&messages[0]);
+        let mut wire_form = Self::from(&messages[0]);
         let length = range_length(messages, follows);
-        if let Self::Result { attempts: (_, count), .. } = &mut frozen {
+        if let Self::Result { attempts: (_, count), .. } = &mut wire_form {
             *count = length;
         }
-        (frozen, length as usize)
+        (wire_form, length as usize)
     }
 
     /// Expands this wire message and appends the result to `messages`. Fails if it expands to more than `room`
     /// messages.
-    pub(crate) fn thaw(self, room: usize, messages: &mut Vec<ForagerMessage>) -> Result<(), DecodeError> {
+    pub(crate) fn expand(self, room: usize, messages: &mut Vec<ForagerMessage>) -> Result<(), DecodeError> {
         let message = match self {
             Self::Result { attempts, outcome } => {
                 let outcome = Outcome::try_from(outcome)?;
-                let attempts = thaw_range(attempts, room)?;
+                let attempts = expand_range(attempts, room)?;
                 messages.extend(attempts.map(|attempt| TaskResult { attempt, outcome: outcome.clone() }.into()));
                 return Ok(());
             }
@@ -128,10 +128,10 @@ impl ForagerMessageV1 {
                 let load = Load { running, load_average_percent };
                 Heartbeat { epoch_seen: Epoch(epoch_seen), sequence, load, running_digest }.into()
             }
-            Self::Accept { attempts } => Accept { attempts: thaw_all(attempts) }.into(),
+            Self::Accept { attempts } => Accept { attempts: attempts_from_wire(attempts) }.into(),
             Self::Reject { attempt, reason } => Reject { attempt: attempt.into(), reason: reason.into() }.into(),
             Self::Cancelled { attempt, started } => Cancelled { attempt: attempt.into(), started }.into(),
-            Self::Returned { attempts } => Returned { attempts: thaw_all(attempts) }.into(),
+            Self::Returned { attempts } => Returned { attempts: attempts_from_wire(attempts) }.into(),
             Self::Log { request, found, text } => Log { request, found, text }.into(),
         };
         messages.push(message);
@@ -157,9 +157,9 @@ impl From<&Hello> for HelloV1 {
             prefetch: hello.prefetch,
             tools: hello.tools.clone(),
             draining: hello.draining,
-            running: freeze_all(&hello.running),
-            unstarted: freeze_all(&hello.unstarted),
-            ended: freeze_all(&hello.ended),
+            running: attempts_to_wire(&hello.running),
+            unstarted: attempts_to_wire(&hello.unstarted),
+            ended: attempts_to_wire(&hello.ended),
         }
     }
 }
@@ -179,9 +179,9 @@ impl From<HelloV1> for Hello {
             prefetch: wire.prefetch,
             tools: wire.tools,
             draining: wire.draining,
-            running: thaw_all(wire.running),
-            unstarted: thaw_all(wire.unstarted),
-            ended: thaw_all(wire.ended),
+            running: attempts_from_wire(wire.running),
+            unstarted: attempts_from_wire(wire.unstarted),
+            ended: attempts_from_wire(wire.ended),
         }
     }
 }

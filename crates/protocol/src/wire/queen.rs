@@ -10,8 +10,8 @@ use crate::queen_message::{
     Assign, Cancel, Confirmed, HeartbeatAck, LogRequest, MemberAddress, QueenMessage, Recall, Refused, Welcome, Work,
 };
 use crate::wire::values::{
-    AttemptV1, CancelReasonV1, CostClassV1, EffectClassV1, RangeV1, freeze_all, json, range_length, thaw_all,
-    thaw_range,
+    AttemptV1, CancelReasonV1, CostClassV1, EffectClassV1, RangeV1, attempts_from_wire, attempts_to_wire, expand_range,
+    json, range_length,
 };
 
 #[derive(Serialize, Deserialize)]
@@ -58,25 +58,25 @@ pub(crate) struct AssignV1 {
 
 impl QueenMessageV1 {
     /// Converts the leading messages that form one range, and also returns how many messages that was.
-    pub(crate) fn of_first(messages: &[QueenMessage]) -> (Self, usize) {
+    pub(crate) fn from_leading_range(messages: &[QueenMessage]) -> (Self, usize) {
         let follows = |one: &QueenMessage, next: &QueenMessage| match (one, next) {
             (QueenMessage::Assign(one), QueenMessage::Assign(next)) => one.is_followed_by(next),
             (_, _) => false,
         };
-        let mut frozen = Self::from(&messages[0]);
+        let mut wire_form = Self::from(&messages[0]);
         let count = range_length(messages, follows);
-        if let Self::Assign(AssignV1 { attempts, .. }) = &mut frozen {
+        if let Self::Assign(AssignV1 { attempts, .. }) = &mut wire_form {
             attempts.1 = count;
         }
-        (frozen, count as usize)
+        (wire_form, count as usize)
     }
 
     /// Expands this wire message and appends the result to `messages`. Fails if it expands to more than `room`
     /// messages.
-    pub(crate) fn thaw(self, room: usize, messages: &mut Vec<QueenMessage>) -> Result<(), DecodeError> {
+    pub(crate) fn expand(self, room: usize, messages: &mut Vec<QueenMessage>) -> Result<(), DecodeError> {
         let message = match self {
             Self::Assign(assign) => {
-                messages.extend(assign.thaw(room)?.map(QueenMessage::Assign));
+                messages.extend(assign.expand(room)?.map(QueenMessage::Assign));
                 return Ok(());
             }
             Self::Welcome(welcome) => Welcome::from(welcome).into(),
@@ -89,13 +89,13 @@ impl QueenMessageV1 {
                 Cancel { epoch, incarnation, attempt: attempt.into(), reason: reason.into() }.into()
             }
             Self::Confirmed { epoch, attempts } => {
-                Confirmed { epoch: Epoch(epoch), attempts: thaw_all(attempts) }.into()
+                Confirmed { epoch: Epoch(epoch), attempts: attempts_from_wire(attempts) }.into()
             }
             Self::LogRequest { request, attempt } => LogRequest { request, attempt: attempt.into() }.into(),
             Self::Refused { reason, retry } => Refused { reason, retry }.into(),
             Self::Recall { epoch, incarnation, attempts } => {
                 let (epoch, incarnation) = (Epoch(epoch), Incarnation(incarnation));
-                Recall { epoch, incarnation, attempts: thaw_all(attempts) }.into()
+                Recall { epoch, incarnation, attempts: attempts_from_wire(attempts) }.into()
             }
         };
         messages.push(message);
@@ -121,7 +121,7 @@ impl From<&QueenMessage> for QueenMessageV1 {
                 reason: cancel.reason.into(),
             },
             QueenMessage::Confirmed(confirmed) => {
-                Self::Confirmed { epoch: confirmed.epoch.0, attempts: freeze_all(&confirmed.attempts) }
+                Self::Confirmed { epoch: confirmed.epoch.0, attempts: attempts_to_wire(&confirmed.attempts) }
             }
             QueenMessage::LogRequest(request) => {
                 Self::LogRequest { request: request.request, attempt: request.attempt.into() }
@@ -130,7 +130,7 @@ impl From<&QueenMessage> for QueenMessageV1 {
             QueenMessage::Recall(recall) => Self::Recall {
                 epoch: recall.epoch.0,
                 incarnation: recall.incarnation.0,
-                attempts: freeze_all(&recall.attempts),
+                attempts: attempts_to_wire(&recall.attempts),
             },
         }
     }
@@ -189,7 +189,7 @@ impl From<&Assign> for AssignV1 {
 }
 
 impl AssignV1 {
-    fn thaw(self, room: usize) -> Result<impl Iterator<Item = Assign>, DecodeError> {
+    fn expand(self, room: usize) -> Result<impl Iterator<Item = Assign>, DecodeError> {
         let work = Arc::new(Work {
             graph_id: self.graph_id,
             node_id: self.node_id,
@@ -202,7 +202,7 @@ impl AssignV1 {
         });
         let (epoch, incarnation) = (Epoch(self.epoch), Incarnation(self.incarnation));
         let (attempt_number, deadline_ms) = (self.attempt_number, self.deadline_ms);
-        let attempts = thaw_range(self.attempts, room)?;
+        let attempts = expand_range(self.attempts, room)?;
         Ok(attempts.map(move |attempt| {
             let work = Arc::clone(&work);
             Assign { epoch, incarnation, attempt, attempt_number, deadline_ms, work }

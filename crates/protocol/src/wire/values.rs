@@ -14,30 +14,30 @@ use crate::outcome::{FailureKind, Outcome};
 use crate::queen_message::CancelReason;
 
 /// Defines the frozen wire form of a fieldless enum, with conversions in both directions.
-macro_rules! twin {
-    ($name:ident = $frozen:ident { $($variant:ident),* }) => {
+macro_rules! wire_enum {
+    ($name:ident = $wire_form:ident { $($variant:ident),* }) => {
         #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-        pub(crate) enum $frozen { $($variant),* }
+        pub(crate) enum $wire_form { $($variant),* }
 
-        impl From<$name> for $frozen {
+        impl From<$name> for $wire_form {
             fn from(value: $name) -> Self {
                 match value { $($name::$variant => Self::$variant),* }
             }
         }
 
-        impl From<$frozen> for $name {
-            fn from(value: $frozen) -> Self {
-                match value { $($frozen::$variant => Self::$variant),* }
+        impl From<$wire_form> for $name {
+            fn from(value: $wire_form) -> Self {
+                match value { $($wire_form::$variant => Self::$variant),* }
             }
         }
     };
 }
 
-twin!(CostClass = CostClassV1 { Cpu, Io, Model });
-twin!(EffectClass = EffectClassV1 { Pure, Idempotent, Guarded, Irrevocable });
-twin!(RejectReason = RejectReasonV1 { NoSlot, UnknownTool, Draining, DeadlinePassed, StaleEpoch });
-twin!(CancelReason = CancelReasonV1 { GraphStopped, Deadline, Timeout, Superseded, Unknown });
-twin!(FailureKind = FailureKindV1 { Exit, Temporary, Fenced, Signal, NotStarted, BadResult, ResultTooLarge });
+wire_enum!(CostClass = CostClassV1 { Cpu, Io, Model });
+wire_enum!(EffectClass = EffectClassV1 { Pure, Idempotent, Guarded, Irrevocable });
+wire_enum!(RejectReason = RejectReasonV1 { NoSlot, UnknownTool, Draining, DeadlinePassed, StaleEpoch });
+wire_enum!(CancelReason = CancelReasonV1 { GraphStopped, Deadline, Timeout, Superseded, Unknown });
+wire_enum!(FailureKind = FailureKindV1 { Exit, Temporary, Fenced, Signal, NotStarted, BadResult, ResultTooLarge });
 
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub(crate) struct AttemptV1 {
@@ -68,16 +68,16 @@ pub(crate) fn range_length<M>(messages: &[M], follows: impl Fn(&M, &M) -> bool) 
     pairs.take_while(|pair| follows(&pair[0], &pair[1])).map(|_| 1).sum::<u32>() + 1
 }
 
-pub(crate) fn freeze_all(attempts: &[AttemptRef]) -> Vec<AttemptV1> {
+pub(crate) fn attempts_to_wire(attempts: &[AttemptRef]) -> Vec<AttemptV1> {
     attempts.iter().map(|attempt| (*attempt).into()).collect()
 }
 
-pub(crate) fn thaw_all(attempts: Vec<AttemptV1>) -> Vec<AttemptRef> {
+pub(crate) fn attempts_from_wire(attempts: Vec<AttemptV1>) -> Vec<AttemptRef> {
     attempts.into_iter().map(Into::into).collect()
 }
 
 /// Expands a range into its attempts. Fails if it is empty, overflows the index, or has more than `room` attempts.
-pub(crate) fn thaw_range(
+pub(crate) fn expand_range(
     (first, count): RangeV1,
     room: usize,
 ) -> Result<impl Iterator<Item = AttemptRef>, DecodeError> {

@@ -67,16 +67,16 @@ fn corrupt_frames_never_cause_a_panic() {
     {
         for example in examples(heading) {
             if heading == "From the forager" {
-                damage::<ForagerMessage>(codec, &example);
+                check_corruptions::<ForagerMessage>(codec, &example);
             } else {
-                damage::<QueenMessage>(codec, &example);
+                check_corruptions::<QueenMessage>(codec, &example);
             }
         }
     }
 }
 
 /// Truncates a frame at every position and corrupts each byte. Nothing may panic, and what decodes must encode again.
-fn damage<M: Message + Debug + PartialEq>(codec: Codec, example: &str) {
+fn check_corruptions<M: Message + Debug + PartialEq>(codec: Codec, example: &str) {
     let messages: Vec<M> = Codec::Json.decode(example.as_bytes(), LARGEST_FRAME_BYTES).expect(example);
     let frames = codec.encode(&messages, LARGEST_FRAME_BYTES).expect("it is small");
     let whole = frames[0].as_bytes();

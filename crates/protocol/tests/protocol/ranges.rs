@@ -52,7 +52,7 @@ fn bytes<M: antfarm_protocol::Message>(messages: &[M]) -> Vec<u8> {
 }
 
 /// Whether the messages are encoded as one range. Also asserts that they round-trip.
-fn is_one<M: antfarm_protocol::Message + Clone + PartialEq + std::fmt::Debug>(messages: &[M]) -> bool {
+fn is_one_range<M: antfarm_protocol::Message + Clone + PartialEq + std::fmt::Debug>(messages: &[M]) -> bool {
     let together = bytes(messages);
     assert_eq!(Codec::Binary.decode::<M>(&together, LIMIT).as_deref(), Ok(messages));
     let apart: usize = messages.iter().map(|message| bytes(std::slice::from_ref(message)).len()).sum();
@@ -62,9 +62,9 @@ fn is_one<M: antfarm_protocol::Message + Clone + PartialEq + std::fmt::Debug>(me
 #[test]
 fn identical_messages_for_consecutive_instances_form_one_range() {
     let orders: Vec<QueenMessage> = (5..900).map(|index| assign(index).into()).collect();
-    assert!(is_one(&orders));
+    assert!(is_one_range(&orders));
     let reports: Vec<ForagerMessage> = (5..900).map(|index| result(index, "[1, 2, 3]").into()).collect();
-    assert!(is_one(&reports));
+    assert!(is_one_range(&reports));
 }
 
 #[test]
@@ -80,10 +80,10 @@ fn messages_that_differ_are_not_merged() {
         Assign { work: Arc::new(Work { timeout_ms: 1, ..(*assign(6).work).clone() }), ..assign(6) },
     ];
     for other in others {
-        assert!(!is_one::<QueenMessage>(&[assign(5).into(), other.clone().into()]), "{other:?}");
+        assert!(!is_one_range::<QueenMessage>(&[assign(5).into(), other.clone().into()]), "{other:?}");
     }
     for other in [result(6, "2"), result(4, "1"), result(5, "1")] {
-        assert!(!is_one::<ForagerMessage>(&[result(5, "1").into(), other.clone().into()]), "{other:?}");
+        assert!(!is_one_range::<ForagerMessage>(&[result(5, "1").into(), other.clone().into()]), "{other:?}");
     }
 }
 
@@ -91,7 +91,7 @@ fn messages_that_differ_are_not_merged() {
 fn empty_oversized_or_overflowing_range_is_refused() {
     let longest = results(MAX_MESSAGES);
     let whole = bytes(&longest);
-    assert!(is_one(&longest));
+    assert!(is_one_range(&longest));
     // `[kind, version, version] [variant] [graph, node, index, fence] [252, count as u32] …`
     let count = whole.windows(3).position(|window| window == [251, 0, 64]).expect("it holds the count 16,384") + 1;
     let with = |bytes: [u8; 2]| [&whole[..count], &bytes[..], &whole[count + 2..]].concat();

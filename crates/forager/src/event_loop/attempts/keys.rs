@@ -18,10 +18,10 @@ pub(super) struct Keys {
 }
 
 impl Keys {
-    pub(super) fn add(&mut self, keys: &[AttemptKey], mut is_held: impl FnMut(&AttemptRef) -> bool) {
+    pub(super) fn add(&mut self, keys: &[AttemptKey], mut is_open: impl FnMut(&AttemptRef) -> bool) {
         if self.all.len() >= MAX_KEYS {
             let received = self.received;
-            self.all.retain(|attempt, (_, at)| received - *at < RECENT_KEYS || is_held(attempt));
+            self.all.retain(|attempt, (_, at)| received - *at < RECENT_KEYS || is_open(attempt));
         }
         for AttemptKey { attempt, key } in keys {
             self.received += 1;
@@ -46,7 +46,7 @@ mod tests {
             |fence: usize| AttemptRef { graph: GraphNo(1), node: NodeNo(0), index: 0, fence: Fence(fence as u64) };
         let mut keys = Keys::default();
         for fence in 0..=MAX_KEYS {
-            keys.add(&[AttemptKey { attempt: attempt(fence), key: "k".into() }], |held| *held == attempt(0));
+            keys.add(&[AttemptKey { attempt: attempt(fence), key: "k".into() }], |open| *open == attempt(0));
         }
         let kept = [0, 1, MAX_KEYS - RECENT_KEYS, MAX_KEYS].map(|fence| keys.take(&attempt(fence)).is_some());
         assert_eq!(kept, [true, false, true, true]);

@@ -13,7 +13,7 @@ use crate::config::MAX_SLOTS;
 
 /// The length of a window, in multiples of the delay from a result to its confirmation. It is long enough for the depth
 /// to double in each window.
-const LATENCIES: u32 = 4;
+const WINDOW_LATENCIES: u32 = 4;
 const MIN_WINDOW: Duration = Duration::from_millis(50);
 const MAX_WINDOW: Duration = Duration::from_millis(500);
 
@@ -126,7 +126,7 @@ impl Prefetcher {
         }
         if has_ended {
             if let Some(latency) = self.latency.take() {
-                self.window = latency.saturating_mul(LATENCIES).clamp(MIN_WINDOW, MAX_WINDOW);
+                self.window = latency.saturating_mul(WINDOW_LATENCIES).clamp(MIN_WINDOW, MAX_WINDOW);
             }
             (self.previous_depth, self.window_start, self.short_runs) = (depth, now, 0);
             self.runs.clear();

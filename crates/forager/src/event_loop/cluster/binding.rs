@@ -43,7 +43,7 @@ impl Binding {
     /// Whether a session with a queen of `cluster` may be used, given the highest epoch seen.
     pub(super) fn admits(&self, cluster: &ClusterIdentity, config: &ForagerConfig, seen: Epoch) -> bool {
         let bound = self.file.cluster();
-        let is_successor = bound.restored_as(cluster).is_some_and(|base| base > seen.0);
+        let is_successor = bound.restore_base_of(cluster).is_some_and(|base| base > seen.0);
         cluster.matches_name(config.cluster_id.as_ref()) && (bound.admits(cluster) || is_successor)
     }
 
@@ -63,7 +63,7 @@ impl Binding {
         }
         if let Some(name) = configured.filter(|_| !cluster.matches_name(configured)) {
             tracing::error!(queen = %address, "refused a queen of another cluster: it belongs to {cluster}, but `cluster_id` is {name}; check `cluster_id` and the queen addresses");
-        } else if let Some(base) = bound.restored_as(&cluster) {
+        } else if let Some(base) = bound.restore_base_of(&cluster) {
             tracing::error!(
                 queen = %address,
                 "refused a queen of {cluster}: its epochs start at {base}, but this forager has seen epoch {seen}; if a \

@@ -36,8 +36,8 @@ fn slot_counts_the_guarded_count_and_the_digest_track_the_running_attempts() {
     table.enqueue(assign(1, EffectClass::Guarded), Duration::ZERO);
     table.enqueue(assign(1, EffectClass::Guarded), Duration::ZERO);
     assert_eq!(table.taken(CostClass::Model), (1, 1), "a repeated assignment is queued once");
-    let held = table.dequeue(&attempt(1)).expect("it was held");
-    table.add_running(held, 0, Duration::ZERO);
+    let queued = table.dequeue(&attempt(1)).expect("it was held");
+    table.add_running(queued, 0, Duration::ZERO);
     table.add_running(assign(2, EffectClass::Pure), 0, Duration::ZERO);
     assert_eq!((table.taken(CostClass::Model), table.taken(CostClass::Io)), ((2, 2), (2, 0)));
     assert!(table.has_guarded());

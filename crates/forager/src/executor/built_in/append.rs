@@ -40,7 +40,7 @@ struct Line<'a> {
 
 /// The fields of a ledger line that the fencing check reads.
 #[derive(Deserialize)]
-struct Written<'a> {
+struct FencedLine<'a> {
     #[serde(borrow)]
     graph: std::borrow::Cow<'a, str>,
     #[serde(borrow)]
@@ -124,7 +124,7 @@ async fn lock(disk: &dyn Disk, path: &Path) -> Result<Box<dyn DiskLock>, Storage
 fn higher_fence(ledger: &[u8], job: &Job) -> Option<u64> {
     let assign = &job.assign;
     let lines = ledger.split(|byte| *byte == b'\n');
-    let written = lines.filter_map(|line| serde_json::from_slice::<Written<'_>>(line).ok());
+    let written = lines.filter_map(|line| serde_json::from_slice::<FencedLine<'_>>(line).ok());
     let same = written.filter(|line| {
         line.graph == assign.work.graph_id.as_str()
             && line.node == assign.work.node_id.as_str()

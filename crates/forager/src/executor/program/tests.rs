@@ -105,7 +105,7 @@ async fn program_gets_the_attempt_variables_and_an_empty_directory() {
 
 #[tokio::test]
 async fn exit_status_and_output_determine_the_failure_kind() {
-    for (text, kind, says) in [
+    for (text, kind, expected) in [
         ("echo went wrong >&2; exit 3", FailureKind::Exit, "exit code 3: went wrong"),
         ("exit 75", FailureKind::Temporary, "75"),
         ("exit 76", FailureKind::Fenced, "76"),
@@ -118,7 +118,7 @@ async fn exit_status_and_output_determine_the_failure_kind() {
     ] {
         let (found, message) = failure(text).await;
         assert_eq!(found, kind, "{text}: {message}");
-        assert!(message.contains(says), "{text}: {message}");
+        assert!(message.contains(expected), "{text}: {message}");
     }
     assert_eq!(success("head -c 1000 /dev/zero | tr '\\0' 1", "null").await.len(), 1_000, "exactly what is allowed");
 }
@@ -127,11 +127,11 @@ async fn exit_status_and_output_determine_the_failure_kind() {
 async fn a_program_that_cannot_start_fails_with_the_cause() {
     let script = Script::new("");
     fs::set_permissions(script.path("t"), fs::Permissions::from_mode(0o644)).expect("it is ours");
-    for (program, says) in [("t", "is not executable"), ("u", "does not exist"), (".", "is not executable")] {
+    for (program, expected) in [("t", "is not executable"), ("u", "does not exist"), (".", "is not executable")] {
         let command = vec![script.path(program).display().to_string()];
         let end = script.harness.end(configured(command, ProgramOptions::default()), assign(1, "null")).await;
         let End::Finished(Outcome::Failed { kind: FailureKind::NotStarted, message }) = end else { panic!("{end:?}") };
-        assert!(message.contains(says), "{message}");
+        assert!(message.contains(expected), "{message}");
     }
 }
 

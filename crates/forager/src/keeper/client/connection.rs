@@ -18,7 +18,7 @@ use super::Context;
 use crate::attempt::ExitRules;
 use crate::keeper::address::{self, create_private_dir};
 use crate::keeper::channel::Channel;
-use crate::keeper::protocol::{Environment, HeldAttempt, KeeperEvent, KeeperRequest, LEVEL_VARIABLE};
+use crate::keeper::protocol::{Environment, InventoryEntry, KeeperEvent, KeeperRequest, LEVEL_VARIABLE};
 use crate::keeper::{Deadlines, KEEPER_DIR, KeeperCommand, KeeperError, KeeperKind, SimulatedKeeper};
 use crate::keeper_level::KeeperLevel;
 use crate::process;
@@ -53,7 +53,7 @@ pub(crate) struct Inventory {
     pub(crate) graces: BTreeMap<AttemptRef, Span>,
     pub(crate) rules: BTreeMap<AttemptRef, ExitRules>,
     /// The keeper's attempts at the time of attaching.
-    pub(crate) held: Vec<HeldAttempt>,
+    pub(crate) attempts: Vec<InventoryEntry>,
     /// The last lease deadlines that the keeper received.
     pub(crate) lease: Deadlines,
 }
@@ -63,7 +63,7 @@ impl Inventory {
         level: KeeperLevel::FIRST,
         graces: BTreeMap::new(),
         rules: BTreeMap::new(),
-        held: Vec::new(),
+        attempts: Vec::new(),
         lease: Deadlines::PAST,
     };
 }
@@ -136,7 +136,7 @@ pub(crate) async fn find(env: &Env, keeper_kind: &KeeperKind, data: &Path) -> Re
 /// protocol level.
 async fn replace_if_outdated(connection: Connection) -> Option<Connection> {
     if connection.inventory.level.is_outdated() {
-        if connection.inventory.held.is_empty() {
+        if connection.inventory.attempts.is_empty() {
             connection.kill().await;
             return None;
         }
@@ -260,7 +260,7 @@ async fn read_inventory(channel: &mut Channel<KeeperEvent>) -> Option<Inventory>
     let mut inventory = Inventory::EMPTY;
     loop {
         match channel.next().await? {
-            KeeperEvent::Holding(held) => inventory.held.push(held),
+            KeeperEvent::Holding(entry) => inventory.attempts.push(entry),
             KeeperEvent::Level(level) => inventory.level = level,
             KeeperEvent::Grace { attempt, grace_ms } => drop(inventory.graces.insert(attempt, Span(grace_ms))),
             KeeperEvent::Rules { attempt, rules } => drop(inventory.rules.insert(attempt, rules)),

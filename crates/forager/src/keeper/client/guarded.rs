@@ -6,7 +6,7 @@ use std::io;
 use crate::process::{PinnedProcess, Search, children, kill_descendants, lease_sentry_mark, sentry_mark, sum_all};
 
 /// The maximum number of kill rounds. Processes that are stuck in the kernel are then left to the keeper.
-const ROUNDS: u32 = 40;
+const MAX_ROUNDS: u32 = 40;
 
 /// Kills the programs under the sentries with these marks, those under sentries whose attempts end with the lease, and
 /// any of the keeper's descendants that have no sentry. The sentries themselves are left to the keeper. The lease must
@@ -14,7 +14,7 @@ const ROUNDS: u32 = 40;
 pub(super) async fn kill(keeper: &PinnedProcess, marks: &BTreeSet<u64>) {
     let mut search = Search::new();
     let mut rounds = 0;
-    while rounds < ROUNDS {
+    while rounds < MAX_ROUNDS {
         let left =
             children(keeper.id()).and_then(|ids| sum_all(ids.into_iter().map(|id| kill_child(id, keeper, marks))));
         // A failed round may have signalled nothing, so it does not count.

@@ -5,7 +5,7 @@ use std::io::Read;
 use std::os::unix::fs::FileExt;
 
 /// The increase of a program's `oom_score_adj`, which counts it as if it also used half of the machine's memory.
-const RAISE: i32 = 500;
+const SCORE_INCREASE: i32 = 500;
 
 const MAX_SCORE: i32 = 1_000;
 
@@ -28,7 +28,7 @@ impl OomScore {
     pub(super) fn raised<T>(&self, spawn: impl FnOnce() -> T) -> T {
         let Some((file, own)) = &self.0 else { return spawn() };
         let set = |score: i32| drop(file.write_at(score.to_string().as_bytes(), 0));
-        set(((*own).max(0) + RAISE).min(MAX_SCORE));
+        set(((*own).max(0) + SCORE_INCREASE).min(MAX_SCORE));
         let spawned = spawn();
         set(*own);
         spawned

@@ -9,7 +9,7 @@ use tokio::sync::watch;
 use super::logs::Checkpoint;
 use crate::attempt::{ExitReport, ExitRules, Log, Start, StopCause};
 use crate::keeper::Deadlines;
-use crate::keeper::protocol::HeldAttempt;
+use crate::keeper::protocol::InventoryEntry;
 use crate::process::ProcessMark;
 
 pub(super) struct Attempt {
@@ -102,8 +102,8 @@ impl Attempt {
         });
     }
 
-    pub(super) fn held(&self, attempt: AttemptRef) -> HeldAttempt {
-        HeldAttempt {
+    pub(super) fn inventory_entry(&self, attempt: AttemptRef) -> InventoryEntry {
+        InventoryEntry {
             attempt,
             mark: self.mark,
             guarded: self.guarded,

@@ -36,12 +36,12 @@ struct State {
 #[derive(Debug)]
 pub(super) struct WorkDir {
     path: PathBuf,
-    created: Stamp,
+    created: Fingerprint,
 }
 
 /// The metadata that changes when a directory or its contents are modified.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Stamp {
+struct Fingerprint {
     device: u64,
     inode: u64,
     mode: u32,
@@ -102,7 +102,7 @@ impl WorkDirs {
 impl WorkDir {
     fn create(path: PathBuf) -> io::Result<Self> {
         fs::create_dir(&path)?;
-        let created = Stamp::of(&fs::symlink_metadata(&path)?);
+        let created = Fingerprint::of(&fs::symlink_metadata(&path)?);
         Ok(Self { path, created })
     }
 
@@ -112,14 +112,14 @@ impl WorkDir {
 
     /// Whether the directory is still empty, with the same inode, mode, owner and change time.
     fn is_untouched(&self) -> bool {
-        let is_same = fs::symlink_metadata(&self.path).is_ok_and(|now| Stamp::of(&now) == self.created);
+        let is_same = fs::symlink_metadata(&self.path).is_ok_and(|now| Fingerprint::of(&now) == self.created);
         // Also list the directory: the change time is coarse, so it can miss a write in the same clock tick as the
         // creation.
         is_same && fs::read_dir(&self.path).is_ok_and(|mut entries| entries.next().is_none())
     }
 }
 
-impl Stamp {
+impl Fingerprint {
     fn of(dir: &Metadata) -> Self {
         Self {
             device: dir.dev(),

@@ -11,7 +11,7 @@ use crate::process::{Leftover, MARK_VARIABLE, kill_leftovers};
 /// A C program that leaves its process group, takes a name that is not UTF-8, and exits its main thread, so `/proc`
 /// shows a zombie. A second thread then prints the pid. With an argument the program is also not dumpable, like
 /// `ssh-agent`, so `hidepid` hides it.
-const ODD_PROCESS: &str = r#"
+const EVASIVE_PROCESS: &str = r#"
     #include <pthread.h>
     #include <stdio.h>
     #include <sys/prctl.h>
@@ -29,12 +29,12 @@ const ODD_PROCESS: &str = r#"
     }
 "#;
 
-/// A script that runs `ODD_PROCESS` twice, once hidden, and records both pids and the sentry's pid.
+/// A script that runs `EVASIVE_PROCESS` twice, once hidden, and records both pids and the sentry's pid.
 const TREE: &str = "cd ../../..; echo $PPID > sentry; ./odd > visible & ./odd hidden > hidden & wait";
 
-fn with_odd_process(text: &str) -> Script {
+fn with_evasive_process(text: &str) -> Script {
     let script = Script::new(text);
-    fs::write(script.path("odd.c"), ODD_PROCESS).expect("the directory is writable");
+    fs::write(script.path("odd.c"), EVASIVE_PROCESS).expect("the directory is writable");
     let compiled = Command::new("cc").args(["-pthread", "-o", "odd", "odd.c"]).current_dir(&script.dir).status();
     assert!(compiled.expect("the build needs a C compiler too").success());
     script
@@ -60,7 +60,7 @@ async fn pid(script: &Script, file: &str) -> u32 {
 async fn sentry_and_keeper_each_kill_processes_that_look_dead_or_are_hidden() {
     let faults: [fn(i32, i32); 3] = [|keeper, _| kill(keeper), |_, sentry| pause(sentry), |_, sentry| kill(sentry)];
     for (number, fault) in faults.into_iter().enumerate() {
-        let script = with_odd_process(TREE);
+        let script = with_evasive_process(TREE);
         let running = script.start("null");
         let odd = [pid(&script, "visible").await, pid(&script, "hidden").await];
         assert!(odd.into_iter().all(is_running));
@@ -72,7 +72,7 @@ async fn sentry_and_keeper_each_kill_processes_that_look_dead_or_are_hidden() {
 
 #[tokio::test]
 async fn an_orphan_whose_main_thread_has_exited_is_found_by_its_environment_and_killed() {
-    let script = with_odd_process("");
+    let script = with_evasive_process("");
     let mark = u64::from(std::process::id());
     let output = fs::File::create(script.path("pid")).expect("the directory is writable");
     let child = Command::new(script.path("odd")).env(MARK_VARIABLE, format!("{mark:x}")).stdout(output).spawn();

@@ -59,7 +59,7 @@ pub(super) struct Scanner {
 struct Branch {
     scheme: Scheme,
     /// The bytes of an escape sequence that is not complete yet.
-    held: Vec<Symbol>,
+    partial_escape: Vec<Symbol>,
     scanner: Scanner,
 }
 
@@ -98,7 +98,7 @@ impl Scanner {
     /// Treats unfinished escapes as plain text.
     pub(super) fn finish(&mut self, search: &mut Search<'_>) {
         for branch in &mut self.branches {
-            while !branch.held.is_empty() {
+            while !branch.partial_escape.is_empty() {
                 branch.reject(search);
             }
             branch.scanner.finish(search);
@@ -107,9 +107,9 @@ impl Scanner {
 
     /// The earliest stream position at which a match may start that later bytes could still complete.
     pub(super) fn undecided_from(&self) -> Option<u64> {
-        let held = self.branches.iter().filter_map(|branch| Some(branch.held.first()?.start));
+        let escapes = self.branches.iter().filter_map(|branch| Some(branch.partial_escape.first()?.start));
         let nested = self.branches.iter().filter_map(|branch| branch.scanner.undecided_from());
-        held.chain(nested).chain(self.starts.front().copied()).min()
+        escapes.chain(nested).chain(self.starts.front().copied()).min()
     }
 
     /// The start of a secret's prefix at the end of the stream, if that prefix is long enough to mask.
@@ -147,7 +147,7 @@ impl Scanner {
             let nesting = if scheme == Scheme::Wrapping { 0 } else { self.nesting - 1 };
             let mut scanner = self.copy(nesting);
             scanner.word_bytes = scanner.word_bytes.saturating_sub(1); // the copy has not received the current byte yet
-            self.branches.push(Branch { scheme, held: Vec::new(), scanner });
+            self.branches.push(Branch { scheme, partial_escape: Vec::new(), scanner });
         }
     }
 
@@ -155,7 +155,7 @@ impl Scanner {
     fn copy(&self, nesting: u8) -> Self {
         let branches = self.branches.iter().filter(|_| nesting > 0).map(|branch| Branch {
             scheme: branch.scheme,
-            held: branch.held.clone(),
+            partial_escape: branch.partial_escape.clone(),
             scanner: branch.scanner.copy(branch.scanner.nesting.min(nesting - 1)),
         });
         Self { starts: self.starts.clone(), nesting, branches: branches.collect(), ..*self }
@@ -164,25 +164,25 @@ impl Scanner {
 
 impl Branch {
     fn is_idle(&self) -> bool {
-        self.held.is_empty() && self.scanner.state == State::START && self.scanner.branches.is_empty()
+        self.partial_escape.is_empty() && self.scanner.state == State::START && self.scanner.branches.is_empty()
     }
 
     fn push(&mut self, symbol: Symbol, search: &mut Search<'_>) {
-        if self.held.is_empty() && self.scheme != Scheme::Escapes(symbol.byte) {
+        if self.partial_escape.is_empty() && self.scheme != Scheme::Escapes(symbol.byte) {
             return self.scanner.push(symbol, search);
         }
-        self.held.push(symbol);
+        self.partial_escape.push(symbol);
         let mut bytes = [0; MAX_ESCAPE_BYTES];
-        bytes.iter_mut().zip(&self.held).for_each(|(byte, held)| *byte = held.byte);
+        bytes.iter_mut().zip(&self.partial_escape).for_each(|(byte, earlier)| *byte = earlier.byte);
         let mut buffer = [0; 4];
-        let decoded: &[u8] = match decode(&bytes[..self.held.len()]) {
+        let decoded: &[u8] = match decode(&bytes[..self.partial_escape.len()]) {
             Decoded::Incomplete => return,
             Decoded::Invalid => return self.reject(search),
             Decoded::Byte(byte) => &[byte],
             Decoded::Character(character) => character.encode_utf8(&mut buffer).as_bytes(),
         };
-        let start = self.held[0].start;
-        self.held.clear();
+        let start = self.partial_escape[0].start;
+        self.partial_escape.clear();
         for &byte in decoded {
             self.scanner.push(Symbol { byte, start, end: symbol.end }, search);
         }
@@ -191,8 +191,8 @@ impl Branch {
     /// Abandons an invalid escape: passes its first byte on unchanged, and rescans the rest, which may contain another
     /// escape.
     fn reject(&mut self, search: &mut Search<'_>) {
-        let held = std::mem::take(&mut self.held);
-        let Some((first, rest)) = held.split_first() else { return };
+        let partial_escape = std::mem::take(&mut self.partial_escape);
+        let Some((first, rest)) = partial_escape.split_first() else { return };
         self.scanner.push(*first, search);
         for symbol in rest {
             self.push(*symbol, search);

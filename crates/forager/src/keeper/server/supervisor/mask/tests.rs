@@ -32,17 +32,17 @@ fn check(values: &[&str], input: &str, expected: &str) {
     }
 }
 
-fn random_text(dice: &mut Random, characters: Range<usize>) -> String {
+fn random_text(rng: &mut Random, characters: Range<usize>) -> String {
     const PARTS: [&str; 32] = [
         "a", "n", "u", "x", "Z", "0", "7", " ", "+", "/", "\\", "\"", "'", "%", "&", "<", ">", ";", "#", "=", "$", "~",
         "\t", "\u{8}", "\u{1b}", "ä", "€", "😀", "%41", "&amp;", "\\n", "\\u0041",
     ];
-    (0..dice.in_range(characters)).map(|_| pick(dice, &PARTS)).collect()
+    (0..rng.in_range(characters)).map(|_| pick(rng, &PARTS)).collect()
 }
 
 /// A secret that random text does not contain.
-fn random_secret(dice: &mut Random) -> String {
-    format!("{}QRSTV{}", random_text(dice, 0..12), random_text(dice, 0..12)).trim().to_owned()
+fn random_secret(rng: &mut Random) -> String {
+    format!("{}QRSTV{}", random_text(rng, 0..12), random_text(rng, 0..12)).trim().to_owned()
 }
 
 #[test]
@@ -103,20 +103,20 @@ fn a_short_secret_does_not_cause_ordinary_text_to_be_masked() {
 
 #[test]
 fn a_secret_is_masked_under_up_to_three_nested_encodings() {
-    let mut dice = Random::named("encoders");
+    let mut rng = Random::named("encoders");
     for _ in 0..ROUNDS {
-        let secret = random_secret(&mut dice);
-        let (before, after) = (random_text(&mut dice, 0..8), random_text(&mut dice, 0..8));
+        let secret = random_secret(&mut rng);
+        let (before, after) = (random_text(&mut rng, 0..8), random_text(&mut rng, 0..8));
         let mut parts = [format!("{before}|"), secret.clone(), "|".to_owned(), after];
         let mut names = Vec::new();
-        for depth in 0..dice.in_range(1..4) {
-            let is_innermost = depth == 0 && dice.in_range(0..4) == 0;
-            let (name, encode) = if is_innermost { pick(&mut dice, &INNERMOST) } else { pick(&mut dice, &NESTABLE) };
-            parts = parts.map(|part| encode(&part, &mut dice));
+        for depth in 0..rng.in_range(1..4) {
+            let is_innermost = depth == 0 && rng.in_range(0..4) == 0;
+            let (name, encode) = if is_innermost { pick(&mut rng, &INNERMOST) } else { pick(&mut rng, &NESTABLE) };
+            parts = parts.map(|part| encode(&part, &mut rng));
             names.push(name);
         }
         let (secrets, input) = (Secrets::new([&*secret].into_iter()), parts.concat());
-        let output = masked(&secrets, input.as_bytes(), StreamEnd::Complete, || dice.in_range(1..20));
+        let output = masked(&secrets, input.as_bytes(), StreamEnd::Complete, || rng.in_range(1..20));
         // If the layers are decoded in another order, a secret's final backslash pairs with the backslash of the next
         // escape, so the mask may cover part of that escape.
         let kept = |skipped: usize| format!("{}***{}{}", parts[0], &parts[2][skipped..], parts[3]);
@@ -130,23 +130,23 @@ fn a_secret_is_masked_under_up_to_three_nested_encodings() {
 
 #[test]
 fn masking_base64_hides_every_character_that_depends_only_on_the_secret() {
-    let mut dice = Random::named("base64");
+    let mut rng = Random::named("base64");
     for _ in 0..ROUNDS {
-        let secret = random_secret(&mut dice);
-        let (before, after) = (random_text(&mut dice, 0..60), random_text(&mut dice, 0..3));
-        let text = base64(format!("{before}{secret}{after}").as_bytes(), pick(&mut dice, &["+/", "-_"]));
+        let secret = random_secret(&mut rng);
+        let (before, after) = (random_text(&mut rng, 0..60), random_text(&mut rng, 0..3));
+        let text = base64(format!("{before}{secret}{after}").as_bytes(), pick(&mut rng, &["+/", "-_"]));
         // These characters depend on the secret alone.
         let (start, end) = ((8 * before.len()).div_ceil(6), 8 * (before.len() + secret.len()) / 6);
-        let (width, line_break) = (pick(&mut dice, &[60, 64, 76, usize::MAX]), pick(&mut dice, &["\n", "\r\n"]));
-        let (name, encode) = pick(&mut dice, &NESTABLE);
+        let (width, line_break) = (pick(&mut rng, &[60, 64, 76, usize::MAX]), pick(&mut rng, &["\n", "\r\n"]));
+        let (name, encode) = pick(&mut rng, &NESTABLE);
         let characters: Vec<String> = (text.chars().zip(1..))
             .map(|(character, count)| format!("{character}{}", if count % width == 0 { line_break } else { "" }))
-            .map(|character| encode(&character, &mut dice))
+            .map(|character| encode(&character, &mut rng))
             .collect();
         let (secrets, input) = (Secrets::new([&*secret].into_iter()), characters.concat());
-        let output = masked(&secrets, input.as_bytes(), StreamEnd::Complete, || dice.in_range(1..20));
+        let output = masked(&secrets, input.as_bytes(), StreamEnd::Complete, || rng.in_range(1..20));
         let (head, tail) = output.split_once("***").unwrap_or_else(|| panic!("{secret:?} under {name}: {input}"));
-        let most_tail = encode(line_break, &mut dice).len().max(12) + characters[end..].concat().len();
+        let most_tail = encode(line_break, &mut rng).len().max(12) + characters[end..].concat().len();
         let is_covered = characters[..start].concat().starts_with(head) && input.ends_with(tail);
         assert!(is_covered && tail.len() <= most_tail, "{secret:?} under {name}: {input} became {output}");
     }
@@ -207,13 +207,12 @@ fn masking_json_changes_only_strings_and_scalars() {
 
 #[test]
 fn json_stays_valid_whichever_part_of_it_is_the_secret() {
-    let mut dice = Random::named("json");
+    let mut rng = Random::named("json");
     for _ in 0..ROUNDS {
-        let strings = [(); 2].map(|()| encoders::any_json(&random_text(&mut dice, 0..10), &mut dice));
-        let rest = json!([dice.in_range(0..1_000_000), true, null, {"a": -1.5e-7}]);
+        let strings = [(); 2].map(|()| encoders::any_json(&random_text(&mut rng, 0..10), &mut rng));
+        let rest = json!([rng.in_range(0..1_000_000), true, null, {"a": -1.5e-7}]);
         let text = format!(r#"{{"{}": ["{}", {rest}]}}"#, strings[0], strings[1]);
-        let part: String =
-            text.chars().skip(dice.in_range(0..text.chars().count())).take(dice.in_range(4..20)).collect();
+        let part: String = text.chars().skip(rng.in_range(0..text.chars().count())).take(rng.in_range(4..20)).collect();
         if part.trim().len() < 4 || !part.contains(char::is_alphanumeric) {
             continue;
         }

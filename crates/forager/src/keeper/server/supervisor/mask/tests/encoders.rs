@@ -41,14 +41,14 @@ pub(super) const INNERMOST: [Encoder; 5] = [
     }),
 ];
 
-pub(super) fn pick<T: Copy>(dice: &mut Random, choices: &[T]) -> T {
-    choices[dice.in_range(0..choices.len())]
+pub(super) fn pick<T: Copy>(rng: &mut Random, choices: &[T]) -> T {
+    choices[rng.in_range(0..choices.len())]
 }
 
 /// Spells each character in one of the ways that RFC 8259 allows.
-pub(super) fn any_json(text: &str, dice: &mut Random) -> String {
-    let spell = |character: char| match dice.in_range(0..4) {
-        0 => utf16(character, dice.in_range(0..2) == 0),
+pub(super) fn any_json(text: &str, rng: &mut Random) -> String {
+    let spell = |character: char| match rng.in_range(0..4) {
+        0 => utf16(character, rng.in_range(0..2) == 0),
         1 if character == '/' => r"\/".to_owned(),
         _ => json(&character.to_string()),
     };
@@ -65,11 +65,11 @@ pub(super) fn base64(data: &[u8], symbols: &str) -> String {
     data.chunks(3).flat_map(group).collect()
 }
 
-fn any_form(text: &str, dice: &mut Random) -> String {
-    let spell = |character: char| match dice.in_range(0..4) {
+fn any_form(text: &str, rng: &mut Random) -> String {
+    let spell = |character: char| match rng.in_range(0..4) {
         0 | 1 if character == ' ' => "+".to_owned(),
         0..=2 if is_in(character, "-._~") => character.to_string(),
-        _ if dice.in_range(0..2) == 0 => bytes(character, |byte| format!("%{byte:02x}")),
+        _ if rng.in_range(0..2) == 0 => bytes(character, |byte| format!("%{byte:02x}")),
         _ => bytes(character, |byte| format!("%{byte:02X}")),
     };
     text.chars().map(spell).collect()

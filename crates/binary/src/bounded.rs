@@ -1,6 +1,6 @@
 //! A deserializer wrapper that keeps length prefixes from causing large allocations.
 //!
-//! It requests borrowed strings and bytes, and caps the size hints of sequences and maps. `Frugal` wraps every
+//! It requests borrowed strings and bytes, and caps the size hints of sequences and maps. `Bounded` wraps every
 //! deserializer, visitor, accessor and seed that serde passes around, so it applies at any nesting depth.
 
 use std::fmt;
@@ -11,36 +11,36 @@ use serde::de::{
 };
 
 /// The cap on size hints: how many elements a collection may preallocate.
-const ELEMENTS_IN_ADVANCE: usize = 16;
+const MAX_SIZE_HINT: usize = 16;
 
-/// A value that is deserialized through `Frugal`.
+/// A value that is deserialized through `Bounded`.
 pub(crate) struct Owned<T>(pub(crate) T);
 
 impl<'de, T: DeserializeOwned> Deserialize<'de> for Owned<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        T::deserialize(Frugal(deserializer)).map(Self)
+        T::deserialize(Bounded(deserializer)).map(Self)
     }
 }
 
-struct Frugal<X>(X);
+struct Bounded<X>(X);
 
 /// Generates deserializer methods that wrap the visitor and forward to the method named after `as`.
-macro_rules! pass_on {
+macro_rules! forward {
     ($($method:ident as $inner:ident($($argument:ident: $type:ty),*);)*) => {
         $(fn $method<V: Visitor<'de>>(self, $($argument: $type,)* visitor: V) -> Result<V::Value, Self::Error> {
-            self.0.$inner($($argument,)* Frugal(visitor))
+            self.0.$inner($($argument,)* Bounded(visitor))
         })*
     };
 }
 
-impl<'de, D: Deserializer<'de>> Deserializer<'de> for Frugal<D> {
+impl<'de, D: Deserializer<'de>> Deserializer<'de> for Bounded<D> {
     type Error = D::Error;
 
     fn is_human_readable(&self) -> bool {
         self.0.is_human_readable()
     }
 
-    pass_on! {
+    forward! {
         // The borrowing variants check that the input has the bytes before anything is allocated.
         deserialize_string as deserialize_str();
         deserialize_byte_buf as deserialize_bytes();
@@ -86,7 +86,7 @@ macro_rules! visit {
     };
 }
 
-impl<'de, V: Visitor<'de>> Visitor<'de> for Frugal<V> {
+impl<'de, V: Visitor<'de>> Visitor<'de> for Bounded<V> {
     type Value = V::Value;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -125,64 +125,64 @@ impl<'de, V: Visitor<'de>> Visitor<'de> for Frugal<V> {
     }
 
     fn visit_some<D: Deserializer<'de>>(self, value: D) -> Result<Self::Value, D::Error> {
-        self.0.visit_some(Frugal(value))
+        self.0.visit_some(Bounded(value))
     }
 
     fn visit_newtype_struct<D: Deserializer<'de>>(self, value: D) -> Result<Self::Value, D::Error> {
-        self.0.visit_newtype_struct(Frugal(value))
+        self.0.visit_newtype_struct(Bounded(value))
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, elements: A) -> Result<Self::Value, A::Error> {
-        self.0.visit_seq(Frugal(elements))
+        self.0.visit_seq(Bounded(elements))
     }
 
     fn visit_map<A: MapAccess<'de>>(self, entries: A) -> Result<Self::Value, A::Error> {
-        self.0.visit_map(Frugal(entries))
+        self.0.visit_map(Bounded(entries))
     }
 
     fn visit_enum<A: EnumAccess<'de>>(self, variant: A) -> Result<Self::Value, A::Error> {
-        self.0.visit_enum(Frugal(variant))
+        self.0.visit_enum(Bounded(variant))
     }
 }
 
-impl<'de, A: SeqAccess<'de>> SeqAccess<'de> for Frugal<A> {
+impl<'de, A: SeqAccess<'de>> SeqAccess<'de> for Bounded<A> {
     type Error = A::Error;
 
     fn next_element_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<Option<T::Value>, A::Error> {
-        self.0.next_element_seed(Frugal(seed))
+        self.0.next_element_seed(Bounded(seed))
     }
 
     fn size_hint(&self) -> Option<usize> {
-        self.0.size_hint().map(|length| length.min(ELEMENTS_IN_ADVANCE))
+        self.0.size_hint().map(|length| length.min(MAX_SIZE_HINT))
     }
 }
 
-impl<'de, A: MapAccess<'de>> MapAccess<'de> for Frugal<A> {
+impl<'de, A: MapAccess<'de>> MapAccess<'de> for Bounded<A> {
     type Error = A::Error;
 
     fn next_key_seed<K: DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>, A::Error> {
-        self.0.next_key_seed(Frugal(seed))
+        self.0.next_key_seed(Bounded(seed))
     }
 
     fn next_value_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<T::Value, A::Error> {
-        self.0.next_value_seed(Frugal(seed))
+        self.0.next_value_seed(Bounded(seed))
     }
 
     fn size_hint(&self) -> Option<usize> {
-        self.0.size_hint().map(|length| length.min(ELEMENTS_IN_ADVANCE))
+        self.0.size_hint().map(|length| length.min(MAX_SIZE_HINT))
     }
 }
 
-impl<'de, A: EnumAccess<'de>> EnumAccess<'de> for Frugal<A> {
+impl<'de, A: EnumAccess<'de>> EnumAccess<'de> for Bounded<A> {
     type Error = A::Error;
-    type Variant = Frugal<A::Variant>;
+    type Variant = Bounded<A::Variant>;
 
     fn variant_seed<T: DeserializeSeed<'de>>(self, seed: T) -> Result<(T::Value, Self::Variant), A::Error> {
-        self.0.variant_seed(Frugal(seed)).map(|(value, variant)| (value, Frugal(variant)))
+        self.0.variant_seed(Bounded(seed)).map(|(value, variant)| (value, Bounded(variant)))
     }
 }
 
-impl<'de, A: VariantAccess<'de>> VariantAccess<'de> for Frugal<A> {
+impl<'de, A: VariantAccess<'de>> VariantAccess<'de> for Bounded<A> {
     type Error = A::Error;
 
     fn unit_variant(self) -> Result<(), A::Error> {
@@ -190,11 +190,11 @@ impl<'de, A: VariantAccess<'de>> VariantAccess<'de> for Frugal<A> {
     }
 
     fn newtype_variant_seed<T: DeserializeSeed<'de>>(self, seed: T) -> Result<T::Value, A::Error> {
-        self.0.newtype_variant_seed(Frugal(seed))
+        self.0.newtype_variant_seed(Bounded(seed))
     }
 
     fn tuple_variant<V: Visitor<'de>>(self, length: usize, visitor: V) -> Result<V::Value, A::Error> {
-        self.0.tuple_variant(length, Frugal(visitor))
+        self.0.tuple_variant(length, Bounded(visitor))
     }
 
     fn struct_variant<V: Visitor<'de>>(
@@ -202,14 +202,14 @@ impl<'de, A: VariantAccess<'de>> VariantAccess<'de> for Frugal<A> {
         fields: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, A::Error> {
-        self.0.struct_variant(fields, Frugal(visitor))
+        self.0.struct_variant(fields, Bounded(visitor))
     }
 }
 
-impl<'de, T: DeserializeSeed<'de>> DeserializeSeed<'de> for Frugal<T> {
+impl<'de, T: DeserializeSeed<'de>> DeserializeSeed<'de> for Bounded<T> {
     type Value = T::Value;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<T::Value, D::Error> {
-        self.0.deserialize(Frugal(deserializer))
+        self.0.deserialize(Bounded(deserializer))
     }
 }

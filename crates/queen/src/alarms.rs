@@ -20,7 +20,7 @@ use antfarm_api::views::Alarm;
 use antfarm_model::{CostClass, MemberId};
 
 use self::peers::Peer;
-use self::work::Work;
+use self::work::WorkScan;
 use crate::shared::Shared;
 
 /// The current alarms, as one queen knows them.
@@ -32,7 +32,7 @@ struct AlarmState {
     own: Vec<Alarm>,
     all: Vec<Alarm>,
     peers: BTreeMap<MemberId, Peer>,
-    work: Work,
+    work: WorkScan,
     ready_since: [Option<Duration>; CostClass::ALL.len()],
 }
 

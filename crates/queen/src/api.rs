@@ -42,7 +42,7 @@ pub(crate) struct Api {
     parts: Arc<Parts>,
     /// The token of the request that this clone handles.
     caller: Option<authenticate::Caller>,
-    handling: Option<once::Handling>,
+    deduplication: Option<once::Deduplication>,
 }
 
 /// The shared part of `Api`. It is behind one `Arc` because the router clones the API several times per request.
@@ -85,6 +85,6 @@ impl Api {
             event_streams: Arc::new(Semaphore::new(MAX_EVENT_STREAMS)),
             digest: Arc::default(),
         };
-        Self { parts: Arc::new(parts), caller: None, handling: None }
+        Self { parts: Arc::new(parts), caller: None, deduplication: None }
     }
 }

@@ -16,7 +16,7 @@ use antfarm_env::Env;
 use antfarm_model::{LogIndex, MemberId};
 use antfarm_replication::Replica;
 
-use self::watermarks::{Demand, Pressure, disk_pressure, headroom, memory_pressure, rounded};
+use self::watermarks::{Demand, Pressure, disk_pressure, format_size, headroom, memory_pressure};
 
 /// Advice for an operator when memory is short.
 pub(crate) const MEMORY_REMEDY: &str = "delete graphs with `antfarm graph delete`, or raise limits.state_bytes";
@@ -64,12 +64,12 @@ struct Measurement {
 /// A resource that one member lacks.
 #[derive(Debug, Clone, Copy, thiserror::Error)]
 pub(crate) enum Shortage {
-    #[error("the state needs {}, and limits.state_bytes is {} on queen {member}", rounded(*.needed), rounded(*.limit))]
+    #[error("the state needs {}, and limits.state_bytes is {} on queen {member}", format_size(*.needed), format_size(*.limit))]
     Memory { member: MemberId, needed: u64, limit: u64 },
     #[error(
         "queen {member} has {} of disk left besides room for a snapshot, and storage.min_free is {}",
-        rounded(*.left),
-        rounded(*.min_free)
+        format_size(*.left),
+        format_size(*.min_free)
     )]
     Disk { member: MemberId, left: u64, min_free: u64 },
 }
@@ -109,7 +109,7 @@ impl Capacity {
     }
 
     /// The shortage that puts assignments on hold, if there is one.
-    pub(crate) fn hold(&self) -> Option<Shortage> {
+    pub(crate) fn blocking_shortage(&self) -> Option<Shortage> {
         self.accounting().shortage(Pressure::HoldAssignments, Demand::default(), self.applied_bytes())
     }
 
@@ -139,7 +139,7 @@ impl Capacity {
     }
 
     /// Drops the report of a member that is unreachable or was removed, so that it cannot block the cluster.
-    pub(crate) fn forget(&self, member: MemberId) {
+    pub(crate) fn remove_report(&self, member: MemberId) {
         self.accounting().members.remove(&member);
     }
 

@@ -17,7 +17,7 @@ use tokio::sync::watch;
 use crate::history::Recorder;
 use crate::metrics::Metrics;
 
-pub(crate) use document::Published;
+pub(crate) use document::ResolvedEvent;
 pub(crate) use ring::Evicted;
 use ring::{Cursor, Ring};
 
@@ -86,13 +86,13 @@ impl Events {
         f(&mut self.0.ring.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    fn publish(&self, index: LogIndex, events: Vec<Published>) {
+    fn publish(&self, index: LogIndex, events: Vec<ResolvedEvent>) {
         self.with_ring(|ring| ring.push(index, events));
         self.0.head.send_replace(index);
     }
 
     /// Records a gap up to `index`: empties the buffer, invalidates all readers and wakes all waiters.
-    fn forget_before(&self, index: LogIndex) {
+    fn record_gap(&self, index: LogIndex) {
         self.with_ring(|ring| *ring = ring.emptied(index));
         self.0.head.send_replace(index);
         self.0.waiters.lock().unwrap_or_else(PoisonError::into_inner).clear();
@@ -122,7 +122,7 @@ impl Events {
 
 impl EventReader {
     /// Waits for the next events. Returns the complete events of one or more entries, in order.
-    pub(crate) async fn next(&mut self) -> Result<Vec<Arc<Published>>, Evicted> {
+    pub(crate) async fn next(&mut self) -> Result<Vec<Arc<ResolvedEvent>>, Evicted> {
         loop {
             self.head.borrow_and_update();
             let events = self.events.with_ring(|ring| ring.read(&mut self.cursor))?;
@@ -157,20 +157,20 @@ async fn feed(events: Events, replica: Replica, mut outcomes: Outcomes, metrics:
                     if let Event::Author(next) = event {
                         author.clone_from(next);
                     }
-                    Some(Published::new(&subjects, outcome.position.index, event)?.by(author.clone()))
+                    Some(ResolvedEvent::new(&subjects, outcome.position.index, event)?.by(author.clone()))
                 });
                 let published = named.collect();
                 history.applied(&outcome, at, ready);
                 events.publish(outcome.position.index, published);
                 events.wake_waiters(&outcome);
             }
-            Err(Gap::Installed(index)) => events.forget_before(index),
+            Err(Gap::Installed(index)) => events.record_gap(index),
             Err(Gap::Lagged(missed)) => {
                 tracing::warn!(missed, "the event stream fell behind; subscribers must read the state again");
-                events.forget_before(replica.read(|state| state.applied().index));
+                events.record_gap(replica.read(|state| state.applied().index));
             }
             Err(Gap::Stopped) => {
-                events.forget_before(LogIndex(u64::MAX));
+                events.record_gap(LogIndex(u64::MAX));
                 return;
             }
         }
@@ -185,7 +185,7 @@ mod tests {
     async fn installing_a_snapshot_fails_readers_of_the_skipped_entries() {
         let events = Events::from(LogIndex(10));
         let mut reader = events.after(LogIndex(10)).expect("it is kept");
-        let (read, ()) = tokio::join!(reader.next(), async { events.forget_before(LogIndex(50)) });
+        let (read, ()) = tokio::join!(reader.next(), async { events.record_gap(LogIndex(50)) });
         assert_eq!(read, Err(Evicted { oldest: LogIndex(50) }));
         assert_eq!(events.after(LogIndex(49)).err(), Some(Evicted { oldest: LogIndex(50) }));
         assert!(events.after(LogIndex(50)).is_ok());

@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep_until};
 use self::gate::Gate;
 
 /// The delay between accepting a fault and starting it, so that the response is sent first.
-const LEAD_TIME: Duration = Duration::from_millis(50);
+const START_DELAY: Duration = Duration::from_millis(50);
 
 /// A fault that the embedding program must carry out, because it affects the whole process and needs signals.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -68,7 +68,7 @@ impl Faults {
 
     /// The network for Raft traffic, which `isolate` stalls.
     pub(crate) fn raft_network(&self, net: Net) -> Net {
-        self.raft.guard(net)
+        self.raft.wrap_network(net)
     }
 
     /// A random id of this process, so that a resent request cannot inject a fault into a restarted queen.
@@ -92,7 +92,7 @@ impl Faults {
         if latest.as_ref().map_or(number != 1, |last| last.is_active() || number != last.number + 1) {
             return None;
         }
-        let (start, (heal_on_drop, healed)) = (Instant::now() + LEAD_TIME, oneshot::channel());
+        let (start, (heal_on_drop, healed)) = (Instant::now() + START_DELAY, oneshot::channel());
         let (gate, signals) = (self.gate(kind).cloned(), self.signals.0.clone());
         if let Some(gate) = &gate {
             gate.reset();
@@ -147,7 +147,7 @@ impl Faults {
             kind: fault.kind,
             delay_us: u64::try_from(fault.delay.as_micros()).unwrap_or(u64::MAX),
             active: fault.is_active(),
-            held_traffic: self.gate(fault.kind).is_some_and(|gate| gate.has_held()),
+            held_traffic: self.gate(fault.kind).is_some_and(|gate| gate.has_stalled_traffic()),
         }
     }
 

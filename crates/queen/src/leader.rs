@@ -14,7 +14,7 @@
 //!          ├── sessions       which session belongs to which incarnation
 //!          ├── liveness       when each forager was last seen
 //!          ├── lease          which sessions may renew their leases
-//!          ├── levels         records each forager's protocol level
+//!          ├── details        records each forager's protocol level, labels and prefetch offer
 //!          ├── outages        recognizes attempts that an outage interrupted
 //!          ├── results        reported starts and results that are not committed yet
 //!          ├── dispatch       what each forager holds; sends assignments and cancellations
@@ -31,12 +31,12 @@ mod clock_sync;
 mod connections;
 mod context;
 mod convert;
+mod details;
 mod dispatch;
 mod foragers;
 mod large_arguments;
 mod leadership;
 mod lease;
-mod levels;
 mod liveness;
 mod outages;
 mod outbox;

@@ -233,7 +233,7 @@ mod tests {
         assert!(!metrics.leads(Epoch(8)));
         metrics.set_leader_epoch(Some(Epoch(8)));
         assert!(metrics.leads(Epoch(8)));
-        assert!(!metrics.leads(Epoch(9)), "it has voted since, and has not heard of it");
+        assert!(!metrics.leads(Epoch(9)), "the replica has moved to a later term");
         metrics.set_leader_epoch(None);
         assert!(!metrics.leads(Epoch(8)));
     }

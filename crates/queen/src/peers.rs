@@ -38,17 +38,17 @@ pub(crate) struct Report {
 
 impl Shared {
     /// Requests the status of another member.
-    pub(crate) async fn request_report(&self, id: MemberId, address: &str, within: Duration) -> Option<Report> {
+    pub(crate) async fn request_report(&self, id: MemberId, address: &str, time_limit: Duration) -> Option<Report> {
         let began = self.env.wall_ms();
-        let status: LocalStatus = self.fetch_json(address, PATH, within).await?;
+        let status: LocalStatus = self.fetch_json(address, PATH, time_limit).await?;
         let middle = began.midpoint(self.env.wall_ms());
         let skew_ms = i64::try_from(status.wall_ms).ok()? - i64::try_from(middle).ok()?;
         (status.id == id.0).then_some(Report { status, skew_ms, skew_error_ms: middle.abs_diff(began) })
     }
 
     /// Requests the history of another member. Version 0.1.0 has none.
-    pub(crate) async fn request_history(&self, address: &str, within: Duration) -> Option<History> {
-        self.fetch_json(address, Operation::ShowHistory.path(), within).await
+    pub(crate) async fn request_history(&self, address: &str, time_limit: Duration) -> Option<History> {
+        self.fetch_json(address, Operation::ShowHistory.path(), time_limit).await
     }
 
     /// Reads a small JSON document from another member.
@@ -56,19 +56,19 @@ impl Shared {
         &self,
         address: &str,
         path: &str,
-        within: Duration,
+        time_limit: Duration,
     ) -> Option<T> {
-        let answer = self.fetch(address, path, within).await?;
-        let body = timeout(within, Limited::new(answer.into_body(), MAX_RESPONSE_BYTES).collect()).await.ok()?;
+        let response = self.fetch(address, path, time_limit).await?;
+        let body = timeout(time_limit, Limited::new(response.into_body(), MAX_RESPONSE_BYTES).collect()).await.ok()?;
         serde_json::from_slice(&body.ok()?.to_bytes()).ok()
     }
 
-    /// Sends a GET request to another member. `within` is the timeout on a fast network.
+    /// Sends a GET request to another member. `time_limit` is the timeout on a fast network.
     pub(crate) async fn fetch(
         &self,
         address: &str,
         path: &str,
-        within: Duration,
+        time_limit: Duration,
     ) -> Option<hyper::Response<hyper::body::Incoming>> {
         let exchange = async {
             let mut sender = self.connect_to(address).await?;
@@ -80,7 +80,7 @@ impl Shared {
         tokio::select! {
             biased;
             response = exchange => response,
-            () = replica.peer_timeout(member, within) => None,
+            () = replica.peer_timeout(member, time_limit) => None,
         }
     }
 

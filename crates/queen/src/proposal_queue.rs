@@ -4,7 +4,7 @@ use antfarm_replication::QueueLength;
 use antfarm_scheduler::{Command, Refusal, Reply};
 use tokio::sync::{mpsc, oneshot};
 
-use crate::sessions::waiting;
+use crate::sessions::queue_length;
 
 /// Capacity of the queue. Further requests are refused.
 const MAX_WAITING: usize = 4_096;
@@ -12,7 +12,7 @@ const MAX_WAITING: usize = 4_096;
 /// Commands that a client waits for.
 pub(crate) struct Request {
     pub(crate) commands: Vec<Command>,
-    pub(crate) answer: oneshot::Sender<Result<Answers, ProposeFailure>>,
+    pub(crate) reply_to: oneshot::Sender<Result<Answers, ProposeFailure>>,
 }
 
 /// One answer for each command, in order.
@@ -44,13 +44,13 @@ impl ProposalQueue {
     }
 
     pub(crate) fn length(&self) -> QueueLength {
-        QueueLength { name: "proposal queue", length: waiting(&self.0), limit: MAX_WAITING }
+        QueueLength { name: "proposal queue", length: queue_length(&self.0), limit: MAX_WAITING }
     }
 
     /// Proposes commands in one entry and waits until it is applied. Dropping the future does not withdraw them.
     pub(crate) async fn propose(&self, commands: Vec<Command>) -> Result<Answers, ProposeFailure> {
-        let (answer, outcome) = oneshot::channel();
-        self.0.try_send(Request { commands, answer }).map_err(|error| match error {
+        let (reply_to, outcome) = oneshot::channel();
+        self.0.try_send(Request { commands, reply_to }).map_err(|error| match error {
             mpsc::error::TrySendError::Full(_) => ProposeFailure::Overloaded,
             mpsc::error::TrySendError::Closed(_) => ProposeFailure::NotLeading,
         })?;

@@ -36,7 +36,7 @@ const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 const SNAPSHOTS: &str = "snapshots";
 
 /// With this much free space, a queen starts without removing anything.
-const START_BYTES: u64 = 16 << 20;
+const MIN_FREE_BYTES_AT_START: u64 = 16 << 20;
 
 /// A replica of the control plane.
 #[derive(Debug)]
@@ -74,7 +74,9 @@ impl Queen {
     /// If the disk is nearly full, removes the reserve file and all snapshots but the latest. Call it with the data
     /// directory locked and before opening the log, which needs some free space.
     pub fn make_room(disk: &Arc<dyn Disk>, data_dir: &Path) -> Result<(), StorageError> {
-        let Some(space) = disk.space(data_dir).filter(|space| space.free_bytes < START_BYTES) else { return Ok(()) };
+        let Some(space) = disk.space(data_dir).filter(|space| space.free_bytes < MIN_FREE_BYTES_AT_START) else {
+            return Ok(());
+        };
         if Reserve::new(disk.clone(), data_dir).release_if_full(space)? {
             tracing::warn!("the disk is full; released the reserve file");
         }

@@ -139,10 +139,10 @@ impl Sessions {
     /// The lengths of the incoming queue and of the longest outgoing one.
     pub(crate) fn queues(&self) -> [QueueLength; 3] {
         let senders = self.senders.lock().unwrap_or_else(PoisonError::into_inner);
-        let longest = senders.iter().filter_map(mpsc::WeakSender::upgrade).map(|sender| waiting(&sender)).max();
+        let longest = senders.iter().filter_map(mpsc::WeakSender::upgrade).map(|sender| queue_length(&sender)).max();
         let kib = MAX_QUEUED_KIB.saturating_sub(self.free_kib.available_permits());
         [
-            QueueLength { name: "forager messages", length: waiting(&self.events), limit: MAX_QUEUED_EVENTS },
+            QueueLength { name: "forager messages", length: queue_length(&self.events), limit: MAX_QUEUED_EVENTS },
             QueueLength { name: "KiB of forager messages", length: kib, limit: MAX_QUEUED_KIB },
             QueueLength { name: "batches to a forager", length: longest.unwrap_or(0), limit: MAX_UNSENT },
         ]
@@ -150,29 +150,29 @@ impl Sessions {
 
     /// Reads an attempt's log from `offset` on. Returns `None` if the forager is not connected or does not reply.
     pub(crate) async fn forager_log(&self, forager: ForagerNo, attempt: AttemptId, offset: u64) -> Option<ForagerLog> {
-        let (answer, log) = oneshot::channel();
-        self.events.send(SessionEvent::LogRequested(forager, attempt, offset, answer)).await.ok()?;
+        let (reply_to, log) = oneshot::channel();
+        self.events.send(SessionEvent::LogRequested(forager, attempt, offset, reply_to)).await.ok()?;
         tokio::time::timeout(LOG_TIMEOUT, log).await.ok()?.ok()
     }
 
     /// Reads a chunk of a forager's history. Returns `None` if the forager is not connected or does not reply.
     pub(crate) async fn forager_history(&self, forager: ForagerNo, read: HistoryRead) -> Option<ForagerHistory> {
-        let (answer, history) = oneshot::channel();
-        self.events.send(SessionEvent::HistoryRequested(forager, read, answer)).await.ok()?;
+        let (reply_to, history) = oneshot::channel();
+        self.events.send(SessionEvent::HistoryRequested(forager, read, reply_to)).await.ok()?;
         tokio::time::timeout(HISTORY_TIMEOUT, history).await.ok()?.ok()
     }
 
     /// Queues the messages of a frame of `bytes`, waiting for room. Returns false if the leader task has ended.
     async fn deliver(&self, id: SessionId, messages: Vec<ForagerMessage>, bytes: usize) -> bool {
-        let share = self.reserve(bytes.max(size_of_val(messages.as_slice()))).await; // decoded ranges are larger
-        self.events.send(SessionEvent::Received(id, messages, share)).await.is_ok()
+        let permit = self.reserve(bytes.max(size_of_val(messages.as_slice()))).await; // decoded ranges are larger
+        self.events.send(SessionEvent::Received(id, messages, permit)).await.is_ok()
     }
 
     /// Waits until the queue has room for `bytes`.
     async fn reserve(&self, bytes: usize) -> OwnedSemaphorePermit {
         let kib = bytes.div_ceil(1 << 10).min(MAX_QUEUED_KIB);
-        let share = self.free_kib.clone().acquire_many_owned(u32::try_from(kib).unwrap_or(u32::MAX)).await;
-        share.expect("it is never closed")
+        let permit = self.free_kib.clone().acquire_many_owned(u32::try_from(kib).unwrap_or(u32::MAX)).await;
+        permit.expect("it is never closed")
     }
 
     fn open(&self) -> (SessionId, SessionSender, mpsc::Receiver<Batch>) {
@@ -187,6 +187,6 @@ impl Sessions {
 }
 
 /// The number of items in a channel.
-pub(crate) fn waiting<T>(queue: &mpsc::Sender<T>) -> usize {
+pub(crate) fn queue_length<T>(queue: &mpsc::Sender<T>) -> usize {
     queue.max_capacity() - queue.capacity()
 }

@@ -24,7 +24,7 @@ const REPLICATION_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
 struct Monitor {
-    seen: Observations,
+    observed: Observations,
     applied: LogIndex,
     syncs: VecDeque<SyncTimes>,
     /// How long the cluster has had a leader but no replicated settings.
@@ -33,7 +33,7 @@ struct Monitor {
 
 pub(super) async fn run(shared: &Shared) {
     let mut monitor = Monitor::default();
-    monitor.seen.member = shared.config.id.0;
+    monitor.observed.member = shared.config.id.0;
     loop {
         let status = shared.replica.status();
         monitor.observe_members(shared, &status);
@@ -41,39 +41,39 @@ pub(super) async fn run(shared: &Shared) {
         monitor.observe_resources(shared);
         monitor.observe_certificates(shared);
         monitor.observe_settings(shared, &status);
-        shared.alarms.publish(rules::evaluate(&monitor.seen));
+        shared.alarms.publish(rules::evaluate(&monitor.observed));
         tokio::time::sleep(TICK).await;
     }
 }
 
 impl Monitor {
     fn observe_members(&mut self, shared: &Shared, status: &ReplicaStatus) {
-        let seen = &mut self.seen;
-        (seen.peers, seen.work) = {
+        let observed = &mut self.observed;
+        (observed.peers, observed.work) = {
             let alarm_state = shared.alarms.alarm_state();
             (alarm_state.peers.clone(), alarm_state.work.clone())
         };
-        seen.regressed = shared.replica.log_regressions().iter().map(|one| (one.member, one.repaired)).collect();
-        let before = std::mem::take(&mut seen.raft_silent_for);
+        observed.regressed = shared.replica.log_regressions().iter().map(|one| (one.member, one.repaired)).collect();
+        let before = std::mem::take(&mut observed.raft_silent_for);
         if status.leader == Some(status.member) {
             for (id, member) in status.members.iter().filter(|(id, _)| **id != status.member) {
                 let counted = before.get(id).map_or(TICK, |silent| *silent + TICK);
-                seen.raft_silent_for.insert(*id, member.heard.map_or(counted, |ago| ago.min(counted)));
+                observed.raft_silent_for.insert(*id, member.heard.map_or(counted, |ago| ago.min(counted)));
             }
         }
     }
 
     fn observe_progress(&mut self, shared: &Shared, status: &ReplicaStatus) {
-        let seen = &mut self.seen;
-        seen.expected_delay = shared.config.raft.election_timeout_max.to_std() + shared.replica.latency().commit();
+        let observed = &mut self.observed;
+        observed.expected_delay = shared.config.raft.election_timeout_max.to_std() + shared.replica.latency().commit();
         // Only the leader knows of entries that it cannot replicate, and whether a quorum responds.
-        let report = status.leader.and_then(|leader| seen.peers.get(&leader)?.report.as_ref());
+        let report = status.leader.and_then(|leader| observed.peers.get(&leader)?.report.as_ref());
         let theirs = report.map(|report| &report.status).filter(|theirs| theirs.term == status.term);
         let last = status.last_index.max(status.commit_index).0.max(theirs.map_or(0, |theirs| theirs.last_log_index));
         let applied = *shared.replica.applied().borrow();
         let has_advanced = std::mem::replace(&mut self.applied, applied) != applied;
-        seen.pending_entries = last.saturating_sub(applied.0);
-        count(&mut seen.pending_for, seen.pending_entries > 0 && !has_advanced);
+        observed.pending_entries = last.saturating_sub(applied.0);
+        tick_while(&mut observed.pending_for, observed.pending_entries > 0 && !has_advanced);
         let has_leader = match status.leader {
             Some(leader) if leader == status.member => shared.is_confirmed_leader() && shared.metrics.is_leading(),
             Some(leader) => {
@@ -81,53 +81,54 @@ impl Monitor {
             }
             None => false,
         };
-        count(&mut seen.leaderless_for, !has_leader && status.members.contains_key(&status.member));
+        tick_while(&mut observed.leaderless_for, !has_leader && status.members.contains_key(&status.member));
     }
 
     fn observe_resources(&mut self, shared: &Shared) {
-        let (seen, latest) = (&mut self.seen, shared.log.sync_times());
+        let (observed, latest) = (&mut self.observed, shared.log.sync_times());
         let oldest = self.syncs.back().copied().unwrap_or(latest);
         self.syncs.push_front(latest);
         self.syncs.truncate(SYNC_WINDOW);
         let [now, then] = [latest, oldest].map(|times| times.counts.iter().sum::<u64>());
-        seen.syncs = u32::try_from(now - then).unwrap_or(u32::MAX);
-        seen.sync_time = latest.total.saturating_sub(oldest.total);
-        seen.disk_stalled_for = shared.replica.disk_stalled_for().min(seen.disk_stalled_for + TICK);
-        seen.resources = shared.capacity.resources(shared.config.id);
-        seen.state_bytes = shared.capacity.state_bytes();
+        observed.syncs = u32::try_from(now - then).unwrap_or(u32::MAX);
+        observed.sync_time = latest.total.saturating_sub(oldest.total);
+        observed.disk_stalled_for = shared.replica.disk_stalled_for().min(observed.disk_stalled_for + TICK);
+        observed.resources = shared.capacity.resources(shared.config.id);
+        observed.state_bytes = shared.capacity.state_bytes();
     }
 
     fn observe_certificates(&mut self, shared: &Shared) {
         let Some(expiry) = shared.tls.as_ref().map(Tls::expiry) else { return };
-        let (seen, id) = (&mut self.seen, shared.config.id);
-        seen.now = (shared.env.wall_ms() / 1_000).cast_signed();
-        seen.certificates = vec![
+        let (observed, id) = (&mut self.observed, shared.config.id);
+        observed.now = (shared.env.wall_ms() / 1_000).cast_signed();
+        observed.certificates = vec![
             (format!("the CA certificate of queen {id}"), expiry.ca),
             (format!("the certificate of queen {id}"), expiry.own),
         ];
-        seen.certificates
+        observed
+            .certificates
             .extend(expiry.forager.map(|(name, validity)| (format!("the certificate of forager {name}"), validity)));
     }
 
     fn observe_settings(&mut self, shared: &Shared, status: &ReplicaStatus) {
-        let (own, peers) = (shared.settings.configured(), &self.seen.peers);
+        let (own, peers) = (shared.settings.configured(), &self.observed.peers);
         let file_of = |id| {
             if id == status.member { Some(&own) } else { Some(&peers.get(&id)?.report.as_ref()?.status.settings) }
         };
         let voters = status.members.iter().filter(|(_, member)| member.voter);
         shared.settings.observe_voters(voters.map(|(id, _)| file_of(*id)));
         // Until the settings are replicated, the leader's own settings apply, so compare with those.
-        self.seen.setting_differences = match status.leader.and_then(file_of) {
+        self.observed.setting_differences = match status.leader.and_then(file_of) {
             Some(leaders) if !shared.settings.is_replicated() => settings::differences(&own, leaders),
             Some(_) | None => shared.settings.differences(),
         };
-        count(&mut self.unreplicated_for, status.leader.is_some() && !shared.settings.is_replicated());
+        tick_while(&mut self.unreplicated_for, status.leader.is_some() && !shared.settings.is_replicated());
         let is_level_1 = self.unreplicated_for >= REPLICATION_TIMEOUT;
-        self.seen.inactive_settings = if is_level_1 { shared.settings.needing_replication() } else { Vec::new() };
+        self.observed.inactive_settings = if is_level_1 { shared.settings.needing_replication() } else { Vec::new() };
     }
 }
 
 /// Adds a tick to `duration` while a condition holds, and resets it otherwise.
-fn count(duration: &mut Duration, holds: bool) {
+fn tick_while(duration: &mut Duration, holds: bool) {
     *duration = if holds { *duration + TICK } else { Duration::ZERO };
 }

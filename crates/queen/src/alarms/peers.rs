@@ -38,7 +38,7 @@ pub(super) async fn run(shared: &Shared) {
         members.remove(&shared.config.id);
         shared.alarms.alarm_state().peers.retain(|id, _| {
             if !members.contains_key(id) {
-                shared.capacity.forget(*id);
+                shared.capacity.remove_report(*id);
             }
             members.contains_key(id)
         });
@@ -65,7 +65,7 @@ async fn poll(shared: &Shared, id: MemberId, address: &str) {
         let took = shared.env.monotonic().saturating_sub(began).min(TIMEOUT);
         let mut peer = shared.alarms.alarm_state().peers.get(&id).cloned().unwrap_or_default();
         let now = shared.env.monotonic();
-        let is_back =
+        let has_reconnected =
             report.is_some() && responded_at.replace(now).is_none_or(|at| now.saturating_sub(at) > 2 * INTERVAL);
         if let Some(report) = report {
             peer.lag_entries = committed.saturating_sub(report.status.applied_index);
@@ -80,11 +80,11 @@ async fn poll(shared: &Shared, id: MemberId, address: &str) {
             peer.silent_for += took.max(INTERVAL);
             if peer.silent_for >= UNREACHABLE_AFTER {
                 peer.report = None;
-                shared.capacity.forget(id);
+                shared.capacity.remove_report(id);
             }
         }
         shared.alarms.alarm_state().peers.insert(id, peer);
-        if is_back && let Some(history) = shared.request_history(address, TIMEOUT).await {
+        if has_reconnected && let Some(history) = shared.request_history(address, TIMEOUT).await {
             shared.history.merge(history);
         }
         sleep(INTERVAL.saturating_sub(took)).await;

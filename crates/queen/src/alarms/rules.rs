@@ -9,8 +9,8 @@ use antfarm_model::{MemberId, WallTime};
 use antfarm_tls::Validity;
 
 use super::peers::Peer;
-use super::work::Work;
-use crate::capacity::watermarks::{Demand, Pressure, disk_pressure, headroom, memory_pressure, rounded};
+use super::work::WorkScan;
+use crate::capacity::watermarks::{Demand, Pressure, disk_pressure, format_size, headroom, memory_pressure};
 use crate::capacity::{DISK_REMEDY, MEMORY_REMEDY};
 
 pub(super) const UNREACHABLE_AFTER: Duration = Duration::from_secs(5);
@@ -50,31 +50,31 @@ pub(super) struct Observations {
     pub(super) setting_differences: Vec<String>,
     /// The settings in this queen's file that need feature level 2, while the cluster is at level 1.
     pub(super) inactive_settings: Vec<&'static str>,
-    pub(super) work: Work,
+    pub(super) work: WorkScan,
     /// The certificates of this queen, its CA and its foragers, each with a description.
     pub(super) certificates: Vec<(String, Validity)>,
     /// The current time in Unix seconds.
     pub(super) now: i64,
 }
 
-pub(super) fn evaluate(seen: &Observations) -> Vec<Alarm> {
+pub(super) fn evaluate(observed: &Observations) -> Vec<Alarm> {
     let single = [commit_stalled, slow_disk, low_disk, quota, settings_differ, work_unassigned, decision_needed];
     let per_member = [peer_unreachable, clock_skew, digests_differ, log_regressed, certificate_expiring];
-    single.iter().filter_map(|rule| rule(seen)).chain(per_member.iter().flat_map(|rule| rule(seen))).collect()
+    single.iter().filter_map(|rule| rule(observed)).chain(per_member.iter().flat_map(|rule| rule(observed))).collect()
 }
 
-fn commit_stalled(seen: &Observations) -> Option<Alarm> {
-    let (member, limit) = (seen.member, STALLED_AFTER.max(2 * seen.expected_delay));
-    let message = if seen.leaderless_for >= limit {
+fn commit_stalled(observed: &Observations) -> Option<Alarm> {
+    let (member, limit) = (observed.member, STALLED_AFTER.max(2 * observed.expected_delay));
+    let message = if observed.leaderless_for >= limit {
         format!(
             "queen {member} has had no working leader for {} s; check that a majority of the queens runs and is connected",
-            seen.leaderless_for.as_secs()
+            observed.leaderless_for.as_secs()
         )
-    } else if seen.pending_for >= limit {
+    } else if observed.pending_for >= limit {
         format!(
             "queen {member} has applied no entry for {} s, with {} pending; check the queens' disks, links and logs",
-            seen.pending_for.as_secs(),
-            seen.pending_entries
+            observed.pending_for.as_secs(),
+            observed.pending_entries
         )
     } else {
         return None;
@@ -82,10 +82,10 @@ fn commit_stalled(seen: &Observations) -> Option<Alarm> {
     Some(critical(AlarmName::CommitStalled, member, message))
 }
 
-fn peer_unreachable(seen: &Observations) -> Vec<Alarm> {
-    let raft_limit = UNREACHABLE_AFTER.max(2 * seen.expected_delay);
+fn peer_unreachable(observed: &Observations) -> Vec<Alarm> {
+    let raft_limit = UNREACHABLE_AFTER.max(2 * observed.expected_delay);
     let alarm = |(id, peer): (&MemberId, &Peer)| {
-        let raft = seen.raft_silent_for.get(id).is_some_and(|silent| *silent >= raft_limit);
+        let raft = observed.raft_silent_for.get(id).is_some_and(|silent| *silent >= raft_limit);
         let address = match (peer.silent_for >= UNREACHABLE_AFTER, raft) {
             (true, true) => "HTTP and Raft addresses",
             (true, false) => "HTTP address",
@@ -95,45 +95,45 @@ fn peer_unreachable(seen: &Observations) -> Vec<Alarm> {
         let message = format!(
             "queen {id} does not respond to queen {} at its {address}; start it, check both logs for a refused \
              certificate or another cluster, repair the network, or replace it",
-            seen.member
+            observed.member
         );
         Some(critical(AlarmName::PeerUnreachable, id.0, message))
     };
-    seen.peers.iter().filter_map(alarm).collect()
+    observed.peers.iter().filter_map(alarm).collect()
 }
 
-fn slow_disk(seen: &Observations) -> Option<Alarm> {
-    let member = seen.member;
-    if seen.disk_stalled_for >= DISK_STALLED_AFTER {
-        let seconds = seen.disk_stalled_for.as_secs();
+fn slow_disk(observed: &Observations) -> Option<Alarm> {
+    let member = observed.member;
+    if observed.disk_stalled_for >= DISK_STALLED_AFTER {
+        let seconds = observed.disk_stalled_for.as_secs();
         let message = format!("queen {member} has been waiting for an fsync for {seconds} s; check its disk");
         return Some(critical(AlarmName::SlowDisk, member, message));
     }
-    (seen.syncs >= MIN_SYNCS && seen.sync_time / seen.syncs > SLOW_SYNC).then(|| {
-        let mean = (seen.sync_time / seen.syncs).as_millis();
+    (observed.syncs >= MIN_SYNCS && observed.sync_time / observed.syncs > SLOW_SYNC).then(|| {
+        let mean = (observed.sync_time / observed.syncs).as_millis();
         let message = format!("fsync takes {mean} ms on queen {member}; move its data to a faster or less busy disk");
         warning(AlarmName::SlowDisk, Some(member), message)
     })
 }
 
-fn low_disk(seen: &Observations) -> Option<Alarm> {
-    let (member, demand) = (seen.member, Demand { state_bytes: seen.state_bytes, log_bytes: 0 });
-    let (critical, effect) = effect(disk_pressure(&seen.resources, demand))?;
+fn low_disk(observed: &Observations) -> Option<Alarm> {
+    let (member, demand) = (observed.member, Demand { state_bytes: observed.state_bytes, log_bytes: 0 });
+    let (critical, effect) = effect(disk_pressure(&observed.resources, demand))?;
     let message = format!(
         "queen {member} has {} of disk left besides room for a snapshot, and storage.min_free is {}: {effect}; {DISK_REMEDY}",
-        rounded(headroom(&seen.resources, demand)?),
-        rounded(seen.resources.min_free_bytes)
+        format_size(headroom(&observed.resources, demand)?),
+        format_size(observed.resources.min_free_bytes)
     );
     Some(Alarm { critical, ..warning(AlarmName::LowDisk, Some(member), message) })
 }
 
-fn quota(seen: &Observations) -> Option<Alarm> {
-    let (member, demand) = (seen.member, Demand { state_bytes: seen.state_bytes, log_bytes: 0 });
-    let (critical, effect) = effect(memory_pressure(&seen.resources, demand))?;
+fn quota(observed: &Observations) -> Option<Alarm> {
+    let (member, demand) = (observed.member, Demand { state_bytes: observed.state_bytes, log_bytes: 0 });
+    let (critical, effect) = effect(memory_pressure(&observed.resources, demand))?;
     let message = format!(
         "the state takes {} of the {} allowed on queen {member}: {effect}; {MEMORY_REMEDY}",
-        rounded(seen.state_bytes),
-        rounded(seen.resources.state_limit_bytes?)
+        format_size(observed.state_bytes),
+        format_size(observed.resources.state_limit_bytes?)
     );
     Some(Alarm { critical, ..warning(AlarmName::Quota, Some(member), message) })
 }
@@ -149,10 +149,10 @@ fn effect(pressure: Pressure) -> Option<(bool, &'static str)> {
 }
 
 /// Compares each clock with the median, allowing for the error of both measurements.
-fn clock_skew(seen: &Observations) -> Vec<Alarm> {
-    let reports = seen.peers.values().filter_map(|peer| peer.report.as_ref());
+fn clock_skew(observed: &Observations) -> Vec<Alarm> {
+    let reports = observed.peers.values().filter_map(|peer| peer.report.as_ref());
     let mut clocks: Vec<_> = reports.map(|report| (report.skew_ms, report.skew_error_ms, report.status.id)).collect();
-    clocks.push((0, 0, seen.member));
+    clocks.push((0, 0, observed.member));
     clocks.sort_unstable();
     let (median, median_error, reference) = clocks[(clocks.len() - 1) / 2];
     clocks.retain(|(skew, error, _)| skew.abs_diff(median) > MAX_SKEW_MS + error + median_error);
@@ -166,17 +166,17 @@ fn clock_skew(seen: &Observations) -> Vec<Alarm> {
     clocks.into_iter().map(alarm).collect()
 }
 
-fn settings_differ(seen: &Observations) -> Option<Alarm> {
-    if seen.setting_differences.is_empty() && !seen.inactive_settings.is_empty() {
-        let (member, settings) = (seen.member, seen.inactive_settings.join(" and "));
+fn settings_differ(observed: &Observations) -> Option<Alarm> {
+    if observed.setting_differences.is_empty() && !observed.inactive_settings.is_empty() {
+        let (member, settings) = (observed.member, observed.inactive_settings.join(" and "));
         let message = format!(
             "queen {member} ignores {settings} at feature level 1; install the new version on every queen, then run \
              `antfarm cluster upgrade`"
         );
         return Some(warning(AlarmName::SettingsDiffer, Some(member), message));
     }
-    (!seen.setting_differences.is_empty()).then(|| {
-        let (member, differences) = (seen.member, seen.setting_differences.join(", "));
+    (!observed.setting_differences.is_empty()).then(|| {
+        let (member, differences) = (observed.member, observed.setting_differences.join(", "));
         let message =
             format!("on queen {member}, {differences}; give all queens the same values and restart them in turn");
         warning(AlarmName::SettingsDiffer, Some(member), message)
@@ -184,7 +184,7 @@ fn settings_differ(seen: &Observations) -> Option<Alarm> {
 }
 
 /// Blames this queen if its digest differs from a majority's. Otherwise blames the members whose digests differ.
-fn digests_differ(seen: &Observations) -> Vec<Alarm> {
+fn digests_differ(observed: &Observations) -> Vec<Alarm> {
     let alarm = |member: u64, other: u64, index: u64| {
         let message = format!(
             "the state of queen {member} differs from that of queen {other} at log index {index}; stop the queen that \
@@ -192,14 +192,16 @@ fn digests_differ(seen: &Observations) -> Vec<Alarm> {
         );
         critical(AlarmName::DigestsDiffer, member, message)
     };
-    let others: Vec<_> = seen.peers.iter().filter_map(|(id, peer)| Some((id.0, peer.differs_at?))).collect();
+    let others: Vec<_> = observed.peers.iter().filter_map(|(id, peer)| Some((id.0, peer.differs_at?))).collect();
     match others.first() {
-        Some(&(other, index)) if 2 * others.len() > seen.peers.len() + 1 => vec![alarm(seen.member, other, index)],
-        Some(_) | None => others.into_iter().map(|(other, index)| alarm(other, seen.member, index)).collect(),
+        Some(&(other, index)) if 2 * others.len() > observed.peers.len() + 1 => {
+            vec![alarm(observed.member, other, index)]
+        }
+        Some(_) | None => others.into_iter().map(|(other, index)| alarm(other, observed.member, index)).collect(),
     }
 }
 
-fn log_regressed(seen: &Observations) -> Vec<Alarm> {
+fn log_regressed(observed: &Observations) -> Vec<Alarm> {
     let alarm = |&(member, repaired): &(MemberId, bool)| {
         let repair = if repaired { "has resent" } else { "is resending" };
         let message = format!(
@@ -208,26 +210,26 @@ fn log_regressed(seen: &Observations) -> Vec<Alarm> {
         );
         Alarm { critical: !repaired, ..warning(AlarmName::LogRegressed, Some(member.0), message) }
     };
-    seen.regressed.iter().map(alarm).collect()
+    observed.regressed.iter().map(alarm).collect()
 }
 
 /// Warns 30 days before expiry, or a third of the lifetime if that is less. Critical in the last tenth of that time.
-fn certificate_expiring(seen: &Observations) -> Vec<Alarm> {
+fn certificate_expiring(observed: &Observations) -> Vec<Alarm> {
     let alarm = |(what, validity): &(String, Validity)| {
         let notice = EXPIRY_NOTICE_SECONDS.min((validity.not_after - validity.not_before) / 3);
-        let left = validity.not_after - seen.now;
+        let left = validity.not_after - observed.now;
         let at = WallTime(u64::try_from(validity.not_after).unwrap_or(0).saturating_mul(1_000));
         let verb = if left < 0 { "expired" } else { "expires" };
         let message = format!("{what} {verb} at {at}; renew it with `antfarm pki`, and copy the files to the host");
-        let alarm = warning(AlarmName::CertificateExpiring, Some(seen.member), message);
+        let alarm = warning(AlarmName::CertificateExpiring, Some(observed.member), message);
         (left < notice).then_some((validity.not_after, Alarm { critical: left < notice / 10, ..alarm }))
     };
-    let first = seen.certificates.iter().filter_map(alarm).min_by_key(|(not_after, _)| *not_after);
+    let first = observed.certificates.iter().filter_map(alarm).min_by_key(|(not_after, _)| *not_after);
     first.map(|(_, alarm)| alarm).into_iter().collect()
 }
 
-fn work_unassigned(seen: &Observations) -> Option<Alarm> {
-    let (waited, explanation) = seen.work.unassigned.values().find(|(waited, _)| *waited >= UNASSIGNED_AFTER)?;
+fn work_unassigned(observed: &Observations) -> Option<Alarm> {
+    let (waited, explanation) = observed.work.unassigned.values().find(|(waited, _)| *waited >= UNASSIGNED_AFTER)?;
     let (path, seconds) = (&explanation.path, waited.as_secs());
     let message = format!(
         "{path} has been ready for {seconds} s while foragers have free slots; `antfarm node explain {path}` shows why"
@@ -235,8 +237,8 @@ fn work_unassigned(seen: &Observations) -> Option<Alarm> {
     Some(warning(AlarmName::WorkUnassigned, None, message))
 }
 
-fn decision_needed(seen: &Observations) -> Option<Alarm> {
-    let (count, graph) = seen.work.undecided.as_ref()?;
+fn decision_needed(observed: &Observations) -> Option<Alarm> {
+    let (count, graph) = observed.work.undecided.as_ref()?;
     let message = format!(
         "instances with an unknown outcome: {count}; see `antfarm graph show {graph}`, then run `antfarm node decide`"
     );

@@ -13,16 +13,16 @@ use crate::peers::Report;
 #[track_caller]
 fn check(change: impl FnOnce(&mut Observations), expected: &[&str]) {
     let peers = [2, 3].map(|id| (MemberId(id), Peer::default())).into();
-    let mut seen = Observations { member: 1, peers, ..Observations::default() };
-    change(&mut seen);
-    let shown = evaluate(&seen)
+    let mut observed = Observations { member: 1, peers, ..Observations::default() };
+    change(&mut observed);
+    let shown = evaluate(&observed)
         .into_iter()
         .map(|alarm| format!("{} {}{}", alarm.name, alarm.member.unwrap_or(0), if alarm.critical { "!" } else { "" }));
     assert_eq!(shown.collect::<Vec<_>>(), expected);
 }
 
-fn peer(seen: &mut Observations, id: u64) -> &mut Peer {
-    seen.peers.entry(MemberId(id)).or_default()
+fn peer(observed: &mut Observations, id: u64) -> &mut Peer {
+    observed.peers.entry(MemberId(id)).or_default()
 }
 
 fn secs(seconds: u64) -> Duration {
@@ -31,35 +31,35 @@ fn secs(seconds: u64) -> Duration {
 
 #[test]
 fn a_short_election_or_a_moving_backlog_raises_no_commit_stalled_alarm() {
-    check(|seen| (seen.leaderless_for, seen.pending_entries) = (secs(4), 10_000), &[]);
-    check(|seen| (seen.leaderless_for, seen.expected_delay) = (secs(15), secs(10)), &[]);
-    check(|seen| seen.leaderless_for = secs(5), &["commit_stalled 1!"]);
-    check(|seen| seen.pending_for = secs(5), &["commit_stalled 1!"]);
+    check(|observed| (observed.leaderless_for, observed.pending_entries) = (secs(4), 10_000), &[]);
+    check(|observed| (observed.leaderless_for, observed.expected_delay) = (secs(15), secs(10)), &[]);
+    check(|observed| observed.leaderless_for = secs(5), &["commit_stalled 1!"]);
+    check(|observed| observed.pending_for = secs(5), &["commit_stalled 1!"]);
 }
 
 #[test]
 fn a_peer_is_unreachable_if_its_http_or_raft_address_is_silent() {
-    check(|seen| peer(seen, 2).silent_for = secs(4), &[]);
-    check(|seen| peer(seen, 2).silent_for = secs(5), &["peer_unreachable 2!"]);
-    check(|seen| seen.raft_silent_for = [(MemberId(3), secs(5))].into(), &["peer_unreachable 3!"]);
+    check(|observed| peer(observed, 2).silent_for = secs(4), &[]);
+    check(|observed| peer(observed, 2).silent_for = secs(5), &["peer_unreachable 2!"]);
+    check(|observed| observed.raft_silent_for = [(MemberId(3), secs(5))].into(), &["peer_unreachable 3!"]);
 }
 
 #[test]
 fn a_slow_disk_is_a_warning_and_a_hung_one_is_critical() {
-    check(|seen| (seen.syncs, seen.sync_time) = (1, secs(1)), &[]);
-    check(|seen| (seen.syncs, seen.sync_time) = (5, secs(1)), &[]);
-    check(|seen| (seen.syncs, seen.sync_time) = (4, secs(1)), &["slow_disk 1"]);
-    check(|seen| seen.disk_stalled_for = secs(3), &["slow_disk 1!"]);
+    check(|observed| (observed.syncs, observed.sync_time) = (1, secs(1)), &[]);
+    check(|observed| (observed.syncs, observed.sync_time) = (5, secs(1)), &[]);
+    check(|observed| (observed.syncs, observed.sync_time) = (4, secs(1)), &["slow_disk 1"]);
+    check(|observed| observed.disk_stalled_for = secs(3), &["slow_disk 1!"]);
 }
 
 #[test]
 fn skew_is_blamed_on_the_clock_that_disagrees_with_the_median() {
     let clocks = |skews: [i64; 2], skew_error_ms| {
-        move |seen: &mut Observations| {
+        move |observed: &mut Observations| {
             for (id, skew_ms) in (2..).zip(skews) {
                 let status = json!({"id": id, "term": 1, "last_log_index": 0, "commit_index": 0, "applied_index": 0, "wall_ms": 0});
                 let status = serde_json::from_value(status).expect("the status of a 0.1.0 queen parses");
-                peer(seen, id).report = Some(Report { status, skew_ms, skew_error_ms });
+                peer(observed, id).report = Some(Report { status, skew_ms, skew_error_ms });
             }
         }
     };
@@ -70,25 +70,28 @@ fn skew_is_blamed_on_the_clock_that_disagrees_with_the_median() {
 
 #[test]
 fn a_digest_mismatch_is_blamed_on_the_minority_of_members() {
-    check(|seen| peer(seen, 3).differs_at = Some(7), &["digests_differ 3!"]);
-    check(|seen| seen.peers.values_mut().for_each(|peer| peer.differs_at = Some(7)), &["digests_differ 1!"]);
+    check(|observed| peer(observed, 3).differs_at = Some(7), &["digests_differ 3!"]);
+    check(|observed| observed.peers.values_mut().for_each(|peer| peer.differs_at = Some(7)), &["digests_differ 1!"]);
 }
 
 #[test]
 fn differing_settings_are_a_warning_and_a_regressed_log_is_critical_until_repaired() {
-    check(|seen| seen.setting_differences = vec!["lease.ttl is 1s instead of 2s".into()], &["settings_differ 1"]);
+    check(
+        |observed| observed.setting_differences = vec!["lease.ttl is 1s instead of 2s".into()],
+        &["settings_differ 1"],
+    );
     let regressed = |repaired| vec![(MemberId(2), repaired)];
-    check(|seen| seen.regressed = regressed(false), &["log_regressed 2!"]);
-    check(|seen| seen.regressed = regressed(true), &["log_regressed 2"]);
+    check(|observed| observed.regressed = regressed(false), &["log_regressed 2!"]);
+    check(|observed| observed.regressed = regressed(true), &["log_regressed 2"]);
 }
 
 #[test]
 fn certificate_expiry_warns_30_days_ahead_or_after_two_thirds_of_a_short_lifetime() {
     let on_day = |day: i64, lifetimes: &'static [i64]| {
-        move |seen: &mut Observations| {
+        move |observed: &mut Observations| {
             let validity = |days: &i64| antfarm_tls::Validity { not_before: 0, not_after: days * 86_400 };
-            seen.certificates = lifetimes.iter().map(|days| (String::new(), validity(days))).collect();
-            seen.now = day * 86_400;
+            observed.certificates = lifetimes.iter().map(|days| (String::new(), validity(days))).collect();
+            observed.now = day * 86_400;
         }
     };
     check(on_day(335, &[3_650, 365]), &[]);

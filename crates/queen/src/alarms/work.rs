@@ -17,7 +17,7 @@ const MAX_QUEUES: usize = 32;
 
 /// The results of the leader's last scan. Empty on a follower.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Work {
+pub(super) struct WorkScan {
     /// Ready instances that are unassigned despite free slots, each with its waiting time and the reason.
     pub(super) unassigned: BTreeMap<InstanceId, (Duration, Explanation)>,
     /// How many instances need a decision, and the first graph that has one.
@@ -39,7 +39,7 @@ pub(super) async fn run(shared: &Shared) {
                 own.replica.checkpoints().take_while_idle();
             }
             own.replica.read(|state| ready_age.sample(state, own.env.monotonic()));
-            (examine(&own, assignments != before.1), ready_age)
+            (scan(&own, assignments != before.1), ready_age)
         });
         let (work, sampled) = work.await;
         ready_age = sampled;
@@ -48,15 +48,15 @@ pub(super) async fn run(shared: &Shared) {
     }
 }
 
-fn examine(shared: &Shared, is_assigning: bool) -> Work {
+fn scan(shared: &Shared, is_assigning: bool) -> WorkScan {
     let liveness = shared.liveness.read().unwrap_or_else(PoisonError::into_inner).clone();
-    let Some((liveness, now)) = liveness else { return Work::default() };
-    let (policy, is_held) = (shared.settings.current().policy, shared.capacity.hold().is_some());
+    let Some((liveness, now)) = liveness else { return WorkScan::default() };
+    let (policy, is_blocked) = (shared.settings.current().policy, shared.capacity.blocking_shortage().is_some());
     let before = shared.alarms.alarm_state().work.unassigned.clone();
     shared.replica.read(|state| {
-        let mut work = Work { undecided: undecided(state), ..Work::default() };
+        let mut work = WorkScan { undecided: undecided(state), ..WorkScan::default() };
         let mut foragers = state.foragers();
-        if is_held || !foragers.any(|one| one.state() == ForagerState::Ready && one.open_count() < one.slots) {
+        if is_blocked || !foragers.any(|one| one.state() == ForagerState::Ready && one.open_count() < one.slots) {
             return work;
         }
         for id in CostClass::ALL.into_iter().flat_map(|class| state.ready_fronts(class).take(MAX_QUEUES)) {

@@ -52,19 +52,19 @@ const TOKENS: &[&str] = &[
     "{\"$ref\":\"a\"}",
 ];
 
-fn submitted(is_ndjson: bool) -> impl Fn(&[u8]) -> Option<()> + Sync {
+fn read_submission(is_ndjson: bool) -> impl Fn(&[u8]) -> Option<()> + Sync {
     let known = ["echo".to_owned(), "sleep".to_owned()];
     let options =
         document::ReadOptions::new(if is_ndjson { document::Format::Ndjson } else { document::Format::Detect });
     move |bytes| {
         let read = submit::read(bytes, &options, &Limits::default(), &known, WallTime(0), &|_| false);
-        read.map(drop).inspect_err(|faults| faults.iter().for_each(|fault| drop(fault.to_string()))).ok()
+        read.map(drop).inspect_err(|errors| errors.iter().for_each(|error| drop(error.to_string()))).ok()
     }
 }
 
 #[test]
-fn bodies_with_a_graph() {
-    Target::new(FOLDER, "bodies_with_a_graph")
+fn arbitrary_graph_bodies_decode_without_panic_in_bounded_memory() {
+    Target::new(FOLDER, "arbitrary_graph_bodies_decode_without_panic_in_bounded_memory")
         .sample(r#"{"id": "g", "nodes": {"a": {"tool": "echo"}, "b": {"tool": "sleep", "args": {"$ref": "a"}}}}"#)
         .sample("id: g\nnodes:\n  a: {tool: echo}\n  b: {tool: sleep, after: [a]}\n")
         .tokens(TOKENS)
@@ -72,24 +72,24 @@ fn bodies_with_a_graph() {
         .beside(DOCUMENT_BYTES)
         .dense(|elements| format!("{{\"id\":\"g\",\"nodes\":[{}0]}}", "0,".repeat(elements)).into())
         .dense(|elements| format!("{{{}a}}", "a,".repeat(elements)).into())
-        .run(submitted(false), |_, ()| ());
+        .run(read_submission(false), |_, ()| ());
 }
 
 #[test]
-fn bodies_with_a_node_on_each_line() {
-    Target::new(FOLDER, "bodies_with_a_node_on_each_line")
+fn arbitrary_ndjson_graph_bodies_decode_without_panic_in_bounded_memory() {
+    Target::new(FOLDER, "arbitrary_ndjson_graph_bodies_decode_without_panic_in_bounded_memory")
         .sample("{\"id\": \"g\"}\n{\"id\": \"a\", \"tool\": \"sleep\"}\n{\"id\": \"b\", \"tool\": \"echo\", \"after\": [\"a\"]}\n")
         .tokens(TOKENS)
         .takes(DOCUMENT_FACTOR)
         .beside(DOCUMENT_BYTES)
         .dense(|elements| format!("{{\"id\":\"g\"}}\n{}", "{}\n".repeat(elements)).into())
-        .run(submitted(true), |_, ()| ());
+        .run(read_submission(true), |_, ()| ());
 }
 
 #[test]
-fn bodies_with_a_manifest() {
+fn arbitrary_manifest_bodies_decode_without_panic_and_keep_the_tool_name() {
     let read = |bytes: &[u8]| -> Option<Manifest> { Some(tools::tool("t", json(bytes).ok()?).ok()?.manifest) };
-    Target::new(FOLDER, "bodies_with_a_manifest")
+    Target::new(FOLDER, "arbitrary_manifest_bodies_decode_without_panic_and_keep_the_tool_name")
         .sample(r#"{"name": "t", "cost_class": "cpu", "effects": "pure", "timeout": "10m", "retries": 7, "backoff": {"initial": "1s", "factor_percent": 150, "max": "1m"}}"#)
         .sample(r#" {"cost_class": "model"}"#)
         .sample(r#"{"cost_class": "io", "disconnect_grace": "5m", "max_concurrent": 4, "rate": "5/s", "burst": 2}"#)
@@ -101,8 +101,8 @@ fn bodies_with_a_manifest() {
 }
 
 #[test]
-fn bodies_with_a_decision() {
-    Target::new(FOLDER, "bodies_with_a_decision")
+fn arbitrary_decision_bodies_decode_without_panic_in_bounded_memory() {
+    Target::new(FOLDER, "arbitrary_decision_bodies_decode_without_panic_in_bounded_memory")
         .sample(r#"{"verdict": "succeed", "fence": 7, "result": {"a": [1]}, "by": "ada", "why": "so"}"#)
         .sample(r#"{"verdict": "retry", "fence": 7, "assume_ended": true}"#)
         .tokens(TOKENS)
@@ -111,12 +111,12 @@ fn bodies_with_a_decision() {
         .dense(|elements| {
             format!("{{\"verdict\":\"fail\",\"fence\":1,\"why\":\"\\n{}\"}}", "x".repeat(elements)).into()
         })
-        .run(|bytes| json::<DecideRequest>(bytes).ok(), |_, ruling| drop(ruling));
+        .run(|bytes| json::<DecideRequest>(bytes).ok(), |_, request| drop(request));
 }
 
 #[test]
-fn request_keys() {
-    Target::new(FOLDER, "request_keys")
+fn arbitrary_idempotency_keys_have_a_position_only_with_the_reserved_prefix() {
+    Target::new(FOLDER, "arbitrary_idempotency_keys_have_a_position_only_with_the_reserved_prefix")
         .samples(["antfarm.17.0f", "\"order 17\""])
         .tokens(&["antfarm.", ".", "\"", "18446744073709551616"])
         .run(
@@ -128,8 +128,8 @@ fn request_keys() {
 }
 
 #[test]
-fn bodies_with_a_member() {
-    Target::new(FOLDER, "bodies_with_a_member")
+fn arbitrary_membership_bodies_decode_without_panic_in_bounded_memory() {
+    Target::new(FOLDER, "arbitrary_membership_bodies_decode_without_panic_in_bounded_memory")
         .samples([r#"{"id": 4, "http": "10.0.0.4:7101", "raft": "[::1]:7201"}"#, r#"{"id": 4, "voter": true}"#])
         .tokens(TOKENS)
         .takes(GROWTH + 1)
@@ -138,8 +138,8 @@ fn bodies_with_a_member() {
 }
 
 #[test]
-fn bodies_with_a_transfer_and_what_members_answer() {
-    Target::new(FOLDER, "bodies_with_a_transfer_and_what_members_answer")
+fn arbitrary_transfer_bodies_and_peer_responses_decode_without_panic() {
+    Target::new(FOLDER, "arbitrary_transfer_bodies_and_peer_responses_decode_without_panic")
         .samples(["{\"to\": 3}", "", "{\"to\": null}"])
         .sample(r#"{"id": 1, "term": 2, "last_log_index": 3, "commit_index": 3, "applied_index": 3, "wall_ms": 4}"#)
         .sample(
@@ -159,8 +159,8 @@ fn bodies_with_a_transfer_and_what_members_answer() {
 }
 
 #[test]
-fn configurations_of_queens() {
-    Target::new(FOLDER, "configurations_of_queens")
+fn arbitrary_queen_configurations_parse_without_panic_in_bounded_memory() {
+    Target::new(FOLDER, "arbitrary_queen_configurations_parse_without_panic_in_bounded_memory")
         .sample("id = 2\ncluster_id = \"test\"\ndata_dir = \"d\"\nraft = \"127.0.0.1:7202\"\ninitial_members = [\n {id = 2, http = \"127.0.0.1:7102\", raft = \"127.0.0.1:7202\"},\n]\n[limits]\ngraph_bytes = \"32MiB\"\n")
         .tokens(&["[", "]", "[[", "=", "\"", "\'\'\'", "\n", "{", "}", ".", "[raft]", "heartbeat = \"50ms\"", "tls", "1979-05-27T07:32:00Z"])
         .takes(TOML_FACTOR)

@@ -101,7 +101,7 @@ pub(super) fn should_compact(resources: &Resources, state_bytes: u64, stored_log
 }
 
 /// Formats a size for a message, rounded up to KiB or MiB.
-pub(crate) fn rounded(bytes: u64) -> String {
+pub(crate) fn format_size(bytes: u64) -> String {
     if bytes < 10 * MIB { format!("{} KiB", bytes.div_ceil(1 << 10)) } else { format!("{} MiB", bytes.div_ceil(MIB)) }
 }
 

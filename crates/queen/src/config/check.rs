@@ -29,7 +29,7 @@ fn bounds(config: &QueenConfig, options: &QueenOptions, errors: &mut Vec<String>
         let Some(value) = find(&table, setting.key).or(options.get(setting.key)) else { continue };
         let text = plain(value);
         let (inside, min, max) = match setting.bounds {
-            Bounds::Free => continue,
+            Bounds::Unbounded => continue,
             Bounds::Span(min, max) => (in_bounds::<Span>(&text, min, max), min.to_owned(), max.to_owned()),
             Bounds::Size(min, max) => (in_bounds::<Size>(&text, min, max), min.to_owned(), max.to_owned()),
             Bounds::Number(min, max) => {
@@ -196,7 +196,7 @@ fn is_loopback(address: &str) -> bool {
 
 /// The effective configuration, including defaults, as a TOML table.
 pub(super) fn table(config: &QueenConfig) -> Table {
-    Table::try_from(config).expect("a configuration holds only what TOML can say")
+    Table::try_from(config).expect("a configuration is valid TOML")
 }
 
 /// Looks up a dotted key, such as `raft.heartbeat`.

@@ -27,12 +27,12 @@ impl QueenConfig {
     ) -> Result<(Self, QueenOptions), InvalidConfig> {
         let one = |error: String| InvalidConfig(vec![error]);
         let mut table: Table = text.parse().map_err(|error: toml::de::Error| one(error.to_string()))?;
-        unfold_raft(&mut table);
+        expand_raft_shorthand(&mut table);
         for (key, value) in overrides {
             set(&mut table, key, value).map_err(one)?;
         }
         check_ids(&table).map_err(one)?;
-        listen_as_listed(&mut table).map_err(one)?;
+        default_listen_addresses(&mut table).map_err(one)?;
         let mistyped = |error: toml::de::Error| one(error.to_string().trim_end().to_owned());
         let options = QueenOptions::take(&mut table).map_err(mistyped)?;
         let config: Self = table.try_into().map_err(mistyped)?;
@@ -42,7 +42,7 @@ impl QueenConfig {
 }
 
 /// Expands the short form `raft = "ADDR"` into a table with that `address`. A TOML key cannot be both.
-fn unfold_raft(table: &mut Table) {
+fn expand_raft_shorthand(table: &mut Table) {
     if let Some(raft @ Value::String(_)) = table.get_mut("raft") {
         let address = std::mem::replace(raft, Value::Table(Table::new()));
         if let Value::Table(unfolded) = raft {
@@ -66,7 +66,7 @@ fn check_ids(table: &Table) -> Result<(), String> {
 
 /// Defaults the listen addresses to this queen's entry in `initial_members`, so that the files of all queens need to
 /// differ only in `id`.
-fn listen_as_listed(table: &mut Table) -> Result<(), String> {
+fn default_listen_addresses(table: &mut Table) -> Result<(), String> {
     let (Some(id), Some(members)) = (table.get("id"), table.get("initial_members").and_then(Value::as_array)) else {
         return Ok(()); // deserialization reports any missing required key
     };
@@ -98,7 +98,7 @@ fn set(table: &mut Table, key: &str, value: &str) -> Result<(), String> {
         place = next.as_table_mut().ok_or_else(|| format!("{key} cannot be set: {name} is not a table"))?;
     }
     place.insert(last.to_owned(), value);
-    unfold_raft(place);
+    expand_raft_shorthand(place);
     Ok(())
 }
 

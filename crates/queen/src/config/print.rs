@@ -68,7 +68,7 @@ impl QueenConfig {
                 current = section;
             }
             let default = find(&defaults, setting.key).filter(|_| !REQUIRED.contains(&setting.key));
-            let _ = writeln!(text, "# {}{}", setting.meaning, limits(setting, default));
+            let _ = writeln!(text, "# {}{}", setting.description, limits(setting, default));
             let _ = match options.get(setting.key).or(find(&values, setting.key)) {
                 Some(value) => writeln!(text, "{name} = {value}"),
                 None if SWITCHES.contains(&setting.key) => writeln!(text, "# {name} = true"),
@@ -84,7 +84,7 @@ impl QueenConfig {
 fn limits(setting: &Setting, default: Option<&toml::Value>) -> String {
     let default = default.map(|value| format!("default {value}"));
     let bounds = match setting.bounds {
-        Bounds::Free | Bounds::Number(_, u64::MAX) => None,
+        Bounds::Unbounded | Bounds::Number(_, u64::MAX) => None,
         Bounds::Span(min, max) | Bounds::Size(min, max) => Some(format!("from {min} to {max}")),
         Bounds::Number(min, max) => Some(format!("from {min} to {max}")),
     };

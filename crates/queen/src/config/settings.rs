@@ -6,63 +6,63 @@ pub(super) struct Setting {
     pub(super) key: &'static str,
     pub(super) bounds: Bounds,
     /// The description that is printed above the key.
-    pub(super) meaning: &'static str,
+    pub(super) description: &'static str,
     /// Whether the key belongs to `QueenOptions` instead of `QueenConfig`.
     pub(super) is_option: bool,
 }
 
 /// The inclusive minimum and maximum, written as in a configuration file.
 pub(super) enum Bounds {
-    Free,
+    Unbounded,
     Span(&'static str, &'static str),
     Size(&'static str, &'static str),
     Number(u64, u64),
 }
 
-use Bounds::{Free, Number, Size, Span};
+use Bounds::{Number, Size, Span, Unbounded};
 
-const fn setting(key: &'static str, bounds: Bounds, meaning: &'static str) -> Setting {
-    Setting { key, bounds, meaning, is_option: false }
+const fn setting(key: &'static str, bounds: Bounds, description: &'static str) -> Setting {
+    Setting { key, bounds, description, is_option: false }
 }
 
-const fn option(key: &'static str, bounds: Bounds, meaning: &'static str) -> Setting {
-    Setting { key, bounds, meaning, is_option: true }
+const fn option(key: &'static str, bounds: Bounds, description: &'static str) -> Setting {
+    Setting { key, bounds, description, is_option: true }
 }
 
 /// All keys in print order: top-level keys first, then section by section.
 pub(super) const SETTINGS: &[Setting] = &[
     setting("id", Number(1, u64::MAX), "Member id of this queen. Never reuse an id within a cluster."),
-    setting("cluster_id", Free, "Name of the cluster that this queen belongs to."),
+    setting("cluster_id", Unbounded, "Name of the cluster that this queen belongs to."),
     setting(
         "data_dir",
-        Free,
+        Unbounded,
         "Directory for the Raft log, snapshots and member identity. A relative path starts at the working directory.",
     ),
     setting(
         "http",
-        Free,
+        Unbounded,
         "Listen address (host:port) for clients and foragers. Defaults to this queen's entry in initial_members.",
     ),
     setting(
         "advertise_http",
-        Free,
+        Unbounded,
         "Address that clients and foragers connect to. Defaults to this queen's entry in initial_members.",
     ),
     setting(
         "advertise_raft",
-        Free,
+        Unbounded,
         "Address that other queens connect to. Defaults to this queen's entry in initial_members.",
     ),
-    setting("insecure", Free, "Allow listening on non-loopback addresses without enforcing TLS and tokens."),
+    setting("insecure", Unbounded, "Allow listening on non-loopback addresses without enforcing TLS and tokens."),
     option(
         "allowed_hosts",
-        Free,
+        Unbounded,
         "List of names accepted in the Host header, besides IP addresses. Unset accepts any.",
     ),
-    setting("initial_members", Free, "Members of a new cluster. Use the same list on all of them."),
+    setting("initial_members", Unbounded, "Members of a new cluster. Use the same list on all of them."),
     setting(
         "join",
-        Free,
+        Unbounded,
         "Raft addresses (host:port) of queens in an existing cluster to join. Use instead of initial_members.",
     ),
     setting("scheduler.tick", Span("10ms", "10s"), "Interval between checks for deadlines, backoff and lost foragers."),
@@ -73,12 +73,12 @@ pub(super) const SETTINGS: &[Setting] = &[
     ),
     option(
         "scheduler.order",
-        Free,
+        Unbounded,
         "Which ready node gets the next slot: deadline (the default), or fair to share slots between graphs.",
     ),
     option(
         "scheduler.placement",
-        Free,
+        Unbounded,
         "Policy for choosing among eligible foragers: registry_order, least_loaded or spread.",
     ),
     setting(
@@ -95,7 +95,7 @@ pub(super) const SETTINGS: &[Setting] = &[
     setting("lease.drift_percent", Number(0, 50), "Maximum clock drift between two machines, in percent."),
     setting(
         "raft.address",
-        Free,
+        Unbounded,
         "Listen address (host:port) for Raft traffic. Defaults to this queen's entry in initial_members. Short form: raft = \"host:port\".",
     ),
     setting("raft.heartbeat", Span("5ms", "10s"), "Interval between leader heartbeats."),
@@ -107,7 +107,7 @@ pub(super) const SETTINGS: &[Setting] = &[
     setting("raft.election_timeout_max", Span("20ms", "2m"), "Upper bound of the randomized election timeout."),
     setting(
         "storage.engine",
-        Free,
+        Unbounded,
         "Log engine: segments or sled. It cannot be changed for an existing data directory.",
     ),
     setting("storage.snapshot_floor", Size("1KiB", "1GiB"), "Minimum amount of log written between two snapshots."),
@@ -147,11 +147,19 @@ pub(super) const SETTINGS: &[Setting] = &[
     setting("limits.connections", Number(64, 65_536), "Maximum number of concurrent client and forager connections."),
     setting("retention.finished", Span("0ms", "3650d"), "How long a finished graph is kept."),
     setting("retention.dedupe_window", Span("0ms", "3650d"), "How long the id of a removed graph stays reserved."),
-    option("tls.ca", Free, "PEM file of the trusted CA certificates. Set ca, cert and key to turn TLS on."),
-    option("tls.cert", Free, "PEM file of this queen's certificate, followed by any intermediate certificates."),
-    option("tls.key", Free, "PEM file of this queen's private key."),
-    option("tls.allow_plaintext", Free, "Also allow plaintext, while a cluster moves to TLS. Defaults to false."),
-    option("auth.enabled", Free, "Whether API requests need a token. Defaults to false."),
-    option("auth.bootstrap_token_sha256", Free, "SHA-256 hash of an operate token that is valid until it is revoked."),
-    option("drills.enabled", Free, "Whether `antfarm drill` may kill, pause or isolate this queen. Defaults to false."),
+    option("tls.ca", Unbounded, "PEM file of the trusted CA certificates. Set ca, cert and key to turn TLS on."),
+    option("tls.cert", Unbounded, "PEM file of this queen's certificate, followed by any intermediate certificates."),
+    option("tls.key", Unbounded, "PEM file of this queen's private key."),
+    option("tls.allow_plaintext", Unbounded, "Also allow plaintext, while a cluster moves to TLS. Defaults to false."),
+    option("auth.enabled", Unbounded, "Whether API requests need a token. Defaults to false."),
+    option(
+        "auth.bootstrap_token_sha256",
+        Unbounded,
+        "SHA-256 hash of an operate token that is valid until it is revoked.",
+    ),
+    option(
+        "drills.enabled",
+        Unbounded,
+        "Whether `antfarm drill` may kill, pause or isolate this queen. Defaults to false.",
+    ),
 ];

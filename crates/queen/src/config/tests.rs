@@ -62,7 +62,7 @@ fn listen_addresses_default_to_the_entry_in_initial_members() {
     assert_eq!(listens(&silent, &others), addresses("localhost:1", "localhost:2"));
     let table = format!("{silent}[raft]\nheartbeat = \"20ms\"\n");
     assert_eq!(listens(&table, &[]), addresses("127.0.0.1:7102", "127.0.0.1:7202"));
-    let unlisted = parse(&silent, &[("id", "9")]).expect_err("nothing says where it listens").to_string();
+    let unlisted = parse(&silent, &[("id", "9")]).expect_err("it has no listen address").to_string();
     assert!(unlisted.contains("initial_members does not list this queen, whose id is 9"), "{unlisted}");
 }
 
@@ -97,7 +97,7 @@ fn a_printed_configuration_shows_descriptions_defaults_and_bounds() {
     let expected = "# Interval between checks for deadlines, backoff and lost foragers. (default \"250ms\"; from 10ms to 10s)\ntick = \"250ms\"\n";
     assert!(text.contains(expected), "{text}");
     for setting in settings::SETTINGS {
-        assert!(text.contains(setting.meaning), "{} is not printed", setting.key);
+        assert!(text.contains(setting.description), "{} is not printed", setting.key);
     }
 }
 

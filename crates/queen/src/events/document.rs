@@ -8,7 +8,7 @@ use crate::convert::ToApi;
 
 /// An event with its names resolved, so that it can be sent even after its graph or forager is removed.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Published {
+pub(crate) struct ResolvedEvent {
     /// The index of the log entry that caused the event.
     pub(crate) index: LogIndex,
     /// The id of the event's graph, if it has one.
@@ -21,7 +21,7 @@ pub(crate) struct Published {
     pub(super) by: Option<Name>,
 }
 
-impl Published {
+impl ResolvedEvent {
     /// Resolves the event's names. Returns `None` for an event that only records the author, or if the same entry
     /// removed the event's subject.
     pub(crate) fn new(subjects: &Subjects, index: LogIndex, event: &Event) -> Option<Self> {

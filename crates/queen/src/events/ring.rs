@@ -6,7 +6,7 @@ use std::sync::Arc;
 use antfarm_model::LogIndex;
 use antfarm_replication::QueueLength;
 
-use super::document::Published;
+use super::document::ResolvedEvent;
 
 /// Maximum number of buffered events. Beyond it, the oldest are evicted.
 const MAX_EVENTS: usize = 65_536;
@@ -35,7 +35,7 @@ pub(super) struct Cursor {
 
 /// The events of the most recent log entries.
 pub(super) struct Ring {
-    events: VecDeque<Arc<Published>>,
+    events: VecDeque<Arc<ResolvedEvent>>,
     bytes: usize,
     /// The sequence number of the first buffered event.
     first: u64,
@@ -54,7 +54,7 @@ impl Ring {
     }
 
     /// Adds all events of an entry.
-    pub(super) fn push(&mut self, index: LogIndex, events: Vec<Published>) {
+    pub(super) fn push(&mut self, index: LogIndex, events: Vec<ResolvedEvent>) {
         for event in events {
             assert_eq!(event.index, index, "the events of one entry come together");
             self.bytes += event.bytes();
@@ -86,10 +86,10 @@ impl Ring {
     }
 
     /// Returns the next events, in whole entries, and advances the cursor. The list is empty if there are none yet.
-    pub(super) fn read(&self, cursor: &mut Cursor) -> Result<Vec<Arc<Published>>, Evicted> {
+    pub(super) fn read(&self, cursor: &mut Cursor) -> Result<Vec<Arc<ResolvedEvent>>, Evicted> {
         let skipped = cursor.next.checked_sub(self.first).and_then(|skipped| usize::try_from(skipped).ok());
         let skipped = skipped.ok_or(self.evicted())?;
-        let mut read: Vec<Arc<Published>> = Vec::new();
+        let mut read: Vec<Arc<ResolvedEvent>> = Vec::new();
         for event in self.events.iter().skip(skipped) {
             if read.len() >= READ_EVENTS && read.last().is_some_and(|last| last.index != event.index) {
                 break;
@@ -114,9 +114,9 @@ mod tests {
 
     use super::*;
 
-    fn event(index: u64, node: &str) -> Published {
+    fn event(index: u64, node: &str) -> ResolvedEvent {
         let event = Event::Forager { forager: ForagerNo(0), state: ForagerState::Ready };
-        Published {
+        ResolvedEvent {
             index: LogIndex(index),
             graph: None,
             node: Some((node.into(), false)),
@@ -126,8 +126,8 @@ mod tests {
         }
     }
 
-    fn texts(read: Result<Vec<Arc<Published>>, Evicted>) -> Vec<String> {
-        let node = |event: &Arc<Published>| event.node.as_ref().map(|(node, _)| node.to_string());
+    fn texts(read: Result<Vec<Arc<ResolvedEvent>>, Evicted>) -> Vec<String> {
+        let node = |event: &Arc<ResolvedEvent>| event.node.as_ref().map(|(node, _)| node.to_string());
         read.expect("nothing is gone").iter().filter_map(node).collect()
     }
 

@@ -15,7 +15,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 #[derive(Default)]
 pub(super) struct Gate {
     closed: AtomicBool,
-    held: AtomicBool,
+    stalled_traffic: AtomicBool,
     waiting: Mutex<Vec<Waker>>,
 }
 
@@ -33,12 +33,12 @@ impl Gate {
     }
 
     /// Whether the gate has stalled any traffic since the last [`Gate::reset`].
-    pub(super) fn has_held(&self) -> bool {
-        self.held.load(Ordering::SeqCst)
+    pub(super) fn has_stalled_traffic(&self) -> bool {
+        self.stalled_traffic.load(Ordering::SeqCst)
     }
 
     pub(super) fn reset(&self) {
-        self.held.store(false, Ordering::SeqCst);
+        self.stalled_traffic.store(false, Ordering::SeqCst);
     }
 
     pub(super) async fn opened(&self) {
@@ -46,7 +46,7 @@ impl Gate {
     }
 
     /// A network whose connections make no progress while the gate is closed.
-    pub(super) fn guard(self: &Arc<Self>, net: Net) -> Net {
+    pub(super) fn wrap_network(self: &Arc<Self>, net: Net) -> Net {
         Net::new(Gated { inner: net, gate: self.clone() })
     }
 
@@ -58,7 +58,7 @@ impl Gate {
         if !self.is_closed() {
             return Poll::Ready(());
         }
-        self.held.store(true, Ordering::SeqCst);
+        self.stalled_traffic.store(true, Ordering::SeqCst);
         if !waiting.iter().any(|waker| waker.will_wake(context.waker())) {
             waiting.push(context.waker().clone());
         }

@@ -29,7 +29,7 @@ impl<'a> AssignmentBuilder<'a> {
     }
 
     /// Whether the rendering budget is used up, so that further assignments must wait for the next dispatch.
-    pub(super) fn is_spent(&self) -> bool {
+    pub(super) fn is_budget_exhausted(&self) -> bool {
         self.rendered_bytes >= MAX_RENDERED_BYTES
     }
 

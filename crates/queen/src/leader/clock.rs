@@ -15,7 +15,7 @@ use antfarm_scheduler::Now;
 pub(super) struct Clock {
     env: Env,
     began: Duration,
-    boot_ahead: Duration,
+    boot_time_offset: Duration,
     wall: Arc<Mutex<Wall>>,
     elapsed: Elapsed,
 }
@@ -35,9 +35,9 @@ impl Clock {
         // overestimate a suspension.
         let boot_time = env.boot_time();
         let began = env.monotonic();
-        let boot_ahead = boot_time.saturating_sub(began);
+        let boot_time_offset = boot_time.saturating_sub(began);
         let wall = Arc::new(Mutex::new(Wall { origin: wall, floor: WallTime::default() }));
-        Self { env, began, boot_ahead, wall, elapsed }
+        Self { env, began, boot_time_offset, wall, elapsed }
     }
 
     /// The elapsed time at which the leadership started.
@@ -47,29 +47,32 @@ impl Clock {
 
     pub(super) fn now(&self) -> Now {
         let Wall { origin, floor } = *self.wall();
-        let passed = if planted(Bug::WallClockLease) {
+        let since_start = if planted(Bug::WallClockLease) {
             Span(self.env.wall_ms().saturating_sub(origin.0))
         } else {
-            self.passed()
+            self.since_start()
         };
-        Now { wall: origin.plus(passed).max(floor), elapsed: Elapsed(self.elapsed.0.saturating_add(passed.0)) }
+        Now {
+            wall: origin.plus(since_start).max(floor),
+            elapsed: Elapsed(self.elapsed.0.saturating_add(since_start.0)),
+        }
     }
 
-    /// The wall time without the effect of [`hold_wall`](Self::hold_wall).
-    pub(super) fn running_wall(&self) -> WallTime {
-        self.wall().origin.plus(self.passed())
+    /// The wall time without the effect of [`set_wall_floor`](Self::set_wall_floor).
+    pub(super) fn unclamped_wall(&self) -> WallTime {
+        self.wall().origin.plus(self.since_start())
     }
 
     pub(super) fn set_wall(&self, now: WallTime) {
-        self.wall().origin = WallTime(now.0.saturating_sub(self.passed().0));
+        self.wall().origin = WallTime(now.0.saturating_sub(self.since_start().0));
     }
 
     /// Keeps the wall time from going below `floor`.
-    pub(super) fn hold_wall(&self, floor: WallTime) {
+    pub(super) fn set_wall_floor(&self, floor: WallTime) {
         self.wall().floor = floor;
     }
 
-    fn passed(&self) -> Span {
+    fn since_start(&self) -> Span {
         Span(u64::try_from(self.env.monotonic().saturating_sub(self.began).as_millis()).unwrap_or(u64::MAX))
     }
 
@@ -90,6 +93,6 @@ impl Clock {
     /// Upper bound on how long the machine has been suspended since the clock started.
     pub(super) fn suspended(&self) -> Duration {
         let monotonic = self.env.monotonic();
-        self.env.boot_time().saturating_sub(monotonic).saturating_sub(self.boot_ahead)
+        self.env.boot_time().saturating_sub(monotonic).saturating_sub(self.boot_time_offset)
     }
 }

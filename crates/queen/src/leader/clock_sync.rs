@@ -25,7 +25,7 @@ const START_TIMEOUTS: [Duration; 3] = [Duration::from_millis(30), Duration::from
 const TOLERANCE: Span = Span(500);
 
 /// A reading that took longer than this is stale, because the process has stalled.
-const MAX_READING: Span = Span::from_secs(5);
+const MAX_READING_TIME: Span = Span::from_secs(5);
 
 /// Keeps correcting the leader's clock until this value is dropped.
 pub(super) struct ClockSync {
@@ -51,11 +51,11 @@ async fn follow_majority(replica: &Replica, clock: &Clock) {
     loop {
         tokio::time::sleep(INTERVAL).await;
         let level = replica.read(State::feature_level);
-        let asked_at = clock.running_wall();
+        let requested_at = clock.unclamped_wall();
         if let Some(majority) = MajorityTime::of(&replica.wall_clocks(TIMEOUT).await)
-            && clock.running_wall() <= asked_at.plus(MAX_READING)
+            && clock.unclamped_wall() <= requested_at.plus(MAX_READING_TIME)
         {
-            majority.correct(clock, asked_at, level);
+            majority.correct(clock, requested_at, level);
         }
     }
 }
@@ -72,12 +72,12 @@ pub(super) async fn start_clock(shared: &Shared) -> Option<Clock> {
     Some(clock)
 }
 
-async fn quorum_time<A>(mut ask: impl FnMut(Duration) -> A) -> Option<MajorityTime>
+async fn quorum_time<A>(mut read_clocks: impl FnMut(Duration) -> A) -> Option<MajorityTime>
 where
     A: Future<Output = BTreeMap<MemberId, Option<WallTime>>>,
 {
     for timeout in START_TIMEOUTS {
-        if let Some(majority) = MajorityTime::of(&ask(timeout).await) {
+        if let Some(majority) = MajorityTime::of(&read_clocks(timeout).await) {
             return Some(majority);
         }
     }
@@ -100,15 +100,15 @@ impl MajorityTime {
         Some(Self { at_least: *readings.iter().nth_back(minority)?, at_most: *readings.get(minority)? })
     }
 
-    /// Moves the clock to the nearer bound if it is outside the bounds. The voters read their clocks between `asked_at`
+    /// Moves the clock to the nearer bound if it is outside the bounds. The voters read their clocks between `requested_at`
     /// and now, and the comparison allows for that, so network delay never looks like clock skew.
-    fn correct(self, clock: &Clock, asked_at: WallTime, level: FeatureLevel) {
+    fn correct(self, clock: &Clock, requested_at: WallTime, level: FeatureLevel) {
         let can_rewind = Rule::WallRewind.applies_at(level);
-        clock.hold_wall(if can_rewind { WallTime::default() } else { clock.now().wall });
-        let from = clock.running_wall();
+        clock.set_wall_floor(if can_rewind { WallTime::default() } else { clock.now().wall });
+        let from = clock.unclamped_wall();
         let to = if self.at_least > from.plus(TOLERANCE) {
             self.at_least
-        } else if self.at_most.plus(TOLERANCE) < asked_at {
+        } else if self.at_most.plus(TOLERANCE) < requested_at {
             self.at_most
         } else {
             return;

@@ -22,7 +22,7 @@ const MAX_LOG_REQUESTS: usize = 64;
 pub(super) struct Connections {
     all: BTreeMap<SessionId, Connection>,
     /// Connections that may have unsent messages.
-    touched: Vec<SessionId>,
+    dirty: Vec<SessionId>,
 }
 
 impl Connections {
@@ -50,24 +50,24 @@ impl Connections {
     }
 
     pub(super) fn get_mut(&mut self, id: SessionId) -> Option<&mut Connection> {
-        if self.touched.last() != Some(&id) {
-            self.touched.push(id);
+        if self.dirty.last() != Some(&id) {
+            self.dirty.push(id);
         }
         self.all.get_mut(&id)
     }
 
     pub(super) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Connection> {
-        self.touched.extend(self.all.keys());
+        self.dirty.extend(self.all.keys());
         self.all.values_mut()
     }
 
     /// Sends all queued messages. Returns the sessions whose channel is full or closed.
     pub(super) fn send(&mut self) -> Vec<SessionId> {
-        let mut touched = std::mem::take(&mut self.touched);
-        touched.sort_unstable();
-        touched.dedup();
-        touched.retain(|id| self.all.get_mut(id).is_some_and(|connection| !connection.send()));
-        touched
+        let mut dirty = std::mem::take(&mut self.dirty);
+        dirty.sort_unstable();
+        dirty.dedup();
+        dirty.retain(|id| self.all.get_mut(id).is_some_and(|connection| !connection.send()));
+        dirty
     }
 
     /// Drops all queued messages except log requests, which do not depend on leadership and have a client waiting.
@@ -102,7 +102,7 @@ impl Connection {
         self.id
     }
 
-    pub(super) fn can(&self, capability: Capability) -> bool {
+    pub(super) fn supports(&self, capability: Capability) -> bool {
         capability.is_offered_at(self.level)
     }
 
@@ -111,7 +111,7 @@ impl Connection {
     }
 
     /// Queues an extension ahead of all unsent messages, if the session's level allows it.
-    pub(super) fn offer(&mut self, extension: Extension) {
+    pub(super) fn queue_extension(&mut self, extension: Extension) {
         if extension.since() <= self.level {
             self.extensions.push(extension);
         }
@@ -135,41 +135,41 @@ impl Connection {
         Arc::downgrade(self.transfer.insert(Arc::new(transfer)))
     }
 
-    /// Requests an attempt's log from the forager. Drops `answer` if too many requests are open.
-    pub(super) fn request_log(&mut self, attempt: AttemptRef, offset: u64, answer: oneshot::Sender<ForagerLog>) {
-        self.log_requests.retain(|_, answer| !answer.is_closed());
+    /// Requests an attempt's log from the forager. Drops `reply_to` if too many requests are open.
+    pub(super) fn request_log(&mut self, attempt: AttemptRef, offset: u64, reply_to: oneshot::Sender<ForagerLog>) {
+        self.log_requests.retain(|_, reply_to| !reply_to.is_closed());
         if self.log_requests.len() >= MAX_LOG_REQUESTS {
             return;
         }
         let request = self.next_request;
         self.next_request += 1;
-        self.log_requests.insert(request, answer);
-        if self.can(Capability::LogOffsets) {
-            self.offer(Extension::LogRead(LogRead { request, attempt, offset }));
+        self.log_requests.insert(request, reply_to);
+        if self.supports(Capability::LogOffsets) {
+            self.queue_extension(Extension::LogRead(LogRead { request, attempt, offset }));
         } else {
             self.unsent.push(LogRequest { request, attempt }.into());
         }
     }
 
     pub(super) fn on_log(&mut self, request: u64, log: ForagerLog) {
-        if let Some(answer) = self.log_requests.remove(&request) {
-            let _ = answer.send(log); // the client may be gone
+        if let Some(reply_to) = self.log_requests.remove(&request) {
+            let _ = reply_to.send(log); // the client may be gone
         }
     }
 
-    /// Requests a chunk of the forager's history. Drops `answer` if too many requests are open.
-    pub(super) fn request_history(&mut self, read: HistoryRead, answer: oneshot::Sender<ForagerHistory>) {
-        self.history_requests.retain(|_, answer| !answer.is_closed());
+    /// Requests a chunk of the forager's history. Drops `reply_to` if too many requests are open.
+    pub(super) fn request_history(&mut self, read: HistoryRead, reply_to: oneshot::Sender<ForagerHistory>) {
+        self.history_requests.retain(|_, reply_to| !reply_to.is_closed());
         if self.history_requests.len() < MAX_LOG_REQUESTS {
-            self.history_requests.insert(self.next_request, answer);
-            self.offer(Extension::HistoryRead(HistoryRead { request: self.next_request, ..read }));
+            self.history_requests.insert(self.next_request, reply_to);
+            self.queue_extension(Extension::HistoryRead(HistoryRead { request: self.next_request, ..read }));
             self.next_request += 1;
         }
     }
 
     pub(super) fn on_history(&mut self, chunk: HistoryChunk) {
-        if let Some(answer) = self.history_requests.remove(&chunk.request) {
-            let _ = answer.send(ForagerHistory::Chunk(chunk)); // the client may be gone
+        if let Some(reply_to) = self.history_requests.remove(&chunk.request) {
+            let _ = reply_to.send(ForagerHistory::Chunk(chunk)); // the client may be gone
         }
     }
 

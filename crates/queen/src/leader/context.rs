@@ -105,6 +105,6 @@ async fn commit_barrier(shared: &Shared, epoch: Epoch, commands: Vec<Command>) -
     let (wall, elapsed) = replica.read(|state| (state.wall(), state.elapsed()));
     let entry = Entry { epoch, wall, elapsed, commands };
     let barrier = async { replica.propose(&entry).await?.await };
-    let within = BARRIER_TIMEOUT + 2 * replica.latency().commit();
-    tokio::time::timeout(within, barrier).await.unwrap_or(Err(ProposeError::OutcomeUnknown)).map(drop)
+    let time_limit = BARRIER_TIMEOUT + 2 * replica.latency().commit();
+    tokio::time::timeout(time_limit, barrier).await.unwrap_or(Err(ProposeError::OutcomeUnknown)).map(drop)
 }

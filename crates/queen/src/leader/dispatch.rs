@@ -28,13 +28,13 @@ const TRANSFER_POLL: Duration = Duration::from_millis(10);
 #[derive(Default)]
 pub(super) struct Dispatcher {
     /// For each forager with an active session, the attempts that it reported or was sent.
-    held: BTreeMap<ForagerNo, BTreeMap<AttemptId, Held>>,
+    tracked: BTreeMap<ForagerNo, BTreeMap<AttemptId, TrackedAttempt>>,
     /// Changes up to this index have been dispatched.
     dispatched: LogIndex,
     /// Foragers that the next dispatch compares even if their attempts did not change.
     recheck: Vec<ForagerNo>,
     /// The forager at which the last dispatch used up its budget. The next dispatch starts after that forager.
-    spent_at: Option<ForagerNo>,
+    exhausted_at: Option<ForagerNo>,
     large_arguments: LargeArguments,
     item_keys: ItemKeys,
     /// Whether an assignment of the last dispatch still waits for its large arguments or its idempotency key.
@@ -45,43 +45,48 @@ impl Dispatcher {
     /// Starts from the attempts listed in a hello. Unstarted ones are left out: the forager starts them only after this
     /// leader has sent them again.
     pub(super) fn attach(&mut self, forager: ForagerNo, hello: &Hello, now: Elapsed) {
-        let running = hello.running.iter().map(|attempt| (convert::attempt_id(*attempt), Held::acknowledged(now)));
-        let ended = hello.ended.iter().map(|attempt| (convert::attempt_id(*attempt), Held::ended(now)));
-        self.held.insert(forager, running.chain(ended).collect());
+        let running =
+            hello.running.iter().map(|attempt| (convert::attempt_id(*attempt), TrackedAttempt::acknowledged(now)));
+        let ended = hello.ended.iter().map(|attempt| (convert::attempt_id(*attempt), TrackedAttempt::ended(now)));
+        self.tracked.insert(forager, running.chain(ended).collect());
         self.recheck.push(forager);
     }
 
     pub(super) fn detach(&mut self, forager: ForagerNo) {
-        self.held.remove(&forager);
+        self.tracked.remove(&forager);
     }
 
     pub(super) fn acknowledged(&mut self, forager: ForagerNo, attempt: AttemptId) {
-        if let Some(held) = self.held_mut(forager, attempt) {
-            held.acknowledged = true;
+        if let Some(tracked) = self.tracked_mut(forager, attempt) {
+            tracked.acknowledged = true;
         }
     }
 
     pub(super) fn ended(&mut self, forager: ForagerNo, attempt: AttemptId) {
-        if let Some(held) = self.held_mut(forager, attempt) {
-            held.ended = true;
+        if let Some(tracked) = self.tracked_mut(forager, attempt) {
+            tracked.ended = true;
         }
     }
 
     /// Whether the forager still runs attempts that the state has closed, as happens when a lost forager reconnects.
     pub(super) fn runs_closed_attempts(&self, state: &State, forager: ForagerNo) -> bool {
-        self.held.get(&forager).into_iter().flatten().any(|(id, held)| !held.ended && state.holder(id).is_none())
+        self.tracked
+            .get(&forager)
+            .into_iter()
+            .flatten()
+            .any(|(id, tracked)| !tracked.ended && state.holder(id).is_none())
     }
 
     pub(super) fn running_at(&self, forager: ForagerNo) -> Vec<AttemptId> {
-        let held = self.held.get(&forager).into_iter().flatten();
-        held.filter(|(_, held)| held.acknowledged && !held.ended).map(|(id, _)| *id).collect()
+        let tracked = self.tracked.get(&forager).into_iter().flatten();
+        tracked.filter(|(_, tracked)| tracked.acknowledged && !tracked.ended).map(|(id, _)| *id).collect()
     }
 
     /// Stops tracking attempts whose results are confirmed.
     pub(super) fn forget(&mut self, forager: ForagerNo, attempts: &[AttemptRef]) {
-        let Some(held) = self.held.get_mut(&forager) else { return };
+        let Some(tracked) = self.tracked.get_mut(&forager) else { return };
         for attempt in attempts {
-            held.remove(&convert::attempt_id(*attempt));
+            tracked.remove(&convert::attempt_id(*attempt));
         }
     }
 
@@ -93,12 +98,12 @@ impl Dispatcher {
         if !self.item_keys.is_empty() {
             context.read(|state| self.item_keys.release_finished(state));
         }
-        for (forager, attempts) in &mut self.held {
+        for (forager, attempts) in &mut self.tracked {
             let before = attempts.len();
-            attempts.retain(|_, held| held.acknowledged || held.ended || held.sent_at.plus(timeout) > now);
+            attempts.retain(|_, tracked| tracked.acknowledged || tracked.ended || tracked.sent_at.plus(timeout) > now);
             let mut resend = attempts.len() < before;
-            for held in attempts.values_mut().filter(|held| !held.ended) {
-                resend |= held.cancelled_at.take_if(|at| at.plus(timeout) <= now).is_some();
+            for tracked in attempts.values_mut().filter(|tracked| !tracked.ended) {
+                resend |= tracked.cancelled_at.take_if(|at| at.plus(timeout) <= now).is_some();
             }
             if resend {
                 self.recheck.push(*forager);
@@ -108,7 +113,7 @@ impl Dispatcher {
 
     /// Time until the next dispatch, if the last one may have left assignments unsent.
     pub(super) fn resumes_in(&self) -> Option<Duration> {
-        let is_spent = self.spent_at.is_some() || self.item_keys.is_spent();
+        let is_spent = self.exhausted_at.is_some() || self.item_keys.is_spent();
         is_spent.then_some(RESUME_AFTER).or(self.awaits_transfer.then_some(TRANSFER_POLL))
     }
 
@@ -129,24 +134,32 @@ impl Dispatcher {
         context.read(|state| {
             let builder = AssignmentBuilder::new(state, epoch, now.wall);
             let (large, item_keys) = (&mut self.large_arguments, &mut self.item_keys);
-            let mut pass =
-                Pass { state, now: now.elapsed, epoch, builder, large, item_keys, proposals, assigned: Vec::new() };
+            let mut pass = DispatchPass {
+                state,
+                now: now.elapsed,
+                epoch,
+                builder,
+                large,
+                item_keys,
+                proposals,
+                assigned: Vec::new(),
+            };
             let foragers: BTreeMap<ForagerNo, &Forager> = state
                 .foragers_changed_since(self.dispatched)
                 .chain(recheck.iter().filter_map(|forager| state.forager(*forager)))
                 .map(|forager| (forager.no, forager))
                 .collect();
-            let first = self.spent_at.take().map_or(ForagerNo(0), |last| ForagerNo(last.0 + 1));
+            let first = self.exhausted_at.take().map_or(ForagerNo(0), |last| ForagerNo(last.0 + 1));
             for (&no, forager) in foragers.range(first..).chain(foragers.range(..first)) {
-                let (Some(session), Some(held)) = (sessions.of(no), self.held.get_mut(&no)) else { continue };
+                let (Some(session), Some(tracked)) = (sessions.of(no), self.tracked.get_mut(&no)) else { continue };
                 let Some(connection) = connections.get_mut(session.id) else { continue };
                 if in_flight.touches_forager(no) {
                     self.recheck.push(no); // a pending proposal may replace this forager or declare it lost
                 } else if session.incarnation == forager.incarnation {
-                    let waits = pass.send_open(forager, held, connection);
-                    pass.cancel_unknown(forager, held, connection);
-                    if pass.builder.is_spent() {
-                        self.spent_at.get_or_insert(no);
+                    let waits = pass.send_open(forager, tracked, connection);
+                    pass.cancel_unknown(forager, tracked, connection);
+                    if pass.builder.is_budget_exhausted() {
+                        self.exhausted_at.get_or_insert(no);
                         self.recheck.push(no);
                     } else if waits {
                         self.awaits_transfer = true;
@@ -159,14 +172,14 @@ impl Dispatcher {
         })
     }
 
-    fn held_mut(&mut self, forager: ForagerNo, attempt: AttemptId) -> Option<&mut Held> {
-        self.held.get_mut(&forager)?.get_mut(&attempt)
+    fn tracked_mut(&mut self, forager: ForagerNo, attempt: AttemptId) -> Option<&mut TrackedAttempt> {
+        self.tracked.get_mut(&forager)?.get_mut(&attempt)
     }
 }
 
 /// The delivery state of one attempt.
 #[derive(Debug, Clone, Copy)]
-struct Held {
+struct TrackedAttempt {
     sent_at: Elapsed,
     /// The forager reported that it runs the attempt.
     acknowledged: bool,
@@ -176,7 +189,7 @@ struct Held {
     cancelled_at: Option<Elapsed>,
 }
 
-impl Held {
+impl TrackedAttempt {
     fn sent(now: Elapsed) -> Self {
         Self { sent_at: now, acknowledged: false, ended: false, cancelled_at: None }
     }
@@ -195,7 +208,7 @@ impl Held {
 }
 
 /// One dispatch over one version of the state.
-struct Pass<'a> {
+struct DispatchPass<'a> {
     state: &'a State,
     now: Elapsed,
     epoch: Epoch,
@@ -206,13 +219,13 @@ struct Pass<'a> {
     assigned: Vec<AttemptId>,
 }
 
-impl Pass<'_> {
+impl DispatchPass<'_> {
     /// Sends the missing assignments and cancellations for the forager's open attempts. Returns whether an assignment
     /// waits for its large arguments or its idempotency key.
     fn send_open(
         &mut self,
         forager: &Forager,
-        attempts: &mut BTreeMap<AttemptId, Held>,
+        attempts: &mut BTreeMap<AttemptId, TrackedAttempt>,
         connection: &mut Connection,
     ) -> bool {
         let mut waits = false;
@@ -222,11 +235,11 @@ impl Pass<'_> {
         let mut unsent = Vec::new();
         for (&id, attempt) in forager.attempts() {
             if let Some(reason) = attempt.cancel {
-                let held = attempts.entry(id).or_insert(Held::acknowledged(self.now));
-                if held.is_cancellable() {
-                    connection.queue(self.cancel(forager, id, held, convert::cancel_reason(reason)));
+                let tracked = attempts.entry(id).or_insert(TrackedAttempt::acknowledged(self.now));
+                if tracked.is_cancellable() {
+                    connection.queue(self.cancel(forager, id, tracked, convert::cancel_reason(reason)));
                 }
-            } else if !self.builder.is_spent() && !attempts.contains_key(&id) {
+            } else if !self.builder.is_budget_exhausted() && !attempts.contains_key(&id) {
                 unsent.push(id);
             }
         }
@@ -237,21 +250,22 @@ impl Pass<'_> {
         }
         let mut keys = Vec::new();
         for id in unsent {
-            if self.builder.is_spent() {
+            if self.builder.is_budget_exhausted() {
                 break;
             }
             let Some(delivery) = self.prepare(forager, id, connection, &mut keys) else { continue };
             match delivery {
                 Delivery::Ready(assign) => {
                     if let Some(grace) = self.state.disconnect_grace(id.instance) {
-                        connection.offer(Extension::Grace(Grace { attempt: assign.attempt, grace_ms: grace.0 }));
+                        connection
+                            .queue_extension(Extension::Grace(Grace { attempt: assign.attempt, grace_ms: grace.0 }));
                     }
                     connection.queue(assign);
                     self.assigned.push(id);
-                    attempts.insert(id, Held::sent(self.now));
+                    attempts.insert(id, TrackedAttempt::sent(self.now));
                 }
                 Delivery::Waiting => waits = true,
-                Delivery::Impossible(message) => {
+                Delivery::Undeliverable(message) => {
                     let outcome = AttemptOutcome::Failed { kind: FailureKind::NotStarted, message };
                     let commands = vec![Command::End { forager: forager.no, attempts: id.into(), outcome }];
                     self.proposals.queue(Item { commands, origin: Origin::Internal });
@@ -259,7 +273,7 @@ impl Pass<'_> {
             }
         }
         for keys in keys.chunks(AttemptKeys::MAX_KEYS) {
-            connection.offer(Extension::Keys(AttemptKeys { keys: keys.to_vec() }));
+            connection.queue_extension(Extension::Keys(AttemptKeys { keys: keys.to_vec() }));
         }
         waits
     }
@@ -277,10 +291,10 @@ impl Pass<'_> {
             return Some(Delivery::Waiting);
         }
         let (graph, node) = (self.state.graph(id.instance.graph)?, id.instance.node);
-        let takes_keys = connection.can(Capability::ItemKeys);
+        let takes_keys = connection.supports(Capability::ItemKeys);
         if !takes_keys && graph.needs_item_keys(node) {
             // Placement avoids old foragers, so this one was downgraded after the attempt was assigned to it.
-            return Some(Delivery::Impossible("the keys of for_each items need a forager newer than 0.1.1".into()));
+            return Some(Delivery::Undeliverable("the keys of for_each items need a forager newer than 0.1.1".into()));
         }
         let mut key = None;
         if takes_keys && graph.has_item_keys(node) {
@@ -291,7 +305,7 @@ impl Pass<'_> {
         }
         let delivery = match self.builder.build(forager.incarnation, id) {
             Ok(assign) => self.large.prepare(connection, id, assign?, self.now),
-            Err(message) => Delivery::Impossible(message),
+            Err(message) => Delivery::Undeliverable(message),
         };
         if let (Delivery::Ready(assign), Some(key)) = (&delivery, key) {
             keys.push(AttemptKey { attempt: assign.attempt, key });
@@ -300,24 +314,29 @@ impl Pass<'_> {
     }
 
     /// Cancels held attempts whose results the state would not accept, except irrevocable ones from before a restore.
-    fn cancel_unknown(&self, forager: &Forager, attempts: &mut BTreeMap<AttemptId, Held>, connection: &mut Connection) {
-        for (id, held) in attempts {
+    fn cancel_unknown(
+        &self,
+        forager: &Forager,
+        attempts: &mut BTreeMap<AttemptId, TrackedAttempt>,
+        connection: &mut Connection,
+    ) {
+        for (id, tracked) in attempts {
             // If the state lacks the graph, only the forager knows the effect class. Below protocol level 3 it does not
             // check that class before cancelling, so no cancellation is sent.
             let is_spared =
-                || self.state.is_previous_irrevocable(id).unwrap_or(!connection.can(Capability::RestoreReports));
-            if held.is_cancellable()
+                || self.state.is_previous_irrevocable(id).unwrap_or(!connection.supports(Capability::RestoreReports));
+            if tracked.is_cancellable()
                 && forager.attempt(id).is_none()
                 && !self.state.accepts_late_result(id)
                 && !is_spared()
             {
-                connection.queue(self.cancel(forager, *id, held, CancelReason::Unknown));
+                connection.queue(self.cancel(forager, *id, tracked, CancelReason::Unknown));
             }
         }
     }
 
-    fn cancel(&self, forager: &Forager, id: AttemptId, held: &mut Held, reason: CancelReason) -> Cancel {
-        held.cancelled_at = Some(self.now);
+    fn cancel(&self, forager: &Forager, id: AttemptId, tracked: &mut TrackedAttempt, reason: CancelReason) -> Cancel {
+        tracked.cancelled_at = Some(self.now);
         Cancel { epoch: self.epoch, incarnation: forager.incarnation, attempt: convert::attempt_ref(id), reason }
     }
 }

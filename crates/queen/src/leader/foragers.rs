@@ -16,9 +16,9 @@ use antfarm_scheduler::{
 use super::assign_latency::AssignLatency;
 use super::connections::{Connection, Connections};
 use super::context::Context;
+use super::details::DetailRecorder;
 use super::dispatch::Dispatcher;
 use super::lease::Leases;
-use super::levels::Levels;
 use super::liveness::LivenessTracker;
 use super::outages::Outages;
 use super::outbox::Outbox;
@@ -37,7 +37,7 @@ pub(super) struct Foragers {
     sessions: ActiveSessions,
     liveness: LivenessTracker,
     leases: Leases,
-    levels: Levels,
+    details: DetailRecorder,
     outages: Outages,
     results: ResultTracker,
     dispatcher: Dispatcher,
@@ -52,7 +52,7 @@ impl Foragers {
             sessions: ActiveSessions::default(),
             liveness: LivenessTracker::new(&context),
             leases: Leases::new(context.clone()),
-            levels: Levels::default(),
+            details: DetailRecorder::default(),
             outages: Outages::default(),
             results: ResultTracker::default(),
             dispatcher: Dispatcher::default(),
@@ -82,10 +82,10 @@ impl Foragers {
     pub(super) fn on_hello(&mut self, connection: &mut Connection, hello: Hello, proposals: &mut Proposals) -> bool {
         let most = u32::try_from(Command::MAX_RESULT_BYTES).unwrap_or(u32::MAX);
         let result_bytes = self.context.settings.limits.result_bytes.min(most);
-        connection.offer(Extension::Limits(ClusterLimits { epoch: self.context.epoch, result_bytes }));
+        connection.queue_extension(Extension::Limits(ClusterLimits { epoch: self.context.epoch, result_bytes }));
         match admit(&self.context, &self.sessions, connection.id(), &hello) {
             Admission::Resume(session) => {
-                self.adopt(session, &hello);
+                self.activate_session(session, &hello);
                 return true;
             }
             Admission::Register => self.registrations.start(&self.context, connection.id(), hello, proposals),
@@ -112,7 +112,7 @@ impl Foragers {
                     self.liveness.registered(forager, incarnation, self.now());
                 }
                 let Some((hello, early_reports)) = pending else { return };
-                self.adopt(Session { id, forager, incarnation }, &hello);
+                self.activate_session(Session { id, forager, incarnation }, &hello);
                 for report in early_reports {
                     self.on_report(id, report, proposals);
                 }
@@ -136,7 +136,7 @@ impl Foragers {
 
     /// Activates a registered forager's session. Its running attempts continue; the next dispatch cancels those that the
     /// state does not know and sends those that the forager lacks.
-    fn adopt(&mut self, session: Session, hello: &Hello) {
+    fn activate_session(&mut self, session: Session, hello: &Hello) {
         let Session { id, forager, incarnation } = session;
         if self.sessions.by_id(id) != Some(session) {
             self.detach(forager);
@@ -144,7 +144,7 @@ impl Foragers {
                 self.detach(previous.forager);
             }
             self.sessions.insert(session);
-            self.levels.check_later(forager);
+            self.details.check_later(forager);
             self.outages.connected(&self.context, forager, hello.incarnation.is_some());
         }
         let now = self.now();
@@ -216,12 +216,12 @@ impl Foragers {
 
     pub(super) fn on_prefetch(&mut self, id: SessionId) {
         if let Some(session) = self.sessions.by_id(id) {
-            self.levels.check_later(session.forager);
+            self.details.check_later(session.forager);
         }
     }
 
-    pub(super) fn record_levels(&mut self, connections: &mut Connections, proposals: &mut Proposals) {
-        self.levels.record(&self.context, &self.sessions, connections, proposals);
+    pub(super) fn record_details(&mut self, connections: &mut Connections, proposals: &mut Proposals) {
+        self.details.record(&self.context, &self.sessions, connections, proposals);
     }
 
     /// Handles a forager's clean stop. Feature level 1 cannot record it, so there the lease simply expires.
@@ -265,7 +265,7 @@ impl Foragers {
                 self.on_result(session, attempt, command, proposals);
             }
             ForagerMessage::Result(TaskResult { attempt, outcome: Outcome::Interrupted })
-                if self.outages.explain(&self.context, forager, convert::attempt_id(attempt)) =>
+                if self.outages.explains_interruption(&self.context, forager, convert::attempt_id(attempt)) =>
             {
                 let command = LeaseCommand::Interrupt { forager, attempt: convert::attempt_id(attempt) };
                 self.on_result(session, attempt, Command::Lease(command), proposals);
@@ -369,9 +369,9 @@ impl Foragers {
         self.results.queue_due_starts(&self.context.clock, proposals);
     }
 
-    pub(super) fn allow_for_stall(&mut self) {
+    pub(super) fn extend_deadlines_after_stall(&mut self) {
         self.take_renewals();
-        self.liveness.allow_for_stall(&self.context);
+        self.liveness.extend_deadlines_after_stall(&self.context);
     }
 
     pub(super) fn tick(&mut self) {

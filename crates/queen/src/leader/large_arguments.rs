@@ -41,7 +41,7 @@ pub(super) enum Delivery {
     /// Try again soon.
     Waiting,
     /// The attempt fails with this message.
-    Impossible(Arc<str>),
+    Undeliverable(Arc<str>),
 }
 
 impl LargeArguments {
@@ -64,23 +64,23 @@ impl LargeArguments {
         now: Elapsed,
     ) -> Delivery {
         let bytes = assign.work.args.as_str().len();
-        let is_old = !connection.can(Capability::LargeArguments);
+        let is_old = !connection.supports(Capability::LargeArguments);
         if bytes <= if is_old { LEVEL_1_BYTES } else { GraphRecord::MAX_ARGS_BYTES } {
             return Delivery::Ready(assign);
         }
         if is_old {
             // Placement avoids old foragers, so this one was downgraded after the attempt was assigned to it.
             let why = format!("arguments of {bytes} bytes need a forager newer than 0.1.0");
-            return Delivery::Impossible(why.into());
+            return Delivery::Undeliverable(why.into());
         }
         if self.must_wait(&connection.arguments, id) {
             return Delivery::Waiting;
         }
         let args = self.intern(&assign.work.args, now);
         let shared = Arc::downgrade(&args);
-        if connection.arguments.args.as_ref().is_some_and(|held| held.ptr_eq(&shared)) {
+        if connection.arguments.args.as_ref().is_some_and(|current| current.ptr_eq(&shared)) {
             connection.arguments.reserved = None;
-            connection.offer(Extension::UseArgs(UseArgs { attempt: assign.attempt }));
+            connection.queue_extension(Extension::UseArgs(UseArgs { attempt: assign.attempt }));
             let work = Arc::new(Work { args: JsonText::null(), ..Work::clone(&assign.work) });
             return Delivery::Ready(Assign { work, ..assign });
         }

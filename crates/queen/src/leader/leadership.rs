@@ -38,7 +38,7 @@ pub(super) struct Leadership {
 
 /// Why a leadership must end.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Loss {
+pub(super) enum LeadershipLoss {
     #[error("proposal failed: {0}")]
     Proposal(ProposeError),
     #[error("quorum read failed: {0}")]
@@ -117,10 +117,10 @@ impl Leadership {
             request.commands.iter().take_while(|it| !matches!(it, Command::RaiseFeatureLevel { .. }));
         let permitted = self.context.read(|state| before_raise.try_for_each(|command| state.permits(command)));
         if let Err(refusal) = permitted {
-            let _ = request.answer.send(Ok(vec![Err(refusal); request.commands.len()])); // the client may be gone
+            let _ = request.reply_to.send(Ok(vec![Err(refusal); request.commands.len()])); // the client may be gone
             return;
         }
-        self.proposals.queue(Item { commands: request.commands, origin: Origin::Client(request.answer) });
+        self.proposals.queue(Item { commands: request.commands, origin: Origin::Client(request.reply_to) });
     }
 
     pub(super) fn on_session_closed(&mut self, id: SessionId) {
@@ -195,11 +195,11 @@ impl Leadership {
     }
 
     /// Detects a suspended machine or a stalled task. Must be called in every iteration of the task's loop.
-    pub(super) fn check_clocks(&mut self) -> Result<(), Loss> {
+    pub(super) fn check_clocks(&mut self) -> Result<(), LeadershipLoss> {
         if self.context.clock.suspended() > MAX_SUSPENSION {
-            return Err(Loss::Suspended);
+            return Err(LeadershipLoss::Suspended);
         }
-        self.foragers.allow_for_stall();
+        self.foragers.extend_deadlines_after_stall();
         Ok(())
     }
 
@@ -229,13 +229,16 @@ impl Leadership {
         self.proposals.next_settled().await
     }
 
-    pub(super) fn on_settled(&mut self, Settled { number, items, proposed_at, result }: Settled) -> Result<(), Loss> {
+    pub(super) fn on_settled(
+        &mut self,
+        Settled { number, items, proposed_at, result }: Settled,
+    ) -> Result<(), LeadershipLoss> {
         self.planner.settle(number);
         self.planner.request_decision();
         match result {
             Ok(outcome) if matches!(outcome.answers.first(), Some(Err(Refusal::StaleEpoch { .. }))) => {
                 fail_all(items, ProposeFailure::NotLeading);
-                Err(Loss::StaleEpoch)
+                Err(LeadershipLoss::StaleEpoch)
             }
             Ok(outcome) => {
                 self.on_applied(items, proposed_at, &outcome);
@@ -250,11 +253,11 @@ impl Leadership {
             }
             Err(error @ ProposeError::OutcomeUnknown) => {
                 fail_all(items, ProposeFailure::OutcomeUnknown);
-                Err(Loss::Proposal(error))
+                Err(LeadershipLoss::Proposal(error))
             }
             Err(error @ (ProposeError::NotLeading { .. } | ProposeError::TooLarge { .. } | ProposeError::Stopped)) => {
                 fail_all(items, ProposeFailure::NotLeading);
-                Err(Loss::Proposal(error))
+                Err(LeadershipLoss::Proposal(error))
             }
         }
     }
@@ -269,8 +272,8 @@ impl Leadership {
             let own: Vec<_> = answers.by_ref().take(item.commands.len()).cloned().collect();
             match item.origin {
                 Origin::Internal | Origin::Planner => {}
-                Origin::Client(answer) => {
-                    let _ = answer.send(Ok(own)); // the client may be gone
+                Origin::Client(reply_to) => {
+                    let _ = reply_to.send(Ok(own)); // the client may be gone
                 }
                 Origin::Results(forager, attempts) => self.foragers.on_results_applied(forager, &attempts),
                 Origin::Registration(id) => {
@@ -281,14 +284,14 @@ impl Leadership {
     }
 
     /// Proposes queued commands and new decisions until the pipeline is full, then dispatches the applied state.
-    pub(super) async fn flush(&mut self, connections: &mut Connections) -> Result<(), Loss> {
+    pub(super) async fn flush(&mut self, connections: &mut Connections) -> Result<(), LeadershipLoss> {
         // This must also run during a quorum check. Otherwise overdue start reports would wake the task in a busy loop.
         self.foragers.queue_due_starts(&mut self.proposals);
         self.planner.check_rates(&self.context);
         if self.quorum_check.is_pending() {
             return Ok(());
         }
-        self.foragers.record_levels(connections, &mut self.proposals);
+        self.foragers.record_details(connections, &mut self.proposals);
         while self.proposals.has_room() {
             self.foragers.take_renewals();
             let number = self.proposals.next_number();
@@ -311,7 +314,7 @@ impl Leadership {
             && self.context.read(|state| state.is_due(now.wall, now.elapsed) || state.needs_rewind(now.wall))
     }
 
-    async fn propose(&mut self, number: u64, items: Vec<Item>) -> Result<(), Loss> {
+    async fn propose(&mut self, number: u64, items: Vec<Item>) -> Result<(), LeadershipLoss> {
         let Context { shared, epoch, clock, .. } = &self.context;
         let now = clock.now();
         // The rewind command goes last, because answers are matched to items by position.
@@ -328,12 +331,12 @@ impl Leadership {
                 self.planner.settle(number);
                 fail_all(items, ProposeFailure::NotLeading);
                 if !matches!(error, ProposeError::TooLarge { .. }) {
-                    return Err(Loss::Proposal(error));
+                    return Err(LeadershipLoss::Proposal(error));
                 }
                 tracing::error!(%error, "entry too large; dropping its commands");
             }
         }
         // The replica may have failed while this task was waiting.
-        if shared.replica.has_failed() { Err(Loss::ReplicaFailed) } else { Ok(()) }
+        if shared.replica.has_failed() { Err(LeadershipLoss::ReplicaFailed) } else { Ok(()) }
     }
 }

@@ -101,8 +101,8 @@ fn permit(context: Context, Session { forager, incarnation, .. }: Session) -> Pe
         if replica.status().term != context.term() || replica.has_failed() || heartbeat.epoch_seen > epoch {
             return None;
         }
-        let quorum_asked_at = now.checked_sub(age + clock.suspended())?;
-        let lease_ms = context.settings.policy.lease().grant(now, quorum_asked_at)?.0;
+        let quorum_requested_at = now.checked_sub(age + clock.suspended())?;
+        let lease_ms = context.settings.policy.lease().grant(now, quorum_requested_at)?.0;
         tracing::debug!(epoch = epoch.0, forager = forager.0, incarnation = incarnation.0, lease_ms, "lease granted");
         let (epoch, incarnation, lease_ms) = (Some(epoch), Some(incarnation), Some(lease_ms));
         Some((clock.now().elapsed, HeartbeatAck { epoch, incarnation, sequence: heartbeat.sequence, lease_ms }))

@@ -91,7 +91,7 @@ impl LivenessTracker {
 
     /// Extends all heartbeat deadlines if the leader itself stalled since the previous call. The task runs at least once
     /// per tick, so a gap longer than a tick plus a heartbeat interval is a stall.
-    pub(super) fn allow_for_stall(&mut self, Context { shared, clock, settings, .. }: &Context) {
+    pub(super) fn extend_deadlines_after_stall(&mut self, Context { shared, clock, settings, .. }: &Context) {
         let longest_gap = shared.config.scheduler.tick.to_std() + settings.policy.heartbeat.to_std();
         let now = clock.boot_time();
         let previous = std::mem::replace(&mut self.last_iteration, now);

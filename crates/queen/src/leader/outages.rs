@@ -42,7 +42,7 @@ impl Outages {
     }
 
     /// Whether an expired lease explains an interruption that is reported now.
-    pub(super) fn explain(&self, context: &Context, forager: ForagerNo, id: AttemptId) -> bool {
+    pub(super) fn explains_interruption(&self, context: &Context, forager: ForagerNo, id: AttemptId) -> bool {
         let assigned_at = context.read(|state| {
             let attempt = state.forager(forager)?.attempt(&id)?;
             let effects = state.graph(id.instance.graph)?.shape().tool(id.instance.node).effects;

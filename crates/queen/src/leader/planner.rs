@@ -12,7 +12,7 @@ use super::proposals::{Item, Origin};
 use super::sessions::ActiveSessions;
 
 /// An entry that only advances the clock is committed for a rate limit only after this much uncommitted waiting time.
-const MIN_SAVED_RATE_WAIT: Span = Span::from_secs(1);
+const MIN_UNCOMMITTED_RATE_WAIT: Span = Span::from_secs(1);
 
 pub(super) struct Planner {
     /// The effects of proposals that are not applied yet, so that nothing is decided twice.
@@ -72,8 +72,8 @@ impl Planner {
             self.add_in_flight(context, number, &decided);
             items.push(decided);
         }
-        let foreseen = self.foresee(context, liveness, number, items);
-        items.extend(foreseen);
+        let early_assignments = self.assign_early(context, liveness, number, items);
+        items.extend(early_assignments);
     }
 
     /// Stops counting a proposal as in flight, after it was applied or has failed.
@@ -90,7 +90,8 @@ impl Planner {
             return None;
         }
         // Every tick requests a decision, so assignments resume when the shortage ends.
-        let instances = if context.shared.capacity.hold().is_some() { 0 } else { Budget::default().instances };
+        let instances =
+            if context.shared.capacity.blocking_shortage().is_some() { 0 } else { Budget::default().instances };
         let budget = Budget { instances, sweep: std::mem::take(&mut self.sweep) };
         let (now, policy) = (context.clock.now(), context.settings.policy);
         context.read(|state| {
@@ -101,16 +102,16 @@ impl Planner {
             }
             let since = context.clock.monotonic().saturating_sub(policy.heartbeat.to_std() * 3 / 2);
             let present = LazyCell::new(|| context.shared.sessions.presence.seen_since(since));
-            let is_nearby = |forager: &Forager| present.contains(&(forager.name.clone(), forager.process));
-            commands.extend(mark_silent(state, &self.in_flight, now, liveness, &policy, is_nearby));
-            (!commands.is_empty() || must_save_wait(context, state, now))
+            let is_connected = |forager: &Forager| present.contains(&(forager.name.clone(), forager.process));
+            commands.extend(mark_silent(state, &self.in_flight, now, liveness, &policy, is_connected));
+            (!commands.is_empty() || must_commit_clock(context, state, now))
                 .then_some(Item { commands, origin: Origin::Planner })
         })
     }
 
     /// Assigns the instances that `items` will make ready, which saves a commit per level of a graph.
-    fn foresee(&mut self, context: &Context, liveness: &Liveness, number: u64, items: &[Item]) -> Option<Item> {
-        if items.is_empty() || context.shared.capacity.hold().is_some() {
+    fn assign_early(&mut self, context: &Context, liveness: &Liveness, number: u64, items: &[Item]) -> Option<Item> {
+        if items.is_empty() || context.shared.capacity.blocking_shortage().is_some() {
             return None;
         }
         let commands: Vec<&Command> = items.iter().flat_map(|item| &item.commands).collect();
@@ -129,10 +130,10 @@ fn decision(commands: Vec<Command>) -> Option<Item> {
 
 /// Whether to commit an empty entry just to advance the clock. After a failover, the uncommitted part of a lease or
 /// rate limit wait starts over, so that part is kept below an eighth of both the wait and this leadership's duration.
-fn must_save_wait(context: &Context, state: &State, now: Now) -> bool {
-    let (led_for, unsaved) = (now.elapsed.since(context.clock.started_at()), now.elapsed.since(state.elapsed()));
-    let is_overdue = |wait: Span| unsaved.0 > led_for.min(wait).0 / 8;
+fn must_commit_clock(context: &Context, state: &State, now: Now) -> bool {
+    let (led_for, uncommitted) = (now.elapsed.since(context.clock.started_at()), now.elapsed.since(state.elapsed()));
+    let is_overdue = |wait: Span| uncommitted.0 > led_for.min(wait).0 / 8;
     let for_rate = state.next_permit_after(state.elapsed()).map(|at| at.since(state.elapsed()));
     (is_overdue(context.settings.policy.lease_ttl) && state.awaits_lease_end())
-        || (unsaved >= MIN_SAVED_RATE_WAIT && for_rate.is_some_and(is_overdue))
+        || (uncommitted >= MIN_UNCOMMITTED_RATE_WAIT && for_rate.is_some_and(is_overdue))
 }

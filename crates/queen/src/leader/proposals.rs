@@ -47,8 +47,8 @@ pub(super) enum Origin {
 /// Sends `failure` to every client that waits for one of the items.
 pub(super) fn fail_all(items: impl IntoIterator<Item = Item>, failure: ProposeFailure) {
     for item in items {
-        if let Origin::Client(answer) = item.origin {
-            let _ = answer.send(Err(failure)); // the client may be gone
+        if let Origin::Client(reply_to) = item.origin {
+            let _ = reply_to.send(Err(failure)); // the client may be gone
         }
     }
 }

@@ -89,8 +89,8 @@ impl PendingRegistration {
 }
 
 fn command(context: &Context, hello: &Hello) -> Command {
-    let held = hello.running.iter().chain(&hello.unstarted).chain(&hello.ended);
-    let held = held.map(|attempt| convert::attempt_id(*attempt));
+    let reported = hello.running.iter().chain(&hello.unstarted).chain(&hello.ended);
+    let reported = reported.map(|attempt| convert::attempt_id(*attempt));
     // List only attempts that are open or were lost: the new incarnation can take over the former, and the latter can
     // have their loss refunded. Omitting the rest bounds the size of the entry.
     let known = context.read(|state| {
@@ -99,7 +99,7 @@ fn command(context: &Context, hello: &Hello) -> Command {
             let mut closed = state.instance(id.instance).into_iter().flat_map(|(_, instance)| &instance.closed);
             closed.any(|closed| (closed.fence, closed.forager, closed.ending) == (id.fence, former.no, Ending::Lost))
         };
-        held.filter(|id| state.holder(id) == Some(former.no) || was_lost(id)).collect()
+        reported.filter(|id| state.holder(id) == Some(former.no) || was_lost(id)).collect()
     });
     Command::Register(Registration {
         known,

@@ -16,7 +16,7 @@ use tokio::time::sleep;
 
 use super::context::Context;
 use crate::capacity::Reservation;
-use crate::capacity::watermarks::{Demand, rounded};
+use crate::capacity::watermarks::{Demand, format_size};
 
 /// The most schedules in one entry.
 const MAX_BATCH: usize = 128;
@@ -79,7 +79,7 @@ pub(crate) fn build_graph(
     let graph = graph.map_err(|errors| errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))?;
     let (bytes, limit) = (GraphSource::encode_graph(&graph), limits.entry_bytes as usize / 2);
     if bytes.len() > limit {
-        let (size, limit) = (rounded(bytes.len() as u64), rounded(limit as u64));
+        let (size, limit) = (format_size(bytes.len() as u64), format_size(limit as u64));
         return Err(format!(
             "the graph takes {size} in the log, but a scheduled graph may take at most {limit}, half of \
              limits.entry_bytes"
@@ -91,15 +91,15 @@ pub(crate) fn build_graph(
 
 async fn run(context: &Context, changed: &Notify) {
     // While the cluster is out of capacity, runs stay queued and are tried again at this monotonic time.
-    let mut held_until = Duration::ZERO;
+    let mut retry_at = Duration::ZERO;
     loop {
         let now = context.clock.now().wall;
-        let held_for = Some(held_until.saturating_sub(context.clock.monotonic())).filter(|left| !left.is_zero());
+        let retry_in = Some(retry_at.saturating_sub(context.clock.monotonic())).filter(|left| !left.is_zero());
         let (pending, next) =
-            context.read(|state| (select(state, now, held_for.is_none()), state.next_schedule_time()));
+            context.read(|state| (select(state, now, retry_in.is_none()), state.next_schedule_time()));
         if pending.is_empty() {
             let due_in = next.map(|next| Duration::from_millis(next.0.saturating_sub(now.0)).min(MAX_SLEEP));
-            let wait = due_in.into_iter().chain(held_for).min();
+            let wait = due_in.into_iter().chain(retry_in).min();
             tokio::select! {
                 biased;
                 () = changed.notified() => {}
@@ -110,9 +110,9 @@ async fn run(context: &Context, changed: &Notify) {
         let limits = context.settings.limits;
         let planned = context.shared.env.blocking(move || plan(&pending, now, &limits)).await;
         let count = planned.len();
-        let (commands, _room) = admit(context, planned).await;
+        let (commands, _reservation) = admit(context, planned).await;
         if commands.len() < count {
-            held_until = context.clock.monotonic() + RETRY_DELAY;
+            retry_at = context.clock.monotonic() + RETRY_DELAY;
         }
         if commands.is_empty() {
             continue;
@@ -178,13 +178,13 @@ fn plan_times(pending: &PendingSchedule, now: WallTime) -> (Option<ScheduleComma
 
 /// Reserves capacity for the graphs, and drops the commands of those that get none.
 async fn admit(context: &Context, planned: Vec<Planned>) -> (Vec<Command>, Vec<Reservation>) {
-    let (mut commands, mut room) = (Vec::new(), Vec::new());
+    let (mut commands, mut reservations) = (Vec::new(), Vec::new());
     for (command, demand) in planned {
         if let Some(demand) = demand {
             let Ok(reservation) = context.shared.capacity.admit(demand).await else { continue };
-            room.push(reservation);
+            reservations.push(reservation);
         }
         commands.push(Command::Schedule(command));
     }
-    (commands, room)
+    (commands, reservations)
 }

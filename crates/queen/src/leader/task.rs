@@ -15,7 +15,7 @@ use tokio::time::MissedTickBehavior;
 
 use super::connections::Connections;
 use super::context::Context;
-use super::leadership::{Leadership, Loss};
+use super::leadership::{Leadership, LeadershipLoss};
 use super::proposals::Settled;
 use super::{convert, large_arguments, welcome};
 use crate::proposal_queue::{ProposeFailure, Request};
@@ -168,7 +168,7 @@ impl Task {
                 self.step_down();
                 self.become_leader(confirmation).await;
             }
-            (Err(error), Some(_)) => self.lose(&Loss::Unconfirmed(error)),
+            (Err(error), Some(_)) => self.lose(&LeadershipLoss::Unconfirmed(error)),
             (Err(_), None) => {}
         }
     }
@@ -190,11 +190,11 @@ impl Task {
 
     fn step_down_if_failed(&mut self) {
         if self.leadership.is_some() && self.shared.replica.has_failed() {
-            self.lose(&Loss::ReplicaFailed);
+            self.lose(&LeadershipLoss::ReplicaFailed);
         }
     }
 
-    fn lose(&mut self, loss: &Loss) {
+    fn lose(&mut self, loss: &LeadershipLoss) {
         tracing::warn!(cause = %loss, "lost leadership");
         self.step_down();
     }
@@ -294,7 +294,7 @@ impl Task {
         match &mut self.leadership {
             Some(leadership) => leadership.on_request(request),
             None => {
-                let _ = request.answer.send(Err(ProposeFailure::NotLeading)); // the client may be gone
+                let _ = request.reply_to.send(Err(ProposeFailure::NotLeading)); // the client may be gone
             }
         }
     }
@@ -328,10 +328,10 @@ impl Task {
                 Some(leadership) => leadership.on_masked_result(id, result),
                 None => self.shared.metrics.stale_message("task.result"),
             },
-            SessionEvent::LogRequested(forager, attempt, offset, answer) => {
+            SessionEvent::LogRequested(forager, attempt, offset, reply_to) => {
                 let id = self.leadership.as_ref().and_then(|leadership| leadership.session_of(forager));
                 if let Some(connection) = id.and_then(|id| self.connections.get_mut(id)) {
-                    connection.request_log(convert::attempt_ref(attempt), offset, answer);
+                    connection.request_log(convert::attempt_ref(attempt), offset, reply_to);
                 }
             }
             SessionEvent::LongestLease(id, lease) => {
@@ -341,7 +341,7 @@ impl Task {
                     leadership.on_longest_lease(connection);
                 }
             }
-            SessionEvent::HistoryRequested(forager, read, answer) => self.request_history(forager, read, answer),
+            SessionEvent::HistoryRequested(forager, read, reply_to) => self.request_history(forager, read, reply_to),
             SessionEvent::HistoryChunk(id, chunk, _permit) => {
                 if let Some(connection) = self.connections.get_mut(id) {
                     connection.on_history(chunk);
@@ -355,16 +355,16 @@ impl Task {
         }
     }
 
-    /// Drops `answer` if the forager is not connected.
-    fn request_history(&mut self, forager: ForagerNo, read: HistoryRead, answer: oneshot::Sender<ForagerHistory>) {
+    /// Drops `reply_to` if the forager is not connected.
+    fn request_history(&mut self, forager: ForagerNo, read: HistoryRead, reply_to: oneshot::Sender<ForagerHistory>) {
         let Some(leadership) = &self.leadership else { return };
         let Some(connection) = leadership.session_of(forager).and_then(|id| self.connections.get_mut(id)) else {
             return;
         };
-        if connection.can(Capability::RestoreReports) {
-            connection.request_history(read, answer);
+        if connection.supports(Capability::RestoreReports) {
+            connection.request_history(read, reply_to);
         } else {
-            let _ = answer.send(ForagerHistory::OnlyRunning(leadership.running_at(forager))); // the client may be gone
+            let _ = reply_to.send(ForagerHistory::OnlyRunning(leadership.running_at(forager))); // the client may be gone
         }
     }
 

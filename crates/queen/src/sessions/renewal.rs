@@ -21,7 +21,7 @@ pub(crate) struct Renewals(Mutex<Table>);
 struct Table {
     permits: BTreeMap<SessionId, (ForagerNo, Permit)>,
     /// The latest lease granted to each forager, kept until the leader task collects it.
-    unseen: BTreeMap<ForagerNo, (Elapsed, HeartbeatAck)>,
+    uncollected: BTreeMap<ForagerNo, (Elapsed, HeartbeatAck)>,
 }
 
 impl Renewals {
@@ -34,13 +34,13 @@ impl Renewals {
         let table = &mut *self.table();
         let (forager, permit) = table.permits.get(&id)?;
         let (at, ack) = permit(heartbeat)?;
-        table.unseen.insert(*forager, (at, ack));
+        table.uncollected.insert(*forager, (at, ack));
         Some(ack)
     }
 
     /// Takes the grants made since the previous call.
     pub(crate) fn take(&self) -> BTreeMap<ForagerNo, (Elapsed, HeartbeatAck)> {
-        std::mem::take(&mut self.table().unseen)
+        std::mem::take(&mut self.table().uncollected)
     }
 
     pub(crate) fn revoke(&self, id: SessionId) {
@@ -51,7 +51,7 @@ impl Renewals {
     /// Returns false in that case.
     pub(crate) fn revoke_if_silent(&self, forager: ForagerNo, id: Option<SessionId>) -> bool {
         let mut table = self.table();
-        let is_silent = !table.unseen.contains_key(&forager);
+        let is_silent = !table.uncollected.contains_key(&forager);
         if is_silent && let Some(id) = id {
             table.permits.remove(&id);
         }

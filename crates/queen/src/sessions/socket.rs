@@ -133,16 +133,16 @@ async fn receive(
             }
             Err(error) => match Extension::decode_at(frame, level) {
                 Some(Extension::LogChunk(chunk)) => {
-                    let share = shared.sessions.reserve(frame.len()).await;
-                    let _ = shared.sessions.events.send(SessionEvent::LogChunk(id, chunk, share)).await; // the leader task may have ended
+                    let permit = shared.sessions.reserve(frame.len()).await;
+                    let _ = shared.sessions.events.send(SessionEvent::LogChunk(id, chunk, permit)).await; // the leader task may have ended
                 }
                 Some(Extension::MaskedResult(result)) => {
-                    let share = shared.sessions.reserve(frame.len()).await;
-                    let _ = shared.sessions.events.send(SessionEvent::MaskedResult(id, result, share)).await; // as above
+                    let permit = shared.sessions.reserve(frame.len()).await;
+                    let _ = shared.sessions.events.send(SessionEvent::MaskedResult(id, result, permit)).await; // as above
                 }
                 Some(Extension::HistoryChunk(chunk)) => {
-                    let share = shared.sessions.reserve(frame.len()).await;
-                    let _ = shared.sessions.events.send(SessionEvent::HistoryChunk(id, chunk, share)).await; // as above
+                    let permit = shared.sessions.reserve(frame.len()).await;
+                    let _ = shared.sessions.events.send(SessionEvent::HistoryChunk(id, chunk, permit)).await; // as above
                 }
                 Some(Extension::LongestLease(lease)) => {
                     let _ = shared.sessions.events.send(SessionEvent::LongestLease(id, lease)).await; // as above

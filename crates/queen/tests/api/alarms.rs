@@ -12,39 +12,44 @@ use antfarm_storage::LogEngine;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use crate::cluster::{Cluster, PATIENCE, read};
+use crate::cluster::{Cluster, WAIT_TIMEOUT, read};
 use crate::forager::{Forager, hello};
 use crate::storage_failure::assigned;
 
-pub(crate) const STEP: Duration = Duration::from_millis(500);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 pub(crate) async fn alarms(cluster: &Cluster, queen: usize) -> Vec<Alarm> {
     cluster.client_of(&[queen]).cluster_status().await.expect("the queen responds").alarms
 }
 
 async fn wait_for<T>(cluster: &Cluster, queen: usize, find: impl Fn(&[Alarm]) -> Option<T>) -> T {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + WAIT_TIMEOUT;
     loop {
         let alarms = alarms(cluster, queen).await;
         if let Some(found) = find(&alarms) {
             return found;
         }
         assert!(Instant::now() < deadline, "queen {queen} has {alarms:?}");
-        sleep(STEP).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
-pub(crate) async fn raised(cluster: &Cluster, queen: usize, name: AlarmName, member: Option<usize>) -> Alarm {
+pub(crate) async fn wait_until_raised(
+    cluster: &Cluster,
+    queen: usize,
+    name: AlarmName,
+    member: Option<usize>,
+) -> Alarm {
     let wanted = (name, member.map(|id| id as u64));
     wait_for(cluster, queen, |alarms| alarms.iter().find(|alarm| (alarm.name(), alarm.member) == wanted).cloned()).await
 }
 
-pub(crate) async fn cleared(cluster: &Cluster, queen: usize) {
+pub(crate) async fn wait_until_cleared(cluster: &Cluster, queen: usize) {
     wait_for(cluster, queen, |alarms| alarms.is_empty().then_some(())).await;
 }
 
 pub(crate) async fn is_ready(cluster: &Cluster, queen: usize) -> bool {
-    cluster.client_within(&[queen], STEP).ask(&Ask::read("/readyz")).await.is_ok()
+    cluster.client_with_timeout(&[queen], POLL_INTERVAL).ask(&Ask::read("/readyz")).await.is_ok()
 }
 
 #[tokio::test(start_paused = true)]
@@ -53,16 +58,16 @@ async fn stalled_commits_make_readiness_checks_fail_on_all_queens() {
     let followers = cluster.followers().await;
     let hold = |held| followers.iter().for_each(|id| cluster.engine(*id).hold(held));
     hold(true);
-    let client = cluster.client_within(&[1, 2, 3], STEP);
+    let client = cluster.client_with_timeout(&[1, 2, 3], POLL_INTERVAL);
     client.submit("{id: g, nodes: {a: {tool: echo}}}", "application/yaml").await.expect_err("nothing commits");
     for queen in 1..=3 {
-        assert!(raised(&cluster, queen, AlarmName::CommitStalled, Some(queen)).await.critical);
+        assert!(wait_until_raised(&cluster, queen, AlarmName::CommitStalled, Some(queen)).await.critical);
         assert!(!is_ready(&cluster, queen).await);
-        raised(&cluster, queen, AlarmName::SlowDisk, Some(followers[0])).await;
+        wait_until_raised(&cluster, queen, AlarmName::SlowDisk, Some(followers[0])).await;
     }
     hold(false);
     for queen in 1..=3 {
-        cleared(&cluster, queen).await;
+        wait_until_cleared(&cluster, queen).await;
         assert!(is_ready(&cluster, queen).await);
     }
 }
@@ -71,14 +76,14 @@ async fn stalled_commits_make_readiness_checks_fail_on_all_queens() {
 async fn a_stopped_queen_shows_in_the_metrics_until_it_returns() {
     let mut cluster = Cluster::of(3, &[]).await;
     cluster.stop(3).await;
-    raised(&cluster, 1, AlarmName::PeerUnreachable, Some(3)).await;
+    wait_until_raised(&cluster, 1, AlarmName::PeerUnreachable, Some(3)).await;
     let metrics = read(&cluster.client_of(&[1]), "/metrics").await.expect("it has metrics");
     let metrics = String::from_utf8_lossy(&metrics.body);
     assert!(metrics.contains("antfarm_alarm{name=\"peer_unreachable\"} 1\n"), "{metrics}");
     assert!(metrics.contains("antfarm_alarm{name=\"commit_stalled\"} 0\n"), "{metrics}");
     assert!(is_ready(&cluster, 1).await);
     cluster.start(3).await;
-    cleared(&cluster, 1).await;
+    wait_until_cleared(&cluster, 1).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -86,7 +91,7 @@ async fn a_diverged_replica_raises_an_alarm_whether_the_cluster_is_idle_or_busy(
     for submissions in [0, 24] {
         let mut cluster = Cluster::of(3, &[]).await;
         cluster.submit("original").await;
-        sleep(STEP).await;
+        sleep(POLL_INTERVAL).await;
         cluster.stop(3).await;
         let engine = cluster.engine(3);
         let mut records = engine.read(1, u64::MAX, usize::MAX).expect("the log is readable");
@@ -100,10 +105,10 @@ async fn a_diverged_replica_raises_an_alarm_whether_the_cluster_is_idle_or_busy(
         cluster.start(3).await;
         for number in 0..submissions {
             cluster.submit(&format!("g{number}")).await;
-            sleep(STEP).await;
+            sleep(POLL_INTERVAL).await;
         }
         if submissions == 0 {
-            raised(&cluster, 1, AlarmName::DigestsDiffer, Some(3)).await;
+            wait_until_raised(&cluster, 1, AlarmName::DigestsDiffer, Some(3)).await;
         }
         let alarms = alarms(&cluster, 1).await;
         assert!(alarms.iter().any(|one| (one.name(), one.member) == (AlarmName::DigestsDiffer, Some(3))), "{alarms:?}");
@@ -118,7 +123,7 @@ async fn waiting_for_a_missing_tool_raises_an_alarm_but_waiting_for_a_busy_forag
     let (mut idle, _) = Forager::registered(&cluster, Hello { tools, ..hello("idle") }).await;
     let mut alarms_later = async || {
         for _ in 0..30 {
-            tokio::join!(busy.beat(), idle.beat(), sleep(STEP));
+            tokio::join!(busy.heartbeat(), idle.heartbeat(), sleep(POLL_INTERVAL));
         }
         alarms(&cluster, 1).await
     };
@@ -139,13 +144,13 @@ async fn an_unknown_outcome_raises_an_alarm_until_an_operator_decides_it() {
     cluster.client().put_tool(&ManifestDocument::from(&echo)).await.expect("it is valid");
     let (mut forager, _) = Forager::registered(&cluster, hello("f")).await;
     cluster.submit("g").await;
-    let attempt = forager.until(assigned).await;
-    forager.say(TaskResult { attempt, outcome: Outcome::Interrupted }).await;
-    assert!(!raised(&cluster, 1, AlarmName::DecisionNeeded, None).await.critical);
+    let attempt = forager.receive_until(assigned).await;
+    forager.send(TaskResult { attempt, outcome: Outcome::Interrupted }).await;
+    assert!(!wait_until_raised(&cluster, 1, AlarmName::DecisionNeeded, None).await.critical);
     cluster
         .client()
         .decide("g", "a", &json!({"verdict": "fail", "fence": attempt.fence.0}))
         .await
         .expect("it needs a decision");
-    cleared(&cluster, 1).await;
+    wait_until_cleared(&cluster, 1).await;
 }

@@ -12,8 +12,8 @@ use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::time::{sleep, timeout};
 
-use crate::cluster::{BOOTSTRAP, Cluster, PATIENCE, http};
-use crate::tokens::{THREE, create};
+use crate::cluster::{BOOTSTRAP, Cluster, WAIT_TIMEOUT, http};
+use crate::tokens::{THREE_QUEENS, create};
 
 /// Builds a request with an unknown query parameter. Handlers reject it, so even an authorized request changes nothing.
 fn request(operation: Operation) -> Builder {
@@ -51,7 +51,7 @@ fn only_health_checks_and_the_dashboard_are_public_and_the_read_role_allows_only
 
 #[tokio::test(start_paused = true)]
 async fn every_route_admits_exactly_the_roles_that_it_declares() {
-    let cluster = Cluster::with_auth(THREE, &[]).await;
+    let cluster = Cluster::with_auth(THREE_QUEENS, &[]).await;
     for role in TokenRole::ALL {
         create(&cluster, role.as_str(), role, None).await;
     }
@@ -102,7 +102,7 @@ async fn every_route_admits_exactly_the_roles_that_it_declares() {
 
 #[tokio::test(start_paused = true)]
 async fn unknown_paths_other_methods_and_stale_reads_need_a_token_too() {
-    let cluster = Cluster::with_auth(&THREE[..1], &[]).await;
+    let cluster = Cluster::with_auth(&THREE_QUEENS[..1], &[]).await;
     create(&cluster, "read", TokenRole::Read, None).await;
     for (method, path, anonymous, as_reader) in [
         (Method::GET, "/v2", 401, 404),
@@ -124,7 +124,7 @@ async fn unknown_paths_other_methods_and_stale_reads_need_a_token_too() {
 
 #[tokio::test(start_paused = true)]
 async fn a_member_certificate_grants_access_only_to_peer_status_routes() {
-    let cluster = Cluster::with_auth(THREE, &[]).await;
+    let cluster = Cluster::with_auth(THREE_QUEENS, &[]).await;
     let members = cluster.client().cluster().await.expect("it responds").members;
     assert!(members.iter().all(|member| member.reachable), "{members:?}");
     let (member, others) = (Identity::Queen(2), [Identity::Queen(4), Identity::Forager("2".to_owned())]);
@@ -144,7 +144,7 @@ async fn a_member_certificate_grants_access_only_to_peer_status_routes() {
 
 #[tokio::test(start_paused = true)]
 async fn a_token_is_checked_before_the_body_is_read_and_again_afterwards() {
-    let cluster = Cluster::with_auth(THREE, &[]).await;
+    let cluster = Cluster::with_auth(THREE_QUEENS, &[]).await;
     let body = r#"{"id": "g", "nodes": {"a": {"tool": "echo"}}}"#;
     for queen in 1..=3 {
         let name = format!("slow-{queen}");
@@ -161,7 +161,7 @@ async fn a_token_is_checked_before_the_body_is_read_and_again_afterwards() {
                 cluster.client().revoke_token(&name).await.expect("it exists");
                 stream.write_all(body.as_bytes()).await.expect("it waits for the body");
             }
-            let line = timeout(PATIENCE, BufReader::new(stream).lines().next_line()).await.expect("it responds");
+            let line = timeout(WAIT_TIMEOUT, BufReader::new(stream).lines().next_line()).await.expect("it responds");
             assert_eq!(line.expect("text").as_deref(), Some("HTTP/1.1 401 Unauthorized"), "queen {queen}, {secret}");
         }
     }

@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use crate::alarms::{STEP, cleared, is_ready, raised};
+use crate::alarms::{POLL_INTERVAL, is_ready, wait_until_cleared, wait_until_raised};
 use crate::cluster::{Cluster, refused};
 use crate::forager::{Forager, hello};
 use crate::storage_failure::assigned;
@@ -44,7 +44,7 @@ async fn concurrent_uploads_cannot_exceed_the_quota() {
         accepted.extend(submit(&cluster, id, nodes(220)).await.map(|submitted| submitted.graph.id));
     }
     assert_eq!(accepted.len(), 4);
-    raised(&cluster, 1, AlarmName::Quota, Some(1)).await;
+    wait_until_raised(&cluster, 1, AlarmName::Quota, Some(1)).await;
 
     let (first, logged) = (&accepted[0], cluster.engine(1).log_bytes());
     submit(&cluster, first, nodes(220)).await.expect("an identical graph needs no room");
@@ -62,39 +62,41 @@ async fn low_disk_on_a_follower_warns_then_refuses_submissions_then_holds_assign
     let (leader, follower) = (cluster.leader().await, cluster.followers().await[0]);
     let (mut forager, _) = Forager::registered(&cluster, hello("f")).await;
     set_free(&cluster, follower, 12);
-    assert!(!raised(&cluster, leader, AlarmName::LowDisk, Some(follower)).await.critical);
+    assert!(!wait_until_raised(&cluster, leader, AlarmName::LowDisk, Some(follower)).await.critical);
     submit(&cluster, "runs", json!({"a": {"tool": "echo", "retries": 0}})).await.expect("a warning refuses nothing");
     cluster.submit("queued").await;
-    let attempt = forager.until(assigned).await;
+    let attempt = forager.receive_until(assigned).await;
 
     for (free_mib, reason) in [(6, Reason::NoFreeSlot), (3, Reason::OutOfCapacity)] {
         set_free(&cluster, follower, free_mib);
-        sleep(3 * STEP).await;
+        sleep(3 * POLL_INTERVAL).await;
         let problem = submit(&cluster, "new", nodes(1)).await.expect_err("there is no room");
         assert!(problem.status == 507 && problem.detail.contains(&format!("queen {follower}")), "{problem}");
         assert_eq!(cluster.client().explain("queued", "a").await.expect("reads work").reason(), reason);
         assert!(is_ready(&cluster, leader).await && is_ready(&cluster, follower).await);
     }
-    forager.say(TaskResult { attempt, outcome: Outcome::Failed { kind: FailureKind::Exit, message: "".into() } }).await;
-    sleep(STEP).await;
+    forager
+        .send(TaskResult { attempt, outcome: Outcome::Failed { kind: FailureKind::Exit, message: "".into() } })
+        .await;
+    sleep(POLL_INTERVAL).await;
     cluster.client().delete_graph("runs").await.expect("the result was recorded");
-    assert!(!forager.beat().await.1.iter().any(|message| matches!(message, QueenMessage::Assign(_))));
+    assert!(!forager.heartbeat().await.1.iter().any(|message| matches!(message, QueenMessage::Assign(_))));
 
     set_free(&cluster, follower, 60);
-    assert_ne!(forager.until(assigned).await, attempt);
-    cleared(&cluster, leader).await;
+    assert_ne!(forager.receive_until(assigned).await, attempt);
+    wait_until_cleared(&cluster, leader).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_stopped_queen_with_a_full_disk_does_not_block_submissions() {
     let mut cluster = Cluster::of(3, &[]).await;
     set_free(&cluster, 3, 0);
-    raised(&cluster, 1, AlarmName::LowDisk, Some(3)).await;
+    wait_until_raised(&cluster, 1, AlarmName::LowDisk, Some(3)).await;
     cluster.stop(3).await;
     for queen in [1, 2] {
-        raised(&cluster, queen, AlarmName::PeerUnreachable, Some(3)).await;
+        wait_until_raised(&cluster, queen, AlarmName::PeerUnreachable, Some(3)).await;
     }
-    sleep(2 * STEP).await;
+    sleep(2 * POLL_INTERVAL).await;
     cluster.submit("g").await;
 }
 
@@ -104,7 +106,7 @@ async fn on_a_full_disk_the_log_is_purged_as_soon_as_there_is_room_for_a_snapsho
     submit(&cluster, "g", nodes(300)).await.expect("there is room");
     for (free_mib, is_purged) in [(0, false), (2, true)] {
         set_free(&cluster, 1, free_mib);
-        sleep(8 * STEP).await;
+        sleep(8 * POLL_INTERVAL).await;
         assert_eq!(cluster.engine(1).log_bytes() < 1_000, is_purged);
     }
     cluster.cut_power().await;

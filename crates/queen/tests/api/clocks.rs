@@ -17,9 +17,9 @@ pub(crate) struct Clocks {
     origin: Instant,
     origin_wall_ms: u64,
     /// Milliseconds added to both monotonic time and boot time.
-    passed: Arc<AtomicU64>,
+    stalled_ms: Arc<AtomicU64>,
     /// Milliseconds added to boot time only, which counts suspension.
-    slept: Arc<AtomicU64>,
+    suspended_ms: Arc<AtomicU64>,
     /// Milliseconds added to the wall clock.
     wall_error: Arc<AtomicU64>,
 }
@@ -31,20 +31,20 @@ impl Clocks {
             origin: Instant::now(),
             origin_wall_ms: system.wall_ms(),
             system,
-            passed: Arc::default(),
-            slept: Arc::default(),
+            stalled_ms: Arc::default(),
+            suspended_ms: Arc::default(),
             wall_error: Arc::default(),
         }
     }
 
     /// Simulates a stall of the process while the machine keeps running.
     pub(crate) fn stall(&self, milliseconds: u64) {
-        self.passed.fetch_add(milliseconds, Ordering::SeqCst);
+        self.stalled_ms.fetch_add(milliseconds, Ordering::SeqCst);
     }
 
     /// Returns clocks that share the wall clock with these, but none of their stalls or suspensions.
     pub(crate) fn without_stalls(&self) -> Self {
-        Self { passed: Arc::default(), slept: Arc::default(), ..self.clone() }
+        Self { stalled_ms: Arc::default(), suspended_ms: Arc::default(), ..self.clone() }
     }
 
     pub(crate) fn set_wall_error(&self, milliseconds: u64) {
@@ -53,17 +53,17 @@ impl Clocks {
 
     /// Simulates a suspension of the machine.
     pub(crate) fn suspend(&self, milliseconds: u64) {
-        self.slept.fetch_add(milliseconds, Ordering::SeqCst);
+        self.suspended_ms.fetch_add(milliseconds, Ordering::SeqCst);
     }
 }
 
 impl Environment for Clocks {
     fn monotonic(&self) -> Duration {
-        UPTIME + self.origin.elapsed() + Duration::from_millis(self.passed.load(Ordering::SeqCst))
+        UPTIME + self.origin.elapsed() + Duration::from_millis(self.stalled_ms.load(Ordering::SeqCst))
     }
 
     fn boot_time(&self) -> Duration {
-        self.monotonic() + Duration::from_millis(self.slept.load(Ordering::SeqCst))
+        self.monotonic() + Duration::from_millis(self.suspended_ms.load(Ordering::SeqCst))
     }
 
     fn wall_ms(&self) -> u64 {

@@ -17,7 +17,7 @@ use crate::clocks::Clocks;
 use crate::network::MemoryNetwork;
 
 /// The timeout of every wait in these tests.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
+pub(crate) const WAIT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The secret of the bootstrap token in [`Cluster::with_auth`].
 pub(crate) const BOOTSTRAP: &str = "aft_bootstrap";
@@ -82,7 +82,7 @@ impl Cluster {
         let env = Env::new(clocks.without_stalls());
         let overrides: Vec<(String, String)> =
             overrides.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
-        let config = |id| QueenConfig::parse_with_options(&text(id, number), &overrides).expect("it is valid");
+        let config = |id| QueenConfig::parse_with_options(&config_text(id, number), &overrides).expect("it is valid");
         let mut cluster = Self {
             network,
             clocks,
@@ -107,17 +107,17 @@ impl Cluster {
 
     /// A client of some queens.
     pub(crate) fn client_of(&self, ids: &[usize]) -> Client {
-        self.client_within(ids, PATIENCE)
+        self.client_with_timeout(ids, WAIT_TIMEOUT)
     }
 
     /// A client of some queens, with a custom timeout.
-    pub(crate) fn client_within(&self, ids: &[usize], timeout: Duration) -> Client {
+    pub(crate) fn client_with_timeout(&self, ids: &[usize], timeout: Duration) -> Client {
         self.client_with(ids, self.token.clone(), timeout)
     }
 
     /// A client of some queens that presents this secret.
     pub(crate) fn client_as(&self, ids: &[usize], secret: &str) -> Client {
-        self.client_with(ids, Some(secret.to_owned()), PATIENCE)
+        self.client_with(ids, Some(secret.to_owned()), WAIT_TIMEOUT)
     }
 
     /// Sets `auth.enabled` and the bootstrap token for a queen's next start, or neither.
@@ -141,7 +141,7 @@ impl Cluster {
             if let Some(leader) = view.leader {
                 return usize::try_from(leader).expect("ids are small");
             }
-            assert!(began.elapsed() < PATIENCE, "none leads");
+            assert!(began.elapsed() < WAIT_TIMEOUT, "none leads");
             tick().await;
         }
     }
@@ -185,13 +185,13 @@ impl Cluster {
     /// Starts a new queen that is configured to join the cluster, and returns its id. The caller adds it as a member.
     pub(crate) async fn join(&mut self) -> usize {
         let id = self.queens.len() + 1;
-        let text = format!(
+        let config_text = format!(
             "id = {id}\ncluster_id = \"test\"\ndata_dir = \"/queen\"\nhttp = \"{}\"\nraft = \"{}\"\njoin = [\"{}\"]\n",
             http(id),
             raft(id),
             raft(1)
         );
-        self.configs.push(QueenConfig::parse_with_options(&text, &[]).expect("it is valid"));
+        self.configs.push(QueenConfig::parse_with_options(&config_text, &[]).expect("it is valid"));
         self.engines.push(Arc::new(MemoryEngine::new()));
         self.disks.push(Arc::new(MemoryDisk::new()));
         self.queens.push(None);
@@ -202,7 +202,7 @@ impl Cluster {
     /// Waits for a fatal failure of a queen, and returns the cause.
     pub(crate) async fn failed(&self, id: usize) -> String {
         let queen = self.queens[id - 1].as_ref().expect("it runs");
-        tokio::time::timeout(PATIENCE, queen.failed()).await.expect("it stops").to_string()
+        tokio::time::timeout(WAIT_TIMEOUT, queen.failed()).await.expect("it stops").to_string()
     }
 
     /// A running queen.
@@ -256,7 +256,7 @@ impl Cluster {
     }
 }
 
-fn text(id: usize, number: usize) -> String {
+fn config_text(id: usize, number: usize) -> String {
     let members: Vec<String> =
         (1..=number).map(|id| format!("{{id = {id}, http = \"{}\", raft = \"{}\"}}", http(id), raft(id))).collect();
     format!(

@@ -14,10 +14,10 @@ use crate::authorization::send;
 use crate::cluster::{Cluster, http, read};
 use crate::fan_out::assignment;
 use crate::forager::{Forager, hello};
-use crate::tokens::THREE;
+use crate::tokens::THREE_QUEENS;
 
 /// Long enough for every queen to poll the others.
-const POLLED: Duration = Duration::from_secs(5);
+const PEER_POLL_WAIT: Duration = Duration::from_secs(5);
 
 async fn get<T: DeserializeOwned>(cluster: &Cluster, queen: usize, path: &str) -> T {
     read(&cluster.client_of(&[queen]), path).await.expect(path).json().expect(path)
@@ -31,12 +31,12 @@ async fn submit(cluster: &Cluster, nodes: &str) {
 async fn succeed(forager: &mut Forager, result: &str) {
     let attempt = assignment(forager).await.attempt;
     let result = JsonText::new(result.to_owned()).expect("it is JSON");
-    forager.say(TaskResult { attempt, outcome: Outcome::Succeeded { result } }).await;
+    forager.send(TaskResult { attempt, outcome: Outcome::Succeeded { result } }).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn only_member_origins_get_cors_headers_on_preflights_and_errors() {
-    let cluster = Cluster::with_auth(THREE, &[]).await;
+    let cluster = Cluster::with_auth(THREE_QUEENS, &[]).await;
     let member = format!("http://{}", http(2));
     for (request, status) in [(Request::options("/v1/graphs"), 204), (Request::get("/v1/graphs"), 401)] {
         let response = send(&cluster, 1, None, request.header("origin", &member)).await;
@@ -68,7 +68,7 @@ async fn the_overview_shows_stopped_members_as_unreachable_and_no_leader_once_qu
     let mut cluster = Cluster::of(3, &[]).await;
     let (leader, followers) = (cluster.leader().await, cluster.followers().await);
     cluster.stop(followers[0]).await;
-    sleep(POLLED).await;
+    sleep(PEER_POLL_WAIT).await;
     let overview: Overview = get(&cluster, followers[1], "/v1/cluster/overview").await;
     assert_eq!((overview.leader, overview.role, overview.token), (Some(leader as u64), TokenRole::Operate, None));
     let member = |id: usize| &overview.members[id - 1];
@@ -76,23 +76,23 @@ async fn the_overview_shows_stopped_members_as_unreachable_and_no_leader_once_qu
     assert_eq!(member(leader).version.as_deref(), Some(env!("CARGO_PKG_VERSION")));
     assert_eq!((member(followers[0]).reachable, member(followers[0]).lag_entries), (false, None));
     cluster.stop(leader).await;
-    sleep(POLLED).await;
+    sleep(PEER_POLL_WAIT).await;
     let alone: Overview = get(&cluster, followers[1], "/v1/cluster/overview").await;
     assert_eq!((alone.leader, alone.members.iter().filter(|member| member.reachable).count()), (None, 1));
 }
 
 #[tokio::test(start_paused = true)]
 async fn the_cluster_history_survives_a_rolling_restart() {
-    let mut cluster = Cluster::with_auth(THREE, &[]).await;
+    let mut cluster = Cluster::with_auth(THREE_QUEENS, &[]).await;
     cluster.client().start_drill(DrillId(7), "test").await.expect("no other drill runs");
-    sleep(POLLED).await;
+    sleep(PEER_POLL_WAIT).await;
     let mut leaders = vec![cluster.leader().await as u64];
     for queen in 1..=3 {
         cluster.stop(queen).await;
-        sleep(POLLED).await;
+        sleep(PEER_POLL_WAIT).await;
         leaders.push(cluster.leader().await as u64);
         cluster.start(queen).await;
-        sleep(POLLED).await;
+        sleep(PEER_POLL_WAIT).await;
     }
     leaders.dedup();
     assert!(leaders.len() > 1);

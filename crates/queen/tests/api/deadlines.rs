@@ -9,7 +9,7 @@ use crate::cluster::{Cluster, read};
 const NODES: usize = 10_000;
 
 /// The wall time `millis` milliseconds from now.
-fn soon(cluster: &Cluster, millis: u64) -> WallTime {
+fn wall_time_in(cluster: &Cluster, millis: u64) -> WallTime {
     WallTime(cluster.clocks.wall_ms() + millis)
 }
 
@@ -17,7 +17,7 @@ fn soon(cluster: &Cluster, millis: u64) -> WallTime {
 async fn ten_thousand_nodes_each_expire_once_at_their_deadline() {
     let cluster = Cluster::of(1, &[]).await;
     let client = cluster.client();
-    let deadline = soon(&cluster, 3_000);
+    let deadline = wall_time_in(&cluster, 3_000);
     let node = |number: usize| format!("\"n{number}\": {{\"tool\": \"echo\", \"deadline\": \"{deadline}\"}}");
     let nodes = (0..NODES).map(node).collect::<Vec<_>>().join(",");
     let document = format!(
@@ -25,7 +25,7 @@ async fn ten_thousand_nodes_each_expire_once_at_their_deadline() {
     );
     client.submit(document, "application/json").await.expect("it is valid");
     let ended = client.watch_graph("g").await.expect("it is there").ended().await.expect("it ends");
-    assert!(soon(&cluster, 0) >= deadline, "nothing expires before its time");
+    assert!(wall_time_in(&cluster, 0) >= deadline, "nothing expires before its time");
     assert_eq!((ended.state.as_str(), ended.nodes.expired as usize, ended.nodes.skipped), ("expired", NODES, 1));
     let metrics = read(&client, "/metrics").await.expect("it is there").text();
     let line = format!("antfarm_results_total{{outcome=\"expired\"}} {NODES}\n");
@@ -47,11 +47,11 @@ async fn ten_thousand_nodes_each_expire_once_at_their_deadline() {
 #[tokio::test(start_paused = true)]
 async fn a_graph_whose_timeouts_exceed_its_deadline_is_accepted_with_a_warning() {
     let cluster = Cluster::of(1, &[]).await;
-    let deadline = soon(&cluster, 3_600_000);
+    let deadline = wall_time_in(&cluster, 3_600_000);
     let document = format!(
         "{{\"id\": \"g\", \"nodes\": {{\"a\": {{\"tool\": \"echo\", \"timeout\": \"50m\"}}, \"b\": {{\"tool\": \"echo\", \"timeout\": \"20m\", \"after\": [\"a\"], \"deadline\": \"{deadline}\"}}}}}}"
     );
-    let submitted = cluster.client().submit(document, "application/json").await.expect("a warning is no fault");
+    let submitted = cluster.client().submit(document, "application/json").await.expect("a warning is not an error");
     let [warning] = submitted.graph.warnings.as_slice() else { panic!("{:?}", submitted.graph.warnings) };
     assert_eq!(warning.path, "nodes.b.deadline");
     let again = cluster.client().graph("g").await.expect("it is there");

@@ -5,13 +5,13 @@ use std::time::Duration;
 use antfarm_client::{ClientError, EventStream, WatchedEvent};
 use tokio::time::timeout;
 
-use crate::cluster::{Cluster, PATIENCE, tick};
+use crate::cluster::{Cluster, WAIT_TIMEOUT, tick};
 
 /// Collects events up to and including the one that finishes the graph.
 async fn until_ended(stream: &mut EventStream, graph: &str) -> Vec<WatchedEvent> {
     let mut events = Vec::new();
     loop {
-        let event = timeout(PATIENCE, stream.next()).await.expect("events come").expect("the stream goes on");
+        let event = timeout(WAIT_TIMEOUT, stream.next()).await.expect("events come").expect("the stream goes on");
         let ended = event.document["graph"] == graph && event.document["finished"] == true;
         events.push(event);
         if ended {
@@ -49,12 +49,12 @@ async fn all_queens_stream_the_same_events_from_the_same_position() {
         (1..=3).map(|id| cluster.client_of(&[id]).events(Some(start + 1), None)).collect();
     cluster.submit("g").await;
     client.cancel("g").await.expect("it runs");
-    let mut told = Vec::new();
+    let mut received = Vec::new();
     for stream in &mut streams {
-        told.push(until_ended(stream, "g").await);
+        received.push(until_ended(stream, "g").await);
     }
-    assert_eq!(told[0], told[1]);
-    assert_eq!(told[0], told[2]);
+    assert_eq!(received[0], received[1]);
+    assert_eq!(received[0], received[2]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -100,21 +100,21 @@ async fn an_idle_stream_reports_its_position_while_other_graphs_are_busy() {
     let cluster = Cluster::of(1, &[]).await;
     let start = cluster.client().cluster().await.expect("it answers").applied_index;
     let mut stream = cluster.client().events(Some(start), Some("quiet"));
-    let moves = async {
+    let submit_other_graphs = async {
         for number in 0.. {
             cluster.submit(&format!("other-{number}")).await;
             tick().await;
         }
     };
-    let listens = async {
+    let await_progress = async {
         while stream.position() <= Some(start) {
-            let told = timeout(Duration::from_millis(100), stream.next()).await;
-            assert!(told.is_err(), "there is nothing to tell: {told:?}");
+            let received = timeout(Duration::from_millis(100), stream.next()).await;
+            assert!(received.is_err(), "no event is expected: {received:?}");
         }
     };
     tokio::select! {
-        () = moves => {}
-        listened = timeout(PATIENCE, listens) => listened.expect("it says where it is"),
+        () = submit_other_graphs => {}
+        listened = timeout(WAIT_TIMEOUT, await_progress) => listened.expect("the stream reports its position"),
     }
 }
 
@@ -123,7 +123,7 @@ async fn an_isolated_queen_closes_its_streams_and_refuses_new_ones() {
     let mut cluster = Cluster::of(3, &[]).await;
     let (leader, followers) = (cluster.leader().await, cluster.followers().await);
     let start = cluster.client().cluster().await.expect("it answers").applied_index;
-    let mut stream = cluster.client_within(&followers[..1], Duration::from_secs(2)).events(Some(start), None);
+    let mut stream = cluster.client_with_timeout(&followers[..1], Duration::from_secs(2)).events(Some(start), None);
     assert!(timeout(Duration::from_millis(100), stream.next()).await.is_err(), "nothing happens");
     cluster.stop(followers[1]).await;
     cluster.stop(leader).await;
@@ -134,6 +134,6 @@ async fn an_isolated_queen_closes_its_streams_and_refuses_new_ones() {
             }
         }
     };
-    let error = timeout(PATIENCE, ended).await.expect("the stream ends");
+    let error = timeout(WAIT_TIMEOUT, ended).await.expect("the stream ends");
     assert!(matches!(&error, ClientError::Refused(problem) if problem.kind() == "not-ready"), "{error}");
 }

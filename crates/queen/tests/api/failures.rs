@@ -23,7 +23,7 @@ async fn a_follower_forwards_requests_to_the_leader() {
     assert_eq!(client.explain("late", "a").await.expect("the leader knows").reason, "no_forager_with_tool");
     let answer = client.ask(&Ask::read("/v1/graphs/late")).await.expect("it is forwarded");
     let leader = cluster.client_of(&[cluster.leader().await]);
-    assert_eq!(answer.leader.as_ref(), leader.servers().first(), "it says who could have been asked");
+    assert_eq!(answer.leader.as_ref(), leader.servers().first(), "the response names the leader");
     let answer = leader.ask(&Ask::read("/v1/graphs/late")).await.expect("the leader answers");
     assert_eq!(answer.leader, None);
 }
@@ -33,7 +33,7 @@ async fn a_forwarded_request_is_not_forwarded_again() {
     let cluster = Cluster::of(3, &[]).await;
     let follower = cluster.followers().await[0];
     let ask = Ask { headers: vec![("antfarm-forwarded", "9".into())], ..Ask::read("/v1/graphs") };
-    let client = cluster.client_within(&[follower], Duration::from_secs(1));
+    let client = cluster.client_with_timeout(&[follower], Duration::from_secs(1));
     let error = client.ask(&ask).await.expect_err("nobody else is asked");
     assert!(matches!(&error, ClientError::NoLeader(why) if why.contains("is not the leader")), "{error}");
 }
@@ -60,7 +60,7 @@ async fn submissions_fail_quickly_without_a_quorum() {
     let error = client.submit(GRAPH, "application/json").await.expect_err("one of three is no majority");
     assert!(began.elapsed() < Duration::from_secs(4), "it took {:?}", began.elapsed());
     assert_eq!(error.exit_code(), 3);
-    let view = client.cluster().await.expect("the last one says how it is");
+    let view = client.cluster().await.expect("the last queen returns its status");
     assert_eq!(view.leader, None);
     assert_eq!(view.members.iter().map(|member| member.reachable).collect::<Vec<_>>(), [false, false, true]);
 }
@@ -92,13 +92,13 @@ async fn a_repeated_transfer_request_moves_leadership_only_once() {
     let before = term().await;
     let body = format!("{{\"to\": null, \"from\": {former}}}");
     let ask = Ask::change(Method::POST, "/v1/cluster/transfer").with_body(body, "application/json");
-    let mut said = Vec::new();
+    let mut responses = Vec::new();
     for _ in 0..3 {
-        said.push(cluster.client().ask(&ask).await.expect("a leader answers").text());
+        responses.push(cluster.client().ask(&ask).await.expect("a leader answers").text());
     }
     let leader = cluster.leader().await;
     assert_ne!(leader, former);
-    assert!(said.iter().all(|said| *said == format!("{{\"leader\":{leader}}}")), "{said:?}");
+    assert!(responses.iter().all(|response| *response == format!("{{\"leader\":{leader}}}")), "{responses:?}");
     assert_eq!(term().await, before + 1, "one election was enough");
 }
 
@@ -109,14 +109,16 @@ async fn a_follower_announces_a_new_leader_to_its_foragers() {
     let next = (1..=3).find(|queen| *queen != former).expect("there are three");
     let follower = (1..=3).find(|queen| ![former, next].contains(queen)).expect("there are three");
     let mut forager = Forager::connect_to(&cluster, follower).await;
-    forager.say(hello("f")).await;
-    let mut says = async |leader: usize| {
+    forager.send(hello("f")).await;
+    let mut expect_leader = async |leader: usize| {
         let leader = Some(MemberId(leader as u64));
-        forager.until(|message| matches!(message, QueenMessage::Welcome(w) if w.leader == leader).then_some(())).await;
+        forager
+            .receive_until(|message| matches!(message, QueenMessage::Welcome(w) if w.leader == leader).then_some(()))
+            .await;
     };
-    says(former).await;
+    expect_leader(former).await;
     cluster.client().transfer(Some(next as u64)).await.expect("a follower takes over");
-    says(next).await;
+    expect_leader(next).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -135,7 +137,7 @@ async fn replicas_with_the_same_index_have_the_same_digest() {
             assert!(views[0].members.iter().all(|member| member.reachable && member.clock_skew_ms.is_some()));
             return;
         }
-        assert!(started.elapsed() < crate::cluster::PATIENCE, "the replicas never met");
+        assert!(started.elapsed() < crate::cluster::WAIT_TIMEOUT, "the replicas never met");
         tick().await;
     }
 }

@@ -19,10 +19,10 @@ async fn fan_in(cluster: &Cluster) -> (Forager, String) {
     let graph = json!({"id": "g", "nodes": {"part": {"tool": "echo"}, "all": all}});
     cluster.client().submit(graph.to_string(), "application/json").await.expect("it is valid");
     let assign =
-        old.until(|message| if let QueenMessage::Assign(assign) = message { Some(assign) } else { None }).await;
+        old.receive_until(|message| if let QueenMessage::Assign(assign) = message { Some(assign) } else { None }).await;
     let part = json!("€".repeat(20_000));
     let result = JsonText::new(part.to_string()).expect("it is JSON");
-    old.say(TaskResult { attempt: assign.attempt, outcome: Outcome::Succeeded { result } }).await;
+    old.send(TaskResult { attempt: assign.attempt, outcome: Outcome::Succeeded { result } }).await;
     while cluster.client().graph("g").await.expect("it exists").nodes.waiting > 0 {
         tick().await;
     }
@@ -33,13 +33,15 @@ async fn fan_in(cluster: &Cluster) -> (Forager, String) {
 async fn large_arguments_are_transferred_once_per_array_and_do_not_delay_heartbeats() {
     let cluster = Cluster::of(1, &[]).await;
     let (mut old, expected) = fan_in(&cluster).await;
-    let (_, before) = old.beat().await;
+    let (_, before) = old.heartbeat().await;
     assert!(!before.iter().any(|message| matches!(message, QueenMessage::Assign(_))));
     let explained = cluster.client().explain("g", "all[0]").await.expect("it exists");
     assert_eq!(explained.foragers[0].obstacle, "outdated");
 
     let mut forager = Forager::connect_at_level(&cluster, 1, ProtocolLevel::V2).await;
-    forager.say(Hello { slots: 3, epoch_seen: old.beat().await.0.epoch.expect("it leads"), ..hello("new") }).await;
+    forager
+        .send(Hello { slots: 3, epoch_seen: old.heartbeat().await.0.epoch.expect("it leads"), ..hello("new") })
+        .await;
     let (mut received, mut announced, mut assigned) = (String::new(), 0, 0);
     let (mut sent, mut acknowledged) = (0, 0);
     loop {
@@ -53,22 +55,22 @@ async fn large_arguments_are_transferred_once_per_array_and_do_not_delay_heartbe
             assert!(sent - acknowledged <= 8, "heartbeat {acknowledged} is the last one answered, of {sent}");
         }
         announced += usize::from(matches!(extension, Some(Extension::UseArgs(_))));
-        let mut may_beat = extension.is_some();
+        let mut may_send_heartbeat = extension.is_some();
         for message in messages {
             if let QueenMessage::HeartbeatAck(ack) = message {
-                (acknowledged, may_beat) = (ack.sequence, assigned == 3);
+                (acknowledged, may_send_heartbeat) = (ack.sequence, assigned == 3);
             } else if let QueenMessage::Assign(assign) = message {
                 assigned += 1;
                 assert!(received == expected && assigned <= announced && assign.work.args.as_str() == "null");
-                forager.say(Accept { attempts: vec![assign.attempt] }).await;
-                may_beat = true;
+                forager.send(Accept { attempts: vec![assign.attempt] }).await;
+                may_send_heartbeat = true;
             }
         }
-        if may_beat {
+        if may_send_heartbeat {
             tokio::time::sleep(Duration::from_millis(105)).await; // one part's transfer time at 5 Mbit/s
             sent += 1;
             forager
-                .say(Heartbeat { epoch_seen: Epoch(0), sequence: sent, load: Load::default(), running_digest: 0 })
+                .send(Heartbeat { epoch_seen: Epoch(0), sequence: sent, load: Load::default(), running_digest: 0 })
                 .await;
         }
     }

@@ -9,7 +9,7 @@ use crate::cluster::{Cluster, tick};
 use crate::forager::{Forager, hello};
 
 pub(crate) async fn assignment(forager: &mut Forager) -> Assign {
-    forager.until(|message| if let QueenMessage::Assign(assign) = message { Some(assign) } else { None }).await
+    forager.receive_until(|message| if let QueenMessage::Assign(assign) = message { Some(assign) } else { None }).await
 }
 
 /// Submits `count` nodes that refer to the node `a`, and ends `a` with the list of the numbers below 10,000.
@@ -21,7 +21,7 @@ async fn fan_out(cluster: &Cluster, slots: u32, count: u32, reference: fn(u32) -
     cluster.client().submit(document, "application/json").await.expect("it is valid");
     let attempt = assignment(&mut forager).await.attempt;
     let result = JsonText::new(format!("{:?}", (0..10_000).collect::<Vec<_>>())).expect("it is JSON");
-    forager.say(TaskResult { attempt, outcome: Outcome::Succeeded { result } }).await;
+    forager.send(TaskResult { attempt, outcome: Outcome::Succeeded { result } }).await;
     forager
 }
 

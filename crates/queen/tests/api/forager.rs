@@ -14,15 +14,15 @@ use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest as _;
 use tokio_tungstenite::tungstenite::http::HeaderValue;
 
-use crate::cluster::{Cluster, PATIENCE, http, tick};
+use crate::cluster::{Cluster, WAIT_TIMEOUT, http, tick};
 
 const FRAME_BYTES: usize = 4 << 20;
 
 /// A mock forager's session with one queen.
 pub(crate) struct Forager {
     socket: WebSocketStream<Stream>,
-    heard: VecDeque<QueenMessage>,
-    beats: u64,
+    received: VecDeque<QueenMessage>,
+    heartbeats_sent: u64,
 }
 
 /// The hello of a new forager with one slot and the tool `echo`.
@@ -52,14 +52,14 @@ impl Forager {
         let leading = async {
             loop {
                 let leader = cluster.leader().await;
-                let (ack, _) = Self::connect_to(cluster, leader).await.beat().await;
+                let (ack, _) = Self::connect_to(cluster, leader).await.heartbeat().await;
                 if ack.epoch.is_some() {
                     return leader;
                 }
                 tick().await;
             }
         };
-        Self::connect_to(cluster, timeout(PATIENCE, leading).await.expect("a queen becomes leader")).await
+        Self::connect_to(cluster, timeout(WAIT_TIMEOUT, leading).await.expect("a queen becomes leader")).await
     }
 
     /// Opens a session with a queen.
@@ -76,18 +76,18 @@ impl Forager {
         request.headers_mut().insert("Sec-WebSocket-Protocol", subprotocol);
         request.headers_mut().insert(antfarm_protocol::headers::LEVEL, level.0.into());
         let (socket, _) = tokio_tungstenite::client_async(request, stream).await.expect("a queen speaks WebSocket");
-        Self { socket, heard: VecDeque::new(), beats: 0 }
+        Self { socket, received: VecDeque::new(), heartbeats_sent: 0 }
     }
 
     /// Opens a session, sends `hello` and waits for the registration. Returns the forager and its incarnation.
     pub(crate) async fn registered(cluster: &Cluster, hello: Hello) -> (Self, Incarnation) {
         let mut forager = Self::connect(cluster).await;
-        forager.say(hello).await;
+        forager.send(hello).await;
         let incarnation = forager.incarnation().await;
         (forager, incarnation)
     }
 
-    pub(crate) async fn say(&mut self, message: impl Into<ForagerMessage>) {
+    pub(crate) async fn send(&mut self, message: impl Into<ForagerMessage>) {
         let frames = Codec::Binary.encode(&[message.into()], FRAME_BYTES).expect("it is small");
         for frame in frames {
             let Frame::Binary(bytes) = frame else { panic!("it is binary") };
@@ -96,27 +96,27 @@ impl Forager {
     }
 
     /// Sends an extension message, which needs a protocol level above 1.
-    pub(crate) async fn extend(&mut self, extension: &Extension) {
+    pub(crate) async fn send_extension(&mut self, extension: &Extension) {
         self.socket.send(Message::text(extension.encode())).await.expect("the session goes on");
     }
 
     /// The next message.
     pub(crate) async fn next(&mut self) -> QueenMessage {
-        while self.heard.is_empty() {
-            match timeout(PATIENCE, self.socket.next()).await.expect("the queen says something") {
+        while self.received.is_empty() {
+            match timeout(WAIT_TIMEOUT, self.socket.next()).await.expect("the queen sends a message") {
                 Some(Ok(Message::Binary(bytes))) => {
-                    self.heard.extend(Codec::Binary.decode::<QueenMessage>(&bytes, FRAME_BYTES).expect("a frame"));
+                    self.received.extend(Codec::Binary.decode::<QueenMessage>(&bytes, FRAME_BYTES).expect("a frame"));
                 }
                 other => panic!("no message, but {other:?}"),
             }
         }
-        self.heard.pop_front().expect("there is one")
+        self.received.pop_front().expect("there is one")
     }
 
     /// The next frame that is an extension or has messages.
     pub(crate) async fn frame(&mut self) -> (Option<Extension>, Vec<QueenMessage>) {
         loop {
-            match timeout(PATIENCE, self.socket.next()).await.expect("the queen sends something") {
+            match timeout(WAIT_TIMEOUT, self.socket.next()).await.expect("the queen sends something") {
                 Some(Ok(Message::Binary(bytes))) => {
                     return (None, Codec::Binary.decode(&bytes, FRAME_BYTES).expect("a frame"));
                 }
@@ -131,21 +131,21 @@ impl Forager {
 
     /// Waits until the queen closes the session.
     pub(crate) async fn closed(&mut self) {
-        let next = timeout(PATIENCE, self.socket.next()).await.expect("the queen closes the session");
+        let next = timeout(WAIT_TIMEOUT, self.socket.next()).await.expect("the queen closes the session");
         assert!(matches!(next, Some(Ok(Message::Close(_))) | None), "{next:?}");
     }
 
-    /// Skips messages until the closure `is` returns `Some`, and returns that value.
-    pub(crate) async fn until<T>(&mut self, is: impl Fn(QueenMessage) -> Option<T>) -> T {
+    /// Skips messages until the closure `extract` returns `Some`, and returns that value.
+    pub(crate) async fn receive_until<T>(&mut self, extract: impl Fn(QueenMessage) -> Option<T>) -> T {
         loop {
-            if let Some(found) = is(self.next().await) {
+            if let Some(found) = extract(self.next().await) {
                 return found;
             }
         }
     }
 
     /// Waits until the queen registers or refuses the forager.
-    pub(crate) async fn answer(&mut self) -> Result<Incarnation, Refused> {
+    pub(crate) async fn registration_result(&mut self) -> Result<Incarnation, Refused> {
         loop {
             let message = self.next().await;
             if let QueenMessage::Refused(refused) = message {
@@ -159,7 +159,7 @@ impl Forager {
 
     /// Waits for the registration and returns the incarnation. Panics on a refusal.
     pub(crate) async fn incarnation(&mut self) -> Incarnation {
-        match self.answer().await {
+        match self.registration_result().await {
             Ok(incarnation) => incarnation,
             Err(refused) => panic!("refused: {}", refused.reason),
         }
@@ -167,14 +167,14 @@ impl Forager {
 
     /// Waits for a refusal and returns it. Panics on a registration.
     pub(crate) async fn refused(&mut self) -> Refused {
-        self.answer().await.expect_err("it is not to be registered")
+        self.registration_result().await.expect_err("it is not to be registered")
     }
 
     /// Sends a heartbeat. Returns its acknowledgement and the messages that arrived before it.
-    pub(crate) async fn beat(&mut self) -> (HeartbeatAck, Vec<QueenMessage>) {
-        self.beats += 1;
-        let (sequence, load) = (self.beats, Load { running: 0, load_average_percent: 0 });
-        self.say(Heartbeat { epoch_seen: Epoch(0), sequence, load, running_digest: 0 }).await;
+    pub(crate) async fn heartbeat(&mut self) -> (HeartbeatAck, Vec<QueenMessage>) {
+        self.heartbeats_sent += 1;
+        let (sequence, load) = (self.heartbeats_sent, Load { running: 0, load_average_percent: 0 });
+        self.send(Heartbeat { epoch_seen: Epoch(0), sequence, load, running_digest: 0 }).await;
         let mut before = Vec::new();
         loop {
             let message = self.next().await;

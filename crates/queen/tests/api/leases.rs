@@ -5,7 +5,7 @@ use std::time::Duration;
 use antfarm_protocol::{QueenMessage, Welcome};
 use tokio::time::Instant;
 
-use crate::cluster::{Cluster, PATIENCE, read};
+use crate::cluster::{Cluster, WAIT_TIMEOUT, read};
 use crate::forager::{Forager, hello};
 
 /// The default `lease.ttl`.
@@ -30,11 +30,11 @@ async fn heard_ms_ago(cluster: &Cluster) -> u64 {
 async fn only_a_registered_forager_gets_a_lease_for_its_heartbeat() {
     let cluster = Cluster::of(1, &[]).await;
     let (mut forager, incarnation) = Forager::registered(&cluster, hello("f")).await;
-    let (ack, _) = forager.beat().await;
+    let (ack, _) = forager.heartbeat().await;
     assert_eq!(ack.incarnation, Some(incarnation));
     assert!(ack.lease_ms.is_some_and(|lease| (LEASE_MS - 100..=LEASE_MS).contains(&lease)), "{ack:?}");
-    let mut stranger = Forager::connect(&cluster).await;
-    let (ack, _) = stranger.beat().await;
+    let mut unregistered = Forager::connect(&cluster).await;
+    let (ack, _) = unregistered.heartbeat().await;
     assert_eq!((ack.epoch.is_some(), ack.incarnation, ack.lease_ms), (true, None, None));
 }
 
@@ -43,7 +43,7 @@ async fn a_brief_suspension_of_the_leader_shortens_the_leases_it_grants() {
     let cluster = Cluster::of(1, &[]).await;
     let (mut forager, _) = Forager::registered(&cluster, hello("f")).await;
     cluster.clocks.suspend(400);
-    let (ack, _) = forager.beat().await;
+    let (ack, _) = forager.heartbeat().await;
     assert!(ack.lease_ms.is_some_and(|lease| lease <= LEASE_MS - 400), "{ack:?}");
 }
 
@@ -53,13 +53,13 @@ async fn a_leader_steps_down_after_its_machine_was_suspended() {
     let (mut forager, _) = Forager::registered(&cluster, hello("f")).await;
     cluster.clocks.suspend(1_000);
     let leading = async |forager: &mut Forager| {
-        let is = |message| if let QueenMessage::Welcome(welcome) = message { Some(welcome) } else { None };
-        let Welcome { leading, incarnation, .. } = forager.until(is).await;
+        let extract = |message| if let QueenMessage::Welcome(welcome) = message { Some(welcome) } else { None };
+        let Welcome { leading, incarnation, .. } = forager.receive_until(extract).await;
         (leading, incarnation)
     };
     assert_eq!(leading(&mut forager).await, (false, None));
     assert_eq!(leading(&mut forager).await, (true, None), "there is nobody else: it begins anew");
-    let (ack, _) = forager.beat().await;
+    let (ack, _) = forager.heartbeat().await;
     assert_eq!(ack.lease_ms, None, "and knows nobody");
 }
 
@@ -67,7 +67,7 @@ async fn a_leader_steps_down_after_its_machine_was_suspended() {
 async fn a_leader_stall_extends_heartbeat_deadlines() {
     let cluster = Cluster::of(1, &[]).await;
     let (mut forager, _) = Forager::registered(&cluster, hello("f")).await;
-    forager.beat().await;
+    forager.heartbeat().await;
     let silent_since = Instant::now();
     cluster.clocks.stall(3 * LEASE_MS);
     // Advance the clock in steps that are too short to count as leader stalls.
@@ -77,7 +77,7 @@ async fn a_leader_stall_extends_heartbeat_deadlines() {
         cluster.clocks.stall(step);
         silent_ms += step;
         while heard_ms_ago(&cluster).await == before && state(&cluster).await != "lost" {
-            assert!(silent_since.elapsed() < PATIENCE, "no tick comes");
+            assert!(silent_since.elapsed() < WAIT_TIMEOUT, "no tick comes");
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     }
@@ -90,7 +90,7 @@ async fn a_silent_forager_is_declared_lost_within_a_second_of_its_lease_expiring
     for failover in [false, true] {
         let cluster = Cluster::of(3, &[]).await;
         let (mut forager, _) = Forager::registered(&cluster, hello("f")).await;
-        forager.beat().await;
+        forager.heartbeat().await;
         if failover {
             cluster.client().transfer(None).await.expect("a follower takes over");
         }

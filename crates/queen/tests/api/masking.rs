@@ -18,7 +18,7 @@ async fn below_feature_level_3_a_masked_result_is_counted_in_metrics_but_not_fla
         client.graph("g").await.expect("two queens are a quorum");
         let leader = cluster.leader().await;
         let mut forager = Forager::connect_at_level(&cluster, leader, ProtocolLevel::V3).await;
-        forager.say(Hello { slots: 7, ..hello("f") }).await;
+        forager.send(Hello { slots: 7, ..hello("f") }).await;
         let mut attempts = Vec::new();
         while attempts.len() < 7 {
             for message in forager.frame().await.1 {
@@ -28,7 +28,7 @@ async fn below_feature_level_3_a_masked_result_is_counted_in_metrics_but_not_fla
             }
         }
         for &attempt in attempts.iter().chain(&attempts) {
-            forager.extend(&Extension::MaskedResult(MaskedResult { attempt, result: JsonText::null() })).await;
+            forager.send_extension(&Extension::MaskedResult(MaskedResult { attempt, result: JsonText::null() })).await;
         }
         while client.graph("g").await.expect("it exists").state != "succeeded" {
             tick().await;

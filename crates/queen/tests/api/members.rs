@@ -7,7 +7,7 @@ use antfarm_client::{Ask, ClientError};
 use antfarm_protocol::{QueenMessage, Welcome};
 use tokio::time::Instant;
 
-use crate::cluster::{Cluster, PATIENCE, http, raft, read, refused, tick};
+use crate::cluster::{Cluster, WAIT_TIMEOUT, http, raft, read, refused, tick};
 use crate::forager::{Forager, hello};
 
 /// Polls until a joining queen is a member and has applied all committed entries.
@@ -19,7 +19,7 @@ async fn caught_up(cluster: &Cluster, id: usize) -> ClusterView {
         if member.is_some_and(|member| member.applied_index >= Some(view.commit_index)) {
             return view;
         }
-        assert!(began.elapsed() < PATIENCE, "it does not catch up: {view:?}");
+        assert!(began.elapsed() < WAIT_TIMEOUT, "it does not catch up: {view:?}");
         tick().await;
     }
 }
@@ -85,7 +85,7 @@ async fn invalid_membership_changes_are_refused_with_the_matching_problem() {
 async fn a_joining_queen_is_not_ready_until_it_becomes_a_member() {
     let mut cluster = Cluster::of(1, &[]).await;
     let new = cluster.join().await;
-    let own = cluster.client_within(&[new], Duration::from_millis(500));
+    let own = cluster.client_with_timeout(&[new], Duration::from_millis(500));
     let waiting = own.ask(&Ask::read("/readyz")).await.expect_err("it is no member yet").to_string();
     assert!(waiting.contains(&format!("`antfarm cluster add --id {new} --http {} --raft {}`", http(new), raft(new))));
     cluster.client_of(&[1]).add_member(new as u64, &http(new), &raft(new)).await.expect("it is new");
@@ -101,13 +101,13 @@ async fn foragers_receive_the_member_list_after_each_membership_change() {
     let client = cluster.client_of(&[1]);
     client.add_member(new as u64, &http(new), &raft(new)).await.expect("it is new");
     let members = async |forager: &mut Forager, number| {
-        let is = |message| {
+        let extract = |message| {
             let QueenMessage::Welcome(Welcome { members, incarnation: Some(same), .. }) = message else { return None };
             assert_eq!(same, incarnation, "it is registered as before");
             let addresses = || members.iter().map(|member| member.http.to_string()).collect::<Vec<_>>();
             (members.len() == number).then(addresses)
         };
-        forager.until(is).await
+        forager.receive_until(extract).await
     };
     assert_eq!(members(&mut forager, 2).await, [http(1), http(new)]);
     client.remove_member(new as u64, false).await.expect("it only learns");

@@ -6,7 +6,7 @@ use antfarm_model::Name;
 use antfarm_protocol::{Hello, JsonText, Outcome, TaskResult};
 use tokio::time::sleep;
 
-use crate::alarms::{STEP, is_ready};
+use crate::alarms::{POLL_INTERVAL, is_ready};
 use crate::cluster::{Cluster, read};
 use crate::forager::{Forager, hello};
 use crate::storage_failure::assigned;
@@ -29,12 +29,12 @@ async fn the_leader_shows_how_far_each_follower_is_behind() {
     for id in ["a", "b", "c"] {
         cluster.submit(id).await;
     }
-    sleep(STEP).await;
+    sleep(POLL_INTERVAL).await;
     assert!(metric(&cluster, leader, &behind).await >= Some(3));
     assert_eq!(metric(&cluster, leader, &current).await, Some(0));
     assert_eq!(metric(&cluster, followers[1], &behind).await, None);
     cluster.start(followers[0]).await;
-    sleep(10 * STEP).await;
+    sleep(10 * POLL_INTERVAL).await;
     assert_eq!(metric(&cluster, leader, &behind).await, Some(0));
 }
 
@@ -48,10 +48,10 @@ async fn the_oldest_ready_age_metric_grows_while_the_queue_drains_and_survives_a
     let tools = vec![Name::new("noop").expect("a name")];
     let (mut forager, _) = Forager::registered(&cluster, Hello { tools, ..hello("f") }).await;
     for _ in 0..20 {
-        let attempt = forager.until(assigned).await;
-        forager.beat().await;
+        let attempt = forager.receive_until(assigned).await;
+        forager.heartbeat().await;
         sleep(Duration::from_secs(1)).await;
-        forager.say(TaskResult { attempt, outcome: Outcome::Succeeded { result: JsonText::null() } }).await;
+        forager.send(TaskResult { attempt, outcome: Outcome::Succeeded { result: JsonText::null() } }).await;
     }
     let age = metric(&cluster, leader, AGE).await.expect("it is there");
     assert!((18..=21).contains(&age), "{age}");
@@ -60,7 +60,7 @@ async fn the_oldest_ready_age_metric_grows_while_the_queue_drains_and_survives_a
     cluster.stop(leader).await;
     assert!(metric(&cluster, follower, AGE).await >= Some(18));
     cluster.client().cancel("g").await.expect("it runs");
-    sleep(5 * STEP).await;
+    sleep(5 * POLL_INTERVAL).await;
     assert_eq!(metric(&cluster, follower, AGE).await, Some(0));
 }
 
@@ -76,7 +76,7 @@ async fn http_errors_are_counted_by_status_except_for_readiness_probes() {
 
     cluster.stop(2).await;
     cluster.stop(3).await;
-    sleep(20 * STEP).await;
+    sleep(20 * POLL_INTERVAL).await;
     let before = metric(&cluster, 1, &unavailable).await;
     assert!(!is_ready(&cluster, 1).await);
     assert_eq!(metric(&cluster, 1, &unavailable).await, before);

@@ -24,7 +24,7 @@ struct Addresses {
     /// Addresses that accept connections but never respond, like a paused process.
     silent: BTreeSet<String>,
     /// The server ends of connections to silent addresses, kept open.
-    held: Vec<Stream>,
+    silent_streams: Vec<Stream>,
 }
 
 impl MemoryNetwork {
@@ -46,20 +46,20 @@ impl MemoryNetwork {
 impl Network for MemoryNetwork {
     fn connect<'a>(&'a self, address: &'a str) -> Pending<'a, Stream> {
         Box::pin(async move {
-            let (near, far) = tokio::io::duplex(BUFFER_BYTES);
+            let (client_end, server_end) = tokio::io::duplex(BUFFER_BYTES);
             let refused = || io::Error::from(io::ErrorKind::ConnectionRefused);
             let listener = self.with(|addresses| {
                 if addresses.silent.contains(address) {
-                    addresses.held.push(Box::new(far));
+                    addresses.silent_streams.push(Box::new(server_end));
                     return Ok(None);
                 }
                 let listener = addresses.listeners.get(address).cloned().ok_or_else(refused)?;
-                Ok::<_, io::Error>(Some((listener, far)))
+                Ok::<_, io::Error>(Some((listener, server_end)))
             })?;
-            if let Some((listener, far)) = listener {
-                listener.send((Box::new(far), self.1.clone())).await.map_err(|_| refused())?;
+            if let Some((listener, server_end)) = listener {
+                listener.send((Box::new(server_end), self.1.clone())).await.map_err(|_| refused())?;
             }
-            Ok(Box::new(near) as Stream)
+            Ok(Box::new(client_end) as Stream)
         })
     }
 

@@ -13,7 +13,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::sleep;
 
 use crate::cluster::{Cluster, http, raft, read, refused};
-use crate::tokens::{THREE, create};
+use crate::tokens::{THREE_QUEENS, create};
 
 fn keyed(key: &str, method: Method, path: &str, body: &Value) -> Ask {
     let mut ask = Ask::change(method, path).with_body(body.to_string(), "application/json");
@@ -93,7 +93,7 @@ async fn a_repeated_request_gets_the_original_response_even_if_the_state_has_cha
 
 #[tokio::test(start_paused = true)]
 async fn an_idempotency_key_is_scoped_to_its_token_and_cannot_be_reused_for_another_request() {
-    let cluster = Cluster::with_auth(THREE, &[]).await;
+    let cluster = Cluster::with_auth(THREE_QUEENS, &[]).await;
     let other = cluster.client_as(&[1, 2, 3], &create(&cluster, "other", TokenRole::Operate, None).await);
     assert_eq!(status(&cluster.client(), &put_tool("k", "pure")).await, Ok(200));
     assert_eq!(status(&cluster.client(), &put_tool("k", "guarded")).await, Err(ProblemType::KeyReused));

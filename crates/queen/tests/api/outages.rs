@@ -12,7 +12,7 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use crate::clocks::Clocks;
-use crate::cluster::{Cluster, PATIENCE, refused, tick};
+use crate::cluster::{Cluster, WAIT_TIMEOUT, refused, tick};
 use crate::forager::{Forager, hello};
 
 fn assigned(message: QueenMessage) -> Option<AttemptRef> {
@@ -34,21 +34,21 @@ fn leases_are_renewed_while_apply_is_blocked() {
         cluster.start(1).await;
         let cluster = Arc::new(cluster);
         let (mut forager, _) = Forager::registered(&cluster, hello("f")).await;
-        forager.beat().await;
+        forager.heartbeat().await;
 
         let ((release, released), (lock, locked)) = (mpsc::channel(), mpsc::channel());
         let (reader, submitter) = (cluster.clone(), cluster.clone());
         let holder = std::thread::spawn(move || {
             reader.queen(1).read(|state| {
                 lock.send(state.applied().index).expect("the test waits");
-                released.recv_timeout(PATIENCE).is_ok()
+                released.recv_timeout(WAIT_TIMEOUT).is_ok()
             })
         });
         let applied = locked.recv().expect("it holds the lock");
         let submission = tokio::spawn(async move { submitter.submit("g").await });
         let mut renewals = 0;
         while renewals < 30 {
-            assert!(forager.beat().await.0.lease_ms.is_some());
+            assert!(forager.heartbeat().await.0.lease_ms.is_some());
             renewals += u32::from(cluster.queen(1).status().last_index > applied);
             tick().await;
         }
@@ -65,12 +65,12 @@ async fn a_forager_recorded_as_silent_gets_no_lease_until_that_record_is_cleared
     let is_marked = || cluster.queen(1).read(|state| state.silent_since(ForagerNo(0)).is_some());
     let (mut forager, _) = Forager::registered(&cluster, hello("f")).await;
     cluster.submit("g").await;
-    assert!(forager.beat().await.0.lease_ms.is_some());
+    assert!(forager.heartbeat().await.0.lease_ms.is_some());
     sleep(Duration::from_secs(4)).await;
     assert!(is_marked());
-    assert_eq!(forager.beat().await.0.lease_ms, None);
+    assert_eq!(forager.heartbeat().await.0.lease_ms, None);
     forager.incarnation().await;
-    assert!(!is_marked() && forager.beat().await.0.lease_ms.is_some());
+    assert!(!is_marked() && forager.heartbeat().await.0.lease_ms.is_some());
 }
 
 #[tokio::test(start_paused = true)]
@@ -82,11 +82,11 @@ async fn the_progress_of_a_long_rate_limit_wait_is_committed_periodically() {
     client.define_tool(&echo).await.expect("it is valid");
     let (mut forager, _) = Forager::registered(&cluster, hello("f")).await;
     cluster.submit("g").await;
-    let attempt = forager.until(assigned).await;
-    forager.say(TaskResult { attempt, outcome: Outcome::Succeeded { result: JsonText::null() } }).await;
+    let attempt = forager.receive_until(assigned).await;
+    forager.send(TaskResult { attempt, outcome: Outcome::Succeeded { result: JsonText::null() } }).await;
     for _ in 0..40 {
         sleep(Duration::from_secs(1)).await;
-        forager.beat().await;
+        forager.heartbeat().await;
     }
     let left = cluster.queen(1).read(|state| Some(state.next_permit_after(state.elapsed())?.since(state.elapsed())));
     assert!(left.is_some_and(|left| (15_000..25_000).contains(&left.0)), "{left:?}");
@@ -98,13 +98,13 @@ async fn interruptions_count_toward_the_poison_limit_only_without_a_lease_outage
     let (mut forager, incarnation) = Forager::registered(&cluster, hello("f")).await;
     cluster.submit("g").await;
     for after_outage in [true, true, true, false, false, false] {
-        let attempt = forager.until(assigned).await;
+        let attempt = forager.receive_until(assigned).await;
         if after_outage {
             let hello = Hello { incarnation: Some(incarnation), ended: vec![attempt], ..hello("f") };
             (forager, _) = Forager::registered(&cluster, hello).await;
         }
         tick().await;
-        forager.say(TaskResult { attempt, outcome: Outcome::Interrupted }).await;
+        forager.send(TaskResult { attempt, outcome: Outcome::Interrupted }).await;
     }
     sleep(Duration::from_secs(1)).await;
     assert_eq!(cluster.client().graph("g").await.expect("it exists").state, "failed");
@@ -115,16 +115,16 @@ async fn a_reconnected_forager_is_not_penalized_for_rejecting_work_while_closed_
     let cluster = Cluster::of(1, &[]).await;
     let (mut forager, _) = Forager::registered(&cluster, hello("f")).await;
     cluster.submit("g").await;
-    let closed = forager.until(assigned).await;
+    let closed = forager.receive_until(assigned).await;
     sleep(Duration::from_secs(11)).await;
     (forager, _) = Forager::registered(&cluster, Hello { running: vec![closed], ..hello("f") }).await;
-    let attempt = forager.until(assigned).await;
-    forager.say(Reject { attempt, reason: RejectReason::NoSlot }).await;
+    let attempt = forager.receive_until(assigned).await;
+    forager.send(Reject { attempt, reason: RejectReason::NoSlot }).await;
     sleep(Duration::from_secs(1)).await;
     let view = cluster.client().forager("f").await.expect("it is registered");
     assert_eq!((view.rejects, view.open_attempts.io), (0, 0));
-    forager.say(Cancelled { attempt: closed, started: true }).await;
-    forager.until(assigned).await;
+    forager.send(Cancelled { attempt: closed, started: true }).await;
+    forager.receive_until(assigned).await;
 }
 
 #[tokio::test(start_paused = true)]

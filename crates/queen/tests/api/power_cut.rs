@@ -9,13 +9,13 @@ use antfarm_scheduler::State;
 use antfarm_storage::LogEngine;
 use tokio::time::Instant;
 
-use crate::cluster::{Cluster, PATIENCE, tick};
+use crate::cluster::{Cluster, WAIT_TIMEOUT, tick};
 use crate::forager::{Forager, hello};
 
 const GRAPH: &str = r#"{"id": "g", "nodes": {"pay": {"tool": "pay"}, "write": {"tool": "write"}}}"#;
 
 /// The hello of a forager with the tools `pay` and `write`.
-fn with_tools() -> Hello {
+fn hello_with_tools() -> Hello {
     let tools = ["pay", "write"].map(|name| Name::new(name).expect("a name"));
     Hello { slots: 2, tools: tools.to_vec(), ..hello("f") }
 }
@@ -30,18 +30,18 @@ async fn cluster() -> Cluster {
 }
 
 async fn assigned(forager: &mut Forager) -> Assign {
-    forager.until(|message| if let QueenMessage::Assign(assign) = message { Some(assign) } else { None }).await
+    forager.receive_until(|message| if let QueenMessage::Assign(assign) = message { Some(assign) } else { None }).await
 }
 
 /// Waits until a node is in this state.
-async fn becomes(cluster: &Cluster, node: &str, state: &str) {
+async fn wait_for_state(cluster: &Cluster, node: &str, state: &str) {
     let began = Instant::now();
     loop {
         let view = cluster.client().node("g", node).await.expect("it is there");
         if view.state == state {
             return;
         }
-        assert!(began.elapsed() < PATIENCE, "{node} is {}", view.state);
+        assert!(began.elapsed() < WAIT_TIMEOUT, "{node} is {}", view.state);
         tick().await;
     }
 }
@@ -49,17 +49,17 @@ async fn becomes(cluster: &Cluster, node: &str, state: &str) {
 #[tokio::test(start_paused = true)]
 async fn unreported_attempts_count_as_interrupted_after_a_forager_reboot() {
     let mut cluster = cluster().await;
-    let (mut forager, incarnation) = Forager::registered(&cluster, with_tools()).await;
+    let (mut forager, incarnation) = Forager::registered(&cluster, hello_with_tools()).await;
     cluster.client().submit(GRAPH, "application/json").await.expect("it is valid");
     let before = [assigned(&mut forager).await, assigned(&mut forager).await];
     // The forager may have started both attempts without reporting it, and its journal has lost its unsynced records.
     cluster.cut_power().await;
-    let rebooted = Hello { former: Some(incarnation), rebooted: true, ..with_tools() };
+    let rebooted = Hello { former: Some(incarnation), rebooted: true, ..hello_with_tools() };
     let (mut forager, _) = Forager::registered(&cluster, rebooted).await;
     let again = assigned(&mut forager).await;
     assert_eq!(again.work.node_id.as_str(), "write", "what checks its fence is tried again");
     assert!(before.iter().all(|assign| assign.attempt.fence < again.attempt.fence), "under a higher one");
-    becomes(&cluster, "pay", "needs_decision").await;
+    wait_for_state(&cluster, "pay", "needs_decision").await;
     let attempts = cluster.client().attempts("g", "write").await.expect("it is there").attempts;
     assert_eq!(attempts.iter().map(|one| one.state.as_str()).collect::<Vec<_>>(), ["interrupted", "open"]);
 }
@@ -67,11 +67,11 @@ async fn unreported_attempts_count_as_interrupted_after_a_forager_reboot() {
 #[tokio::test(start_paused = true)]
 async fn unstarted_attempts_are_resent_to_a_forager_that_kept_its_journal() {
     let mut cluster = cluster().await;
-    let (mut forager, incarnation) = Forager::registered(&cluster, with_tools()).await;
+    let (mut forager, incarnation) = Forager::registered(&cluster, hello_with_tools()).await;
     cluster.client().submit(GRAPH, "application/json").await.expect("it is valid");
     let mut before = [assigned(&mut forager).await.attempt, assigned(&mut forager).await.attempt];
     cluster.cut_power().await;
-    let returned = Hello { former: Some(incarnation), ..with_tools() };
+    let returned = Hello { former: Some(incarnation), ..hello_with_tools() };
     let (mut forager, _) = Forager::registered(&cluster, returned).await;
     let mut again = [assigned(&mut forager).await.attempt, assigned(&mut forager).await.attempt];
     before.sort_unstable();

@@ -6,10 +6,10 @@ use antfarm_api::ForagerState;
 use antfarm_protocol::{Hello, QueenMessage};
 use tokio::time::{Instant, timeout};
 
-use crate::cluster::{Cluster, PATIENCE, tick};
+use crate::cluster::{Cluster, WAIT_TIMEOUT, tick};
 use crate::forager::{Forager, hello};
 
-async fn is_turned_away(forager: &mut Forager) {
+async fn assert_revoked(forager: &mut Forager) {
     let refused = forager.refused().await;
     assert!(!refused.retry && refused.reason.contains("revoked"), "{refused:?}");
     forager.closed().await;
@@ -20,20 +20,20 @@ async fn a_revoked_forager_loses_its_sessions_at_once_and_its_attempts_when_its_
     let cluster = Cluster::of(3, &[]).await;
     let (mut at_leader, incarnation) = Forager::registered(&cluster, hello("f")).await;
     let mut at_follower = Forager::connect_to(&cluster, cluster.followers().await[0]).await;
-    at_follower.say(hello("f")).await;
+    at_follower.send(hello("f")).await;
     cluster.submit("g").await;
-    at_leader.until(|message| matches!(message, QueenMessage::Assign(_)).then_some(())).await;
-    let lease = at_leader.beat().await.0.lease_ms.expect("it has a lease");
+    at_leader.receive_until(|message| matches!(message, QueenMessage::Assign(_)).then_some(())).await;
+    let lease = at_leader.heartbeat().await.0.lease_ms.expect("it has a lease");
     let (client, lease_ends) = (cluster.client(), Instant::now() + Duration::from_millis(lease));
 
     client.revoke_forager("f").await.expect("it is a name");
-    is_turned_away(&mut at_leader).await;
-    is_turned_away(&mut at_follower).await;
+    assert_revoked(&mut at_leader).await;
+    assert_revoked(&mut at_follower).await;
     assert_eq!(client.forager("f").await.expect("it is registered").state(), ForagerState::Revoked);
     for queen in 1..=3 {
         let mut again = Forager::connect_to(&cluster, queen).await;
-        again.say(Hello { incarnation: Some(incarnation), ..hello("f") }).await;
-        is_turned_away(&mut again).await;
+        again.send(Hello { incarnation: Some(incarnation), ..hello("f") }).await;
+        assert_revoked(&mut again).await;
     }
 
     let closed = async {
@@ -41,7 +41,7 @@ async fn a_revoked_forager_loses_its_sessions_at_once_and_its_attempts_when_its_
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     };
-    timeout(PATIENCE, closed).await.expect("the attempt is closed");
+    timeout(WAIT_TIMEOUT, closed).await.expect("the attempt is closed");
     assert!(Instant::now() >= lease_ends, "the attempt was closed while its lease lasted");
 }
 
@@ -53,8 +53,8 @@ async fn a_forager_name_can_be_revoked_before_it_registers_without_affecting_oth
     assert_eq!(cluster.client().revoked_foragers().await, Ok(vec![revoked]));
     let (mut other, _) = Forager::registered(&cluster, hello("g")).await;
     let mut forager = Forager::connect(&cluster).await;
-    forager.say(hello("f")).await;
-    is_turned_away(&mut forager).await;
+    forager.send(hello("f")).await;
+    assert_revoked(&mut forager).await;
     tick().await;
-    assert!(other.beat().await.0.lease_ms.is_some());
+    assert!(other.heartbeat().await.0.lease_ms.is_some());
 }

@@ -6,7 +6,7 @@ use antfarm_model::{FeatureLevel, Span};
 use antfarm_queen::Size;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::cluster::{Cluster, PATIENCE, read, tick};
+use crate::cluster::{Cluster, WAIT_TIMEOUT, read, tick};
 use crate::forager::{Forager, hello};
 
 async fn wait_for_stored_ttl(cluster: &Cluster, secs: u64) {
@@ -16,12 +16,12 @@ async fn wait_for_stored_ttl(cluster: &Cluster, secs: u64) {
             tick().await;
         }
     };
-    timeout(PATIENCE, stored).await.unwrap_or_else(|_| panic!("the stored lease is {:?}", ttl()));
+    timeout(WAIT_TIMEOUT, stored).await.unwrap_or_else(|_| panic!("the stored lease is {:?}", ttl()));
 }
 
 async fn lease_of_new_forager(cluster: &Cluster, name: &str) -> Duration {
     let (mut forager, _) = Forager::registered(cluster, hello(name)).await;
-    Duration::from_millis(forager.beat().await.0.lease_ms.expect("a lease"))
+    Duration::from_millis(forager.heartbeat().await.0.lease_ms.expect("a lease"))
 }
 
 async fn make_leader(cluster: &Cluster, id: u64) {
@@ -40,7 +40,7 @@ async fn shortening_the_lease_ttl_by_rolling_restart_does_not_cut_existing_lease
     wait_for_stored_ttl(&cluster, 4).await;
     assert!(lease_of_new_forager(&cluster, "new").await <= Duration::from_secs(4));
     while !read(&cluster.client(), "/v1/foragers/f").await.expect("registered").text().contains("\"lost\"") {
-        assert!(Instant::now() < ends_at + PATIENCE, "the forager is never lost");
+        assert!(Instant::now() < ends_at + WAIT_TIMEOUT, "the forager is never lost");
         sleep(Duration::from_millis(500)).await;
     }
     assert!(Instant::now() > ends_at, "lost {:?} before its lease ended", ends_at - Instant::now());

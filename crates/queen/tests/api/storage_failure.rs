@@ -9,7 +9,7 @@ use antfarm_storage::StorageError;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::{sleep, timeout};
 
-use crate::cluster::{Cluster, PATIENCE, http};
+use crate::cluster::{Cluster, WAIT_TIMEOUT, http};
 use crate::forager::{Forager, hello};
 
 #[tokio::test(start_paused = true)]
@@ -17,16 +17,16 @@ async fn after_a_storage_failure_a_queen_grants_no_leases_confirms_no_results_an
     let cluster = Cluster::of(1, &[]).await;
     let (mut forager, incarnation) = Forager::registered(&cluster, hello("f")).await;
     cluster.submit("g").await;
-    let attempt = forager.until(assigned).await;
+    let attempt = forager.receive_until(assigned).await;
     fail_background_write(&cluster, &mut forager).await;
 
     // Neither message needs a write: a healthy leader would confirm the unknown attempt's result, and resend the open
     // attempt after the hello.
-    forager.say(TaskResult { attempt: AttemptRef { index: 1, ..attempt }, outcome: Outcome::Interrupted }).await;
-    forager.say(Hello { incarnation: Some(incarnation), ..hello("f") }).await;
+    forager.send(TaskResult { attempt: AttemptRef { index: 1, ..attempt }, outcome: Outcome::Interrupted }).await;
+    forager.send(Hello { incarnation: Some(incarnation), ..hello("f") }).await;
     // Send two heartbeats, because any confirmation or assignment would arrive after the first acknowledgement.
-    let (first, mut messages) = forager.beat().await;
-    let (second, later) = forager.beat().await;
+    let (first, mut messages) = forager.heartbeat().await;
+    let (second, later) = forager.heartbeat().await;
     messages.extend(later);
 
     for ack in [first, second] {
@@ -49,7 +49,7 @@ async fn after_a_storage_failure_requests_are_refused_without_being_proposed() {
     let request = b"POST /v1/graphs/filler-0/cancel HTTP/1.1\r\nHost: queen\r\nConnection: close\r\n\r\n";
     stream.write_all(request).await.expect("the request is sent");
     let mut answer = String::new();
-    timeout(PATIENCE, stream.read_to_string(&mut answer)).await.expect("the queen answers").expect("it is text");
+    timeout(WAIT_TIMEOUT, stream.read_to_string(&mut answer)).await.expect("the queen answers").expect("it is text");
     assert!(answer.contains("problem:no-quorum"), "a proposal would have an unknown outcome: {answer}");
 }
 
@@ -72,13 +72,13 @@ async fn fail_background_write(cluster: &Cluster, forager: &mut Forager) {
         for number in 0.. {
             let id = format!("filler-{number}");
             tokio::join!(cluster.submit(&id), release_append());
-            assert!(forager.beat().await.0.lease_ms.is_some(), "the queen leads until the failure");
+            assert!(forager.heartbeat().await.0.lease_ms.is_some(), "the queen leads until the failure");
             if engine.waiting() > 0 {
                 break;
             }
         }
     };
-    timeout(PATIENCE, commit_until_index_is_written).await.expect("the commit index is written periodically");
+    timeout(WAIT_TIMEOUT, commit_until_index_is_written).await.expect("the commit index is written periodically");
     let source = Arc::new(std::io::Error::other("disk full"));
     engine.fail(&StorageError::Io { path: "/log".into(), operation: "syncing", source });
     assert!(cluster.failed(1).await.contains("disk full"));

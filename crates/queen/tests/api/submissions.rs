@@ -33,7 +33,7 @@ async fn another_graph_under_the_same_id_is_a_conflict() {
 async fn an_invalid_graph_reports_every_error_with_its_path_and_line() {
     let cluster = Cluster::of(1, &[]).await;
     let yaml = "id: g\nnodes:\n  a: {tool: ecko}\n  b: {tool: echo, after: [nobody]}\n";
-    let problem = refused(cluster.client().submit(yaml, "application/yaml").await).expect_err("it has faults");
+    let problem = refused(cluster.client().submit(yaml, "application/yaml").await).expect_err("it is invalid");
     assert_eq!(problem.status, 422);
     let places: Vec<(&str, Option<u32>)> =
         problem.faults.iter().map(|fault| (fault.path.as_str(), fault.line)).collect();
@@ -92,7 +92,7 @@ async fn an_upload_resumes_under_the_next_leader() {
         // Advance the paused clock by hand: a sleep would end only when all tasks are idle, after the whole upload.
         let began = tokio::time::Instant::now();
         while logged() < 300_000 {
-            assert!(began.elapsed() < crate::cluster::PATIENCE, "the upload does not start");
+            assert!(began.elapsed() < crate::cluster::WAIT_TIMEOUT, "the upload does not start");
             tokio::time::advance(std::time::Duration::from_micros(100)).await;
         }
         client.transfer(Some(next as u64)).await.expect("the follower takes over");

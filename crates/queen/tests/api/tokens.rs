@@ -10,9 +10,9 @@ use axum::http::Method;
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
-use crate::cluster::{BOOTSTRAP, Cluster, PATIENCE, http, raft, read, refused, tick};
+use crate::cluster::{BOOTSTRAP, Cluster, WAIT_TIMEOUT, http, raft, read, refused, tick};
 
-pub(crate) const THREE: &[FeatureLevel] = &[FeatureLevel::LATEST; 3];
+pub(crate) const THREE_QUEENS: &[FeatureLevel] = &[FeatureLevel::LATEST; 3];
 const ALL: &[usize] = &[1, 2, 3];
 
 /// Creates a token with the secret `aft_NAME`, and returns the secret.
@@ -33,7 +33,7 @@ async fn listed(client: &Client) -> Vec<(String, TokenState)> {
 
 #[tokio::test(start_paused = true)]
 async fn a_lagging_follower_accepts_a_new_token_and_a_revoked_token_is_still_refused() {
-    let cluster = Cluster::with_auth(THREE, &[("drills.enabled", "true")]).await;
+    let cluster = Cluster::with_auth(THREE_QUEENS, &[("drills.enabled", "true")]).await;
     let (leader, follower) = (cluster.leader().await, cluster.followers().await[0]);
     let old = create(&cluster, "old", TokenRole::Read, None).await;
     cluster.client().start_drill(DrillId(1), "test").await.expect("no other drill runs");
@@ -62,7 +62,7 @@ async fn a_lagging_follower_accepts_a_new_token_and_a_revoked_token_is_still_ref
 
 #[tokio::test(start_paused = true)]
 async fn open_streams_and_waiting_reads_fail_when_their_token_expires_or_is_revoked() {
-    let cluster = Cluster::with_auth(THREE, &[]).await;
+    let cluster = Cluster::with_auth(THREE_QUEENS, &[]).await;
     cluster.submit("g").await;
     for (queen, ttl) in [(1, None), (2, None), (3, None), (1, Some(Span(3_000))), (2, Some(Span(3_000)))] {
         let name = format!("t{queen}-{}", ttl.is_some());
@@ -76,7 +76,7 @@ async fn open_streams_and_waiting_reads_fail_when_their_token_expires_or_is_revo
             }
         };
         let (event, graph, ()) =
-            tokio::join!(timeout(PATIENCE, events.next()), read(&client, "/v1/graphs/g?wait=5s"), end);
+            tokio::join!(timeout(WAIT_TIMEOUT, events.next()), read(&client, "/v1/graphs/g?wait=5s"), end);
         assert_eq!(refused(event.expect("the stream ends")).map_err(|problem| problem.status), Err(401), "{name}");
         assert_eq!(graph.err().map(|problem| problem.status), Some(401), "{name}");
     }
@@ -84,7 +84,7 @@ async fn open_streams_and_waiting_reads_fail_when_their_token_expires_or_is_revo
 
 #[tokio::test(start_paused = true)]
 async fn a_revoked_bootstrap_token_stays_revoked_and_a_new_one_restores_access() {
-    let mut cluster = Cluster::with_auth(THREE, &[]).await;
+    let mut cluster = Cluster::with_auth(THREE_QUEENS, &[]).await;
     assert_eq!(listed(&cluster.client()).await, [("bootstrap".to_owned(), TokenState::Active)]);
     cluster.client().revoke_token("bootstrap").await.expect("it is configured");
     cluster.cut_power().await;
@@ -102,7 +102,7 @@ async fn a_revoked_bootstrap_token_stays_revoked_and_a_new_one_restores_access()
 
 #[tokio::test(start_paused = true)]
 async fn known_tokens_work_without_a_quorum_and_still_expire() {
-    let mut cluster = Cluster::with_auth(THREE, &[]).await;
+    let mut cluster = Cluster::with_auth(THREE_QUEENS, &[]).await;
     let short = create(&cluster, "short", TokenRole::Read, Some(Span::from_secs(30))).await;
     sleep(Duration::from_secs(1)).await;
     cluster.stop(2).await;
@@ -139,7 +139,7 @@ async fn a_leader_with_authentication_off_still_checks_tokens_for_followers() {
 
 #[tokio::test(start_paused = true)]
 async fn token_creation_is_safe_to_retry_and_its_errors_never_echo_a_secret() {
-    let cluster = Cluster::with_auth(&THREE[..1], &[]).await;
+    let cluster = Cluster::with_auth(&THREE_QUEENS[..1], &[]).await;
     let hash = TokenHash([1; 32]).to_string();
     for (name, body, expected) in [
         ("ci", json!({"role": "read", "sha256": hash, "expires_in": "30d"}), 201),
@@ -164,7 +164,7 @@ async fn token_creation_is_safe_to_retry_and_its_errors_never_echo_a_secret() {
 
 #[tokio::test(start_paused = true)]
 async fn every_queen_reports_which_token_made_each_change() {
-    let mut cluster = Cluster::with_auth(THREE, &[]).await;
+    let mut cluster = Cluster::with_auth(THREE_QUEENS, &[]).await;
     let follower = cluster.followers().await[0];
     let ops = cluster.client_as(&[follower], &create(&cluster, "ops", TokenRole::Operate, None).await);
     let large = json!({"id": "g", "nodes": {"a": {"tool": "echo", "args": ["x".repeat(20_000)]}}});

@@ -5,7 +5,7 @@ use antfarm_model::{CostClass, EffectClass, Manifest, Name};
 use antfarm_protocol::{Accept, AttemptRef, JsonText, Outcome, Returned, TaskResult};
 use serde_json::json;
 
-use crate::cluster::{Cluster, PATIENCE, tick};
+use crate::cluster::{Cluster, WAIT_TIMEOUT, tick};
 use crate::forager::{Forager, hello};
 use crate::storage_failure::assigned;
 
@@ -18,14 +18,14 @@ async fn start(cluster: &Cluster) -> (Forager, AttemptRef) {
         .submit(json!({"id": "g", "nodes": nodes}).to_string(), "application/json")
         .await
         .expect("it is valid");
-    let attempt = forager.until(assigned).await;
-    forager.say(Accept { attempts: vec![attempt] }).await;
-    reason_in(cluster, "a", "running").await;
+    let attempt = forager.receive_until(assigned).await;
+    forager.send(Accept { attempts: vec![attempt] }).await;
+    wait_for_reason(cluster, "a", "running").await;
     (forager, attempt)
 }
 
 /// Waits until `node` is in `state`, and returns its reason.
-async fn reason_in(cluster: &Cluster, node: &str, state: &str) -> String {
+async fn wait_for_reason(cluster: &Cluster, node: &str, state: &str) -> String {
     let reached = async {
         loop {
             let view = cluster.client().node("g", node).await.expect("it exists");
@@ -35,7 +35,7 @@ async fn reason_in(cluster: &Cluster, node: &str, state: &str) -> String {
             tick().await;
         }
     };
-    tokio::time::timeout(PATIENCE, reached).await.expect(state)
+    tokio::time::timeout(WAIT_TIMEOUT, reached).await.expect(state)
 }
 
 #[tokio::test(start_paused = true)]
@@ -43,8 +43,8 @@ async fn the_failure_reason_for_a_missing_json_pointer_is_reworded() {
     let cluster = Cluster::of(1, &[]).await;
     let (mut forager, attempt) = start(&cluster).await;
     let result = JsonText::new("{}".to_owned()).expect("it is JSON");
-    forager.say(TaskResult { attempt, outcome: Outcome::Succeeded { result } }).await;
-    let reason = reason_in(&cluster, "b", "failed").await;
+    forager.send(TaskResult { attempt, outcome: Outcome::Succeeded { result } }).await;
+    let reason = wait_for_reason(&cluster, "b", "failed").await;
     assert!(reason.ends_with("check that result, and correct the reference"), "{reason}");
 }
 
@@ -55,6 +55,9 @@ async fn the_reason_for_an_attempt_returned_after_its_start_is_reworded() {
     let echo = Manifest { effects: EffectClass::Irrevocable, retries: 0, ..echo };
     cluster.client().put_tool(&ManifestDocument::from(&echo)).await.expect("it is valid");
     let (mut forager, attempt) = start(&cluster).await;
-    forager.say(Returned { attempts: vec![attempt] }).await;
-    assert_eq!(reason_in(&cluster, "a", "needs_decision").await, "its forager returned it after reporting its start");
+    forager.send(Returned { attempts: vec![attempt] }).await;
+    assert_eq!(
+        wait_for_reason(&cluster, "a", "needs_decision").await,
+        "its forager returned it after reporting its start"
+    );
 }

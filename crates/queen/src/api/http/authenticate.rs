@@ -61,7 +61,7 @@ pub(crate) enum Denial {
 pub(crate) enum Unauthenticated {
     Denied(Denial),
     /// The token could not be checked. The response has the reason.
-    Undecided(Response),
+    CheckFailed(Response),
 }
 
 impl From<Denial> for Problem {
@@ -72,7 +72,7 @@ impl From<Denial> for Problem {
 }
 
 /// The hash of the request's bearer token.
-pub(crate) fn presented(headers: &HeaderMap) -> Result<TokenHash, Denial> {
+pub(crate) fn bearer_token_hash(headers: &HeaderMap) -> Result<TokenHash, Denial> {
     let mut values = headers.get_all(header::AUTHORIZATION).iter();
     let text = values.next().ok_or(Denial::Missing)?.to_str().map_err(|_| Denial::Malformed)?;
     let mut words = text.split_ascii_whitespace();
@@ -86,7 +86,7 @@ pub(crate) fn presented(headers: &HeaderMap) -> Result<TokenHash, Denial> {
 
 impl Api {
     pub(crate) async fn authenticate(&self, headers: &HeaderMap) -> Result<Caller, Unauthenticated> {
-        let hash = presented(headers).map_err(Unauthenticated::Denied)?;
+        let hash = bearer_token_hash(headers).map_err(Unauthenticated::Denied)?;
         match self.shared.replica.read(|state| (self.valid_token(state, hash), state.applied().index)) {
             (Ok(Token { name, role, .. }), valid_at) => Ok(Caller { name, role, hash, valid_at }),
             (Err(Denial::Unknown), _) => self.authenticate_at_leader(headers, hash).await,
@@ -128,9 +128,12 @@ impl Api {
 
     /// Asks the leader for the token's record in a linearizable read, passing on the client's `Authorization` header.
     async fn authenticate_at_leader(&self, headers: &HeaderMap, hash: TokenHash) -> Result<Caller, Unauthenticated> {
-        let undecided = |problem: Problem| Unauthenticated::Undecided(problem.into_response());
+        let check_failed = |problem: Problem| Unauthenticated::CheckFailed(problem.into_response());
         let _permit = self.token_lookups.try_acquire().map_err(|_| {
-            undecided(Problem::new(Kind::NotReady, "too many unknown tokens are being checked: try again in a moment"))
+            check_failed(Problem::new(
+                Kind::NotReady,
+                "too many unknown tokens are being checked: try again in a moment",
+            ))
         })?;
         let (mut request, ()) =
             Request::get(Operation::ShowOwnToken.path()).body(()).expect("the path is a URI").into_parts();
@@ -143,19 +146,19 @@ impl Api {
         match response.status() {
             StatusCode::OK => {
                 let unreadable = Problem::new(Kind::NotReady, "cannot read the leader's check of the token");
-                caller_in(response, hash).await.ok_or_else(|| undecided(unreadable))
+                parse_caller(response, hash).await.ok_or_else(|| check_failed(unreadable))
             }
             // A leader of version 0.1.0 has no such route, and no tokens.
             StatusCode::UNAUTHORIZED | StatusCode::NOT_FOUND => {
                 let here = self.shared.replica.read(|state| self.valid_token(state, hash));
                 Err(Unauthenticated::Denied(here.err().unwrap_or(Denial::ByLeader)))
             }
-            _ => Err(Unauthenticated::Undecided(response)),
+            _ => Err(Unauthenticated::CheckFailed(response)),
         }
     }
 }
 
-async fn caller_in(response: Response, hash: TokenHash) -> Option<Caller> {
+async fn parse_caller(response: Response, hash: TokenHash) -> Option<Caller> {
     let valid_at = LogIndex(response.headers().get(INDEX)?.to_str().ok()?.parse().ok()?);
     let body = timeout(RESPONSE_TIMEOUT, to_bytes(response.into_body(), MAX_RESPONSE_BYTES));
     let TokenView { name, role, .. } = super::extract::json(&body.await.ok()?.ok()?).ok()?;
@@ -169,7 +172,9 @@ mod tests {
     #[test]
     fn a_request_must_have_exactly_one_well_formed_bearer_token() {
         let read = |values: &[&str]| {
-            presented(&values.iter().map(|value| (header::AUTHORIZATION, value.parse().expect("a value"))).collect())
+            bearer_token_hash(
+                &values.iter().map(|value| (header::AUTHORIZATION, value.parse().expect("a value"))).collect(),
+            )
         };
         for valid in ["Bearer abc", "bearer  abc "] {
             assert_eq!(read(&[valid]), Ok(TokenHash::of(b"abc")));

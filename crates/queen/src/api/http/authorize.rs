@@ -39,13 +39,13 @@ pub(crate) struct RefusalLog(Mutex<BTreeMap<&'static str, (Duration, u64)>>);
 pub(crate) async fn authorize(State(api): State<Api>, request: Request, next: Next) -> Response {
     let (mut parts, body) = request.into_parts();
     if let Access::Token(needed) = operation_of(&parts).map_or(Access::Token(TokenRole::Read), Operation::access)
-        && !api.is_query_of_a_member(&parts)
+        && !api.is_peer_status_request(&parts)
     {
         match api.authenticate(&parts.headers).await {
             Ok(caller) if caller.role >= needed => drop(parts.extensions.insert(caller)),
             Ok(caller) => return api.forbid(&parts, &caller, needed),
             Err(Unauthenticated::Denied(denial)) => return api.deny(&parts, denial),
-            Err(Unauthenticated::Undecided(response)) => return response,
+            Err(Unauthenticated::CheckFailed(response)) => return response,
         }
     }
     next.run(Request::from_parts(parts, body)).await
@@ -97,7 +97,7 @@ impl Api {
 
     /// Whether a current member requests, on its own behalf, one of the status routes that queens poll. A forwarded
     /// request also arrives with a queen's certificate, but acts for a client.
-    fn is_query_of_a_member(&self, request: &Parts) -> bool {
+    fn is_peer_status_request(&self, request: &Parts) -> bool {
         let Some(Peer { identity: Some(Identity::Queen(id)), .. }) = request.extensions.get::<Peer>() else {
             return false;
         };

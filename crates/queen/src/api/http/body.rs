@@ -21,14 +21,14 @@ const TIME_PER_BYTE: Duration = Duration::from_micros(16);
 const KIB: usize = 1 << 10;
 
 /// A complete body, with its share of the memory budget for all bodies.
-pub(crate) struct HeldBody {
+pub(crate) struct BufferedBody {
     pub(crate) bytes: Bytes,
-    _share: OwnedSemaphorePermit,
+    _permit: OwnedSemaphorePermit,
 }
 
 impl Api {
     /// Reads a body of at most `limit` bytes.
-    pub(crate) async fn read_body(&self, headers: &HeaderMap, body: Body, limit: u64) -> Result<HeldBody, Problem> {
+    pub(crate) async fn read_body(&self, headers: &HeaderMap, body: Body, limit: u64) -> Result<BufferedBody, Problem> {
         let stated = headers.get(header::CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse::<u64>().ok());
         if stated.is_some_and(|stated| stated > limit) {
             return Err(too_large(limit));
@@ -37,9 +37,9 @@ impl Api {
     }
 
     /// Reserves memory as the bytes arrive, so that a large `Content-Length` alone cannot use up the budget.
-    async fn collect(&self, body: Body, limit: u64) -> Result<HeldBody, Problem> {
+    async fn collect(&self, body: Body, limit: u64) -> Result<BufferedBody, Problem> {
         let mut body = Limited::new(body, usize::try_from(limit).unwrap_or(usize::MAX));
-        let mut share = self.share(1)?;
+        let mut permit = self.reserve_kib(1)?;
         let mut bytes = BytesMut::new();
         let mut deadline = Instant::now() + BODY_TIMEOUT;
         let too_slow = |_| {
@@ -54,26 +54,26 @@ impl Api {
             deadline += TIME_PER_BYTE * u32::try_from(part.len()).unwrap_or(u32::MAX);
             deadline = deadline.min(Instant::now() + BODY_TIMEOUT);
             bytes.extend_from_slice(&part);
-            let missing = bytes.len().div_ceil(KIB).saturating_sub(share.num_permits());
-            share.merge(self.share(missing)?);
+            let missing = bytes.len().div_ceil(KIB).saturating_sub(permit.num_permits());
+            permit.merge(self.reserve_kib(missing)?);
             if missing > 0 && self.bodies_exceed_memory() {
                 return Err(Problem::overloaded(
                     "request bodies take too much of this queen's memory; retry, or send less",
                 ));
             }
         }
-        Ok(HeldBody { bytes: bytes.freeze(), _share: share })
+        Ok(BufferedBody { bytes: bytes.freeze(), _permit: permit })
     }
 
     /// Whether all bodies together take more than an eighth of this process's memory.
     fn bodies_exceed_memory(&self) -> bool {
-        let held = (crate::api::MAX_BODIES_KIB - self.bodies.available_permits()) * KIB;
-        self.shared.capacity.memory_bytes().is_some_and(|memory| held as u64 > memory / 8)
+        let buffered = (crate::api::MAX_BODIES_KIB - self.bodies.available_permits()) * KIB;
+        self.shared.capacity.memory_bytes().is_some_and(|memory| buffered as u64 > memory / 8)
     }
 
-    fn share(&self, kib: usize) -> Result<OwnedSemaphorePermit, Problem> {
-        let share = self.bodies.clone().try_acquire_many_owned(u32::try_from(kib).unwrap_or(u32::MAX));
-        share.map_err(|_| Problem::overloaded("too many large bodies are being read: try again in a moment"))
+    fn reserve_kib(&self, kib: usize) -> Result<OwnedSemaphorePermit, Problem> {
+        let permit = self.bodies.clone().try_acquire_many_owned(u32::try_from(kib).unwrap_or(u32::MAX));
+        permit.map_err(|_| Problem::overloaded("too many large bodies are being read: try again in a moment"))
     }
 }
 

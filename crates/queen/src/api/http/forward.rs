@@ -39,13 +39,13 @@ const NOT_SENT: ForwardFailure = ForwardFailure { may_have_arrived: false };
 const SENT: ForwardFailure = ForwardFailure { may_have_arrived: true };
 
 impl Api {
-    /// Forwards a request to the leader. If `repeats` is false, the request cannot be resent, so this keeps waiting
+    /// Forwards a request to the leader. If `may_resend` is false, the request cannot be resent, so this keeps waiting
     /// even for a deposed leader as long as it passes its health probes.
     pub(crate) async fn forward(
         &self,
         leader: MemberId,
         mut request: Request,
-        repeats: bool,
+        may_resend: bool,
     ) -> Result<Response, ForwardFailure> {
         let address = self.http_address(leader).ok_or(NOT_SENT)?;
         let own = HeaderValue::from(self.shared.config.id.0);
@@ -59,7 +59,7 @@ impl Api {
         let request = readdressed(request, &address).ok_or(NOT_SENT)?;
         let response = tokio::select! {
             response = sender.send_request(request) => response.map_err(|_| SENT)?,
-            () = self.deposed(leader), if repeats => return Err(SENT),
+            () = self.deposed(leader), if may_resend => return Err(SENT),
             () = self.probe_failure(&address) => return Err(SENT),
         };
         if response.headers().contains_key(NOT_LEADING) {

@@ -19,7 +19,7 @@ impl Handler {
         Self(Arc::new(move |api, request| handler.clone().call(request, api)))
     }
 
-    /// Runs the handler with `api` as its state, so that it sees the `caller` and `handling` of that clone.
+    /// Runs the handler with `api` as its state, so that it sees the `caller` and `deduplication` of that clone.
     pub(crate) fn run(&self, api: Api, request: Request) -> ResponseFuture {
         (self.0)(api, request)
     }

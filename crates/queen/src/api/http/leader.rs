@@ -17,7 +17,7 @@ use bytes::Bytes;
 use tokio::time::{Instant, timeout};
 
 use super::forward::{FORWARDED, ForwardFailure};
-use super::problem::{EXPIRED, Kind, NOT_LEADING, Problem, concerns_one_copy};
+use super::problem::{EXPIRED, Kind, NOT_LEADING, Problem, is_inconclusive};
 use crate::api::Api;
 
 /// How long to wait for a leader; the measured failover time is added. This covers many elections, yet a client that
@@ -60,7 +60,7 @@ struct Delivery<'a> {
     /// Whether the request is a write and an unanswered copy of it may have reached the leader.
     may_take_effect: bool,
     /// The leader that last failed to respond.
-    silent_leader: Option<MemberId>,
+    unresponsive_leader: Option<MemberId>,
     /// The position in the request's idempotency key, if this queen generated the key.
     own_position: Option<u64>,
 }
@@ -83,12 +83,13 @@ pub(crate) async fn at_leader(
         return Ok(next.run(request).await);
     }
     let (parts, body) = request.into_parts();
-    let held = api.read_body(&parts.headers, body, (route.body_bytes)(api.shared.settings.current().limits)).await?;
+    let buffered =
+        api.read_body(&parts.headers, body, (route.body_bytes)(api.shared.settings.current().limits)).await?;
     let resend = if operation.takes_request_key() && api.effective_key(&parts.headers)?.is_some() {
         Resend::Keyed
     } else if operation.takes_request_key() && api.request_position().is_some() {
         Resend::NeedKey
-    } else if operation.is_safe_to_repeat(&held.bytes) || planted(Bug::RepeatedWithoutId) {
+    } else if operation.is_safe_to_repeat(&buffered.bytes) || planted(Bug::RepeatedWithoutId) {
         Resend::Harmless
     } else {
         Resend::Never
@@ -101,7 +102,7 @@ pub(crate) async fn at_leader(
         }
         response
     };
-    Ok(api.run_or_forward(parts, &held.bytes, (route.check, resend), run_locally).await)
+    Ok(api.run_or_forward(parts, &buffered.bytes, (route.check, resend), run_locally).await)
 }
 
 fn is_stale_read(request: &Request) -> bool {
@@ -121,8 +122,15 @@ impl Api {
         let is_forwarded = parts.headers.contains_key(FORWARDED);
         let mut leadership = self.shared.replica.leadership();
         let began = Instant::now();
-        let mut delivery =
-            Delivery { parts, body, resend, began, may_take_effect: false, silent_leader: None, own_position: None };
+        let mut delivery = Delivery {
+            parts,
+            body,
+            resend,
+            began,
+            may_take_effect: false,
+            unresponsive_leader: None,
+            own_position: None,
+        };
         loop {
             let now = *leadership.borrow_and_update();
             let response = match now {
@@ -136,14 +144,14 @@ impl Api {
                 Leadership::Leading { .. } | Leadership::Following { .. } => None,
             };
             if let Some(response) = response {
-                return if delivery.is_misleading(&response) { lost_copy() } else { response };
+                return if delivery.hides_pending_write(&response) { no_response() } else { response };
             }
             if is_forwarded {
                 return Problem::no_leader().into_response();
             }
-            let within = self.find_leader_timeout();
-            if began.elapsed() >= within {
-                return no_quorum(within, delivery.may_take_effect).into_response();
+            let time_limit = self.find_leader_timeout();
+            if began.elapsed() >= time_limit {
+                return no_quorum(time_limit, delivery.may_take_effect).into_response();
             }
             let pause = (began.elapsed() / 4).clamp(MIN_RETRY_DELAY, MAX_RETRY_DELAY);
             let _ = timeout(pause, leadership.changed()).await; // retry on a change or on timeout
@@ -153,7 +161,7 @@ impl Api {
     /// Forwards the request. Returns `None` if the leader did not respond and the request may be resent.
     async fn send_to(&self, leader: MemberId, delivery: &mut Delivery<'_>) -> Option<Response> {
         // Do not send another copy to a leader that was silent, until it passes a health check.
-        if delivery.silent_leader == Some(leader) && !self.is_alive(leader).await {
+        if delivery.unresponsive_leader == Some(leader) && !self.is_alive(leader).await {
             return None;
         }
         if delivery.resend == Resend::NeedKey && delivery.own_position.is_none() {
@@ -163,12 +171,12 @@ impl Api {
             let response = match self.forward(leader, delivery.request(), delivery.resend != Resend::Never).await {
                 Ok(response) => response,
                 Err(ForwardFailure { may_have_arrived: true }) if delivery.resend == Resend::Never => {
-                    return Some(lost_copy());
+                    return Some(no_response());
                 }
                 Err(ForwardFailure { may_have_arrived }) => {
                     delivery.may_take_effect |=
                         may_have_arrived && ![Method::GET, Method::HEAD].contains(&delivery.parts.method);
-                    delivery.silent_leader = Some(leader);
+                    delivery.unresponsive_leader = Some(leader);
                     return None;
                 }
             };
@@ -192,7 +200,7 @@ impl Api {
         let acked = self.shared.replica.quorum_acked();
         let fresh =
             self.shared.config.raft.election_timeout_max.to_std() + 2 * self.shared.replica.latency().round_trip;
-        if check == LeaderCheck::Quorum && acked.is_some_and(|ago| ago < fresh) && self.knows_revocations() {
+        if check == LeaderCheck::Quorum && acked.is_some_and(|ago| ago < fresh) && self.has_applied_revocations() {
             return true;
         }
         let mut read = pin!(self.shared.replica.read_index());
@@ -206,7 +214,7 @@ impl Api {
     }
 
     /// Whether this leader has applied every token revocation of earlier leaders. Always true with authentication off.
-    fn knows_revocations(&self) -> bool {
+    fn has_applied_revocations(&self) -> bool {
         let replica = &self.shared.replica;
         !self.shared.options.auth_enabled || {
             let term = replica.read(|state| state.applied().term);
@@ -241,27 +249,27 @@ impl Delivery<'_> {
 
     /// Whether returning this error would hide that an earlier copy of the request may still take effect. Without an
     /// idempotency key, every client error would.
-    fn is_misleading(&self, response: &Response) -> bool {
+    fn hides_pending_write(&self, response: &Response) -> bool {
         let is_unkeyed_refusal = self.resend == Resend::Harmless && response.status().is_client_error();
-        self.may_take_effect && (is_unkeyed_refusal || concerns_one_copy(response))
+        self.may_take_effect && (is_unkeyed_refusal || is_inconclusive(response))
     }
 }
 
-fn lost_copy_detail() -> String {
+fn no_response_detail() -> String {
     format!("the request was sent to a leader that did not respond, so it {}", antfarm_api::Problem::MAY_TAKE_EFFECT)
 }
 
-fn lost_copy() -> Response {
-    Problem::new(Kind::OutcomeUnknown, lost_copy_detail()).into_response()
+fn no_response() -> Response {
+    Problem::new(Kind::OutcomeUnknown, no_response_detail()).into_response()
 }
 
-fn no_quorum(within: Duration, was_sent: bool) -> Problem {
-    let meaning = if was_sent { lost_copy_detail() } else { "this try changed nothing".to_owned() };
-    let within = within.as_millis();
+fn no_quorum(time_limit: Duration, was_sent: bool) -> Problem {
+    let meaning = if was_sent { no_response_detail() } else { "this try changed nothing".to_owned() };
+    let time_limit = time_limit.as_millis();
     Problem::new(
         Kind::NoQuorum,
         format!(
-            "no leader with a majority of the queens was found within {within} ms, and {meaning}: check that a majority \
+            "no leader with a majority of the queens was found within {time_limit} ms, and {meaning}: check that a majority \
              runs and is reachable, then try again"
         ),
     )

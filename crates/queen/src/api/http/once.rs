@@ -13,7 +13,8 @@ use antfarm_api::{InvalidRequestKey, Operation, RequestKey, headers};
 use antfarm_model::Epoch;
 use antfarm_planted::{Bug, planted};
 use antfarm_scheduler::{
-    Command, Refusal, Reply, Request as Identified, RequestAnswer, RequestCommand, RequestError, State as Scheduler,
+    Command, Refusal, Reply, Request as IdentifiedRequest, RequestAnswer, RequestCommand, RequestError,
+    State as Scheduler,
 };
 use axum::body::{Body, to_bytes};
 use axum::extract::{Request, State};
@@ -28,10 +29,10 @@ use crate::api::{Api, MAX_INLINE_BYTES};
 
 /// How the handler of a write request runs.
 #[derive(Clone)]
-pub(crate) enum Handling {
+pub(crate) enum Deduplication {
     /// The handler proposes its command, deduplicated by the request's id if there is one. The flag is set once the
     /// proposal is applied.
-    New(Option<Identified>, Arc<AtomicBool>),
+    New(Option<IdentifiedRequest>, Arc<AtomicBool>),
     /// The handler changes Raft's membership or leadership. The request's first copy started in this epoch.
     Started(Epoch),
     /// The handler changes nothing, and only builds the response from this stored reply of an earlier copy.
@@ -89,13 +90,13 @@ impl Api {
 
     /// The reply to the first copy of the request being handled, if that succeeded.
     pub(crate) fn earlier_reply(&self) -> Option<Reply> {
-        if let Some(Handling::Repeated(reply)) = &self.handling { Some(reply.clone()) } else { None }
+        if let Some(Deduplication::Repeated(reply)) = &self.deduplication { Some(reply.clone()) } else { None }
     }
 
     /// Whether the first copy of the request being handled started under an earlier leader.
     pub(crate) fn started_in_earlier_epoch(&self) -> bool {
         let current = self.shared.replica.read(|state| state.epoch(state.applied().term));
-        matches!(self.handling, Some(Handling::Started(epoch)) if epoch < current)
+        matches!(self.deduplication, Some(Deduplication::Started(epoch)) if epoch < current)
     }
 }
 
@@ -103,24 +104,24 @@ impl Call {
     async fn respond(self) -> Result<Response, Problem> {
         let applied = Arc::new(AtomicBool::new(false));
         let Some(request) = self.identify().await? else {
-            let response = self.run(Handling::New(None, Arc::clone(&applied))).await;
+            let response = self.run(Deduplication::New(None, Arc::clone(&applied))).await;
             return Ok(if applied.load(Ordering::Relaxed) { self.after_success(response) } else { response });
         };
-        let _turn =
-            if self.is_outside_the_state() { Some(self.api.request_locks.lock(request.id).await) } else { None };
-        if let Some(earlier) = self.repeat(&request).await? {
+        let _lock =
+            if self.changes_raft_directly() { Some(self.api.request_locks.lock(request.id).await) } else { None };
+        if let Some(earlier) = self.replay(&request).await? {
             return Ok(earlier);
         }
-        let handling = if self.is_outside_the_state() {
+        let deduplication = if self.changes_raft_directly() {
             let started = self.record(RequestCommand::Start(request)).await;
-            let Some(RequestAnswer::Started(epoch)) = self.remembered(&request)?.filter(|_| started.is_ok()) else {
-                return self.repeat(&request).await?.ok_or(started.err().unwrap_or_else(Problem::outcome_unknown));
+            let Some(RequestAnswer::Started(epoch)) = self.stored_answer(&request)?.filter(|_| started.is_ok()) else {
+                return self.replay(&request).await?.ok_or(started.err().unwrap_or_else(Problem::outcome_unknown));
             };
-            Handling::Started(epoch)
+            Deduplication::Started(epoch)
         } else {
-            Handling::New(Some(request), Arc::clone(&applied))
+            Deduplication::New(Some(request), Arc::clone(&applied))
         };
-        let response = self.run(handling).await;
+        let response = self.run(deduplication).await;
         if applied.load(Ordering::Relaxed) {
             return Ok(self.after_success(response));
         }
@@ -129,8 +130,8 @@ impl Call {
 
     /// Commits the request's answer if no applied command has recorded it. If another copy finished first, returns that
     /// copy's answer.
-    async fn finish(&self, request: Identified, response: Response) -> Result<Response, Problem> {
-        if let Some(earlier) = self.repeat(&request).await? {
+    async fn finish(&self, request: IdentifiedRequest, response: Response) -> Result<Response, Problem> {
+        if let Some(earlier) = self.replay(&request).await? {
             return Ok(earlier);
         }
         let error = match response.extensions().get::<Problem>() {
@@ -145,39 +146,40 @@ impl Call {
         match self.record(RequestCommand::Finish { request, error }).await {
             Ok(_) => Ok(response),
             // The change succeeded, and may have deposed this queen. The committed `Start` already blocks late copies.
-            Err(_) if has_succeeded && self.is_outside_the_state() => Ok(response),
-            Err(problem) => self.repeat(&request).await?.ok_or(problem),
+            Err(_) if has_succeeded && self.changes_raft_directly() => Ok(response),
+            Err(problem) => self.replay(&request).await?.ok_or(problem),
         }
     }
 
-    async fn identify(&self) -> Result<Option<Identified>, Problem> {
+    async fn identify(&self) -> Result<Option<IdentifiedRequest>, Problem> {
         let api = &self.api;
         // Generate a key for a membership or leadership change that has none, so that it still blocks late copies of
         // earlier changes.
-        let supplied = || api.request_position().filter(|_| self.is_outside_the_state()).map(|at| api.new_key(at));
+        let supplied = || api.request_position().filter(|_| self.changes_raft_directly()).map(|at| api.new_key(at));
         let Some(key) = api.effective_key(&self.parts.headers)?.or_else(supplied) else { return Ok(None) };
         let token = api.caller.as_ref().map(|caller| caller.name.clone());
         let target = self.parts.uri.path_and_query().map_or("", |target| target.as_str());
         let (line, body) = (format!("{} {target}", self.parts.method), self.body.clone());
-        let hash = move || Identified::new(key.position(), token.as_ref(), key.as_str(), [line.as_bytes(), &body]);
+        let hash =
+            move || IdentifiedRequest::new(key.position(), token.as_ref(), key.as_str(), [line.as_bytes(), &body]);
         Ok(Some(if self.body.len() <= MAX_INLINE_BYTES { hash() } else { api.shared.env.blocking(hash).await }))
     }
 
     /// Whether the operation changes Raft's membership or leadership instead of proposing a command.
-    fn is_outside_the_state(&self) -> bool {
+    fn changes_raft_directly(&self) -> bool {
         use Operation::{MoveMember, PutMember, RemoveMember, TransferLeadership};
         matches!(self.operation, PutMember | MoveMember | RemoveMember | TransferLeadership)
     }
 
-    fn remembered(&self, request: &Identified) -> Result<Option<RequestAnswer>, Refusal> {
+    fn stored_answer(&self, request: &IdentifiedRequest) -> Result<Option<RequestAnswer>, Refusal> {
         self.api.shared.replica.read(|state| state.request(request).map(Option::<&RequestAnswer>::cloned))
     }
 
     /// Replays the stored answer to this request. Returns `None` if there is none yet.
-    async fn repeat(&self, request: &Identified) -> Result<Option<Response>, Problem> {
-        let mut response = match self.remembered(request)? {
+    async fn replay(&self, request: &IdentifiedRequest) -> Result<Option<Response>, Problem> {
+        let mut response = match self.stored_answer(request)? {
             None | Some(RequestAnswer::Started(_)) => return Ok(None),
-            Some(RequestAnswer::Succeeded(reply)) => self.after_success(self.run(Handling::Repeated(reply)).await),
+            Some(RequestAnswer::Succeeded(reply)) => self.after_success(self.run(Deduplication::Repeated(reply)).await),
             Some(RequestAnswer::Failed(error)) => {
                 Problem::new(Kind::from_name(&error.kind), &*error.detail).into_response()
             }
@@ -203,11 +205,11 @@ impl Call {
     }
 
     async fn record(&self, command: RequestCommand) -> Result<Reply, Problem> {
-        self.api.propose_unguarded(vec![Command::Request(Box::new(command))]).await
+        self.api.propose_without_deduplication(vec![Command::Request(Box::new(command))]).await
     }
 
-    async fn run(&self, handling: Handling) -> Response {
+    async fn run(&self, deduplication: Deduplication) -> Response {
         let request = Request::from_parts(self.parts.clone(), Body::from(self.body.clone()));
-        self.handler.run(Api { handling: Some(handling), ..self.api.clone() }, request).await
+        self.handler.run(Api { deduplication: Some(deduplication), ..self.api.clone() }, request).await
     }
 }

@@ -23,7 +23,7 @@ const PREFLIGHT: [(HeaderName, &str); 3] = [
 ];
 
 /// Middleware for every route, including the WebSocket upgrade.
-pub(crate) async fn refuse_foreign(
+pub(crate) async fn refuse_cross_origin(
     State(api): State<Api>,
     mut request: Request,
     next: Next,
@@ -36,7 +36,7 @@ pub(crate) async fn refuse_foreign(
     let host = headers.get(HOST).and_then(|host| host.to_str().ok());
     let is_own = |origin: &&HeaderValue| origin.to_str().ok().zip(host).is_some_and(|(a, b)| is_same_origin(a, b));
     let others: Vec<HeaderValue> = headers.get_all(ORIGIN).iter().filter(|origin| !is_own(origin)).cloned().collect();
-    if !others.iter().all(|origin| origin.to_str().is_ok_and(|origin| api.is_origin_of_a_member(origin))) {
+    if !others.iter().all(|origin| origin.to_str().is_ok_and(|origin| api.is_member_origin(origin))) {
         let detail = "cross-origin requests are not allowed: omit the Origin header, or make it match the Host header \
                       or a member's address";
         return Err(Problem::new(Kind::Forbidden, detail));
@@ -55,7 +55,7 @@ pub(crate) async fn refuse_foreign(
 }
 
 impl Api {
-    fn is_origin_of_a_member(&self, origin: &str) -> bool {
+    fn is_member_origin(&self, origin: &str) -> bool {
         let members = self.shared.replica.members();
         members.borrow().values().any(|member| is_origin_of(origin, self.scheme(), &member.http))
     }

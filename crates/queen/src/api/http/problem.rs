@@ -25,12 +25,12 @@ const RETRY_AFTER: HeaderValue = HeaderValue::from_static("1");
 pub(crate) struct Problem {
     pub(crate) kind: Kind,
     pub(crate) detail: String,
-    pub(crate) faults: Vec<Fault>,
+    pub(crate) errors: Vec<Fault>,
 }
 
 impl Problem {
     pub(crate) fn new(kind: Kind, detail: impl Into<String>) -> Self {
-        Self { kind, detail: detail.into(), faults: Vec::new() }
+        Self { kind, detail: detail.into(), errors: Vec::new() }
     }
 
     pub(crate) fn bad_request(detail: impl Into<String>) -> Self {
@@ -50,13 +50,13 @@ impl Problem {
     }
 
     /// The problem for an invalid document. It lists every error.
-    pub(crate) fn invalid(faults: Vec<Fault>) -> Self {
-        let detail = match faults.as_slice() {
+    pub(crate) fn invalid(errors: Vec<Fault>) -> Self {
+        let detail = match errors.as_slice() {
             [] => "the document is not valid".to_owned(),
             [one] => one.to_string(),
             [first, rest @ ..] => format!("{first} (and {} more)", rest.len()),
         };
-        Self { kind: Kind::Invalid, detail, faults }
+        Self { kind: Kind::Invalid, detail, errors }
     }
 
     pub(crate) fn no_leader() -> Self {
@@ -76,7 +76,7 @@ impl Problem {
     }
 
     fn document(&self) -> String {
-        let faults = self.faults.iter().cloned().map(Into::into).collect();
+        let faults = self.errors.iter().cloned().map(Into::into).collect();
         let document = antfarm_api::Problem { faults, ..antfarm_api::Problem::new(self.kind, self.detail.clone()) };
         serde_json::to_string(&document).expect("strings and numbers serialize to JSON")
     }
@@ -108,7 +108,7 @@ impl IntoResponse for Problem {
 
 /// Whether this error applies only to this copy of the request, so that another copy may still take effect. Uses only
 /// the status and headers, because a forwarded body is passed on unread.
-pub(crate) fn concerns_one_copy(response: &Response) -> bool {
+pub(crate) fn is_inconclusive(response: &Response) -> bool {
     let status = response.status();
     status.is_server_error()
         || [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN].contains(&status)
@@ -123,14 +123,14 @@ mod tests {
     fn forwarding_queens_and_clients_agree_on_which_errors_are_final_for_all_retries() {
         for &kind in Kind::ALL {
             let ends_all_copies = kind.is_conclusive() || kind == Kind::RequestExpired;
-            assert_eq!(concerns_one_copy(&Problem::new(kind, "").into_response()), !ends_all_copies, "{kind:?}");
+            assert_eq!(is_inconclusive(&Problem::new(kind, "").into_response()), !ends_all_copies, "{kind:?}");
         }
     }
 
     #[test]
     fn a_problem_document_has_its_type_and_every_error_with_its_position() {
-        let fault = |path: &str, position| Fault { path: path.into(), position, message: "is wrong".into() };
-        let problem = Problem::invalid(vec![fault("nodes.a", Some((3, 5))), fault("", None)]);
+        let error = |path: &str, position| Fault { path: path.into(), position, message: "is wrong".into() };
+        let problem = Problem::invalid(vec![error("nodes.a", Some((3, 5))), error("", None)]);
         let document: serde_json::Value = serde_json::from_str(&problem.document()).expect("it is JSON");
         assert_eq!(
             document,

@@ -8,7 +8,7 @@ use antfarm_model::{MemberId, Name};
 use antfarm_scheduler::{AccessCommand, Command, Reply, RequestCommand};
 use tokio::time::{Instant, timeout};
 
-use super::once::Handling;
+use super::once::Deduplication;
 use super::problem::Problem;
 use crate::api::Api;
 
@@ -21,21 +21,25 @@ const PROPOSE_TIMEOUT: Duration = Duration::from_secs(30);
 impl Api {
     /// Proposes the single command of the current request.
     pub(crate) async fn propose(&self, command: Command) -> Result<Reply, Problem> {
-        self.propose_together(self.attributed(command)).await
+        self.propose_together(self.with_author(command)).await
     }
 
-    fn attributed(&self, command: Command) -> Vec<Command> {
+    fn with_author(&self, command: Command) -> Vec<Command> {
         let author = self.caller.as_ref().map(|caller| Command::Access(AccessCommand::Author(caller.name.clone())));
         author.into_iter().chain([command]).collect()
     }
 
     /// Records in the log that the caller made a change through Raft instead of a command, such as a membership change.
     /// Does nothing without a caller, or at feature level 1.
-    pub(crate) async fn announce(&self, action: &'static str, member: Option<MemberId>) -> Result<(), Problem> {
+    pub(crate) async fn record_cluster_change(
+        &self,
+        action: &'static str,
+        member: Option<MemberId>,
+    ) -> Result<(), Problem> {
         let action = Name::new(action).expect("actions are names");
         let command = Command::Access(AccessCommand::Announce { action, member });
         if self.caller.is_some() && self.shared.replica.read(|state| state.permits(&command).is_ok()) {
-            self.propose_unguarded(self.attributed(command)).await?;
+            self.propose_without_deduplication(self.with_author(command)).await?;
         }
         Ok(())
     }
@@ -43,15 +47,15 @@ impl Api {
     /// Proposes all commands of the current request in one entry, and returns the answer to the last command. A handler
     /// may call this only once, because it consumes the request's id.
     pub(crate) async fn propose_together(&self, mut commands: Vec<Command>) -> Result<Reply, Problem> {
-        match &self.handling {
-            None | Some(Handling::Started(_)) => self.propose_unguarded(commands).await,
-            Some(Handling::Repeated(reply)) => Ok(reply.clone()),
-            Some(Handling::New(request, applied)) => {
+        match &self.deduplication {
+            None | Some(Deduplication::Started(_)) => self.propose_without_deduplication(commands).await,
+            Some(Deduplication::Repeated(reply)) => Ok(reply.clone()),
+            Some(Deduplication::New(request, applied)) => {
                 if let Some(request) = *request {
                     let count = u8::try_from(commands.len()).expect("a request has few commands");
                     commands.insert(0, Command::Request(Box::new(RequestCommand::Guard { request, commands: count })));
                 }
-                let reply = self.propose_unguarded(commands).await?;
+                let reply = self.propose_without_deduplication(commands).await?;
                 applied.store(true, Ordering::Relaxed);
                 Ok(reply)
             }
@@ -60,7 +64,7 @@ impl Api {
 
     /// Like [`propose_together`](Self::propose_together), but without deduplication, for commands that are safe to
     /// apply repeatedly.
-    pub(crate) async fn propose_unguarded(&self, commands: Vec<Command>) -> Result<Reply, Problem> {
+    pub(crate) async fn propose_without_deduplication(&self, commands: Vec<Command>) -> Result<Reply, Problem> {
         let mut proposal = pin!(self.shared.proposal_queue.propose(commands));
         let mut deadline = Instant::now() + PROPOSE_TIMEOUT;
         let applied = self.shared.replica.applied();

@@ -18,8 +18,8 @@ impl From<Refusal> for Problem {
             }
             Refusal::UnknownTools(names) => {
                 let message = |name| format!("the tool {name} has no manifest: declare it with `antfarm tool apply`");
-                let fault = |name| Fault { path: "nodes".into(), position: None, message: message(name) };
-                Self::invalid(names.into_iter().map(fault).collect())
+                let error = |name| Fault { path: "nodes".into(), position: None, message: message(name) };
+                Self::invalid(names.into_iter().map(error).collect())
             }
             Refusal::BadGraph(_) | Refusal::UnsoundGraph(_) | Refusal::ResultTooLarge | Refusal::InvalidRunTimes => {
                 Self::new(Kind::Invalid, detail)

@@ -13,7 +13,7 @@ use super::handler::Handler;
 use super::indexed::INDEX;
 use super::leader::{LeaderCheck, LeaderRoute, at_leader};
 use super::once::at_most_once;
-use super::origin::refuse_foreign;
+use super::origin::refuse_cross_origin;
 use super::problem::{Kind, Problem};
 use super::rejection::as_problem;
 use crate::api::Api;
@@ -53,7 +53,7 @@ pub(crate) fn router(api: Api) -> Router {
     }
     router
         .layer(DefaultBodyLimit::disable())
-        .layer(from_fn_with_state(api.clone(), refuse_foreign))
+        .layer(from_fn_with_state(api.clone(), refuse_cross_origin))
         .layer(from_fn_with_state(api.clone(), finish_response))
         .with_state(api)
 }

@@ -102,22 +102,26 @@ mod tests {
     use super::*;
 
     /// Serves one in-memory connection with a test router. Its `/slow` route outlasts the shutdown timeout.
-    fn begun() -> (DuplexStream, watch::Sender<bool>, JoinHandle<()>) {
-        let (near, far) = tokio::io::duplex(4 << 10);
+    fn start_connection() -> (DuplexStream, watch::Sender<bool>, JoinHandle<()>) {
+        let (client_end, server_end) = tokio::io::duplex(4 << 10);
         let (stop, stopped) = watch::channel(false);
         let slow = get(async || {
             sleep(SHUTDOWN_TIMEOUT * 10).await;
             "late"
         });
         let router = Router::new().route("/", get(async || "here")).route("/slow", slow);
-        (near, stop, tokio::spawn(serve_connection(Box::new(far), Peer::plaintext("test".to_owned()), router, stopped)))
+        (
+            client_end,
+            stop,
+            tokio::spawn(serve_connection(Box::new(server_end), Peer::plaintext("test".to_owned()), router, stopped)),
+        )
     }
 
     #[tokio::test(start_paused = true)]
     async fn slowly_sent_request_headers_time_out() {
-        let (mut near, _stop, connection) = begun();
+        let (mut client_end, _stop, connection) = start_connection();
         let began = Instant::now();
-        while near.write_all(b"G").await.is_ok() && !connection.is_finished() {
+        while client_end.write_all(b"G").await.is_ok() && !connection.is_finished() {
             sleep(Duration::from_secs(1)).await;
         }
         assert!(began.elapsed() < HEADER_TIMEOUT * 2, "it was held for {:?}", began.elapsed());
@@ -126,11 +130,11 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn oversized_request_headers_are_rejected() {
-        let (mut near, _stop, connection) = begun();
+        let (mut client_end, _stop, connection) = start_connection();
         let sent =
-            near.write_all(format!("GET / HTTP/1.1\r\nx: {}", "x".repeat(2 * MAX_BUFFER_BYTES)).as_bytes()).await;
+            client_end.write_all(format!("GET / HTTP/1.1\r\nx: {}", "x".repeat(2 * MAX_BUFFER_BYTES)).as_bytes()).await;
         let mut answer = String::new();
-        let _ = near.read_to_string(&mut answer).await; // the connection may break before the answer is read
+        let _ = client_end.read_to_string(&mut answer).await; // the connection may break before the answer is read
         assert!(sent.is_err() || answer.starts_with("HTTP/1.1 431"), "{answer}");
         connection.await.expect("it does not panic");
     }
@@ -138,8 +142,11 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn shutdown_closes_idle_connections_at_once_and_busy_ones_after_a_timeout() {
         for (path, bound) in [("/", Duration::ZERO), ("/slow", SHUTDOWN_TIMEOUT)] {
-            let (mut near, stop, connection) = begun();
-            near.write_all(format!("GET {path} HTTP/1.1\r\nhost: x\r\n\r\n").as_bytes()).await.expect("it is read");
+            let (mut client_end, stop, connection) = start_connection();
+            client_end
+                .write_all(format!("GET {path} HTTP/1.1\r\nhost: x\r\n\r\n").as_bytes())
+                .await
+                .expect("it is read");
             sleep(Duration::from_millis(10)).await;
             let began = Instant::now();
             stop.send_replace(true);

@@ -78,7 +78,7 @@ pub(crate) async fn transfer(
         return Err(Problem::new(Kind::RequestExpired, detail));
     }
     // Log the event first, because this queen cannot append after the transfer.
-    api.announce("transfer_requested", to).await?;
+    api.record_cluster_change("transfer_requested", to).await?;
     match api.shared.replica.transfer(to).await {
         Ok(leader) => Ok(Json(Transferred { leader: leader.0 })),
         Err(TransferError::NotLeader { .. }) => Err(Problem::no_leader()),

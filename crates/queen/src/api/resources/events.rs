@@ -17,7 +17,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::api::Api;
 use crate::api::http::extract::Params;
 use crate::api::http::problem::{Kind, Problem};
-use crate::events::{EventReader, Evicted, Published};
+use crate::events::{EventReader, Evicted, ResolvedEvent};
 
 /// Interval between keep-alive messages on an idle stream. Each carries the stream's position.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(1);
@@ -35,9 +35,9 @@ struct EventStream {
     /// Every event up to this log index was sent or filtered out.
     position: LogIndex,
     /// When the next keep-alive is due, unless an event is sent first.
-    alive_at: Instant,
+    keep_alive_at: Instant,
     /// The first message. It has the start position, so that a client can resume even before it receives an event.
-    greeting: Option<String>,
+    preamble: Option<String>,
     _permit: OwnedSemaphorePermit,
 }
 
@@ -73,14 +73,14 @@ pub(crate) async fn stream(
             ),
         )
     })?;
-    let greeting = format!("retry: {RECONNECT_DELAY_MS}\nid: {since}\n\n");
+    let preamble = format!("retry: {RECONNECT_DELAY_MS}\nid: {since}\n\n");
     let streaming = EventStream {
         api,
         reader,
         graph: from.graph,
         position: since,
-        alive_at: Instant::now() + KEEP_ALIVE_INTERVAL,
-        greeting: Some(greeting),
+        keep_alive_at: Instant::now() + KEEP_ALIVE_INTERVAL,
+        preamble: Some(preamble),
         _permit: permit,
     };
     let body = Body::from_stream(stream::unfold(streaming, async |mut streaming| {
@@ -95,32 +95,32 @@ impl EventStream {
     /// Returns the next chunk. Returns `None`, which ends the stream, if the next events were evicted, this queen has
     /// lost contact with the cluster, or the caller's token has become invalid.
     async fn next(&mut self) -> Option<String> {
-        if let Some(greeting) = self.greeting.take() {
-            return Some(greeting);
+        if let Some(preamble) = self.preamble.take() {
+            return Some(preamble);
         }
         let text = self.next_events().await?;
         self.api.check_caller().ok()?;
-        self.alive_at = Instant::now() + KEEP_ALIVE_INTERVAL;
+        self.keep_alive_at = Instant::now() + KEEP_ALIVE_INTERVAL;
         Some(text)
     }
 
     async fn next_events(&mut self) -> Option<String> {
         while self.api.shared.is_receiving_commits() {
             let head = self.api.shared.events.head();
-            match timeout_at(self.alive_at, self.reader.next()).await {
+            match timeout_at(self.keep_alive_at, self.reader.next()).await {
                 Ok(Ok(events)) => {
                     let text = format_events(events.iter().map(AsRef::as_ref), self.graph.as_deref());
-                    self.has_passed(events.last().map_or(head, |last| last.index));
+                    self.advance_to(events.last().map_or(head, |last| last.index));
                     if !text.is_empty() {
                         return Some(text);
                     }
                 }
                 Ok(Err(Evicted { .. })) => return None,
                 // No event has arrived since `head` was read, so the stream has covered everything up to it.
-                Err(_) => self.has_passed(head),
+                Err(_) => self.advance_to(head),
             }
             // Filtered events of other graphs must not suppress the keep-alive.
-            if Instant::now() >= self.alive_at {
+            if Instant::now() >= self.keep_alive_at {
                 return Some(format!(": alive\nid: {}\n\n", self.position));
             }
         }
@@ -128,16 +128,17 @@ impl EventStream {
     }
 
     /// Advances the position. It never moves back, although a lagging queen can be behind its client.
-    fn has_passed(&mut self, index: LogIndex) {
+    fn advance_to(&mut self, index: LogIndex) {
         self.position = self.position.max(index);
     }
 }
 
 /// Formats events as server-sent events. Only the last event of a log entry carries the id, so a client that
 /// disconnects in the middle of an entry receives all of it again.
-fn format_events<'a>(events: impl Iterator<Item = &'a Published>, graph: Option<&str>) -> String {
-    let is_wanted =
-        |event: &&Published| graph.is_none_or(|wanted| event.graph.as_ref().is_some_and(|id| id.as_str() == wanted));
+fn format_events<'a>(events: impl Iterator<Item = &'a ResolvedEvent>, graph: Option<&str>) -> String {
+    let is_wanted = |event: &&ResolvedEvent| {
+        graph.is_none_or(|wanted| event.graph.as_ref().is_some_and(|id| id.as_str() == wanted))
+    };
     let mut text = String::new();
     let mut events = events.filter(is_wanted).peekable();
     while let Some(event) = events.next() {
@@ -157,19 +158,19 @@ mod tests {
     use super::*;
 
     /// A `GraphRemoved` event for `graph`, or else a `Tool` event.
-    fn event(index: u64, graph: Option<&str>) -> Published {
+    fn event(index: u64, graph: Option<&str>) -> ResolvedEvent {
         let name = |name| Name::new(name).expect("a name");
         let event = match graph {
             Some(id) => Event::GraphRemoved { graph: GraphNo(1), id: name(id) },
             None => Event::Tool { name: name("t") },
         };
-        Published::new(&Subjects::default(), LogIndex(index), &event).expect("it has its own names")
+        ResolvedEvent::new(&Subjects::default(), LogIndex(index), &event).expect("it has its own names")
     }
 
     #[test]
     fn only_the_last_event_of_an_entry_carries_its_id() {
         let events = [event(7, None), event(7, Some("g")), event(9, Some("h"))];
-        let [tool, g, h] = events.each_ref().map(Published::json);
+        let [tool, g, h] = events.each_ref().map(ResolvedEvent::json);
         assert_eq!(
             format_events(events.iter(), None),
             format!("data: {tool}\n\nid: 7\ndata: {g}\n\nid: 9\ndata: {h}\n\n")

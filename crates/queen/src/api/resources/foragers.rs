@@ -164,7 +164,7 @@ fn revoked_view((name, Stamp { at, by }): (&Name, &Stamp)) -> RevokedForager {
 
 fn view(state: &Scheduler, forager: &Forager, liveness: Option<&(Liveness, Now)>) -> ForagerView {
     let elapsed = liveness.map_or_else(|| state.elapsed(), |(_, now)| now.elapsed);
-    let standing = &forager.standing;
+    let penalties = &forager.standing;
     let contact = liveness.and_then(|(liveness, now)| Some((liveness.contacts.get(&forager.no)?, now)));
     let tools = forager.tools.iter().filter_map(|tool| state.tool_name(*tool)).map(ToString::to_string);
     ForagerView {
@@ -182,28 +182,28 @@ fn view(state: &Scheduler, forager: &Forager, liveness: Option<&(Liveness, Now)>
         open_attempts: ByClass::new(|class| forager.open[class.index()].len() as u64),
         tools: tools.collect(),
         draining: forager.draining,
-        rejects: standing.rejects,
-        quarantine: standing.quarantined_until.map(|until| QuarantineView {
+        rejects: penalties.rejects,
+        quarantine: penalties.quarantined_until.map(|until| QuarantineView {
             left_ms: until.since(elapsed).0,
-            reason: standing.last_reject.map(|reason| reason.to_api().into()),
+            reason: penalties.last_reject.map(|reason| reason.to_api().into()),
         }),
-        tool_quarantines: tool_quarantines(state, standing, elapsed),
-        backoffs: backoffs(state, standing, elapsed),
+        tool_quarantines: tool_quarantines(state, penalties, elapsed),
+        backoffs: backoffs(state, penalties, elapsed),
         heard_ms_ago: contact.map(|(contact, now)| now.elapsed.since(contact.heard_at).0),
         attempts: None,
     }
 }
 
-fn tool_quarantines(state: &Scheduler, standing: &Penalties, now: Elapsed) -> Vec<ToolQuarantineView> {
-    let quarantined = standing.tools().filter_map(|(tool, standing)| {
-        let left_ms = standing.quarantined_until?.since(now).0;
-        Some(ToolQuarantineView { tool: state.tool_name(tool)?.to_string(), left_ms, failures: standing.failures })
+fn tool_quarantines(state: &Scheduler, penalties: &Penalties, now: Elapsed) -> Vec<ToolQuarantineView> {
+    let quarantined = penalties.tools().filter_map(|(tool, penalties)| {
+        let left_ms = penalties.quarantined_until?.since(now).0;
+        Some(ToolQuarantineView { tool: state.tool_name(tool)?.to_string(), left_ms, failures: penalties.failures })
     });
     quarantined.collect()
 }
 
-fn backoffs(state: &Scheduler, standing: &Penalties, now: Elapsed) -> Vec<BackoffView> {
-    let waiting = standing.backoffs(now).filter_map(|(graph, node, until)| {
+fn backoffs(state: &Scheduler, penalties: &Penalties, now: Elapsed) -> Vec<BackoffView> {
+    let waiting = penalties.backoffs(now).filter_map(|(graph, node, until)| {
         let shape = state.graph(graph)?.shape();
         let (graph, node) = (shape.graph().id.to_string(), shape.node(node)?.id.to_string());
         Some(BackoffView { graph, node, left_ms: until.since(now).0 })

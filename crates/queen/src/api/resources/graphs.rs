@@ -141,7 +141,7 @@ impl Api {
         number.ok_or_else(|| no_such_graph(id))
     }
 
-    async fn wait_for_end(&self, graph: GraphNo, within: Duration) {
+    async fn wait_for_end(&self, graph: GraphNo, time_limit: Duration) {
         let until_ended = async {
             loop {
                 let mut ended = self.shared.events.watch_graph(graph);
@@ -153,7 +153,7 @@ impl Api {
                 let _ = ended.changed().await; // the loop checks the state after any wakeup
             }
         };
-        let _ = timeout(within, until_ended).await; // the caller reads the graph either way
+        let _ = timeout(time_limit, until_ended).await; // the caller reads the graph either way
     }
 }
 

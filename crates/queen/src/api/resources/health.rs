@@ -55,8 +55,8 @@ pub(crate) async fn ready(State(api): State<Api>) -> Result<&'static str, Proble
     }
     let committed = replica.status().commit_index;
     let mut applied = replica.applied();
-    let within = CATCH_UP_TIMEOUT + 2 * replica.latency().commit();
-    let caught_up = timeout(within, applied.wait_for(|applied| *applied >= committed)).await.is_ok();
+    let time_limit = CATCH_UP_TIMEOUT + 2 * replica.latency().commit();
+    let caught_up = timeout(time_limit, applied.wait_for(|applied| *applied >= committed)).await.is_ok();
     if caught_up {
         Ok("ready\n")
     } else {

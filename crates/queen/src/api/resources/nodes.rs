@@ -19,7 +19,7 @@ use axum::response::{IntoResponse as _, Response};
 use crate::api::Api;
 use crate::api::http::extract::{Params, page_limit, state_filter};
 use crate::api::http::problem::Problem;
-use crate::api::resources::graphs::snapshot::{GraphSnapshot, Place};
+use crate::api::resources::graphs::snapshot::{GraphSnapshot, NodeRef};
 use crate::convert::ToApi;
 
 /// Lists nodes in submission order, with one item per array node. With `?state=`, lists individual instances.
@@ -31,30 +31,33 @@ pub(crate) async fn list(
     let limit = page_limit(&page)?;
     let wanted = state_filter(&page, InstanceState::ALL)?;
     let snapshot = api.snapshot(&id)?;
-    let after = page.after.as_deref().map(|after| snapshot.place(after)).transpose()?;
+    let after = page.after.as_deref().map(|after| snapshot.node_ref(after)).transpose()?;
     let (nodes, next) = api
         .build_view(snapshot, move |snapshot| {
             let after = after.map(key);
-            let mut places: Box<dyn Iterator<Item = Place>> = match wanted {
+            let mut node_refs: Box<dyn Iterator<Item = NodeRef>> = match wanted {
                 Some(state) => Box::new(in_state(snapshot, state)),
-                None => Box::new(snapshot.graph.shape().nodes().map(|(node, _)| snapshot.whole(node))),
+                None => Box::new(snapshot.graph.shape().nodes().map(|(node, _)| snapshot.whole_node(node))),
             };
-            let mut places = places.as_mut().filter(|place| after.is_none_or(|after| key(*place) > after));
-            let shown: Vec<Place> = places.by_ref().take(limit).collect();
-            let next = places.next().and(shown.last()).map(|last| snapshot.name(*last));
-            (shown.into_iter().map(|place| snapshot.node_view(place)).collect(), next)
+            let mut node_refs = node_refs.as_mut().filter(|node_ref| after.is_none_or(|after| key(*node_ref) > after));
+            let shown: Vec<NodeRef> = node_refs.by_ref().take(limit).collect();
+            let next = node_refs.next().and(shown.last()).map(|last| snapshot.name(*last));
+            (shown.into_iter().map(|node_ref| snapshot.node_view(node_ref)).collect(), next)
         })
         .await;
     Ok(Json(NodePage { nodes, next }))
 }
 
-fn in_state(snapshot: &GraphSnapshot, state: InstanceState) -> impl Iterator<Item = Place> {
-    snapshot.instances().filter(move |(_, one)| snapshot.graph.state_of(one).to_api() == state).map(|(place, _)| place)
+fn in_state(snapshot: &GraphSnapshot, state: InstanceState) -> impl Iterator<Item = NodeRef> {
+    snapshot
+        .instances()
+        .filter(move |(_, one)| snapshot.graph.state_of(one).to_api() == state)
+        .map(|(node_ref, _)| node_ref)
 }
 
 /// The sort key for paging. A whole array node sorts after its instances.
-fn key(place: Place) -> (u32, u32) {
-    (place.node.0, place.index.unwrap_or(u32::MAX))
+fn key(node_ref: NodeRef) -> (u32, u32) {
+    (node_ref.node.0, node_ref.index.unwrap_or(u32::MAX))
 }
 
 pub(crate) async fn show(
@@ -63,12 +66,12 @@ pub(crate) async fn show(
     _: Params<NoQuery>,
 ) -> Result<Response, Problem> {
     let snapshot = api.snapshot(&id)?;
-    let place = snapshot.place(&node)?;
-    let instance = InstanceId { graph: snapshot.graph.no, node: place.node, index: place.index.unwrap_or(0) };
+    let node_ref = snapshot.node_ref(&node)?;
+    let instance = InstanceId { graph: snapshot.graph.no, node: node_ref.node, index: node_ref.index.unwrap_or(0) };
     if api.shared.replica.read(|state| state.has_large_arguments(instance)) {
-        return api.read_large(move || Json(snapshot.node_details(place)).into_response()).await;
+        return api.run_with_parse_permit(move || Json(snapshot.node_details(node_ref)).into_response()).await;
     }
-    Ok(Json(api.build_view(snapshot, move |snapshot| snapshot.node_details(place)).await).into_response())
+    Ok(Json(api.build_view(snapshot, move |snapshot| snapshot.node_details(node_ref)).await).into_response())
 }
 
 /// Parses a path segment as a `Name`.

@@ -21,7 +21,7 @@ use self::view::Snapshot;
 use crate::api::Api;
 use crate::api::http::extract::{Params, page_limit, state_filter};
 use crate::api::http::problem::{Kind, Problem};
-use crate::api::resources::graphs::submit::{unknown_in_graph, unknown_in_tree};
+use crate::api::resources::graphs::submit::{unknown_tools_in_graph, unknown_tools_in_tree};
 use crate::capacity::watermarks::Demand;
 use crate::leader::schedules::build_graph;
 
@@ -67,7 +67,7 @@ pub(crate) async fn put(
     let (limits, tools, now) = (api.shared.settings.current().limits, api.known_tools(), api.wall_time());
     let may_expand = document::may_expand(&body);
     let read = move || read(&body, &options, &limits, &tools, now);
-    let read = if may_expand { api.read_large(read).await? } else { api.shared.env.blocking(read).await };
+    let read = if may_expand { api.run_with_parse_permit(read).await? } else { api.shared.env.blocking(read).await };
     let Checked { schedule, mut warnings, run_node } = read.map_err(Problem::invalid)?;
     warnings.extend(run_node.and_then(|node| api.shell_warning(&node)));
 
@@ -75,12 +75,12 @@ pub(crate) async fn put(
         api.shared.replica.read(|state| state.schedule(&id).is_some_and(|old| **old.definition() == schedule));
     let command = ScheduleCommand::Put(Arc::new(schedule));
     let bytes = command.size() as u64;
-    let _room = match api.shared.capacity.admit(Demand { state_bytes: bytes, log_bytes: bytes }).await {
+    let _reservation = match api.shared.capacity.admit(Demand { state_bytes: bytes, log_bytes: bytes }).await {
         Err(shortage) if !is_stored => {
             let detail = format!("no room for schedule {id}: with it, {shortage}; {}", shortage.remedy());
             return Err(Problem::new(Kind::OutOfCapacity, detail));
         }
-        room => room.ok(),
+        reservation => reservation.ok(),
     };
     let Reply::SchedulePut { created, changed } = api.propose(Command::Schedule(command)).await? else {
         return Err(Problem::outcome_unknown());
@@ -162,11 +162,11 @@ fn read(
     let file = ScheduleFile::parse(body, limits, options.format)?;
     let next_time = |timing: &Timing, zone: &str| antfarm_calendar::next_time(timing, zone, now);
     let checked = file.compile(limits, options, &next_time);
-    let mut unknown = file.graph().map(|graph| unknown_in_tree(graph, tools)).unwrap_or_default();
+    let mut unknown = file.graph().map(|graph| unknown_tools_in_tree(graph, tools)).unwrap_or_default();
     if let Ok((_, graph)) = &checked
         && unknown.is_empty()
     {
-        unknown = unknown_in_graph(graph, tools);
+        unknown = unknown_tools_in_graph(graph, tools);
     }
     let (schedule, graph) = match checked {
         Ok(checked) if unknown.is_empty() => checked,

@@ -11,7 +11,7 @@ use axum::http::{HeaderMap, StatusCode};
 use bytes::Bytes;
 
 use crate::api::Api;
-use crate::api::http::authenticate::presented;
+use crate::api::http::authenticate::bearer_token_hash;
 use crate::api::http::extract::{Params, json};
 use crate::api::http::indexed::Indexed;
 use crate::api::http::problem::Problem;
@@ -24,7 +24,7 @@ pub(crate) async fn show_own(
     headers: HeaderMap,
     _: Params<NoQuery>,
 ) -> Result<Indexed<TokenView>, Problem> {
-    api.own_token(presented(&headers)?)
+    api.own_token(bearer_token_hash(&headers)?)
 }
 
 pub(crate) async fn list(State(api): State<Api>, _: Params<NoQuery>) -> Json<TokenList> {

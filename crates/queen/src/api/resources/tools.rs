@@ -148,9 +148,9 @@ mod tests {
     #[test]
     fn manifest_errors_name_their_fields() {
         let paths = |body| {
-            let problem = read("resize", body).expect_err("it has faults");
+            let problem = read("resize", body).expect_err("it is invalid");
             assert_eq!(problem.kind, Kind::Invalid);
-            problem.faults.into_iter().map(|fault| fault.path).collect::<Vec<_>>()
+            problem.errors.into_iter().map(|error| error.path).collect::<Vec<_>>()
         };
         assert_eq!(paths(r#"{"name": "other", "cost_class": "cpu"}"#), ["name"]);
         assert_eq!(paths(r#"{"cost_class": "cpu", "timeout": "soon", "retries": 100000}"#), ["timeout", "retries"]);

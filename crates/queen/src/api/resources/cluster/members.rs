@@ -24,7 +24,7 @@ pub(crate) async fn put(State(api): State<Api>, _: Params<NoQuery>, body: Bytes)
         _ => return Err(Problem::bad_request("http and raft must be given together (host:port)")),
     };
     if voter {
-        api.expect_at(id, addresses.as_ref())?;
+        api.check_addresses(id, addresses.as_ref())?;
         let changed = api.change(Change::Promote { id }).await?;
         return api.changed_response(id, changed);
     }
@@ -80,15 +80,15 @@ impl Api {
             Change::Remove { id, .. } => ("member_removed", id),
         };
         // Announce even if nothing changed: an earlier try may have failed between the change and its announcement.
-        self.announce(action, Some(id)).await.map_err(|_| Problem::outcome_unknown())?;
+        self.record_cluster_change(action, Some(id)).await.map_err(|_| Problem::outcome_unknown())?;
         Ok(changed)
     }
 
     /// Checks that the addresses in a promotion request, if given, match those of the member.
-    fn expect_at(&self, id: MemberId, addresses: Option<&Member>) -> Result<(), Problem> {
+    fn check_addresses(&self, id: MemberId, addresses: Option<&Member>) -> Result<(), Problem> {
         let members = self.shared.replica.status().members;
         match (members.get(&id), addresses) {
-            (Some(known), Some(said)) if known.member != *said => {
+            (Some(known), Some(requested)) if known.member != *requested => {
                 Err(ChangeError::IdTaken { id, member: known.member.clone() }.into())
             }
             (Some(_) | None, Some(_) | None) => Ok(()),

@@ -25,7 +25,7 @@ const CONCURRENT_READS: usize = 32;
 const MAX_CHUNKS: usize = 256;
 
 /// What one forager reported.
-enum Record {
+enum ForagerReport {
     History { irrevocable_since: WallTime, others_since: WallTime, attempts: Vec<PastAttempt> },
     OnlyRunning(Vec<AttemptId>),
     Missing,
@@ -56,8 +56,8 @@ pub(crate) async fn show(
         .await;
 
     let from = predecessor.map(|predecessor| predecessor.oldest_open).unwrap_or_default();
-    let asked = foragers.into_iter().filter(|_| query.foragers.unwrap_or(true));
-    let mut records = futures_util::stream::iter(asked)
+    let queried = foragers.into_iter().filter(|_| query.foragers.unwrap_or(true));
+    let mut records = futures_util::stream::iter(queried)
         .map(|(forager, name)| {
             let api = api.clone();
             async move { (name, api.read_history(forager, from, Fence(base)).await) }
@@ -70,15 +70,15 @@ pub(crate) async fn show(
         match record {
             // Matching an attempt can render its arguments, which is slow, so release the state lock after each
             // attempt.
-            Record::History { attempts, .. } => {
+            ForagerReport::History { attempts, .. } => {
                 for past in attempts {
                     replica.read(|state| evidence.add(state, &name, past));
                 }
             }
-            Record::OnlyRunning(attempts) => {
+            ForagerReport::OnlyRunning(attempts) => {
                 replica.read(|state| attempts.into_iter().for_each(|id| evidence.add_running(state, &name, id)));
             }
-            Record::Missing => {}
+            ForagerReport::Missing => {}
         }
     }
     let (attempts, undecided, truncated) = evidence.finish();
@@ -110,26 +110,26 @@ fn paused(graphs: &[GraphRecord], now: WallTime) -> Vec<RestoredGraph> {
 impl Api {
     /// Reads a forager's history. An incomplete one counts as missing, so that nobody mistakes it for the whole
     /// history.
-    async fn read_history(&self, forager: ForagerNo, from: Fence, before: Fence) -> Record {
+    async fn read_history(&self, forager: ForagerNo, from: Fence, before: Fence) -> ForagerReport {
         let mut attempts: Vec<PastAttempt> = Vec::new();
         for _ in 0..MAX_CHUNKS {
             let read = HistoryRead { request: 0, from, before, after: attempts.last().map(|last| last.attempt) };
             let chunk = match self.shared.sessions.forager_history(forager, read).await {
                 Some(ForagerHistory::Chunk(chunk)) => chunk,
-                Some(ForagerHistory::OnlyRunning(running)) => return Record::OnlyRunning(running),
+                Some(ForagerHistory::OnlyRunning(running)) => return ForagerReport::OnlyRunning(running),
                 None => break,
             };
             attempts.extend(chunk.attempts);
             if !chunk.more {
                 let [irrevocable_since, others_since] = [chunk.irrevocable_since, chunk.others_since].map(WallTime);
-                return Record::History { irrevocable_since, others_since, attempts };
+                return ForagerReport::History { irrevocable_since, others_since, attempts };
             }
         }
-        Record::Missing
+        ForagerReport::Missing
     }
 }
 
-impl Record {
+impl ForagerReport {
     fn view(&self, name: &Name, backup_at: Option<WallTime>) -> ForagerRecord {
         let (record, since) = match *self {
             Self::History { irrevocable_since, others_since, .. } => {

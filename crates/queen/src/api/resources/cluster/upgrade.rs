@@ -20,7 +20,7 @@ pub(crate) async fn post(State(api): State<Api>, _: Params<NoQuery>) -> Result<J
     if level > previous {
         api.propose_together(api.shared.commands_to_raise(level).into()).await?;
         tracing::info!(from = previous.0, to = level.0, "feature level raised");
-        api.announce("upgraded", None).await?;
+        api.record_cluster_change("upgraded", None).await?;
     }
     Ok(Json(Upgraded { feature_level: level.0, previous_feature_level: previous.0 }))
 }

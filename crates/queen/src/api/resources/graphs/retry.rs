@@ -40,7 +40,7 @@ fn command(snapshot: &GraphSnapshot, request: &RetryRequest) -> Result<Retry, Pr
     if from.as_ref().is_some_and(|node| node.contains('[')) {
         return Err(Problem::bad_request("from must name a whole node, without an index"));
     }
-    let from = from.as_deref().map(|node| snapshot.place(node)).transpose()?.map(|place| place.node);
+    let from = from.as_deref().map(|node| snapshot.node_ref(node)).transpose()?.map(|node_ref| node_ref.node);
     let run = match run.unwrap_or(current) {
         0 => return Err(Problem::bad_request("run counts from 1")),
         // A retry is in progress, so this request repeats the one that started it.

@@ -17,10 +17,10 @@ use crate::convert::{ToApi, hex, label_map, rfc3339};
 const MAX_INLINE: u32 = 20_000;
 
 /// Maximum number of dependencies listed for a node.
-const MAX_NEEDS: usize = 100;
+const MAX_DEPENDENCIES: usize = 100;
 
 /// Maximum number of failed, expired or undecided instances listed for a graph.
-const MAX_TROUBLES: usize = 5;
+const MAX_NEEDING_ATTENTION: usize = 5;
 
 /// Maximum number of instances with a masked result listed for a graph.
 const MAX_MASKED: usize = 5;
@@ -36,7 +36,7 @@ pub(crate) struct GraphSnapshot {
 
 /// A node of a graph, or one instance of it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Place {
+pub(crate) struct NodeRef {
     pub(crate) node: NodeNo,
     /// `None` for a whole array node.
     pub(crate) index: Option<u32>,
@@ -70,7 +70,7 @@ impl GraphSnapshot {
     }
 
     /// Resolves a node or instance name from a request path, such as `fan` or `fan[3]`.
-    pub(crate) fn place(&self, text: &str) -> Result<Place, Problem> {
+    pub(crate) fn node_ref(&self, text: &str) -> Result<NodeRef, Problem> {
         let name: InstanceName = text.parse().map_err(|error| Problem::bad_request(format!("{text:?}: {error}")))?;
         let shape = self.graph.shape();
         let graph = &shape.graph().id;
@@ -82,7 +82,7 @@ impl GraphSnapshot {
             ))
         })?;
         match (self.graph.array_len(node), name.index) {
-            (None, None) => Ok(Place { node, index: Some(0) }),
+            (None, None) => Ok(NodeRef { node, index: Some(0) }),
             (None, Some(_)) if shape.control(node).is_some_and(|control| control.for_each.is_some()) => {
                 Err(Problem::not_found(format!("the for_each list of {} is empty or not known yet", name.node)))
             }
@@ -91,36 +91,37 @@ impl GraphSnapshot {
                 "{} has {count} instances, numbered from 0: there is no {text}",
                 name.node
             ))),
-            (Some(_), index) => Ok(Place { node, index }),
+            (Some(_), index) => Ok(NodeRef { node, index }),
         }
     }
 
     /// Resolves a name from a request path to one instance. Fails for a whole array node.
     pub(crate) fn instance_id(&self, text: &str) -> Result<InstanceId, Problem> {
-        let place = self.place(text)?;
-        match place.index {
-            Some(index) => Ok(InstanceId { graph: self.graph.no, node: place.node, index }),
+        let node_ref = self.node_ref(text)?;
+        match node_ref.index {
+            Some(index) => Ok(InstanceId { graph: self.graph.no, node: node_ref.node, index }),
             None => Err(Problem::bad_request(format!("{text} is an array: name one instance, such as {text}[0]"))),
         }
     }
 
     /// All instances in order.
-    pub(crate) fn instances(&self) -> impl Iterator<Item = (Place, &Instance)> {
+    pub(crate) fn instances(&self) -> impl Iterator<Item = (NodeRef, &Instance)> {
         self.graph.shape().nodes().flat_map(move |(node, _)| {
-            (0..self.graph.instance_count(node))
-                .filter_map(move |index| Some((Place { node, index: Some(index) }, self.graph.instance(node, index)?)))
+            (0..self.graph.instance_count(node)).filter_map(move |index| {
+                Some((NodeRef { node, index: Some(index) }, self.graph.instance(node, index)?))
+            })
         })
     }
 
     /// The place of a whole node: no index for an array node, and index 0 otherwise.
-    pub(crate) fn whole(&self, node: NodeNo) -> Place {
-        Place { node, index: self.graph.array_len(node).is_none().then_some(0) }
+    pub(crate) fn whole_node(&self, node: NodeNo) -> NodeRef {
+        NodeRef { node, index: self.graph.array_len(node).is_none().then_some(0) }
     }
 
     /// The display name of a node or instance, such as `fan[3]`.
-    pub(crate) fn name(&self, place: Place) -> String {
-        let Some(spec) = self.graph.shape().node(place.node) else { return "?".into() };
-        match (self.graph.array_len(place.node), place.index) {
+    pub(crate) fn name(&self, node_ref: NodeRef) -> String {
+        let Some(spec) = self.graph.shape().node(node_ref.node) else { return "?".into() };
+        match (self.graph.array_len(node_ref.node), node_ref.index) {
             (Some(_), Some(index)) => format!("{}[{index}]", spec.id),
             (Some(_) | None, _) => spec.id.to_owned(),
         }
@@ -134,18 +135,18 @@ impl GraphSnapshot {
         self.foragers.get(&number).map_or_else(|| format!("#{} (forgotten)", number.0), ToString::to_string)
     }
 
-    pub(crate) fn node_view(&self, place: Place) -> NodeView {
+    pub(crate) fn node_view(&self, node_ref: NodeRef) -> NodeView {
         let shape = self.graph.shape();
-        let spec = shape.node(place.node).expect("a place is made of a node's name");
-        let tool = shape.tool(place.node);
-        let (state, instances) = self.states(place);
-        let instance = place.index.and_then(|index| self.graph.instance(place.node, index));
+        let spec = shape.node(node_ref.node).expect("a NodeRef refers to an existing node");
+        let tool = shape.tool(node_ref.node);
+        let (state, instances) = self.states(node_ref);
+        let instance = node_ref.index.and_then(|index| self.graph.instance(node_ref.node, index));
         let open = instance.and_then(|instance| instance.open.last());
         NodeView {
             graph: shape.graph().id.to_string(),
-            id: self.name(place),
+            id: self.name(node_ref),
             node: spec.id.to_string(),
-            index: self.graph.array_len(place.node).and(place.index),
+            index: self.graph.array_len(node_ref.node).and(node_ref.index),
             tool: spec.tool.to_string(),
             class: tool.class.to_api().into(),
             effects: tool.effects.to_api().into(),
@@ -157,8 +158,8 @@ impl GraphSnapshot {
             fence: open.map(|open| open.fence.0),
             deadline: spec.deadline.map(rfc3339),
             not_before: spec.not_before.map(rfc3339),
-            timeout: shape.timeout(place.node).to_string(),
-            retries: shape.retries(place.node),
+            timeout: shape.timeout(node_ref.node).to_string(),
+            retries: shape.retries(node_ref.node),
             pin: spec.pin.map(ToString::to_string),
             reason: instance
                 .filter(|one| one.state != InstanceState::Succeeded)
@@ -171,42 +172,42 @@ impl GraphSnapshot {
     }
 
     /// Like `node_view`, with dependencies, arguments and result.
-    pub(crate) fn detailed_node_view(&self, place: Place) -> NodeView {
-        let spec = self.graph.shape().node(place.node).expect("a place is made of a node's name");
+    pub(crate) fn detailed_node_view(&self, node_ref: NodeRef) -> NodeView {
+        let spec = self.graph.shape().node(node_ref.node).expect("a NodeRef refers to an existing node");
         let needs: Vec<Dependency> = spec.needs().collect();
-        let names = needs.iter().take(MAX_NEEDS).map(|of| self.name(Place { node: of.node, index: of.index }));
+        let names = needs.iter().take(MAX_DEPENDENCIES).map(|of| self.name(NodeRef { node: of.node, index: of.index }));
         let args = self
             .graph
             .arguments_within(
-                place.node,
-                place.index.filter(|_| self.graph.array_len(place.node).is_some()),
+                node_ref.node,
+                node_ref.index.filter(|_| self.graph.array_len(node_ref.node).is_some()),
                 self.args_limit,
             )
             .ok()
             .map(Into::into);
-        let result = place.index.and_then(|index| self.graph.instance(place.node, index)?.result().cloned());
+        let result = node_ref.index.and_then(|index| self.graph.instance(node_ref.node, index)?.result().cloned());
         NodeView {
             needs: Some(names.collect()),
             needs_count: Some(needs.len()),
             args: Some(args.map_or_else(JsonText::null, JsonText::shared)),
             result: Some(result.map_or_else(JsonText::null, JsonText::shared)),
-            ..self.node_view(place)
+            ..self.node_view(node_ref)
         }
     }
 
-    pub(crate) fn node_details(&self, place: Place) -> NodeDetails {
-        let requires = label_map(self.graph.shape().requires(place.node).map(AsRef::as_ref));
-        NodeDetails { node: self.detailed_node_view(place), requirements: Requirements { requires } }
+    pub(crate) fn node_details(&self, node_ref: NodeRef) -> NodeDetails {
+        let requires = label_map(self.graph.shape().requires(node_ref.node).map(AsRef::as_ref));
+        NodeDetails { node: self.detailed_node_view(node_ref), requirements: Requirements { requires } }
     }
 
     /// The state of a node or instance. For a whole array node, also the instance counts by state.
-    pub(crate) fn states(&self, place: Place) -> (InstanceState, Option<CountsView>) {
-        let state_of = |index| self.graph.instance(place.node, index).map(|one| self.graph.state_of(one));
-        if let Some(index) = place.index {
+    pub(crate) fn states(&self, node_ref: NodeRef) -> (InstanceState, Option<CountsView>) {
+        let state_of = |index| self.graph.instance(node_ref.node, index).map(|one| self.graph.state_of(one));
+        if let Some(index) = node_ref.index {
             return (state_of(index).unwrap_or_default(), None);
         }
         let mut counts = CountsView::default();
-        let number = self.graph.instance_count(place.node);
+        let number = self.graph.instance_count(node_ref.node);
         (0..number).filter_map(state_of).for_each(|state| counts.count(state.to_api(), 1));
         let least_advanced = STATE_PRECEDENCE.into_iter().find(|state| counts.of(state.to_api()) > 0);
         (least_advanced.unwrap_or_default(), Some(counts))
@@ -215,19 +216,20 @@ impl GraphSnapshot {
     pub(crate) fn masked_results(&self) -> Option<MaskedResults> {
         let count = self.graph.masked_results();
         let masked = self.instances().filter(|(_, one)| one.has_masked_result()).take(count.min(MAX_MASKED));
-        (count > 0).then(|| MaskedResults { count, first: masked.map(|(place, _)| self.name(place)).collect() })
+        (count > 0).then(|| MaskedResults { count, first: masked.map(|(node_ref, _)| self.name(node_ref)).collect() })
     }
 
     pub(crate) fn graph_view(&self) -> GraphView {
         let mut view = graph_view(&self.graph);
-        if TROUBLED.iter().any(|state| view.nodes.of(state.to_api()) > 0) {
-            let troubled = self.instances().filter(|(_, one)| TROUBLED.contains(&one.state)).take(MAX_TROUBLES);
-            let trouble = |(place, one): (Place, &Instance)| TroubleView {
-                id: self.name(place),
+        if NEEDS_ATTENTION.iter().any(|state| view.nodes.of(state.to_api()) > 0) {
+            let needing_attention =
+                self.instances().filter(|(_, one)| NEEDS_ATTENTION.contains(&one.state)).take(MAX_NEEDING_ATTENTION);
+            let to_view = |(node_ref, one): (NodeRef, &Instance)| TroubleView {
+                id: self.name(node_ref),
                 state: one.state.to_api().into(),
                 reason: one.text.as_deref().map(for_display),
             };
-            view.troubles = troubled.map(trouble).collect();
+            view.troubles = needing_attention.map(to_view).collect();
         }
         view
     }
@@ -241,7 +243,8 @@ pub(crate) fn no_such_graph(id: &str) -> Problem {
 }
 
 /// The instance states that a graph's `troubles` field lists.
-const TROUBLED: [InstanceState; 3] = [InstanceState::Failed, InstanceState::Expired, InstanceState::NeedsDecision];
+const NEEDS_ATTENTION: [InstanceState; 3] =
+    [InstanceState::Failed, InstanceState::Expired, InstanceState::NeedsDecision];
 
 /// An array node reports the first of these states that any instance has: active states, then failures, then success.
 const STATE_PRECEDENCE: [InstanceState; 10] = [

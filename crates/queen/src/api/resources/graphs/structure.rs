@@ -51,7 +51,7 @@ fn structure(snapshot: &GraphSnapshot) -> Structure {
 fn ranges(snapshot: &GraphSnapshot) -> Vec<StateRange> {
     let mut ranges: Vec<StateRange> = Vec::new();
     for (node, _) in snapshot.graph.shape().nodes().take(Structure::MAX_NODES) {
-        let (state, instances) = snapshot.states(snapshot.whole(node));
+        let (state, instances) = snapshot.states(snapshot.whole_node(node));
         let state = state.to_api();
         match ranges.last_mut() {
             Some(last) if last.state == state && last.instances.is_none() && instances.is_none() => last.nodes += 1,

@@ -19,7 +19,7 @@ use super::upload::acquire_permit;
 use crate::api::http::extract::Params;
 use crate::api::http::problem::{Kind, Problem};
 use crate::api::{Api, MAX_INLINE_BYTES};
-use crate::capacity::watermarks::{Demand, rounded};
+use crate::capacity::watermarks::{Demand, format_size};
 
 /// A graph's bytes may take 1/N of a log entry. The rest is left for other commands and encoding overhead.
 const GRAPH_SHARE_OF_ENTRY: usize = 2;
@@ -37,7 +37,7 @@ pub(crate) async fn submit(
     let limits = api.shared.settings.current().limits;
     let options = read_options(&headers, query)?;
     if !api.shared.capacity.can_parse(&body) {
-        let (member, size) = (api.shared.config.id, rounded(body.len() as u64));
+        let (member, size) = (api.shared.config.id, format_size(body.len() as u64));
         let detail = format!(
             "queen {member} has too little memory to parse this document of {size}; split the graph, or add memory"
         );
@@ -52,7 +52,7 @@ pub(crate) async fn submit(
         move || read(&body, &options, &limits, &known, now, &|graph| was_removed(&replica, graph))
     };
     let is_small = body.len() <= MAX_INLINE_BYTES && !document::may_expand(&body);
-    let read = if is_small { read() } else { api.read_large(read).await? };
+    let read = if is_small { read() } else { api.run_with_parse_permit(read).await? };
     let ParsedGraph { id, bytes, demand, mut warnings, run_node, requirements } = read.map_err(Problem::invalid)?;
     warnings.extend(run_node.and_then(|node| api.shell_warning(&node)));
     warnings.extend(requirements.iter().filter_map(|(labels, node)| api.label_warning(node, labels)));
@@ -133,7 +133,7 @@ impl Api {
     }
 
     /// Waits for a parsing permit, then runs `read` on a blocking thread.
-    pub(crate) async fn read_large<T: Send + 'static>(
+    pub(crate) async fn run_with_parse_permit<T: Send + 'static>(
         &self,
         read: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Problem> {
@@ -191,13 +191,13 @@ pub(crate) fn read(
             })
         }
         Ok(graph) => {
-            let located = tree().map(|tree| unknown_in_tree(&tree, known)).filter(|faults| !faults.is_empty());
-            Err(located.unwrap_or_else(|| unknown_in_graph(&graph, known)))
+            let located = tree().map(|tree| unknown_tools_in_tree(&tree, known)).filter(|errors| !errors.is_empty());
+            Err(located.unwrap_or_else(|| unknown_tools_in_graph(&graph, known)))
         }
-        Err(mut faults) => {
-            faults.extend(tree().map(|tree| unknown_in_tree(&tree, known)).unwrap_or_default());
-            faults.sort_by_key(|fault| (fault.position.is_none(), fault.position));
-            Err(faults)
+        Err(mut errors) => {
+            errors.extend(tree().map(|tree| unknown_tools_in_tree(&tree, known)).unwrap_or_default());
+            errors.sort_by_key(|error| (error.position.is_none(), error.position));
+            Err(errors)
         }
     }
 }
@@ -212,25 +212,28 @@ fn is_known(tool: &str, known: &[String]) -> bool {
     tool == SHELL_TOOL || known.binary_search_by(|name| name.as_str().cmp(tool)).is_ok()
 }
 
-pub(crate) fn unknown_in_graph(graph: &GraphDefinition, known: &[String]) -> Vec<Fault> {
+pub(crate) fn unknown_tools_in_graph(graph: &GraphDefinition, known: &[String]) -> Vec<Fault> {
     let unknown = graph.nodes.iter().filter(|node| !is_known(node.tool.as_str(), known));
-    unknown.take(document::MAX_FAULTS).map(|node| fault(node.id.as_str(), None, node.tool.as_str(), known)).collect()
+    unknown
+        .take(document::MAX_FAULTS)
+        .map(|node| unknown_tool_error(node.id.as_str(), None, node.tool.as_str(), known))
+        .collect()
 }
 
 /// Returns an error, with its position in the text, for each node whose tool is not in `known`.
-pub(crate) fn unknown_in_tree(tree: &Tree<'_>, known: &[String]) -> Vec<Fault> {
-    let mut faults = Vec::new();
+pub(crate) fn unknown_tools_in_tree(tree: &Tree<'_>, known: &[String]) -> Vec<Fault> {
+    let mut errors = Vec::new();
     for (id, node) in entries(tree).filter(|(key, _)| *key == "nodes").flat_map(|(_, nodes)| entries(nodes)) {
         for (_, tool) in entries(node).filter(|(key, _)| *key == "tool") {
             if let Value::String(name) = &tool.value
                 && !is_known(name, known)
-                && faults.len() < document::MAX_FAULTS
+                && errors.len() < document::MAX_FAULTS
             {
-                faults.push(fault(id, Some(tool.position), name, known));
+                errors.push(unknown_tool_error(id, Some(tool.position), name, known));
             }
         }
     }
-    faults
+    errors
 }
 
 fn entries<'t>(tree: &'t Tree<'_>) -> impl Iterator<Item = (&'t str, &'t Tree<'t>)> {
@@ -238,7 +241,7 @@ fn entries<'t>(tree: &'t Tree<'_>) -> impl Iterator<Item = (&'t str, &'t Tree<'t
     entries.iter().map(|(key, value)| (key.text.as_ref(), value))
 }
 
-fn fault(node: &str, position: Option<(u32, u32)>, tool: &str, known: &[String]) -> Fault {
+fn unknown_tool_error(node: &str, position: Option<(u32, u32)>, tool: &str, known: &[String]) -> Fault {
     let suggestion = document::did_you_mean(tool, known.iter().map(String::as_str));
     let message = format!(
         "the tool {tool} has no manifest: declare it with `antfarm tool apply`, or correct the name{suggestion}"
@@ -250,24 +253,24 @@ fn fault(node: &str, position: Option<(u32, u32)>, tool: &str, known: &[String])
 mod tests {
     use super::*;
 
-    fn faults(body: &str, is_ndjson: bool) -> Vec<String> {
+    fn validation_errors(body: &str, is_ndjson: bool) -> Vec<String> {
         let known = ["echo".to_owned(), "sleep".to_owned()];
         let options = ReadOptions::new(if is_ndjson { Format::Ndjson } else { Format::Detect });
         match read(body.as_bytes(), &options, &Limits::default(), &known, WallTime(0), &|_| false) {
             Ok(_) => Vec::new(),
-            Err(faults) => faults.iter().map(ToString::to_string).collect(),
+            Err(errors) => errors.iter().map(ToString::to_string).collect(),
         }
     }
 
     #[test]
     fn a_graph_that_uses_only_known_tools_has_no_errors() {
-        assert!(faults(r#"{"id": "g", "nodes": {"a": {"tool": "echo"}}}"#, false).is_empty());
-        assert!(faults("{\"id\": \"g\"}\n{\"id\": \"a\", \"tool\": \"sleep\"}\n", true).is_empty());
+        assert!(validation_errors(r#"{"id": "g", "nodes": {"a": {"tool": "echo"}}}"#, false).is_empty());
+        assert!(validation_errors("{\"id\": \"g\"}\n{\"id\": \"a\", \"tool\": \"sleep\"}\n", true).is_empty());
     }
 
     #[test]
     fn unknown_tools_are_reported_with_their_positions_alongside_other_errors() {
-        let errors = faults("id: g\nnodes:\n  a: {tool: ecko}\n  b: {tool: echo, after: [c]}\n", false);
+        let errors = validation_errors("id: g\nnodes:\n  a: {tool: ecko}\n  b: {tool: echo, after: [c]}\n", false);
         assert_eq!(errors.len(), 2, "{errors:?}");
         assert!(errors[0].starts_with("3:13: nodes.a.tool: the tool ecko has no manifest"), "{errors:?}");
         assert!(errors[0].ends_with("correct the name; did you mean \"echo\"?"), "{errors:?}");
@@ -276,7 +279,7 @@ mod tests {
 
     #[test]
     fn unknown_tools_are_reported_for_ndjson_graphs_too() {
-        let errors = faults("{\"id\": \"g\"}\n{\"id\": \"a\", \"tool\": \"x\"}\n", true);
+        let errors = validation_errors("{\"id\": \"g\"}\n{\"id\": \"a\", \"tool\": \"x\"}\n", true);
         assert_eq!(errors.len(), 1, "{errors:?}");
         assert!(errors[0].starts_with("nodes.a.tool: the tool x has no manifest"), "{errors:?}");
     }

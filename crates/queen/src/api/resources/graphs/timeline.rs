@@ -11,7 +11,7 @@ use antfarm_scheduler::{Instance, State as Scheduler};
 use axum::Json;
 use axum::extract::{Path, State};
 
-use super::snapshot::{GraphSnapshot, Place};
+use super::snapshot::{GraphSnapshot, NodeRef};
 use crate::api::Api;
 use crate::api::http::extract::Params;
 use crate::api::http::problem::Problem;
@@ -41,7 +41,7 @@ pub(crate) async fn show(
             && query.from_ms.zip(bar.closed_ms).is_none_or(|(from, closed)| closed >= from)
     };
     let view = api.build_view(snapshot, move |snapshot| {
-        let bars = snapshot.instances().flat_map(|(place, instance)| bars(place, instance, &open));
+        let bars = snapshot.instances().flat_map(|(node_ref, instance)| bars(node_ref, instance, &open));
         timeline(snapshot, bars.filter(is_wanted), start_ms, end_ms)
     });
     Ok(Json(view.await))
@@ -61,7 +61,7 @@ fn assignments(state: &Scheduler, graph: GraphNo) -> Assignments {
 
 /// An open or closed attempt.
 struct Bar {
-    place: Place,
+    node_ref: NodeRef,
     number: u32,
     forager: ForagerNo,
     epoch: Epoch,
@@ -70,7 +70,7 @@ struct Bar {
     closed_ms: Option<u64>,
 }
 
-fn bars<'a>(place: Place, instance: &'a Instance, open: &'a Assignments) -> impl Iterator<Item = Bar> + 'a {
+fn bars<'a>(node_ref: NodeRef, instance: &'a Instance, open: &'a Assignments) -> impl Iterator<Item = Bar> + 'a {
     let closed = instance.closed.iter().map(|attempt| {
         let times = (attempt.times.assigned_at, Some(attempt.closed_at));
         (attempt.forager, attempt.epoch, attempt.ending.to_api(), times)
@@ -81,7 +81,7 @@ fn bars<'a>(place: Place, instance: &'a Instance, open: &'a Assignments) -> impl
     });
     let older: u32 = instance.older.iter().flat_map(|older| older.endings()).map(|(_, count)| count).sum();
     closed.chain(running).zip(older + 1..).map(move |((forager, epoch, state, (assigned, closed)), number)| Bar {
-        place,
+        node_ref,
         number,
         forager,
         epoch,
@@ -121,9 +121,9 @@ fn timeline(snapshot: &GraphSnapshot, bars: impl Iterator<Item = Bar>, start_ms:
         notable.append(&mut ordinary);
     }
     notable.sort_by_key(|bar| bar.assigned_ms);
-    for Bar { place, number, forager, epoch, state, assigned_ms, closed_ms } in notable {
+    for Bar { node_ref, number, forager, epoch, state, assigned_ms, closed_ms } in notable {
         let attempt =
-            TimelineAttempt { id: snapshot.name(place), number, epoch: epoch.0, state, assigned_ms, closed_ms };
+            TimelineAttempt { id: snapshot.name(node_ref), number, epoch: epoch.0, state, assigned_ms, closed_ms };
         rows.entry(forager).or_default().listed.push(attempt);
     }
     let total_foragers = rows.len() as u64;

@@ -25,7 +25,7 @@ const PERMIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long to wait for the queens to decode the uploaded parts. After that the submission is proposed anyway, and
 /// delays the entries behind it.
-const DRAFT_TIMEOUT: Duration = Duration::from_secs(20);
+const DECODE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Number of parts proposed concurrently. Other writes queue behind them, for one second per part at 5 Mbit/s.
 const CONCURRENT_PARTS: usize = 2;
@@ -43,7 +43,7 @@ impl Api {
             return Ok(matches!(reply, Reply::Submitted { new: true, .. }));
         }
         if bytes.len() <= DEDUPLICATE_BYTES.min(part_bytes)
-            && let Ok(_room) = self.shared.capacity.admit(demand).await
+            && let Ok(_reservation) = self.shared.capacity.admit(demand).await
         {
             return self.propose_graph(GraphSource::Inline(bytes.into())).await;
         }
@@ -82,7 +82,7 @@ impl Api {
             return Ok(false);
         }
         let parts = parts.to_vec();
-        let digest = self.read_large(move || GraphSource::digest(&parts)).await?;
+        let digest = self.run_with_parse_permit(move || GraphSource::digest(&parts)).await?;
         replica.read_index().await.map_err(|_| Problem::no_leader())?;
         Ok(digest.is_some() && digest == stored())
     }
@@ -101,12 +101,12 @@ impl Api {
             .map(|(part, bytes)| Command::Upload { upload, part, bytes, parts: count })
             .collect();
         stream::iter(missing)
-            .map(|part| self.propose_unguarded(vec![part]))
+            .map(|part| self.propose_without_deduplication(vec![part]))
             .buffer_unordered(CONCURRENT_PARTS)
             .try_for_each(async |_| Ok(()))
             .await?;
         // Waiting is only an optimization: a queen that has not decoded the graph yet delays `apply` until it has.
-        let _ = timeout(DRAFT_TIMEOUT, self.shared.replica.drafted(upload)).await;
+        let _ = timeout(DECODE_TIMEOUT, self.shared.replica.drafted(upload)).await;
         self.propose_graph(GraphSource::Uploaded { upload, parts: count }).await
     }
 

@@ -28,7 +28,7 @@ pub(crate) async fn post(
 ) -> Result<Json<DecidedNode>, Problem> {
     let request: DecideRequest = json(&body)?;
     let snapshot = api.snapshot(&id)?;
-    let (place, instance) = (snapshot.place(&node)?, snapshot.instance_id(&node)?);
+    let (node_ref, instance) = (snapshot.node_ref(&node)?, snapshot.instance_id(&node)?);
     drop(snapshot);
     let verdict = match (request.verdict, request.result) {
         (Requested::Retry, None) => Verdict::Retry { assume_ended: request.assume_ended },
@@ -58,7 +58,7 @@ pub(crate) async fn post(
     };
     let reply = api.propose(Command::Decide(decision)).await?;
     let snapshot = api.snapshot(&id)?;
-    Ok(Json(DecidedNode { new: reply == Reply::Decided { new: true }, node: snapshot.detailed_node_view(place) }))
+    Ok(Json(DecidedNode { new: reply == Reply::Decided { new: true }, node: snapshot.detailed_node_view(node_ref) }))
 }
 
 impl Api {

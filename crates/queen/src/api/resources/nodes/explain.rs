@@ -11,7 +11,7 @@ use super::wording::for_display;
 use crate::api::Api;
 use crate::api::http::extract::Params;
 use crate::api::http::problem::Problem;
-use crate::api::resources::graphs::snapshot::Place;
+use crate::api::resources::graphs::snapshot::NodeRef;
 use crate::convert::{ToApi, rfc3339};
 
 const NO_FORAGERS: &str = "If foragers are running, read their logs: they refuse the queens of another cluster, including \
@@ -30,19 +30,19 @@ pub(crate) async fn show(
     _: Params<NoQuery>,
 ) -> Result<Json<ExplanationView>, Problem> {
     let snapshot = api.snapshot(&id)?;
-    let place = snapshot.place(&node)?;
+    let node_ref = snapshot.node_ref(&node)?;
     let (liveness, now) = api.published_liveness().ok_or_else(Problem::no_leader)?;
     let (instance, name, found, is_masked) = api
         .build_view(snapshot, move |snapshot| {
             let graph = &snapshot.graph;
-            let index = place.index.unwrap_or_else(|| {
-                let instances = (0..).map_while(|index| graph.instance(place.node, index));
+            let index = node_ref.index.unwrap_or_else(|| {
+                let instances = (0..).map_while(|index| graph.instance(node_ref.node, index));
                 most_relevant(instances.map(|one| (graph.state_of(one), one.has_masked_result())))
             });
-            let instance = InstanceId { graph: graph.no, node: place.node, index };
-            let state = graph.instance(place.node, index).map(|one| graph.state_of(one));
-            let name = snapshot.name(Place { index: Some(index), ..place });
-            let is_masked = graph.instance(place.node, index).is_some_and(Instance::has_masked_result);
+            let instance = InstanceId { graph: graph.no, node: node_ref.node, index };
+            let state = graph.instance(node_ref.node, index).map(|one| graph.state_of(one));
+            let name = snapshot.name(NodeRef { index: Some(index), ..node_ref });
+            let is_masked = graph.instance(node_ref.node, index).is_some_and(Instance::has_masked_result);
             (instance, name, explain_dependencies(graph, now, instance).zip(state), is_masked)
         })
         .await;
@@ -81,7 +81,7 @@ pub(crate) async fn show(
         view.explanation += MASKED;
         view.change = Some(AVOID_MASKING.to_owned());
     }
-    if let Some(shortage) = api.shared.capacity.hold().filter(|_| state == InstanceState::Ready) {
+    if let Some(shortage) = api.shared.capacity.blocking_shortage().filter(|_| state == InstanceState::Ready) {
         view.reason = Reason::OutOfCapacity.into();
         view.explanation = format!("assignments are on hold: {shortage}");
         view.change = Some(format!("assignments resume when you {}", shortage.remedy()));

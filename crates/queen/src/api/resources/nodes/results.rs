@@ -11,7 +11,7 @@ use axum::response::{IntoResponse, Response};
 use crate::api::Api;
 use crate::api::http::extract::{Params, page_limit};
 use crate::api::http::problem::Problem;
-use crate::api::resources::graphs::snapshot::{GraphSnapshot, Place};
+use crate::api::resources::graphs::snapshot::{GraphSnapshot, NodeRef};
 
 /// Maximum total size of the results in a page or an array's list. The first result of a page may exceed it.
 const MAX_BYTES: usize = 8 << 20;
@@ -23,25 +23,25 @@ pub(crate) async fn show(
     _: Params<NoQuery>,
 ) -> Result<Response, Problem> {
     let snapshot = api.snapshot(&id)?;
-    let place = snapshot.place(&node)?;
-    let json = api.build_view(snapshot, move |snapshot| result(snapshot, place)).await?;
+    let node_ref = snapshot.node_ref(&node)?;
+    let json = api.build_view(snapshot, move |snapshot| result(snapshot, node_ref)).await?;
     Ok(([(header::CONTENT_TYPE, "application/json")], json).into_response())
 }
 
-fn result(snapshot: &GraphSnapshot, place: Place) -> Result<String, Problem> {
+fn result(snapshot: &GraphSnapshot, node_ref: NodeRef) -> Result<String, Problem> {
     let one = |index| {
-        let instance = snapshot.graph.instance(place.node, index);
+        let instance = snapshot.graph.instance(node_ref.node, index);
         let result = instance.and_then(|instance| instance.result());
         result.ok_or_else(|| {
             let state = instance.map_or(InstanceState::Waiting, |instance| snapshot.graph.state_of(instance));
-            let name = snapshot.name(Place { index: Some(index), ..place });
+            let name = snapshot.name(NodeRef { index: Some(index), ..node_ref });
             Problem::conflict(format!("{name} has no result: it is {state}; `antfarm node explain` shows why"))
         })
     };
-    if let Some(index) = place.index {
+    if let Some(index) = node_ref.index {
         return one(index).map(ToString::to_string);
     }
-    let count = snapshot.graph.instance_count(place.node);
+    let count = snapshot.graph.instance_count(node_ref.node);
     let mut list = String::from("[");
     for index in 0..count {
         if index > 0 {
@@ -74,16 +74,17 @@ pub(crate) async fn list(
     let after = after.map(|after| (after.node, Some(after.index)));
     let answer = api.build_view(snapshot, move |snapshot| {
         let (mut results, mut bytes, mut next) = (Vec::<ResultView>::new(), 0, None);
-        let later =
-            snapshot.instances().filter(|(place, _)| after.is_none_or(|after| (place.node, place.index) > after));
-        for (place, instance) in later {
+        let later = snapshot
+            .instances()
+            .filter(|(node_ref, _)| after.is_none_or(|after| (node_ref.node, node_ref.index) > after));
+        for (node_ref, instance) in later {
             let Some(result) = instance.result() else { continue };
             if results.len() == limit || (bytes > 0 && bytes + result.len() > MAX_BYTES) {
                 next = results.last().map(|last| last.id.clone());
                 break;
             }
             bytes += result.len();
-            results.push(ResultView { id: snapshot.name(place), result: JsonText::shared(result.clone()) });
+            results.push(ResultView { id: snapshot.name(node_ref), result: JsonText::shared(result.clone()) });
         }
         ResultPage { results, next }
     });

@@ -14,13 +14,13 @@ use super::sessions::{ActiveSessions, Session};
 /// Tracks the foragers whose session values still have to be compared with the state. At a feature level that cannot
 /// store those values, the foragers stay here until the upgrade.
 #[derive(Default)]
-pub(super) struct Levels {
+pub(super) struct DetailRecorder {
     unchecked: BTreeSet<ForagerNo>,
     /// The cluster's feature level at the last comparison.
     cluster: Option<FeatureLevel>,
 }
 
-impl Levels {
+impl DetailRecorder {
     pub(super) fn check_later(&mut self, forager: ForagerNo) {
         self.unchecked.insert(forager);
     }

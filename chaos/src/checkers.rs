@@ -52,7 +52,7 @@ mod s24_fences_rise;
 mod s25_capacity;
 mod s26_deadlines;
 mod s27_events;
-mod s28_a_closer_for_each;
+mod s28_attempts_close;
 mod s29_identity;
 mod s30_items;
 mod s31_conditions;
@@ -105,7 +105,7 @@ const CHECKERS: &[Checker] = &[
     s01_one_leader::check,
     s02_epoch_order::check,
     |evidence| {
-        facts::in_names(evidence, s03_commit_before_dispatch::check(&facts::dispatches(evidence)))?;
+        facts::with_attempt_names(evidence, s03_commit_before_dispatch::check(&facts::dispatches(evidence)))?;
         s03_commit_before_dispatch::check_claims(evidence)
     },
     FENCING,
@@ -132,7 +132,7 @@ const CHECKERS: &[Checker] = &[
     s25_capacity::check,
     s26_deadlines::check,
     s27_events::check,
-    s28_a_closer_for_each::check,
+    s28_attempts_close::check,
     s29_identity::check,
     s30_items::check,
     s31_conditions::check,
@@ -169,16 +169,21 @@ const ACROSS_CLUSTERS: &[Checker] = &[
     s36_rate::check,
 ];
 
-const FENCING: Checker = |evidence| both(evidence, s04_fencing::check, facts::fencing);
-const SINGLE_START: Checker = |evidence| both(evidence, s05_single_start::check, facts::runs);
+const FENCING: Checker = |evidence| check_ledger_and_foragers(evidence, s04_fencing::check, facts::fencing);
+const SINGLE_START: Checker = |evidence| check_ledger_and_foragers(evidence, s05_single_start::check, facts::runs);
 
 /// Checks S6 on the ledger only, because a forager records no end for the attempts on a machine that loses power.
-const NO_OVERLAP: Checker = |evidence| facts::in_names(evidence, s06_no_overlap::check(&facts::runs(evidence)));
+const NO_OVERLAP: Checker =
+    |evidence| facts::with_attempt_names(evidence, s06_no_overlap::check(&facts::runs(evidence)));
 
 /// Runs `check` on the facts from the ledger, and then on those observed inside foragers.
-fn both(evidence: &Evidence, check: FactChecker, in_the_ledger: fn(&Evidence) -> Vec<Fact>) -> Result<(), Violation> {
+fn check_ledger_and_foragers(
+    evidence: &Evidence,
+    check: FactChecker,
+    in_the_ledger: fn(&Evidence) -> Vec<Fact>,
+) -> Result<(), Violation> {
     let checked = check(&in_the_ledger(evidence)).and_then(|()| check(&facts::inside(evidence)));
-    facts::in_names(evidence, checked)
+    facts::with_attempt_names(evidence, checked)
 }
 
 /// Runs all checkers that read facts.
@@ -193,7 +198,7 @@ pub(crate) fn check_facts(facts: &[Fact]) -> Result<(), Violation> {
 pub(crate) fn check_replicas(replicas: &[State]) -> Result<(), Violation> {
     s07_one_result::check_replicas(replicas)?;
     s15_equal_replicas::check_replicas(replicas)?;
-    s28_a_closer_for_each::check_replicas(replicas)
+    s28_attempts_close::check_replicas(replicas)
 }
 
 /// Returns a history's violations, at most one per property and cluster.

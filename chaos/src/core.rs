@@ -114,7 +114,7 @@ mod tests {
     /// Disabling a rule must cause a violation within this many seeds.
     const BUDGET: u64 = 3_000;
 
-    fn is_found(rules: Rules, property: &str) {
+    fn assert_violates(rules: Rules, property: &str) {
         let violation = (0..BUDGET).find_map(|seed| run_with(seed, rules).err());
         let text = violation.map(|violation| violation.to_string()).unwrap_or_default();
         assert!(text.starts_with(property), "without one rule of {rules:?}: {text:?}");
@@ -122,17 +122,17 @@ mod tests {
 
     #[test]
     fn disabling_fencing_violates_s4() {
-        is_found(Rules { fencing: false, ..Rules::default() }, "S4");
+        assert_violates(Rules { fencing: false, ..Rules::default() }, "S4");
     }
 
     #[test]
     fn disabling_leases_violates_s6() {
-        is_found(Rules { lease: false, ..Rules::default() }, "S6");
+        assert_violates(Rules { lease: false, ..Rules::default() }, "S6");
     }
 
     #[test]
     fn disabling_the_forager_journal_violates_s5() {
-        is_found(Rules { journal: false, ..Rules::default() }, "S5");
+        assert_violates(Rules { journal: false, ..Rules::default() }, "S5");
     }
 
     mod long_check {
@@ -141,7 +141,7 @@ mod tests {
         #[test]
         #[ignore = "long: few seeds reach the violation"]
         fn dispatching_to_a_forager_that_is_being_declared_lost_violates_s6() {
-            is_found(Rules { withholding: false, ..Rules::default() }, "S6");
+            assert_violates(Rules { withholding: false, ..Rules::default() }, "S6");
         }
     }
 

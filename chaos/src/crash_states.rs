@@ -8,7 +8,7 @@
 
 mod condition;
 mod contents;
-mod cut;
+mod crash_point;
 mod damage;
 mod enumeration;
 mod examination;
@@ -48,8 +48,8 @@ pub(crate) use crate::crash_states::volume::Volume;
 /// The default scope: a sample that is small enough for CI.
 const QUICK: Scope = Scope {
     bounds: Bounds { subsets: 64, torn: 4 },
-    most_states: 1_500,
-    most_damaged: 1_500,
+    max_states: 1_500,
+    max_damaged: 1_500,
     recoveries_every: 1,
     seed: 0,
 };
@@ -57,61 +57,51 @@ const QUICK: Scope = Scope {
 /// The scope of `--full`: every state, except that the subsets at each crash point are bounded.
 const FULL: Scope = Scope {
     bounds: Bounds { subsets: 256, torn: usize::MAX },
-    most_states: usize::MAX,
-    most_damaged: usize::MAX,
+    max_states: usize::MAX,
+    max_damaged: usize::MAX,
     recoveries_every: 1,
     seed: 0,
 };
 
 /// The kinds of damage that the sled engine detects. A flipped bit in a log of several sled segments can silently drop
 /// the last records, which is one reason why sled is not the default.
-const SLED_DETECTS: [DamageClass; 3] = [DamageClass::CutShort, DamageClass::Gone, DamageClass::Stale];
+const SLED_DETECTS: [DamageClass; 3] = [DamageClass::Truncated, DamageClass::Gone, DamageClass::Stale];
 
 /// sled takes milliseconds to recover, so only one in this many of its recoveries is repeated and interrupted.
 const SLOW_RECOVERIES_EVERY: usize = 100;
 
 /// The default scope for the long workloads, whose files are megabytes in size.
-const QUICK_LONG: Scope = Scope {
-    bounds: Bounds { subsets: 3, torn: 1 },
-    most_states: 200,
-    most_damaged: 300,
-    recoveries_every: 200,
-    seed: 0,
-};
+const QUICK_LONG: Scope =
+    Scope { bounds: Bounds { subsets: 3, torn: 1 }, max_states: 200, max_damaged: 300, recoveries_every: 200, seed: 0 };
 
 /// The scope of `--full` for the long workloads. It takes about 15 minutes.
 const FULL_LONG: Scope = Scope {
     bounds: Bounds { subsets: 32, torn: 4 },
-    most_states: 5_000,
-    most_damaged: 5_000,
+    max_states: 5_000,
+    max_damaged: 5_000,
     recoveries_every: 400,
     seed: 0,
 };
 
 /// The scope of one seed when searching for a planted bug.
-const SCORED: Scope = Scope {
-    bounds: Bounds { subsets: 16, torn: 2 },
-    most_states: 400,
-    most_damaged: 400,
-    recoveries_every: 10,
-    seed: 0,
-};
+const SCORED: Scope =
+    Scope { bounds: Bounds { subsets: 16, torn: 2 }, max_states: 400, max_damaged: 400, recoveries_every: 10, seed: 0 };
 
 /// A store that has planted bugs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Examined {
+pub(crate) enum PlantedStore {
     Snapshots,
     Journal,
 }
 
 /// Checks a sample of a store's crash states and returns the violations.
-pub(crate) fn violations(store: Examined, seed: u64) -> anyhow::Result<Vec<Violation>> {
+pub(crate) fn violations(store: PlantedStore, seed: u64) -> anyhow::Result<Vec<Violation>> {
     let (subject, property) = match store {
-        Examined::Snapshots => (snapshots::SNAPSHOTS, "S14 a crash leaves a snapshot whole or absent"),
-        Examined::Journal => (journal::JOURNAL, "S18 damage is detected"),
+        PlantedStore::Snapshots => (snapshots::SNAPSHOTS, "S14 a crash leaves a snapshot whole or absent"),
+        PlantedStore::Journal => (journal::JOURNAL, "S18 damage is detected"),
     };
-    let tally = examine(&subject.recorded_run()?, Scope { seed, ..SCORED }, subject.notices, &|| Box::new(subject));
-    Ok(tally.words().map(|what| Violation::new(property, what.clone())).collect())
+    let tally = examine(&subject.recorded_run()?, Scope { seed, ..SCORED }, subject.must_detect, &|| Box::new(subject));
+    Ok(tally.messages().map(|what| Violation::new(property, what.clone())).collect())
 }
 
 /// A log engine.
@@ -171,11 +161,11 @@ pub(crate) fn crash(arguments: &CrashArguments) -> anyhow::Result<()> {
 
 fn on_disk(subject: Subject, scope: Scope) -> anyhow::Result<usize> {
     let recorded_run = subject.recorded_run()?;
-    Ok(report(subject.name, &recorded_run, scope, subject.notices, subject.notices, &|| Box::new(subject)))
+    Ok(report(subject.name, &recorded_run, scope, subject.must_detect, subject.must_detect, &|| Box::new(subject)))
 }
 
-fn on_sled(name: &str, lives: log::Lives, scope: Scope) -> anyhow::Result<usize> {
-    let recorded_run = match sled::recorded_run(lives) {
+fn on_sled(name: &str, workload: log::Workload, scope: Scope) -> anyhow::Result<usize> {
+    let recorded_run = match sled::recorded_run(workload) {
         Ok(recorded_run) => recorded_run,
         Err(error) if std::env::var_os("ANTFARM_NO_SKIP").is_none() => {
             println!("{name}: not examined, because {error:#}");
@@ -188,13 +178,13 @@ fn on_sled(name: &str, lives: log::Lives, scope: Scope) -> anyhow::Result<usize>
 }
 
 /// Examines a store, prints the results and returns the number of violations that fail the run.
-/// These are all violations after a crash, and those after the kinds of damage in `notices`.
+/// These are all violations after a crash, and those after the kinds of damage in `must_detect`.
 fn report(
     name: &str,
     recorded_run: &RecordedRun,
     scope: Scope,
     damage: &[DamageClass],
-    notices: &[DamageClass],
+    must_detect: &[DamageClass],
     store: MakeStore<'_>,
 ) -> usize {
     let kinds: Vec<_> =
@@ -205,12 +195,12 @@ fn report(
     print!("{tally}");
     let (enumerated, examined) = (tally.enumerated, tally.examined());
     println!("  {enumerated} crash states, {examined} recoveries in {:.1} s", began.elapsed().as_secs_f64());
-    for violation in tally.words() {
+    for violation in tally.messages() {
         println!("  VIOLATION {violation}");
     }
-    let (all, held) = (tally.violated(), tally.violations_of(notices));
-    if all > held {
-        println!("  {} of {all} are known and tolerated; see `FOUND.md`", all - held);
+    let (all, fatal) = (tally.violated(), tally.violations_of(must_detect));
+    if all > fatal {
+        println!("  {} of {all} are known and tolerated; see `FOUND.md`", all - fatal);
     }
-    held
+    fatal
 }

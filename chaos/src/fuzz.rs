@@ -36,8 +36,8 @@ pub(crate) fn fuzz(arguments: &FuzzArguments) -> anyhow::Result<()> {
     let mut passed = 0;
     for line in BufReader::new(output).lines() {
         let line = line.context("what the tests print is no text")?;
-        if let Some(told) = line.strip_prefix(PASSED) {
-            println!("{told}");
+        if let Some(summary) = line.strip_prefix(PASSED) {
+            println!("{summary}");
             passed += 1;
         }
     }

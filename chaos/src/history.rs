@@ -17,12 +17,12 @@ mod restores;
 mod schedule;
 mod workflow;
 
-pub(crate) use attempt::{AttemptName, AttemptStep, Closer, HostileEnd, OpenAttempt};
+pub(crate) use attempt::{AttemptName, AttemptStep, ClosedBy, HostileEnd, OpenAttempt};
 pub(crate) use consensus::{Ballot, Claim, DiskStep, EntryId, Membership, Progress, Span};
 pub(crate) use event_log::Event;
 pub(crate) use evidence::{Evidence, Op, Outcome, Success};
 pub(crate) use graph::{GraphSpec, NodeSpec, Tool};
-pub(crate) use ledger::{Invocation, Line, Mark};
+pub(crate) use ledger::{Invocation, Line, LineKind};
 pub(crate) use record::{
     Call, FaultKind, ForagerSeen, Goal, GraphShown, Phase, Plan, QueenStatus, Record, Verdict as DecidedVerdict, What,
 };

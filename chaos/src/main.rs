@@ -3,11 +3,11 @@
 mod checkers;
 mod core;
 mod crash_states;
+mod directed_tests;
 mod fuzz;
 mod history;
 mod model;
 mod real;
-mod scenes;
 mod score;
 mod sim;
 mod work;
@@ -101,8 +101,8 @@ fn main() -> anyhow::Result<()> {
             real::quick()
         }
         Tier::Core { seeds, from } => core_seeds(from..from.saturating_add(seeds)),
-        Tier::Restores { seeds, from } => sim::restores::play_all(from..from.saturating_add(seeds)),
-        Tier::Requests { seeds, from } => sim::requests::play_all(from..from.saturating_add(seeds)),
+        Tier::Restores { seeds, from } => sim::restores::run_seeds(from..from.saturating_add(seeds)),
+        Tier::Requests { seeds, from } => sim::requests::run_seeds(from..from.saturating_add(seeds)),
         Tier::Fuzz(arguments) => fuzz::fuzz(&arguments),
         Tier::Crash(arguments) => crash_states::crash(&arguments),
         Tier::RecoverLog => crash_states::serve_recoveries(),

@@ -17,16 +17,16 @@
 mod action;
 mod check;
 mod clocks;
-mod cores;
 mod dispatch;
 mod forager;
 mod leader;
 mod messages;
-mod order;
+mod model_command;
 mod properties;
 mod receive;
 mod rules;
 mod scope;
+mod state_cache;
 mod switches;
 mod transition;
 mod view;
@@ -41,19 +41,19 @@ use stateright::{Model, Property as Checked};
 use crate::checkers::Violation;
 
 use action::Action;
-use cores::{CoreNo, Cores};
 use properties::Property;
 use rules::Rules;
 use scope::Scope;
+use state_cache::{StateCache, StateNo};
 use switches::SWITCHES;
 use transition::Transition;
 use world::World;
 
 /// The effect classes and scopes that are explored exhaustively by default.
 const RUNS: [(EffectClass, Scope); 6] = [
-    (EffectClass::Guarded, Scope::SUCCESSION),
+    (EffectClass::Guarded, Scope::TWO_LEADERS),
     (EffectClass::Guarded, Scope::PIPELINE),
-    (EffectClass::Irrevocable, Scope::SUCCESSION),
+    (EffectClass::Irrevocable, Scope::TWO_LEADERS),
     (EffectClass::Irrevocable, Scope::PIPELINE),
     (EffectClass::Guarded, Scope::SILENCE),
     (EffectClass::Guarded, Scope::GRACE),
@@ -65,16 +65,16 @@ struct ClusterModel {
     scope: Scope,
     rules: Rules,
     policy: Policy,
-    cores: Cores,
-    first: CoreNo,
+    state_cache: StateCache,
+    first: StateNo,
     actions: Vec<Action>,
 }
 
 impl ClusterModel {
     fn new(effects: EffectClass, scope: Scope, rules: Rules) -> Self {
-        let (cores, first) = Cores::new(effects, scope);
+        let (state_cache, first) = StateCache::new(effects, scope);
         let policy = clocks::policy(rules.drift_allowance);
-        Self { effects, scope, rules, policy, cores, first, actions: Action::all(&scope) }
+        Self { effects, scope, rules, policy, state_cache, first, actions: Action::all(&scope) }
     }
 
     fn is_irrevocable(&self) -> bool {
@@ -111,8 +111,9 @@ impl Model for ClusterModel {
 /// Returns the first violation with all rules enabled. There is none unless the shared product code has a bug.
 pub(crate) fn violations() -> Vec<Violation> {
     let broken = RUNS.into_iter().find_map(|(effects, scope)| check::broken(effects, scope));
-    let violation =
-        |(property, way): (Property, check::ActionPath)| Violation::new(property.name(), format!("\n{way}"));
+    let violation = |(property, counterexample): (Property, check::ActionPath)| {
+        Violation::new(property.name(), format!("\n{counterexample}"))
+    };
     broken.map(violation).into_iter().collect()
 }
 
@@ -126,10 +127,15 @@ pub(crate) fn model(is_deep: bool) -> anyhow::Result<()> {
     }
     for switch in &SWITCHES {
         for property in switch.breaks {
-            let Some(way) = check::shortest(switch.effects, switch.scope, switch.rules, *property)? else {
+            let Some(counterexample) = check::shortest(switch.effects, switch.scope, switch.rules, *property)? else {
                 bail!("without {} nothing breaks {}: the model lacks coverage", switch.without, property.name())
             };
-            print!("without {}: {} is violated in {} steps\n{way}", switch.without, property.name(), way.len());
+            print!(
+                "without {}: {} is violated in {} steps\n{counterexample}",
+                switch.without,
+                property.name(),
+                counterexample.len()
+            );
         }
     }
     Ok(())

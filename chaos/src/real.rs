@@ -123,7 +123,7 @@ pub(crate) fn real(arguments: &RealArguments) -> anyhow::Result<()> {
         if number >= first.len() && session.elapsed() >= duration {
             break;
         }
-        session.play(scenario, Phases::FULL, |seed| arguments.setup(scenario, seed))?;
+        session.run_scenario(scenario, Phases::FULL, |seed| arguments.setup(scenario, seed))?;
     }
     session.end(arguments.report.as_deref())
 }
@@ -135,7 +135,7 @@ pub(crate) fn quick() -> anyhow::Result<()> {
     for (name, phases, setup) in [("queens", Phases::QUICK, Setup::DEFAULT), ("sampler", Phases::ONCE, on_sled)] {
         let scenario = scenario::named(name)?;
         if session.admit(scenario, false) {
-            session.play(scenario, phases, |_| setup)?;
+            session.run_scenario(scenario, phases, |_| setup)?;
         }
     }
     session.end(None)

@@ -23,16 +23,18 @@ mod engine;
 mod features;
 mod hang;
 mod harness;
-mod life;
+mod ledger;
 mod limits;
 mod logs;
 mod machine;
 mod mistakes;
 mod nemesis;
 mod network;
+mod operator_context;
 pub(crate) mod outages;
 mod panics;
 mod plan;
+mod process;
 mod programs;
 mod report;
 pub(crate) mod requests;
@@ -44,8 +46,6 @@ mod seeds;
 mod settings;
 #[cfg(test)]
 mod shell;
-mod sink;
-mod site;
 mod slow;
 #[cfg(test)]
 mod tests;
@@ -111,24 +111,24 @@ pub(crate) fn sim(arguments: &SimArguments) -> anyhow::Result<()> {
     let threads = arguments.threads.or_else(|| std::thread::available_parallelism().ok().map(usize::from)).unwrap_or(1);
     let mut seeds = Seeds::new(arguments.from..arguments.from.saturating_add(arguments.seeds), arguments.slow);
     seeds.keep_going = arguments.keep_going;
-    many(&seeds, threads)
+    run_series(&seeds, threads)
 }
 
 /// Runs the seeds of the quick tier.
 pub(crate) fn quick() -> anyhow::Result<()> {
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
-    many(&Seeds::new(0..QUICK_SEEDS, false), threads)
+    run_series(&Seeds::new(0..QUICK_SEEDS, false), threads)
 }
 
 /// Runs one seed and returns its violations.
 pub(crate) fn check(seed: u64) -> anyhow::Result<Vec<Violation>> {
-    panics::listen(seed);
+    panics::start_collecting(seed);
     Ok(check_evidence(&run::run(&Plan::of(seed))?.evidence))
 }
 
 /// Like [`check`], on slow links and disks.
 pub(crate) fn check_slow(seed: u64) -> anyhow::Result<Vec<Violation>> {
-    panics::listen(seed);
+    panics::start_collecting(seed);
     Ok(check_evidence(&run::run(&Plan::slow(seed))?.evidence))
 }
 
@@ -165,7 +165,7 @@ pub(crate) fn history_with_snapshot() -> Evidence {
 }
 
 /// Runs a series of seeds and prints its coverage. Stops at the first violation unless `keep_going` is set.
-fn many(seeds: &Seeds, threads: usize) -> anyhow::Result<()> {
+fn run_series(seeds: &Seeds, threads: usize) -> anyhow::Result<()> {
     std::thread::scope(|scope| (0..threads).for_each(|_| drop(scope.spawn(|| seeds.work()))));
     let (report, took, violated) = seeds.end();
     if violated.is_none() || seeds.keep_going {
@@ -174,7 +174,7 @@ fn many(seeds: &Seeds, threads: usize) -> anyhow::Result<()> {
     if let Some(violated) = violated {
         ensure!(!seeds.keep_going, "only {} seeds were clean", report.seeds);
         eprintln!("seed {} has a violation; shrinking its faults", violated.plan.seed);
-        return Err(say(shrink(violated))?);
+        return Err(failure_report(shrink(violated))?);
     }
     let missing = report.missing(nemesis::KINDS);
     ensure!(seeds.all_slow || missing.is_empty(), "coverage missing: these faults never took effect: {missing:?}");
@@ -195,13 +195,13 @@ fn run_one(arguments: &SimArguments) -> anyhow::Result<()> {
     }
     match judge(&plan) {
         Verdict::Sound(report) => println!("{report}"),
-        Verdict::Violated(violated) => return Err(say(*violated)?),
+        Verdict::Violated(violated) => return Err(failure_report(*violated)?),
     }
     Ok(())
 }
 
 /// Saves the trace, and returns an error that lists the violations, the faults and the command to replay them.
-fn say(violated: verdict::Violated) -> anyhow::Result<anyhow::Error> {
+fn failure_report(violated: verdict::Violated) -> anyhow::Result<anyhow::Error> {
     let verdict::Violated { plan, what, trace } = violated;
     let path = std::env::temp_dir().join(format!("antfarm-sim-{}.trace", plan.seed));
     std::fs::write(&path, trace)?;

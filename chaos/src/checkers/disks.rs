@@ -25,9 +25,9 @@ pub(super) type Disks = BTreeMap<u16, Disk>;
 pub(super) type Configurations = BTreeSet<BTreeSet<u16>>;
 
 /// Applies a record to `disks`, if it is a disk record.
-pub(super) fn note(disks: &mut Disks, what: &What) {
+pub(super) fn replay(disks: &mut Disks, what: &What) {
     if let What::Disk { queen, step, .. } = what {
-        disks.entry(*queen).or_default().take(step);
+        disks.entry(*queen).or_default().apply(step);
     }
 }
 
@@ -39,7 +39,7 @@ pub(super) fn claim<'a>(disks: &'a Disks, what: &'a What) -> Option<(u16, &'a Cl
 }
 
 /// Expands spans into single entries.
-pub(super) fn one_by_one(spans: &[Span]) -> impl Iterator<Item = EntryId> {
+pub(super) fn expand_spans(spans: &[Span]) -> impl Iterator<Item = EntryId> {
     spans.iter().flat_map(|span| (span.first..=span.last).map(|index| EntryId { index, term: span.term }))
 }
 
@@ -60,19 +60,19 @@ pub(super) fn is_on_a_quorum(disks: &Disks, voters: &Configurations, entry: Entr
 }
 
 impl Disk {
-    fn take(&mut self, step: &DiskStep) {
+    fn apply(&mut self, step: &DiskStep) {
         match step {
             DiskStep::Found { ballot, log, purged, snapshot } => {
                 (self.ballot, self.purged, self.snapshot) = (*ballot, *purged, *snapshot);
                 self.ballots.extend(*ballot);
                 self.log.clear();
-                self.keep(log);
+                self.append(log);
             }
             DiskStep::Voted(ballot) => {
                 self.ballot = Some(*ballot);
                 self.ballots.insert(*ballot);
             }
-            DiskStep::Kept { entries } => self.keep(entries),
+            DiskStep::Kept { entries } => self.append(entries),
             DiskStep::Truncated { after } => drop(self.log.split_off(&(after + 1))),
             DiskStep::Purged { upto } => {
                 self.purged = self.purged.max(*upto);
@@ -88,8 +88,8 @@ impl Disk {
         }
     }
 
-    fn keep(&mut self, spans: &[Span]) {
-        for entry in one_by_one(spans) {
+    fn append(&mut self, spans: &[Span]) {
+        for entry in expand_spans(spans) {
             self.log.insert(entry.index, entry.term);
             self.entries.insert(entry);
         }
@@ -115,7 +115,7 @@ mod tests {
         let mut disk = Disk::default();
         let kept = |term, first, last| DiskStep::Kept { entries: vec![Span { term, first, last }] };
         for step in [kept(1, 1, 9), DiskStep::Truncated { after: 6 }, kept(2, 7, 8), DiskStep::Purged { upto: 3 }] {
-            disk.take(&step);
+            disk.apply(&step);
         }
         assert_eq!(disk.log, [(4, 1), (5, 1), (6, 1), (7, 2), (8, 2)].into());
         assert!(disk.holds(EntryId { index: 2, term: 1 }) && disk.holds(EntryId { index: 7, term: 2 }));

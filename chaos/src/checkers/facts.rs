@@ -6,7 +6,9 @@ use antfarm_model::{Epoch, Fence, ForagerNo, GraphNo, NodeNo};
 use antfarm_scheduler::{AttemptId, InstanceId};
 
 use super::Violation;
-use crate::history::{AttemptName, AttemptStep, DecidedVerdict, Evidence, Line, Mark, Record, What, WorkflowHistory};
+use crate::history::{
+    AttemptName, AttemptStep, DecidedVerdict, Evidence, Line, LineKind, Record, What, WorkflowHistory,
+};
 
 /// One event in an ordered history. Times are in milliseconds on the history's clock.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -37,7 +39,7 @@ impl<'a> Numbers<'a> {
 }
 
 /// Replaces the numeric attempt ids in a violation's message with graph and node names.
-pub(super) fn in_names(evidence: &Evidence, checked: Result<(), Violation>) -> Result<(), Violation> {
+pub(super) fn with_attempt_names(evidence: &Evidence, checked: Result<(), Violation>) -> Result<(), Violation> {
     checked.map_err(|mut violation| {
         let mut names = Names::of(evidence);
         let mut legend = BTreeMap::new();
@@ -141,13 +143,13 @@ pub(super) fn inside(evidence: &Evidence) -> Vec<Fact> {
 /// The attempts that an operator declared ended by allowing a new attempt, as graph, node, index and fence. The
 /// operator does so by a decision to retry, or by any decision followed by a confirmed retry of the graph.
 fn declared_ended(evidence: &Evidence) -> BTreeSet<(&str, &str, u32, u64)> {
-    let vouching = evidence.decisions().filter(|one| {
+    let allowing_retry = evidence.decisions().filter(|one| {
         let is_confirmed = |workflow: &WorkflowHistory| {
             workflow.runs.iter().skip(workflow.run_at(one.fence) + 1).any(|run| run.confirmed)
         };
         one.verdict == DecidedVerdict::Retry || evidence.workflows.get(one.graph).is_some_and(is_confirmed)
     });
-    vouching.map(|one| (one.graph, one.node, one.index, one.fence)).collect()
+    allowing_retry.map(|one| (one.graph, one.node, one.index, one.fence)).collect()
 }
 
 /// The starts and ends of attempts, in ledger order. An attempt ends at its last line or, if an operator declared it
@@ -155,21 +157,21 @@ fn declared_ended(evidence: &Evidence) -> BTreeSet<(&str, &str, u32, u64)> {
 pub(super) fn runs(evidence: &Evidence) -> Vec<Fact> {
     let mut names = Names::of(evidence);
     let declared_ended = declared_ended(evidence);
-    let mut last_signs = BTreeMap::new();
+    let mut last_lines = BTreeMap::new();
     for (place, line) in evidence.ledger.iter().enumerate() {
-        last_signs.insert(names.attempt(name_of(line)), place);
+        last_lines.insert(names.attempt(name_of(line)), place);
     }
     let facts = evidence.ledger.iter().enumerate().flat_map(|(place, line)| {
         let attempt = names.attempt(name_of(line));
         let (graph, node, instance) = line.instance();
         let before = declared_ended.range((graph, node, instance, 0)..(graph, node, instance, line.fence));
-        let before = before.filter(|_| line.event == Mark::Start).map(|(.., fence)| {
+        let before = before.filter(|_| line.event == LineKind::Start).map(|(.., fence)| {
             let attempt = names.attempt(Name { graph, node, instance, fence: *fence });
             Fact::Ended { attempt, at: line.at }
         });
         let before: Vec<Fact> = before.collect();
-        let started = (line.event == Mark::Start).then(|| names.started(line));
-        let ended = (last_signs.get(&attempt) == Some(&place)).then_some(Fact::Ended { attempt, at: line.at });
+        let started = (line.event == LineKind::Start).then(|| names.started(line));
+        let ended = (last_lines.get(&attempt) == Some(&place)).then_some(Fact::Ended { attempt, at: line.at });
         before.into_iter().chain(started).chain(ended).collect::<Vec<_>>()
     });
     facts.collect()
@@ -185,7 +187,8 @@ pub(super) fn dispatches(evidence: &Evidence) -> Vec<Fact> {
         .map(|change| (change.graph, change.node, change.instance, change.index))
         .collect();
     let mut names = Names::of(evidence);
-    let seen = evidence.ledger.iter().filter(|line| line.event == Mark::Start && evidence.log.coverage.has(line.fence));
+    let seen =
+        evidence.ledger.iter().filter(|line| line.event == LineKind::Start && evidence.log.coverage.has(line.fence));
     let facts = seen.map(|line| {
         let (graph, node, index) = line.instance();
         let committed = assigned.contains(&(graph, node, index, line.fence));
@@ -198,7 +201,7 @@ pub(super) fn dispatches(evidence: &Evidence) -> Vec<Fact> {
 pub(super) fn fencing(evidence: &Evidence) -> Vec<Fact> {
     let mut names = Names::of(evidence);
     let mut facts = Vec::new();
-    for line in evidence.ledger.iter().filter(|line| line.event == Mark::Start) {
+    for line in evidence.ledger.iter().filter(|line| line.event == LineKind::Start) {
         let started = names.started(line);
         let seen = Fact::EpochSeen { forager: names.forager(&line.forager), epoch: Epoch(line.epoch) };
         facts.push((line.at, started));

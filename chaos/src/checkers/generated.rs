@@ -146,11 +146,11 @@ impl World {
         match self.random.below(100) {
             0..3 => self.elect(),
             3..6 => self.declare_losses(),
-            6..20 => self.follow(),
-            20..32 => self.read_on(),
-            32..60 => self.work_on(),
+            6..20 => self.catch_up(),
+            20..32 => self.advance_reader(),
+            32..60 => self.step_random_node(),
             60..62 => self.sample_all(),
-            _ => self.serve(),
+            _ => self.step_client(),
         }
     }
 
@@ -180,7 +180,7 @@ impl World {
         }
         self.term += 1;
         self.leader = self.any_queen();
-        self.keep(self.leader);
+        self.persist_log(self.leader);
         let ballot = Ballot { term: self.term, candidate: self.leader };
         self.disk(self.leader, DiskStep::Voted(ballot));
         let voter = self.leader % QUEENS + 1;
@@ -200,8 +200,8 @@ impl World {
         self.log.push((self.term, events));
         let index = self.index();
         let other = 1 + (self.leader + u16::try_from(self.random.below(2)).unwrap_or(0)) % QUEENS;
-        self.keep(self.leader);
-        self.keep(other);
+        self.persist_log(self.leader);
+        self.persist_log(other);
         self.claim(other, Claim::Matched { term: self.term, upto: index });
         self.claim(self.leader, Claim::Committed { upto: EntryId { index, term: self.term } });
         self.apply(self.leader);
@@ -209,7 +209,7 @@ impl World {
     }
 
     /// Makes the whole log durable on a queen.
-    fn keep(&mut self, queen: u16) {
+    fn persist_log(&mut self, queen: u16) {
         let from = self.kept[Self::place(queen)] + 1;
         let mut entries: Vec<Span> = Vec::new();
         for index in from..=self.index() {
@@ -236,9 +236,9 @@ impl World {
     }
 
     /// Lets a random queen catch up, and records its progress.
-    fn follow(&mut self) {
+    fn catch_up(&mut self) {
         let queen = self.any_queen();
-        self.keep(queen);
+        self.persist_log(queen);
         self.apply(queen);
         let applied = self.applied[Self::place(queen)];
         self.write("poll", What::Position { queen, life: 1, applied, digest: format!("state {applied}") });
@@ -248,7 +248,7 @@ impl World {
         self.write("poll", What::Progress(progress));
     }
 
-    fn read_on(&mut self) {
+    fn advance_reader(&mut self) {
         let reader = usize::try_from(self.random.below(2)).unwrap_or(0);
         let by = format!("watch-{}", reader + 1);
         for index in self.read[reader] + 1..=self.index() {
@@ -297,13 +297,13 @@ impl World {
             self.write("closing", What::Reached { goal, after_ms: Some(100), last_look: String::new() });
         }
         for queen in 1..=QUEENS {
-            self.keep(queen);
+            self.persist_log(queen);
             self.apply(queen);
             let applied = self.index();
             self.write("poll", What::Position { queen, life: 1, applied, digest: format!("state {applied}") });
         }
         for _ in 0..12 {
-            self.read_on();
+            self.advance_reader();
         }
         for (graph, results) in self.work.finals() {
             self.write("closing", What::Final { graph, results });

@@ -5,24 +5,24 @@ use crate::history::{Evidence, Goal, What};
 
 /// The limit from the end of all faults to a linearizable read: five times the runs' longest election timeout (300 ms),
 /// doubled for processes that are still starting on a machine with two cores.
-pub(super) const WITHIN_MS: u64 = 3_000;
+pub(super) const LIMIT_MS: u64 = 3_000;
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
-    reached(evidence, Goal::Leader, WITHIN_MS, "L1 a leader after healing")
+    check_goal(evidence, Goal::Leader, LIMIT_MS, "L1 a leader after healing")
 }
 
 /// Checks that every recorded wait for a goal succeeded in time. Passes if the run never waited for it.
-pub(super) fn reached(
+pub(super) fn check_goal(
     evidence: &Evidence,
     wanted: Goal,
-    within_ms: u64,
+    limit_ms: u64,
     property: &'static str,
 ) -> Result<(), Violation> {
     for record in &evidence.records {
         let What::Reached { goal, after_ms, last_look } = &record.what else { continue };
-        if *goal == wanted && after_ms.is_none_or(|after| after > within_ms) {
+        if *goal == wanted && after_ms.is_none_or(|after| after > limit_ms) {
             let took = after_ms.map_or_else(|| "was not reached".to_owned(), |after| format!("took {after} ms"));
-            return Err(Violation::new(property, format!("it {took}, but the limit is {within_ms} ms; {last_look}")));
+            return Err(Violation::new(property, format!("it {took}, but the limit is {limit_ms} ms; {last_look}")));
         }
     }
     Ok(())
@@ -30,14 +30,14 @@ pub(super) fn reached(
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::sample::{finds, with};
+    use crate::checkers::sample::{assert_violates, sample_with};
     use crate::history::{Goal, What};
 
     #[test]
     fn no_leader_after_healing_violates_l1() {
-        finds(
+        assert_violates(
             "L1",
-            &with(|sample| {
+            &sample_with(|sample| {
                 sample.add("closing", What::Reached { goal: Goal::Leader, after_ms: None, last_look: "none".into() });
             }),
         );

@@ -1,17 +1,17 @@
 //! L3: without foragers, nodes wait with a valid explanation, and continue soon after the first forager is ready.
 
 use super::Violation;
-use super::l1_leader::reached;
+use super::l1_leader::check_goal;
 use crate::history::{Evidence, Goal, What};
 
 const PROPERTY: &str = "L3 nothing waits unseen";
 
 /// The limit from the first ready forager to the end of the waiting work: a few round trips and syncs, doubled for
 /// processes that are still starting.
-const RESUMES_WITHIN_MS: u64 = 5_000;
+const RESUME_LIMIT_MS: u64 = 5_000;
 
 /// The valid reasons to wait while no forager is ready: the lack of a forager, or a condition of the node itself.
-const MAY_WAIT: [&str; 8] = [
+const VALID_REASONS: [&str; 8] = [
     "no_forager_with_tool",
     "no_forager_available",
     "pin_not_met",
@@ -25,24 +25,24 @@ const MAY_WAIT: [&str; 8] = [
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     for record in &evidence.records {
         let What::Waits { graph, node, reason, ready_foragers: 0 } = &record.what else { continue };
-        if !MAY_WAIT.contains(&reason.as_str()) {
+        if !VALID_REASONS.contains(&reason.as_str()) {
             let what = format!("{graph}/{node} waits for a forager, but the reported reason is {reason:?}");
             return Err(Violation::new(PROPERTY, what));
         }
     }
-    reached(evidence, Goal::Resumed, RESUMES_WITHIN_MS, PROPERTY)
+    check_goal(evidence, Goal::Resumed, RESUME_LIMIT_MS, PROPERTY)
 }
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::sample::{finds, with};
+    use crate::checkers::sample::{assert_violates, sample_with};
     use crate::history::{Goal, What};
 
     #[test]
     fn an_invalid_wait_reason_violates_l3() {
-        finds(
+        assert_violates(
             "L3",
-            &with(|sample| {
+            &sample_with(|sample| {
                 let (graph, node, reason) = ("g1".into(), "write".into(), "about_to_be_assigned".into());
                 sample.add("poll-1", What::Waits { graph, node, reason, ready_foragers: 0 });
             }),
@@ -51,9 +51,9 @@ mod tests {
 
     #[test]
     fn a_graph_that_never_resumes_violates_l3() {
-        finds(
+        assert_violates(
             "L3",
-            &with(|sample| {
+            &sample_with(|sample| {
                 let last_look = "it waits".into();
                 sample.add("closing", What::Reached { goal: Goal::Resumed, after_ms: None, last_look });
             }),

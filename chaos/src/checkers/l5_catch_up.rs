@@ -9,7 +9,7 @@ const PROPERTY: &str = "L5 catch-up";
 
 /// The time limit for catching up, from the end of all faults. It allows for an election, and for syncing a snapshot or
 /// a few thousand entries under load.
-const WITHIN_MS: u64 = 10_000;
+const LIMIT_MS: u64 = 10_000;
 
 /// The maximum number of snapshots that one queen process may install after healing.
 const MAX_SNAPSHOTS: usize = 2;
@@ -40,7 +40,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let ended_at = after.last().map_or(healed_at, |record| record.at_us);
     for queen in members(evidence) {
         let lasted_us = caught_up.get(&queen).unwrap_or(&ended_at) - healed_at;
-        if lasted_us > WITHIN_MS * 1_000 {
+        if lasted_us > LIMIT_MS * 1_000 {
             let what = format!(
                 "{} ms after the end of all faults queen-{queen} was still before index {wanted}",
                 lasted_us / 1_000
@@ -69,19 +69,19 @@ fn applied(what: &What) -> Option<(u16, u64)> {
 
 #[cfg(test)]
 mod tests {
-    use super::{MAX_SNAPSHOTS, WITHIN_MS};
-    use crate::checkers::sample::{finds, position, with};
+    use super::{LIMIT_MS, MAX_SNAPSHOTS};
+    use crate::checkers::sample::{assert_violates, position, sample_with};
     use crate::history::{Phase, What};
 
     #[test]
     fn a_queen_that_catches_up_late_violates_l5() {
-        finds(
+        assert_violates(
             "L5",
-            &with(|sample| {
+            &sample_with(|sample| {
                 sample.add("nemesis", What::Phase { phase: Phase::Healed });
                 sample.add("poll", position(1, 30));
                 sample.add("poll", position(2, 30));
-                sample.wait_ms(WITHIN_MS + 1);
+                sample.wait_ms(LIMIT_MS + 1);
                 sample.add("poll", position(3, 30));
             }),
         );
@@ -90,25 +90,25 @@ mod tests {
     #[test]
     fn the_successor_of_a_replaced_queen_must_catch_up_in_its_place() {
         let caught_up = |third| {
-            with(|sample| {
+            sample_with(|sample| {
                 sample.add("fault-1", What::Replaced { queen: 3, successor: 4 });
                 sample.add("nemesis", What::Phase { phase: Phase::Healed });
                 for queen in [1, 2, third] {
                     sample.add("poll", position(queen, 30));
                 }
-                sample.wait_ms(WITHIN_MS + 1);
+                sample.wait_ms(LIMIT_MS + 1);
                 sample.add("poll", position(1, 30));
             })
         };
         assert!(super::check(&caught_up(4)).is_ok());
-        finds("L5", &caught_up(3));
+        assert_violates("L5", &caught_up(3));
     }
 
     #[test]
     fn too_many_snapshot_installs_violate_l5() {
-        finds(
+        assert_violates(
             "L5",
-            &with(|sample| {
+            &sample_with(|sample| {
                 sample.add("nemesis", What::Phase { phase: Phase::Healed });
                 for last in 0..=MAX_SNAPSHOTS {
                     sample.add("inside", What::Installed { queen: 3, life: 1, last: last as u64 });

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use super::Violation;
-use super::l1_leader::{self, reached};
+use super::l1_leader::{self, check_goal};
 use crate::history::{Claim, DiskStep, Evidence, Goal, QueenStatus, What};
 
 const PROPERTY: &str = "L6 a leader without a disk";
 
 /// How long a disk may stall before its leader must step down. It exceeds the slowest sync of a busy disk, which
 /// must not cause a failover. By default, a leader checks every 500 ms and treats 3 s without progress as a stall.
-const HANGS_FOR_MS: u64 = 5_000;
+const MAX_STALL_MS: u64 = 5_000;
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let mut broken = BTreeMap::new();
@@ -35,14 +35,14 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
             }
         }
         let Some(leader) = leader(&record.what) else { continue };
-        if let Some(since) = broken.get(&leader).filter(|since| **since + HANGS_FOR_MS * 1_000 < record.at_us) {
+        if let Some(since) = broken.get(&leader).filter(|since| **since + MAX_STALL_MS * 1_000 < record.at_us) {
             let (queen, life) = leader;
             let lasted = (record.at_us - since) / 1_000;
             let what = format!("queen-{queen} (life {life}) still leads {lasted} ms after its disk failed or stalled");
             return Err(Violation::new(PROPERTY, what));
         }
     }
-    reached(evidence, Goal::ServesAgain, l1_leader::WITHIN_MS + HANGS_FOR_MS, PROPERTY)
+    check_goal(evidence, Goal::ServesAgain, l1_leader::LIMIT_MS + MAX_STALL_MS, PROPERTY)
 }
 
 /// The queen's id and start count (`life`), if the record shows that it acts as leader or reports that it leads.
@@ -58,16 +58,16 @@ fn leader(what: &What) -> Option<(u16, u32)> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::sample::{disk, finds, with};
+    use crate::checkers::sample::{assert_violates, disk, sample_with};
     use crate::history::{DiskStep, Goal, QueenStatus, What};
 
     #[test]
     fn keeping_leadership_with_a_stalled_disk_violates_l6() {
-        finds(
+        assert_violates(
             "L6",
-            &with(|sample| {
+            &sample_with(|sample| {
                 sample.add("queen-1", disk(1, DiskStep::Stalled));
-                sample.wait_ms(super::HANGS_FOR_MS + 1);
+                sample.wait_ms(super::MAX_STALL_MS + 1);
                 sample.add("poll-1", What::Status(QueenStatus { queen: 1, life: 1, epoch: 2, leads: true }));
             }),
         );
@@ -75,9 +75,9 @@ mod tests {
 
     #[test]
     fn a_cluster_that_stays_unavailable_after_a_disk_failure_violates_l6() {
-        finds(
+        assert_violates(
             "L6",
-            &with(|sample| {
+            &sample_with(|sample| {
                 let last_look = "no leader".into();
                 sample.add("inside", What::Reached { goal: Goal::ServesAgain, after_ms: None, last_look });
             }),

@@ -10,7 +10,7 @@ use crate::history::{Evidence, What};
 ///
 /// An election restarts the window, because each leader restarts the heartbeat timeout. Also, if a power loss
 /// interrupted a registration, the name is free only after a leader has declared that incarnation lost.
-const RECOVERS_WITHIN_US: u64 = 10_000_000;
+const RECOVERY_WINDOW_US: u64 = 10_000_000;
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let faults = faults(evidence);
@@ -60,14 +60,14 @@ fn faults(evidence: &Evidence) -> Vec<Fault<'_>> {
         } else if let What::FaultOff { fault, .. } = &record.what
             && let Some(fault) = faults.get_mut(fault)
         {
-            fault.upto = record.at_us + RECOVERS_WITHIN_US;
+            fault.upto = record.at_us + RECOVERY_WINDOW_US;
         } else if let What::Status(status) = &record.what
             && status.leads
         {
             led_at_us = record.at_us;
         } else if let What::Leads { .. } = &record.what {
             for fault in faults.values_mut().filter(|fault| fault.upto >= led_at_us) {
-                fault.upto = fault.upto.max(record.at_us + RECOVERS_WITHIN_US);
+                fault.upto = fault.upto.max(record.at_us + RECOVERY_WINDOW_US);
             }
         }
     }
@@ -76,18 +76,18 @@ fn faults(evidence: &Evidence) -> Vec<Fault<'_>> {
 
 #[cfg(test)]
 mod tests {
-    use super::{RECOVERS_WITHIN_US, check};
-    use crate::checkers::sample::{Sample, finds, lost, registered, with};
+    use super::{RECOVERY_WINDOW_US, check};
+    use crate::checkers::sample::{Sample, assert_violates, lost, registered, sample_with};
     use crate::history::{FaultKind, What};
 
     #[test]
     fn losing_a_healthy_forager_violates_l7() {
-        finds("L7", &with(|sample| sample.everyone_reads(25, &lost("forager-1"))));
+        assert_violates("L7", &sample_with(|sample| sample.add_event(25, &lost("forager-1"))));
     }
 
     #[test]
     fn a_healthy_forager_that_registers_again_violates_l7() {
-        finds("L7", &with(|sample| sample.everyone_reads(25, &registered("forager-1"))));
+        assert_violates("L7", &sample_with(|sample| sample.add_event(25, &registered("forager-1"))));
     }
 
     #[test]
@@ -96,14 +96,14 @@ mod tests {
             let on = "Kill(Forager) forager-1".to_owned();
             sample.add("nemesis-1", What::FaultOn { fault: 1, kind: FaultKind::Kill, on, confirmed_by: None });
             sample.add("nemesis-1", What::FaultOff { fault: 1, confirmed_by: None });
-            sample.wait_ms(RECOVERS_WITHIN_US / 1_000 - 100);
+            sample.wait_ms(RECOVERY_WINDOW_US / 1_000 - 100);
             if leads {
                 sample.add("logs", What::Leads { queen: 1, life: 1, epoch: 3 });
             }
             sample.wait_ms(1_000);
             sample.add("watch-1", What::Entry { index: 25, events: vec![lost("forager-1")] });
         };
-        assert!(check(&with(|sample| recovers(sample, false))).is_err());
-        assert!(check(&with(|sample| recovers(sample, true))).is_ok());
+        assert!(check(&sample_with(|sample| recovers(sample, false))).is_err());
+        assert!(check(&sample_with(|sample| recovers(sample, true))).is_ok());
     }
 }

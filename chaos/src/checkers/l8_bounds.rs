@@ -29,18 +29,18 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::sample::{finds, with};
+    use crate::checkers::sample::{assert_violates, sample_with};
     use crate::history::What;
 
     #[test]
     fn memory_above_the_cap_violates_l8() {
         let memory = What::Memory { process: "queen-1".into(), life: 1, kib: super::MAX_KIB + 1 };
-        finds("L8", &with(|sample| sample.add("poll-1", memory)));
+        assert_violates("L8", &sample_with(|sample| sample.add("poll-1", memory)));
     }
 
     #[test]
     fn a_queue_longer_than_its_limit_violates_l8() {
         let queue = What::Queue { process: "queen-1".into(), queue: "peer 2".into(), length: 9, limit: 8 };
-        finds("L8", &with(|sample| sample.add("poll-1", queue)));
+        assert_violates("L8", &sample_with(|sample| sample.add("poll-1", queue)));
     }
 }

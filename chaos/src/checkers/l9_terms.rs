@@ -50,14 +50,14 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::sample::{finds, with};
+    use crate::checkers::sample::{assert_violates, sample_with};
     use crate::history::{QueenStatus, What};
 
     #[test]
     fn terms_that_rise_without_a_fault_or_a_leader_violate_l9() {
-        finds(
+        assert_violates(
             "L9",
-            &with(|sample| {
+            &sample_with(|sample| {
                 sample.add("poll-2", What::Status(QueenStatus { queen: 2, life: 1, epoch: 5, leads: false }));
             }),
         );

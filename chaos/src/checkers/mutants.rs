@@ -34,11 +34,11 @@ struct Mutant {
     /// The property whose checker must catch it.
     property: &'static str,
     /// Applies the mutation. Returns false if the history has nothing that it applies to.
-    act: fn(&mut History, &mut Random) -> bool,
+    mutate: fn(&mut History, &mut Random) -> bool,
 }
 
-const fn mutant(property: &'static str, what: &'static str, act: fn(&mut History, &mut Random) -> bool) -> Mutant {
-    Mutant { what, property, act }
+const fn mutant(property: &'static str, what: &'static str, mutate: fn(&mut History, &mut Random) -> bool) -> Mutant {
+    Mutant { what, property, mutate }
 }
 
 fn all() -> Vec<&'static Mutant> {
@@ -48,22 +48,23 @@ fn all() -> Vec<&'static Mutant> {
 impl History {
     /// The position of a random record that matches `wanted`.
     fn any(&self, random: &mut Random, wanted: impl Fn(&What) -> bool) -> Option<usize> {
-        let places: Vec<usize> = (0..self.records.len()).filter(|place| wanted(&self.records[*place].what)).collect();
-        random.pick(places.len()).map(|place| places[place])
+        let places: Vec<usize> =
+            (0..self.records.len()).filter(|position| wanted(&self.records[*position].what)).collect();
+        random.pick(places.len()).map(|position| places[position])
     }
 
     /// Applies `change` to a random record for which it returns true. Returns whether there was one.
     fn change(&mut self, random: &mut Random, change: impl Fn(&mut What) -> bool) -> bool {
         let would = |what: &What| change(&mut what.clone());
-        let Some(place) = self.any(random, would) else { return false };
-        change(&mut self.records[place].what)
+        let Some(position) = self.any(random, would) else { return false };
+        change(&mut self.records[position].what)
     }
 
-    /// Inserts a record after position `place`, with the same timestamp. Later records keep theirs.
-    fn insert(&mut self, place: usize, what: What) {
-        let former = &self.records[place];
+    /// Inserts a record after position `position`, with the same timestamp. Later records keep theirs.
+    fn insert(&mut self, position: usize, what: What) {
+        let former = &self.records[position];
         let record = Record { at_us: former.at_us, by: "mutant".into(), seq: 0, what };
-        self.records.insert(place + 1, record);
+        self.records.insert(position + 1, record);
     }
 
     fn push(&mut self, what: What) {
@@ -72,16 +73,16 @@ impl History {
 
     /// The position of a random ledger line that matches `wanted`.
     fn any_line(&self, random: &mut Random, wanted: impl Fn(&Line) -> bool) -> Option<usize> {
-        let places: Vec<usize> = (0..self.ledger.len()).filter(|place| wanted(&self.ledger[*place])).collect();
-        random.pick(places.len()).map(|place| places[place])
+        let places: Vec<usize> = (0..self.ledger.len()).filter(|position| wanted(&self.ledger[*position])).collect();
+        random.pick(places.len()).map(|position| places[position])
     }
 }
 
 /// Draws valid histories until the mutant applies to one, and returns the mutated history.
-fn wrong_history(mutant: &Mutant, seed: u64) -> Option<History> {
+fn mutated_history(mutant: &Mutant, seed: u64) -> Option<History> {
     (0..TRIES).find_map(|again| {
         let mut history = History::of(seed.wrapping_add(again));
-        (mutant.act)(&mut history, &mut Random::new(seed ^ again)).then_some(history)
+        (mutant.mutate)(&mut history, &mut Random::new(seed ^ again)).then_some(history)
     })
 }
 
@@ -98,7 +99,7 @@ proptest! {
     #[test]
     fn every_mutant_is_caught_by_its_checker(seed: u64, which in 0..all().len()) {
         let mutant = all()[which];
-        let history = wrong_history(mutant, seed);
+        let history = mutated_history(mutant, seed);
         prop_assert!(history.is_some(), "no history can be mutated for: {}", mutant.what);
         if let Err(violations) = violates(history.unwrap_or_default(), mutant.property) {
             prop_assert!(false, "{} should be caught by {}; found: {violations:?}", mutant.what, mutant.property);
@@ -110,7 +111,7 @@ proptest! {
     fn both_linearizability_checks_agree_on_mutated_responses(seed: u64, changes in 1_usize..4) {
         let (mut history, mut random) = (History::of(seed), Random::new(seed));
         for _ in 0..changes {
-            responses::distort(&mut history, &mut random);
+            responses::mutate_response(&mut history, &mut random);
         }
         let compared = compare_linearizability(&history.evidence());
         prop_assert!(compared.is_ok(), "{compared:?}");

@@ -15,14 +15,14 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::sample::{finds, with};
+    use crate::checkers::sample::{assert_violates, sample_with};
     use crate::history::What;
 
     #[test]
     fn an_unexpected_exit_violates_p0() {
-        finds(
+        assert_violates(
             "P0",
-            &with(|sample| {
+            &sample_with(|sample| {
                 sample.add("nemesis", What::Died { process: "queen-2".into(), life: 1, status: "signal: 6".into() });
             }),
         );

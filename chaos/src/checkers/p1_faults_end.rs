@@ -6,14 +6,14 @@ use super::Violation;
 use crate::history::{Evidence, Phase, What};
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
-    let mut standing = BTreeMap::new();
+    let mut active = BTreeMap::new();
     for record in &evidence.records {
         if let What::FaultOn { fault, kind, on, .. } = &record.what {
-            standing.insert(*fault, format!("{kind} of {on}"));
+            active.insert(*fault, format!("{kind} of {on}"));
         } else if let What::FaultOff { fault, .. } = &record.what {
-            standing.remove(fault);
+            active.remove(fault);
         } else if let (What::Phase { phase: Phase::Healed }, Some((_, fault))) =
-            (&record.what, standing.first_key_value())
+            (&record.what, active.first_key_value())
         {
             return Err(Violation::new(
                 "P1 faults end",
@@ -26,14 +26,14 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::sample::{finds, with};
+    use crate::checkers::sample::{assert_violates, sample_with};
     use crate::history::{FaultKind, Phase, What};
 
     #[test]
     fn a_fault_still_active_after_healing_violates_p1() {
-        finds(
+        assert_violates(
             "P1",
-            &with(|sample| {
+            &sample_with(|sample| {
                 let (kind, on) = (FaultKind::Kill, "queen-1".to_owned());
                 sample.add("nemesis", What::FaultOn { fault: 1, kind, on, confirmed_by: None });
                 sample.add("nemesis", What::Phase { phase: Phase::Healed });

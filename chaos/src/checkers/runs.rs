@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::Violation;
-use crate::history::{Evidence, Items, Line, Mark, RunEnd, Step, Workflow};
+use crate::history::{Evidence, Items, Line, LineKind, RunEnd, Step, Workflow};
 
 pub(super) struct Run<'a> {
     pub(super) spec: &'a Workflow,
@@ -50,7 +50,7 @@ impl<'a> Run<'a> {
 
     /// The starts of a node in this run.
     pub(super) fn starts(&self, node: &str) -> impl Iterator<Item = &Line> {
-        let starts = self.lines.iter().copied().filter(|line| line.event == Mark::Start && self.has(line.fence));
+        let starts = self.lines.iter().copied().filter(|line| line.event == LineKind::Start && self.has(line.fence));
         starts.filter(move |line| line.node == node)
     }
 

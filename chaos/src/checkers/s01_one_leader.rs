@@ -32,14 +32,14 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::sample::{claim, finds, with};
+    use crate::checkers::sample::{assert_violates, claim, sample_with};
     use crate::history::{QueenStatus, What};
 
     #[test]
     fn two_leaders_in_one_epoch_violate_s1() {
-        finds(
+        assert_violates(
             "S1",
-            &with(|sample| {
+            &sample_with(|sample| {
                 sample.add("poll-2", What::Status(QueenStatus { queen: 2, life: 1, epoch: 2, leads: true }));
             }),
         );
@@ -48,11 +48,11 @@ mod tests {
     #[test]
     fn dispatching_in_another_leaders_epoch_violates_s1() {
         let dispatched = crate::history::Claim::Dispatched { epoch: 2, fence: 10 };
-        finds("S1", &with(|sample| sample.add("queen-2", claim(2, dispatched))));
+        assert_violates("S1", &sample_with(|sample| sample.add("queen-2", claim(2, dispatched))));
     }
 
     #[test]
     fn leading_the_same_epoch_after_a_restart_violates_s1() {
-        finds("S1", &with(|sample| sample.add("logs", What::Leads { queen: 1, life: 2, epoch: 2 })));
+        assert_violates("S1", &sample_with(|sample| sample.add("logs", What::Leads { queen: 1, life: 2, epoch: 2 })));
     }
 }

@@ -9,11 +9,11 @@ use crate::history::{Evidence, Progress, QueenStatus, What};
 const PROPERTY: &str = "S2 epoch order";
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
-    epochs_never_fall(evidence)?;
-    terms_rise_along_the_log(evidence)
+    epochs_never_decrease(evidence)?;
+    log_terms_never_decrease(evidence)
 }
 
-fn epochs_never_fall(evidence: &Evidence) -> Result<(), Violation> {
+fn epochs_never_decrease(evidence: &Evidence) -> Result<(), Violation> {
     let mut highest: BTreeMap<String, u64> = BTreeMap::new();
     for record in &evidence.records {
         let (who, epoch) = if let What::Status(QueenStatus { queen, epoch, .. }) = &record.what {
@@ -36,7 +36,7 @@ fn epochs_never_fall(evidence: &Evidence) -> Result<(), Violation> {
 }
 
 /// Checks applied entries only. S14 checks that queens agree on them.
-fn terms_rise_along_the_log(evidence: &Evidence) -> Result<(), Violation> {
+fn log_terms_never_decrease(evidence: &Evidence) -> Result<(), Violation> {
     let applied = evidence.records.iter().filter_map(|record| {
         if let What::Applied { index, term, .. } = &record.what { Some((*index, *term)) } else { None }
     });
@@ -53,14 +53,14 @@ fn terms_rise_along_the_log(evidence: &Evidence) -> Result<(), Violation> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::sample::{finds, with};
+    use crate::checkers::sample::{assert_violates, sample_with};
     use crate::history::{QueenStatus, What};
 
     #[test]
     fn a_queen_whose_epoch_decreases_violates_s2() {
-        finds(
+        assert_violates(
             "S2",
-            &with(|sample| {
+            &sample_with(|sample| {
                 sample.add("poll-1", What::Status(QueenStatus { queen: 1, life: 2, epoch: 1, leads: false }));
             }),
         );
@@ -68,9 +68,9 @@ mod tests {
 
     #[test]
     fn terms_that_decrease_along_the_log_violate_s2() {
-        finds(
+        assert_violates(
             "S2",
-            &with(|sample| {
+            &sample_with(|sample| {
                 let digest = "later".into();
                 sample.add("queen-1", What::Applied { queen: 1, life: 1, index: 31, term: 1, digest });
             }),
@@ -79,9 +79,9 @@ mod tests {
 
     #[test]
     fn a_forager_whose_epoch_decreases_after_a_restart_violates_s2() {
-        finds(
+        assert_violates(
             "S2",
-            &with(|sample| {
+            &sample_with(|sample| {
                 sample.add("logs", What::Learnt { forager: "forager-1".into(), life: 2, epoch: 1 });
             }),
         );

@@ -13,7 +13,7 @@ const INDEX_BITS: u32 = 48;
 pub(super) fn check_claims(evidence: &Evidence) -> Result<(), Violation> {
     let (mut disks, voters) = (Disks::new(), disks::all_configurations(evidence));
     for record in &evidence.records {
-        disks::note(&mut disks, &record.what);
+        disks::replay(&mut disks, &record.what);
         let Some((queen, Claim::Dispatched { epoch, fence }, _)) = disks::claim(&disks, &record.what) else { continue };
         let index = fence & ((1 << INDEX_BITS) - 1);
         // A fence has no term, so try each term stored at its index. Term 0 covers an entry that is only in snapshots.
@@ -43,7 +43,7 @@ pub(super) fn check(facts: &[Fact]) -> Result<(), Violation> {
 mod tests {
     use super::*;
     use crate::checkers::s05_single_start::tests::attempt;
-    use crate::checkers::sample::{claim, finds, with};
+    use crate::checkers::sample::{assert_violates, claim, sample_with};
 
     #[test]
     fn dispatching_an_uncommitted_assignment_violates_s3() {
@@ -55,11 +55,11 @@ mod tests {
     #[test]
     fn dispatch_before_a_quorum_has_synced_violates_s3() {
         let dispatched = crate::history::Claim::Dispatched { epoch: 2, fence: 31 };
-        finds("S3", &with(|sample| sample.add("queen-1", claim(1, dispatched))));
+        assert_violates("S3", &sample_with(|sample| sample.add("queen-1", claim(1, dispatched))));
     }
 
     #[test]
     fn a_ledger_start_without_an_assignment_violates_s3() {
-        finds("S3", &with(|sample| sample.run_again("write", 22)));
+        assert_violates("S3", &sample_with(|sample| sample.run_again("write", 22)));
     }
 }

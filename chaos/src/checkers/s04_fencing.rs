@@ -30,8 +30,8 @@ mod tests {
 
     use super::*;
     use crate::checkers::s05_single_start::tests::started;
-    use crate::checkers::sample::{UNSEEN, attempt, finds, with};
-    use crate::history::{AttemptStep, Line, Mark};
+    use crate::checkers::sample::{UNCOVERED_FENCE, assert_violates, attempt, sample_with};
+    use crate::history::{AttemptStep, Line, LineKind};
 
     #[test]
     fn starting_an_attempt_of_an_older_epoch_violates_s4() {
@@ -42,21 +42,26 @@ mod tests {
 
     #[test]
     fn a_forager_that_logs_a_start_in_an_older_epoch_violates_s4() {
-        finds(
+        assert_violates(
             "S4",
-            &with(|sample| {
-                sample.add("forager-1", attempt("write", UNSEEN, AttemptStep::Starts { epoch: 1 }));
+            &sample_with(|sample| {
+                sample.add("forager-1", attempt("write", UNCOVERED_FENCE, AttemptStep::Starts { epoch: 1 }));
             }),
         );
     }
 
     #[test]
     fn a_ledger_start_in_an_old_epoch_long_after_a_newer_epoch_violates_s4() {
-        finds(
+        assert_violates(
             "S4",
-            &with(|sample| {
-                let start = sample.ledger[sample.line("write", Mark::Start)].clone();
-                sample.ledger.push(Line { fence: UNSEEN, epoch: start.epoch - 1, at: start.at + 60_000, ..start });
+            &sample_with(|sample| {
+                let start = sample.ledger[sample.line("write", LineKind::Start)].clone();
+                sample.ledger.push(Line {
+                    fence: UNCOVERED_FENCE,
+                    epoch: start.epoch - 1,
+                    at: start.at + 60_000,
+                    ..start
+                });
             }),
         );
     }

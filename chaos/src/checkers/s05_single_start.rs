@@ -22,8 +22,8 @@ pub(super) mod tests {
     use antfarm_scheduler::{AttemptId, InstanceId};
 
     use super::*;
-    use crate::checkers::sample::{finds, with};
-    use crate::history::Mark;
+    use crate::checkers::sample::{assert_violates, sample_with};
+    use crate::history::LineKind;
 
     pub(in crate::checkers) fn attempt(node: u32, fence: u64) -> AttemptId {
         AttemptId { instance: InstanceId { graph: GraphNo(1), node: NodeNo(node), index: 0 }, fence: Fence(fence) }
@@ -42,10 +42,10 @@ pub(super) mod tests {
 
     #[test]
     fn a_duplicate_start_in_the_ledger_violates_s5() {
-        finds(
+        assert_violates(
             "S5",
-            &with(|sample| {
-                let start = sample.ledger[sample.line("write", Mark::Start)].clone();
+            &sample_with(|sample| {
+                let start = sample.ledger[sample.line("write", LineKind::Start)].clone();
                 sample.ledger.push(start);
             }),
         );

@@ -31,8 +31,8 @@ mod tests {
     use super::*;
     use crate::checkers::facts::runs;
     use crate::checkers::s05_single_start::tests::{attempt, started};
-    use crate::checkers::sample::{UNSEEN, finds, with};
-    use crate::history::{Call, DecidedVerdict, Line, Mark, What};
+    use crate::checkers::sample::{UNCOVERED_FENCE, assert_violates, sample_with};
+    use crate::history::{Call, DecidedVerdict, Line, LineKind, What};
 
     #[test]
     fn overlapping_attempts_of_one_instance_violate_s6() {
@@ -43,11 +43,12 @@ mod tests {
 
     #[test]
     fn overlapping_attempts_in_the_ledger_violate_s6() {
-        finds(
+        assert_violates(
             "S6",
-            &with(|sample| {
-                let end = sample.line("write", Mark::End);
-                let start = Line { fence: UNSEEN, ..sample.ledger[sample.line("write", Mark::Start)].clone() };
+            &sample_with(|sample| {
+                let end = sample.line("write", LineKind::End);
+                let start =
+                    Line { fence: UNCOVERED_FENCE, ..sample.ledger[sample.line("write", LineKind::Start)].clone() };
                 sample.ledger.insert(end, start);
             }),
         );
@@ -55,10 +56,10 @@ mod tests {
 
     #[test]
     fn attempts_may_overlap_after_an_operator_decides_to_retry() {
-        let evidence = with(|sample| {
-            let (start, end) = (sample.line("pay", Mark::Start), sample.line("pay", Mark::End));
+        let evidence = sample_with(|sample| {
+            let (start, end) = (sample.line("pay", LineKind::Start), sample.line("pay", LineKind::End));
             let fence = sample.ledger[start].fence;
-            let next = Line { fence: UNSEEN, ..sample.ledger[start].clone() };
+            let next = Line { fence: UNCOVERED_FENCE, ..sample.ledger[start].clone() };
             sample.ledger.insert(end, next);
             let (graph, node, verdict) = ("g1".to_owned(), "pay".to_owned(), DecidedVerdict::Retry);
             sample

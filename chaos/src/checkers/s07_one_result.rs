@@ -55,14 +55,14 @@ pub(super) fn check_replicas(replicas: &[State]) -> Result<(), Violation> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::sample::{change, finds, with};
+    use crate::checkers::sample::{assert_violates, change, sample_with};
 
     #[test]
     fn a_second_result_for_one_instance_violates_s7() {
-        finds(
+        assert_violates(
             "S7",
-            &with(|sample| {
-                sample.everyone_reads(40, &change("g1", "write", "succeeded", Some(10)));
+            &sample_with(|sample| {
+                sample.add_event(40, &change("g1", "write", "succeeded", Some(10)));
             }),
         );
     }

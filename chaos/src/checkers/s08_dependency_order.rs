@@ -6,20 +6,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use antfarm_model::OnDeadline;
 
 use super::Violation;
-use crate::history::{Evidence, GraphSpec, Mark, NodeSpec, When};
+use crate::history::{Evidence, GraphSpec, LineKind, NodeSpec, When};
 
 const PROPERTY: &str = "S8 dependency order";
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
-    in_the_ledger(evidence)?;
-    in_the_log(evidence)?;
-    through_all_ancestors(evidence)
+    check_ledger_order(evidence)?;
+    check_log_order(evidence)?;
+    check_ancestor_order(evidence)
 }
 
 /// Within a run, no ancestor of a node is assigned or succeeds after that node was assigned. After a restore, checking
 /// direct dependencies is not enough, because a node in between can be settled without an attempt.
-fn through_all_ancestors(evidence: &Evidence) -> Result<(), Violation> {
-    let starts = evidence.ledger.iter().filter(|line| line.event == Mark::Start);
+fn check_ancestor_order(evidence: &Evidence) -> Result<(), Violation> {
+    let starts = evidence.ledger.iter().filter(|line| line.event == LineKind::Start);
     let starts = starts.map(|line| (line.fence, true, line.instance()));
     let changes = evidence.log.changes().filter(|change| matches!(change.state, "assigned" | "succeeded"));
     let changes = changes.map(|it| (it.index, it.state == "assigned", (it.graph, it.node, it.instance)));
@@ -77,17 +77,17 @@ fn may_expire(evidence: &Evidence, graph: &str, node: &NodeSpec) -> bool {
 }
 
 /// Checks the order of ledger lines, which needs no clock.
-fn in_the_ledger(evidence: &Evidence) -> Result<(), Violation> {
+fn check_ledger_order(evidence: &Evidence) -> Result<(), Violation> {
     let mut ended = BTreeSet::new();
     for line in &evidence.ledger {
-        if line.event == Mark::End {
+        if line.event == LineKind::End {
             ended.insert(line.instance());
         }
-        if line.event != Mark::Start {
+        if line.event != LineKind::Start {
             continue;
         }
         let (graph, node, _) = line.instance();
-        let must_end = |before: &&NodeSpec| before.tool.leaves_marks() && !may_expire(evidence, graph, before);
+        let must_end = |before: &&NodeSpec| before.tool.writes_ledger() && !may_expire(evidence, graph, before);
         for before in dependencies(evidence, graph, node).into_iter().filter(must_end) {
             if let Some(index) = (0..before.instances()).find(|index| !ended.contains(&(graph, &before.id, *index))) {
                 let what =
@@ -100,7 +100,7 @@ fn in_the_ledger(evidence: &Evidence) -> Result<(), Violation> {
 }
 
 /// Checks the order of events, for each assignment that the event log covers from its graph's start.
-fn in_the_log(evidence: &Evidence) -> Result<(), Violation> {
+fn check_log_order(evidence: &Evidence) -> Result<(), Violation> {
     let begun = evidence.log.beginnings();
     let mut settled = BTreeSet::new();
     for change in evidence.log.changes() {
@@ -133,16 +133,16 @@ fn in_the_log(evidence: &Evidence) -> Result<(), Violation> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::sample::{finds, with};
+    use crate::checkers::sample::{assert_violates, sample_with};
 
     #[test]
     fn starting_before_a_dependency_has_ended_violates_s8() {
-        finds(
+        assert_violates(
             "S8",
-            &with(|sample| {
-                let end = sample.line("write", crate::history::Mark::End);
+            &sample_with(|sample| {
+                let end = sample.line("write", crate::history::LineKind::End);
                 let line = sample.ledger.remove(end);
-                let start = sample.line("after", crate::history::Mark::Start);
+                let start = sample.line("after", crate::history::LineKind::Start);
                 sample.ledger.insert(start + 1, line);
             }),
         );
@@ -150,9 +150,9 @@ mod tests {
 
     #[test]
     fn assigning_before_a_dependency_has_succeeded_violates_s8() {
-        finds(
+        assert_violates(
             "S8",
-            &with(|sample| {
+            &sample_with(|sample| {
                 for reader in &mut sample.readers {
                     let late = reader.remove(&13).unwrap_or_default();
                     reader.entry(15).or_default().extend(late);

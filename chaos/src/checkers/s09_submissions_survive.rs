@@ -37,14 +37,14 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::sample::{finds, finds_both, with};
+    use crate::checkers::sample::{assert_violates, assert_violates_both, sample_with};
     use crate::history::{Call, What};
 
     #[test]
     fn a_submission_missing_from_the_final_reads_violates_s9() {
-        finds(
+        assert_violates(
             "S9",
-            &with(|sample| {
+            &sample_with(|sample| {
                 sample.retain(|what| !matches!(what, What::Final { graph, .. } if graph.id == "g3"));
             }),
         );
@@ -52,10 +52,10 @@ mod tests {
 
     #[test]
     fn a_404_for_an_acknowledged_graph_violates_s9() {
-        finds_both(
+        assert_violates_both(
             "S9",
             "S12",
-            &with(|sample| {
+            &sample_with(|sample| {
                 let call = Call::Read { graph: "g1".into(), stale: false };
                 sample.op(call, |op| What::Fail { op, status: 404, index: 40, problem: "not-found".into() });
             }),

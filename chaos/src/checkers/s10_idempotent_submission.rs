@@ -10,7 +10,7 @@ const PROPERTY: &str = "S10 idempotent submission";
 const CREATED: u16 = 201;
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
-    let mut told: BTreeMap<&str, (u64, &str)> = BTreeMap::new();
+    let mut first_responses: BTreeMap<&str, (u64, &str)> = BTreeMap::new();
     let mut created = BTreeMap::new();
     for success in evidence.succeeded() {
         if let Call::Conflict { graph } = &success.op.call {
@@ -20,7 +20,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
         let Some(id) = success.op.call.submitted() else { continue };
         let Some(shown) = success.graph else { continue };
         let answer = (shown.number, shown.digest.as_str());
-        let first = *told.entry(id).or_insert(answer);
+        let first = *first_responses.entry(id).or_insert(answer);
         if first != answer {
             let what = format!("submissions of graph {id} returned both {first:?} and {answer:?}");
             return Err(Violation::new(PROPERTY, what));
@@ -37,11 +37,11 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::sample::{finds_both, graph, shown, with};
+    use crate::checkers::sample::{assert_violates_both, graph, sample_with, shown};
     use crate::history::{Call, What};
 
     fn submitted_again(status: u16, number: u64) -> crate::history::Evidence {
-        with(|sample| {
+        sample_with(|sample| {
             let graph = Some(crate::history::GraphShown { number, ..shown("g1", "succeeded") });
             sample.op(Call::Submit { graph: self::graph("g1") }, |op| What::Ok {
                 op,
@@ -55,20 +55,20 @@ mod tests {
 
     #[test]
     fn creating_a_graph_twice_violates_s10() {
-        finds_both("S10", "S12", &submitted_again(201, 1));
+        assert_violates_both("S10", "S12", &submitted_again(201, 1));
     }
 
     #[test]
     fn a_resubmission_that_returns_another_graph_violates_s10() {
-        finds_both("S10", "S12", &submitted_again(200, 9));
+        assert_violates_both("S10", "S12", &submitted_again(200, 9));
     }
 
     #[test]
     fn accepting_a_conflicting_graph_violates_s10() {
-        finds_both(
+        assert_violates_both(
             "S10",
             "S12",
-            &with(|sample| {
+            &sample_with(|sample| {
                 let graph = Some(shown("g1", "running"));
                 sample.op(Call::Conflict { graph: "g1".into() }, |op| What::Ok {
                     op,

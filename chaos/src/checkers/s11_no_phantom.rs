@@ -33,19 +33,19 @@ fn is_known(evidence: &Evidence, line: &Line) -> bool {
         return line.index == 0 || step.for_each.is_some(); // S30 checks the indexes of items
     }
     let node = evidence.graphs.get(&line.graph).and_then(|graph| graph.node(&line.node));
-    node.is_some_and(|node| node.tool.leaves_marks() && line.index < node.instances())
+    node.is_some_and(|node| node.tool.writes_ledger() && line.index < node.instances())
 }
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::sample::{finds, shown, with};
+    use crate::checkers::sample::{assert_violates, sample_with, shown};
     use crate::history::What;
 
     #[test]
     fn a_graph_that_nobody_submitted_violates_s11() {
-        finds(
+        assert_violates(
             "S11",
-            &with(|sample| {
+            &sample_with(|sample| {
                 sample.add("end", What::Final { graph: shown("ghost", "succeeded"), results: [].into() });
             }),
         );
@@ -53,12 +53,12 @@ mod tests {
 
     #[test]
     fn a_ledger_line_of_an_unknown_instance_violates_s11() {
-        finds(
+        assert_violates(
             "S11",
-            &with(|sample| {
+            &sample_with(|sample| {
                 let mut line = sample.ledger[0].clone();
                 (line.index, line.fence) = (7, 10);
-                let end = crate::history::Line { event: crate::history::Mark::End, ..line.clone() };
+                let end = crate::history::Line { event: crate::history::LineKind::End, ..line.clone() };
                 sample.ledger.push(end);
             }),
         );

@@ -19,9 +19,9 @@ const PROPERTY: &str = "S12 linearizable API";
 const MAX_LISTED_CALLS: usize = 60;
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
-    sessions_never_go_back(evidence)?;
+    stale_reads_are_monotonic(evidence)?;
     let calls = calls::of(evidence);
-    witness::answers_rise(&calls).map_err(violation)?;
+    witness::indexes_are_monotonic(&calls).map_err(violation)?;
     for (graph, calls) in &calls.by_graph {
         witness::check(evidence, graph, calls).map_err(violation)?;
         if let Err(black_box::Failure::NoOrder(what)) = black_box::check(calls) {
@@ -34,15 +34,15 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
 /// Compares both checks. An error means that the harness is broken: they disagree, or the search hit its limit.
 pub(super) fn compare(evidence: &Evidence) -> Result<Agreement, String> {
     let calls = calls::of(evidence);
-    let rises = witness::answers_rise(&calls).is_ok();
+    let rises = witness::indexes_are_monotonic(&calls).is_ok();
     let mut agreement = Agreement::default();
     for (graph, calls) in &calls.by_graph {
         let searched = black_box::check(calls);
-        if let Err(black_box::Failure::GivenUp(looked_at)) = &searched {
+        if let Err(black_box::Failure::LimitReached(looked_at)) = &searched {
             return Err(format!("the search for an order of the calls on {graph} stopped after {looked_at} states"));
         }
         agreement.graphs += 1;
-        if !rises || !witness::sees_all_of(evidence, graph, calls) {
+        if !rises || !witness::is_fully_covered(evidence, graph, calls) {
             continue;
         }
         agreement.witnessed += 1;
@@ -71,7 +71,7 @@ fn violation(what: String) -> Violation {
 }
 
 /// Checks that the indexes of stale reads never decrease in a session: one client with one queen process.
-fn sessions_never_go_back(evidence: &Evidence) -> Result<(), Violation> {
+fn stale_reads_are_monotonic(evidence: &Evidence) -> Result<(), Violation> {
     let mut stale: Vec<Success<'_>> =
         evidence.succeeded().filter(|success| matches!(success.op.call, Call::Read { stale: true, .. })).collect();
     stale.sort_by_key(|success| success.returned);
@@ -93,11 +93,11 @@ fn sessions_never_go_back(evidence: &Evidence) -> Result<(), Violation> {
 #[cfg(test)]
 mod tests {
     use super::compare;
-    use crate::checkers::sample::{finds, shown, with};
+    use crate::checkers::sample::{assert_violates, sample_with, shown};
     use crate::history::{Call, Evidence, What};
 
     fn read(stale: bool, index: u64, state: &str) -> Evidence {
-        with(|sample| {
+        sample_with(|sample| {
             let graph = Some(shown("g1", state));
             let call = Call::Read { graph: "g1".into(), stale };
             sample.op(call, |op| What::Ok { op, status: 200, index, life: Some(1), graph });
@@ -106,24 +106,24 @@ mod tests {
 
     #[test]
     fn a_read_older_than_an_earlier_response_violates_s12() {
-        finds("S12", &read(false, 20, "succeeded"));
+        assert_violates("S12", &read(false, 20, "succeeded"));
     }
 
     #[test]
     fn non_monotonic_stale_reads_in_one_session_violate_s12() {
-        finds("S12", &read(true, 2, "running"));
+        assert_violates("S12", &read(true, 2, "running"));
     }
 
     #[test]
     fn reading_a_finished_graph_as_running_violates_s12() {
-        finds("S12", &read(false, 30, "running"));
+        assert_violates("S12", &read(false, 30, "running"));
     }
 
     #[test]
     fn a_stale_read_that_contradicts_the_log_at_its_index_violates_s12() {
-        finds(
+        assert_violates(
             "S12",
-            &with(|sample| {
+            &sample_with(|sample| {
                 let graph = Some(shown("g1", "succeeded"));
                 let call = Call::Read { graph: "g1".into(), stale: true };
                 sample.op(call, |op| What::Ok { op, status: 200, index: 9, life: None, graph });
@@ -133,9 +133,9 @@ mod tests {
 
     #[test]
     fn refusing_to_cancel_a_running_graph_violates_s12_even_without_events() {
-        finds(
+        assert_violates(
             "S12",
-            &with(|sample| {
+            &sample_with(|sample| {
                 let problem = "graph-ended".to_owned();
                 sample.read_only_to(16); // the events end before `g3` is submitted
                 let call = Call::Cancel { graph: "g3".into() };
@@ -148,7 +148,7 @@ mod tests {
 
     #[test]
     fn both_linearizability_checks_cover_all_graphs_of_a_valid_history() {
-        let agreement = compare(&with(|_| {})).expect("they agree");
+        let agreement = compare(&sample_with(|_| {})).expect("they agree");
         assert_eq!((agreement.graphs, agreement.witnessed), (3, 3));
     }
 }

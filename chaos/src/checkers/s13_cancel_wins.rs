@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Violation;
-use crate::history::{Call, Evidence, Mark};
+use crate::history::{Call, Evidence, LineKind};
 
 const PROPERTY: &str = "S13 cancel wins";
 
@@ -17,7 +17,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
             *index = success.index.min(*index);
         }
     }
-    let started = evidence.ledger.iter().filter(|line| line.event == Mark::Start);
+    let started = evidence.ledger.iter().filter(|line| line.event == LineKind::Start);
     let started = started.map(|line| (line.graph.as_str(), line.node.as_str(), line.fence));
     let assigned = evidence.log.changes().filter(|change| change.state == "assigned");
     let assigned = assigned.map(|change| (change.graph, change.node, change.index));
@@ -36,14 +36,14 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::sample::{change, finds, with};
+    use crate::checkers::sample::{assert_violates, change, sample_with};
 
     #[test]
     fn an_assignment_after_an_acknowledged_cancellation_violates_s13() {
-        finds(
+        assert_violates(
             "S13",
-            &with(|sample| {
-                sample.everyone_reads(40, &change("g2", "write", "assigned", Some(40)));
+            &sample_with(|sample| {
+                sample.add_event(40, &change("g2", "write", "assigned", Some(40)));
             }),
         );
     }

@@ -14,7 +14,7 @@ const PROPERTY: &str = "S14 Raft safety";
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     votes::one_in_a_term(evidence)?;
     positions::in_order(evidence)?;
-    positions::never_fall(evidence)?;
+    positions::never_decrease(evidence)?;
     logs::one_entry_at_an_index(evidence)?;
     logs::match_each_other(evidence)?;
     committed::on_a_quorum(evidence)?;

@@ -37,14 +37,14 @@ pub(super) fn check_replicas(replicas: &[State]) -> Result<(), Violation> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::sample::{finds, with};
+    use crate::checkers::sample::{assert_violates, sample_with};
     use crate::history::What;
 
     #[test]
     fn different_state_digests_at_one_index_violate_s15() {
-        finds(
+        assert_violates(
             "S15",
-            &with(|sample| {
+            &sample_with(|sample| {
                 sample.add("poll-2", What::Position { queen: 2, life: 1, applied: 30, digest: "bb".into() });
             }),
         );

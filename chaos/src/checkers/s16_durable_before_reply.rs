@@ -9,7 +9,7 @@ use crate::history::{Claim, Evidence};
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let mut disks = Disks::new();
     for record in &evidence.records {
-        disks::note(&mut disks, &record.what);
+        disks::replay(&mut disks, &record.what);
         let Some((queen, claim, disk)) = disks::claim(&disks, &record.what) else { continue };
         if !is_covered(claim, disk) {
             let what = format!(
@@ -36,16 +36,22 @@ fn is_covered(claim: &Claim, disk: &Disk) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::sample::{claim, finds, with};
+    use crate::checkers::sample::{assert_violates, claim, sample_with};
     use crate::history::{Ballot, Claim};
 
     #[test]
     fn granting_a_vote_before_it_is_durable_violates_s16() {
-        finds("S16", &with(|sample| sample.add("queen-2", claim(2, Claim::Voted(Ballot { term: 7, candidate: 2 })))));
+        assert_violates(
+            "S16",
+            &sample_with(|sample| sample.add("queen-2", claim(2, Claim::Voted(Ballot { term: 7, candidate: 2 })))),
+        );
     }
 
     #[test]
     fn acknowledging_an_entry_before_it_is_durable_violates_s16() {
-        finds("S16", &with(|sample| sample.add("queen-2", claim(2, Claim::Matched { term: 2, upto: 31 }))));
+        assert_violates(
+            "S16",
+            &sample_with(|sample| sample.add("queen-2", claim(2, Claim::Matched { term: 2, upto: 31 }))),
+        );
     }
 }

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use super::Violation;
 use super::disks::{self, Disk, Disks};
-use super::l1_leader::reached;
+use super::l1_leader::check_goal;
 use crate::history::{Ballot, DiskStep, Evidence, Goal, Span, What};
 
 const PROPERTY: &str = "S18 damage is detected";
 
 /// The time limit from the start of a real process on damaged data to its exit, on a loaded machine.
-const REFUSES_WITHIN_MS: u64 = 15_000;
+const REFUSAL_LIMIT_MS: u64 = 15_000;
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let mut disks = Disks::new();
@@ -42,9 +42,9 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
                 | DiskStep::Resumed => {}
             }
         }
-        disks::note(&mut disks, &record.what);
+        disks::replay(&mut disks, &record.what);
     }
-    reached(evidence, Goal::DamageRefused, REFUSES_WITHIN_MS, PROPERTY)
+    check_goal(evidence, Goal::DamageRefused, REFUSAL_LIMIT_MS, PROPERTY)
 }
 
 /// Describes durable data that is missing at a start. A completely empty disk counts as a new one, which S19 checks.
@@ -55,7 +55,7 @@ fn lost(former: &Disk, ballot: Option<Ballot>, log: &[Span], compacted: u64) -> 
     if former.ballot > ballot {
         return Some(format!("the vote {:?}, and found {ballot:?}", former.ballot));
     }
-    let found: BTreeSet<_> = disks::one_by_one(log).collect();
+    let found: BTreeSet<_> = disks::expand_spans(log).collect();
     let mut entries = former.log.iter().map(|(index, term)| crate::history::EntryId { index: *index, term: *term });
     let missing = entries.find(|entry| entry.index > compacted && !found.contains(entry));
     let snapshot = (former.compacted() > compacted).then(|| format!("the snapshot up to index {}", former.compacted()));
@@ -64,17 +64,17 @@ fn lost(former: &Disk, ballot: Option<Ballot>, log: &[Span], compacted: u64) -> 
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::sample::{BALLOT, disk, finds, with};
+    use crate::checkers::sample::{BALLOT, assert_violates, disk, sample_with};
     use crate::history::{Ballot, DiskStep, Goal, Span, What};
 
     #[test]
     fn running_on_damaged_data_violates_s18() {
         let missed = What::Reached { goal: Goal::DamageRefused, after_ms: None, last_look: String::new() };
-        finds("S18", &with(|sample| sample.add("fault-1", missed)));
+        assert_violates("S18", &sample_with(|sample| sample.add("fault-1", missed)));
     }
 
     fn found(ballot: Option<Ballot>, last: u64) -> crate::history::Evidence {
-        with(|sample| {
+        sample_with(|sample| {
             let log = vec![Span { term: 2, first: 1, last }];
             sample.add("queen-3", disk(3, DiskStep::Found { ballot, log, purged: 0, snapshot: 0 }));
         })
@@ -82,16 +82,19 @@ mod tests {
 
     #[test]
     fn starting_without_the_last_durable_entry_violates_s18() {
-        finds("S18", &found(Some(BALLOT), 29));
+        assert_violates("S18", &found(Some(BALLOT), 29));
     }
 
     #[test]
     fn starting_without_the_durable_vote_violates_s18() {
-        finds("S18", &found(None, 30));
+        assert_violates("S18", &found(None, 30));
     }
 
     #[test]
     fn refusing_an_undamaged_disk_violates_s18() {
-        finds("S18", &with(|sample| sample.add("queen-3", disk(3, DiskStep::Refused { why: "damaged".into() }))));
+        assert_violates(
+            "S18",
+            &sample_with(|sample| sample.add("queen-3", disk(3, DiskStep::Refused { why: "damaged".into() }))),
+        );
     }
 }

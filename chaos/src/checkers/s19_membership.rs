@@ -48,20 +48,20 @@ fn configurations_follow(evidence: &Evidence) -> Result<(), Violation> {
 
 /// Checks that a queen that restarts with an empty disk neither votes nor acknowledges entries under its old id.
 fn no_vote_after_losing_a_disk(evidence: &Evidence) -> Result<(), Violation> {
-    let (mut disks, mut amnesiac) = (Disks::new(), BTreeSet::new());
+    let (mut disks, mut wiped) = (Disks::new(), BTreeSet::new());
     for record in &evidence.records {
         if let What::Disk { queen, step: DiskStep::Found { ballot, log, purged, snapshot }, .. } = &record.what {
             let is_empty = ballot.is_none() && log.is_empty() && purged.max(snapshot) == &0;
             let had = disks.get(queen).is_some_and(|disk| disk.ballot.is_some() || !disk.entries.is_empty());
             if is_empty && had {
-                amnesiac.insert(*queen)
+                wiped.insert(*queen)
             } else {
-                amnesiac.remove(queen)
+                wiped.remove(queen)
             };
         }
-        disks::note(&mut disks, &record.what);
+        disks::replay(&mut disks, &record.what);
         if let Some((queen, claim @ (Claim::Voted(_) | Claim::Matched { .. }), _)) = disks::claim(&disks, &record.what)
-            && amnesiac.contains(&queen)
+            && wiped.contains(&queen)
         {
             let what = format!("queen-{queen} claimed {claim:?} with an empty disk, under an id that had voted before");
             return Err(Violation::new(PROPERTY, what));
@@ -72,7 +72,7 @@ fn no_vote_after_losing_a_disk(evidence: &Evidence) -> Result<(), Violation> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::sample::{BALLOT, claim, disk, finds, with};
+    use crate::checkers::sample::{BALLOT, assert_violates, claim, disk, sample_with};
     use crate::history::{Claim, DiskStep, Membership, What};
 
     fn members(index: u64, voters: &[u16]) -> What {
@@ -82,19 +82,19 @@ mod tests {
 
     #[test]
     fn different_voter_sets_at_one_index_violate_s19() {
-        finds("S19", &with(|sample| sample.add("queen-2", members(1, &[1, 2]))));
+        assert_violates("S19", &sample_with(|sample| sample.add("queen-2", members(1, &[1, 2]))));
     }
 
     #[test]
     fn changing_several_voters_in_one_step_violates_s19() {
-        finds("S19", &with(|sample| sample.add("queen-2", members(30, &[1, 4]))));
+        assert_violates("S19", &sample_with(|sample| sample.add("queen-2", members(30, &[1, 4]))));
     }
 
     #[test]
     fn voting_after_losing_the_disk_violates_s19() {
-        finds(
+        assert_violates(
             "S19",
-            &with(|sample| {
+            &sample_with(|sample| {
                 let empty = DiskStep::Found { ballot: None, log: vec![], purged: 0, snapshot: 0 };
                 sample.add("queen-3", disk(3, empty));
                 sample.add("queen-3", claim(3, Claim::Voted(BALLOT)));

@@ -26,14 +26,14 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::sample::{finds, forager, with};
+    use crate::checkers::sample::{assert_violates, forager, sample_with};
     use crate::history::{ForagerSeen, HostileEnd, What};
 
     #[test]
     fn an_accepted_hostile_message_violates_s20() {
-        finds(
+        assert_violates(
             "S20",
-            &with(|sample| {
+            &sample_with(|sample| {
                 let end = HostileEnd::Accepted;
                 sample.add("hostile", What::Hostile { to: "queen-1".into(), sent: "a hello".into(), end });
             }),
@@ -42,9 +42,9 @@ mod tests {
 
     #[test]
     fn a_forager_that_the_harness_never_started_violates_s20() {
-        finds(
+        assert_violates(
             "S20",
-            &with(|sample| {
+            &sample_with(|sample| {
                 let foragers = vec![ForagerSeen { name: "stranger".into(), ..forager(0, 0) }];
                 sample.add("poll-1", What::Foragers { index: 40, foragers });
             }),

@@ -10,12 +10,12 @@ use crate::history::{AttemptStep, Evidence, Tool, What};
 const PROPERTY: &str = "S21 results survive";
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
-    results_are_there_at_the_end(evidence)?;
-    foragers_keep_what_is_not_confirmed(evidence)
+    committed_results_are_readable(evidence)?;
+    unconfirmed_results_are_kept(evidence)
 }
 
 /// Checks that a forager discards an attempt only after the leader confirmed its result. Needs `Attempt` records.
-fn foragers_keep_what_is_not_confirmed(evidence: &Evidence) -> Result<(), Violation> {
+fn unconfirmed_results_are_kept(evidence: &Evidence) -> Result<(), Violation> {
     let mut kept = BTreeSet::new();
     for record in &evidence.records {
         let What::Attempt { forager, attempt, step, .. } = &record.what else { continue };
@@ -33,7 +33,7 @@ fn foragers_keep_what_is_not_confirmed(evidence: &Evidence) -> Result<(), Violat
 }
 
 /// Every instance that events show as succeeded has its result at the end of its run.
-fn results_are_there_at_the_end(evidence: &Evidence) -> Result<(), Violation> {
+fn committed_results_are_readable(evidence: &Evidence) -> Result<(), Violation> {
     let finals = evidence.finals();
     for change in evidence.log.changes().filter(|change| change.state == "succeeded") {
         let (graph, node) = (change.graph, change.node);
@@ -54,7 +54,7 @@ fn results_are_there_at_the_end(evidence: &Evidence) -> Result<(), Violation> {
             let what = format!("{}/{name} succeeded at index {}, and has no result", change.graph, change.index);
             return Err(Violation::new(PROPERTY, what));
         };
-        if !is_its_own(tool, result, change.fence) {
+        if !matches_attempt(tool, result, change.fence) {
             let what = format!(
                 "{}/{name} succeeded at index {} with fence {:?}, and its result is {result}",
                 change.graph, change.index, change.fence
@@ -67,7 +67,7 @@ fn results_are_there_at_the_end(evidence: &Evidence) -> Result<(), Violation> {
 
 /// Whether a result matches this tool and the accepted attempt. An operator's decision may give an irrevocable tool a
 /// null result.
-fn is_its_own(tool: &Tool, result: &Value, fence: Option<u64>) -> bool {
+fn matches_attempt(tool: &Tool, result: &Value, fence: Option<u64>) -> bool {
     match tool {
         Tool::Echo { word } => result == word,
         Tool::Work | Tool::Labour | Tool::Graced | Tool::Capped | Tool::Paced => {
@@ -82,14 +82,14 @@ fn is_its_own(tool: &Tool, result: &Value, fence: Option<u64>) -> bool {
 mod tests {
     use serde_json::json;
 
-    use crate::checkers::sample::{UNSEEN, attempt, finds, with};
+    use crate::checkers::sample::{UNCOVERED_FENCE, assert_violates, attempt, sample_with};
     use crate::history::AttemptStep;
 
     #[test]
     fn a_missing_result_violates_s21() {
-        finds(
+        assert_violates(
             "S21",
-            &with(|sample| {
+            &sample_with(|sample| {
                 sample.results("g1", |results| {
                     results.remove("write");
                 });
@@ -99,20 +99,20 @@ mod tests {
 
     #[test]
     fn discarding_an_unconfirmed_result_violates_s21() {
-        finds(
+        assert_violates(
             "S21",
-            &with(|sample| {
-                sample.add("forager-1", attempt("write", UNSEEN, AttemptStep::Ends));
-                sample.add("forager-1", attempt("write", UNSEEN, AttemptStep::Forgotten));
+            &sample_with(|sample| {
+                sample.add("forager-1", attempt("write", UNCOVERED_FENCE, AttemptStep::Ends));
+                sample.add("forager-1", attempt("write", UNCOVERED_FENCE, AttemptStep::Forgotten));
             }),
         );
     }
 
     #[test]
     fn a_wrong_result_violates_s21() {
-        finds(
+        assert_violates(
             "S21",
-            &with(|sample| {
+            &sample_with(|sample| {
                 sample.results("g1", |results| {
                     results.insert("say".into(), json!("another word"));
                 });

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Violation;
-use crate::history::{Evidence, Line, Mark, Tool, What};
+use crate::history::{Evidence, Line, LineKind, Tool, What};
 use crate::work::GRACE_MS;
 
 const PROPERTY: &str = "S22 lease order";
@@ -45,7 +45,7 @@ fn programs_are_dead_when_a_loss_is_read(evidence: &Evidence) -> Result<(), Viol
         let alive = evidence.ledger.iter().find(|line| {
             line.forager == forager
                 && line.fence < index
-                && line.event != Mark::Start
+                && line.event != LineKind::Start
                 && line.at > read_at_ms + CLOCK_SLACK_MS
                 && must_be_dead(evidence, line, read_at_ms, index)
         });
@@ -94,14 +94,14 @@ fn losses(evidence: &Evidence) -> Vec<(u64, u64, &str)> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::sample::{finds, lost, with};
-    use crate::history::{FaultKind, Mark, What};
+    use crate::checkers::sample::{assert_violates, lost, sample_with};
+    use crate::history::{FaultKind, LineKind, What};
 
     #[test]
     fn a_lease_still_valid_after_its_forager_is_lost_violates_s22() {
-        finds(
+        assert_violates(
             "S22",
-            &with(|sample| {
+            &sample_with(|sample| {
                 let (forager, incarnation) = ("forager-1".to_owned(), 4);
                 let until_us = 3_600_000_000;
                 sample.add("inside", What::Lost { forager: forager.clone(), incarnation });
@@ -112,13 +112,13 @@ mod tests {
 
     #[test]
     fn a_guarded_program_still_running_after_its_forager_is_lost_violates_s22() {
-        finds(
+        assert_violates(
             "S22",
-            &with(|sample| {
+            &sample_with(|sample| {
                 let (kind, on) = (FaultKind::Stop, "forager-1".to_owned());
                 sample.add_early("nemesis", What::FaultOn { fault: 1, kind, on, confirmed_by: None });
-                sample.everyone_reads(25, &lost("forager-1"));
-                let end = sample.line("after", Mark::End);
+                sample.add_event(25, &lost("forager-1"));
+                let end = sample.line("after", LineKind::End);
                 sample.ledger[end].at = 9_000;
             }),
         );

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use super::Violation;
-use crate::history::{Evidence, Mark, What};
+use crate::history::{Evidence, LineKind, What};
 
 const PROPERTY: &str = "S24 fences rise";
 
 /// Checks starts in ledger order. An equal fence is a second start of one attempt, which S5 reports.
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let mut last = BTreeMap::new();
-    for line in evidence.ledger.iter().filter(|line| line.event == Mark::Start) {
+    for line in evidence.ledger.iter().filter(|line| line.event == LineKind::Start) {
         let former = last.insert(line.instance(), line.fence);
         if let Some(former) = former.filter(|former| *former > line.fence) {
             let (graph, node, index) = line.instance();
@@ -38,14 +38,14 @@ pub(super) fn check_restores(evidence: &Evidence) -> Result<(), Violation> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::sample::{change, finds, with};
+    use crate::checkers::sample::{assert_violates, change, sample_with};
 
     #[test]
     fn a_later_start_with_a_lower_fence_violates_s24() {
-        finds(
+        assert_violates(
             "S24",
-            &with(|sample| {
-                sample.everyone_reads(6, &change("g1", "write", "assigned", Some(6)));
+            &sample_with(|sample| {
+                sample.add_event(6, &change("g1", "write", "assigned", Some(6)));
                 sample.run_again("write", 6);
             }),
         );

@@ -28,14 +28,14 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::sample::{finds, forager, with};
+    use crate::checkers::sample::{assert_violates, forager, sample_with};
     use crate::history::What;
 
     #[test]
     fn more_open_attempts_than_slots_violate_s25() {
-        finds(
+        assert_violates(
             "S25",
-            &with(|sample| {
+            &sample_with(|sample| {
                 sample.add("poll-1", What::Foragers { index: 40, foragers: vec![forager(9, 0)] });
             }),
         );
@@ -43,9 +43,9 @@ mod tests {
 
     #[test]
     fn exceeding_a_class_limit_violates_s25() {
-        finds(
+        assert_violates(
             "S25",
-            &with(|sample| {
+            &sample_with(|sample| {
                 sample.add("poll-1", What::Foragers { index: 40, foragers: vec![forager(4, 3)] });
             }),
         );

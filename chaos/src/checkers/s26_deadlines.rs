@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::Violation;
-use crate::history::{AttemptStep, Evidence, FaultKind, Mark, NodeSpec, What};
+use crate::history::{AttemptStep, Evidence, FaultKind, LineKind, NodeSpec, What};
 
 const PROPERTY: &str = "S26 deadlines";
 
@@ -18,7 +18,7 @@ const START_SLACK_MS: u64 = 2_000;
 /// advances with the leader's monotonic clock. One stepped clock cannot make it early, but can make it late, because a
 /// silent voter counts as the lowest. With two stepped clocks, nothing is guaranteed.
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
-    let set = clocks_that_were_set(evidence);
+    let set = stepped_clocks(evidence);
     if set <= 1 {
         nothing_expires_early(evidence)?;
         nothing_starts_early(evidence)?;
@@ -27,7 +27,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
 }
 
 /// The number of queens whose wall clock a fault has stepped.
-fn clocks_that_were_set(evidence: &Evidence) -> usize {
+fn stepped_clocks(evidence: &Evidence) -> usize {
     let jumps = evidence.records.iter().filter_map(|record| {
         if let What::FaultOn { kind: FaultKind::ClockJump, on, .. } = &record.what { Some(on.as_str()) } else { None }
     });
@@ -73,7 +73,7 @@ struct Start<'a> {
 }
 
 fn starts(evidence: &Evidence) -> impl Iterator<Item = Start<'_>> {
-    let lines = evidence.ledger.iter().filter(|line| line.event == Mark::Start);
+    let lines = evidence.ledger.iter().filter(|line| line.event == LineKind::Start);
     let seen = lines.map(|line| Start { graph: &line.graph, node: &line.node, fence: line.fence, at_ms: line.at });
     let inside = evidence.records.iter().filter_map(|record| {
         let What::Attempt { attempt, step: AttemptStep::Starts { .. }, .. } = &record.what else { return None };
@@ -120,7 +120,7 @@ fn relative_deadlines_hold(evidence: &Evidence) -> Result<(), Violation> {
             let elapsed_ms = (seen_at_us - run.requested_at_us) / 1_000;
             let is_early = end.instances_of(&step.id).any(|instance| instance.state == "expired")
                 && step.deadline_ms.is_none_or(|deadline| elapsed_ms + error_ms < deadline);
-            let starts = evidence.ledger.iter().filter(|line| line.event == Mark::Start && line.graph == *id);
+            let starts = evidence.ledger.iter().filter(|line| line.event == LineKind::Start && line.graph == *id);
             let mut starts = starts.filter(|line| workflow.run_at(line.fence) == position).peekable();
             let due = starts.peek().zip(step.deadline_ms).map(|(first, deadline)| first.at + deadline);
             let is_late = due.is_some_and(|due| {
@@ -140,20 +140,20 @@ fn relative_deadlines_hold(evidence: &Evidence) -> Result<(), Violation> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::sample::{DEADLINE_MS, NOT_BEFORE_MS, change, finds, with};
-    use crate::history::Mark;
+    use crate::checkers::sample::{DEADLINE_MS, NOT_BEFORE_MS, assert_violates, change, sample_with};
+    use crate::history::LineKind;
 
     #[test]
     fn expiring_before_the_deadline_violates_s26() {
-        finds("S26", &with(|sample| sample.everyone_reads(40, &change("g2", "write", "expired", None))));
+        assert_violates("S26", &sample_with(|sample| sample.add_event(40, &change("g2", "write", "expired", None))));
     }
 
     #[test]
     fn a_start_ahead_of_not_before_violates_s26() {
-        finds(
+        assert_violates(
             "S26",
-            &with(|sample| {
-                let start = sample.line("after", Mark::Start);
+            &sample_with(|sample| {
+                let start = sample.line("after", LineKind::Start);
                 sample.ledger[start].at = NOT_BEFORE_MS - super::MEASURING_ERROR_MS - 11;
             }),
         );
@@ -161,10 +161,10 @@ mod tests {
 
     #[test]
     fn starting_after_the_deadline_violates_s26() {
-        finds(
+        assert_violates(
             "S26",
-            &with(|sample| {
-                let start = sample.line("after", Mark::Start);
+            &sample_with(|sample| {
+                let start = sample.line("after", LineKind::Start);
                 sample.ledger[start].at = DEADLINE_MS + super::START_SLACK_MS + 11;
             }),
         );

@@ -7,8 +7,8 @@ const PROPERTY: &str = "S27 events";
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     for (name, reader) in &evidence.log.readers {
-        if let Some(fault) = reader.faults.first() {
-            return Err(Violation::new(PROPERTY, format!("{name}: {fault}")));
+        if let Some(error) = reader.order_errors.first() {
+            return Err(Violation::new(PROPERTY, format!("{name}: {error}")));
         }
         for (index, events) in &evidence.log.entries {
             let read = reader.entries.get(index);
@@ -23,14 +23,14 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::sample::{change, finds, with};
+    use crate::checkers::sample::{assert_violates, change, sample_with};
     use crate::history::What;
 
     #[test]
     fn a_reader_missing_an_entry_violates_s27() {
-        finds(
+        assert_violates(
             "S27",
-            &with(|sample| {
+            &sample_with(|sample| {
                 sample.readers[1].remove(&14);
             }),
         );
@@ -38,9 +38,9 @@ mod tests {
 
     #[test]
     fn a_repeated_entry_violates_s27() {
-        finds(
+        assert_violates(
             "S27",
-            &with(|sample| {
+            &sample_with(|sample| {
                 let events = vec![change("g1", "write", "assigned", Some(10))];
                 sample.add("watch-1", What::Entry { index: 10, events });
             }),

@@ -10,7 +10,7 @@ const PROPERTY: &str = "S29 identity and time";
 const GOALS: [Goal; 4] = [Goal::LogRepaired, Goal::ForeignRefused, Goal::ClusterTime, Goal::Resubmission];
 
 /// Allows for an election and a snapshot transfer on slow links.
-const WITHIN_MS: u64 = 15_000;
+const LIMIT_MS: u64 = 15_000;
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let mut rolled_back = BTreeSet::new();
@@ -26,9 +26,9 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
             ));
         } else if let What::Reached { goal, after_ms, last_look } = &record.what
             && GOALS.contains(goal)
-            && after_ms.is_none_or(|after_ms| after_ms > WITHIN_MS)
+            && after_ms.is_none_or(|after_ms| after_ms > LIMIT_MS)
         {
-            return Err(Violation::new(PROPERTY, format!("{goal:?} was not reached in {WITHIN_MS} ms: {last_look}")));
+            return Err(Violation::new(PROPERTY, format!("{goal:?} was not reached in {LIMIT_MS} ms: {last_look}")));
         }
     }
     Ok(())
@@ -37,19 +37,21 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checkers::sample::{finds, with};
+    use crate::checkers::sample::{assert_violates, sample_with};
 
     #[test]
     fn falsely_reporting_that_a_queen_lost_entries_violates_s29() {
-        finds("S29", &with(|sample| sample.add("logs", What::Regressed { queen: 2 })));
+        assert_violates("S29", &sample_with(|sample| sample.add("logs", What::Regressed { queen: 2 })));
     }
 
     #[test]
     fn a_missed_identity_or_time_goal_violates_s29() {
         for goal in GOALS {
-            finds(
+            assert_violates(
                 "S29",
-                &with(|sample| sample.add("nemesis", What::Reached { goal, after_ms: None, last_look: String::new() })),
+                &sample_with(|sample| {
+                    sample.add("nemesis", What::Reached { goal, after_ms: None, last_look: String::new() })
+                }),
             );
         }
     }

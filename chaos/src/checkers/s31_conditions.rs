@@ -4,7 +4,7 @@ use anyhow::ensure;
 
 use super::Violation;
 use super::runs::{Run, check_each};
-use crate::history::{Evidence, Line, Mark, Step, When};
+use crate::history::{Evidence, Line, LineKind, Step, When};
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     check_each(evidence, "S31 conditions", |run| {
@@ -32,7 +32,7 @@ fn check_order(evidence: &Evidence, run: &Run<'_>, step: &Step) -> anyhow::Resul
     let (id, ancestors) = (&step.id, run.spec.ancestors(step));
     let is_before = |line: &&&Line| ancestors.contains(line.node.as_str());
     let since_start =
-        run.lines.iter().skip_while(|line| !(line.node == *id && line.event == Mark::Start && run.has(line.fence)));
+        run.lines.iter().skip_while(|line| !(line.node == *id && line.event == LineKind::Start && run.has(line.fence)));
     for line in since_start.filter(is_before) {
         ensure!(is_decided(evidence, line), "{id} started while {} (fence {}) ran", line.node, line.fence);
     }

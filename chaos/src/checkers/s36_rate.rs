@@ -3,14 +3,14 @@
 //! It uses only the true times at which programs wrote their first line to the ledger.
 
 use super::Violation;
-use crate::history::{Evidence, Line, Mark, Tool};
+use crate::history::{Evidence, Line, LineKind, Tool};
 use crate::work::limits::{BURST, STARTS_PER_SECOND};
 
 const PERIOD_MS: u64 = 1_000;
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let is_start =
-        |line: &&Line| line.event == Mark::Start && evidence.tool(&line.graph, &line.node) == Some(&Tool::Paced);
+        |line: &&Line| line.event == LineKind::Start && evidence.tool(&line.graph, &line.node) == Some(&Tool::Paced);
     let mut starts: Vec<u64> = evidence.ledger.iter().filter(is_start).map(|line| line.at).collect();
     starts.sort_unstable();
     let most = STARTS_PER_SECOND + BURST - 1;

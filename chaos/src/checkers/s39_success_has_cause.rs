@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::Violation;
 use super::runs::{Run, check_each};
-use crate::history::{DecidedVerdict, Evidence, Line, Mark, Step, Tool};
+use crate::history::{DecidedVerdict, Evidence, Line, LineKind, Step, Tool};
 
 const PROPERTY: &str = "S39 a success has a cause";
 
@@ -33,7 +33,7 @@ impl<'a> Causes<'a> {
     fn of(evidence: &'a Evidence) -> Self {
         let attempt = |line: &'a Line| (line.graph.as_str(), line.node.as_str(), line.index, line.fence);
         let lines = || evidence.ledger.iter().chain(&evidence.lost);
-        let is_success = |line: &&Line| line.event == Mark::End && line.exit.is_none_or(|status| status == 0);
+        let is_success = |line: &&Line| line.event == LineKind::End && line.exit.is_none_or(|status| status == 0);
         let completed: BTreeSet<_> = lines().filter(is_success).map(attempt).collect();
         let items = lines()
             .filter(|line| completed.contains(&attempt(line)))
@@ -56,7 +56,7 @@ fn check_events<'a>(evidence: &'a Evidence, causes: &Causes<'a>) -> anyhow::Resu
         let (graph, node, instance, index) = (change.graph, change.node, change.instance, change.index);
         // A node with an empty list succeeds without an attempt. `check_step` compares it with its list.
         let may_be_empty = change.fence.is_none() && evidence.step(graph, node).is_some_and(|it| it.for_each.is_some());
-        if may_be_empty || !evidence.tool(graph, node).is_some_and(Tool::leaves_marks) {
+        if may_be_empty || !evidence.tool(graph, node).is_some_and(Tool::writes_ledger) {
             continue;
         }
         let is_cause = |fence| fence <= index && evidence.run_at(graph, fence) == evidence.run_at(graph, index);
@@ -72,7 +72,7 @@ fn check_events<'a>(evidence: &'a Evidence, causes: &Causes<'a>) -> anyhow::Resu
 fn check_final_reads<'a>(evidence: &'a Evidence, causes: &Causes<'a>) -> anyhow::Result<()> {
     for (id, (shown, results)) in evidence.finals() {
         let nodes = evidence.graphs.get(id).into_iter().flat_map(|graph| &graph.nodes);
-        for node in nodes.filter(|node| node.tool.leaves_marks()) {
+        for node in nodes.filter(|node| node.tool.writes_ledger()) {
             for index in 0..node.instances() {
                 let name = node.instance_name(index);
                 let has_succeeded = shown.state == "succeeded" || results.contains_key(&name);
@@ -106,11 +106,11 @@ fn check_step<'a>(run: &Run<'a>, step: &'a Step, causes: &Causes<'a>) -> anyhow:
 #[cfg(test)]
 mod tests {
     use crate::checkers::check_evidence;
-    use crate::checkers::sample::{Sample, finds, with};
-    use crate::history::{Call, DecidedVerdict, Mark, What};
+    use crate::checkers::sample::{Sample, assert_violates, sample_with};
+    use crate::history::{Call, DecidedVerdict, LineKind, What};
 
     fn interrupt_payment(sample: &mut Sample) {
-        let end = sample.line("pay", Mark::End);
+        let end = sample.line("pay", LineKind::End);
         sample.ledger.remove(end);
     }
 
@@ -125,19 +125,19 @@ mod tests {
 
     #[test]
     fn a_success_without_a_completed_program_violates_s39() {
-        finds("S39", &with(interrupt_payment));
+        assert_violates("S39", &sample_with(interrupt_payment));
     }
 
     #[test]
     fn a_success_decided_by_an_operator_needs_no_completed_program() {
-        let violations = check_evidence(&with(|sample| decide(sample, DecidedVerdict::Succeed, unknown)));
+        let violations = check_evidence(&sample_with(|sample| decide(sample, DecidedVerdict::Succeed, unknown)));
         assert!(violations.is_empty(), "{violations:?}");
     }
 
     #[test]
     fn a_success_backed_only_by_a_refused_or_failing_decision_violates_s39() {
         let refused = |op| What::Fail { op, status: 409, index: 0, problem: "conflict".into() };
-        finds("S39", &with(|sample| decide(sample, DecidedVerdict::Succeed, refused)));
-        finds("S39", &with(|sample| decide(sample, DecidedVerdict::Fail, unknown)));
+        assert_violates("S39", &sample_with(|sample| decide(sample, DecidedVerdict::Succeed, refused)));
+        assert_violates("S39", &sample_with(|sample| decide(sample, DecidedVerdict::Fail, unknown)));
     }
 }

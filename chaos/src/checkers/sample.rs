@@ -8,13 +8,13 @@ use serde_json::{Value, json};
 
 use super::check_evidence;
 use crate::history::{
-    Call, Event, Evidence, FaultKind, ForagerSeen, Goal, GraphShown, GraphSpec, Line, Mark, NodeSpec, Plan,
+    Call, Event, Evidence, FaultKind, ForagerSeen, Goal, GraphShown, GraphSpec, Line, LineKind, NodeSpec, Plan,
     QueenStatus, Record, Tool, What,
 };
 pub(super) use inside::{BALLOT, attempt, claim, disk, position, progress};
 
 /// A fence beyond the indexes that the event readers cover.
-pub(super) const UNSEEN: u64 = 130;
+pub(super) const UNCOVERED_FENCE: u64 = 130;
 
 /// The last log index. All readers read up to it.
 const LAST_INDEX: u64 = 30;
@@ -40,21 +40,21 @@ pub(super) struct Sample {
 }
 
 /// The sample history after `change`.
-pub(super) fn with(change: impl FnOnce(&mut Sample)) -> Evidence {
+pub(super) fn sample_with(change: impl FnOnce(&mut Sample)) -> Evidence {
     let mut sample = Sample::sound();
     change(&mut sample);
     sample.evidence()
 }
 
 /// Asserts that `property` is violated, and no other.
-pub(super) fn finds(property: &str, evidence: &Evidence) {
+pub(super) fn assert_violates(property: &str, evidence: &Evidence) {
     let violations: Vec<String> = check_evidence(evidence).iter().map(ToString::to_string).collect();
     assert!(violations.len() == 1 && violations[0].starts_with(property), "for {property}: {violations:?}");
 }
 
 /// Asserts that exactly these two properties are violated. A response that violates another property usually breaks
 /// linearizability too.
-pub(super) fn finds_both(one: &str, other: &str, evidence: &Evidence) {
+pub(super) fn assert_violates_both(one: &str, other: &str, evidence: &Evidence) {
     let violations: Vec<String> = check_evidence(evidence).iter().map(ToString::to_string).collect();
     let expected = violations.len() == 2 && violations[0].starts_with(one) && violations[1].starts_with(other);
     assert!(expected, "for {one} and {other}: {violations:?}");
@@ -195,7 +195,7 @@ impl Sample {
         let status = |queen, leads| What::Status(QueenStatus { queen, life: 1, epoch: 2, leads });
         let position = |queen| What::Position { queen, life: 1, applied: 30, digest: "aa".into() };
         let reached = |goal| What::Reached { goal, after_ms: Some(300), last_look: String::new() };
-        let said = [
+        let initial = [
             What::Clock { wall_ms: 2_000, error_ms: 10 },
             What::Plan(plan),
             status(1, true),
@@ -212,7 +212,7 @@ impl Sample {
             reached(Goal::Resumed),
             reached(Goal::ServesAgain),
         ];
-        self.records.extend(said.map(|what| ("harness".to_owned(), what)));
+        self.records.extend(initial.map(|what| ("harness".to_owned(), what)));
     }
 
     fn answered(&mut self, call: Call, (status, index): (u16, u64), graph: GraphShown) {
@@ -263,12 +263,12 @@ impl Sample {
     }
 
     /// Adds an event at `index` for all readers.
-    pub(super) fn everyone_reads(&mut self, index: u64, event: &Event) {
+    pub(super) fn add_event(&mut self, index: u64, event: &Event) {
         self.readers.iter_mut().for_each(|reader| reader.entry(index).or_default().push(event.clone()));
     }
 
     /// The ledger position of a node's first line of this kind.
-    pub(super) fn line(&self, node: &str, mark: Mark) -> usize {
+    pub(super) fn line(&self, node: &str, mark: LineKind) -> usize {
         self.ledger.iter().position(|line| line.node == node && line.event == mark).expect("the entry exists")
     }
 
@@ -291,7 +291,7 @@ impl Sample {
             exit: None,
             invocation: None,
         };
-        self.ledger.extend([line(Mark::Start, at), line(Mark::End, at + 5)]);
+        self.ledger.extend([line(LineKind::Start, at), line(LineKind::End, at + 5)]);
     }
 
     fn evidence(self) -> Evidence {
@@ -311,13 +311,13 @@ impl Sample {
 
 #[test]
 fn the_unchanged_sample_has_no_violations() {
-    let violations = check_evidence(&with(|_| {}));
+    let violations = check_evidence(&sample_with(|_| {}));
     assert!(violations.is_empty(), "{violations:?}");
 }
 
 #[test]
 fn records_round_trip_through_json() {
-    let evidence = with(|_| {});
+    let evidence = sample_with(|_| {});
     for record in &evidence.records {
         let line = serde_json::to_string(record).expect("it can be written");
         assert_eq!(&serde_json::from_str::<Record>(&line).expect("it can be read"), record, "{line}");

@@ -13,12 +13,12 @@ use crate::checkers::Violation;
 
 /// An entry's commands, and their outcome on the first replica that applied it.
 #[derive(Debug)]
-struct Seen {
+struct AppliedEntry {
     commands: Vec<Command>,
     outcome: Outcome,
 }
 
-impl Seen {
+impl AppliedEntry {
     fn retries(&self) -> impl Iterator<Item = GraphNo> {
         self.commands.iter().zip(&self.outcome.answers).filter_map(|answered| {
             let (Command::RetryGraph(retry), Ok(Reply::Retried { new: true })) = answered else { return None };
@@ -30,7 +30,7 @@ impl Seen {
 /// The applied entries, by log index.
 #[derive(Debug, Default)]
 pub(super) struct Applied {
-    seen: BTreeMap<u64, Seen>,
+    seen: BTreeMap<u64, AppliedEntry>,
     /// The first index at which two replicas got different outcomes.
     differs: Option<u64>,
 }
@@ -39,7 +39,7 @@ impl Applied {
     /// Records that a replica applied an entry, and compares the outcome with the first replica's.
     pub(super) fn note(&mut self, commands: &[Command], outcome: &Outcome) {
         let index = outcome.position.index.0;
-        let commands = || Seen { commands: commands.to_vec(), outcome: outcome.clone() };
+        let commands = || AppliedEntry { commands: commands.to_vec(), outcome: outcome.clone() };
         if self.seen.entry(index).or_insert_with(commands).outcome != *outcome {
             self.differs.get_or_insert(index);
         }
@@ -64,7 +64,7 @@ impl Applied {
     }
 
     /// All commands that were not refused, with their indexes.
-    fn done(&self) -> impl Iterator<Item = (u64, &Command)> {
+    fn accepted_commands(&self) -> impl Iterator<Item = (u64, &Command)> {
         self.seen.iter().flat_map(|(index, seen)| {
             let answered = seen.commands.iter().zip(&seen.outcome.answers);
             answered.filter(|(_, answer)| answer.is_ok()).map(|(command, _)| (*index, command))

@@ -11,20 +11,20 @@ pub(super) struct Leader {
     pub(super) replica: usize,
     pub(super) in_flight: InFlight,
     /// The log indexes of the entries that this leader appended and has not seen applied.
-    pub(super) under_way: Vec<u64>,
+    pub(super) unapplied: Vec<u64>,
     pub(super) liveness: Liveness,
     /// When this leader last sent a message that a quorum acknowledged. It stops advancing once the leader is deposed.
-    pub(super) quorum_asked_at: u64,
+    pub(super) acked_send_time: u64,
 }
 
 impl Leader {
     pub(super) fn new(term: u64, replica: usize, now: u64) -> Self {
         let liveness = Liveness { since: Elapsed(now), ..Liveness::default() };
-        let (in_flight, under_way) = (InFlight::default(), Vec::new());
-        Self { term, replica, in_flight, under_way, liveness, quorum_asked_at: now }
+        let (in_flight, unapplied) = (InFlight::default(), Vec::new());
+        Self { term, replica, in_flight, unapplied, liveness, acked_send_time: now }
     }
 
-    pub(super) fn hear(&mut self, forager: ForagerNo, incarnation: Incarnation, now: u64) {
+    pub(super) fn record_heartbeat(&mut self, forager: ForagerNo, incarnation: Incarnation, now: u64) {
         let contact = Contact { incarnation, heard_at: Elapsed(now), broken_at: None, draining: false };
         self.liveness.contacts.insert(forager, contact);
     }
@@ -32,8 +32,8 @@ impl Leader {
     /// The lease length for a heartbeat received at `now`, bounded by the last quorum acknowledgement.
     /// The model checker shows why the bound is needed.
     pub(super) fn grant(&self, now: u64) -> Option<u64> {
-        let [now, asked_at] = [now, self.quorum_asked_at].map(Duration::from_millis);
-        Policy::default().lease().grant(now, asked_at).map(|length| length.0)
+        let [now, sent_at] = [now, self.acked_send_time].map(Duration::from_millis);
+        Policy::default().lease().grant(now, sent_at).map(|length| length.0)
     }
 
     pub(super) fn entry(&self, state: &State, now: u64, commands: Vec<Command>) -> Entry {
@@ -57,13 +57,13 @@ impl Leader {
     /// Marks the commands of an entry that this leader is about to append as in flight.
     pub(super) fn note(&mut self, state: &State, index: u64, commands: &[Command]) {
         self.in_flight.add(index, state, commands);
-        self.under_way.push(index);
+        self.unapplied.push(index);
     }
 
     /// Stops tracking this leader's entries up to the applied index.
     pub(super) fn settle(&mut self, applied: u64) {
         let in_flight = &mut self.in_flight;
-        self.under_way.retain(|index| {
+        self.unapplied.retain(|index| {
             let open = *index > applied;
             if !open {
                 in_flight.settle(*index);

@@ -8,14 +8,14 @@ use crate::random::Random;
 
 /// A log entry. The first entry of each term is empty.
 #[derive(Debug, Clone)]
-pub(super) struct Logged {
+pub(super) struct LogEntry {
     pub(super) term: u64,
     pub(super) entry: Option<Entry>,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Log {
-    entries: Vec<Logged>,
+    entries: Vec<LogEntry>,
     committed: usize,
     term: u64,
 }
@@ -35,14 +35,14 @@ impl Log {
         let kept = usize::try_from(random.below(uncommitted + 1)).unwrap_or(0);
         self.entries.truncate(self.committed + kept);
         self.term += 1 + random.below(2);
-        self.entries.push(Logged { term: self.term, entry: None });
+        self.entries.push(LogEntry { term: self.term, entry: None });
         self.commit_all();
         self.term
     }
 
     /// Appends an entry. The caller must have checked with [`Log::next`] that `term` is the newest.
     pub(super) fn append(&mut self, term: u64, entry: Entry) {
-        self.entries.push(Logged { term, entry: Some(entry) });
+        self.entries.push(LogEntry { term, entry: Some(entry) });
     }
 
     /// The index of the next entry, or `None` if the leader of `term` has been deposed.
@@ -60,7 +60,7 @@ impl Log {
     }
 
     /// The committed entry at an index (from 1).
-    pub(super) fn get(&self, index: u64) -> Option<(Position, &Logged)> {
+    pub(super) fn get(&self, index: u64) -> Option<(Position, &LogEntry)> {
         let place = usize::try_from(index.checked_sub(1)?).ok()?;
         let logged = self.entries[..self.committed].get(place)?;
         Some((Position { index: LogIndex(index), term: logged.term }, logged))

@@ -21,7 +21,7 @@ const NAMES: usize = 3;
 const SLOTS: u32 = 2;
 
 /// The number of processes that compete for each forager name, each with its own data directory.
-const RIVALS: usize = 2;
+const PROCESSES_PER_NAME: usize = 2;
 
 /// The maximum number of messages in flight. Above it, random messages are dropped.
 const MAX_MESSAGES: usize = 64;
@@ -68,7 +68,7 @@ impl World {
             log: Log::default(),
             replicas: (0..REPLICAS).map(|_| State::new(0)).collect(),
             leaders: Vec::new(),
-            foragers: (0..NAMES * RIVALS)
+            foragers: (0..NAMES * PROCESSES_PER_NAME)
                 .map(|which| Forager { rules, name: which % NAMES, ..Forager::default() })
                 .collect(),
             messages: Vec::new(),
@@ -245,12 +245,12 @@ impl World {
         let Some(which) = self.random.pick(self.leaders.len()) else { return };
         let replica = self.leaders[which].replica;
         if self.leaders[which].term == self.log.term() {
-            self.leaders[which].quorum_asked_at = self.now;
+            self.leaders[which].acked_send_time = self.now;
         }
         self.leaders[which].settle(self.replicas[replica].applied().index.0);
         let commands = self.leaders[which].decide(&self.replicas[replica], self.now);
         self.summary.losses += commands.iter().filter(|command| matches!(command, Command::Lose { .. })).count() as u64;
-        let continues = self.replicas[replica].has_backlog() && self.leaders[which].under_way.is_empty();
+        let continues = self.replicas[replica].has_backlog() && self.leaders[which].unapplied.is_empty();
         if !commands.is_empty() || continues {
             self.propose(which, &commands);
         }
@@ -266,9 +266,9 @@ impl World {
         let state = &self.replicas[leader.replica];
         let epoch = state.epoch(leader.term);
         for forager in state.foragers() {
-            let heard = leader.liveness.contacts.get(&forager.no);
-            let is_judged = self.rules.withholding && leader.in_flight.touches_forager(forager.no);
-            if is_judged || heard.is_none_or(|contact| contact.incarnation != forager.incarnation) {
+            let last_contact = leader.liveness.contacts.get(&forager.no);
+            let is_withheld = self.rules.withholding && leader.in_flight.touches_forager(forager.no);
+            if is_withheld || last_contact.is_none_or(|contact| contact.incarnation != forager.incarnation) {
                 continue;
             }
             for (attempt, open) in forager.attempts() {
@@ -395,10 +395,10 @@ impl World {
             return;
         }
         let ended: Vec<_> = forager.ended.iter().map(|(attempt, succeeded)| (*attempt, *succeeded)).collect();
-        self.leaders[to].hear(no, incarnation, self.now);
-        let is_judged = self.rules.withholding && self.leaders[to].in_flight.touches_forager(no);
+        self.leaders[to].record_heartbeat(no, incarnation, self.now);
+        let is_withheld = self.rules.withholding && self.leaders[to].in_flight.touches_forager(no);
         let sent_at = self.now - self.random.below(500).min(self.now); // the heartbeat took up to 500 ms
-        let length = self.leaders[to].grant(self.now).filter(|_| !lost && !is_judged);
+        let length = self.leaders[to].grant(self.now).filter(|_| !lost && !is_withheld);
         if let Some(length) = length {
             let (until, epoch) = (sent_at + length, self.replicas[replica].epoch(term));
             self.messages.push(Message { incarnation, term, epoch, body: ToForager::Lease { until } });

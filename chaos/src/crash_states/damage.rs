@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::path::PathBuf;
 
-use crate::crash_states::cut::Cut;
+use crate::crash_states::crash_point::CrashPoint;
 use crate::crash_states::files::Files;
 use crate::crash_states::subject::RecordedRun;
 use crate::random::Random;
@@ -20,14 +20,14 @@ pub(crate) enum DamageClass {
     BitOfContent,
     /// A flipped bit in the framing: lengths, checksums, versions, offsets or padding.
     BitOfFrame,
-    CutShort,
+    Truncated,
     Gone,
     /// An older version of a file, from when fewer steps were acknowledged.
     Stale,
 }
 
 impl DamageClass {
-    pub(crate) const ALL: [Self; 5] = [Self::BitOfContent, Self::BitOfFrame, Self::CutShort, Self::Gone, Self::Stale];
+    pub(crate) const ALL: [Self; 5] = [Self::BitOfContent, Self::BitOfFrame, Self::Truncated, Self::Gone, Self::Stale];
 }
 
 impl fmt::Display for DamageClass {
@@ -35,7 +35,7 @@ impl fmt::Display for DamageClass {
         f.write_str(match self {
             Self::BitOfContent => "bit flip in content",
             Self::BitOfFrame => "bit flip in lengths, sums",
-            Self::CutShort => "file cut short",
+            Self::Truncated => "file cut short",
             Self::Gone => "file gone",
             Self::Stale => "file from an earlier moment",
         })
@@ -62,7 +62,7 @@ impl Damaged {
         match self.what {
             What::Bit { content: true, .. } => DamageClass::BitOfContent,
             What::Bit { content: false, .. } => DamageClass::BitOfFrame,
-            What::Length(_) => DamageClass::CutShort,
+            What::Length(_) => DamageClass::Truncated,
             What::Gone => DamageClass::Gone,
             What::Stale { .. } => DamageClass::Stale,
         }
@@ -147,11 +147,11 @@ fn content_places(file: &[u8], known: &[&Vec<u8>]) -> Vec<bool> {
 /// The distinct durable versions of each file from before the last step was acknowledged.
 fn stale(recorded_run: &RecordedRun, whole: &Files) -> Vec<Damaged> {
     let mut all: Vec<Damaged> = Vec::new();
-    let mut cut = Cut::before(&recorded_run.recording);
+    let mut crash_point = CrashPoint::before(&recorded_run.recording);
     for operation in &recorded_run.recording.operations {
-        cut.advance(operation);
-        let earlier = cut.durable();
-        if cut.acknowledged + 1 >= recorded_run.history.len() {
+        crash_point.advance(operation);
+        let earlier = crash_point.durable();
+        if crash_point.acknowledged + 1 >= recorded_run.history.len() {
             break;
         }
         for (path, file) in &whole.names {
@@ -160,7 +160,7 @@ fn stale(recorded_run: &RecordedRun, whole: &Files) -> Vec<Damaged> {
                 damaged.path == *path && matches!(&damaged.what, What::Stale { content: same, .. } if same == content)
             });
             if !known && content != whole.content(*file) {
-                let what = What::Stale { operations: cut.operations, content: content.to_vec() };
+                let what = What::Stale { operations: crash_point.operations, content: content.to_vec() };
                 all.push(Damaged { path: path.clone(), what });
             }
         }

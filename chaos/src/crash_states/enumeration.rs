@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use crate::crash_states::cut::{Change, Cut, Persistence, SECTOR_BYTES};
+use crate::crash_states::crash_point::{Change, CrashPoint, Persistence, SECTOR_BYTES};
 use crate::crash_states::files::Files;
 use crate::crash_states::recorder::Recording;
 use crate::random::Random;
@@ -18,7 +18,7 @@ pub(crate) enum Class {
     /// Like `Subset`, and one write is torn.
     Torn,
     /// Like `Subset`, and a file grew but some of the new bytes were never written.
-    Stretched,
+    ZeroFilled,
 }
 
 impl fmt::Display for Class {
@@ -27,7 +27,7 @@ impl fmt::Display for Class {
             Self::Killed => "killed",
             Self::Subset => "some unsynced lost",
             Self::Torn => "a write torn",
-            Self::Stretched => "grown without content",
+            Self::ZeroFilled => "grown without content",
         })
     }
 }
@@ -48,20 +48,24 @@ pub(crate) struct Bounds {
 #[derive(Debug, Clone)]
 pub(crate) struct CrashState {
     pub(crate) class: Class,
-    /// The index of its crash point in `Enumeration::cuts`.
-    pub(crate) cut: usize,
-    pub(crate) fates: Vec<Persistence>,
+    /// The index of its crash point in `Enumeration::crash_points`.
+    pub(crate) crash_point: usize,
+    pub(crate) outcomes: Vec<Persistence>,
 }
 
 impl CrashState {
     /// Describes which changes are lost or torn.
-    pub(crate) fn describe(&self, cut: &Cut) -> String {
+    pub(crate) fn describe(&self, crash_point: &CrashPoint) -> String {
         const SHOWN: usize = 6;
-        let odd = cut.pending.iter().zip(&self.fates).filter(|(_, persistence)| **persistence != Persistence::Kept);
+        let odd = crash_point
+            .pending
+            .iter()
+            .zip(&self.outcomes)
+            .filter(|(_, persistence)| **persistence != Persistence::Kept);
         let mut text: Vec<String> = odd.map(|(change, persistence)| format!("{change} {persistence}")).collect();
         let more = text.len().saturating_sub(SHOWN);
         text.truncate(SHOWN);
-        let kept = self.fates.iter().filter(|persistence| **persistence == Persistence::Kept).count();
+        let kept = self.outcomes.iter().filter(|persistence| **persistence == Persistence::Kept).count();
         format!(
             "{kept} kept, {}{}",
             text.join(", "),
@@ -73,7 +77,7 @@ impl CrashState {
 /// The distinct crash states of a recording.
 #[derive(Debug, Default)]
 pub(crate) struct Enumeration {
-    pub(crate) cuts: Vec<Cut>,
+    pub(crate) crash_points: Vec<CrashPoint>,
     pub(crate) states: Vec<CrashState>,
     seen: BTreeSet<(u64, usize, usize)>,
 }
@@ -82,13 +86,13 @@ impl Enumeration {
     /// Enumerates the states of all crashes after at least `from` operations.
     pub(crate) fn of(recording: &Recording, from: usize, bounds: Bounds, random: &mut Random) -> Self {
         let mut enumeration = Self::default();
-        let mut cut = Cut::before(recording);
+        let mut crash_point = CrashPoint::before(recording);
         for number in 0..=recording.operations.len() {
             if number >= from {
-                enumeration.add(cut.clone(), bounds, random);
+                enumeration.add(crash_point.clone(), bounds, random);
             }
             if let Some(operation) = recording.operations.get(number) {
-                cut.advance(operation);
+                crash_point.advance(operation);
             }
         }
         enumeration
@@ -96,47 +100,52 @@ impl Enumeration {
 
     /// The files on disk in a crash state.
     pub(crate) fn files(&self, state: &CrashState) -> Files {
-        self.cuts[state.cut].files(&state.fates)
+        self.crash_points[state.crash_point].files(&state.outcomes)
     }
 
-    fn add(&mut self, cut: Cut, bounds: Bounds, random: &mut Random) {
-        let pending = &cut.pending;
+    fn add(&mut self, crash_point: CrashPoint, bounds: Bounds, random: &mut Random) {
+        let pending = &crash_point.pending;
         let kept = latest(pending, &vec![true; pending.len()]);
         let mut found = vec![(Class::Killed, kept.clone())];
-        found.extend(subsets(pending, bounds.subsets, random).into_iter().map(|fates| (Class::Subset, fates)));
+        found.extend(subsets(pending, bounds.subsets, random).into_iter().map(|outcomes| (Class::Subset, outcomes)));
         found.extend(torn(pending, &kept, bounds.torn, random));
-        for (class, fates) in found {
-            if self.seen.insert((cut.files(&fates).fingerprint(), cut.acknowledged, cut.began)) {
-                self.states.push(CrashState { class, cut: self.cuts.len(), fates });
+        for (class, outcomes) in found {
+            if self.seen.insert((
+                crash_point.files(&outcomes).fingerprint(),
+                crash_point.acknowledged,
+                crash_point.began,
+            )) {
+                self.states.push(CrashState { class, crash_point: self.crash_points.len(), outcomes });
             }
         }
-        self.cuts.push(cut);
+        self.crash_points.push(crash_point);
     }
 }
 
 /// Converts `kept` to a `Persistence` for each change. A write that a later kept write overwrites counts as lost.
 fn latest(pending: &[Change], kept: &[bool]) -> Vec<Persistence> {
-    let mut fates: Vec<_> = kept.iter().map(|kept| if *kept { Persistence::Kept } else { Persistence::Lost }).collect();
+    let mut outcomes: Vec<_> =
+        kept.iter().map(|kept| if *kept { Persistence::Kept } else { Persistence::Lost }).collect();
     for (number, change) in pending.iter().enumerate() {
         let hidden = pending.iter().zip(kept).skip(number + 1).any(|(later, kept)| *kept && later.same_place(change));
         if hidden {
-            fates[number] = Persistence::Lost;
+            outcomes[number] = Persistence::Lost;
         }
     }
-    fates
+    outcomes
 }
 
-/// Chooses subsets of the pending changes to keep: all subsets if there are at most `most`, otherwise a sample.
+/// Chooses subsets of the pending changes to keep: all subsets if there are at most `limit`, otherwise a sample.
 /// The sample prefers the empty set, single changes, all changes but one, and prefixes.
 ///
 /// The subsets use only the last write to each byte range. Up to `OLDER_WRITES` overwritten writes each add one
 /// state, which keeps everything except the later writes to that range.
-fn subsets(pending: &[Change], most: usize, random: &mut Random) -> Vec<Vec<Persistence>> {
+fn subsets(pending: &[Change], limit: usize, random: &mut Random) -> Vec<Vec<Persistence>> {
     let everything = latest(pending, &vec![true; pending.len()]);
     let (last, hidden): (Vec<usize>, Vec<usize>) =
         (0..pending.len()).partition(|place| everything[*place] == Persistence::Kept);
     let count = last.len();
-    let every = u32::try_from(count).ok().and_then(|count| 1_usize.checked_shl(count)).filter(|every| *every <= most);
+    let every = u32::try_from(count).ok().and_then(|count| 1_usize.checked_shl(count)).filter(|every| *every <= limit);
     let mut subsets: Vec<Vec<bool>> = Vec::new();
     if let Some(every) = every {
         subsets.extend((0..every).map(|bits| (0..count).map(|place| bits >> place & 1 == 1).collect()));
@@ -145,20 +154,20 @@ fn subsets(pending: &[Change], most: usize, random: &mut Random) -> Vec<Vec<Pers
         subsets.extend((0..count).map(|one| (0..count).map(|place| place != one).collect()));
         subsets.extend((0..count).map(|one| (0..count).map(|place| place == one).collect()));
         subsets.extend((0..count).map(|first| (0..count).map(|place| place < first).collect()));
-        while subsets.len() > most {
+        while subsets.len() > limit {
             subsets.swap_remove(random.pick(subsets.len()).unwrap_or_default());
         }
-        while subsets.len() < most {
+        while subsets.len() < limit {
             subsets.push((0..count).map(|_| random.percent(50)).collect());
         }
     }
     let mut found: Vec<Vec<Persistence>> = Vec::new();
     for subset in subsets {
-        let mut fates = vec![Persistence::Lost; pending.len()];
+        let mut outcomes = vec![Persistence::Lost; pending.len()];
         for (place, kept) in last.iter().zip(subset) {
-            fates[*place] = if kept { Persistence::Kept } else { Persistence::Lost };
+            outcomes[*place] = if kept { Persistence::Kept } else { Persistence::Lost };
         }
-        found.push(fates);
+        found.push(outcomes);
     }
     for older in hidden.into_iter().rev().take(OLDER_WRITES) {
         let kept: Vec<bool> =
@@ -168,23 +177,23 @@ fn subsets(pending: &[Change], most: usize, random: &mut Random) -> Vec<Vec<Pers
     found
 }
 
-/// Tears up to `most` pending writes, each with all other changes kept and with all other changes lost.
-fn torn(pending: &[Change], kept: &[Persistence], most: usize, random: &mut Random) -> Vec<(Class, Vec<Persistence>)> {
+/// Tears up to `limit` pending writes, each with all other changes kept and with all other changes lost.
+fn torn(pending: &[Change], kept: &[Persistence], limit: usize, random: &mut Random) -> Vec<(Class, Vec<Persistence>)> {
     let mut writes: Vec<usize> = (0..pending.len()).filter(|place| kept[*place] == Persistence::Kept).collect();
     writes.retain(|place| matches!(pending[*place], Change::Write { .. }));
     let last = writes.pop();
-    while writes.len() >= most.max(1) {
+    while writes.len() >= limit.max(1) {
         writes.swap_remove(random.pick(writes.len()).unwrap_or_default());
     }
     let mut found = Vec::new();
     for place in writes.into_iter().chain(last) {
         let Change::Write { offset, bytes, .. } = &pending[place] else { continue };
-        for persistence in partly(*offset, bytes.len()) {
-            let class = if matches!(persistence, Persistence::Stretched(_)) { Class::Stretched } else { Class::Torn };
+        for persistence in tears(*offset, bytes.len()) {
+            let class = if matches!(persistence, Persistence::ZeroFilled(_)) { Class::ZeroFilled } else { Class::Torn };
             for others in [kept.to_vec(), vec![Persistence::Lost; pending.len()]] {
-                let mut fates = others;
-                fates[place] = persistence;
-                found.push((class, fates));
+                let mut outcomes = others;
+                outcomes[place] = persistence;
+                found.push((class, outcomes));
             }
         }
     }
@@ -193,7 +202,7 @@ fn torn(pending: &[Change], kept: &[Persistence], most: usize, random: &mut Rand
 
 /// The ways to tear a write within one page: after 1 byte, after 512, and at its first and last sector boundary. Each
 /// tear is also tried with the file already extended, and so is a write of which no byte reached the disk.
-fn partly(offset: u64, length: usize) -> Vec<Persistence> {
+fn tears(offset: u64, length: usize) -> Vec<Persistence> {
     let sector = usize::try_from(SECTOR_BYTES).expect("a sector fits into memory");
     let in_sector = usize::try_from(offset % SECTOR_BYTES).expect("a sector fits into memory");
     let first = sector - in_sector;
@@ -201,6 +210,6 @@ fn partly(offset: u64, length: usize) -> Vec<Persistence> {
     let counts: BTreeSet<usize> =
         [1, sector, first, last].into_iter().filter(|count| (1..length).contains(count)).collect();
     let torn = counts.iter().map(|count| Persistence::Torn(*count));
-    let stretched = std::iter::once(0).chain(counts.iter().copied()).map(Persistence::Stretched);
+    let stretched = std::iter::once(0).chain(counts.iter().copied()).map(Persistence::ZeroFilled);
     torn.chain(stretched).collect()
 }

@@ -26,35 +26,35 @@ pub(crate) struct Scope {
     pub(crate) recoveries_every: usize,
     pub(crate) bounds: Bounds,
     /// The maximum number of crash states. If there are more, a random sample is examined.
-    pub(crate) most_states: usize,
+    pub(crate) max_states: usize,
     /// The maximum number of corruptions. If there are more, a random sample is examined.
-    pub(crate) most_damaged: usize,
+    pub(crate) max_damaged: usize,
     pub(crate) seed: u64,
 }
 
 /// Creates a store for one worker thread.
 pub(crate) type MakeStore<'a> = &'a (dyn Fn() -> Box<dyn Store> + Sync);
 
-/// Examines a workload's crash states, then damages its final files in the ways that `notices` lists and examines
+/// Examines a workload's crash states, then damages its final files in the ways that `must_detect` lists and examines
 /// those.
 pub(crate) fn examine(
     recorded_run: &RecordedRun,
     scope: Scope,
-    notices: &[DamageClass],
+    must_detect: &[DamageClass],
     store: MakeStore<'_>,
 ) -> Tally {
     let mut random = Random::new(scope.seed);
     let mut enumeration = Enumeration::of(&recorded_run.recording, 0, scope.bounds, &mut random);
     let mut tally = Tally::of(enumeration.states.len());
-    draw(&mut enumeration.states, scope.most_states, &mut random);
+    subsample(&mut enumeration.states, scope.max_states, &mut random);
     tally.add(in_parallel(enumeration.states.len(), store, &|number, store, tally| {
-        let sample_queen = number.is_multiple_of(scope.recoveries_every);
+        let is_repeated = number.is_multiple_of(scope.recoveries_every);
         Examiner { recorded_run, enumeration: &enumeration, store, tally }
-            .crash(&enumeration.states[number], sample_queen);
+            .crash(&enumeration.states[number], is_repeated);
     }));
     let mut damaged = damage::of(recorded_run, &mut random);
-    damaged.retain(|damaged| notices.contains(&damaged.class()));
-    draw(&mut damaged, scope.most_damaged, &mut random);
+    damaged.retain(|damaged| must_detect.contains(&damaged.class()));
+    subsample(&mut damaged, scope.max_damaged, &mut random);
     let whole = recorded_run.recording.files();
     tally.add(in_parallel(damaged.len(), store, &|number, store, tally| {
         examine_damage(&recorded_run.history, &whole, &damaged[number], store, tally);
@@ -81,8 +81,8 @@ fn in_parallel(count: usize, store: MakeStore<'_>, each: &(dyn Fn(usize, &mut dy
     tally
 }
 
-fn draw<T>(from: &mut Vec<T>, most: usize, random: &mut Random) {
-    while from.len() > most {
+fn subsample<T>(from: &mut Vec<T>, limit: usize, random: &mut Random) {
+    while from.len() > limit {
         from.swap_remove(random.pick(from.len()).unwrap_or_default());
     }
 }
@@ -91,7 +91,9 @@ fn examine_damage(history: &[Contents], whole: &Files, damaged: &Damaged, store:
     let files = damaged.apply(whole);
     let began = Instant::now();
     let verdict = judge::after_damage(history, &store.recover(&files));
-    tally.count(Row::Damage(damaged.class()), &limited(began, verdict), began.elapsed(), || damaged.to_string());
+    tally.count(Row::Damage(damaged.class()), &enforce_time_limit(began, verdict), began.elapsed(), || {
+        damaged.to_string()
+    });
 }
 
 struct Examiner<'a> {
@@ -102,30 +104,38 @@ struct Examiner<'a> {
 }
 
 impl Examiner<'_> {
-    fn crash(&mut self, state: &CrashState, sample_queen: bool) {
-        let cut = &self.enumeration.cuts[state.cut];
+    fn crash(&mut self, state: &CrashState, is_repeated: bool) {
+        let crash_point = &self.enumeration.crash_points[state.crash_point];
         let files = self.enumeration.files(state);
-        let last = cut.operations.checked_sub(1).and_then(|last| self.recorded_run.recording.operations.get(last));
+        let last =
+            crash_point.operations.checked_sub(1).and_then(|last| self.recorded_run.recording.operations.get(last));
         let last = last.map(ToString::to_string).unwrap_or_default();
-        let place =
-            || format!("after {} operations ({last}), {}: {}", cut.operations, state.class, state.describe(cut));
+        let place = || {
+            format!(
+                "after {} operations ({last}), {}: {}",
+                crash_point.operations,
+                state.class,
+                state.describe(crash_point)
+            )
+        };
         let began = Instant::now();
         let found = self.store.recover(&files);
         let took = began.elapsed();
-        let verdict = judge::after_crash(&self.recorded_run.history, cut.acknowledged, cut.began, &found);
-        let verdict = limited(began, verdict);
+        let verdict =
+            judge::after_crash(&self.recorded_run.history, crash_point.acknowledged, crash_point.began, &found);
+        let verdict = enforce_time_limit(began, verdict);
         self.tally.count(Row::Crash(state.class), &verdict, took, place);
         if let Verdict::Sound(steps) = verdict
-            && sample_queen
+            && is_repeated
         {
             let recovered = self.store.recover_recorded(&files);
-            self.again(&recovered, steps, &place);
+            self.recover_again(&recovered, steps, &place);
             self.crash_in_recovery(state, files, recovered.recording, steps, &place);
         }
     }
 
     /// Checks that a second recovery returns the same contents as the first.
-    fn again(&mut self, first: &Recovered, steps: usize, place: &dyn Fn() -> String) {
+    fn recover_again(&mut self, first: &Recovered, steps: usize, place: &dyn Fn() -> String) {
         let began = Instant::now();
         let second = self.store.recover(&first.recording.files());
         let verdict = judge::after_crash(&self.recorded_run.history, steps, steps, &second);
@@ -146,13 +156,13 @@ impl Examiner<'_> {
         if recovery.operations.is_empty() || !(changes || killed) {
             return;
         }
-        let cut = &self.enumeration.cuts[state.cut];
+        let crash_point = &self.enumeration.crash_points[state.crash_point];
         let mut whole = if killed {
             // Only the process died, so its unsynced changes are still unsynced.
             let before = &self.recorded_run.recording;
-            Recording { base: before.base.clone(), operations: before.operations[..cut.operations].to_vec() }
+            Recording { base: before.base.clone(), operations: before.operations[..crash_point.operations].to_vec() }
         } else {
-            let marks = vec![Operation::Began(cut.began), Operation::Acknowledged(cut.acknowledged)];
+            let marks = vec![Operation::Began(crash_point.began), Operation::Acknowledged(crash_point.acknowledged)];
             Recording { base: files, operations: marks }
         };
         let from = whole.operations.len();
@@ -160,18 +170,18 @@ impl Examiner<'_> {
         whole.operations.extend([Operation::Began(steps), Operation::Acknowledged(steps)]);
         let nested = Enumeration::of(&whole, from, IN_RECOVERY, &mut Random::new(from as u64));
         for state in &nested.states {
-            let cut = &nested.cuts[state.cut];
+            let crash_point = &nested.crash_points[state.crash_point];
             // The workload marks `Began` before `Acknowledged`, but the `began` count can briefly be the smaller one.
-            let latest = cut.began.max(cut.acknowledged);
+            let latest = crash_point.began.max(crash_point.acknowledged);
             let began = Instant::now();
             let found = self.store.recover(&nested.files(state));
-            let verdict = judge::after_crash(&self.recorded_run.history, cut.acknowledged, latest, &found);
-            self.tally.count(Row::InRecovery, &limited(began, verdict), began.elapsed(), || {
-                let inner = state.describe(cut);
+            let verdict = judge::after_crash(&self.recorded_run.history, crash_point.acknowledged, latest, &found);
+            self.tally.count(Row::InRecovery, &enforce_time_limit(began, verdict), began.elapsed(), || {
+                let inner = state.describe(crash_point);
                 format!(
                     "{}; then {} operations of a recovery, {}: {inner}",
                     place(),
-                    cut.operations - from,
+                    crash_point.operations - from,
                     state.class
                 )
             });
@@ -179,7 +189,7 @@ impl Examiner<'_> {
     }
 }
 
-fn limited(began: Instant, verdict: Verdict) -> Verdict {
+fn enforce_time_limit(began: Instant, verdict: Verdict) -> Verdict {
     let took = began.elapsed();
     if took > RECOVERY_LIMIT { Verdict::Violation(format!("the recovery took {took:?}")) } else { verdict }
 }

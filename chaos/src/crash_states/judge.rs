@@ -27,7 +27,7 @@ pub(crate) fn after_crash(
         }
         Ok(contents) => match history[acknowledged..=began].iter().position(|state| state == contents) {
             Some(more) => Verdict::Sound(acknowledged + more),
-            None => Verdict::Violation(wrong(history, acknowledged, contents)),
+            None => Verdict::Violation(describe_mismatch(history, acknowledged, contents)),
         },
     }
 }
@@ -39,11 +39,11 @@ pub(crate) fn after_damage(history: &[Contents], found: &Result<Contents, Refusa
         Err(refusal) if refusal.damage => Verdict::Refused(refusal.text.clone()),
         Err(refusal) => Verdict::Violation(format!("the error does not name the damage: {}", refusal.text)),
         Ok(contents) if *contents == history[last] => Verdict::Sound(last),
-        Ok(contents) => Verdict::Violation(wrong(history, last, contents)),
+        Ok(contents) => Verdict::Violation(describe_mismatch(history, last, contents)),
     }
 }
 
-fn wrong(history: &[Contents], acknowledged: usize, found: &Contents) -> String {
+fn describe_mismatch(history: &[Contents], acknowledged: usize, found: &Contents) -> String {
     match history[..acknowledged].iter().rposition(|state| state == found) {
         Some(steps) => format!(
             "{acknowledged} steps were promised, but only {steps} were recovered: {}",

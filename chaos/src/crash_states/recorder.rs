@@ -32,14 +32,14 @@ impl Recorder {
         Self(Arc::new(Mutex::new(recorded)))
     }
 
-    /// Locks the files and the recording. Change them only through [`Recorded::act`].
+    /// Locks the files and the recording. Change them only through [`Recorded::perform`].
     pub(crate) fn recorded(&self) -> MutexGuard<'_, Recorded> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Records a marker of the workload's progress.
     pub(crate) fn mark(&self, mark: Operation) {
-        self.recorded().act(mark);
+        self.recorded().perform(mark);
     }
 
     /// A copy of the recording so far.
@@ -50,7 +50,7 @@ impl Recorder {
 
 impl Recorded {
     /// Applies an operation to the files and records it.
-    pub(crate) fn act(&mut self, operation: Operation) {
+    pub(crate) fn perform(&mut self, operation: Operation) {
         self.files.apply(&operation);
         self.recording.operations.push(operation);
     }

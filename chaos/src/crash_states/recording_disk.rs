@@ -45,7 +45,7 @@ fn find_or_make(recorded: &mut Recorded, path: &Path) -> Result<FileNo, StorageE
         return Err(missing(path, "creating"));
     }
     let file = recorded.files.next_file();
-    recorded.act(Operation::Create { path: path.to_owned(), file });
+    recorded.perform(Operation::Create { path: path.to_owned(), file });
     Ok(file)
 }
 
@@ -69,7 +69,7 @@ impl Disk for RecordingDisk {
         let mut recorded = self.recorder.recorded();
         let file = find_or_make(&mut recorded, path)?;
         if !recorded.files.content(file).is_empty() {
-            recorded.act(Operation::SetLength { file, length: 0 });
+            recorded.perform(Operation::SetLength { file, length: 0 });
         }
         Ok(Box::new(self.handle(path, file)))
     }
@@ -92,14 +92,14 @@ impl Disk for RecordingDisk {
     fn rename(&self, from: &Path, to: &Path) -> Result<(), StorageError> {
         let mut recorded = self.recorder.recorded();
         find(&recorded.files, from, "renaming")?;
-        recorded.act(Operation::Rename { from: from.to_owned(), to: to.to_owned() });
+        recorded.perform(Operation::Rename { from: from.to_owned(), to: to.to_owned() });
         Ok(())
     }
 
     fn remove(&self, path: &Path) -> Result<(), StorageError> {
         let mut recorded = self.recorder.recorded();
         find(&recorded.files, path, "removing")?;
-        recorded.act(Operation::Remove { path: path.to_owned() });
+        recorded.perform(Operation::Remove { path: path.to_owned() });
         Ok(())
     }
 
@@ -119,7 +119,7 @@ impl Disk for RecordingDisk {
         if !is_folder(&recorded.files, folder) {
             return Err(missing(folder, "syncing"));
         }
-        recorded.act(Operation::SyncFolder { path: folder.to_owned() });
+        recorded.perform(Operation::SyncFolder { path: folder.to_owned() });
         Ok(())
     }
 
@@ -129,8 +129,8 @@ impl Disk for RecordingDisk {
         for pair in above.windows(2) {
             let mut recorded = self.recorder.recorded();
             if !is_folder(&recorded.files, pair[1]) {
-                recorded.act(Operation::CreateFolder { path: pair[1].to_owned() });
-                recorded.act(Operation::SyncFolder { path: pair[0].to_owned() });
+                recorded.perform(Operation::CreateFolder { path: pair[1].to_owned() });
+                recorded.perform(Operation::SyncFolder { path: pair[0].to_owned() });
             }
         }
         Ok(())
@@ -168,12 +168,12 @@ impl DiskWriter for RecordedFile {
     fn write(&mut self, bytes: &[u8]) -> Result<(), StorageError> {
         let mut recorded = self.recorder.recorded();
         let offset = recorded.files.content(self.file).len() as u64;
-        recorded.act(Operation::Write { file: self.file, offset, bytes: Bytes::copy_from_slice(bytes) });
+        recorded.perform(Operation::Write { file: self.file, offset, bytes: Bytes::copy_from_slice(bytes) });
         Ok(())
     }
 
     fn sync(&mut self) -> Result<(), StorageError> {
-        self.recorder.recorded().act(Operation::SyncFile { file: self.file });
+        self.recorder.recorded().perform(Operation::SyncFile { file: self.file });
         Ok(())
     }
 }
@@ -189,12 +189,12 @@ impl DiskFile for RecordedFile {
 
     fn write_at(&self, offset: u64, bytes: &[u8]) -> Result<(), StorageError> {
         let bytes = Bytes::copy_from_slice(bytes);
-        self.recorder.recorded().act(Operation::Write { file: self.file, offset, bytes });
+        self.recorder.recorded().perform(Operation::Write { file: self.file, offset, bytes });
         Ok(())
     }
 
     fn sync(&self) -> Result<(), StorageError> {
-        self.recorder.recorded().act(Operation::SyncFile { file: self.file });
+        self.recorder.recorded().perform(Operation::SyncFile { file: self.file });
         Ok(())
     }
 }

@@ -87,7 +87,7 @@ impl Mounted {
     fn attempt(&self, operation: Operation, growth: u64) -> Result<(), Errno> {
         let mut recorded = self.recorded();
         self.health.admit(&recorded.files, growth)?;
-        recorded.act(operation);
+        recorded.perform(operation);
         Ok(())
     }
 
@@ -133,7 +133,7 @@ impl Mounted {
         let path = self.inside(parent, name)?;
         let mut recorded = self.recorded();
         let file = recorded.files.next_file();
-        recorded.act(Operation::Create { path, file });
+        recorded.perform(Operation::Create { path, file });
         Ok(file_attributes(&recorded.files, file))
     }
 
@@ -223,7 +223,7 @@ impl Filesystem for Mounted {
         _: Option<SystemTime>, _: Option<SystemTime>, _: Option<SystemTime>, _: Option<BsdFileFlags>, reply: ReplyAttr,
     ) {
         if let (Some(file), Some(length)) = (file_of(inode), size) {
-            self.recorded().act(Operation::SetLength { file, length });
+            self.recorded().perform(Operation::SetLength { file, length });
         }
         match self.attributes(inode) {
             Ok(attributes) => reply.attr(&CACHE_TTL, &attributes),
@@ -233,14 +233,14 @@ impl Filesystem for Mounted {
 
     fn mkdir(&self, _: &Request, parent: INodeNo, name: &OsStr, _: u32, _: u32, reply: ReplyEntry) {
         let made = self.inside(parent, name).map(|path| {
-            self.recorded().act(Operation::CreateFolder { path: path.clone() });
+            self.recorded().perform(Operation::CreateFolder { path: path.clone() });
             folder_attributes(self.folder_inode(&path))
         });
         answer_entry(reply, made);
     }
 
     fn unlink(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
-        let removed = self.inside(parent, name).map(|path| self.recorded().act(Operation::Remove { path }));
+        let removed = self.inside(parent, name).map(|path| self.recorded().perform(Operation::Remove { path }));
         answer_empty(reply, removed);
     }
 
@@ -255,7 +255,7 @@ impl Filesystem for Mounted {
             if recorded.files.folders.contains(&from) {
                 return Err(Errno::EPERM);
             }
-            recorded.act(Operation::Rename { from, to });
+            recorded.perform(Operation::Rename { from, to });
             Ok(())
         });
         answer_empty(reply, renamed);

@@ -16,7 +16,7 @@ use crate::crash_states::files::Files;
 use crate::crash_states::recorder::Recorder;
 use crate::crash_states::recording_mount::RecordingMount;
 use crate::crash_states::subject::{FOLDER, RecordedRun, Recovered, Refusal, Store};
-use crate::crash_states::subjects::log::{self, Lives};
+use crate::crash_states::subjects::log::{self, Workload};
 
 /// The log's directory, relative to [`FOLDER`].
 const LOG: &str = "log";
@@ -25,11 +25,11 @@ const LOG: &str = "log";
 const MEMORY_FOLDER: &str = "/dev/shm";
 
 /// Runs a workload on the engine over a recording mount.
-pub(crate) fn recorded_run(lives: Lives) -> anyhow::Result<RecordedRun> {
+pub(crate) fn recorded_run(workload: Workload) -> anyhow::Result<RecordedRun> {
     let recorder = Recorder::on(empty());
     let mount = RecordingMount::new(recorder.clone())?;
     let folder = in_folder(mount.folder());
-    let history = log::work(&recorder, lives, &|| SledEngine::open(&folder))?;
+    let history = log::work(&recorder, workload, &|| SledEngine::open(&folder))?;
     drop(mount);
     Ok(RecordedRun { recording: recorder.recording(), history })
 }
@@ -78,7 +78,7 @@ pub(crate) struct Recoverer {
     folder: TempDir,
     process: Option<Process>,
     /// Whether to recover in this process instead of a child.
-    here: bool,
+    in_process: bool,
 }
 
 struct Process {
@@ -98,52 +98,52 @@ impl Recoverer {
     pub(crate) fn new() -> anyhow::Result<Self> {
         let memory = Path::new(MEMORY_FOLDER);
         let folder = if memory.is_dir() { tempfile::tempdir_in(memory) } else { tempfile::tempdir() };
-        Ok(Self { folder: folder.context("no folder for crash states")?, process: None, here: false })
+        Ok(Self { folder: folder.context("no folder for crash states")?, process: None, in_process: false })
     }
 
     /// Recovers in this process. Tests need this, because their binary has no `recover-log` subcommand.
     #[cfg(test)]
-    pub(crate) fn here() -> anyhow::Result<Self> {
-        Ok(Self { here: true, ..Self::new()? })
+    pub(crate) fn in_process() -> anyhow::Result<Self> {
+        Ok(Self { in_process: true, ..Self::new()? })
     }
 
-    /// Writes out the files and opens the engine on them, in the child process unless `here` is set.
-    fn ask(&mut self, files: &Files) -> anyhow::Result<Result<Contents, Refusal>> {
+    /// Writes out the files and opens the engine on them, in the child process unless `in_process` is set.
+    fn request_recovery(&mut self, files: &Files) -> anyhow::Result<Result<Contents, Refusal>> {
         let root = self.folder.path().join("root");
         materialise(files, &root)?;
-        if self.here {
+        if self.in_process {
             let answer = open(&in_folder(&root));
             fs::remove_dir_all(&root)?;
             return Ok(answer);
         }
-        let words = self.words();
+        let stderr = self.stderr();
         let process = match &mut self.process {
             Some(process) => process,
-            none => none.insert(Process::start(&words)?),
+            none => none.insert(Process::start(&stderr)?),
         };
-        let answer = process.ask(&in_folder(&root))?;
+        let answer = process.request_recovery(&in_folder(&root))?;
         fs::remove_dir_all(&root)?;
         Ok(match answer {
             Some(Answer::Contents(contents)) => Ok(contents),
             Some(Answer::Refusal { text, damage }) => Err(Refusal { text, damage }),
             None => {
                 drop(self.process.take());
-                let words = fs::read_to_string(words)?;
-                let words: Vec<_> = words.lines().filter(|line| !line.trim().is_empty()).take(2).collect();
-                Err(Refusal { text: format!("the process ended: {}", words.join(" ")), damage: true })
+                let stderr = fs::read_to_string(stderr)?;
+                let stderr: Vec<_> = stderr.lines().filter(|line| !line.trim().is_empty()).take(2).collect();
+                Err(Refusal { text: format!("the process ended: {}", stderr.join(" ")), damage: true })
             }
         })
     }
 
     /// The file that receives the child's standard error.
-    fn words(&self) -> PathBuf {
+    fn stderr(&self) -> PathBuf {
         self.folder.path().join("words")
     }
 }
 
 impl Store for Recoverer {
     fn recover(&mut self, files: &Files) -> Result<Contents, Refusal> {
-        self.ask(files).expect("a process that recovers in a folder of its own")
+        self.request_recovery(files).expect("a process that recovers in a folder of its own")
     }
 
     fn recover_recorded(&mut self, files: &Files) -> Recovered {
@@ -156,12 +156,12 @@ impl Store for Recoverer {
 }
 
 impl Process {
-    fn start(words: &Path) -> anyhow::Result<Self> {
+    fn start(stderr: &Path) -> anyhow::Result<Self> {
         let mut child = Command::new(std::env::current_exe()?)
             .arg("recover-log")
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
-            .stderr(File::create(words)?)
+            .stderr(File::create(stderr)?)
             .spawn()?;
         let input = child.stdin.take().context("a process without input")?;
         let output = BufReader::new(child.stdout.take().context("a process without output")?);
@@ -169,7 +169,7 @@ impl Process {
     }
 
     /// Asks the child to open a directory. Returns `None` if the child exited.
-    fn ask(&mut self, folder: &Path) -> anyhow::Result<Option<Answer>> {
+    fn request_recovery(&mut self, folder: &Path) -> anyhow::Result<Option<Answer>> {
         // If the child has exited, the read below sees the end of its output.
         let _ = writeln!(self.input, "{}", folder.display());
         let mut line = String::new();

@@ -63,7 +63,7 @@ pub(crate) struct Subject {
     /// Opens the store and reads its contents.
     pub(crate) open: fn(&Arc<dyn Disk>) -> Result<Contents, Refusal>,
     /// The kinds of damage that the store must detect without the help of other files.
-    pub(crate) notices: &'static [DamageClass],
+    pub(crate) must_detect: &'static [DamageClass],
 }
 
 /// The disk that a workload writes to, and the recorder for its progress markers.

@@ -85,14 +85,14 @@ impl Tally {
             counts.slowest = counts.slowest.max(more.slowest);
         }
         for (row, more) in other.violations {
-            let words = self.violations.entry(row).or_default();
-            words.extend(more);
-            words.truncate(SHOWN_VIOLATIONS);
+            let messages = self.violations.entry(row).or_default();
+            messages.extend(more);
+            messages.truncate(SHOWN_VIOLATIONS);
         }
     }
 
     /// The messages of each row's first violations.
-    pub(crate) fn words(&self) -> impl Iterator<Item = &String> {
+    pub(crate) fn messages(&self) -> impl Iterator<Item = &String> {
         self.violations.values().flatten()
     }
 
@@ -102,12 +102,12 @@ impl Tally {
     }
 
     /// The number of violations, excluding those after damage that the store need not detect.
-    pub(crate) fn violations_of(&self, notices: &[DamageClass]) -> usize {
-        let held = self.rows.iter().filter(|(row, _)| match row {
-            Row::Damage(class) => notices.contains(class),
+    pub(crate) fn violations_of(&self, must_detect: &[DamageClass]) -> usize {
+        let fatal = self.rows.iter().filter(|(row, _)| match row {
+            Row::Damage(class) => must_detect.contains(class),
             Row::Crash(_) | Row::Again | Row::InRecovery => true,
         });
-        held.map(|(_, counts)| counts.violations).sum()
+        fatal.map(|(_, counts)| counts.violations).sum()
     }
 
     /// How many states were recovered.

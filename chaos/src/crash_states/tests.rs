@@ -16,13 +16,13 @@ use crate::crash_states::subjects::{self, journal, log, small_file, snapshots};
 use crate::crash_states::tally::Tally;
 use crate::crash_states::{QUICK, Scope};
 
-const SCOPE: Scope = Scope { most_states: 400, most_damaged: 400, ..QUICK };
+const SCOPE: Scope = Scope { max_states: 400, max_damaged: 400, ..QUICK };
 
 #[test]
 fn every_disk_backed_store_recovers_from_its_crash_states() {
     for subject in subjects::ON_DISK {
         let tally = tally_of(subject, &subject.recorded_run().unwrap());
-        assert_eq!(tally.violated(), 0, "{}: {tally}{:#?}", subject.name, tally.words().collect::<Vec<_>>());
+        assert_eq!(tally.violated(), 0, "{}: {tally}{:#?}", subject.name, tally.messages().collect::<Vec<_>>());
         assert!(tally.examined() > 50, "{}: {tally}", subject.name);
     }
 }
@@ -30,14 +30,14 @@ fn every_disk_backed_store_recovers_from_its_crash_states() {
 #[test]
 fn a_missing_file_sync_before_acknowledging_is_caught() {
     for subject in subjects::ON_DISK {
-        finds(subject, |operation| matches!(operation, Operation::SyncFile { .. }));
+        assert_omission_is_caught(subject, |operation| matches!(operation, Operation::SyncFile { .. }));
     }
 }
 
 #[test]
 fn a_missing_directory_sync_after_a_rename_is_caught() {
     for subject in [snapshots::SNAPSHOTS, small_file::SMALL_FILE] {
-        finds(subject, |operation| matches!(operation, Operation::SyncFolder { .. }));
+        assert_omission_is_caught(subject, |operation| matches!(operation, Operation::SyncFolder { .. }));
     }
 }
 
@@ -45,8 +45,8 @@ fn a_missing_directory_sync_after_a_rename_is_caught() {
 fn a_journal_that_treats_mid_file_corruption_as_a_torn_tail_is_caught() {
     let careless = Subject { open: open_carelessly, ..journal::JOURNAL };
     let tally = tally_of(careless, &careless.recorded_run().unwrap());
-    let words: Vec<_> = tally.words().filter(|words| words.contains("promised")).collect();
-    assert!(words.iter().any(|words| words.contains("bit")), "{tally}{words:#?}");
+    let messages: Vec<_> = tally.messages().filter(|messages| messages.contains("promised")).collect();
+    assert!(messages.iter().any(|messages| messages.contains("bit")), "{tally}{messages:#?}");
 }
 
 #[test]
@@ -58,17 +58,17 @@ fn a_missing_sync_of_the_sled_file_is_caught() {
     let sloppy =
         without(&recorded_run, |operation| matches!(operation, Operation::SyncFile { file } if *file == synced));
     let judged = |recorded_run: &RecordedRun| {
-        examine(recorded_run, Scope { most_states: 60, most_damaged: 0, ..SCOPE }, &[], &|| {
-            Box::new(Recoverer::here().unwrap())
+        examine(recorded_run, Scope { max_states: 60, max_damaged: 0, ..SCOPE }, &[], &|| {
+            Box::new(Recoverer::in_process().unwrap())
         })
     };
     let tally = judged(&recorded_run);
-    assert_eq!(tally.violated(), 0, "{tally}{:#?}", tally.words().collect::<Vec<_>>());
+    assert_eq!(tally.violated(), 0, "{tally}{:#?}", tally.messages().collect::<Vec<_>>());
     let tally = judged(&sloppy);
-    assert!(tally.words().any(|words| words.contains("promised")), "{tally}");
+    assert!(tally.messages().any(|messages| messages.contains("promised")), "{tally}");
 }
 
-fn finds(subject: Subject, lost: fn(&Operation) -> bool) {
+fn assert_omission_is_caught(subject: Subject, lost: fn(&Operation) -> bool) {
     let tally = tally_of(subject, &without(&subject.recorded_run().unwrap(), lost));
     assert!(tally.violated() > 0, "{}: {tally}", subject.name);
 }
@@ -81,7 +81,7 @@ fn without(recorded_run: &RecordedRun, forgotten: impl Fn(&Operation) -> bool) -
 }
 
 fn tally_of(subject: Subject, recorded_run: &RecordedRun) -> Tally {
-    examine(recorded_run, SCOPE, subject.notices, &|| Box::new(subject))
+    examine(recorded_run, SCOPE, subject.must_detect, &|| Box::new(subject))
 }
 
 /// A faulty recovery: it resets the journal's sync mark, so any corrupt record is treated as a torn tail.

@@ -9,7 +9,7 @@ use antfarm_testkit::is_alive;
 use fuser::BackgroundSession;
 
 use crate::crash_states::condition::Health;
-use crate::crash_states::cut::{Change, Cut, Persistence, SECTOR_BYTES};
+use crate::crash_states::crash_point::{Change, CrashPoint, Persistence, SECTOR_BYTES};
 use crate::crash_states::files::position;
 use crate::crash_states::recorder::Recorder;
 use crate::crash_states::recording_mount::mount;
@@ -62,27 +62,27 @@ impl Volume {
 
     /// Bytes that were written and not yet synced.
     pub(crate) fn unsynced_bytes(&self) -> usize {
-        self.cut().pending.iter().map(length).sum()
+        self.crash_point().pending.iter().map(length).sum()
     }
 
     /// The files after a power loss now. Either every unsynced change is lost, or each is lost, kept or torn at random.
     pub(crate) fn after_power_loss(&self, random: &mut Random) -> SurvivingState {
-        let cut = self.cut();
+        let crash_point = self.crash_point();
         let loses_all = random.percent(50);
-        let mut fates: Vec<Persistence> = cut
+        let mut outcomes: Vec<Persistence> = crash_point
             .pending
             .iter()
             .map(|change| if loses_all { Persistence::Lost } else { persistence(change, random) })
             .collect();
-        if let Some(last_write) = cut.pending.iter().rposition(|change| length(change) > 0) {
-            fates[last_write] = Persistence::Lost; // without a lost write, this would only be a process kill
+        if let Some(last_write) = crash_point.pending.iter().rposition(|change| length(change) > 0) {
+            outcomes[last_write] = Persistence::Lost; // without a lost write, this would only be a process kill
         }
-        let lost = cut.pending.iter().zip(&fates).map(|(change, persistence)| match persistence {
+        let lost = crash_point.pending.iter().zip(&outcomes).map(|(change, persistence)| match persistence {
             Persistence::Lost => length(change),
             Persistence::Kept => 0,
-            Persistence::Torn(kept) | Persistence::Stretched(kept) => length(change) - kept,
+            Persistence::Torn(kept) | Persistence::ZeroFilled(kept) => length(change) - kept,
         });
-        let left = cut.files(&fates);
+        let left = crash_point.files(&outcomes);
         let files = left
             .names
             .iter()
@@ -90,11 +90,11 @@ impl Volume {
         SurvivingState { files: files.collect(), lost_bytes: lost.sum() }
     }
 
-    fn cut(&self) -> Cut {
+    fn crash_point(&self) -> CrashPoint {
         let recording = self.recorder.recording();
-        let mut cut = Cut::before(&recording);
-        recording.operations.iter().for_each(|operation| cut.advance(operation));
-        cut
+        let mut crash_point = CrashPoint::before(&recording);
+        recording.operations.iter().for_each(|operation| crash_point.advance(operation));
+        crash_point
     }
 }
 

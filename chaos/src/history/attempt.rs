@@ -51,13 +51,13 @@ pub(crate) struct OpenAttempt {
     pub(crate) attempt: AttemptName,
     pub(crate) forager: String,
     /// What will close the attempt; `None` if nothing ever will.
-    pub(crate) closer: Option<Closer>,
+    pub(crate) closer: Option<ClosedBy>,
 }
 
 /// What will close an open attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Closer {
+pub(crate) enum ClosedBy {
     /// The forager's process, which is running the attempt or holds its result.
     Process,
     /// A timer on the leader, which resends or cancels the attempt.

@@ -60,7 +60,7 @@ pub(crate) struct Reader {
     pub(crate) entries: BTreeMap<u64, Vec<Event>>,
     pub(crate) coverage: Coverage,
     /// Violations of stream order: an index that did not increase, or a stream that resumed at the wrong index.
-    pub(crate) faults: Vec<String>,
+    pub(crate) order_errors: Vec<String>,
     position: u64,
 }
 
@@ -144,13 +144,13 @@ impl EventLog {
 impl Reader {
     fn starts(&mut self, after: u64) {
         if after != self.position {
-            self.faults.push(format!("a stream began after {after}, and {} was read before", self.position));
+            self.order_errors.push(format!("a stream began after {after}, and {} was read before", self.position));
         }
     }
 
     fn reads(&mut self, index: u64, events: &[Event]) {
         if index <= self.position {
-            self.faults.push(format!("entry {index} came after {}", self.position));
+            self.order_errors.push(format!("entry {index} came after {}", self.position));
         }
         self.entries.insert(index, events.to_vec());
         self.reads_to(index);

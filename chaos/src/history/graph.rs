@@ -79,7 +79,7 @@ impl Tool {
     }
 
     /// Whether the tool's attempts write to the ledger.
-    pub(crate) fn leaves_marks(&self) -> bool {
+    pub(crate) fn writes_ledger(&self) -> bool {
         !matches!(self, Self::Echo { .. } | Self::Sleep { .. })
     }
 

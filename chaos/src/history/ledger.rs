@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 /// One line of the ledger.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Line {
-    pub(crate) event: Mark,
+    pub(crate) event: LineKind,
     pub(crate) graph: String,
     pub(crate) node: String,
     pub(crate) index: u32,
@@ -32,7 +32,7 @@ pub(crate) struct Invocation {
 /// The kind of a ledger line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Mark {
+pub(crate) enum LineKind {
     Start,
     /// The attempt is still running.
     Tick,

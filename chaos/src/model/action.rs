@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::scope::Scope;
-use super::world::{ATTEMPTS, FORAGERS, Held, LEADERS, MAX_RESTARTS, Role, World};
+use super::world::{ATTEMPTS, AttemptStatus, FORAGERS, LEADERS, MAX_RESTARTS, Role, World};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Action {
@@ -45,23 +45,23 @@ impl Action {
     /// A cheap precondition that filters out actions which cannot change the state.
     pub(super) fn is_possible(self, world: &World) -> bool {
         let [former, successor] = &world.leaders;
-        let leads = |leader: usize| matches!(world.leaders[leader].role, Role::Held | Role::Lost);
+        let leads = |leader: usize| matches!(world.leaders[leader].role, Role::Current | Role::Deposed);
         let holds = |forager: usize, attempt: usize| world.foragers[forager].attempts[attempt];
         match self {
             Self::Elect { kept } => successor.role == Role::NotElected && kept <= former.uncommitted.len(),
             Self::Commit { leader } => !world.leaders[leader].uncommitted.is_empty(),
-            Self::Decide { leader } => world.leaders[leader].role == Role::Held,
-            Self::CatchUp => former.role == Role::Lost,
-            Self::Resume | Self::Mark => former.role == Role::Held,
+            Self::Decide { leader } => world.leaders[leader].role == Role::Current,
+            Self::CatchUp => former.role == Role::Deposed,
+            Self::Resume | Self::Mark => former.role == Role::Current,
             Self::Hello { leader, .. } => leads(leader),
             Self::Report { forager, leader, attempt } => {
-                leads(leader) && matches!(holds(forager, attempt), Held::Ended(_))
+                leads(leader) && matches!(holds(forager, attempt), AttemptStatus::Ended(_))
             }
-            Self::ReceiveAssign { leader, attempt } => world.post[leader].assigns[attempt].is_some(),
-            Self::ReceiveCancel { leader, attempt } => world.post[leader].cancels[attempt].is_some(),
-            Self::ReceiveConfirmed { leader, attempt } => world.post[leader].confirmed[attempt],
-            Self::ReceiveWelcome { leader, forager } => world.post[leader].welcomes[forager].is_some(),
-            Self::Finish { forager, attempt } => holds(forager, attempt) == Held::Running,
+            Self::ReceiveAssign { leader, attempt } => world.messages[leader].assigns[attempt].is_some(),
+            Self::ReceiveCancel { leader, attempt } => world.messages[leader].cancels[attempt].is_some(),
+            Self::ReceiveConfirmed { leader, attempt } => world.messages[leader].confirmed[attempt],
+            Self::ReceiveWelcome { leader, forager } => world.messages[leader].welcomes[forager].is_some(),
+            Self::Finish { forager, attempt } => holds(forager, attempt) == AttemptStatus::Running,
             Self::Restart { .. } => world.restarts < MAX_RESTARTS,
             Self::Tick | Self::Retry => true,
         }

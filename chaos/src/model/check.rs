@@ -41,7 +41,7 @@ pub(super) struct Run {
     states: usize,
     unique: usize,
     depth: usize,
-    cores: usize,
+    cached: usize,
     took: Duration,
     always: Vec<&'static str>,
     sometimes: Vec<&'static str>,
@@ -49,10 +49,13 @@ pub(super) struct Run {
 
 impl fmt::Display for Run {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { scope, effects, states, unique, depth, cores, took, always, sometimes } = self;
+        let Self { scope, effects, states, unique, depth, cached, took, always, sometimes } = self;
         let seconds = took.as_secs_f64();
         writeln!(f, "{}, {}: every state visited", effects.as_str(), scope.name)?;
-        writeln!(f, "  {states} states, {unique} unique, depth {depth}, {cores} of the state machine, {seconds:.1} s")?;
+        writeln!(
+            f,
+            "  {states} states, {unique} unique, depth {depth}, {cached} of the state machine, {seconds:.1} s"
+        )?;
         always.iter().try_for_each(|name| writeln!(f, "  always: {name}"))?;
         sometimes.iter().try_for_each(|name| writeln!(f, "  reached: {name}"))
     }
@@ -70,8 +73,12 @@ pub(super) fn exhaust(effects: EffectClass, scope: Scope) -> anyhow::Result<Run>
             (Expectation::Always, false) => always.push(property.name),
             (Expectation::Sometimes, true) => sometimes.push(property.name),
             (Expectation::Always | Expectation::Eventually, _) => {
-                let way = checker.discovery(property.name).map(|path| ActionPath(path.into_actions()));
-                bail!("{} is violated:\n{}", property.name, way.map(|way| way.to_string()).unwrap_or_default());
+                let counterexample = checker.discovery(property.name).map(|path| ActionPath(path.into_actions()));
+                bail!(
+                    "{} is violated:\n{}",
+                    property.name,
+                    counterexample.map(|counterexample| counterexample.to_string()).unwrap_or_default()
+                );
             }
             (Expectation::Sometimes, false) => {
                 bail!("never reached: {}; the model lacks coverage", property.name)
@@ -84,7 +91,7 @@ pub(super) fn exhaust(effects: EffectClass, scope: Scope) -> anyhow::Result<Run>
         states: checker.state_count(),
         unique: checker.unique_state_count(),
         depth: checker.max_depth(),
-        cores: checker.model().cores.len(),
+        cached: checker.model().state_cache.len(),
         took: began.elapsed(),
         always,
         sometimes,
@@ -118,13 +125,13 @@ pub(super) fn shortest(
     Ok(best)
 }
 
-fn find(effects: EffectClass, scope: Scope, rules: Rules, property: Property, most_steps: usize) -> Option<ActionPath> {
+fn find(effects: EffectClass, scope: Scope, rules: Rules, property: Property, max_steps: usize) -> Option<ActionPath> {
     let model = ClusterModel::new(effects, scope, rules);
     let names = BTreeSet::from([property.name()]);
     let checker = model
         .checker()
         .finish_when(HasDiscoveries::AnyOf(names))
-        .target_max_depth(most_steps.saturating_add(2)) // the limit counts states and is exclusive
+        .target_max_depth(max_steps.saturating_add(2)) // the limit counts states and is exclusive
         .spawn_bfs()
         .join();
     checker.discovery(property.name()).map(|path| ActionPath(path.into_actions()))

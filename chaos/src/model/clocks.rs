@@ -35,7 +35,7 @@ pub(super) fn policy(with_drift_allowance: bool) -> Policy {
 
 /// The lease that a leader grants if its last message that a quorum acknowledged was sent `ticks` ago.
 pub(super) fn grant(terms: LeaseTerms, ticks: u8) -> Option<u8> {
-    let asked_at = Duration::from_secs(1);
-    let now = asked_at + Duration::from_millis((SLOW * ticks).into());
-    terms.grant(now, asked_at).and_then(|length| u8::try_from(length.0).ok())
+    let sent_at = Duration::from_secs(1);
+    let now = sent_at + Duration::from_millis((SLOW * ticks).into());
+    terms.grant(now, sent_at).and_then(|length| u8::try_from(length.0).ok())
 }

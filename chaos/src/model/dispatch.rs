@@ -1,8 +1,8 @@
 //! Models dispatch. A leader sends each message as early as its state allows, because delivery can be delayed anyway.
 
-use super::cores::Core;
-use super::order::{Order, forager_no};
+use super::model_command::{ModelCommand, forager_no};
 use super::properties::Property;
+use super::state_cache::CachedState;
 use super::transition::Transition;
 use super::view::Attempt;
 use super::world::{ATTEMPTS, FORAGERS};
@@ -14,20 +14,20 @@ impl Transition<'_> {
         if !leader.leads() {
             return;
         }
-        let core = self.model.cores.core(leader.applied);
+        let cached = self.model.state_cache.get(leader.applied);
         for forager in 0..FORAGERS {
-            if self.world.leaders[number].contacts[forager].is_some() && !self.is_withheld(number, forager, &core) {
-                self.dispatch_to(number, forager, &core);
+            if self.world.leaders[number].contacts[forager].is_some() && !self.is_withheld(number, forager, &cached) {
+                self.dispatch_to(number, forager, &cached);
             }
         }
     }
 
-    fn dispatch_to(&mut self, number: usize, forager: usize, core: &Core) {
-        let incarnation = core.view.incarnations[forager];
+    fn dispatch_to(&mut self, number: usize, forager: usize, cached: &CachedState) {
+        let incarnation = cached.view.incarnations[forager];
         for attempt in 0..ATTEMPTS {
-            match core.view.attempts[attempt] {
+            match cached.view.attempts[attempt] {
                 Some(Attempt::Open { forager: at, is_cancelled }) if at == forager => {
-                    let sent = &mut self.world.post[number];
+                    let sent = &mut self.world.messages[number];
                     let messages = if is_cancelled { &mut sent.cancels } else { &mut sent.assigns };
                     messages[attempt] = Some(incarnation);
                 }
@@ -40,12 +40,13 @@ impl Transition<'_> {
     }
 
     fn dispatch_uncommitted(&mut self, number: usize, to: usize) {
-        let orders: Vec<Order> = self.world.leaders[number].uncommitted.iter().flatten().copied().collect();
-        for order in orders {
-            if let Order::Assign { forager, incarnation, attempt } = order
+        let model_commands: Vec<ModelCommand> =
+            self.world.leaders[number].uncommitted.iter().flatten().copied().collect();
+        for model_command in model_commands {
+            if let ModelCommand::Assign { forager, incarnation, attempt } = model_command
                 && forager == to
             {
-                self.world.post[number].assigns[attempt] = Some(incarnation);
+                self.world.messages[number].assigns[attempt] = Some(incarnation);
                 self.break_property(Property::CommitBeforeDispatch);
             }
         }
@@ -53,14 +54,14 @@ impl Transition<'_> {
 
     /// Notes that a leader sends a message. It violates S1 if the leader has restarted within its term.
     pub(super) fn sends(&mut self, number: usize) {
-        if self.world.leaders[number].life > 0 {
+        if self.world.leaders[number].restart_count > 0 {
             self.break_property(Property::OneLeader);
         }
     }
 
-    pub(super) fn is_withheld(&self, number: usize, forager: usize, core: &Core) -> bool {
+    pub(super) fn is_withheld(&self, number: usize, forager: usize, cached: &CachedState) -> bool {
         self.model.rules.withholding
             && !self.world.leaders[number].uncommitted.is_empty()
-            && self.world.leaders[number].in_flight(core).touches_forager(forager_no(forager))
+            && self.world.leaders[number].in_flight(cached).touches_forager(forager_no(forager))
     }
 }

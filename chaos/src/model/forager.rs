@@ -1,9 +1,9 @@
 //! Models how a forager handles messages from leaders, and what happens when it restarts.
 
-use super::order::Ended;
+use super::model_command::Ended;
 use super::properties::Property;
 use super::transition::Transition;
-use super::world::{ATTEMPTS, FORAGERS, Held, MAX_RESTARTS};
+use super::world::{ATTEMPTS, AttemptStatus, FORAGERS, MAX_RESTARTS};
 
 impl Transition<'_> {
     /// Records the epoch of a message from `leader`, and returns whether the forager accepts the message.
@@ -23,49 +23,51 @@ impl Transition<'_> {
 
     /// Handles `task.assign`. A duplicate does not start the attempt again.
     pub(super) fn on_assign(&mut self, leader: usize, attempt: usize) {
-        let Some(incarnation) = self.world.post[leader].assigns[attempt] else { return };
+        let Some(incarnation) = self.world.messages[leader].assigns[attempt] else { return };
         let forager = self.world.owners[attempt];
         if !self.is_addressed(forager, leader, incarnation) {
             return;
         }
         let epoch = Self::epoch(leader);
         match self.world.foragers[forager].attempts[attempt] {
-            Held::Unknown | Held::Unstarted { .. } if self.needs_lease(forager) => {
-                self.world.foragers[forager].attempts[attempt] = Held::Unstarted { epoch, incarnation };
+            AttemptStatus::Unknown | AttemptStatus::Unstarted { .. } if self.needs_lease(forager) => {
+                self.world.foragers[forager].attempts[attempt] = AttemptStatus::Unstarted { epoch, incarnation };
             }
-            Held::Unknown | Held::Unstarted { .. } => self.start(forager, attempt, epoch),
-            Held::Running | Held::Ended(_) | Held::Confirmed => {}
+            AttemptStatus::Unknown | AttemptStatus::Unstarted { .. } => self.start(forager, attempt, epoch),
+            AttemptStatus::Running | AttemptStatus::Ended(_) | AttemptStatus::Confirmed => {}
         }
     }
 
     /// Handles `task.cancel`. If it overtakes the assignment, the attempt never starts.
     pub(super) fn on_cancel(&mut self, leader: usize, attempt: usize) {
-        let Some(incarnation) = self.world.post[leader].cancels[attempt] else { return };
+        let Some(incarnation) = self.world.messages[leader].cancels[attempt] else { return };
         let forager = self.world.owners[attempt];
         if !self.is_addressed(forager, leader, incarnation) {
             return;
         }
-        let held = &mut self.world.foragers[forager].attempts[attempt];
-        match *held {
-            Held::Unknown | Held::Unstarted { .. } => *held = Held::Ended(Ended::Cancelled { started: false }),
-            Held::Running => *held = Held::Ended(Ended::Cancelled { started: true }),
-            Held::Ended(_) | Held::Confirmed => {}
+        let status = &mut self.world.foragers[forager].attempts[attempt];
+        match *status {
+            AttemptStatus::Unknown | AttemptStatus::Unstarted { .. } => {
+                *status = AttemptStatus::Ended(Ended::Cancelled { started: false })
+            }
+            AttemptStatus::Running => *status = AttemptStatus::Ended(Ended::Cancelled { started: true }),
+            AttemptStatus::Ended(_) | AttemptStatus::Confirmed => {}
         }
     }
 
     /// Handles `task.confirmed`, which lets the forager discard the attempt's result.
     pub(super) fn on_confirmed(&mut self, leader: usize, attempt: usize) {
-        if !self.world.post[leader].confirmed[attempt] {
+        if !self.world.messages[leader].confirmed[attempt] {
             return;
         }
         let forager = self.world.owners[attempt];
         if !self.accepts_from(forager, leader) {
             return;
         }
-        let held = &mut self.world.foragers[forager].attempts[attempt];
-        if let Held::Ended(ended) = *held {
-            *held = Held::Confirmed;
-            let view = &self.model.cores.core(self.world.committed).view;
+        let status = &mut self.world.foragers[forager].attempts[attempt];
+        if let AttemptStatus::Ended(ended) = *status {
+            *status = AttemptStatus::Confirmed;
+            let view = &self.model.state_cache.get(self.world.committed).view;
             let is_awaited = view.undecided == Some(attempt) && ended == Ended::Succeeded;
             if view.is_open_at(attempt, forager) || is_awaited {
                 self.break_property(Property::ResultsSurvive);
@@ -81,16 +83,16 @@ impl Transition<'_> {
         let own = &mut self.world.foragers[forager];
         own.lease = own.lease.max(left);
         own.lease_and_grace = own.lease + self.model.scope.grace;
-        self.begin_held(forager);
+        self.start_waiting_attempts(forager);
     }
 
     /// Starts the attempts that were waiting for a lease, if they were assigned in the newest known epoch.
-    fn begin_held(&mut self, forager: usize) {
+    fn start_waiting_attempts(&mut self, forager: usize) {
         for attempt in 0..ATTEMPTS {
             let own = &self.world.foragers[forager];
-            if let Held::Unstarted { epoch, incarnation } = own.attempts[attempt]
+            if let AttemptStatus::Unstarted { epoch, incarnation } = own.attempts[attempt]
                 && epoch == own.seen
-                && (own.incarnation() == Some(incarnation) || !self.model.rules.addressed_holdings)
+                && (own.incarnation() == Some(incarnation) || !self.model.rules.incarnation_check)
                 && !self.needs_lease(forager)
             {
                 self.start(forager, attempt, epoch);
@@ -100,7 +102,7 @@ impl Transition<'_> {
 
     /// Handles `queen.welcome`, which is valid only in the session of the process that sent the hello.
     pub(super) fn on_welcome(&mut self, leader: usize, forager: usize) {
-        let Some(welcome) = self.world.post[leader].welcomes[forager] else { return };
+        let Some(welcome) = self.world.messages[leader].welcomes[forager] else { return };
         if welcome.process != self.world.foragers[forager].process || !self.accepts_from(forager, leader) {
             return;
         }
@@ -116,7 +118,8 @@ impl Transition<'_> {
 
     /// Starts an attempt that was assigned in `epoch`, and records any property that the start violates.
     fn start(&mut self, forager: usize, attempt: usize, epoch: u8) {
-        let all_running = |number: usize| self.world.foragers[number].those(|held| held == Held::Running);
+        let all_running =
+            |number: usize| self.world.foragers[number].attempts_where(|status| status == AttemptStatus::Running);
         if (0..FORAGERS).any(|number| all_running(number) != 0) {
             self.break_property(Property::OneLiveAttempt);
         }
@@ -126,20 +129,20 @@ impl Transition<'_> {
         if self.world.started & (1 << attempt) != 0 {
             self.break_property(Property::SingleStart);
         }
-        let decisions = self.model.cores.core(self.world.committed).view.decisions;
+        let decisions = self.model.state_cache.get(self.world.committed).view.decisions;
         let starts = self.world.started.count_ones() as usize;
         if self.model.is_irrevocable() && starts > decisions {
             self.break_property(Property::Irrevocable);
         }
         self.world.started |= 1 << attempt;
-        self.world.foragers[forager].attempts[attempt] = Held::Running;
+        self.world.foragers[forager].attempts[attempt] = AttemptStatus::Running;
     }
 
     /// Completes a running program successfully.
     pub(super) fn finish(&mut self, forager: usize, attempt: usize) {
-        let held = &mut self.world.foragers[forager].attempts[attempt];
-        if *held == Held::Running {
-            *held = Held::Ended(Ended::Succeeded);
+        let status = &mut self.world.foragers[forager].attempts[attempt];
+        if *status == AttemptStatus::Running {
+            *status = AttemptStatus::Ended(Ended::Succeeded);
         }
     }
 
@@ -157,12 +160,14 @@ impl Transition<'_> {
         if !with_keeper {
             (own.lease, own.lease_and_grace) = (0, 0);
         }
-        for held in &mut own.attempts {
-            *held = match *held {
-                _ if !has_journal => Held::Unknown,
-                Held::Running if !with_keeper => Held::Ended(Ended::Interrupted),
-                kept @ (Held::Running | Held::Ended(_)) => kept,
-                Held::Unknown | Held::Unstarted { .. } | Held::Confirmed => Held::Unknown,
+        for status in &mut own.attempts {
+            *status = match *status {
+                _ if !has_journal => AttemptStatus::Unknown,
+                AttemptStatus::Running if !with_keeper => AttemptStatus::Ended(Ended::Interrupted),
+                kept @ (AttemptStatus::Running | AttemptStatus::Ended(_)) => kept,
+                AttemptStatus::Unknown | AttemptStatus::Unstarted { .. } | AttemptStatus::Confirmed => {
+                    AttemptStatus::Unknown
+                }
             };
         }
     }

@@ -4,9 +4,9 @@ use antfarm_scheduler::{Ending, InstanceState};
 use stateright::Property as Checked;
 
 use super::ClusterModel;
-use super::order::{Ended, Order};
+use super::model_command::{Ended, ModelCommand};
 use super::view::{Attempt, View};
-use super::world::{FORAGERS, Held, Role, World};
+use super::world::{AttemptStatus, FORAGERS, Role, World};
 
 /// A safety property from the list in `chaos/README.md`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -79,7 +79,7 @@ pub(super) fn all(model: &ClusterModel) -> Vec<Checked<ClusterModel>> {
         sometimes.push(Checked::sometimes("a message of a former leader is refused", a_former_leader_is_refused));
         sometimes.push(Checked::sometimes("a former leader grants a lease that counts", a_former_leader_grants));
     } else {
-        sometimes.push(Checked::sometimes("a result follows a loss in the log", comes_too_late));
+        sometimes.push(Checked::sometimes("a result follows a loss in the log", result_follows_loss));
     }
     if model.scope.marks {
         sometimes.push(Checked::sometimes(
@@ -87,7 +87,7 @@ pub(super) fn all(model: &ClusterModel) -> Vec<Checked<ClusterModel>> {
             |model: &ClusterModel, world: &World| {
                 let successor = &world.leaders[1];
                 let has_waited = |forager: usize| world.waited[forager] > successor.since;
-                successor.role == Role::Held
+                successor.role == Role::Current
                     && committed(model, world, |view| {
                         (0..FORAGERS).any(|forager| has_waited(forager) && !view.lost[forager])
                     })
@@ -101,7 +101,7 @@ pub(super) fn all(model: &ClusterModel) -> Vec<Checked<ClusterModel>> {
                 let own = &world.foragers[0];
                 own.process == 0
                     && own.journal > 0
-                    && own.attempts[0] == Held::Running
+                    && own.attempts[0] == AttemptStatus::Running
                     && committed(model, world, |view| view.is_open_at(0, 0))
             },
         ));
@@ -114,8 +114,8 @@ pub(super) fn all(model: &ClusterModel) -> Vec<Checked<ClusterModel>> {
     always.into_iter().chain(sometimes).collect()
 }
 
-fn committed<T>(model: &ClusterModel, world: &World, look: impl Fn(&View) -> T) -> T {
-    look(&model.cores.core(world.committed).view)
+fn committed<T>(model: &ClusterModel, world: &World, inspect: impl Fn(&View) -> T) -> T {
+    inspect(&model.state_cache.get(world.committed).view)
 }
 
 fn succeeds_after_a_loss(model: &ClusterModel, world: &World) -> bool {
@@ -128,12 +128,12 @@ fn succeeds_after_a_loss(model: &ClusterModel, world: &World) -> bool {
 /// Whether the deposed leader would dispatch to a forager that has already seen the newer epoch.
 fn a_former_leader_is_refused(model: &ClusterModel, world: &World) -> bool {
     let former = &world.leaders[0];
-    let view = &model.cores.core(former.applied).view;
+    let view = &model.state_cache.get(former.applied).view;
     let is_refused = |forager: usize| {
         let is_sent = (0..view.attempts.len()).any(|attempt| view.is_open_at(attempt, forager));
         is_sent && former.contacts[forager].is_some() && world.foragers[forager].seen > 1
     };
-    former.role == Role::Lost && (0..FORAGERS).any(is_refused)
+    former.role == Role::Deposed && (0..FORAGERS).any(is_refused)
 }
 
 fn a_former_leader_grants(_: &ClusterModel, world: &World) -> bool {
@@ -141,30 +141,31 @@ fn a_former_leader_grants(_: &ClusterModel, world: &World) -> bool {
         let own = &world.foragers[forager];
         own.seen == 1 && own.lease > 0 && world.leaders[0].contacts[forager].is_some()
     };
-    world.leaders[0].role == Role::Lost && world.leaders[1].since > 0 && (0..FORAGERS).any(counts)
+    world.leaders[0].role == Role::Deposed && world.leaders[1].since > 0 && (0..FORAGERS).any(counts)
 }
 
 fn continues_after_a_restart(model: &ClusterModel, world: &World) -> bool {
     committed(model, world, |view| {
-        let goes_on = |forager: usize| {
+        let continues = |forager: usize| {
             let own = &world.foragers[forager];
-            let runs = |attempt: usize| own.attempts[attempt] == Held::Running && view.is_open_at(attempt, forager);
+            let runs =
+                |attempt: usize| own.attempts[attempt] == AttemptStatus::Running && view.is_open_at(attempt, forager);
             own.process > 0
                 && own.incarnation() == Some(view.incarnations[forager])
                 && (0..view.attempts.len()).any(runs)
         };
-        (0..FORAGERS).any(goes_on)
+        (0..FORAGERS).any(continues)
     })
 }
 
-fn comes_too_late(_: &ClusterModel, world: &World) -> bool {
+fn result_follows_loss(_: &ClusterModel, world: &World) -> bool {
     let mut uncommitted = world.leaders[0].uncommitted.iter().flatten();
-    uncommitted.any(|order| matches!(order, Order::Lose { .. }))
-        && uncommitted.any(|order| matches!(order, Order::End { ended: Ended::Succeeded, .. }))
+    uncommitted.any(|model_command| matches!(model_command, ModelCommand::Lose { .. }))
+        && uncommitted.any(|model_command| matches!(model_command, ModelCommand::End { ended: Ended::Succeeded, .. }))
 }
 
 fn waits_for_a_lease(_: &ClusterModel, world: &World) -> bool {
-    world.foragers.iter().any(|own| own.those(|held| matches!(held, Held::Unstarted { .. })) != 0)
+    world.foragers.iter().any(|own| own.attempts_where(|status| matches!(status, AttemptStatus::Unstarted { .. })) != 0)
 }
 
 fn succeeds_after_a_decision(model: &ClusterModel, world: &World) -> bool {
@@ -172,5 +173,6 @@ fn succeeds_after_a_decision(model: &ClusterModel, world: &World) -> bool {
 }
 
 fn is_ended_by_its_lease(_: &ClusterModel, world: &World) -> bool {
-    world.restarts == 0 && world.foragers.iter().any(|own| own.attempts.contains(&Held::Ended(Ended::Interrupted)))
+    world.restarts == 0
+        && world.foragers.iter().any(|own| own.attempts.contains(&AttemptStatus::Ended(Ended::Interrupted)))
 }

@@ -2,9 +2,9 @@
 
 use super::clocks::grant;
 use super::messages::Welcome;
-use super::order::{AttemptSet, Order, forager_no, process_number};
+use super::model_command::{AttemptSet, ModelCommand, forager_no, process_number};
 use super::transition::Transition;
-use super::world::{ATTEMPTS, Held, Role};
+use super::world::{ATTEMPTS, AttemptStatus, Role};
 
 impl Transition<'_> {
     /// Handles a hello: adopts the current incarnation, or registers a new one (queen: `leader/registration.rs`).
@@ -14,31 +14,35 @@ impl Transition<'_> {
         if !leader.leads() || hello.seen > Self::epoch(number) {
             return;
         }
-        let core = self.model.cores.core(leader.applied);
-        let record = core.forager(forager);
+        let cached = self.model.state_cache.get(leader.applied);
+        let record = cached.forager(forager);
         let process = Some(process_number(forager, hello.process));
-        let speaks_for = hello.incarnation().is_some_and(|own| own == core.view.incarnations[forager]);
-        let holds =
-            (hello.those(|held| matches!(held, Held::Unstarted { .. })), hello.those(|held| held == Held::Running));
-        if !record.lost && (speaks_for || record.is_process(process)) {
+        let is_current = hello.incarnation().is_some_and(|own| own == cached.view.incarnations[forager]);
+        let holds = (
+            hello.attempts_where(|status| matches!(status, AttemptStatus::Unstarted { .. })),
+            hello.attempts_where(|status| status == AttemptStatus::Running),
+        );
+        if !record.lost && (is_current || record.is_process(process)) {
             let process = hello.process;
             self.adopt(number, forager, process, holds);
-        } else if record.may_be_followed_by(process, Some(core.incarnation(forager, hello.journal))) {
+        } else if record.may_be_followed_by(process, Some(cached.incarnation(forager, hello.journal))) {
             self.register(number, forager, holds);
         }
     }
 
-    fn register(&mut self, number: usize, forager: usize, (held, running): (AttemptSet, AttemptSet)) {
+    fn register(&mut self, number: usize, forager: usize, (unstarted, running): (AttemptSet, AttemptSet)) {
         let hello = &self.world.foragers[forager];
-        let order = Order::Register { forager, process: hello.process, journal: hello.journal, held, running };
-        let is_its = |other: &Order| matches!(other, Order::Register { forager: other, .. } if *other == forager);
-        let is_under_way = self.world.leaders[number].uncommitted.iter().flatten().any(is_its);
-        let committed = self.model.cores.core(self.world.committed);
+        let model_command =
+            ModelCommand::Register { forager, process: hello.process, journal: hello.journal, unstarted, running };
+        let is_same_forager =
+            |other: &ModelCommand| matches!(other, ModelCommand::Register { forager: other, .. } if *other == forager);
+        let is_in_flight = self.world.leaders[number].uncommitted.iter().flatten().any(is_same_forager);
+        let committed = self.model.state_cache.get(self.world.committed);
         let registrations: u8 = committed.view.incarnations.iter().sum();
         // To limit the state space, a forager that never got an attempt does not register again.
-        let is_of_use = self.world.owners.contains(&forager) && registrations < self.model.scope.registrations;
-        if is_of_use && !is_under_way && self.can_propose(number) {
-            self.propose(number, vec![order]);
+        let is_useful = self.world.owners.contains(&forager) && registrations < self.model.scope.registrations;
+        if is_useful && !is_in_flight && self.can_propose(number) {
+            self.propose(number, vec![model_command]);
         }
     }
 
@@ -48,19 +52,19 @@ impl Transition<'_> {
         number: usize,
         forager: usize,
         process: u8,
-        (held, running): (AttemptSet, AttemptSet),
+        (unstarted, running): (AttemptSet, AttemptSet),
     ) {
         let leader = &mut self.world.leaders[number];
-        let core = self.model.cores.core(leader.applied);
-        let incarnation = core.view.incarnations[forager];
+        let cached = self.model.state_cache.get(leader.applied);
+        let incarnation = cached.view.incarnations[forager];
         leader.contacts[forager] = Some(0);
-        let sent = &mut self.world.post[number];
+        let sent = &mut self.world.messages[number];
         if self.world.foragers[forager].incarnation() != Some(incarnation) {
             sent.welcomes[forager] = Some(Welcome { process, incarnation });
         }
-        for attempt in (0..ATTEMPTS).filter(|attempt| (held | running) & (1 << attempt) != 0) {
-            let is_awaited = running & (1 << attempt) != 0 && core.view.undecided == Some(attempt);
-            if !core.view.is_open_at(attempt, forager) && !is_awaited {
+        for attempt in (0..ATTEMPTS).filter(|attempt| (unstarted | running) & (1 << attempt) != 0) {
+            let is_awaited = running & (1 << attempt) != 0 && cached.view.undecided == Some(attempt);
+            if !cached.view.is_open_at(attempt, forager) && !is_awaited {
                 sent.cancels[attempt] = Some(incarnation);
             }
         }
@@ -70,11 +74,11 @@ impl Transition<'_> {
     /// Whether a leader accepts heartbeats and results from the forager's current process.
     fn accepts_reports(&self, number: usize, forager: usize) -> bool {
         let leader = &self.world.leaders[number];
-        let core = self.model.cores.core(leader.applied);
+        let cached = self.model.state_cache.get(leader.applied);
         let own = &self.world.foragers[forager];
         leader.leads()
             && leader.contacts[forager].is_some()
-            && own.incarnation() == Some(core.view.incarnations[forager])
+            && own.incarnation() == Some(cached.view.incarnations[forager])
             && own.seen <= Self::epoch(number)
     }
 
@@ -85,14 +89,14 @@ impl Transition<'_> {
             return;
         }
         self.world.leaders[number].contacts[forager] = Some(0);
-        let core = self.model.cores.core(self.world.leaders[number].applied);
-        let is_marked = self.model.rules.silence && core.state.silent_since(forager_no(forager)).is_some();
-        if self.is_withheld(number, forager, &core) || is_marked {
+        let cached = self.model.state_cache.get(self.world.leaders[number].applied);
+        let is_marked = self.model.rules.silence && cached.state.silent_since(forager_no(forager)).is_some();
+        if self.is_withheld(number, forager, &cached) || is_marked {
             return;
         }
         // A deposed leader's last quorum acknowledgement came before its successor's term began.
-        let is_lost = self.world.leaders[number].role == Role::Lost;
-        let ticks = if is_lost && self.model.rules.bounded_grants { self.world.leaders[1].since } else { 0 };
+        let is_deposed = self.world.leaders[number].role == Role::Deposed;
+        let ticks = if is_deposed && self.model.rules.bounded_grants { self.world.leaders[1].since } else { 0 };
         if let Some(left) = grant(self.model.policy.lease(), ticks) {
             self.sends(number);
             self.on_lease(number, forager, left);
@@ -104,21 +108,26 @@ impl Transition<'_> {
         if !self.accepts_reports(number, forager) {
             return;
         }
-        let core = self.model.cores.core(self.world.leaders[number].applied);
-        let is_open = core.view.is_open_at(attempt, forager);
-        let order = match self.world.foragers[forager].attempts[attempt] {
-            Held::Ended(ended) if is_open || core.view.undecided == Some(attempt) => {
-                Some(Order::End { forager, attempt, ended })
+        let cached = self.model.state_cache.get(self.world.leaders[number].applied);
+        let is_open = cached.view.is_open_at(attempt, forager);
+        let model_command = match self.world.foragers[forager].attempts[attempt] {
+            AttemptStatus::Ended(ended) if is_open || cached.view.undecided == Some(attempt) => {
+                Some(ModelCommand::End { forager, attempt, ended })
             }
-            Held::Ended(_) => {
-                self.world.post[number].confirmed[attempt] = true;
+            AttemptStatus::Ended(_) => {
+                self.world.messages[number].confirmed[attempt] = true;
                 None
             }
-            Held::Unknown | Held::Unstarted { .. } | Held::Running | Held::Confirmed => None,
+            AttemptStatus::Unknown
+            | AttemptStatus::Unstarted { .. }
+            | AttemptStatus::Running
+            | AttemptStatus::Confirmed => None,
         };
         let leader = &self.world.leaders[number];
-        if let Some(order) = order.filter(|order| self.can_propose(number) && !leader.has_uncommitted(order)) {
-            self.propose(number, vec![order]);
+        if let Some(model_command) =
+            model_command.filter(|model_command| self.can_propose(number) && !leader.has_uncommitted(model_command))
+        {
+            self.propose(number, vec![model_command]);
         }
     }
 }

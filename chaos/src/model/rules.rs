@@ -7,7 +7,7 @@ pub(super) struct Rules {
     /// A leader dispatches only committed assignments.
     pub(super) commit_before_dispatch: bool,
     /// A restarted leader never resumes its old term.
-    pub(super) one_life_per_term: bool,
+    pub(super) one_process_per_term: bool,
     /// An attempt that must not overlap starts only under a lease, and a guarded one is killed when the lease expires.
     pub(super) lease: bool,
     /// A forager's journal records across restarts which attempts started and ended.
@@ -16,7 +16,7 @@ pub(super) struct Rules {
     pub(super) fencing: bool,
     /// An attempt assigned to a former incarnation does not start under the next incarnation's lease (scheduler design,
     /// step 10).
-    pub(super) addressed_holdings: bool,
+    pub(super) incarnation_check: bool,
     /// A leader's lease grants are bounded by its last quorum acknowledgement (scheduler design, step 2).
     pub(super) bounded_grants: bool,
     /// An incarnation gets no work or lease once its loss or replacement is proposed (scheduler design, step 8).
@@ -33,11 +33,11 @@ impl Rules {
     /// All rules enabled, as in the product.
     pub(super) const ALL: Self = Self {
         commit_before_dispatch: true,
-        one_life_per_term: true,
+        one_process_per_term: true,
         lease: true,
         journal: true,
         fencing: true,
-        addressed_holdings: true,
+        incarnation_check: true,
         bounded_grants: true,
         withholding: true,
         drift_allowance: true,

@@ -19,12 +19,12 @@ pub(super) struct Scope {
 
 impl Scope {
     /// Two leaders. The first keeps acting as a leader after it is deposed.
-    pub(super) const SUCCESSION: Self =
+    pub(super) const TWO_LEADERS: Self =
         Self { name: "two leaders", has_successor: true, uncommitted: 1, registrations: 1, marks: false, grace: 0 };
 
     /// Two leaders, the first with pipelined entries. It has millions of states, so only `--deep` runs it.
     pub(super) const DEEP: Self =
-        Self { name: "two leaders, the first with a pipeline", uncommitted: 2, ..Self::SUCCESSION };
+        Self { name: "two leaders, the first with a pipeline", uncommitted: 2, ..Self::TWO_LEADERS };
 
     /// One leader with pipelined entries, and foragers that register more often.
     pub(super) const PIPELINE: Self = Self {
@@ -32,12 +32,12 @@ impl Scope {
         has_successor: false,
         uncommitted: 2,
         registrations: 2,
-        ..Self::SUCCESSION
+        ..Self::TWO_LEADERS
     };
 
     /// The first leader logs that a forager is silent, so the second leader continues the wait for its lease to expire.
     pub(super) const SILENCE: Self =
-        Self { name: "two leaders and silence marks", marks: true, registrations: 0, ..Self::SUCCESSION };
+        Self { name: "two leaders and silence marks", marks: true, registrations: 0, ..Self::TWO_LEADERS };
 
     /// A disconnect grace lets attempts outlive the lease.
     pub(super) const GRACE: Self =
@@ -45,7 +45,7 @@ impl Scope {
 
     /// `SILENCE` and `GRACE`, each with both a second leader and a restart. Only `--deep` runs them.
     pub(super) const DEEP_WAITS: [Self; 2] = [
-        Self { name: "two leaders, silence marks and a restart", marks: true, ..Self::SUCCESSION },
-        Self { name: "two leaders and a disconnect grace", grace: 3, ..Self::SUCCESSION },
+        Self { name: "two leaders, silence marks and a restart", marks: true, ..Self::TWO_LEADERS },
+        Self { name: "two leaders and a disconnect grace", grace: 3, ..Self::TWO_LEADERS },
     ];
 }

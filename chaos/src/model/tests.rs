@@ -15,9 +15,15 @@ fn breaks(without: &str, first: Property) {
     let switch = SWITCHES.iter().find(|switch| switch.without == without).expect("there is such a rule");
     assert_eq!(switch.breaks.first(), Some(&first));
     for property in switch.breaks {
-        let way = check::shortest(switch.effects, switch.scope, switch.rules, *property).expect("it holds at first");
-        let way = way.unwrap_or_else(|| panic!("without {without} nothing breaks {}", property.name()));
-        println!("without {without}: {} is violated in {} steps\n{way}", property.name(), way.len());
+        let counterexample =
+            check::shortest(switch.effects, switch.scope, switch.rules, *property).expect("it holds at first");
+        let counterexample =
+            counterexample.unwrap_or_else(|| panic!("without {without} nothing breaks {}", property.name()));
+        println!(
+            "without {without}: {} is violated in {} steps\n{counterexample}",
+            property.name(),
+            counterexample.len()
+        );
     }
 }
 
@@ -96,7 +102,7 @@ mod long_check {
     #[test]
     #[ignore = "long: visits every state of the model"]
     fn all_properties_hold_for_guarded_tools_with_two_leaders() {
-        holds(EffectClass::Guarded, Scope::SUCCESSION);
+        holds(EffectClass::Guarded, Scope::TWO_LEADERS);
     }
 
     #[test]
@@ -108,7 +114,7 @@ mod long_check {
     #[test]
     #[ignore = "long: visits every state of the model"]
     fn all_properties_hold_for_irrevocable_tools_with_two_leaders() {
-        holds(EffectClass::Irrevocable, Scope::SUCCESSION);
+        holds(EffectClass::Irrevocable, Scope::TWO_LEADERS);
     }
 
     #[test]

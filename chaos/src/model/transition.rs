@@ -3,10 +3,10 @@
 use super::ClusterModel;
 use super::action::Action;
 use super::clocks::{LONG_AGO, SLOW};
-use super::order::Ended;
+use super::model_command::Ended;
 use super::properties::Property;
 use super::view::Attempt;
-use super::world::{ATTEMPTS, FORAGERS, Held, LEADERS, Role, World};
+use super::world::{ATTEMPTS, AttemptStatus, FORAGERS, LEADERS, Role, World};
 
 /// A step in progress.
 pub(super) struct Transition<'a> {
@@ -51,8 +51,8 @@ impl Transition<'_> {
             forager.lease = forager.lease.saturating_sub(SLOW);
             forager.lease_and_grace = forager.lease_and_grace.saturating_sub(SLOW);
             if forager.lease_and_grace == 0 && self.model.rules.lease && !self.model.is_irrevocable() {
-                for held in forager.attempts.iter_mut().filter(|held| **held == Held::Running) {
-                    *held = Held::Ended(Ended::Interrupted);
+                for status in forager.attempts.iter_mut().filter(|status| **status == AttemptStatus::Running) {
+                    *status = AttemptStatus::Ended(Ended::Interrupted);
                 }
             }
         }
@@ -65,25 +65,25 @@ impl Transition<'_> {
 
     /// Dispatches, and clears the parts of the state that cannot affect later steps.
     pub(super) fn normalize(&mut self) {
-        self.forget_fenced_leader();
-        self.forget_ends();
-        self.forget_waits();
+        self.clear_fenced_leader();
+        self.confirm_closed_attempts();
+        self.clear_unused_waits();
         for leader in 0..LEADERS {
             self.dispatch(leader);
-            self.forget_ages(leader);
-            self.forget_messages(leader);
+            self.normalize_ages(leader);
+            self.drop_ineffective_messages(leader);
         }
     }
 
     /// Clears a deposed leader's state once every forager has seen the higher epoch, because they all ignore it.
-    fn forget_fenced_leader(&mut self) {
+    fn clear_fenced_leader(&mut self) {
         let all_saw_new_epoch = self.world.foragers.iter().all(|forager| forager.seen == 2);
         let [former, successor] = &mut self.world.leaders;
-        if all_saw_new_epoch && former.role == Role::Lost && self.model.rules.fencing {
+        if all_saw_new_epoch && former.role == Role::Deposed && self.model.rules.fencing {
             former.role = Role::Fenced;
             former.applied = 0;
             former.uncommitted.clear();
-            (former.kept, former.of_former_life, former.life, former.since) = (0, 0, 0, 0);
+            (former.kept, former.entries_before_restart, former.restart_count, former.since) = (0, 0, 0, 0);
             former.contacts = [None; FORAGERS];
         }
         if successor.role == Role::NotElected {
@@ -93,13 +93,13 @@ impl Transition<'_> {
     }
 
     /// Treats the result of a closed attempt as confirmed, because a leader would only discard it.
-    fn forget_ends(&mut self) {
-        let committed = self.model.cores.core(self.world.committed);
+    fn confirm_closed_attempts(&mut self) {
+        let committed = self.model.state_cache.get(self.world.committed);
         for forager in &mut self.world.foragers {
-            for (attempt, held) in forager.attempts.iter_mut().enumerate() {
+            for (attempt, status) in forager.attempts.iter_mut().enumerate() {
                 let is_closed = matches!(committed.view.attempts[attempt], Some(Attempt::Closed(_)));
-                if is_closed && matches!(held, Held::Ended(_)) && committed.view.undecided != Some(attempt) {
-                    *held = Held::Confirmed;
+                if is_closed && matches!(status, AttemptStatus::Ended(_)) && committed.view.undecided != Some(attempt) {
+                    *status = AttemptStatus::Confirmed;
                 }
             }
         }
@@ -108,45 +108,45 @@ impl Transition<'_> {
     /// Whether no further step can affect a property: the instance is final, and no attempt is running, can start or
     /// has an unconfirmed result.
     pub(super) fn is_over(model: &ClusterModel, world: &World) -> bool {
-        let is_done = |held: &Held| matches!(held, Held::Unknown | Held::Confirmed);
-        model.cores.core(world.committed).view.instance.is_final()
+        let is_done = |status: &AttemptStatus| matches!(status, AttemptStatus::Unknown | AttemptStatus::Confirmed);
+        model.state_cache.get(world.committed).view.instance.is_final()
             && world.foragers.iter().flat_map(|forager| &forager.attempts).all(is_done)
-            && world.post.iter().all(|sent| sent.assigns == [None; ATTEMPTS])
+            && world.messages.iter().all(|sent| sent.assigns == [None; ATTEMPTS])
     }
 
-    fn forget_ages(&mut self, number: usize) {
-        let is_lost = self.world.leaders[number].role == Role::Lost;
+    fn normalize_ages(&mut self, number: usize) {
+        let is_deposed = self.world.leaders[number].role == Role::Deposed;
         let leader = &mut self.world.leaders[number];
-        if is_lost {
+        if is_deposed {
             leader.since = 0; // a deposed leader cannot declare a forager lost
         }
         let since = leader.since;
         leader.contacts.iter_mut().flatten().for_each(|ticks| *ticks = (*ticks).min(since));
     }
 
-    fn forget_messages(&mut self, leader: usize) {
+    fn drop_ineffective_messages(&mut self, leader: usize) {
         let epoch = Self::epoch(leader);
-        let World { foragers, post, owners, .. } = &mut self.world;
-        let sent = &mut post[leader];
+        let World { foragers, messages, owners, .. } = &mut self.world;
+        let sent = &mut messages[leader];
         let is_stale = |forager: usize| foragers[forager].seen > epoch && self.model.rules.fencing;
-        let is_news = |forager: usize| foragers[forager].seen < epoch;
+        let has_older_epoch = |forager: usize| foragers[forager].seen < epoch;
         for attempt in 0..ATTEMPTS {
             let Some(owner) = owners.get(attempt).copied() else { continue };
             let forager = &foragers[owner];
-            let held = forager.attempts[attempt];
+            let status = forager.attempts[attempt];
             let for_former = |incarnation: u8| forager.journal > incarnation;
-            let is_over = matches!(held, Held::Ended(_) | Held::Confirmed);
-            if !is_news(owner) {
-                let is_idle = is_over || held == Held::Running;
+            let is_over = matches!(status, AttemptStatus::Ended(_) | AttemptStatus::Confirmed);
+            if !has_older_epoch(owner) {
+                let is_idle = is_over || status == AttemptStatus::Running;
                 sent.assigns[attempt].take_if(|to| is_stale(owner) || for_former(*to) || is_idle);
                 sent.cancels[attempt].take_if(|to| is_stale(owner) || for_former(*to) || is_over);
-                sent.confirmed[attempt] &= !is_stale(owner) && matches!(held, Held::Ended(_));
+                sent.confirmed[attempt] &= !is_stale(owner) && matches!(status, AttemptStatus::Ended(_));
             }
         }
         for (number, forager) in foragers.iter().enumerate() {
             sent.welcomes[number].take_if(|welcome| {
                 let is_known = forager.incarnation() >= Some(welcome.incarnation);
-                forager.process != welcome.process || is_stale(number) || (!is_news(number) && is_known)
+                forager.process != welcome.process || is_stale(number) || (!has_older_epoch(number) && is_known)
             });
         }
     }

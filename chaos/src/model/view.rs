@@ -3,7 +3,7 @@
 use antfarm_model::{Fence, Incarnation};
 use antfarm_scheduler::{Ending, InstanceState, State};
 
-use super::order::{INSTANCE, forager_no};
+use super::model_command::{INSTANCE, forager_no};
 use super::world::{ATTEMPTS, FORAGERS};
 
 /// An attempt's status in the scheduler state.

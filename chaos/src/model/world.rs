@@ -1,9 +1,9 @@
 //! One state of the model: the committed state, two leaders, two foragers, messages in flight and past violations.
 
 use super::clocks::LONG_AGO;
-use super::cores::CoreNo;
 use super::messages::SentMessages;
-use super::order::{AttemptSet, Ended, Order};
+use super::model_command::{AttemptSet, Ended, ModelCommand};
+use super::state_cache::StateNo;
 
 pub(super) const LEADERS: usize = 2;
 pub(super) const FORAGERS: usize = 2;
@@ -23,10 +23,10 @@ pub(super) type Broken = u8;
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct World {
     /// The scheduler state after all committed entries.
-    pub(super) committed: CoreNo,
+    pub(super) committed: StateNo,
     pub(super) leaders: [Leader; LEADERS],
     pub(super) foragers: [Forager; FORAGERS],
-    pub(super) post: SentMessages,
+    pub(super) messages: SentMessages,
     /// The forager for which each attempt was proposed.
     pub(super) owners: Vec<usize>,
     /// Attempts that have started.
@@ -44,9 +44,9 @@ pub(super) enum Role {
     /// Not elected yet.
     NotElected,
     /// The current leader.
-    Held,
+    Current,
     /// Deposed, but still acting as a leader.
-    Lost,
+    Deposed,
     /// Deposed, and ignored by every forager.
     Fenced,
 }
@@ -56,14 +56,14 @@ pub(super) enum Role {
 pub(super) struct Leader {
     pub(super) role: Role,
     /// The state that this queen has applied.
-    pub(super) applied: CoreNo,
+    pub(super) applied: StateNo,
     /// The entries that this queen has proposed and not applied yet.
-    pub(super) uncommitted: Vec<Vec<Order>>,
+    pub(super) uncommitted: Vec<Vec<ModelCommand>>,
     /// How many entries at the start of `uncommitted` this queen proposed before restarting in the same term.
-    pub(super) of_former_life: usize,
+    pub(super) entries_before_restart: usize,
     /// How many entries at the start of `uncommitted` survived the election.
     pub(super) kept: usize,
-    pub(super) life: u8,
+    pub(super) restart_count: u8,
     /// Ticks since this queen became leader, capped at `LONG_AGO`.
     pub(super) since: u8,
     /// Ticks since each forager's last heartbeat, or `None` if its current incarnation has not contacted this leader.
@@ -72,7 +72,7 @@ pub(super) struct Leader {
 
 /// The status of an attempt on a forager and its keeper.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(super) enum Held {
+pub(super) enum AttemptStatus {
     /// The forager has no record of the attempt.
     Unknown,
     /// Assigned in this epoch to this incarnation, and waiting for a lease.
@@ -100,7 +100,7 @@ pub(super) struct Forager {
     pub(super) lease: u8,
     /// The remaining lease time plus the disconnect grace.
     pub(super) lease_and_grace: u8,
-    pub(super) attempts: [Held; ATTEMPTS],
+    pub(super) attempts: [AttemptStatus; ATTEMPTS],
 }
 
 impl Forager {
@@ -110,20 +110,20 @@ impl Forager {
     }
 
     /// The set of attempts whose status matches `which`.
-    pub(super) fn those(&self, which: impl Fn(Held) -> bool) -> AttemptSet {
+    pub(super) fn attempts_where(&self, which: impl Fn(AttemptStatus) -> bool) -> AttemptSet {
         (0..ATTEMPTS).filter(|attempt| which(self.attempts[*attempt])).fold(0, |set, attempt| set | 1 << attempt)
     }
 }
 
 impl World {
-    pub(super) fn first(core: CoreNo) -> Self {
+    pub(super) fn first(cached: StateNo) -> Self {
         let leader = |role| Leader {
             role,
-            applied: core,
+            applied: cached,
             uncommitted: Vec::new(),
-            of_former_life: 0,
+            entries_before_restart: 0,
             kept: 0,
-            life: 0,
+            restart_count: 0,
             since: LONG_AGO,
             contacts: [Some(0); FORAGERS],
         };
@@ -134,13 +134,13 @@ impl World {
             seen: 1,
             lease: 0,
             lease_and_grace: 0,
-            attempts: [Held::Unknown; ATTEMPTS],
+            attempts: [AttemptStatus::Unknown; ATTEMPTS],
         };
         Self {
-            committed: core,
-            leaders: [leader(Role::Held), leader(Role::NotElected)],
+            committed: cached,
+            leaders: [leader(Role::Current), leader(Role::NotElected)],
             foragers: [forager.clone(), forager],
-            post: SentMessages::default(),
+            messages: SentMessages::default(),
             owners: Vec::new(),
             started: 0,
             restarts: 0,

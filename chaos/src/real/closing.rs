@@ -16,32 +16,35 @@ use crate::work::RequestOutcome;
 const POLL_INTERVAL: Duration = Duration::from_millis(30);
 
 /// The timeout for any goal. Each goal's checker enforces its own, shorter bound.
-const GIVE_UP_AFTER: Duration = Duration::from_secs(75);
+const GOAL_TIMEOUT: Duration = Duration::from_secs(75);
 
 /// The page size for list requests.
 const PAGE: usize = 1_000;
 
 /// Waits until every queen has replayed its log and listens. Only then is a fault that restarted it over.
 pub(super) fn await_restarts(harness: &Harness<'_>, records: &mut RecordWriter<'_>) {
-    goal(records, Goal::Maintenance, Instant::now(), || all_answer(harness));
+    await_goal(records, Goal::Maintenance, Instant::now(), || all_respond(harness));
 }
 
 /// Waits for each liveness goal in turn and records how long it took. Returns whether a leader was found.
 pub(super) fn settle(harness: &Harness<'_>, records: &mut RecordWriter<'_>) -> bool {
     let healed = Instant::now();
-    let leader = goal(records, Goal::Leader, healed, || linearizable(harness, "/v1/graphs?limit=1").map(drop));
+    let leader = await_goal(records, Goal::Leader, healed, || linearizable(harness, "/v1/graphs?limit=1").map(drop));
     if leader.is_none() {
         return false;
     }
     let leader = Instant::now();
     let fresh = fresh_graph("fresh");
-    harness.known().graphs.push(fresh.clone());
-    let mut asker = harness.recorder.writer("closing-client");
-    goal(records, Goal::FreshSubmission, leader, || submit(harness, &mut asker, harness.cluster.queens()[0], &fresh));
-    if goal(records, Goal::AllFinal, leader, || operators_finished(harness).and_then(|()| all_final(harness))).is_some()
+    harness.submitted().graphs.push(fresh.clone());
+    let mut client_records = harness.recorder.writer("closing-client");
+    await_goal(records, Goal::FreshSubmission, leader, || {
+        submit(harness, &mut client_records, harness.cluster.queens()[0], &fresh)
+    });
+    if await_goal(records, Goal::AllFinal, leader, || operators_finished(harness).and_then(|()| all_final(harness)))
+        .is_some()
     {
         let mut sampler = harness.recorder.writer("closing-poll");
-        goal(records, Goal::Settled, Instant::now(), || settled(harness, &mut sampler));
+        await_goal(records, Goal::Settled, Instant::now(), || settled(harness, &mut sampler));
     }
     true
 }
@@ -63,14 +66,14 @@ pub(super) fn final_reads(harness: &Harness<'_>, records: &mut RecordWriter<'_>)
     }
 }
 
-/// Polls `look` until it succeeds, then records and returns the time since `since`. Returns `None` on a timeout.
-pub(super) fn goal(
+/// Polls `check` until it succeeds, then records and returns the time since `since`. Returns `None` on a timeout.
+pub(super) fn await_goal(
     records: &mut RecordWriter<'_>,
     goal: Goal,
     since: Instant,
-    look: impl FnMut() -> anyhow::Result<()>,
+    check: impl FnMut() -> anyhow::Result<()>,
 ) -> Option<Duration> {
-    let (after, last_look) = match reach(since, look) {
+    let (after, last_look) = match poll_until_ok(since, check) {
         Ok(after) => (Some(after), String::new()),
         Err(last_look) => (None, last_look),
     };
@@ -79,11 +82,11 @@ pub(super) fn goal(
     after
 }
 
-/// Polls `look` until it succeeds. Returns the time since `since`, or the last error on a timeout.
-fn reach(since: Instant, mut look: impl FnMut() -> anyhow::Result<()>) -> Result<Duration, String> {
-    let give_up = Instant::now() + GIVE_UP_AFTER;
+/// Polls `check` until it succeeds. Returns the time since `since`, or the last error on a timeout.
+fn poll_until_ok(since: Instant, mut check: impl FnMut() -> anyhow::Result<()>) -> Result<Duration, String> {
+    let give_up = Instant::now() + GOAL_TIMEOUT;
     loop {
-        match look() {
+        match check() {
             Ok(()) => return Ok(since.elapsed()),
             Err(last) if Instant::now() > give_up => return Err(format!("{last:#}")),
             Err(_) => std::thread::sleep(POLL_INTERVAL),
@@ -91,7 +94,7 @@ fn reach(since: Instant, mut look: impl FnMut() -> anyhow::Result<()>) -> Result
     }
 }
 
-fn all_answer(harness: &Harness<'_>) -> anyhow::Result<()> {
+fn all_respond(harness: &Harness<'_>) -> anyhow::Result<()> {
     harness.cluster.queens().into_iter().try_for_each(|queen| {
         let answer = harness.cluster.http(queen).within(TIMEOUT).get("/healthz")?;
         ensure!(answer.status == 200, "queen-{queen} is not healthy");
@@ -122,8 +125,8 @@ pub(super) fn submit(
     queen: u16,
     graph: &GraphSpec,
 ) -> anyhow::Result<()> {
-    let came = harness.ask(records, queen, &Call::Submit { graph: graph.clone() });
-    ensure!(matches!(came, RequestOutcome::Done), "a fresh submission is not acknowledged");
+    let outcome = harness.call_queen(records, queen, &Call::Submit { graph: graph.clone() });
+    ensure!(matches!(outcome, RequestOutcome::Done), "a fresh submission is not acknowledged");
     Ok(())
 }
 

@@ -106,7 +106,7 @@ impl Cluster {
 
     /// A queen that has never run.
     pub(super) fn spare(&self) -> Option<u16> {
-        self.all_queens().find(|queen| self.life_of_queen(*queen) == 0)
+        self.all_queens().find(|queen| self.start_count(*queen) == 0)
     }
 
     /// Records the result of a membership change.
@@ -148,7 +148,7 @@ impl Cluster {
     }
 
     /// The number of times that a queen was started.
-    pub(super) fn life_of_queen(&self, queen: u16) -> u32 {
+    pub(super) fn start_count(&self, queen: u16) -> u32 {
         self.processes.get(usize::from(queen) - 1).map_or(0, Process::life)
     }
 
@@ -165,7 +165,7 @@ impl Cluster {
     /// A queen's status according to its metrics, if it responds.
     pub(super) fn status(&self, queen: u16) -> Option<QueenStatus> {
         let metrics = self.http(queen).within(POLL_TIMEOUT).get("/metrics").ok()?;
-        QueenStatus::read(queen, self.life_of_queen(queen), &metrics.body)
+        QueenStatus::read(queen, self.start_count(queen), &metrics.body)
     }
 
     /// The first queen that claims to lead.

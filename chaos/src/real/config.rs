@@ -84,7 +84,7 @@ pub(super) fn forager(name: &str, cluster: &Cluster) -> String {
 
 /// A shell script that appends lines to the ledger while it runs. It behaves like the simulator's programs.
 fn script(program: &Program, forager: &str, ledger: &str) -> String {
-    let again = if program.asks_again {
+    let again = if program.requests_retry {
         "if [ \"$ANTFARM_ATTEMPT\" = 1 ]; then mark end ',\"exit\":75'; exit 75; fi\n"
     } else {
         ""

@@ -27,12 +27,12 @@ pub(super) struct Harness<'a> {
     pub(super) working: watch::Sender<()>,
     ops: AtomicU64,
     phase: AtomicU8,
-    known: Mutex<Submitted>,
+    submitted: Mutex<Submitted>,
 }
 
 impl<'a> Harness<'a> {
     pub(super) fn new(cluster: &'a Cluster, recorder: &'a Recorder) -> Self {
-        let (ops, phase, known) = (AtomicU64::new(0), AtomicU8::new(Phase::Calm as u8), Mutex::default());
+        let (ops, phase, submitted) = (AtomicU64::new(0), AtomicU8::new(Phase::Calm as u8), Mutex::default());
         Self {
             cluster,
             recorder,
@@ -40,7 +40,7 @@ impl<'a> Harness<'a> {
             working: watch::Sender::new(()),
             ops,
             phase,
-            known,
+            submitted,
         }
     }
 
@@ -61,8 +61,8 @@ impl<'a> Harness<'a> {
     }
 
     /// The graphs submitted so far.
-    pub(super) fn known(&self) -> MutexGuard<'_, Submitted> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(super) fn submitted(&self) -> MutexGuard<'_, Submitted> {
+        self.submitted.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// A random current member.
@@ -79,11 +79,11 @@ impl<'a> Harness<'a> {
     }
 
     /// Sends a request to a queen, and records its invocation and outcome in the history.
-    pub(super) fn ask(&self, records: &mut RecordWriter<'_>, queen: u16, call: &Call) -> RequestOutcome {
-        let life = self.cluster.life_of_queen(queen);
+    pub(super) fn call_queen(&self, records: &mut RecordWriter<'_>, queen: u16, call: &Call) -> RequestOutcome {
+        let life = self.cluster.start_count(queen);
         let op = self.invoke(records, queen, call);
         let answer = self.send(queen, call);
-        let life = Some(life).filter(|life| *life == self.cluster.life_of_queen(queen));
+        let life = Some(life).filter(|life| *life == self.cluster.start_count(queen));
         match answer {
             Ok(answer) if answer.status < 500 => self.answered(records, op, life, &answer, call),
             Ok(answer) => {
@@ -115,7 +115,7 @@ impl<'a> Harness<'a> {
         let acknowledged = graph.clone();
         records.write(What::Ok { op, status, index, life, graph });
         if let (Call::Submit { .. }, Some(graph)) = (call, acknowledged) {
-            self.known().acknowledged.insert(graph.id);
+            self.submitted().acknowledged.insert(graph.id);
         }
         RequestOutcome::Done
     }

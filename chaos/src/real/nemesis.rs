@@ -23,7 +23,7 @@ use std::collections::BTreeSet;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::closing::goal;
+use super::closing::await_goal;
 use super::cluster::Cluster;
 use super::harness::Harness;
 use crate::history::{FaultKind, Goal, RecordWriter, What};
@@ -53,23 +53,26 @@ const MAX_REST: Duration = Duration::from_millis(2_500);
 /// The percentage of rounds that add a second fault, if the scenario and the first fault allow that.
 const PAIR_PERCENT: u64 = 35;
 
-/// Injects faults for `lasting`, and undoes each. Without `in_pairs`, continues until each of `moves` has run once.
+/// Injects faults for `lasting`, and undoes each. Without `in_pairs`, continues until each of `targeted_faults` has run once.
 pub(super) fn inject_all(
     harness: &Harness<'_>,
     records: &mut RecordWriter<'_>,
     random: &mut Random,
-    (moves, in_pairs): (&[TargetedFault], bool),
+    (targeted_faults, in_pairs): (&[TargetedFault], bool),
     lasting: Duration,
 ) -> anyhow::Result<()> {
     let until = Instant::now() + lasting;
     let (mut number, mut turn) = (0, 0);
-    while Instant::now() < until || (!in_pairs && turn < moves.len()) {
-        let mut round = if in_pairs { draw(moves, random) } else { vec![moves[turn % moves.len()]] };
+    while Instant::now() < until || (!in_pairs && turn < targeted_faults.len()) {
+        let mut round =
+            if in_pairs { draw(targeted_faults, random) } else { vec![targeted_faults[turn % targeted_faults.len()]] };
         turn += 1;
         let hold = between(MIN_HOLD, MAX_HOLD, random);
         round.retain(|one| one.fault.kind != FaultKind::Membership || harness.cluster.spare().is_some());
         let needs_health = round.iter().any(|one| one.fault.overlap == Overlap::Never);
-        if needs_health && goal(records, Goal::Maintenance, Instant::now(), || all_ready(harness.cluster)).is_none() {
+        if needs_health
+            && await_goal(records, Goal::Maintenance, Instant::now(), || all_ready(harness.cluster)).is_none()
+        {
             return Ok(());
         }
         let injections = round.into_iter().map(|one| {
@@ -104,23 +107,24 @@ fn inject(fault: &Fault, mut injection: Injection<'_>) -> anyhow::Result<()> {
 }
 
 /// Draws one fault, or a network fault together with a process fault.
-fn draw(moves: &[TargetedFault], random: &mut Random) -> Vec<TargetedFault> {
-    let first = pick(moves, random);
+fn draw(targeted_faults: &[TargetedFault], random: &mut Random) -> Vec<TargetedFault> {
+    let first = pick(targeted_faults, random);
     let partner = match first.map(|first| first.fault.overlap) {
         Some(Overlap::Network) => Overlap::Process,
         Some(Overlap::Process) => Overlap::Network,
         Some(Overlap::Never) | None => return first.into_iter().collect(),
     };
-    let partners: Vec<TargetedFault> = moves.iter().copied().filter(|one| one.fault.overlap == partner).collect();
+    let partners: Vec<TargetedFault> =
+        targeted_faults.iter().copied().filter(|one| one.fault.overlap == partner).collect();
     let second = pick(&partners, random).filter(|_| random.percent(PAIR_PERCENT));
     first.into_iter().chain(second).collect()
 }
 
-/// Picks a random fault and target. Every kind of fault is equally likely, however often it appears in `moves`.
-fn pick(moves: &[TargetedFault], random: &mut Random) -> Option<TargetedFault> {
-    let kinds: BTreeSet<FaultKind> = moves.iter().map(|one| one.fault.kind).collect();
+/// Picks a random fault and target. Every kind of fault is equally likely, however often it appears in `targeted_faults`.
+fn pick(targeted_faults: &[TargetedFault], random: &mut Random) -> Option<TargetedFault> {
+    let kinds: BTreeSet<FaultKind> = targeted_faults.iter().map(|one| one.fault.kind).collect();
     let kind = *kinds.iter().nth(random.pick(kinds.len())?)?;
-    let of_kind: Vec<&TargetedFault> = moves.iter().filter(|one| one.fault.kind == kind).collect();
+    let of_kind: Vec<&TargetedFault> = targeted_faults.iter().filter(|one| one.fault.kind == kind).collect();
     Some(*of_kind[random.pick(of_kind.len())?])
 }
 
@@ -136,10 +140,12 @@ mod tests {
 
     #[test]
     fn random_draws_cover_every_fault_kind_and_pair_only_network_with_process_faults() {
-        let (moves, mut random) = (scenario::random().moves(), Random::new(1));
-        let rounds: Vec<Vec<TargetedFault>> = (0..2_000).map(|_| draw(&moves, &mut random)).collect();
-        let kinds = |moves: &[TargetedFault]| moves.iter().map(|one| one.fault.kind).collect::<BTreeSet<_>>();
-        assert_eq!(kinds(&rounds.concat()), kinds(&moves));
+        let (targeted_faults, mut random) = (scenario::random().targeted_faults(), Random::new(1));
+        let rounds: Vec<Vec<TargetedFault>> = (0..2_000).map(|_| draw(&targeted_faults, &mut random)).collect();
+        let kinds = |targeted_faults: &[TargetedFault]| {
+            targeted_faults.iter().map(|one| one.fault.kind).collect::<BTreeSet<_>>()
+        };
+        assert_eq!(kinds(&rounds.concat()), kinds(&targeted_faults));
         let pairs = rounds.iter().filter(|round| round.len() > 1);
         let pairs: BTreeSet<Vec<Overlap>> =
             pairs.map(|pair| pair.iter().map(|one| one.fault.overlap).collect()).collect();

@@ -66,7 +66,7 @@ impl Network {
     }
 
     /// Runs a closure on the clients' host. Threads that it spawns inherit that namespace.
-    pub(super) fn among_clients<T: Send>(&self, run: impl FnOnce() -> T + Send) -> T {
+    pub(super) fn on_client_host<T: Send>(&self, run: impl FnOnce() -> T + Send) -> T {
         match self {
             Self::Hosts(hosts) => hosts.inside(CLIENTS, run),
             Self::Loopback(_) => run(),

@@ -54,13 +54,13 @@ impl PacketDelay {
 
     /// Releases each packet `delay` after it arrived. Returns after [`Self::stop`], once no packet is held.
     pub(super) fn serve(&self, delay: Duration) -> anyhow::Result<()> {
-        let mut held: VecDeque<(Instant, [u8; 4])> = VecDeque::new();
-        while !(held.is_empty() && self.is_stopping.load(Ordering::Acquire)) {
-            let wait = held.front().map_or(IDLE_WAIT, |(due, _)| due.saturating_duration_since(Instant::now()));
+        let mut queued: VecDeque<(Instant, [u8; 4])> = VecDeque::new();
+        while !(queued.is_empty() && self.is_stopping.load(Ordering::Acquire)) {
+            let wait = queued.front().map_or(IDLE_WAIT, |(due, _)| due.saturating_duration_since(Instant::now()));
             if let Some(id) = self.receive(wait)? {
-                held.push_back((Instant::now() + delay, id));
+                queued.push_back((Instant::now() + delay, id));
             }
-            while let Some((_, id)) = held.pop_front_if(|(due, _)| *due <= Instant::now()) {
+            while let Some((_, id)) = queued.pop_front_if(|(due, _)| *due <= Instant::now()) {
                 self.send(MESSAGE_VERDICT, FLAG_REQUEST, ATTRIBUTE_VERDICT, &[VERDICT_ACCEPT, id].concat())?;
                 self.delayed.fetch_add(1, Ordering::Relaxed);
             }

@@ -14,7 +14,7 @@ const WRITE_RESOLUTION: Duration = Duration::from_millis(200);
 
 /// The page of a run. A run whose harness failed may have no evidence.
 pub(super) fn page(title: String, verdict: &Verdict, evidence: Option<&Evidence>) -> Page {
-    let mut facts = vec![("Verdict".to_owned(), verdict.word().to_owned())];
+    let mut facts = vec![("Verdict".to_owned(), verdict.label().to_owned())];
     facts.extend(verdict.tally().map(|tally| ("Contents".to_owned(), tally.to_string())));
     let blocks = evidence.into_iter().flat_map(|evidence| {
         let faults = occurrences(evidence);

@@ -64,7 +64,7 @@ pub(super) struct Run {
 
 impl Run {
     /// Executes the run and checks its history.
-    pub(super) fn play(&self) -> Verdict {
+    pub(super) fn execute(&self) -> Verdict {
         match self.record() {
             Ok(()) => judge(&self.folder),
             Err(error) => Verdict::Broken(error),
@@ -72,7 +72,7 @@ impl Run {
     }
 
     /// Removes the run's directory.
-    pub(super) fn forget(&self) {
+    pub(super) fn remove_folder(&self) {
         let _ = fs::remove_dir_all(&self.folder); // leftover files are harmless
     }
 
@@ -83,11 +83,11 @@ impl Run {
         let cluster =
             Cluster::prepare(&self.folder, self.setup, self.scenario.spare_queens(), &self.scenario.capabilities())?;
         let recorder = Recorder::create(&self.folder)?;
-        cluster.network.among_clients(|| self.play_on(&cluster, &recorder))?;
+        cluster.network.on_client_host(|| self.run_workload(&cluster, &recorder))?;
         recorder.finish()
     }
 
-    fn play_on(&self, cluster: &Cluster, recorder: &Recorder) -> anyhow::Result<()> {
+    fn run_workload(&self, cluster: &Cluster, recorder: &Recorder) -> anyhow::Result<()> {
         let mut random = Random::new(self.seed);
         let mut records = recorder.writer("nemesis");
         records.write(What::Clock { wall_ms: super::workload::wall_ms(), error_ms: CLOCK_ERROR_MS });
@@ -111,13 +111,13 @@ impl Run {
             }
             let (deciding, disturbing) = (Random::new(random.next()), Random::new(random.next()));
             threads.spawn(move || workload::decide(harness, deciding));
-            threads.spawn(move || workload::disturb(harness, disturbing));
+            threads.spawn(move || workload::send_garbage(harness, disturbing));
             threads.spawn(move || watch::watch_memory(harness));
             threads.spawn(move || watch::watch_waits(harness));
             if self.phases.has_operators {
                 workload::start_operators(threads, harness, self.seed);
             }
-            let ended = self.direct(harness, &mut records, &mut random);
+            let ended = self.drive_phases(harness, &mut records, &mut random);
             // Even after an error, the other threads must see that the run is over, because the queens are killed next.
             harness.enter(Phase::Closing, &mut records);
             let killed = cluster.kill_all();
@@ -128,7 +128,7 @@ impl Run {
     }
 
     /// Drives the run through its phases: calm, faults, recovery and final reads.
-    fn direct(
+    fn drive_phases(
         &self,
         harness: &Harness<'_>,
         records: &mut crate::history::RecordWriter<'_>,
@@ -136,12 +136,12 @@ impl Run {
     ) -> anyhow::Result<()> {
         thread::sleep(self.phases.calm);
         let until = Instant::now() + START_TIMEOUT;
-        while harness.known().acknowledged.len() < MIN_CALM_SUBMISSIONS && Instant::now() < until {
+        while harness.submitted().acknowledged.len() < MIN_CALM_SUBMISSIONS && Instant::now() < until {
             thread::sleep(POLL_INTERVAL);
         }
         harness.enter(Phase::Faults, records);
-        let moves = self.scenario.possible_moves();
-        nemesis::inject_all(harness, records, random, (&moves, self.scenario.in_pairs), self.phases.faults)?;
+        let targeted_faults = self.scenario.possible_faults();
+        nemesis::inject_all(harness, records, random, (&targeted_faults, self.scenario.in_pairs), self.phases.faults)?;
         closing::await_restarts(harness, records);
         harness.enter(Phase::Healed, records);
         let has_leader = closing::settle(harness, records);
@@ -150,9 +150,10 @@ impl Run {
     }
 
     fn plan(&self, cluster: &Cluster) -> Plan {
-        let moves = self.scenario.possible_moves();
+        let targeted_faults = self.scenario.possible_faults();
         // A scenario that draws faults at random is not required to draw every kind.
-        let mut faults: Vec<_> = moves.iter().filter(|_| !self.scenario.in_pairs).map(|one| one.fault.kind).collect();
+        let mut faults: Vec<_> =
+            targeted_faults.iter().filter(|_| !self.scenario.in_pairs).map(|one| one.fault.kind).collect();
         faults.sort_unstable();
         faults.dedup();
         Plan {

@@ -57,7 +57,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     one("forager-stopped", "a forager is paused, often beyond its lease", &[&faults::STOP], &[Forager]),
     one("leader-isolated", "the leader is cut off, alone or with a minority", &[&faults::ISOLATE], &[Leader, Minority]),
     one("follower-isolated", "a follower is cut off", &[&faults::ISOLATE], &[Follower]),
-    one("one-way", "the leader can only send, or only receive", &[&faults::MUTE, &faults::DEAFEN], &[Leader]),
+    one("one-way", "the leader can only send, or only receive", &[&faults::DROP_OUTGOING, &faults::DROP_INCOMING], &[Leader]),
     one("bridge", "the link between the leader and one follower is cut", &[&faults::CUT], &[LeaderAndFollower]),
     one("flapping", "the leader's links go down and up", &[&faults::FLAP], &[Leader]),
     one("forager-cut-from-leader", "a forager reaches every queen but the leader", &[&faults::CUT], &[ForagerAndLeader]),
@@ -105,46 +105,49 @@ pub(super) fn random() -> &'static Scenario {
 
 impl Scenario {
     /// All of the scenario's targeted faults, including those that this machine cannot inject.
-    pub(super) fn moves(&self) -> Vec<TargetedFault> {
+    pub(super) fn targeted_faults(&self) -> Vec<TargetedFault> {
         match self.source {
             Source::Product(faults, targets) => targets
                 .iter()
                 .flat_map(|&target| faults.iter().map(move |&fault| TargetedFault { fault, target }))
                 .collect(),
-            Source::Others(filter) => {
-                SCENARIOS.iter().filter(|other| !other.in_pairs).flat_map(Self::moves).filter(filter).collect()
-            }
+            Source::Others(filter) => SCENARIOS
+                .iter()
+                .filter(|other| !other.in_pairs)
+                .flat_map(Self::targeted_faults)
+                .filter(filter)
+                .collect(),
         }
     }
 
     /// The targeted faults that this machine can inject.
-    pub(super) fn possible_moves(&self) -> Vec<TargetedFault> {
-        self.moves().into_iter().filter(|one| lacks(one).is_none()).collect()
+    pub(super) fn possible_faults(&self) -> Vec<TargetedFault> {
+        self.targeted_faults().into_iter().filter(|one| missing_capability(one).is_none()).collect()
     }
 
     /// The kinds of fault that this machine cannot inject, and why.
     pub(super) fn impossible_kinds(&self) -> BTreeMap<FaultKind, String> {
-        self.moves().iter().filter_map(|one| Some((one.fault.kind, lacks(one)?))).collect()
+        self.targeted_faults().iter().filter_map(|one| Some((one.fault.kind, missing_capability(one)?))).collect()
     }
 
-    /// The machine capabilities that the faults from `possible_moves` need.
+    /// The machine capabilities that the faults from `possible_faults` need.
     pub(super) fn capabilities(&self) -> Vec<Capability> {
-        self.possible_moves().iter().flat_map(|one| one.fault.capabilities).copied().collect()
+        self.possible_faults().iter().flat_map(|one| one.fault.capabilities).copied().collect()
     }
 
     pub(super) fn spare_queens(&self) -> u16 {
-        if self.moves().iter().any(|one| one.fault.kind == FaultKind::Membership) { SPARE_QUEENS } else { 0 }
+        if self.targeted_faults().iter().any(|one| one.fault.kind == FaultKind::Membership) { SPARE_QUEENS } else { 0 }
     }
 
     /// Whether the scenario can freeze a forager, so that its programs may outlive their lease without being killed.
     /// The targets that the programs write to must then check fences.
     pub(super) fn needs_guard(&self) -> bool {
         let freezes = |kind| [FaultKind::Stop, FaultKind::CpuStarvation].contains(&kind);
-        self.moves().iter().any(|one| one.target == Forager && freezes(one.fault.kind))
+        self.targeted_faults().iter().any(|one| one.target == Forager && freezes(one.fault.kind))
     }
 }
 
-fn lacks(one: &TargetedFault) -> Option<String> {
+fn missing_capability(one: &TargetedFault) -> Option<String> {
     one.fault.capabilities.iter().find_map(|capabilities| capabilities.check().err())
 }
 
@@ -161,8 +164,8 @@ mod tests {
     #[test]
     fn the_random_scenario_includes_the_faults_of_every_other_scenario() {
         let key = |one: TargetedFault| (one.fault.kind, one.target);
-        let all: Vec<_> = random().moves().into_iter().map(key).collect();
+        let all: Vec<_> = random().targeted_faults().into_iter().map(key).collect();
         assert_eq!(random().name, "random");
-        assert!(SCENARIOS.iter().flat_map(Scenario::moves).all(|one| all.contains(&key(one))));
+        assert!(SCENARIOS.iter().flat_map(Scenario::targeted_faults).all(|one| all.contains(&key(one))));
     }
 }

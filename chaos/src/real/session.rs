@@ -38,7 +38,7 @@ pub(super) struct Session {
     setups: BTreeMap<String, usize>,
     /// The blocks of the HTML report that show the individual runs.
     runs: Vec<Block>,
-    bad: Vec<String>,
+    failures: Vec<String>,
     _turn: Turn,
 }
 
@@ -64,7 +64,7 @@ impl Session {
             summary: Summary::default(),
             setups: BTreeMap::new(),
             runs: Vec::new(),
-            bad: Vec::new(),
+            failures: Vec::new(),
             _turn: turn,
         })
     }
@@ -77,21 +77,21 @@ impl Session {
     ///
     /// A missing fault fails the session if `ANTFARM_NO_SKIP` is set, or if it leaves nothing of a named scenario.
     pub(super) fn admit(&mut self, scenario: &Scenario, was_named: bool) -> bool {
-        let (impossible, can_run) = (scenario.impossible_kinds(), !scenario.possible_moves().is_empty());
-        for one in scenario.moves() {
+        let (impossible, can_run) = (scenario.impossible_kinds(), !scenario.possible_faults().is_empty());
+        for one in scenario.targeted_faults() {
             self.summary.plan(one.fault.kind, impossible.get(&one.fault.kind).cloned());
         }
         for (kind, reason) in impossible {
             println!("{:<26}NOT RUN: {kind} {reason}", scenario.name);
             if (was_named && !can_run) || std::env::var_os("ANTFARM_NO_SKIP").is_some() {
-                self.bad.push(format!("{} cannot inject {kind} here", scenario.name));
+                self.failures.push(format!("{} cannot inject {kind} here", scenario.name));
             }
         }
         can_run
     }
 
     /// Runs a scenario that `admit` accepted with the next seed, on the cluster that `setup` chooses for that seed.
-    pub(super) fn play(
+    pub(super) fn run_scenario(
         &mut self,
         scenario: &'static Scenario,
         phases: Phases,
@@ -101,20 +101,20 @@ impl Session {
         let (name, setup, began) = (scenario.name, setup(seed), Instant::now());
         let folder = self.folder.join(format!("{name}-{seed}-{}", std::process::id()));
         let run = Run { scenario, seed, setup, phases, folder };
-        let verdict = run.play();
+        let verdict = run.execute();
         let evidence = Evidence::load(&run.folder).ok();
         let title = format!("{name:<26}seed {seed}, {setup}");
         let seconds = began.elapsed().as_secs_f64();
         if let Verdict::Sound(tally) = &verdict {
             println!("{title}, {seconds:.0} s: sound: {tally}");
-            run.forget();
+            run.remove_folder();
         } else {
             let (kept, Setup { queens, engine, .. }) = (run.folder.display(), setup);
             let options = format!("--seed {seed} --queens {queens} --engine {}", engine.name());
             println!("{title}, {seconds:.0} s: {verdict}\n  kept: {kept}");
             println!("  again: cargo run --release -p chaos -- real {name} {options}");
             println!("  judge again: cargo run --release -p chaos -- real --judge {kept}");
-            self.bad.push(format!("{name} with seed {seed}: {}", verdict.word()));
+            self.failures.push(format!("{name} with seed {seed}: {}", verdict.label()));
         }
         *self.setups.entry(setup.to_string()).or_default() += 1;
         if let Some(tally) = verdict.tally() {
@@ -126,7 +126,7 @@ impl Session {
         let page = report::page(title, &verdict, evidence.as_ref());
         fs::create_dir_all(&run.folder)?;
         write_page(&run.folder.join("report.html"), &page)?;
-        self.runs.push(Block::Heading(format!("{}: {}", page.title, verdict.word())));
+        self.runs.push(Block::Heading(format!("{}: {}", page.title, verdict.label())));
         self.runs.extend(page.problems.into_iter().map(Block::Paragraph).chain(page.blocks));
         Ok(())
     }
@@ -136,7 +136,7 @@ impl Session {
         let minutes = format!("{:.1} min", self.elapsed().as_secs_f64() / 60.0);
         let setups: Vec<String> = self.setups.iter().map(|(setup, runs)| format!("{runs} with {setup}")).collect();
         println!("\n{}\n\nruns: {}", self.summary.markdown(), setups.join(", "));
-        println!("{minutes}; {}; {} not sound", self.tally, self.bad.len());
+        println!("{minutes}; {}; {} not sound", self.tally, self.failures.len());
         if let Some(path) = report {
             let facts = [("Seed", self.first_seed.to_string()), ("Duration", minutes), ("Runs", setups.join(", "))];
             let overview = [
@@ -146,14 +146,14 @@ impl Session {
             ];
             let page = Page {
                 title: "Faults on real processes".to_owned(),
-                passed: self.bad.is_empty(),
-                problems: self.bad.clone(),
+                passed: self.failures.is_empty(),
+                problems: self.failures.clone(),
                 facts: facts.map(|(name, value)| (name.to_owned(), value)).into(),
                 blocks: overview.into_iter().chain(self.runs).collect(),
             };
             write_page(path, &page)?;
         }
-        ensure!(self.bad.is_empty(), "{}", self.bad.join("; "));
+        ensure!(self.failures.is_empty(), "{}", self.failures.join("; "));
         Ok(())
     }
 }

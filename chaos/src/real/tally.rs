@@ -5,7 +5,7 @@ use std::fmt;
 
 use super::occurrence::occurrences;
 use crate::checkers::Agreement;
-use crate::history::{Call, Evidence, FaultKind, Mark, What};
+use crate::history::{Call, Evidence, FaultKind, LineKind, What};
 
 /// Counts for one run, or totals for several.
 #[derive(Debug, Default)]
@@ -41,7 +41,7 @@ impl Tally {
             | Call::Decide { .. } => None,
         });
         tally.submissions = acknowledged.collect::<std::collections::BTreeSet<_>>().len() as u64;
-        tally.attempts = evidence.ledger.iter().filter(|line| line.event == Mark::Start).count() as u64;
+        tally.attempts = evidence.ledger.iter().filter(|line| line.event == LineKind::Start).count() as u64;
         tally.elections =
             evidence.records.iter().filter(|record| matches!(record.what, What::Leads { .. })).count() as u64;
         tally

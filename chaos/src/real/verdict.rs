@@ -7,7 +7,7 @@ use std::path::Path;
 use super::occurrence::occurrences;
 use super::tally::Tally;
 use crate::checkers::{Agreement, Violation, check_evidence, compare_linearizability};
-use crate::history::{Call, Evidence, Line, Mark, Phase, Step, Tool, What, When};
+use crate::history::{Call, Evidence, Line, LineKind, Phase, Step, Tool, What, When};
 
 /// This many submissions must be acknowledged before the first fault, so that the fault has something to break.
 pub(super) const MIN_CALM_SUBMISSIONS: usize = 12;
@@ -57,9 +57,11 @@ fn missing(evidence: &Evidence, agreement: Agreement) -> Vec<String> {
         missing
             .push(format!("{calm} submissions before the first fault, but at least {MIN_CALM_SUBMISSIONS} are needed"));
     }
-    let subjects =
-        subjects(evidence).into_iter().chain(operators_subjects(evidence)).filter(|(_, number)| *number == 0);
-    missing.extend(subjects.map(|(subject, _)| format!("the run has no {subject}, so that was not checked")));
+    let coverage_counts = coverage_counts(evidence)
+        .into_iter()
+        .chain(operator_coverage_counts(evidence))
+        .filter(|(_, number)| *number == 0);
+    missing.extend(coverage_counts.map(|(subject, _)| format!("the run has no {subject}, so that was not checked")));
     if agreement.witnessed == 0 {
         missing.push("no graph was covered by both linearizability checks".to_owned());
     }
@@ -67,7 +69,7 @@ fn missing(evidence: &Evidence, agreement: Agreement) -> Vec<String> {
 }
 
 /// Counts the kinds of evidence that the properties need. With a count of zero, a property holds only vacuously.
-fn subjects(evidence: &Evidence) -> [(&'static str, usize); 8] {
+fn coverage_counts(evidence: &Evidence) -> [(&'static str, usize); 8] {
     let mut queens = BTreeMap::<u64, BTreeSet<u16>>::new();
     for record in &evidence.records {
         if let What::Position { applied, queen, .. } = &record.what {
@@ -75,14 +77,15 @@ fn subjects(evidence: &Evidence) -> [(&'static str, usize); 8] {
         }
     }
     let successes = |wanted: fn(&Call) -> bool| evidence.succeeded().filter(|one| wanted(&one.op.call)).count();
-    let said = |wanted: fn(&What) -> bool| evidence.records.iter().filter(|record| wanted(&record.what)).count();
+    let count_records =
+        |wanted: fn(&What) -> bool| evidence.records.iter().filter(|record| wanted(&record.what)).count();
     let irrevocable = evidence.ledger.iter().filter(|line| {
         let node = evidence.graphs.get(&line.graph).and_then(|graph| graph.node(&line.node));
-        line.event == Mark::Start && node.is_some_and(|node| node.tool.is_irrevocable())
+        line.event == LineKind::Start && node.is_some_and(|node| node.tool.is_irrevocable())
     });
     [
-        ("leadership in a queen's log", said(|what| matches!(what, What::Leads { .. }))),
-        ("epoch in a forager's log", said(|what| matches!(what, What::Learnt { .. }))),
+        ("leadership in a queen's log", count_records(|what| matches!(what, What::Leads { .. }))),
+        ("epoch in a forager's log", count_records(|what| matches!(what, What::Learnt { .. }))),
         ("digest of two queens at one index", queens.values().filter(|queens| queens.len() > 1).count()),
         ("cancellation that was acknowledged", successes(|call| matches!(call, Call::Cancel { .. }))),
         ("linearizable read", successes(|call| matches!(call, Call::Read { stale: false, .. }))),
@@ -92,14 +95,14 @@ fn subjects(evidence: &Evidence) -> [(&'static str, usize); 8] {
     ]
 }
 
-/// Like `subjects`, for S30 to S37 in a run with operators.
-fn operators_subjects(evidence: &Evidence) -> Vec<(&'static str, usize)> {
+/// Like `coverage_counts`, for S30 to S37 in a run with operators.
+fn operator_coverage_counts(evidence: &Evidence) -> Vec<(&'static str, usize)> {
     let schedules = evidence.schedules();
     if schedules.is_empty() {
         return Vec::new();
     }
     let starts = |wanted: &dyn Fn(&Line) -> bool| {
-        evidence.ledger.iter().filter(|line| line.event == Mark::Start && wanted(line)).count()
+        evidence.ledger.iter().filter(|line| line.event == LineKind::Start && wanted(line)).count()
     };
     let of_step =
         |wanted: fn(&Step) -> bool| starts(&|line| evidence.step(&line.graph, &line.node).is_some_and(wanted));
@@ -128,7 +131,7 @@ fn calm_submissions(evidence: &Evidence) -> usize {
 
 impl Verdict {
     /// A short label for the verdict.
-    pub(super) fn word(&self) -> &'static str {
+    pub(super) fn label(&self) -> &'static str {
         match self {
             Self::Sound(_) => "sound",
             Self::Violated { .. } => "property violated",
@@ -158,7 +161,7 @@ impl Verdict {
 
 impl fmt::Display for Verdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.word().to_uppercase())?;
+        f.write_str(&self.label().to_uppercase())?;
         let mut lines = self.problems().into_iter().chain(self.tally().map(Tally::to_string));
         lines.try_for_each(|line| write!(f, "\n  {line}"))
     }

@@ -10,7 +10,7 @@ mod operators;
 
 pub(super) use client::work;
 pub(super) use decider::decide;
-pub(super) use hostile::disturb;
+pub(super) use hostile::send_garbage;
 pub(super) use operators::start_operators;
 
 /// The wall time, in milliseconds since 1970.

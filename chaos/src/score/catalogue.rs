@@ -3,8 +3,8 @@
 use antfarm_planted::Bug;
 
 use super::layer::Layer;
-use crate::crash_states::Examined;
-use crate::scenes::Scene;
+use crate::crash_states::PlantedStore;
+use crate::directed_tests::DirectedTest;
 
 /// A planted bug and the layer that must catch it.
 #[derive(Debug, Clone, Copy)]
@@ -19,8 +19,8 @@ const fn core(bug: Bug, seeds: u64) -> Case {
     Case { bug, layer: Layer::Core, seeds }
 }
 
-const fn scene(bug: Bug, scene: Scene, seeds: u64) -> Case {
-    Case { bug, layer: Layer::Scene(scene), seeds }
+const fn directed(bug: Bug, test: DirectedTest, seeds: u64) -> Case {
+    Case { bug, layer: Layer::Directed(test), seeds }
 }
 
 const fn sim(bug: Bug, seeds: u64) -> Case {
@@ -32,8 +32,8 @@ pub(super) const CASES: [Case; Bug::ALL.len()] = [
     sim(Bug::AckBeforeSync, 100),
     sim(Bug::VoteBeforeSync, 100),
     sim(Bug::SentBeforeCommit, 100),
-    scene(Bug::EpochInMemory, Scene::FormerLeader, 32),
-    scene(Bug::LowerEpochHeard, Scene::FormerLeader, 32),
+    directed(Bug::EpochInMemory, DirectedTest::FormerLeader, 32),
+    directed(Bug::LowerEpochHeard, DirectedTest::FormerLeader, 32),
     sim(Bug::OfficeResumed, 100),
     core(Bug::FenceNotCompared, 500),
     core(Bug::TombstonesNotKept, 500),
@@ -44,14 +44,14 @@ pub(super) const CASES: [Case; Bug::ALL.len()] = [
     sim(Bug::OfficeBeforeBarrier, 100),
     sim(Bug::WallClockLease, 100),
     sim(Bug::FailedSyncIgnored, 100),
-    scene(Bug::DamageTakenForTail, Scene::DamagedJournal, 2),
-    scene(Bug::FolderNotSynced, Scene::PowerCut, 2),
-    scene(Bug::NamedUnsynced, Scene::PowerCut, 2),
+    directed(Bug::DamageTakenForTail, DirectedTest::DamagedJournal, 2),
+    directed(Bug::FolderNotSynced, DirectedTest::PowerCut, 2),
+    directed(Bug::NamedUnsynced, DirectedTest::PowerCut, 2),
     sim(Bug::SilenceSurvivesOffice, 100),
     core(Bug::WorkTakenBack, 500),
     core(Bug::NoGrace, 500),
-    scene(Bug::NoJitter, Scene::ComingBack, 2),
-    scene(Bug::UnboundedOutbox, Scene::DeafForager, 2),
+    directed(Bug::NoJitter, DirectedTest::ComingBack, 2),
+    directed(Bug::UnboundedOutbox, DirectedTest::DeafForager, 2),
     sim(Bug::OfficeWithoutDisk, 100),
     core(Bug::LateResultTaken, 2_000),
     core(Bug::FollowerReaps, 500),
@@ -60,14 +60,14 @@ pub(super) const CASES: [Case; Bug::ALL.len()] = [
     sim(Bug::NoDeadline, 100),
     sim(Bug::NeverSilent, 100),
     core(Bug::CancelNotChecked, 500),
-    scene(Bug::LengthBelieved, Scene::AnnouncedLength, 2),
+    directed(Bug::LengthBelieved, DirectedTest::AnnouncedLength, 2),
     sim(Bug::OldLeaseIgnored, 100),
     Case { bug: Bug::HeartbeatDeadline, layer: Layer::SlowSim, seeds: 100 },
     Case { bug: Bug::BatchDeadline, layer: Layer::SlowSim, seeds: 10 },
     Case { bug: Bug::SubmittedTwice, layer: Layer::SlowSim, seeds: 10 },
-    scene(Bug::GraceNotAwaited, Scene::Outages, 2),
-    scene(Bug::SilenceRestarts, Scene::Outages, 2),
-    scene(Bug::OutageCountsAsPoison, Scene::Outages, 2),
+    directed(Bug::GraceNotAwaited, DirectedTest::Outages, 2),
+    directed(Bug::SilenceRestarts, DirectedTest::Outages, 2),
+    directed(Bug::OutageCountsAsPoison, DirectedTest::Outages, 2),
     sim(Bug::AckBeforeCommit, 100),
     sim(Bug::HandlerStartsEarly, 100),
     sim(Bug::ResentRetryRuns, 100),
@@ -75,9 +75,9 @@ pub(super) const CASES: [Case; Bug::ALL.len()] = [
     sim(Bug::QueuedRunStartsEarly, 100),
     core(Bug::UnstartedNotCounted, 500),
     sim(Bug::RateIgnoresDelay, 100),
-    scene(Bug::RequestsNotRemembered, Scene::Requests, 20),
-    scene(Bug::RefusalsNotRemembered, Scene::Requests, 20),
-    scene(Bug::RepeatedWithoutId, Scene::Requests, 20),
+    directed(Bug::RequestsNotRemembered, DirectedTest::Requests, 20),
+    directed(Bug::RefusalsNotRemembered, DirectedTest::Requests, 20),
+    directed(Bug::RepeatedWithoutId, DirectedTest::Requests, 20),
     sim(Bug::ReportSettlesUnknownList, 100),
     sim(Bug::RestoreIgnoresOrder, 100),
     sim(Bug::RetryIgnoresOverlap, 100),
@@ -86,10 +86,10 @@ pub(super) const CASES: [Case; Bug::ALL.len()] = [
 ];
 
 /// The planted bugs that a second test layer must catch too.
-pub(super) const ALSO: [Case; 4] = [
-    Case { bug: Bug::DamageTakenForTail, layer: Layer::Crash(Examined::Journal), seeds: 2 },
-    Case { bug: Bug::FolderNotSynced, layer: Layer::Crash(Examined::Snapshots), seeds: 2 },
-    Case { bug: Bug::NamedUnsynced, layer: Layer::Crash(Examined::Snapshots), seeds: 2 },
+pub(super) const SECOND_LAYER_CASES: [Case; 4] = [
+    Case { bug: Bug::DamageTakenForTail, layer: Layer::Crash(PlantedStore::Journal), seeds: 2 },
+    Case { bug: Bug::FolderNotSynced, layer: Layer::Crash(PlantedStore::Snapshots), seeds: 2 },
+    Case { bug: Bug::NamedUnsynced, layer: Layer::Crash(PlantedStore::Snapshots), seeds: 2 },
     Case { bug: Bug::LateResultTaken, layer: Layer::Model, seeds: 1 },
 ];
 
@@ -106,11 +106,15 @@ mod tests {
             let row = format!("| {bug} | {} | {} | {} | {seeds} |", bug.wrong(), bug.breaks(), layer.name());
             assert!(PAGE.contains(&row), "PLANTED.md lacks this row:\n{row}");
         }
-        for Case { bug, layer, seeds } in ALSO {
+        for Case { bug, layer, seeds } in SECOND_LAYER_CASES {
             let row = format!("| {bug} | {} | {seeds} |", layer.name());
             assert!(PAGE.contains(&row), "PLANTED.md lacks this row:\n{row}");
         }
-        assert_eq!(PAGE.matches("\n| M").count(), CASES.len() + ALSO.len(), "PLANTED.md has no other row");
+        assert_eq!(
+            PAGE.matches("\n| M").count(),
+            CASES.len() + SECOND_LAYER_CASES.len(),
+            "PLANTED.md has no other row"
+        );
     }
 
     #[test]

@@ -2,9 +2,9 @@
 
 use crate::checkers::Violation;
 use crate::core;
-use crate::crash_states::{self, Examined};
+use crate::crash_states::{self, PlantedStore};
+use crate::directed_tests::DirectedTest;
 use crate::model;
-use crate::scenes::Scene;
 use crate::sim;
 
 /// A test layer that can find violations.
@@ -19,9 +19,9 @@ pub(super) enum Layer {
     /// The model checker, which visits every interleaving within its bounds and ignores the seed.
     Model,
     /// Recovery of a store from its crash states.
-    Crash(Examined),
+    Crash(PlantedStore),
     /// A scripted scenario.
-    Scene(Scene),
+    Directed(DirectedTest),
 }
 
 impl Layer {
@@ -31,19 +31,19 @@ impl Layer {
             Self::Sim => "sim",
             Self::SlowSim => "sim-slow",
             Self::Model => "model",
-            Self::Crash(Examined::Snapshots) => "crash-snapshots",
-            Self::Crash(Examined::Journal) => "crash-journal",
-            Self::Scene(scene) => scene.name(),
+            Self::Crash(PlantedStore::Snapshots) => "crash-snapshots",
+            Self::Crash(PlantedStore::Journal) => "crash-journal",
+            Self::Directed(test) => test.name(),
         }
     }
 
     /// Parses the name of a layer.
     pub(super) fn named(name: &str) -> Result<Self, String> {
-        let crash = [Examined::Snapshots, Examined::Journal].map(Self::Crash);
+        let crash = [PlantedStore::Snapshots, PlantedStore::Journal].map(Self::Crash);
         let all = [Self::Core, Self::Sim, Self::SlowSim, Self::Model]
             .into_iter()
             .chain(crash)
-            .chain(Scene::ALL.map(Self::Scene));
+            .chain(DirectedTest::ALL.map(Self::Directed));
         all.into_iter().find(|layer| layer.name() == name).ok_or_else(|| format!("there is no layer {name}"))
     }
 
@@ -56,7 +56,7 @@ impl Layer {
             Self::SlowSim => sim::check_slow(seed),
             Self::Model => Ok(model::violations()),
             Self::Crash(store) => crash_states::violations(store, seed),
-            Self::Scene(scene) => first(scene.play(seed)),
+            Self::Directed(test) => first(test.run(seed)),
         }
     }
 }

@@ -11,7 +11,7 @@ use antfarm_planted::Bug;
 use anyhow::{Context, bail, ensure};
 
 use super::ScoreArguments;
-use super::catalogue::{ALSO, CASES, Case};
+use super::catalogue::{CASES, Case, SECOND_LAYER_CASES};
 use super::choice::rotated;
 use super::layer::Layer;
 use super::trial::{Found, Verdict};
@@ -27,11 +27,12 @@ const SECONDS_OF_A_DAY: u64 = 24 * 3_600;
 /// Prints the score. Fails if a bug escapes, or if a control run finds a violation.
 pub(super) fn score(arguments: &ScoreArguments) -> anyhow::Result<()> {
     let chosen = chosen(arguments)?;
-    let also = ALSO.into_iter().filter(|also| chosen.iter().any(|case| case.bug == also.bug));
-    let cases: Vec<Case> = chosen.iter().copied().chain(also).collect();
+    let second_layer =
+        SECOND_LAYER_CASES.into_iter().filter(|second_layer| chosen.iter().any(|case| case.bug == second_layer.bug));
+    let cases: Vec<Case> = chosen.iter().copied().chain(second_layer).collect();
     control(&cases)?;
     println!("{:<4} {:<44} {:<12} {:>6} {:>8}", "bug", "caught by", "in", "seeds", "seconds");
-    let caught = all(
+    let caught = map_in_parallel(
         &cases,
         |case| trial(Some(*case), case.layer, case.seeds),
         |case, outcome| {
@@ -79,7 +80,7 @@ fn control(cases: &[Case]) -> anyhow::Result<()> {
         *most = case.seeds.max(*most);
     }
     let layers: Vec<(Layer, u64)> = budgets.into_iter().collect();
-    let outcomes = all(&layers, |(layer, seeds)| trial(None, *layer, *seeds), |_, _| {});
+    let outcomes = map_in_parallel(&layers, |(layer, seeds)| trial(None, *layer, *seeds), |_, _| {});
     for ((layer, seeds), outcome) in layers.iter().zip(outcomes) {
         let verdict = outcome.with_context(|| format!("the control of {} failed", layer.name()))?;
         if let Some(Found { what, .. }) = verdict.found {
@@ -90,8 +91,12 @@ fn control(cases: &[Case]) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Maps `work` over `list` in parallel. Calls `tell` with each result as early as list order allows.
-fn all<T: Sync, V: Send>(list: &[T], work: impl Fn(&T) -> V + Sync, mut tell: impl FnMut(&T, &V)) -> Vec<V> {
+/// Maps `work` over `list` in parallel. Calls `on_result` with each result as early as list order allows.
+fn map_in_parallel<T: Sync, V: Send>(
+    list: &[T],
+    work: impl Fn(&T) -> V + Sync,
+    mut on_result: impl FnMut(&T, &V),
+) -> Vec<V> {
     let (next, workers) = (AtomicUsize::new(0), thread::available_parallelism().map_or(1, usize::from));
     let (done, results) = std::sync::mpsc::channel();
     thread::scope(|scope| {
@@ -108,15 +113,15 @@ fn all<T: Sync, V: Send>(list: &[T], work: impl Fn(&T) -> V + Sync, mut tell: im
         }
         drop(done);
         let mut waiting = BTreeMap::new();
-        let mut told = Vec::new();
+        let mut ordered = Vec::new();
         for (place, value) in results {
             waiting.insert(place, value);
-            while let Some(value) = waiting.remove(&told.len()) {
-                tell(&list[told.len()], &value);
-                told.push(value);
+            while let Some(value) = waiting.remove(&ordered.len()) {
+                on_result(&list[ordered.len()], &value);
+                ordered.push(value);
             }
         }
-        told
+        ordered
     })
 }
 
@@ -128,7 +133,7 @@ fn trial(case: Option<Case>, layer: Layer, seeds: u64) -> anyhow::Result<Verdict
         command.args(["--bug", &case.bug.to_string()]);
     }
     let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
-    let ended = end(&mut child)?;
+    let ended = wait_with_timeout(&mut child)?;
     let mut text = String::new();
     child.stdout.take().context("it is piped")?.read_to_string(&mut text)?;
     if !ended {
@@ -138,7 +143,7 @@ fn trial(case: Option<Case>, layer: Layer, seeds: u64) -> anyhow::Result<Verdict
 }
 
 /// Waits for a process and kills it on timeout. Returns whether it exited by itself.
-fn end(child: &mut Child) -> anyhow::Result<bool> {
+fn wait_with_timeout(child: &mut Child) -> anyhow::Result<bool> {
     let began = Instant::now();
     while child.try_wait()?.is_none() {
         if began.elapsed() > TIMEOUT {

@@ -52,7 +52,7 @@ pub(crate) fn trial(arguments: &TrialArguments) -> anyhow::Result<()> {
     let mut verdict = Verdict { seeds: 0, ms: 0, found: None };
     for seed in 0..arguments.seeds {
         verdict.seeds += 1;
-        verdict.found = look(arguments, seed);
+        verdict.found = run_seed(arguments, seed);
         if verdict.found.is_some() {
             break;
         }
@@ -64,7 +64,7 @@ pub(crate) fn trial(arguments: &TrialArguments) -> anyhow::Result<()> {
 
 /// Runs one seed. Only a violated safety or liveness property counts as catching a bug. A panic or a harness error does
 /// not count, but fails a control run.
-fn look(arguments: &TrialArguments, seed: u64) -> Option<Found> {
+fn run_seed(arguments: &TrialArguments, seed: u64) -> Option<Found> {
     let (layer, is_control) = (arguments.layer, arguments.bug.is_none());
     let crashed = |what| Found { property: "P0 no crash".to_owned(), what: format!("seed {seed}: {what}") };
     let violations = match catch_unwind(|| layer.run(seed)) {

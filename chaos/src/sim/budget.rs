@@ -35,7 +35,8 @@ pub(super) fn lower_for(harness: &Harness, plan: &Plan, duration: Duration) {
 async fn set(harness: &Harness, units: u32) {
     while harness.has_work() {
         for queen in harness.queens() {
-            if let Some(Some(proposal)) = queen.look(|handle, _| handle.leads().then(|| handle.set_work_budget(units)))
+            if let Some(Some(proposal)) =
+                queen.with_queen(|handle, _| handle.leads().then(|| handle.set_work_budget(units)))
                 && timeout(TIMEOUT, proposal).await == Ok(true)
             {
                 return;

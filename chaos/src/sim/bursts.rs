@@ -45,7 +45,7 @@ async fn work(harness: Harness, bursts: Bursts, mut random: Random) {
         let [a, b, c] = bursts.counts;
         let nodes = vec![array("a", a, random.below(4)), array("b", b, random.below(700)), array("c", c, 0)];
         let graph = GraphSpec::new(format!("burst-{submitted}"), nodes);
-        harness.known().graphs.push(graph.clone());
+        harness.submitted().graphs.push(graph.clone());
         let working = harness.begin_work();
         submit(&harness, &mut records, harness.any_queen(&mut random), &graph).await;
         drop(working);

@@ -9,7 +9,7 @@ use super::collector::RecordWriter;
 use super::harness::{Harness, TIMEOUT};
 use crate::history::{Call, GraphSpec};
 use crate::random::Random;
-use crate::work::{Moments, RequestOutcome, graph, verdict};
+use crate::work::{RequestOutcome, Timing, graph, verdict};
 
 /// The maximum number of tries of a submission whose outcome is unknown, each at the next queen.
 const TRIES: usize = 6;
@@ -24,13 +24,13 @@ const POLL_INTERVAL: Duration = Duration::from_millis(900);
 #[derive(Debug, Clone, Copy)]
 pub(super) struct ClientSettings {
     /// The maximum pause between two operations.
-    pub(super) most_pause_ms: u64,
+    pub(super) max_pause_ms: u64,
     /// Whether the client's nodes may have `not_before`.
     pub(super) may_wait: bool,
 }
 
 /// Sends random requests until the run stops new work.
-pub(super) async fn work(harness: Harness, number: usize, habits: ClientSettings, mut random: Random) {
+pub(super) async fn work(harness: Harness, number: usize, settings: ClientSettings, mut random: Random) {
     let mut records = harness.collector.writer(format!("client-{number}"));
     let mut submitted = harness.first_number();
     let _working = harness.begin_work();
@@ -38,17 +38,17 @@ pub(super) async fn work(harness: Harness, number: usize, habits: ClientSettings
         let queen = harness.any_queen(&mut random);
         if random.percent(NEW_PERCENT) {
             submitted += 1;
-            let moments = Moments { now_ms: harness.time.wall_ms(), may_wait: habits.may_wait };
-            let graph = graph(format!("c{number}-{submitted}"), true, moments, &mut random);
-            harness.known().graphs.push(graph.clone());
+            let timing = Timing { now_ms: harness.time.wall_ms(), may_wait: settings.may_wait };
+            let graph = graph(format!("c{number}-{submitted}"), true, timing, &mut random);
+            harness.submitted().graphs.push(graph.clone());
             submit(&harness, &mut records, queen, &graph).await;
         } else {
-            let call = harness.known().about(&mut random);
+            let call = harness.submitted().random_follow_up(&mut random);
             if let Some(call) = call {
-                harness.ask(&mut records, queen, &call).await;
+                harness.call_queen(&mut records, queen, &call).await;
             }
         }
-        tokio::time::sleep(Duration::from_millis(random.below(habits.most_pause_ms))).await;
+        tokio::time::sleep(Duration::from_millis(random.below(settings.max_pause_ms))).await;
     }
 }
 
@@ -56,7 +56,7 @@ pub(super) async fn work(harness: Harness, number: usize, habits: ClientSettings
 pub(super) async fn submit(harness: &Harness, records: &mut RecordWriter, first: u16, graph: &GraphSpec) {
     let call = Call::Submit { graph: graph.clone() };
     for queen in harness.queens_from(first).cycle().take(TRIES) {
-        if harness.ask(records, queen, &call).await != RequestOutcome::Unknown {
+        if harness.call_queen(records, queen, &call).await != RequestOutcome::Unknown {
             return;
         }
     }
@@ -89,7 +89,7 @@ pub(super) async fn decide_all_in(
         let verdict = verdict(random);
         let index = node["index"].as_u64().and_then(|index| u32::try_from(index).ok()).unwrap_or(0);
         let call = Call::Decide { graph: graph.to_owned(), node: id.to_owned(), index, fence, verdict };
-        harness.ask(records, queen, &call).await;
+        harness.call_queen(records, queen, &call).await;
     }
 }
 

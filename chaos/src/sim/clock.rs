@@ -7,7 +7,7 @@ use std::time::Duration;
 use antfarm_env::{Env, Environment, Task};
 use tokio::time::Instant;
 
-use super::life::Life;
+use super::process::SimulatedProcess;
 
 /// When the simulation begins, in milliseconds since 1970: the first of January 2026.
 const BEGINS_MS: u64 = 1_767_225_600_000;
@@ -90,12 +90,12 @@ impl Clocks {
 }
 
 /// The `Env` of a process on a machine with these clocks.
-pub(super) fn env(life: &Life, clocks: &Clocks) -> Env {
-    Env::new(SimulatedEnvironment { life: life.clone(), clocks: clocks.clone() })
+pub(super) fn env(process: &SimulatedProcess, clocks: &Clocks) -> Env {
+    Env::new(SimulatedEnvironment { process: process.clone(), clocks: clocks.clone() })
 }
 
 struct SimulatedEnvironment {
-    life: Life,
+    process: SimulatedProcess,
     clocks: Clocks,
 }
 
@@ -113,11 +113,11 @@ impl Environment for SimulatedEnvironment {
     }
 
     fn random(&self) -> u64 {
-        self.life.random()
+        self.process.random()
     }
 
     fn spawn(&self, task: Task) {
-        self.life.spawn(task);
+        self.process.spawn(task);
     }
 }
 

@@ -18,26 +18,26 @@ use crate::work::RequestOutcome;
 const POLL_INTERVAL: Duration = Duration::from_millis(80);
 
 /// How long to wait for any goal. Each goal's checker applies its own, shorter bound.
-const GIVE_UP_AFTER: Duration = Duration::from_secs(75);
+const GOAL_TIMEOUT: Duration = Duration::from_secs(75);
 
 /// The page size of list requests.
 const PAGE: usize = 1_000;
 
 /// Waits until `queens` have a leader and accept a new graph with the id `fresh`. Returns whether they have a leader.
-pub(super) async fn serves(harness: &Harness, records: &mut RecordWriter, queens: &[u16], fresh: &str) -> bool {
+pub(super) async fn await_service(harness: &Harness, records: &mut RecordWriter, queens: &[u16], fresh: &str) -> bool {
     let client = harness.client(queens, TIMEOUT);
     let leader =
-        goal(records, Goal::Leader, async || linearizable(&client, "/v1/graphs?limit=1").await.map(drop)).await;
+        await_goal(records, Goal::Leader, async || linearizable(&client, "/v1/graphs?limit=1").await.map(drop)).await;
     if !leader {
         return false;
     }
     let graph = fresh_graph(fresh);
-    harness.known().graphs.push(graph.clone());
-    let mut asker = harness.collector.writer(format!("asker-{fresh}"));
+    harness.submitted().graphs.push(graph.clone());
+    let mut client_records = harness.collector.writer(format!("asker-{fresh}"));
     let first = queens[0];
-    goal(records, Goal::FreshSubmission, async || {
-        let came = harness.ask(&mut asker, first, &Call::Submit { graph: graph.clone() }).await;
-        ensure!(came == RequestOutcome::Done, "a fresh submission is not acknowledged");
+    await_goal(records, Goal::FreshSubmission, async || {
+        let outcome = harness.call_queen(&mut client_records, first, &Call::Submit { graph: graph.clone() }).await;
+        ensure!(outcome == RequestOutcome::Done, "a fresh submission is not acknowledged");
         Ok(())
     })
     .await;
@@ -47,15 +47,15 @@ pub(super) async fn serves(harness: &Harness, records: &mut RecordWriter, queens
 /// Waits until every graph has finished, and then until the cluster is idle and all queens are equal.
 pub(super) async fn settle(harness: &Harness, records: &mut RecordWriter) {
     let client = harness.client(&harness.queen_ids(), TIMEOUT);
-    if goal(records, Goal::AllFinal, async || all_final(&client).await).await {
+    if await_goal(records, Goal::AllFinal, async || all_final(&client).await).await {
         let mut sampler = harness.collector.writer("closing-poll");
-        goal(records, Goal::Settled, async || settled(harness, &client, &mut sampler).await).await;
+        await_goal(records, Goal::Settled, async || settled(harness, &client, &mut sampler).await).await;
     }
 }
 
 /// Records the final state and results of every graph.
 pub(super) async fn final_reads(harness: &Harness, records: &mut RecordWriter) -> anyhow::Result<()> {
-    let client = harness.client(&harness.queen_ids(), GIVE_UP_AFTER);
+    let client = harness.client(&harness.queen_ids(), GOAL_TIMEOUT);
     let mut after = String::new();
     loop {
         let page = linearizable(&client, &format!("/v1/graphs?limit={PAGE}{after}")).await?;
@@ -71,17 +71,17 @@ pub(super) async fn final_reads(harness: &Harness, records: &mut RecordWriter) -
     }
 }
 
-/// Polls `look` until it succeeds or times out, and records how long that took. Returns whether it succeeded.
-pub(super) async fn goal(
+/// Polls `check` until it succeeds or times out, and records how long that took. Returns whether it succeeded.
+pub(super) async fn await_goal(
     records: &mut RecordWriter,
     goal: Goal,
-    mut look: impl AsyncFnMut() -> anyhow::Result<()>,
+    mut check: impl AsyncFnMut() -> anyhow::Result<()>,
 ) -> bool {
     let began = Instant::now();
     let (after, last_look) = loop {
-        match look().await {
+        match check().await {
             Ok(()) => break (Some(began.elapsed()), String::new()),
-            Err(last) if began.elapsed() > GIVE_UP_AFTER => break (None, format!("{last:#}")),
+            Err(last) if began.elapsed() > GOAL_TIMEOUT => break (None, format!("{last:#}")),
             Err(_) => tokio::time::sleep(POLL_INTERVAL).await,
         }
     };

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::clock::Time;
 use super::features::{Feature, Features};
-use super::life::Life;
+use super::process::SimulatedProcess;
 use crate::history::{Record, What};
 
 /// The history of a run. Clones share it.
@@ -56,9 +56,9 @@ impl Collector {
     }
 
     /// Adds a process's log line to the trace.
-    pub(super) fn say(&self, life: &Life, text: &str) {
+    pub(super) fn log_line(&self, process: &SimulatedProcess, text: &str) {
         let at_ms = self.time.elapsed().as_millis();
-        let line = format!("{at_ms:>7} {}.{} {text}", life.process(), life.number());
+        let line = format!("{at_ms:>7} {}.{} {text}", process.name(), process.number());
         self.inner().lines.push(Line::Text(line));
     }
 

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use antfarm_storage::{Disk, DiskFile, DiskLock, DiskReader, DiskWriter, MemoryDisk, StorageError};
 
 use super::disk_recorder::DiskRecorder;
-use super::sink::{LEDGER, Sink};
+use super::ledger::{LEDGER, Ledger};
 use crate::random::Random;
 
 /// The folder of a queen's snapshots.
@@ -94,13 +94,13 @@ impl Health {
     }
 }
 
-/// A machine's disk. Access to the ledger's path is redirected to the `Sink`, which no fault affects.
+/// A machine's disk. Access to the ledger's path is redirected to the `Ledger`, which no fault affects.
 #[derive(Clone)]
 pub(super) struct SimulatedDisk {
     files: MemoryDisk,
     unsynced: Unsynced,
     health: Health,
-    sink: Sink,
+    ledger: Ledger,
     disk_recorder: DiskRecorder,
     machine: String,
 }
@@ -109,9 +109,9 @@ pub(super) struct SimulatedDisk {
 type Unsynced = Arc<Mutex<BTreeMap<PathBuf, Vec<u8>>>>;
 
 impl SimulatedDisk {
-    pub(super) fn new(health: Health, sink: Sink, disk_recorder: DiskRecorder, machine: &str) -> Self {
+    pub(super) fn new(health: Health, ledger: Ledger, disk_recorder: DiskRecorder, machine: &str) -> Self {
         let (files, unsynced) = (MemoryDisk::new(), Unsynced::default());
-        Self { files, unsynced, health, sink, disk_recorder, machine: machine.to_owned() }
+        Self { files, unsynced, health, ledger, disk_recorder, machine: machine.to_owned() }
     }
 
     /// Direct access to the files, which bypasses faults and is not recorded in the history.
@@ -162,7 +162,7 @@ impl SimulatedDisk {
 
 impl Disk for SimulatedDisk {
     fn read(&self, path: &Path) -> Result<Vec<u8>, StorageError> {
-        if path == Path::new(LEDGER) { Ok(self.sink.bytes()) } else { self.files.read(path) }
+        if path == Path::new(LEDGER) { Ok(self.ledger.bytes()) } else { self.files.read(path) }
     }
 
     fn open(&self, path: &Path) -> Result<Box<dyn DiskReader>, StorageError> {
@@ -177,7 +177,7 @@ impl Disk for SimulatedDisk {
 
     fn append(&self, path: &Path) -> Result<Box<dyn DiskWriter>, StorageError> {
         if path == Path::new(LEDGER) {
-            return Ok(self.sink.writer(&self.machine));
+            return Ok(self.ledger.writer(&self.machine));
         }
         self.health.check(path, "opening")?;
         Ok(self.writer(path, self.files.append(path)?, true))
@@ -213,7 +213,7 @@ impl Disk for SimulatedDisk {
         self.health.check(folder, "syncing")?;
         self.files.sync_folder(folder)?;
         if folder.ends_with(SNAPSHOTS) {
-            self.disk_recorder.has_snapshot(self.newest_snapshot(folder));
+            self.disk_recorder.record_snapshot(self.newest_snapshot(folder));
         }
         Ok(())
     }
@@ -223,7 +223,7 @@ impl Disk for SimulatedDisk {
     }
 
     fn lock(&self, path: &Path) -> Result<Box<dyn DiskLock>, StorageError> {
-        if path == Path::new(LEDGER) { self.sink.lock() } else { self.files.lock(path) }
+        if path == Path::new(LEDGER) { self.ledger.lock() } else { self.files.lock(path) }
     }
 }
 

@@ -32,13 +32,13 @@ impl DiskRecorder {
     }
 
     /// Notes the start of a new process, and the last index of the snapshot that it has.
-    pub(super) fn begins(&self, life: u32, snapshot: u64) {
+    pub(super) fn on_start(&self, life: u32, snapshot: u64) {
         let mut inner = self.inner();
         (inner.life, inner.snapshot) = (life, snapshot);
     }
 
     /// Records a durable snapshot that ends at `index`, unless an equally new or newer snapshot is already recorded.
-    pub(super) fn has_snapshot(&self, index: u64) {
+    pub(super) fn record_snapshot(&self, index: u64) {
         let mut inner = self.inner();
         if index > inner.snapshot {
             inner.snapshot = index;
@@ -48,7 +48,7 @@ impl DiskRecorder {
     }
 
     /// Records the vote, log and snapshot that a starting process finds.
-    pub(super) fn finds(&self, engine: &MemoryEngine) {
+    pub(super) fn record_found(&self, engine: &MemoryEngine) {
         let bounds = engine.bounds();
         let (mut log, mut next) = (Vec::new(), bounds.first);
         while next < bounds.next() {
@@ -63,21 +63,21 @@ impl DiskRecorder {
         inner.write(DiskStep::Found { ballot, log, purged, snapshot });
     }
 
-    pub(super) fn keeps(&self, records: &[Record], on_durable: OnDurable) -> OnDurable {
+    pub(super) fn record_append(&self, records: &[Record], on_durable: OnDurable) -> OnDurable {
         let entries = spans(records);
         self.when_durable(on_durable, move |inner| inner.write(DiskStep::Kept { entries }))
     }
 
-    pub(super) fn truncates(&self, after: Option<u64>, on_durable: OnDurable) -> OnDurable {
+    pub(super) fn record_truncation(&self, after: Option<u64>, on_durable: OnDurable) -> OnDurable {
         self.when_durable(on_durable, move |inner| inner.write(DiskStep::Truncated { after: after.unwrap_or(0) }))
     }
 
-    pub(super) fn purges(&self, upto: u64, on_durable: OnDurable) -> OnDurable {
+    pub(super) fn record_purge(&self, upto: u64, on_durable: OnDurable) -> OnDurable {
         self.when_durable(on_durable, move |inner| inner.write(DiskStep::Purged { upto }))
     }
 
     /// Records a vote once it is durable. A stored vote that only names the leader is not recorded.
-    pub(super) fn votes(&self, vote: &[u8], on_durable: OnDurable) -> OnDurable {
+    pub(super) fn record_vote(&self, vote: &[u8], on_durable: OnDurable) -> OnDurable {
         let Some(vote) = stored_vote(vote).filter(|vote| !vote.leads) else { return on_durable };
         self.when_durable(on_durable, move |inner| {
             let ballot = inner.ballot(vote);
@@ -86,17 +86,17 @@ impl DiskRecorder {
         })
     }
 
-    pub(super) fn fails(&self, error: &StorageError) {
+    pub(super) fn record_failure(&self, error: &StorageError) {
         self.inner().write(DiskStep::Failed { what: error.to_string() });
     }
 
     /// Records that a sync is blocked by a stalled disk.
-    pub(super) fn stalls(&self) {
+    pub(super) fn record_stall(&self) {
         self.inner().write(DiskStep::Stalled);
     }
 
     /// Records the end of a stall.
-    pub(super) fn resumes(&self) {
+    pub(super) fn record_resume(&self) {
         self.inner().write(DiskStep::Resumed);
     }
 

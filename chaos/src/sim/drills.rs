@@ -20,7 +20,7 @@ use crate::random::Random;
 const MAX_PAUSE_MS: u64 = 2_000;
 
 /// The time limit for a drill to expire. It exceeds a drill's time to live, even on slow links.
-const EXPIRES_WITHIN_SECONDS: u32 = 60;
+const EXPIRY_TIMEOUT_SECONDS: u32 = 60;
 
 /// The drill operator's handle, which holds the first violation that it found.
 pub(super) struct Operator(Option<Arc<OnceLock<String>>>);
@@ -46,7 +46,7 @@ impl Operator {
             return Ok(());
         }
         let client = harness.client(&harness.queen_ids(), TIMEOUT);
-        for _ in 0..EXPIRES_WITHIN_SECONDS {
+        for _ in 0..EXPIRY_TIMEOUT_SECONDS {
             if let Ok(status) = client.drill_status().await
                 && status.drill.is_none_or(|drill| drill.state != DrillState::Running && !drill.has_canaries)
             {

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use super::disk::Health;
 use super::disk_recorder::DiskRecorder;
-use super::life::Life;
+use super::process::SimulatedProcess;
 use crate::random::Random;
 
 /// A sync takes at least this long.
@@ -25,11 +25,11 @@ const FILE: &str = "/queen/log";
 
 /// How a disk syncs.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Pace {
+pub(super) struct SyncBehavior {
     /// The maximum random delay that is added to a sync, in milliseconds.
     pub(super) slow_ms: u64,
     /// Acknowledges writes before they are synced. Used only to test that the checkers catch this.
-    pub(super) lies: bool,
+    pub(super) acks_before_sync: bool,
 }
 
 /// The log engine of one queen process. Clones share their state.
@@ -40,9 +40,9 @@ struct Inner {
     engine: MemoryEngine,
     disk_recorder: DiskRecorder,
     health: Health,
-    life: Life,
+    process: SimulatedProcess,
     random: Mutex<Random>,
-    pace: Pace,
+    sync_behavior: SyncBehavior,
     syncing: AtomicBool,
     syncs: AtomicU64,
 }
@@ -53,13 +53,13 @@ impl SimulatedEngine {
         engine: MemoryEngine,
         disk_recorder: DiskRecorder,
         health: Health,
-        life: Life,
-        pace: Pace,
+        process: SimulatedProcess,
+        sync_behavior: SyncBehavior,
     ) -> Self {
-        disk_recorder.finds(&engine);
-        let random = Mutex::new(Random::new(life.random()));
+        disk_recorder.record_found(&engine);
+        let random = Mutex::new(Random::new(process.random()));
         let (syncing, syncs) = (AtomicBool::new(false), AtomicU64::new(0));
-        Self(Arc::new(Inner { engine, disk_recorder, health, life, random, pace, syncing, syncs }))
+        Self(Arc::new(Inner { engine, disk_recorder, health, process, random, sync_behavior, syncing, syncs }))
     }
 
     /// The contents after a crash in which the oldest `percent` % of the unsynced changes survive.
@@ -85,12 +85,12 @@ impl SimulatedEngine {
     }
 
     /// Starts a sync if there are unsynced changes and none is running.
-    fn kick(&self) {
+    fn start_sync(&self) {
         if self.0.engine.waiting() == 0 || self.0.syncing.swap(true, Ordering::Relaxed) {
             return;
         }
         let engine = self.clone();
-        self.0.life.spawn(Box::pin(async move { engine.sync().await }));
+        self.0.process.spawn(Box::pin(async move { engine.sync().await }));
     }
 
     async fn sync(&self) {
@@ -102,7 +102,7 @@ impl SimulatedEngine {
             tokio::time::sleep(self.length()).await;
             self.wait_for_the_disk().await;
             if let Err(error) = self.0.health.check(Path::new(FILE), "syncing") {
-                self.0.disk_recorder.fails(&error);
+                self.0.disk_recorder.record_failure(&error);
                 self.0.engine.fail(&error);
                 break;
             }
@@ -115,23 +115,23 @@ impl SimulatedEngine {
     /// Waits while the disk is stalled. If the process was paused meanwhile, the stall is recorded again, because a
     /// paused queen cannot detect it.
     async fn wait_for_the_disk(&self) {
-        let (mut asked_at, mut stalled) = (None, false);
+        let (mut checked_at, mut stalled) = (None, false);
         while self.0.health.is_stalled() {
-            let gap = asked_at.is_none_or(|at: Instant| at.elapsed() > 2 * POLL_INTERVAL);
+            let gap = checked_at.is_none_or(|at: Instant| at.elapsed() > 2 * POLL_INTERVAL);
             if gap {
-                self.0.disk_recorder.stalls();
+                self.0.disk_recorder.record_stall();
             }
-            (asked_at, stalled) = (Some(Instant::now()), true);
+            (checked_at, stalled) = (Some(Instant::now()), true);
             tokio::time::sleep(POLL_INTERVAL).await;
         }
         if stalled {
-            self.0.disk_recorder.resumes();
+            self.0.disk_recorder.record_resume();
         }
     }
 
-    /// If `Pace::lies` is set, reports the write as durable at once.
-    fn early(&self, on_durable: OnDurable) -> OnDurable {
-        if !self.0.pace.lies {
+    /// If `SyncBehavior::acks_before_sync` is set, reports the write as durable at once.
+    fn acknowledge_early(&self, on_durable: OnDurable) -> OnDurable {
+        if !self.0.sync_behavior.acks_before_sync {
             return on_durable;
         }
         on_durable(Ok(()));
@@ -139,16 +139,16 @@ impl SimulatedEngine {
     }
 
     fn length(&self) -> Duration {
-        let more = self.0.random.lock().unwrap_or_else(PoisonError::into_inner).below(self.0.pace.slow_ms + 1);
+        let more = self.0.random.lock().unwrap_or_else(PoisonError::into_inner).below(self.0.sync_behavior.slow_ms + 1);
         Duration::from_millis(SYNC_MS + more + self.0.health.sync_delay_ms())
     }
 }
 
 impl LogEngine for SimulatedEngine {
     fn append(&self, records: Vec<Record>, on_durable: OnDurable) {
-        let on_durable = self.early(self.0.disk_recorder.keeps(&records, on_durable));
+        let on_durable = self.acknowledge_early(self.0.disk_recorder.record_append(&records, on_durable));
         self.0.engine.append(records, on_durable);
-        self.kick();
+        self.start_sync();
     }
 
     fn read(&self, from: u64, to: u64, max_bytes: usize) -> Result<Vec<Record>, StorageError> {
@@ -160,21 +160,21 @@ impl LogEngine for SimulatedEngine {
     }
 
     fn truncate_after(&self, index: Option<u64>, on_durable: OnDurable) {
-        let on_durable = self.early(self.0.disk_recorder.truncates(index, on_durable));
+        let on_durable = self.acknowledge_early(self.0.disk_recorder.record_truncation(index, on_durable));
         self.0.engine.truncate_after(index, on_durable);
-        self.kick();
+        self.start_sync();
     }
 
     fn purge_to(&self, index: u64, on_durable: OnDurable) {
-        let on_durable = self.0.disk_recorder.purges(index, on_durable);
+        let on_durable = self.0.disk_recorder.record_purge(index, on_durable);
         self.0.engine.purge_to(index, on_durable);
-        self.kick();
+        self.start_sync();
     }
 
     fn save_vote(&self, vote: Vec<u8>, on_durable: OnDurable) {
-        let on_durable = self.early(self.0.disk_recorder.votes(&vote, on_durable));
+        let on_durable = self.acknowledge_early(self.0.disk_recorder.record_vote(&vote, on_durable));
         self.0.engine.save_vote(vote, on_durable);
-        self.kick();
+        self.start_sync();
     }
 
     fn vote(&self) -> Option<Vec<u8>> {
@@ -183,7 +183,7 @@ impl LogEngine for SimulatedEngine {
 
     fn save_fact(&self, fact: Fact, value: Vec<u8>, on_durable: OnDurable) {
         self.0.engine.save_fact(fact, value, on_durable);
-        self.kick();
+        self.start_sync();
     }
 
     fn fact(&self, fact: Fact) -> Option<Vec<u8>> {

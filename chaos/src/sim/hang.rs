@@ -30,12 +30,12 @@ pub(super) async fn hang(harness: &Harness, records: &mut RecordWriter) {
     leader.health.stall(true);
     let others: Vec<u16> = harness.queen_ids().into_iter().filter(|queen| *queen != leader.host.0).collect();
     let graph = closing::fresh_graph("fresh-hanging");
-    harness.known().graphs.push(graph.clone());
-    let mut asker = harness.collector.writer("asker-hanging");
-    closing::goal(records, Goal::ServesAgain, async || {
+    harness.submitted().graphs.push(graph.clone());
+    let mut client_records = harness.collector.writer("asker-hanging");
+    closing::await_goal(records, Goal::ServesAgain, async || {
         // This gives the stalled leader something to write. The others must still accept the submission.
-        let came = harness.ask(&mut asker, others[0], &Call::Submit { graph: graph.clone() }).await;
-        ensure!(came == RequestOutcome::Done, "a submission is not acknowledged");
+        let outcome = harness.call_queen(&mut client_records, others[0], &Call::Submit { graph: graph.clone() }).await;
+        ensure!(outcome == RequestOutcome::Done, "a submission is not acknowledged");
         let successor = harness.queens().iter().find(|queen| queen.leads() && queen.host != leader.host);
         ensure!(successor.is_some() && !leader.leads(), "{} leads although its disk hangs", leader.name);
         Ok(())
@@ -54,7 +54,7 @@ pub(super) async fn await_caught_up_leader(harness: &Harness) -> Option<Arc<Mach
         let leader = harness.queens().iter().find(|queen| queen.leads());
         let applied = |queen: &Machine| {
             let mut applied = None;
-            queen.look(|handle, _| applied = Some(handle.status().applied_index.0));
+            queen.with_queen(|handle, _| applied = Some(handle.status().applied_index.0));
             applied
         };
         if let Some(leader) = leader

@@ -12,10 +12,10 @@ use tokio::sync::watch;
 use super::clock::{Clocks, Time, env};
 use super::collector::{Collector, RecordWriter};
 use super::features::Feature;
-use super::life::Life;
+use super::ledger::{LEDGER, Ledger};
 use super::machine::Machine;
 use super::network::{Fabric, Host};
-use super::sink::{LEDGER, Sink};
+use super::process::SimulatedProcess;
 use crate::history::{Call, GraphShown, Phase, What};
 use crate::random::Random;
 use crate::work::{RequestOutcome, Submitted, request};
@@ -34,7 +34,7 @@ pub(super) struct Harness(Arc<Parts>);
 pub(super) struct Parts {
     pub(super) time: Time,
     pub(super) fabric: Fabric,
-    pub(super) sink: Sink,
+    pub(super) ledger: Ledger,
     pub(super) collector: Collector,
     queens: u16,
     /// The queens in id order, then the foragers.
@@ -42,10 +42,10 @@ pub(super) struct Parts {
     /// A forager that uses another forager's name.
     pub(super) impostor: Arc<Machine>,
     /// Spare queens that a membership fault can add.
-    newcomers: Vec<Arc<Machine>>,
-    next_newcomer: AtomicUsize,
+    spare_queens: Vec<Arc<Machine>>,
+    next_spare_queen: AtomicUsize,
     /// The process that runs the clients' tasks. No fault affects it.
-    pub(super) clients: Life,
+    pub(super) clients: SimulatedProcess,
     pub(super) env: Env,
     pub(super) net: Net,
     /// The clients' token, if queens require tokens.
@@ -53,8 +53,8 @@ pub(super) struct Parts {
     ops: AtomicU64,
     phase: AtomicU8,
     /// Set when clients must start no new work.
-    rests: AtomicBool,
-    known: Mutex<Submitted>,
+    is_work_stopped: AtomicBool,
+    submitted: Mutex<Submitted>,
     /// Tracks busy clients: each holds a receiver while it works.
     working: watch::Sender<()>,
 }
@@ -63,14 +63,14 @@ pub(super) struct Parts {
 pub(super) struct HarnessParts {
     pub(super) time: Time,
     pub(super) fabric: Fabric,
-    pub(super) sink: Sink,
+    pub(super) ledger: Ledger,
     pub(super) collector: Collector,
     /// How many of the machines are queens.
     pub(super) queens: u16,
     pub(super) machines: Vec<Arc<Machine>>,
     pub(super) impostor: Arc<Machine>,
-    pub(super) newcomers: Vec<Arc<Machine>>,
-    pub(super) clients: Life,
+    pub(super) spare_queens: Vec<Arc<Machine>>,
+    pub(super) clients: SimulatedProcess,
     pub(super) env: Env,
     pub(super) net: Net,
     pub(super) secret: Option<&'static str>,
@@ -90,41 +90,41 @@ pub(super) fn http(queen: u16) -> String {
 }
 
 impl Harness {
-    pub(super) fn new(ground: HarnessParts) -> Self {
+    pub(super) fn new(parts: HarnessParts) -> Self {
         let HarnessParts {
             time,
             fabric,
-            sink,
+            ledger,
             collector,
             queens,
             machines,
             impostor,
-            newcomers,
+            spare_queens,
             clients,
             env,
             net,
             secret,
-        } = ground;
-        let (ops, phase, known) = (AtomicU64::new(0), AtomicU8::new(Phase::Calm as u8), Mutex::default());
+        } = parts;
+        let (ops, phase, submitted) = (AtomicU64::new(0), AtomicU8::new(Phase::Calm as u8), Mutex::default());
         let working = watch::Sender::new(());
         Self(Arc::new(Parts {
             time,
             fabric,
-            sink,
+            ledger,
             collector,
             queens,
             machines,
             impostor,
-            newcomers,
-            next_newcomer: AtomicUsize::new(0),
+            spare_queens,
+            next_spare_queen: AtomicUsize::new(0),
             clients,
             env,
             net,
             secret,
             ops,
             phase,
-            rests: AtomicBool::new(false),
-            known,
+            is_work_stopped: AtomicBool::new(false),
+            submitted,
             working,
         }))
     }
@@ -133,16 +133,16 @@ impl Harness {
     pub(super) fn successor(&self, seed: u64) -> Self {
         self.phase.store(Phase::Closing as u8, Ordering::Relaxed);
         self.clients.end();
-        let clients = Life::new(self.clients.process(), self.clients.number() + 1, Random::new(seed));
+        let clients = SimulatedProcess::new(self.clients.name(), self.clients.number() + 1, Random::new(seed));
         let next = Self::new(HarnessParts {
             time: self.time,
             fabric: self.fabric.clone(),
-            sink: self.sink.clone(),
+            ledger: self.ledger.clone(),
             collector: self.collector.clone(),
             queens: self.queens,
             machines: self.machines.clone(),
             impostor: self.impostor.clone(),
-            newcomers: self.newcomers.clone(),
+            spare_queens: self.spare_queens.clone(),
             env: env(&clients, &Clocks::new(self.time, 0)),
             clients,
             net: self.net.clone(),
@@ -160,12 +160,12 @@ impl Harness {
 
     /// Whether clients should start new work.
     pub(super) fn has_work(&self) -> bool {
-        !self.rests.load(Ordering::Relaxed)
+        !self.is_work_stopped.load(Ordering::Relaxed)
     }
 
     /// Stops clients from starting new work.
-    pub(super) fn rest(&self) {
-        self.rests.store(true, Ordering::Relaxed);
+    pub(super) fn stop_new_work(&self) {
+        self.is_work_stopped.store(true, Ordering::Relaxed);
     }
 
     /// Returns a guard that marks a client as working until it is dropped.
@@ -174,7 +174,7 @@ impl Harness {
     }
 
     /// Waits until all guards from `begin_work` are dropped.
-    pub(super) async fn work_is_over(&self) {
+    pub(super) async fn await_idle_clients(&self) {
         self.working.closed().await;
     }
 
@@ -184,8 +184,8 @@ impl Harness {
     }
 
     /// The graphs submitted so far.
-    pub(super) fn known(&self) -> MutexGuard<'_, Submitted> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(super) fn submitted(&self) -> MutexGuard<'_, Submitted> {
+        self.submitted.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The first number that clients use in new ids. It keeps ids unique across restores.
@@ -207,23 +207,23 @@ impl Harness {
     }
 
     /// The spare queens, whether or not they have joined.
-    pub(super) fn newcomers(&self) -> &[Arc<Machine>] {
-        &self.newcomers
+    pub(super) fn spare_queens(&self) -> &[Arc<Machine>] {
+        &self.spare_queens
     }
 
     /// Takes an unused spare queen, if one is left.
-    pub(super) fn newcomer(&self) -> Option<Arc<Machine>> {
-        self.newcomers.get(self.next_newcomer.fetch_add(1, Ordering::Relaxed)).cloned()
+    pub(super) fn take_spare_queen(&self) -> Option<Arc<Machine>> {
+        self.spare_queens.get(self.next_spare_queen.fetch_add(1, Ordering::Relaxed)).cloned()
     }
 
     /// All machines, including the impostor and the spare queens.
     pub(super) fn all_machines(&self) -> impl Iterator<Item = &Arc<Machine>> {
-        self.machines.iter().chain([&self.impostor]).chain(&self.newcomers)
+        self.machines.iter().chain([&self.impostor]).chain(&self.spare_queens)
     }
 
     /// How often a queen was started.
-    pub(super) fn life_of(&self, queen: u16) -> u32 {
-        self.machines[usize::from(queen) - 1].lives()
+    pub(super) fn start_count(&self, queen: u16) -> u32 {
+        self.machines[usize::from(queen) - 1].start_count()
     }
 
     /// The ids of all queens.
@@ -243,20 +243,20 @@ impl Harness {
     }
 
     /// A client that connects only to `queens`.
-    pub(super) fn client(&self, queens: &[u16], patience: Duration) -> Client {
-        self.client_as(queens, self.secret, patience)
+    pub(super) fn client(&self, queens: &[u16], timeout: Duration) -> Client {
+        self.client_as(queens, self.secret, timeout)
     }
 
     /// Like `client`, with `secret` as its token.
-    pub(super) fn client_as(&self, queens: &[u16], secret: Option<&str>, patience: Duration) -> Client {
+    pub(super) fn client_as(&self, queens: &[u16], secret: Option<&str>, timeout: Duration) -> Client {
         let servers: Vec<String> = queens.iter().map(|queen| format!("http://{}", http(*queen))).collect();
-        Client::new(self.env.clone(), self.net.clone(), &servers, secret.map(str::to_owned), patience)
+        Client::new(self.env.clone(), self.net.clone(), &servers, secret.map(str::to_owned), timeout)
             .expect("these are addresses")
     }
 
     /// Sends a request to a queen, and records the request and its outcome.
-    pub(super) async fn ask(&self, records: &mut RecordWriter, queen: u16, call: &Call) -> RequestOutcome {
-        self.record(records, queen, call, self.client(&[queen], TIMEOUT).ask(&ask_for(call))).await
+    pub(super) async fn call_queen(&self, records: &mut RecordWriter, queen: u16, call: &Call) -> RequestOutcome {
+        self.record(records, queen, call, self.client(&[queen], TIMEOUT).ask(&http_request(call))).await
     }
 
     /// Runs `request`, which sends `call` to `queen` first, and records the call and its outcome.
@@ -283,16 +283,16 @@ impl Harness {
         request: impl Future<Output = Result<Answer, ClientError>>,
     ) -> Result<Answer, ClientError> {
         let op = self.ops.fetch_add(1, Ordering::Relaxed);
-        let life = self.life_of(queen);
+        let life = self.start_count(queen);
         records.write(What::Invoke { op, queen, call: call.clone() });
         let response = request.await;
         records.write(match &response {
             Ok(answer) => {
                 let graph = answer.json::<Value>().ok().as_ref().and_then(GraphShown::read);
                 if let (Call::Submit { .. }, Some(graph)) = (call, &graph) {
-                    self.known().acknowledged.insert(graph.id.clone());
+                    self.submitted().acknowledged.insert(graph.id.clone());
                 }
-                let life = Some(life).filter(|life| *life == self.life_of(queen));
+                let life = Some(life).filter(|life| *life == self.start_count(queen));
                 What::Ok { op, status: answer.status.as_u16(), index: answer.index.unwrap_or(0), life, graph }
             }
             Err(ClientError::Refused(problem)) if problem.status < 500 => {
@@ -304,7 +304,7 @@ impl Harness {
     }
 }
 
-pub(super) fn ask_for(call: &Call) -> Ask {
+pub(super) fn http_request(call: &Call) -> Ask {
     match request(call, LEDGER) {
         (path, Some(body)) => Ask::post(path, body.to_string(), "application/json"),
         (path, None) => Ask::read(path),

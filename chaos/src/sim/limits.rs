@@ -10,7 +10,7 @@ use tokio::time::sleep;
 use super::client::submit;
 use super::harness::{Harness, TIMEOUT};
 use super::plan::Plan;
-use super::settings::Varied;
+use super::settings::SettingsVariation;
 use crate::random::Random;
 use crate::work::{LIMITED_PROGRAMS, limits};
 
@@ -28,19 +28,19 @@ const POLICIES: [(Order, Placement); 6] = [
 
 /// How a run with limits is configured.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Limited {
+pub(super) struct LimitsSetup {
     /// The index in [`POLICIES`] of the policies that the queens first start with.
     policies: usize,
 }
 
-impl Limited {
+impl LimitsSetup {
     pub(super) fn draw(random: &mut Random) -> Self {
         Self { policies: random.pick(POLICIES.len()).unwrap_or(0) }
     }
 
-    /// Sets the policies for a queen's start number `life`. If settings vary, each restart uses the next policies.
-    pub(super) fn configure_queen(self, options: &mut QueenOptions, varied: Varied, life: u32) {
-        let revision = if varied == Varied::Nothing { 0 } else { (life as usize - 1) % 3 };
+    /// Sets the policies for a queen's start number `start_number`. If settings vary, each restart uses the next policies.
+    pub(super) fn configure_queen(self, options: &mut QueenOptions, variation: SettingsVariation, start_number: u32) {
+        let revision = if variation == SettingsVariation::Nothing { 0 } else { (start_number as usize - 1) % 3 };
         (options.order, options.placement) = POLICIES[(self.policies + revision) % POLICIES.len()];
     }
 
@@ -74,7 +74,7 @@ async fn work(harness: Harness, mut random: Random) {
     while harness.has_work() {
         submitted += 1;
         let graph = limits::graph(format!("limited-{submitted}"), &mut random);
-        harness.known().graphs.push(graph.clone());
+        harness.submitted().graphs.push(graph.clone());
         submit(&harness, &mut records, harness.any_queen(&mut random), &graph).await;
         sleep(Duration::from_millis(random.below(MAX_PAUSE_MS))).await;
     }

@@ -8,7 +8,7 @@ use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Level, Metadata, Subscriber, level_filters::LevelFilter};
 
 use super::collector::Collector;
-use super::life::Life;
+use super::process::SimulatedProcess;
 use super::sampler::numbered;
 use crate::history::{AttemptName, AttemptStep, Ballot, Claim, Membership, What};
 
@@ -45,9 +45,9 @@ const ENDED: &str = "attempt ended";
 const FORGOTTEN: &str = "result acknowledged";
 
 /// A `tracing` subscriber for the events of Antfarm's crates.
-pub(super) struct Listener(pub(super) Collector);
+pub(super) struct LogSubscriber(pub(super) Collector);
 
-impl Subscriber for Listener {
+impl Subscriber for LogSubscriber {
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
         metadata.is_event() && *metadata.level() <= Level::DEBUG && metadata.target().starts_with("antfarm_")
     }
@@ -65,13 +65,13 @@ impl Subscriber for Listener {
     fn record_follows_from(&self, _: &Id, _: &Id) {}
 
     fn event(&self, event: &Event<'_>) {
-        let Some(life) = Life::current() else { return };
-        let mut said = EventFields::default();
-        event.record(&mut said);
+        let Some(process) = SimulatedProcess::current() else { return };
+        let mut parsed = EventFields::default();
+        event.record(&mut parsed);
         if *event.metadata().level() <= Level::INFO {
-            self.0.say(&life, &format!("{} {}{}", event.metadata().level(), said.message, said.fields));
+            self.0.log_line(&process, &format!("{} {}{}", event.metadata().level(), parsed.message, parsed.fields));
         }
-        if let Some(what) = said.follows(&life, self.0.now_us()) {
+        if let Some(what) = parsed.to_record(&process, self.0.now_us()) {
             self.0.note(what);
         }
     }
@@ -92,27 +92,27 @@ struct EventFields {
 
 impl EventFields {
     /// The history record for this log event, if it has one.
-    fn follows(&self, life: &Life, now_us: u64) -> Option<What> {
+    fn to_record(&self, process: &SimulatedProcess, now_us: u64) -> Option<What> {
         let number = |name| self.numbers.get(name).copied();
-        let queen = || life.process().strip_prefix("queen-").and_then(|queen| queen.parse::<u16>().ok());
-        let (forager, in_life) = (life.process().to_owned(), life.number());
+        let queen = || process.name().strip_prefix("queen-").and_then(|queen| queen.parse::<u16>().ok());
+        let (forager, life) = (process.name().to_owned(), process.number());
         let step = |step| {
             let (forager, attempt) = (forager.clone(), self.attempt.clone()?);
             let may_overlap = number("may_overlap").is_some_and(|overlaps| overlaps > 0);
-            Some(What::Attempt { forager, life: in_life, attempt, may_overlap, step })
+            Some(What::Attempt { forager, life, attempt, may_overlap, step })
         };
         match self.message.as_str() {
-            LEADS => Some(What::Leads { queen: queen()?, life: in_life, epoch: number("epoch")? }),
-            LEARNED => Some(What::Learnt { epoch: number("epoch")?, forager, life: in_life }),
+            LEADS => Some(What::Leads { queen: queen()?, life, epoch: number("epoch")? }),
+            LEARNED => Some(What::Learnt { epoch: number("epoch")?, forager, life }),
             VOTED => {
                 let ballot = Ballot { term: number("term")?, candidate: u16::try_from(number("candidate")?).ok()? };
-                Some(What::Claim { queen: queen()?, life: in_life, claim: Claim::Voted(ballot) })
+                Some(What::Claim { queen: queen()?, life, claim: Claim::Voted(ballot) })
             }
             CONFIGURED => {
                 let membership = Membership { index: number("index")?, voters: vec![self.voters.clone()] };
                 Some(What::Members { queen: queen()?, membership })
             }
-            INSTALLED => Some(What::Installed { queen: queen()?, life: in_life, last: number("last")? }),
+            INSTALLED => Some(What::Installed { queen: queen()?, life, last: number("last")? }),
             GRANTED => Some(What::Granted {
                 queen: queen()?,
                 epoch: number("epoch")?,
@@ -123,7 +123,7 @@ impl EventFields {
             }),
             SENT => {
                 let claim = Claim::Dispatched { epoch: number("epoch")?, fence: number("fence")? };
-                Some(What::Claim { queen: queen()?, life: in_life, claim })
+                Some(What::Claim { queen: queen()?, life, claim })
             }
             BEGINS => step(AttemptStep::Starts { epoch: number("epoch")? }),
             CONFIRMED => step(AttemptStep::Confirmed),

@@ -18,26 +18,26 @@ use tokio::sync::{mpsc, watch};
 use super::clock::{Clocks, env};
 use super::disk::{Health, SNAPSHOTS, SimulatedDisk};
 use super::disk_recorder::DiskRecorder;
-use super::engine::{Pace, SimulatedEngine};
-use super::life::{Life, Runtime};
-use super::limits::Limited;
+use super::engine::{SimulatedEngine, SyncBehavior};
+use super::ledger::Ledger;
+use super::limits::LimitsSetup;
 use super::network::{Fabric, Host, net};
+use super::process::{Runtime, SimulatedProcess};
 use super::programs::Programs;
-use super::settings::Varied;
-use super::sink::Sink;
+use super::settings::SettingsVariation;
 use crate::random::Random;
 
 /// What runs on a machine.
 #[derive(Clone)]
 pub(super) enum Daemon {
-    Queen(Box<QueenConfig>, Varied),
+    Queen(Box<QueenConfig>, SettingsVariation),
     Forager(Box<ForagerConfig>),
 }
 
 /// Reports that a daemon exited without being killed.
 pub(super) struct Exit {
     pub(super) machine: usize,
-    pub(super) life: u32,
+    pub(super) start_number: u32,
     pub(super) why: String,
 }
 
@@ -52,22 +52,22 @@ pub(super) struct Machine {
     daemon: Daemon,
     /// The bootstrap token, if a queen requires tokens.
     secret: Option<&'static str>,
-    limited: Option<Limited>,
+    limited: Option<LimitsSetup>,
     auto_prefetch: bool,
     /// Records a queen's disk events. It stays empty for a forager.
     disk_recorder: DiskRecorder,
     disk: SimulatedDisk,
-    sink: Sink,
+    ledger: Ledger,
     fabric: Fabric,
     exits: mpsc::UnboundedSender<Exit>,
-    lives: AtomicU32,
+    start_count: AtomicU32,
     state: Mutex<State>,
     /// The queen's handle, once it has started.
     handle: Handle,
     /// The forager's status, once it has started.
     status: Arc<Mutex<Option<watch::Receiver<Status>>>>,
     /// Whether the daemon is allowed to exit by itself.
-    dismissed: AtomicBool,
+    exit_expected: AtomicBool,
     /// The highest feature level of the build that a queen starts with next.
     next_level: AtomicU16,
     /// Whether the forager allows shell commands, from its next start.
@@ -78,13 +78,13 @@ type Handle = Arc<Mutex<Option<Arc<QueenHandle>>>>;
 
 struct State {
     random: Random,
-    life: Option<Life>,
+    process: Option<SimulatedProcess>,
     engine: Option<SimulatedEngine>,
     /// The durable log of a stopped queen.
     durable: MemoryEngine,
-    pace: Pace,
+    sync_behavior: SyncBehavior,
     /// The process that runs the programs' tasks. It survives a restart of the daemon.
-    programs: Life,
+    programs: SimulatedProcess,
     keeper: SimulatedKeeper,
     boots: u32,
     /// Whether the machine is suspended. A daemon that is started meanwhile stays paused.
@@ -100,14 +100,14 @@ pub(super) struct MachineParts {
     pub(super) name: String,
     pub(super) host: Host,
     pub(super) clocks: Clocks,
-    pub(super) pace: Pace,
-    pub(super) sink: Sink,
+    pub(super) sync_behavior: SyncBehavior,
+    pub(super) ledger: Ledger,
     pub(super) fabric: Fabric,
     pub(super) disk_recorder: DiskRecorder,
     pub(super) exits: mpsc::UnboundedSender<Exit>,
     pub(super) random: Random,
     pub(super) secret: Option<&'static str>,
-    pub(super) limited: Option<Limited>,
+    pub(super) limited: Option<LimitsSetup>,
     pub(super) auto_prefetch: bool,
 }
 
@@ -118,8 +118,8 @@ impl Machine {
             name,
             host,
             clocks,
-            pace,
-            sink,
+            sync_behavior,
+            ledger,
             fabric,
             disk_recorder,
             exits,
@@ -129,14 +129,14 @@ impl Machine {
             auto_prefetch,
         } = place;
         let health = Health::default();
-        let disk = SimulatedDisk::new(health.clone(), sink.clone(), disk_recorder.clone(), &name);
-        let (programs, keeper) = boot(&name, 1, &clocks, &sink, &mut random);
+        let disk = SimulatedDisk::new(health.clone(), ledger.clone(), disk_recorder.clone(), &name);
+        let (programs, keeper) = boot(&name, 1, &clocks, &ledger, &mut random);
         let state = State {
             random,
-            life: None,
+            process: None,
             engine: None,
             durable: MemoryEngine::held(),
-            pace,
+            sync_behavior,
             programs,
             keeper,
             boots: 1,
@@ -144,8 +144,8 @@ impl Machine {
             has_power: true,
             failed_before: 0,
         };
-        let (lives, state, handle) = (AtomicU32::new(0), Mutex::new(state), Handle::default());
-        let dismissed = AtomicBool::new(false);
+        let (start_count, state, handle) = (AtomicU32::new(0), Mutex::new(state), Handle::default());
+        let exit_expected = AtomicBool::new(false);
         Self {
             number,
             name,
@@ -158,14 +158,14 @@ impl Machine {
             auto_prefetch,
             disk_recorder,
             disk,
-            sink,
+            ledger,
             fabric,
             exits,
-            lives,
+            start_count,
             state,
             handle,
             status: Arc::default(),
-            dismissed,
+            exit_expected,
             next_level: AtomicU16::new(FeatureLevel::LATEST.0),
             allow_shell: AtomicBool::new(false),
         }
@@ -177,8 +177,8 @@ impl Machine {
     }
 
     /// How often the daemon was started.
-    pub(super) fn lives(&self) -> u32 {
-        self.lives.load(Ordering::Relaxed)
+    pub(super) fn start_count(&self) -> u32 {
+        self.start_count.load(Ordering::Relaxed)
     }
 
     /// Whether the daemon is a queen that considers itself the leader.
@@ -187,7 +187,7 @@ impl Machine {
     }
 
     /// Calls `f` with the queen's handle and log engine; `None` unless a queen is running.
-    pub(super) fn look<T>(&self, f: impl FnOnce(&QueenHandle, &SimulatedEngine) -> T) -> Option<T> {
+    pub(super) fn with_queen<T>(&self, f: impl FnOnce(&QueenHandle, &SimulatedEngine) -> T) -> Option<T> {
         let state = self.state();
         let handle = self.handle.lock().unwrap_or_else(PoisonError::into_inner);
         Some(f(handle.as_ref()?, state.engine.as_ref()?))
@@ -202,32 +202,32 @@ impl Machine {
     /// Starts the daemon, booting the machine if it lost power. Returns false if the daemon was already running.
     pub(super) fn start(&self) -> bool {
         let mut state = self.state();
-        if state.life.is_some() {
+        if state.process.is_some() {
             return false;
         }
         if !std::mem::replace(&mut state.has_power, true) {
             self.clocks.boot();
-            self.fabric.brighten(self.host);
+            self.fabric.power_on(self.host);
             state.boots += 1;
             state.is_suspended = false;
             let State { random, boots, .. } = &mut *state;
-            let (programs, keeper) = boot(&self.name, *boots, &self.clocks, &self.sink, random);
+            let (programs, keeper) = boot(&self.name, *boots, &self.clocks, &self.ledger, random);
             (state.programs, state.keeper) = (programs, keeper);
         }
-        let number = self.lives.fetch_add(1, Ordering::Relaxed) + 1;
-        let life = Life::new(&self.name, number, Random::new(state.random.next()));
+        let number = self.start_count.fetch_add(1, Ordering::Relaxed) + 1;
+        let process = SimulatedProcess::new(&self.name, number, Random::new(state.random.next()));
         if state.is_suspended {
-            life.hold();
+            process.pause();
         }
         state.failed_before = self.health.failed();
         match self.daemon.clone() {
-            Daemon::Queen(config, varied) => {
-                let config = varied.draw(*config, number, &mut state.random);
-                self.start_queen(&mut state, &life, config);
+            Daemon::Queen(config, variation) => {
+                let config = variation.draw(*config, number, &mut state.random);
+                self.start_queen(&mut state, &process, config);
             }
-            Daemon::Forager(config) => self.start_forager(&state, &life, *config),
+            Daemon::Forager(config) => self.start_forager(&state, &process, *config),
         }
-        state.life = Some(life);
+        state.process = Some(process);
         true
     }
 
@@ -238,7 +238,7 @@ impl Machine {
 
     /// Cuts the power, which loses some or all unsynced changes. Returns whether the daemon was running.
     pub(super) fn cut_power(&self) -> bool {
-        self.fabric.darken(self.host);
+        self.fabric.power_off(self.host);
         let ran = self.end(|engine, random| engine.after_crash(if random.percent(50) { 0 } else { random.below(101) }));
         let mut state = self.state();
         state.has_power = false;
@@ -249,7 +249,7 @@ impl Machine {
 
     /// Cuts the power and leaves the writes in progress incomplete. Returns the number of torn writes.
     pub(super) fn cut_power_in_a_write(&self) -> usize {
-        self.fabric.darken(self.host);
+        self.fabric.power_off(self.host);
         let mut torn = 0;
         self.end(|engine, random| {
             let (durable, is_torn) = engine.after_torn_write(random.below(101));
@@ -263,34 +263,34 @@ impl Machine {
     }
 
     /// Allows the daemon to exit by itself, because it is leaving the cluster.
-    pub(super) fn dismiss(&self) {
-        self.dismissed.store(true, Ordering::Relaxed);
+    pub(super) fn expect_exit(&self) {
+        self.exit_expected.store(true, Ordering::Relaxed);
     }
 
-    pub(super) fn is_dismissed(&self) -> bool {
-        self.dismissed.load(Ordering::Relaxed)
+    pub(super) fn is_exit_expected(&self) -> bool {
+        self.exit_expected.load(Ordering::Relaxed)
     }
 
     /// Pauses the daemon's tasks. Returns whether it is running.
-    pub(super) fn hold(&self) -> bool {
+    pub(super) fn pause(&self) -> bool {
         let state = self.state();
-        state.life.iter().for_each(Life::hold);
-        state.life.is_some()
+        state.process.iter().for_each(SimulatedProcess::pause);
+        state.process.is_some()
     }
 
     /// Resumes the daemon's tasks, unless the machine is suspended.
     pub(super) fn resume(&self) {
         let state = self.state();
         if !state.is_suspended {
-            state.life.iter().for_each(Life::resume);
+            state.process.iter().for_each(SimulatedProcess::resume);
         }
     }
 
-    /// Suspends the machine: pauses the programs and their keeper. `hold` pauses the daemon.
+    /// Suspends the machine: pauses the programs and their keeper. `pause` pauses the daemon.
     pub(super) fn suspend(&self) {
         let mut state = self.state();
         state.is_suspended = true;
-        state.programs.hold();
+        state.programs.pause();
     }
 
     /// Ends a suspension of length `after`, which the monotonic clock does not count. Does nothing after a reboot.
@@ -302,12 +302,12 @@ impl Machine {
         }
     }
 
-    /// Cleans up an exited daemon, and returns whether its disk had failed. `None` if `life` is not the current
+    /// Cleans up an exited daemon, and returns whether its disk had failed. `None` if `start_number` is not the current
     /// process.
-    pub(super) fn reap(&self, life: u32) -> Option<bool> {
+    pub(super) fn reap(&self, start_number: u32) -> Option<bool> {
         let disk_failed = {
             let state = self.state();
-            state.life.as_ref().filter(|current| current.number() == life)?;
+            state.process.as_ref().filter(|current| current.number() == start_number)?;
             self.health.failed() > state.failed_before
         };
         self.kill();
@@ -323,8 +323,8 @@ impl Machine {
         let mut state = self.state();
         self.handle.lock().unwrap_or_else(PoisonError::into_inner).take();
         self.status.lock().unwrap_or_else(PoisonError::into_inner).take();
-        let Some(life) = state.life.take() else { return false };
-        life.end();
+        let Some(process) = state.process.take() else { return false };
+        process.end();
         if let Some(engine) = state.engine.take() {
             // This runs the callbacks of the surviving writes, but the tasks that waited for them are gone.
             state.durable = survive(&engine, &mut state.random);
@@ -332,22 +332,22 @@ impl Machine {
         true
     }
 
-    fn start_queen(&self, state: &mut State, life: &Life, config: QueenConfig) {
+    fn start_queen(&self, state: &mut State, process: &SimulatedProcess, config: QueenConfig) {
         let durable = std::mem::replace(&mut state.durable, MemoryEngine::held());
         let snapshots = config.data_dir.join(SNAPSHOTS);
-        self.disk_recorder.begins(life.number(), self.disk.newest_snapshot(&snapshots));
+        self.disk_recorder.on_start(process.number(), self.disk.newest_snapshot(&snapshots));
         let (disk_recorder, health) = (self.disk_recorder.clone(), self.health.clone());
-        let engine = SimulatedEngine::new(durable, disk_recorder, health, life.clone(), state.pace);
+        let engine = SimulatedEngine::new(durable, disk_recorder, health, process.clone(), state.sync_behavior);
         state.engine = Some(engine.clone());
-        let (env, net) = (env(life, &self.clocks), net(&self.fabric, self.host));
+        let (env, net) = (env(process, &self.clocks), net(&self.fabric, self.host));
         let (disk, exits, number) = (Arc::new(self.disk.clone()), self.exits.clone(), self.number);
-        let (life_number, shown) = (life.number(), self.handle.clone());
+        let (start_number, shown) = (process.number(), self.handle.clone());
         let mut config = (config, super::tokens::options(self.secret));
-        if let (Some(limited), Daemon::Queen(_, varied)) = (self.limited, &self.daemon) {
-            limited.configure_queen(&mut config.1, *varied, life_number);
+        if let (Some(limited), Daemon::Queen(_, variation)) = (self.limited, &self.daemon) {
+            limited.configure_queen(&mut config.1, *variation, start_number);
         }
         let level = FeatureLevel(self.next_level.swap(FeatureLevel::LATEST.0, Ordering::Relaxed));
-        life.spawn(Box::pin(async move {
+        process.spawn(Box::pin(async move {
             let queen =
                 Queen::start_with_options::<Runtime>(env.clone(), env, Arc::new(engine), disk, net, config, level)
                     .await;
@@ -359,20 +359,20 @@ impl Machine {
                 }
                 Err(error) => error.to_string(),
             };
-            let _ = exits.send(Exit { machine: number, life: life_number, why }); // the run may be over
+            let _ = exits.send(Exit { machine: number, start_number, why }); // the run may be over
         }));
     }
 
-    fn start_forager(&self, state: &State, life: &Life, config: ForagerConfig) {
-        let (env, net) = (env(life, &self.clocks), net(&self.fabric, self.host));
+    fn start_forager(&self, state: &State, process: &SimulatedProcess, config: ForagerConfig) {
+        let (env, net) = (env(process, &self.clocks), net(&self.fabric, self.host));
         let (disk, exits, number) = (Arc::new(self.disk.clone()), self.exits.clone(), self.number);
         let boot_id = format!("{}-{}", self.name, state.boots).into();
         let host = ForagerHost { boot_id, keeper: KeeperKind::Simulated(state.keeper.clone()) };
-        let (life_number, shown) = (life.number(), self.status.clone());
+        let (start_number, shown) = (process.number(), self.status.clone());
         let mut options = ForagerOptions::default();
         options.auto_prefetch = self.auto_prefetch;
         options.allow_shell = self.allow_shell.load(Ordering::Relaxed);
-        life.spawn(Box::pin(async move {
+        process.spawn(Box::pin(async move {
             let why = match Forager::start_with_options(env, disk, net, host, (config, options)).await {
                 Ok(forager) => {
                     *shown.lock().unwrap_or_else(PoisonError::into_inner) = Some(forager.watch());
@@ -383,7 +383,7 @@ impl Machine {
                 }
                 Err(error) => error.to_string(),
             };
-            let _ = exits.send(Exit { machine: number, life: life_number, why }); // the run may be over
+            let _ = exits.send(Exit { machine: number, start_number, why }); // the run may be over
         }));
     }
 
@@ -393,8 +393,14 @@ impl Machine {
 }
 
 /// Creates the process for programs, and their keeper. Both last until the machine loses power.
-fn boot(name: &str, boots: u32, clocks: &Clocks, sink: &Sink, random: &mut Random) -> (Life, SimulatedKeeper) {
-    let life = Life::new(&format!("{name}-programs"), boots, Random::new(random.next()));
-    let programs = Programs { forager: name.to_owned(), env: env(&life, clocks), sink: sink.clone() };
-    (life, SimulatedKeeper::new(Arc::new(programs)))
+fn boot(
+    name: &str,
+    boots: u32,
+    clocks: &Clocks,
+    ledger: &Ledger,
+    random: &mut Random,
+) -> (SimulatedProcess, SimulatedKeeper) {
+    let process = SimulatedProcess::new(&format!("{name}-programs"), boots, Random::new(random.next()));
+    let programs = Programs { forager: name.to_owned(), env: env(&process, clocks), ledger: ledger.clone() };
+    (process, SimulatedKeeper::new(Arc::new(programs)))
 }

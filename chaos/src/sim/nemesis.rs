@@ -1,8 +1,8 @@
 //! Injects each fault of the plan at its time, and records a measurement that confirms its effect.
 
-mod disturb;
+mod interference;
 mod links;
-mod newcomers;
+mod spare_queens;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
-pub(super) use newcomers::dismiss_all;
+pub(super) use spare_queens::remove_spare_queens;
 
 use super::disk::FailureMode;
 use super::harness::Harness;
@@ -59,13 +59,13 @@ impl Injection {
         let lasts = self.fault.lasts;
         match self.fault.action {
             FaultAction::Kill(_) => {
-                let lives = kill(targets, lasts, Machine::kill).await;
-                (lives > 0).then(|| format!("{lives} ended"))
+                let killed = kill(targets, lasts, Machine::kill).await;
+                (killed > 0).then(|| format!("{killed} ended"))
             }
             FaultAction::PowerLoss(_) => {
                 let unsynced: usize = targets.iter().map(|machine| machine.unsynced()).sum();
-                let lives = kill(targets, lasts, Machine::cut_power).await;
-                (lives > 0).then(|| format!("{lives} ended, with {unsynced} changes that were not synced"))
+                let killed = kill(targets, lasts, Machine::cut_power).await;
+                (killed > 0).then(|| format!("{killed} ended, with {unsynced} changes that were not synced"))
             }
             FaultAction::TornWrite(_) => {
                 // Stall first, so that some writes are in progress when the power fails.
@@ -95,7 +95,7 @@ impl Injection {
             FaultAction::Garbage => self.send_garbage().await,
             FaultAction::Replay => self.replay().await,
             FaultAction::Transfer => self.transfer().await,
-            FaultAction::Newcomer => self.welcome().await,
+            FaultAction::SpareQueen => self.add_spare_queen().await,
         }
     }
 
@@ -128,7 +128,7 @@ impl Injection {
             | FaultAction::Impostor
             | FaultAction::Garbage
             | FaultAction::Replay
-            | FaultAction::Newcomer => return Vec::new(),
+            | FaultAction::SpareQueen => return Vec::new(),
             FaultAction::Transfer => Victim::Leader,
         };
         match who {
@@ -170,7 +170,7 @@ impl Injection {
             | FaultAction::ClockJump(_)
             | FaultAction::Garbage
             | FaultAction::Transfer
-            | FaultAction::Newcomer => targets.iter().map(Arc::as_ref).collect(),
+            | FaultAction::SpareQueen => targets.iter().map(Arc::as_ref).collect(),
         }
     }
 
@@ -187,7 +187,7 @@ impl Injection {
     }
 
     async fn stop(&self, targets: &[Arc<Machine>], with_machine: bool) -> Option<String> {
-        let held = targets.iter().filter(|machine| machine.hold()).count();
+        let paused = targets.iter().filter(|machine| machine.pause()).count();
         if with_machine {
             for machine in targets {
                 machine.suspend();
@@ -200,7 +200,7 @@ impl Injection {
             }
             machine.resume();
         }
-        (held > 0).then(|| format!("{held} paused for {} ms", self.fault.lasts.as_millis()))
+        (paused > 0).then(|| format!("{paused} paused for {} ms", self.fault.lasts.as_millis()))
     }
 
     fn jump(&self, targets: &[Arc<Machine>]) -> String {

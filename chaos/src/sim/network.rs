@@ -19,7 +19,7 @@ use super::harness::HTTP_PORT;
 use super::world::FORAGER_HOSTS;
 
 pub(super) use fabric::{Counts, Fabric};
-pub(super) use link::{Shape, Weather};
+pub(super) use link::{Impairment, Shape};
 
 /// A machine on the network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

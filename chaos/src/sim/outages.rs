@@ -25,28 +25,28 @@ const GRACE: Duration = Duration::from_secs(10);
 /// The time allowed for an election, the longest reconnect backoff and a reissue.
 const RECOVERY: Duration = Duration::from_secs(4);
 
-pub(crate) fn play(seed: u64) -> Result<(), Violation> {
-    let played = run_script(&plan(seed), async |harness, plan, _| {
-        let mut scene = Scene::start(harness, plan).await?;
-        scene.drop_connections().await.context("silently dropped connections")?;
-        scene.lose_quorum().await.context("quorum outages")?;
-        scene.partition().await.context("a partitioned forager")?;
-        scene.change_leaders().await.context("changing leaders")
+pub(crate) fn run_seed(seed: u64) -> Result<(), Violation> {
+    let result = run_script(&plan(seed), async |harness, plan, _| {
+        let mut test = OutageTest::start(harness, plan).await?;
+        test.drop_connections().await.context("silently dropped connections")?;
+        test.lose_quorum().await.context("quorum outages")?;
+        test.partition().await.context("a partitioned forager")?;
+        test.change_leaders().await.context("changing leaders")
     });
-    played.map(drop).map_err(|error| Violation::new("L11 outages", format!("{error:#}")))
+    result.map(drop).map_err(|error| Violation::new("L11 outages", format!("{error:#}")))
 }
 
 fn plan(seed: u64) -> Plan {
     Plan { queens: 3, foragers: 2, old_queens: 0, ..Plan::with_fixed_settings(seed) }
 }
 
-struct Scene<'a> {
+struct OutageTest<'a> {
     harness: &'a Harness,
     client: Client,
     random: Random,
 }
 
-impl<'a> Scene<'a> {
+impl<'a> OutageTest<'a> {
     async fn start(harness: &'a Harness, plan: &Plan) -> anyhow::Result<Self> {
         for machine in &harness.machines {
             machine.start();
@@ -118,7 +118,7 @@ impl<'a> Scene<'a> {
 
     /// Checks that each program is running in the given attempt, and that no two of its attempts ever overlapped.
     fn expect_attempts(&self, graced: u32, plain: u32) -> anyhow::Result<()> {
-        let ledger = self.harness.sink.lines();
+        let ledger = self.harness.ledger.lines();
         for (graph, attempts) in [("graced", graced), ("plain", plain)] {
             let lines = || ledger.iter().filter(|line| line.graph == graph);
             ensure!(lines().is_sorted_by_key(|line| line.fence), "two attempts of {graph} ran at once");
@@ -150,7 +150,10 @@ impl<'a> Scene<'a> {
     }
 
     fn read<T>(&self, f: impl FnOnce(&State) -> Option<T>) -> anyhow::Result<T> {
-        self.harness.queens()[0].look(|handle, _| handle.read(f)).flatten().context("the first queen lacks the record")
+        self.harness.queens()[0]
+            .with_queen(|handle, _| handle.read(f))
+            .flatten()
+            .context("the first queen lacks the record")
     }
 }
 
@@ -160,21 +163,21 @@ mod tests {
 
     #[test]
     fn long_jobs_survive_quorum_outages_partitions_and_leader_changes() {
-        play(1).expect("seed 1");
+        run_seed(1).expect("seed 1");
     }
 
     #[test]
     fn a_revoked_foragers_long_jobs_move_without_overlap_while_leaders_change() {
-        let played = run_script(&plan(1), async |harness, plan, _| {
-            let scene = Scene::start(harness, plan).await?;
-            let revoked = scene.holder("graced")?;
-            let plain = 1 + u32::from(scene.holder("plain")?.host == revoked.host);
-            scene.client.revoke_forager(&revoked.name).await?;
-            scene.client.transfer(None).await?;
+        let result = run_script(&plan(1), async |harness, plan, _| {
+            let test = OutageTest::start(harness, plan).await?;
+            let revoked = test.holder("graced")?;
+            let plain = 1 + u32::from(test.holder("plain")?.host == revoked.host);
+            test.client.revoke_forager(&revoked.name).await?;
+            test.client.transfer(None).await?;
             sleep(LEASE + GRACE + RECOVERY).await;
-            ensure!(scene.holder("graced")?.host != revoked.host, "the revoked forager has work again");
-            scene.expect_attempts(2, plain)
+            ensure!(test.holder("graced")?.host != revoked.host, "the revoked forager has work again");
+            test.expect_attempts(2, plain)
         });
-        played.map(drop).expect("seed 1");
+        result.map(drop).expect("seed 1");
     }
 }

@@ -6,28 +6,28 @@ use std::sync::Once;
 thread_local! {
     /// The seed that this thread runs.
     static RUNNING: Cell<Option<u64>> = const { Cell::new(None) };
-    static HEARD: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
+    static PANICS: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
 }
 
 /// Starts collecting this thread's panics, and attributes them to `seed`.
-pub(super) fn listen(seed: u64) {
+pub(super) fn start_collecting(seed: u64) {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
         let before = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |panic| {
             if let Some(seed) = RUNNING.get() {
-                HEARD.with_borrow_mut(|take| take.push(panic.to_string()));
+                PANICS.with_borrow_mut(|panics| panics.push(panic.to_string()));
                 eprintln!("seed {seed} panics; replay: cargo run --release -p chaos -- sim --from {seed} --seeds 1");
             }
             before(panic);
         }));
     });
     RUNNING.set(Some(seed));
-    HEARD.take();
+    PANICS.take();
 }
 
-/// Stops collecting, and returns the panics since `listen`.
+/// Stops collecting, and returns the panics since `start_collecting`.
 pub(super) fn take() -> Vec<String> {
     RUNNING.set(None);
-    HEARD.take()
+    PANICS.take()
 }

@@ -4,8 +4,8 @@ use std::fmt;
 use std::time::Duration;
 
 use super::features::{Feature, Features};
-use super::limits::Limited;
-use super::settings::{self, Varied};
+use super::limits::LimitsSetup;
+use super::settings::{self, SettingsVariation};
 use super::slow::{Conditions, ENTRIES_KEPT};
 use crate::history::FaultKind;
 use crate::random::Random;
@@ -41,11 +41,11 @@ pub(super) struct Plan {
     /// The maximum random delay that is added to a sync of a queen's log.
     pub(super) sync_ms: u64,
     /// Whether disks acknowledge writes before syncing them. Only tests set this.
-    pub(super) disks_lie: bool,
+    pub(super) disks_ack_before_sync: bool,
     /// The maximum error of a wall clock that no fault has stepped.
     pub(super) skew_ms: u64,
     /// An additional error of the queens' clocks, which is hidden from the checkers. Only tests set this.
-    pub(super) untold_skew_ms: i64,
+    pub(super) hidden_skew_ms: i64,
     /// The minimum number of log bytes between two snapshots.
     pub(super) snapshot_floor: u64,
     pub(super) entries_kept: u64,
@@ -56,9 +56,9 @@ pub(super) struct Plan {
     pub(super) minority: Minority,
     /// This many queens run an older build until their first restart.
     pub(super) old_queens: u16,
-    pub(super) settings: Varied,
+    pub(super) settings: SettingsVariation,
     /// Set if the run has limited tools, labels and non-default scheduling policies.
-    pub(super) limited: Option<Limited>,
+    pub(super) limited: Option<LimitsSetup>,
     /// The scheduler's work budget during the faults, if it is not the default.
     pub(super) work_budget: Option<u32>,
 }
@@ -121,7 +121,7 @@ pub(super) enum FaultAction {
     /// Leadership is handed over.
     Transfer,
     /// A queen is added, promoted to voter and removed.
-    Newcomer,
+    SpareQueen,
 }
 
 /// The target of a fault.
@@ -195,7 +195,7 @@ const ACTIONS: &[(u64, FaultAction)] = &[
     (3, FaultAction::Garbage),
     (3, FaultAction::Replay),
     (2, FaultAction::Transfer),
-    (1, FaultAction::Newcomer),
+    (1, FaultAction::SpareQueen),
 ];
 
 impl Plan {
@@ -234,17 +234,17 @@ impl Plan {
             clients: 2 + usize::try_from(random.below(3)).unwrap_or(0),
             pause_ms: 150 + random.below(900),
             sync_ms: random.below(5),
-            disks_lie: false,
+            disks_ack_before_sync: false,
             skew_ms: [20, 20, 2_000][random.pick(3).unwrap_or(0)],
-            untold_skew_ms: 0,
+            hidden_skew_ms: 0,
             snapshot_floor: 1 << (10 + random.below(7)),
             entries_kept: 16 + random.below(180),
             faults,
             slow: None,
             minority: Minority::ALL[random.pick(Minority::ALL.len()).unwrap_or(0)],
             work_budget: Some(1 << random.below(8)).filter(|_| features.has(Feature::SmallBudget)),
-            settings: Varied::Nothing,
-            limited: Some(Limited::draw(&mut random)).filter(|_| features.has(Feature::Limits)),
+            settings: SettingsVariation::Nothing,
+            limited: Some(LimitsSetup::draw(&mut random)).filter(|_| features.has(Feature::Limits)),
             old_queens: if features.has(Feature::Upgrade) {
                 1 + u16::try_from(random.below(3)).unwrap_or(0)
             } else {
@@ -350,7 +350,7 @@ impl FaultAction {
             Self::Garbage => &[FaultKind::Hostile],
             Self::Replay => &[FaultKind::Duplication],
             Self::Transfer => &[FaultKind::Transfer],
-            Self::Newcomer => &[FaultKind::Membership],
+            Self::SpareQueen => &[FaultKind::Membership],
         }
     }
 }

@@ -8,8 +8,8 @@ use antfarm_env::Env;
 use antfarm_forager::{ProgramCall, ProgramEnd, ProgramSimulator};
 use serde_json::{Value, json};
 
-use super::sink::Sink;
-use crate::history::{Invocation, Line, Mark};
+use super::ledger::Ledger;
+use crate::history::{Invocation, Line, LineKind};
 use crate::work::{LIMITED_PROGRAMS, PROGRAMS};
 
 /// The interval between `Tick` lines.
@@ -27,7 +27,7 @@ pub(super) struct Programs {
     pub(super) forager: String,
     /// The environment of the programs and their keeper.
     pub(super) env: Env,
-    pub(super) sink: Sink,
+    pub(super) ledger: Ledger,
 }
 
 impl ProgramSimulator for Programs {
@@ -36,7 +36,7 @@ impl ProgramSimulator for Programs {
     }
 
     fn run(&self, call: ProgramCall) -> Pin<Box<dyn Future<Output = ProgramEnd> + Send>> {
-        let (forager, sink, env) = (self.forager.clone(), self.sink.clone(), self.env.clone());
+        let (forager, ledger, env) = (self.forager.clone(), self.ledger.clone(), self.env.clone());
         Box::pin(async move {
             // A shell command is the last argument of its shell.
             let name = call.command.last().map_or("", String::as_str);
@@ -45,32 +45,32 @@ impl ProgramSimulator for Programs {
             };
             let line = |event, exit| line(&call.environment, &forager, event, exit);
             let invocation = invocation(&call);
-            sink.write(Line { invocation: invocation.clone(), ..line(Mark::Start, None) });
+            ledger.write(Line { invocation: invocation.clone(), ..line(LineKind::Start, None) });
             for _ in 0..program.ticks {
                 let suspended = suspended(&env);
                 tokio::time::sleep(TICK).await;
                 if self::suspended(&env) > suspended {
                     tokio::time::sleep(AFTER_SUSPENSION).await;
                 }
-                sink.write(line(Mark::Tick, None));
+                ledger.write(line(LineKind::Tick, None));
             }
-            if program.asks_again && call.environment.get("ANTFARM_ATTEMPT").is_some_and(|attempt| attempt == "1") {
-                sink.write(line(Mark::End, Some(TEMPORARY)));
+            if program.requests_retry && call.environment.get("ANTFARM_ATTEMPT").is_some_and(|attempt| attempt == "1") {
+                ledger.write(line(LineKind::End, Some(TEMPORARY)));
                 return ProgramEnd { code: TEMPORARY, output: String::new() };
             }
-            let end = line(Mark::End, None);
+            let end = line(LineKind::End, None);
             let mut output = json!({"fence": end.fence});
             if let Some(Invocation { args, .. }) = invocation {
                 let attempt = call.environment.get("ANTFARM_ATTEMPT").and_then(|attempt| attempt.parse().ok());
                 if end.index.is_multiple_of(2) && attempt <= args["failing_attempts"].as_u64() {
-                    sink.write(line(Mark::End, Some(1)));
+                    ledger.write(line(LineKind::End, Some(1)));
                     return ProgramEnd { code: 1, output: String::new() };
                 }
                 output["args"] = args;
                 output["list"] = list(end.fence);
             }
             let output = output.to_string();
-            sink.write(end);
+            ledger.write(end);
             ProgramEnd { code: 0, output }
         })
     }
@@ -99,7 +99,7 @@ fn suspended(env: &Env) -> Duration {
     env.boot_time().saturating_sub(env.monotonic())
 }
 
-fn line(environment: &BTreeMap<String, String>, forager: &str, event: Mark, exit: Option<i32>) -> Line {
+fn line(environment: &BTreeMap<String, String>, forager: &str, event: LineKind, exit: Option<i32>) -> Line {
     let text = |name: &str| environment.get(name).cloned().unwrap_or_default();
     let number = |name: &str| text(name).parse().unwrap_or(0);
     Line {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::features::{Feature, Features, Pairs};
 use super::run::Finished;
 use super::world::{MODEL_SLOTS, PREFETCH};
-use crate::history::{Evidence, FaultKind, ForagerSeen, Goal, Line, Mark, Tool, What, When};
+use crate::history::{Evidence, FaultKind, ForagerSeen, Goal, Line, LineKind, Tool, What, When};
 
 /// The minimum number of seeds for the fault coverage check. With fewer, a kind may be missing by chance.
 const ENOUGH_SEEDS: u64 = 50;
@@ -95,16 +95,16 @@ impl Report {
         }
         report.elections = epochs.len() as u64;
         for (kind, confirmed) in faults(evidence) {
-            let (asked, fired) = report.faults.entry(kind).or_default();
-            *asked += 1;
-            *fired += u64::from(confirmed);
+            let (injected, effective) = report.faults.entry(kind).or_default();
+            *injected += 1;
+            *effective += u64::from(confirmed);
         }
         report.attempts = evidence.log.changes().filter(|change| change.state == "assigned").count() as u64;
-        report.started = evidence.ledger.iter().filter(|line| line.event == Mark::Start).count() as u64;
+        report.started = evidence.ledger.iter().filter(|line| line.event == LineKind::Start).count() as u64;
         let is_limited =
             |line: &&Line| matches!(evidence.tool(&line.graph, &line.node), Some(Tool::Capped | Tool::Paced));
         report.limited =
-            evidence.ledger.iter().filter(|line| line.event == Mark::Start).filter(is_limited).count() as u64;
+            evidence.ledger.iter().filter(|line| line.event == LineKind::Start).filter(is_limited).count() as u64;
         let events = evidence.log.entries.values().flatten();
         let lost = events.filter(|event| event.r#type == "forager" && event.state.as_deref() == Some("lost"));
         report.lost_foragers = lost.count() as u64;
@@ -115,9 +115,9 @@ impl Report {
         self.seeds += other.seeds;
         self.simulated += other.simulated;
         self.elections += other.elections;
-        for (kind, (asked, fired)) in &other.faults {
+        for (kind, (injected, effective)) in &other.faults {
             let sum = self.faults.entry(*kind).or_default();
-            *sum = (sum.0 + asked, sum.1 + fired);
+            *sum = (sum.0 + injected, sum.1 + effective);
         }
         self.commits += other.commits;
         self.attempts += other.attempts;
@@ -136,8 +136,8 @@ impl Report {
 
     /// Those of `kinds` that were never confirmed. Empty if there were too few seeds.
     pub(super) fn missing(&self, kinds: &[FaultKind]) -> Vec<FaultKind> {
-        let fired = |kind: &FaultKind| self.faults.get(kind).is_some_and(|(_, fired)| *fired > 0);
-        kinds.iter().copied().filter(|kind| self.seeds >= ENOUGH_SEEDS && !fired(kind)).collect()
+        let effective = |kind: &FaultKind| self.faults.get(kind).is_some_and(|(_, effective)| *effective > 0);
+        kinds.iter().copied().filter(|kind| self.seeds >= ENOUGH_SEEDS && !effective(kind)).collect()
     }
 
     /// The pairs of features that never took effect in the same run. Empty if there were too few seeds.
@@ -153,7 +153,7 @@ impl Report {
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let faults = self.faults.iter().map(|(kind, (asked, fired))| format!("{fired}/{asked} {kind}"));
+        let faults = self.faults.iter().map(|(kind, (injected, effective))| format!("{effective}/{injected} {kind}"));
         let features = FEATURES.iter().zip(self.features).map(|(name, count)| format!("{count} {name}"));
         write!(
             f,

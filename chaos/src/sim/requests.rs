@@ -44,12 +44,12 @@ struct Conditions {
 
 type Histories = BTreeMap<Subject, Vec<Call>>;
 
-pub(crate) fn play(seed: u64) -> Result<(), Violation> {
+pub(crate) fn run_seed(seed: u64) -> Result<(), Violation> {
     check(seed).map(drop)
 }
 
 /// Runs these seeds. Fails on a violation, or if a route never succeeded in six or more seeds.
-pub(crate) fn play_all(seeds: Range<u64>) -> anyhow::Result<()> {
+pub(crate) fn run_seeds(seeds: Range<u64>) -> anyhow::Result<()> {
     let mut changes = Vec::new();
     for seed in seeds.clone() {
         let replay = format!("replay: cargo run -p chaos -- requests --from {seed} --seeds 1");
@@ -76,11 +76,11 @@ fn check(seed: u64) -> Result<Histories, Violation> {
     let conditions = Conditions { level, duplicates: seed.is_multiple_of(3), crashes: seed % 2 == 1 };
     let plan = Plan { queens: 3, foragers: 2, old_queens: 0, ..Plan::with_fixed_settings(seed) };
     let mut histories = Histories::new();
-    let played = run_script(&plan, async |harness, plan, _| {
+    let result = run_script(&plan, async |harness, plan, _| {
         histories = run(harness, plan, conditions).await?;
         Ok(())
     });
-    played.map_err(|error| Violation::new("P0 no crash", format!("{error:#}")))?;
+    result.map_err(|error| Violation::new("P0 no crash", format!("{error:#}")))?;
     for (subject, calls) in &histories {
         search::check(*subject, calls).map_err(|why| Violation::new(PROPERTY, format!("{conditions:?}: {why}")))?;
     }
@@ -206,16 +206,16 @@ mod tests {
 
     #[test]
     fn every_state_changing_route_is_linearizable_with_late_and_repeated_requests() {
-        play_all(0..6).expect("seeds 0 to 5");
+        run_seeds(0..6).expect("seeds 0 to 5");
     }
 
     #[test]
     fn adding_a_member_is_not_reported_as_refused_when_a_removal_follows_at_once() {
-        play_all(50..51).expect("seed 50");
+        run_seeds(50..51).expect("seed 50");
     }
 
     #[test]
     fn below_feature_level_3_a_retry_reported_as_a_no_op_never_takes_effect_later() {
-        play_all(56..57).expect("seed 56");
+        run_seeds(56..57).expect("seed 56");
     }
 }

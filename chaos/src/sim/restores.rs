@@ -32,18 +32,18 @@ pub(super) use backups::Backups;
 use rebuild::Source;
 
 /// The limit for each request and each wait.
-const WITHIN: Duration = Duration::from_mins(1);
+const RESTORE_TIMEOUT: Duration = Duration::from_mins(1);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// [`play_all`] keeps only the faults that start within this time.
+/// [`run_seeds`] keeps only the faults that start within this time.
 const FAULT_PHASE: Duration = Duration::from_secs(2);
 
 /// A run destroys its cluster once for each of `Restore` and `Recovery` that it drew, and up to this many more times.
 const MAX_EXTRA_DISASTERS: u64 = 2;
 
 /// Runs each seed with a restore and only its first faults, and prints each violation.
-pub(crate) fn play_all(seeds: Range<u64>) -> anyhow::Result<()> {
+pub(crate) fn run_seeds(seeds: Range<u64>) -> anyhow::Result<()> {
     let (mut total, mut failed) = (Report::default(), 0);
     for seed in seeds {
         let mut plan = Plan::with_features(seed, Features::draw(seed).with([Feature::Restore]));
@@ -72,29 +72,29 @@ pub(crate) fn history() -> crate::history::Evidence {
 }
 
 /// Destroys and rebuilds the cluster as often as the plan says, and returns the last cluster's harness and operators.
-pub(super) async fn play(
+pub(super) async fn run_disasters(
     harness: &Harness,
     plan: &Plan,
     mut operators: Operators,
     backups: &Backups,
 ) -> anyhow::Result<(Harness, Operators)> {
     let (random, records) = (Random::new(plan.seed ^ 0xbac4), harness.collector.writer("restorer"));
-    let mut scene = Scene { harness: harness.clone(), plan, backups, random, records, cluster: 0 };
-    let disasters = scene.draw_disasters();
+    let mut restorer = Restorer { harness: harness.clone(), plan, backups, random, records, cluster: 0 };
+    let disasters = restorer.draw_disasters();
     for (position, kind) in disasters.iter().enumerate() {
         if position == 0 && plan.sets_clocks_of_queens() {
-            scene.correct_clocks().await;
+            restorer.correct_clocks().await;
         }
-        operators.interrupt(&scene.harness).await?;
-        operators = scene.replace_cluster(*kind).await?;
+        operators.interrupt(&restorer.harness).await?;
+        operators = restorer.replace_cluster(*kind).await?;
     }
     if !disasters.is_empty() {
-        schedules::stop(&scene.harness, plan).await?;
+        schedules::stop(&restorer.harness, plan).await?;
     }
-    Ok((scene.harness, operators))
+    Ok((restorer.harness, operators))
 }
 
-struct Scene<'a> {
+struct Restorer<'a> {
     harness: Harness,
     plan: &'a Plan,
     backups: &'a Backups,
@@ -104,7 +104,7 @@ struct Scene<'a> {
     cluster: usize,
 }
 
-impl Scene<'_> {
+impl Restorer<'_> {
     fn draw_disasters(&mut self) -> Vec<Feature> {
         let kinds = [Feature::Restore, Feature::Recovery].into_iter().filter(|kind| self.plan.has(*kind));
         let mut disasters: Vec<Feature> = kinds.collect();
@@ -138,14 +138,14 @@ impl Scene<'_> {
         let operators = Operators::start(&self.harness, self.plan, &mut self.random);
         budget::lower_for(&self.harness, self.plan, Duration::from_secs(1));
         self.take_over(&restored);
-        self.pause(1_500).await;
+        self.sleep_up_to(1_500).await;
         self.resume_all(&restored).await?;
-        self.pause(5_000).await;
+        self.sleep_up_to(5_000).await;
         self.clean_up(leftovers, &restored)?;
 
         self.await_catch_up().await?;
         let fresh = format!("fresh-restored-{}", self.cluster);
-        closing::serves(&self.harness, &mut self.records, &self.harness.queen_ids(), &fresh).await;
+        closing::await_service(&self.harness, &mut self.records, &self.harness.queen_ids(), &fresh).await;
         sleep(Duration::from_secs(1)).await;
         Ok(operators)
     }
@@ -157,7 +157,7 @@ impl Scene<'_> {
         for record in self.harness.collector.records() {
             if let What::Invoke { call: Call::Submit { graph }, .. } = record.what {
                 if restored.runs.contains_key(&graph.id) && seen.insert(graph.id.clone()) {
-                    let mut known = self.harness.known();
+                    let mut known = self.harness.submitted();
                     known.acknowledged.insert(graph.id.clone());
                     known.graphs.push(graph);
                 }
@@ -171,7 +171,7 @@ impl Scene<'_> {
 
     /// Resumes the graphs, while attempts of the previous cluster may still run, and then the schedules.
     async fn resume_all(&self, restored: &Restored) -> anyhow::Result<()> {
-        let client = self.harness.client(&self.reachable_queens(restored), WITHIN);
+        let client = self.harness.client(&self.reachable_queens(restored), RESTORE_TIMEOUT);
         for id in &restored.paused {
             match client.resume_restored(id, Some(Deadlines::Expire)).await {
                 Err(ClientError::Refused(problem)) if problem.kind() == "conflict" => {} // a client cancelled it
@@ -194,13 +194,13 @@ impl Scene<'_> {
         until("the queens to catch up", || self.harness.queens().iter().all(|it| has_caught_up(it)).then_some(())).await
     }
 
-    async fn pause(&mut self, most_ms: u64) {
-        sleep(Duration::from_millis(self.random.below(most_ms))).await;
+    async fn sleep_up_to(&mut self, max_ms: u64) {
+        sleep(Duration::from_millis(self.random.below(max_ms))).await;
     }
 }
 
 fn read<T>(queen: &Machine, f: impl FnOnce(&State) -> T) -> Option<T> {
-    queen.look(|handle, _| handle.read(f))
+    queen.with_queen(|handle, _| handle.read(f))
 }
 
 fn applied_fence(state: &State) -> u64 {
@@ -212,10 +212,10 @@ fn last_fence(harness: &Harness) -> u64 {
     harness.queens().iter().filter_map(|queen| read(queen, applied_fence)).max().unwrap_or(0)
 }
 
-async fn until<T>(what: &str, look: impl Fn() -> Option<T>) -> anyhow::Result<T> {
-    let deadline = Instant::now() + WITHIN;
+async fn until<T>(what: &str, check: impl Fn() -> Option<T>) -> anyhow::Result<T> {
+    let deadline = Instant::now() + RESTORE_TIMEOUT;
     loop {
-        if let Some(found) = look() {
+        if let Some(found) = check() {
             return Ok(found);
         }
         ensure!(Instant::now() < deadline, "timed out waiting for {what}");

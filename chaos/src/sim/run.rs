@@ -18,11 +18,11 @@ use super::clock::Time;
 use super::collector::{Collector, RecordWriter};
 use super::features::{Feature, Features};
 use super::harness::{Harness, TIMEOUT};
-use super::life::Runtime;
-use super::logs::Listener;
+use super::logs::LogSubscriber;
 use super::machine::{Exit, Machine};
 use super::network::{Counts, Fabric, Host};
 use super::plan::{CALM, Minority, Plan};
+use super::process::Runtime;
 use super::restores::Backups;
 use super::world::{MODEL_SLOTS, SLOTS, build};
 use super::{budget, closing, hang, mistakes, nemesis, restores, sampler, upgrade};
@@ -60,7 +60,7 @@ pub(super) struct Finished {
 
 /// Runs a plan on a new cluster, through all phases.
 pub(super) fn run(plan: &Plan) -> anyhow::Result<Finished> {
-    run_script(plan, play)
+    run_script(plan, run_phases)
 }
 
 /// Builds the world of a plan and runs `script` in it.
@@ -78,31 +78,31 @@ pub(super) fn run_script(
     runtime.block_on(Runtime::scope(plan.seed, async {
         let time = Time::begin();
         let collector = Collector::new(time);
-        let take = tracing::subscriber::set_default(Listener(collector.clone()));
+        let subscriber_guard = tracing::subscriber::set_default(LogSubscriber(collector.clone()));
         let (harness, exited) = build(plan, time, collector.clone());
-        let played = script(&harness, plan, exited).await;
+        let result = script(&harness, plan, exited).await;
         let snapshots = harness.queens().iter().map(|queen| queen.health.snapshots()).sum();
         let (network, simulated) = (harness.fabric.counts(), time.elapsed());
         for machine in harness.all_machines() {
             machine.cut_power();
         }
         harness.clients.end();
-        drop(take);
-        played?;
+        drop(subscriber_guard);
+        result?;
         let trace = format!("{}{network:?} {snapshots} snapshots, {simulated:?}\n", collector.text());
-        let evidence = Evidence::new(collector.records(), harness.sink.lines());
+        let evidence = Evidence::new(collector.records(), harness.ledger.lines());
         Ok(Finished { evidence, trace, simulated, network, snapshots, marked: collector.used() })
     }))
 }
 
 /// The standard script: all phases in order.
-async fn play(harness: &Harness, plan: &Plan, exited: mpsc::UnboundedReceiver<Exit>) -> anyhow::Result<()> {
+async fn run_phases(harness: &Harness, plan: &Plan, exited: mpsc::UnboundedReceiver<Exit>) -> anyhow::Result<()> {
     let mut random = Random::new(plan.seed ^ 0x0dd5_eed5);
     let mut records = harness.collector.writer("nemesis");
     records.write(What::Plan(planned(plan)));
     records.write(What::Clock { wall_ms: harness.time.wall_ms(), error_ms: plan.skew_ms });
-    let warden = tokio::spawn(restart_exited(harness.clone(), exited));
-    let sampler = tokio::spawn(sampler::look(harness.clone()));
+    let restarter = tokio::spawn(restart_exited(harness.clone(), exited));
+    let sampler = tokio::spawn(sampler::sample_until_closed(harness.clone()));
     upgrade::install_old_builds(harness, plan);
     if let Some(slow) = plan.slow.filter(|slow| slow.from_start) {
         slow.begin(harness, &mut records);
@@ -123,55 +123,58 @@ async fn play(harness: &Harness, plan: &Plan, exited: mpsc::UnboundedReceiver<Ex
     mistakes::make_under_load(harness, plan, &mut records).await;
     budget::lower(harness, plan);
     nemesis::inject_all(harness, &plan.faults).await;
-    if harness.newcomers().iter().any(|newcomer| newcomer.lives() > 0) {
+    if harness.spare_queens().iter().any(|spare| spare.start_count() > 0) {
         for queen in harness.queens() {
             queen.start();
         }
-        nemesis::dismiss_all(harness).await?;
+        nemesis::remove_spare_queens(harness).await?;
     }
-    core(harness, plan, &mut records, &mut random).await;
+    check_majority(harness, plan, &mut records, &mut random).await;
     if plan.has(Feature::HangingDisk) {
         heal(harness).await?;
         hang::hang(harness, &mut records).await;
     }
     harness.enter(Phase::Healed, &mut records);
     heal(harness).await?;
-    let serves = closing::serves(harness, &mut records, &harness.queen_ids(), "fresh").await;
+    let is_serving = closing::await_service(harness, &mut records, &harness.queen_ids(), "fresh").await;
     sleep(LOAD_PHASE).await;
     mark_changes(harness, plan);
-    let (harness, operators) =
-        if serves { restores::play(harness, plan, operators, &backups).await? } else { (harness.clone(), operators) };
+    let (harness, operators) = if is_serving {
+        restores::run_disasters(harness, plan, operators, &backups).await?
+    } else {
+        (harness.clone(), operators)
+    };
     let harness = &harness;
-    harness.rest();
-    if serves {
-        harness.work_is_over().await;
+    harness.stop_new_work();
+    if is_serving {
+        harness.await_idle_clients().await;
         closing::settle(harness, &mut records).await;
     }
-    harness.work_is_over().await;
-    scan(harness, &mut records).await?;
+    harness.await_idle_clients().await;
+    power_cycle_and_read(harness, &mut records).await?;
     operator.finish(harness).await?;
     operators.finish(harness).await?;
     harness.enter(Phase::Closing, &mut records);
     mistakes::make_at_rest(harness, plan, &mut records).await;
     harness.clients.end();
-    warden.abort();
+    restarter.abort();
     sampler.abort();
     Ok(())
 }
 
 /// Marks an upgrade or a change of settings as used, but only if it happened while clients worked.
 fn mark_changes(harness: &Harness, plan: &Plan) {
-    let level = |queen: &Arc<Machine>| queen.look(|handle, _| handle.read(State::feature_level));
+    let level = |queen: &Arc<Machine>| queen.with_queen(|handle, _| handle.read(State::feature_level));
     if plan.old_queens > 0 && harness.queens().iter().any(|queen| level(queen) == Some(FeatureLevel::LATEST)) {
         harness.mark_used(Feature::Upgrade);
     }
-    if plan.has(Feature::VariedSettings) && harness.queens().iter().any(|queen| queen.lives() > 1) {
+    if plan.has(Feature::VariedSettings) && harness.queens().iter().any(|queen| queen.start_count() > 1) {
         harness.mark_used(Feature::VariedSettings);
     }
 }
 
 /// Checks that the smallest majority keeps serving while the other queens are dead or cut off.
-async fn core(harness: &Harness, plan: &Plan, records: &mut RecordWriter, random: &mut Random) {
+async fn check_majority(harness: &Harness, plan: &Plan, records: &mut RecordWriter, random: &mut Random) {
     let mut majority: Vec<u16> = harness.queens_from(harness.any_queen(random)).collect();
     let minority = majority.split_off(majority.len() / 2 + 1);
     let machine = |queen: &u16| &harness.queens()[usize::from(*queen) - 1];
@@ -185,13 +188,13 @@ async fn core(harness: &Harness, plan: &Plan, records: &mut RecordWriter, random
     }
     let hosts: Vec<Host> = minority.iter().map(|queen| machine(queen).host).collect();
     each_link(harness, plan.minority, &hosts, Fabric::cut);
-    closing::serves(harness, records, &majority, "fresh-core").await;
+    closing::await_service(harness, records, &majority, "fresh-core").await;
     // A dead queen might be restarted by `restart_exited`, but a queen that is cut off stays unreachable.
     if plan.queens % 2 == 1 && plan.minority != Minority::Dead {
         request_unsafe_removal(harness, &majority).await;
     }
     sleep(MAJORITY_PHASE).await;
-    closing::serves(harness, records, &majority, "fresh-core-again").await;
+    closing::await_service(harness, records, &majority, "fresh-core-again").await;
     each_link(harness, plan.minority, &hosts, Fabric::heal);
     for queen in &minority {
         machine(queen).start();
@@ -244,7 +247,7 @@ async fn heal(harness: &Harness) -> anyhow::Result<()> {
 }
 
 /// Power-cycles all queens at once and reads the final state, which must hold all acknowledged data.
-async fn scan(harness: &Harness, records: &mut RecordWriter) -> anyhow::Result<()> {
+async fn power_cycle_and_read(harness: &Harness, records: &mut RecordWriter) -> anyhow::Result<()> {
     for queen in harness.queens() {
         queen.cut_power();
     }
@@ -257,14 +260,14 @@ async fn scan(harness: &Harness, records: &mut RecordWriter) -> anyhow::Result<(
 /// explain.
 async fn restart_exited(harness: Harness, mut exited: mpsc::UnboundedReceiver<Exit>) {
     let mut records = harness.collector.writer("warden");
-    while let Some(Exit { machine, life, why }) = exited.recv().await {
+    while let Some(Exit { machine, start_number, why }) = exited.recv().await {
         let Some(machine) = harness.all_machines().find(|one| one.number == machine).cloned() else { continue };
-        let Some(disk_failed) = machine.reap(life) else { continue };
-        if machine.is_dismissed() {
+        let Some(disk_failed) = machine.reap(start_number) else { continue };
+        if machine.is_exit_expected() {
             continue;
         }
         if !disk_failed {
-            records.write(What::Died { process: machine.name.clone(), life, status: why });
+            records.write(What::Died { process: machine.name.clone(), life: start_number, status: why });
         }
         tokio::spawn(start_again(machine));
     }

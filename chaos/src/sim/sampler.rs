@@ -14,7 +14,7 @@ use antfarm_storage::{LogEngine, QueueLength};
 use super::collector::RecordWriter;
 use super::engine::SimulatedEngine;
 use super::harness::Harness;
-use crate::history::{AttemptName, Claim, Closer, EntryId, Membership, OpenAttempt, Progress, What};
+use crate::history::{AttemptName, Claim, ClosedBy, EntryId, Membership, OpenAttempt, Progress, What};
 
 /// The sampling interval.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -26,17 +26,17 @@ const OPEN_EVERY: usize = 10;
 const READ_BYTES: usize = 1 << 20;
 
 /// Takes samples until the run closes.
-pub(super) async fn look(harness: Harness) {
+pub(super) async fn sample_until_closed(harness: Harness) {
     let mut sampler = Sampler { records: harness.collector.writer("inside"), known: LastRecorded::default() };
-    for look in 0_usize.. {
+    for sample_number in 0_usize.. {
         if !harness.is_open() {
             return;
         }
         for queen in harness.queens() {
             let number = queen.host.0;
-            queen.look(|handle, engine| sampler.sample_queen((number, queen.lives()), handle, engine));
-            if look.is_multiple_of(OPEN_EVERY) {
-                queen.look(|handle, _| handle.read(|state| sampler.note_open(number, state)));
+            queen.with_queen(|handle, engine| sampler.sample_queen((number, queen.start_count()), handle, engine));
+            if sample_number.is_multiple_of(OPEN_EVERY) {
+                queen.with_queen(|handle, _| handle.read(|state| sampler.note_open(number, state)));
             }
         }
         for forager in harness.foragers() {
@@ -186,9 +186,9 @@ impl Sampler {
                 },
                 forager: forager.name.to_string(),
                 closer: if forager.lost {
-                    state.in_grace_since(forager.no).map(|_| Closer::Timer)
+                    state.in_grace_since(forager.no).map(|_| ClosedBy::Timer)
                 } else {
-                    Some(Closer::Lease)
+                    Some(ClosedBy::Lease)
                 },
             })
         });

@@ -4,8 +4,8 @@ use antfarm_model::Overlap;
 
 use super::features::Feature;
 use super::harness::Harness;
+use super::operator_context::SimulatedContext;
 use super::plan::Plan;
-use super::site::SimulatedSite;
 use crate::random::Random;
 use crate::work::ScheduleOperator;
 
@@ -13,7 +13,7 @@ use crate::work::ScheduleOperator;
 pub(super) fn start(harness: &Harness, plan: &Plan) {
     let mut random = Random::new(plan.seed ^ 0xc207);
     for (overlap, _) in Overlap::NAMED.into_iter().filter(|_| plan.has(Feature::Schedules)) {
-        let site = SimulatedSite::new(harness, format!("scheduler-{overlap}"));
-        harness.clients.spawn(Box::pin(ScheduleOperator::new(site, overlap, &mut random).work()));
+        let context = SimulatedContext::new(harness, format!("scheduler-{overlap}"));
+        harness.clients.spawn(Box::pin(ScheduleOperator::new(context, overlap, &mut random).work()));
     }
 }

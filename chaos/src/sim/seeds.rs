@@ -25,13 +25,13 @@ pub(super) struct Seeds {
 struct Done {
     report: Report,
     violated: Option<Violated>,
-    said: Instant,
+    last_printed: Instant,
 }
 
 impl Seeds {
     pub(super) fn new(seeds: Range<u64>, all_slow: bool) -> Self {
         let began = Instant::now();
-        let done = Done { report: Report::default(), violated: None, said: began };
+        let done = Done { report: Report::default(), violated: None, last_printed: began };
         let (end, next) = (seeds.end, AtomicU64::new(seeds.start));
         Self { next, end, all_slow, keep_going: false, began, done: Mutex::new(done) }
     }
@@ -59,8 +59,8 @@ impl Seeds {
                     }
                 }
             }
-            if done.said.elapsed() >= PROGRESS_PERIOD {
-                done.said = Instant::now();
+            if done.last_printed.elapsed() >= PROGRESS_PERIOD {
+                done.last_printed = Instant::now();
                 let ratio = done.report.ratio(self.began.elapsed());
                 eprintln!("{} seeds, {ratio:.0} times real time", done.report.seeds);
             }

@@ -11,7 +11,7 @@ use crate::random::Random;
 
 /// The percentage of starts at which a queen's configuration is one revision ahead, and so probably differs from the
 /// other queens'.
-const STRAY_PERCENT: u64 = 20;
+const AHEAD_PERCENT: u64 = 20;
 
 /// `lease.ttl` and `lease.heartbeat` of each revision of the file, in milliseconds.
 const LEASES: [(u64, u64); 3] = [(6_000, 600), (3_000, 300), (4_000, 200)];
@@ -21,7 +21,7 @@ const LIMITS: [(u64, u64); 3] = [(8 << 20, 16 << 20), (1 << 20, 4 << 20), (128 <
 
 /// Which settings vary in a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Varied {
+pub(super) enum SettingsVariation {
     Nothing,
     /// Only the size limits vary, because at feature level 1 the operator must keep the lease settings equal.
     Limits,
@@ -33,9 +33,9 @@ pub(super) enum Varied {
 pub(super) fn add_to(mut plan: Plan) -> Plan {
     let mut random = Random::new(plan.seed ^ 0x5e77_1465);
     if plan.has(Feature::VariedSettings) {
-        plan.settings = if plan.old_queens == 0 { Varied::Everything } else { Varied::Limits };
+        plan.settings = if plan.old_queens == 0 { SettingsVariation::Everything } else { SettingsVariation::Limits };
     }
-    if plan.settings == Varied::Everything && random.percent(50) {
+    if plan.settings == SettingsVariation::Everything && random.percent(50) {
         for (at, lasts, action) in
             [(0, 7_000, FaultAction::Stop(Victim::Forager)), (50, 50, FaultAction::Kill(Victim::AllQueens))]
         {
@@ -47,18 +47,18 @@ pub(super) fn add_to(mut plan: Plan) -> Plan {
     plan
 }
 
-impl Varied {
+impl SettingsVariation {
     /// The longest lease of any revision, which an operator passes to a restore. 0 if leases do not vary.
     pub(super) fn longest_lease_ms(self) -> u64 {
         LEASES.iter().map(|(ttl, _)| *ttl).filter(|_| self == Self::Everything).max().unwrap_or(0)
     }
 
-    /// The configuration for a queen's start number `life`, counted from 1. Each restart brings the next revision.
-    pub(super) fn draw(self, mut config: QueenConfig, life: u32, random: &mut Random) -> QueenConfig {
+    /// The configuration for a queen's start number `start_number`, counted from 1. Each restart brings the next revision.
+    pub(super) fn draw(self, mut config: QueenConfig, start_number: u32, random: &mut Random) -> QueenConfig {
         if self == Self::Nothing {
             return config;
         }
-        let revision = (life as usize - 1 + usize::from(random.percent(STRAY_PERCENT))) % LEASES.len();
+        let revision = (start_number as usize - 1 + usize::from(random.percent(AHEAD_PERCENT))) % LEASES.len();
         let ((entry, frame), (ttl, heartbeat)) = (LIMITS[revision], LEASES[revision]);
         (config.limits.entry_bytes, config.limits.frame_bytes) = (Size(entry), Size(frame));
         if self == Self::Everything {

@@ -18,12 +18,12 @@ use crate::random::Random;
 fn shell_commands_keep_their_output_format_and_permanent_failures_are_not_retried() {
     for seed in 1..=3 {
         let plan = Plan { queens: 3, foragers: 2, old_queens: 0, ..Plan::with_fixed_settings(seed) };
-        let played = run_script(&plan, async |harness, plan, _| play(harness, plan).await);
-        assert_eq!(played.err().map(|error| format!("{error:#}")), None, "seed {seed}");
+        let result = run_script(&plan, async |harness, plan, _| run_shell_graph(harness, plan).await);
+        assert_eq!(result.err().map(|error| format!("{error:#}")), None, "seed {seed}");
     }
 }
 
-async fn play(harness: &Harness, plan: &Plan) -> anyhow::Result<()> {
+async fn run_shell_graph(harness: &Harness, plan: &Plan) -> anyhow::Result<()> {
     let shell = &harness.foragers()[1];
     shell.allow_shell.store(true, Ordering::Relaxed);
     for machine in &harness.machines {
@@ -50,10 +50,13 @@ async fn play(harness: &Harness, plan: &Plan) -> anyhow::Result<()> {
 
     let result = client.result_text("g", "lines").await?;
     ensure!(result.starts_with(r#"["{\"fence\":"#), "the output was not read as lines: {result}");
-    ensure!(harness.sink.lines().iter().all(|line| line.forager == shell.name), "a forager without allow_shell ran it");
+    ensure!(
+        harness.ledger.lines().iter().all(|line| line.forager == shell.name),
+        "a forager without allow_shell ran it"
+    );
     for queen in harness.queens() {
         let find = |state: &State| state.graph_named("g")?.instance(NodeNo(2), 0).cloned();
-        let instance = queen.look(|handle, _| handle.read(find)).flatten().context("a queen lacks the graph")?;
+        let instance = queen.with_queen(|handle, _| handle.read(find)).flatten().context("a queen lacks the graph")?;
         ensure!((instance.state, instance.failures) == (InstanceState::Failed, 1), "{instance:?}");
     }
     Ok(())

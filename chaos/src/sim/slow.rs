@@ -8,9 +8,9 @@ use anyhow::{Context, ensure};
 use tokio::time::{Instant, sleep};
 
 use super::clock::millis;
-use super::closing::{fresh_graph, goal};
+use super::closing::{await_goal, fresh_graph};
 use super::collector::RecordWriter;
-use super::harness::{Harness, ask_for};
+use super::harness::{Harness, http_request};
 use super::machine::Machine;
 use super::network::{Fabric, Host, Shape};
 use super::world::CLIENTS_HOST;
@@ -145,7 +145,7 @@ impl Conditions {
                 FaultKind::Kill
             }
             Failure::Pause => {
-                leader.hold();
+                leader.pause();
                 FaultKind::Stop
             }
             Failure::Isolate => {
@@ -155,10 +155,11 @@ impl Conditions {
         };
         records.write(What::FaultOn { fault: FAULT + 1, kind, on: leader.name.clone(), confirmed_by: None });
         let others: Vec<u16> = harness.queens_from(leader.host.0).skip(1).collect();
-        let mut asker = harness.collector.writer("asker-slow");
-        let replaced =
-            goal(records, Goal::SlowFailover, async || submit(harness, &mut asker, &others, "slow-failover").await)
-                .await;
+        let mut client_records = harness.collector.writer("asker-slow");
+        let replaced = await_goal(records, Goal::SlowFailover, async || {
+            submit(harness, &mut client_records, &others, "slow-failover").await
+        })
+        .await;
         match self.failure {
             Failure::Kill => drop(leader.start()),
             Failure::Pause => leader.resume(),
@@ -173,7 +174,7 @@ impl Conditions {
 
 /// Slow conditions alone must raise no critical alarm.
 fn no_false_alarm(queen: &Machine, absent: Option<u64>) -> anyhow::Result<()> {
-    let alarms = queen.look(|handle, _| handle.alarms()).context("the leader is down")?;
+    let alarms = queen.with_queen(|handle, _| handle.alarms()).context("the leader is down")?;
     ensure!(alarms.iter().all(|alarm| !alarm.critical || alarm.member == absent), "false alarms: {alarms:?}");
     Ok(())
 }
@@ -191,8 +192,8 @@ fn set(harness: &Harness, link: Shape, sync_ms: u64) {
 /// Submits a graph with one call of a client with default settings, which must succeed.
 async fn submit(harness: &Harness, records: &mut RecordWriter, queens: &[u16], id: &str) -> anyhow::Result<()> {
     let call = Call::Submit { graph: fresh_graph(id) };
-    let came = harness.record(records, queens[0], &call, client(harness, queens).ask(&ask_for(&call))).await;
-    ensure!(came == RequestOutcome::Done, "graph {id} was not acknowledged");
+    let outcome = harness.record(records, queens[0], &call, client(harness, queens).ask(&http_request(&call))).await;
+    ensure!(outcome == RequestOutcome::Done, "graph {id} was not acknowledged");
     Ok(())
 }
 
@@ -216,10 +217,10 @@ async fn submit_large(
         harness.record(records, first.0, &call, client(harness, &queens).ask(&ask)).await
     };
     let before = harness.fabric.sent(leader, follower);
-    let mut second_pen = harness.collector.writer("asker-large");
-    let (direct, forwarded) = tokio::join!(send(records, leader), send(&mut second_pen, follower));
-    let came = [direct, forwarded, send(records, leader).await];
-    ensure!(came.iter().all(|came| *came == RequestOutcome::Done), "a large submission was not acknowledged");
+    let mut second_records = harness.collector.writer("asker-large");
+    let (direct, forwarded) = tokio::join!(send(records, leader), send(&mut second_records, follower));
+    let outcome = [direct, forwarded, send(records, leader).await];
+    ensure!(outcome.iter().all(|outcome| *outcome == RequestOutcome::Done), "a large submission was not acknowledged");
     let (sent, size) = (harness.fabric.sent(leader, follower) - before, (LARGE_NODES * LARGE_NODE_BYTES) as u64);
     ensure!((size..size * 3 / 2).contains(&sent), "a follower was sent {sent} bytes for a graph of {size}");
     Ok(())
@@ -229,7 +230,7 @@ async fn submit_large(
 async fn catch_up(harness: &Harness, records: &mut RecordWriter) -> anyhow::Result<()> {
     let applied = || harness.queens().iter().map(|queen| status(queen).ok().map(|status| status.applied_index));
     let wanted = applied().max();
-    let caught_up = goal(records, Goal::SlowCatchUp, async || {
+    let caught_up = await_goal(records, Goal::SlowCatchUp, async || {
         ensure!(applied().min() >= wanted, "the queens have applied {:?}", applied().collect::<Vec<_>>());
         Ok(())
     });
@@ -246,5 +247,5 @@ fn leader(harness: &Harness) -> anyhow::Result<&Machine> {
 }
 
 fn status(queen: &Machine) -> anyhow::Result<ReplicaStatus> {
-    queen.look(|handle, _| handle.status()).with_context(|| format!("{} is down", queen.name))
+    queen.with_queen(|handle, _| handle.status()).with_context(|| format!("{} is down", queen.name))
 }

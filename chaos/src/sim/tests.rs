@@ -12,12 +12,12 @@ use super::clock::{Clocks, Time, env};
 use super::collector::Collector;
 use super::disk::{FailureMode, Health};
 use super::disk_recorder::DiskRecorder;
-use super::engine::{Pace, SimulatedEngine};
+use super::engine::{SimulatedEngine, SyncBehavior};
 use super::features::{Feature, Features};
-use super::life::Life;
 use super::network::{Fabric, Host, net};
 use super::panics;
 use super::plan::{Fault, FaultAction, Plan, Victim};
+use super::process::SimulatedProcess;
 use super::run::run;
 use super::verdict::{Verdict, judge};
 use crate::random::Random;
@@ -104,16 +104,16 @@ fn different_seeds_give_different_traces() {
 #[test]
 fn a_disk_that_acknowledges_unsynced_writes_is_caught() {
     let mut plan = short_with(1, []);
-    let dark = |number: u64| Fault {
+    let power_loss = |number: u64| Fault {
         number,
         at: Duration::from_millis(900 * number),
         lasts: Duration::from_millis(100),
         action: FaultAction::PowerLoss(Victim::AllQueens),
         pick: 0,
     };
-    plan.faults = (1..=4).map(dark).collect();
+    plan.faults = (1..=4).map(power_loss).collect();
     assert_sound(&plan, "what is synced survives");
-    plan.disks_lie = true;
+    plan.disks_ack_before_sync = true;
     plan.sync_ms = 50;
     let Verdict::Violated(violated) = judge(&plan) else { panic!("nobody has noticed") };
     assert!(violated.what.iter().any(|what| what.starts_with("S18")), "{:?}", violated.what);
@@ -128,7 +128,7 @@ fn clock_skew_beyond_the_declared_bound_violates_s26_or_l2() {
     plan.skew_ms = 20;
     assert_sound(&plan, "deadlines pass while there is no forager");
     for wrong_ms in [-an_hour_ms, an_hour_ms] {
-        plan.untold_skew_ms = wrong_ms;
+        plan.hidden_skew_ms = wrong_ms;
         let Verdict::Violated(violated) = judge(&plan) else { panic!("nobody has noticed {wrong_ms} ms") };
         // Nodes expire too late or too early, or never reach their `not_before`.
         let is_of_time = |what: &String| what.starts_with("S26") || what.starts_with("L2");
@@ -137,7 +137,7 @@ fn clock_skew_beyond_the_declared_bound_violates_s26_or_l2() {
 }
 
 /// Regression seeds, each with the faults that reproduced its violation.
-const ONCE_VIOLATED: [(u64, &[u64]); 12] = [
+const REGRESSION_SEEDS: [(u64, &[u64]); 12] = [
     // S14: a queen reported a commit index below its applied index.
     (43, &[]),
     // L1: a queen kept running after its disk failed while saving a note.
@@ -165,7 +165,7 @@ const ONCE_VIOLATED: [(u64, &[u64]); 12] = [
 
 #[test]
 fn regression_seeds_have_no_violations() {
-    for (seed, faults) in ONCE_VIOLATED {
+    for (seed, faults) in REGRESSION_SEEDS {
         assert_sound(&Plan::with_fixed_settings(seed).only(faults), &format!("seed {seed} is mended"));
     }
 }
@@ -200,15 +200,15 @@ fn simulated<F: Future>(test: F) -> F::Output {
     runtime.expect("a runtime for one thread needs nothing").block_on(test)
 }
 
-fn life(process: &str) -> Life {
-    Life::new(process, 1, Random::new(1))
+fn new_process(name: &str) -> SimulatedProcess {
+    SimulatedProcess::new(name, 1, Random::new(1))
 }
 
 /// Spawns a task that increments the returned counter every 100 ms.
-fn ticking(life: &Life) -> Arc<AtomicU64> {
+fn ticking(process: &SimulatedProcess) -> Arc<AtomicU64> {
     let ticks = Arc::new(AtomicU64::new(0));
     let ticking = ticks.clone();
-    life.spawn(Box::pin(async move {
+    process.spawn(Box::pin(async move {
         loop {
             sleep(Duration::from_millis(100)).await;
             ticking.fetch_add(1, Ordering::Relaxed);
@@ -220,28 +220,28 @@ fn ticking(life: &Life) -> Arc<AtomicU64> {
 #[test]
 fn paused_tasks_wait_for_resume_and_aborted_tasks_never_run_again() {
     simulated(async {
-        let life = life("queen-1");
-        let ticks = ticking(&life);
+        let process = new_process("queen-1");
+        let ticks = ticking(&process);
         sleep(Duration::from_millis(450)).await;
-        life.hold();
+        process.pause();
         sleep(Duration::from_secs(5)).await;
         assert_eq!(ticks.load(Ordering::Relaxed), 4);
-        life.resume();
+        process.resume();
         sleep(Duration::from_millis(250)).await;
-        let went_on = ticks.load(Ordering::Relaxed);
-        assert!((6..8).contains(&went_on), "{went_on}");
-        life.end();
+        let after_resume = ticks.load(Ordering::Relaxed);
+        assert!((6..8).contains(&after_resume), "{after_resume}");
+        process.end();
         sleep(Duration::from_secs(5)).await;
-        assert_eq!(ticks.load(Ordering::Relaxed), went_on);
+        assert_eq!(ticks.load(Ordering::Relaxed), after_resume);
         assert_eq!(Arc::strong_count(&ticks), 1, "what its tasks held is gone");
     });
 }
 
 #[test]
 fn a_busy_loop_that_stops_virtual_time_panics() {
-    panics::listen(1);
+    panics::start_collecting(1);
     simulated(async {
-        life("queen-1").spawn(Box::pin(async {
+        new_process("queen-1").spawn(Box::pin(async {
             loop {
                 tokio::task::yield_now().await;
             }
@@ -256,7 +256,7 @@ fn a_busy_loop_that_stops_virtual_time_panics() {
 fn the_monotonic_clock_skips_a_suspension_and_only_the_wall_clock_can_be_stepped() {
     simulated(async {
         let clocks = Clocks::new(Time::begin(), 0);
-        let env = env(&life("queen-1"), &clocks);
+        let env = env(&new_process("queen-1"), &clocks);
         let (boot_time, monotonic, wall) = (env.boot_time(), env.monotonic(), env.wall_ms());
         sleep(Duration::from_secs(3)).await;
         clocks.suspended(Duration::from_secs(2));
@@ -287,7 +287,7 @@ fn healing_a_link_delivers_held_data_in_order_or_resets_the_connection() {
             let mut messages = [0; 12];
             far.read_exact(&mut messages[..7]).await.expect("it had arrived");
             assert!(timeout(Duration::from_mins(1), far.read(&mut messages[7..])).await.is_err(), "nothing arrives");
-            assert_eq!(fabric.held(HERE, THERE), 1);
+            assert_eq!(fabric.blocked(HERE, THERE), 1);
             fabric.heal(HERE, THERE);
             match far.read_exact(&mut messages[7..]).await {
                 Ok(_) => {
@@ -316,12 +316,12 @@ fn connect_is_refused_without_a_listener_and_hangs_if_the_host_is_unreachable() 
         assert!(timeout(Duration::from_mins(1), here.connect(&address)).await.is_err(), "no answer comes back");
         fabric.heal(THERE, HERE);
         assert!(here.connect(&address).await.is_ok());
-        fabric.darken(THERE);
+        fabric.power_off(THERE);
         assert!(timeout(Duration::from_mins(1), here.connect(&address)).await.is_err(), "a dark machine is silent");
     });
 }
 
-const PACE: Pace = Pace { slow_ms: 0, lies: false };
+const SYNC_BEHAVIOR: SyncBehavior = SyncBehavior { slow_ms: 0, acks_before_sync: false };
 
 fn disk_recorder() -> DiskRecorder {
     DiskRecorder::new(&Collector::new(Time::begin()), 1)
@@ -330,9 +330,9 @@ fn disk_recorder() -> DiskRecorder {
 /// Saves a vote. The returned value is 0 while it is pending, 1 once it is durable, and 2 if it failed.
 fn save(engine: &SimulatedEngine, vote: &[u8]) -> Arc<AtomicU64> {
     let durable = Arc::new(AtomicU64::new(0));
-    let told = durable.clone();
+    let outcome = durable.clone();
     let on_durable =
-        Box::new(move |result: Result<(), _>| told.store(1 + u64::from(result.is_err()), Ordering::Relaxed));
+        Box::new(move |result: Result<(), _>| outcome.store(1 + u64::from(result.is_err()), Ordering::Relaxed));
     engine.save_vote(vote.to_vec(), on_durable);
     durable
 }
@@ -340,8 +340,9 @@ fn save(engine: &SimulatedEngine, vote: &[u8]) -> Arc<AtomicU64> {
 #[test]
 fn a_stalled_disk_syncs_nothing_and_a_crash_can_lose_unsynced_writes() {
     simulated(async {
-        let (health, life) = (Health::default(), life("queen-1"));
-        let engine = SimulatedEngine::new(MemoryEngine::held(), disk_recorder(), health.clone(), life.clone(), PACE);
+        let (health, process) = (Health::default(), new_process("queen-1"));
+        let engine =
+            SimulatedEngine::new(MemoryEngine::held(), disk_recorder(), health.clone(), process.clone(), SYNC_BEHAVIOR);
         let first = save(&engine, b"first");
         let began = Instant::now();
         while first.load(Ordering::Relaxed) == 0 {
@@ -353,7 +354,7 @@ fn a_stalled_disk_syncs_nothing_and_a_crash_can_lose_unsynced_writes() {
         sleep(Duration::from_secs(5)).await;
         assert_eq!((second.load(Ordering::Relaxed), engine.unsynced()), (0, 1));
         assert_eq!(engine.vote().as_deref(), Some(&b"second"[..]), "it can be read");
-        life.end();
+        process.end();
         assert_eq!(engine.after_crash(0).vote().as_deref(), Some(&b"first"[..]));
         assert_eq!(engine.after_crash(100).vote().as_deref(), Some(&b"second"[..]), "or it got there in time");
     });
@@ -363,7 +364,13 @@ fn a_stalled_disk_syncs_nothing_and_a_crash_can_lose_unsynced_writes() {
 fn a_failed_sync_fails_the_engine_permanently() {
     simulated(async {
         let health = Health::default();
-        let engine = SimulatedEngine::new(MemoryEngine::held(), disk_recorder(), health.clone(), life("queen-1"), PACE);
+        let engine = SimulatedEngine::new(
+            MemoryEngine::held(),
+            disk_recorder(),
+            health.clone(),
+            new_process("queen-1"),
+            SYNC_BEHAVIOR,
+        );
         health.set(FailureMode::Error);
         let vote = save(&engine, b"vote");
         sleep(Duration::from_millis(50)).await;
@@ -377,6 +384,6 @@ fn a_failed_sync_fails_the_engine_permanently() {
 fn the_coverage_check_includes_every_fault_kind_that_plans_draw() {
     let kinds = super::nemesis::KINDS;
     let plans = (0..200).map(Plan::of);
-    let troubles: Vec<FaultAction> = plans.flat_map(|plan| plan.faults).map(|fault| fault.action).collect();
-    assert!(troubles.iter().flat_map(|action| action.kinds()).all(|kind| kinds.contains(kind)));
+    let actions: Vec<FaultAction> = plans.flat_map(|plan| plan.faults).map(|fault| fault.action).collect();
+    assert!(actions.iter().flat_map(|action| action.kinds()).all(|kind| kinds.contains(kind)));
 }

@@ -75,6 +75,7 @@ async fn operate(harness: Harness, acknowledged: Arc<AtomicU16>, mut random: Ran
 }
 
 fn applied_level(harness: &Harness) -> FeatureLevel {
-    let levels = harness.queens().iter().filter_map(|queen| queen.look(|handle, _| handle.read(State::feature_level)));
+    let levels =
+        harness.queens().iter().filter_map(|queen| queen.with_queen(|handle, _| handle.read(State::feature_level)));
     levels.max().unwrap_or(FeatureLevel::V1)
 }

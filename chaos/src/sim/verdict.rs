@@ -40,14 +40,14 @@ impl Violated {
 /// Runs a plan and checks its history.
 pub(super) fn judge(plan: &Plan) -> Verdict {
     let violated = |what: Vec<String>, trace| Verdict::Violated(Box::new(Violated { plan: plan.clone(), what, trace }));
-    panics::listen(plan.seed);
+    panics::start_collecting(plan.seed);
     let ran = run(plan);
     let panics = panics::take();
     match ran {
         Err(error) => violated(vec![format!("the run failed: {error:#}")], String::new()),
         Ok(finished) => {
             let panics = panics.into_iter().map(|panic| format!("P0 no crash is violated: a task panicked: {panic}"));
-            let what: Vec<String> = panics.chain(wrong(&finished)).collect();
+            let what: Vec<String> = panics.chain(violation_messages(&finished)).collect();
             if what.is_empty() {
                 Verdict::Sound(Box::new(Report::of(&finished)))
             } else {
@@ -57,7 +57,7 @@ pub(super) fn judge(plan: &Plan) -> Verdict {
     }
 }
 
-fn wrong(finished: &Finished) -> Vec<String> {
+fn violation_messages(finished: &Finished) -> Vec<String> {
     let violations = check_evidence(&finished.evidence);
     let disagreement = compare_linearizability(&finished.evidence).err();
     let disagreement = disagreement.map(|why| format!("the checks of linearizability disagree: {why}"));

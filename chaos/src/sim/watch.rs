@@ -75,12 +75,12 @@ fn oldest(error: Option<&ClientError>) -> Option<u64> {
 /// Polls a queen until the run closes.
 pub(super) async fn poll(harness: Harness, queen: u16) {
     let mut records = harness.collector.writer(format!("poll-{queen}"));
-    for look in 0_usize.. {
+    for poll_number in 0_usize.. {
         if !harness.is_open() {
             return;
         }
         status(&harness, queen, &mut records).await;
-        if look.is_multiple_of(DIGEST_PERIOD) {
+        if poll_number.is_multiple_of(DIGEST_PERIOD) {
             position(&harness, queen, &mut records).await;
             foragers(&harness, queen, &mut records).await;
         }
@@ -90,9 +90,9 @@ pub(super) async fn poll(harness: Harness, queen: u16) {
 
 /// Reads a path from a queen. `None` if the request fails or the queen restarted meanwhile.
 async fn get(harness: &Harness, queen: u16, path: &str) -> Option<(u32, Answer)> {
-    let life = harness.life_of(queen);
+    let life = harness.start_count(queen);
     let answer = harness.client(&[queen], POLL_TIMEOUT).ask(&Ask::read(path)).await.ok()?;
-    (life == harness.life_of(queen)).then_some((life, answer))
+    (life == harness.start_count(queen)).then_some((life, answer))
 }
 
 async fn status(harness: &Harness, queen: u16, records: &mut RecordWriter) {

@@ -10,16 +10,16 @@ use tokio::sync::mpsc;
 use super::clock::{Clocks, Time, env};
 use super::collector::Collector;
 use super::disk_recorder::DiskRecorder;
-use super::engine::Pace;
+use super::engine::SyncBehavior;
 use super::features::Feature;
 use super::harness::{HTTP_PORT, Harness, HarnessParts, RAFT_PORT, http};
-use super::life::Life;
-use super::limits::Limited;
+use super::ledger::Ledger;
+use super::limits::LimitsSetup;
 use super::machine::{Daemon, Exit, Machine, MachineParts};
 use super::mistakes::FOREIGN_HOST;
 use super::network::{Fabric, Host, net};
 use super::plan::Plan;
-use super::sink::Sink;
+use super::process::SimulatedProcess;
 use crate::random::Random;
 use crate::work::PROGRAMS;
 
@@ -37,7 +37,7 @@ const LEASE_HEARTBEAT: &str = "300ms";
 const KILL_GRACE: &str = "500ms";
 
 /// The number of spare queens. Their ids follow those of the initial members.
-const NEWCOMERS: u16 = 3;
+const SPARE_QUEENS: u16 = 3;
 
 /// The impostor's host number. Forager `n` has this number plus `n`.
 pub(super) const FORAGER_HOSTS: u16 = 10;
@@ -49,19 +49,19 @@ pub(super) const CLIENTS_HOST: Host = Host(200);
 pub(super) fn build(plan: &Plan, time: Time, collector: Collector) -> (Harness, mpsc::UnboundedReceiver<Exit>) {
     let mut random = Random::new(plan.seed);
     let fabric = Fabric::new(Random::new(random.next()));
-    let sink = Sink::new(time);
+    let ledger = Ledger::new(time);
     let (exits, exited) = mpsc::unbounded_channel();
     let mut machines = Vec::new();
     let mut machine = |name: String, host: Host, daemon: Daemon| {
         let wrong_ms = i64::try_from(random.below(2 * plan.skew_ms + 1)).unwrap_or(0) - plan.skew_ms.cast_signed();
-        let untold_ms = if let Daemon::Queen(..) = daemon { plan.untold_skew_ms } else { 0 };
+        let hidden_ms = if let Daemon::Queen(..) = daemon { plan.hidden_skew_ms } else { 0 };
         let place = MachineParts {
             number: machines.len(),
             name,
             host,
-            clocks: Clocks::new(time, wrong_ms + untold_ms),
-            pace: Pace { slow_ms: plan.sync_ms, lies: plan.disks_lie },
-            sink: sink.clone(),
+            clocks: Clocks::new(time, wrong_ms + hidden_ms),
+            sync_behavior: SyncBehavior { slow_ms: plan.sync_ms, acks_before_sync: plan.disks_ack_before_sync },
+            ledger: ledger.clone(),
             fabric: fabric.clone(),
             disk_recorder: DiskRecorder::new(&collector, host.0),
             exits: exits.clone(),
@@ -82,19 +82,19 @@ pub(super) fn build(plan: &Plan, time: Time, collector: Collector) -> (Harness, 
     }
     let config = Daemon::Forager(Box::new(forager("forager-1", plan)));
     machine("impostor".to_owned(), Host(FORAGER_HOSTS), config);
-    for id in plan.queens + 1..=plan.queens + NEWCOMERS {
+    for id in plan.queens + 1..=plan.queens + SPARE_QUEENS {
         machine(format!("queen-{id}"), Host(id), Daemon::Queen(Box::new(queen(id, plan)), plan.settings));
     }
-    let newcomers = machines.split_off(machines.len() - usize::from(NEWCOMERS));
+    let spare_queens = machines.split_off(machines.len() - usize::from(SPARE_QUEENS));
     let impostor = machines.pop().expect("it was pushed before them");
-    let clients = Life::new("clients", 1, Random::new(random.next()));
-    let ground = HarnessParts {
+    let clients = SimulatedProcess::new("clients", 1, Random::new(random.next()));
+    let parts = HarnessParts {
         time,
-        sink,
+        ledger,
         collector,
         queens: plan.queens,
         impostor,
-        newcomers,
+        spare_queens,
         env: env(&clients, &Clocks::new(time, 0)),
         net: net(&fabric, CLIENTS_HOST),
         secret: super::tokens::secret(plan),
@@ -102,7 +102,7 @@ pub(super) fn build(plan: &Plan, time: Time, collector: Collector) -> (Harness, 
         fabric,
         machines,
     };
-    (Harness::new(ground), exited)
+    (Harness::new(parts), exited)
 }
 
 fn queen(id: u16, plan: &Plan) -> QueenConfig {
@@ -147,7 +147,7 @@ fn forager(name: &str, plan: &Plan) -> ForagerConfig {
         config.tools.insert(name, ToolProgram { command: vec![program.name.to_owned()] });
     }
     if plan.limited.is_some() {
-        Limited::configure_forager(&mut config);
+        LimitsSetup::configure_forager(&mut config);
     }
     if has_fixed_prefetch(name, plan) {
         config.prefetch = PREFETCH;

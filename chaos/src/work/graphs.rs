@@ -21,7 +21,7 @@ const TIMED_PERCENT: u64 = 20;
 
 /// The inputs for choosing deadlines and `not_before` times.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Moments {
+pub(crate) struct Timing {
     /// The submitter's time, in milliseconds since 1970.
     pub(crate) now_ms: u64,
     /// Whether nodes may have `not_before`. If a clock is set back, such a node could wait for years.
@@ -29,7 +29,7 @@ pub(crate) struct Moments {
 }
 
 /// A random graph. With `guard`, `append` nodes check their fence before they write.
-pub(crate) fn graph(id: String, guard: bool, moments: Moments, random: &mut Random) -> GraphSpec {
+pub(crate) fn graph(id: String, guard: bool, timing: Timing, random: &mut Random) -> GraphSpec {
     let append = |random: &mut Random| Tool::Append { ms: random.below(MAX_MS), guard };
     let echo = |random: &mut Random| Tool::Echo { word: format!("{id} says {}", random.below(1_000_000)) };
     let nodes = match random.below(100) {
@@ -54,7 +54,7 @@ pub(crate) fn graph(id: String, guard: bool, moments: Moments, random: &mut Rand
         76..83 => vec![NodeSpec::new("pay", Tool::PayTwice, &[])],
         83..89 => {
             let time_ms = MIN_TIME_MS + random.below(MAX_TIME_MS);
-            let deadline_ms = Some(moments.now_ms + time_ms);
+            let deadline_ms = Some(timing.now_ms + time_ms);
             let work = NodeSpec { deadline_ms, ..NodeSpec::new("work", Tool::Work, &[]) };
             vec![work, NodeSpec { deadline_ms, ..NodeSpec::new("late", append(random), &["work"]) }]
         }
@@ -68,23 +68,23 @@ pub(crate) fn graph(id: String, guard: bool, moments: Moments, random: &mut Rand
     };
     let mut graph = GraphSpec::new(id, nodes);
     if random.percent(TIMED_PERCENT) {
-        set_moments(&mut graph, moments, random);
+        add_time_constraints(&mut graph, timing, random);
     }
     graph
 }
 
 /// Gives random nodes a deadline or a `not_before` time.
-fn set_moments(graph: &mut GraphSpec, moments: Moments, random: &mut Random) {
+fn add_time_constraints(graph: &mut GraphSpec, timing: Timing, random: &mut Random) {
     let choices = [OnDeadline::FailGraph, OnDeadline::SkipSuccessors, OnDeadline::Continue];
     graph.on_deadline = random.pick(choices.len()).map_or(OnDeadline::default(), |place| choices[place]);
     for node in &mut graph.nodes {
         let time_ms = MIN_TIME_MS + random.below(MAX_TIME_MS);
         if random.percent(60) {
-            node.deadline_ms = Some(moments.now_ms + time_ms);
+            node.deadline_ms = Some(timing.now_ms + time_ms);
         }
-        if moments.may_wait && random.percent(30) {
+        if timing.may_wait && random.percent(30) {
             // `not_before` must precede the deadline, or the node could never run.
-            node.not_before_ms = Some(moments.now_ms + random.below(time_ms));
+            node.not_before_ms = Some(timing.now_ms + random.below(time_ms));
         }
     }
 }

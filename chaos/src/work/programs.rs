@@ -10,13 +10,13 @@ pub(crate) struct Program {
     /// How many `Tick` lines the program writes, 100 ms apart.
     pub(crate) ticks: u32,
     /// Whether the program's first attempt exits with status 75 to request a retry.
-    pub(crate) asks_again: bool,
+    pub(crate) requests_retry: bool,
     /// Whether the program has a disconnect grace of [`GRACE_MS`].
     has_grace: bool,
 }
 
 const fn program(name: &'static str, cost_class: &'static str, effects: &'static str, ticks: u32) -> Program {
-    Program { name, cost_class, effects, ticks, asks_again: false, has_grace: false }
+    Program { name, cost_class, effects, ticks, requests_retry: false, has_grace: false }
 }
 
 /// The disconnect grace of the programs that have one.
@@ -27,7 +27,7 @@ pub(crate) const PROGRAMS: [Program; 6] = [
     program("work", "cpu", "guarded", 2),
     program("labour", "model", "guarded", 50),
     program("pay", "io", "irrevocable", 2),
-    Program { asks_again: true, ..program("pay-twice", "io", "irrevocable", 1) },
+    Program { requests_retry: true, ..program("pay-twice", "io", "irrevocable", 1) },
     Program { has_grace: true, ..program("graced", "io", "guarded", 60) },
     program("endless", "io", "guarded", 36_000),
 ];

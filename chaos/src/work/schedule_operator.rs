@@ -10,7 +10,7 @@ use antfarm_model::{CatchUp, FeatureLevel, WallTime};
 use serde_json::json;
 use tokio::time::sleep;
 
-use super::Site;
+use super::OperatorContext;
 use crate::history::{Call, GraphSpec, NodeSpec, ScheduleEnd, ScheduleEvent, Skip, Tool, What};
 use crate::random::Random;
 
@@ -24,7 +24,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(500);
 const CLOSING_TRIES: usize = 20;
 
 pub(crate) struct ScheduleOperator<S> {
-    site: S,
+    context: S,
     client: Client,
     random: Random,
     id: String,
@@ -32,21 +32,21 @@ pub(crate) struct ScheduleOperator<S> {
     overlap: &'static str,
 }
 
-impl<S: Site> ScheduleOperator<S> {
-    pub(crate) fn new(site: S, overlap: &'static str, random: &mut Random) -> Self {
+impl<S: OperatorContext> ScheduleOperator<S> {
+    pub(crate) fn new(context: S, overlap: &'static str, random: &mut Random) -> Self {
         let (id, every_ms) = (format!("{overlap}.schedule"), 1_000 * (1 + random.below(2)));
-        Self { client: site.client(), site, random: Random::new(random.next()), id, every_ms, overlap }
+        Self { client: context.client(), context, random: Random::new(random.next()), id, every_ms, overlap }
     }
 
     pub(crate) async fn work(mut self) {
-        let _working = self.site.begin_work();
+        let _working = self.context.begin_work();
         self.record(ScheduleEvent::Applying { every_ms: self.every_ms, overlap: self.overlap.to_owned() });
-        self.site.write(What::Template { graph: self.template(0) });
+        self.context.write(What::Template { graph: self.template(0) });
         // Applying fails while the cluster is unavailable or at feature level 1.
-        while self.site.has_work() && self.apply().await.is_err() {
+        while self.context.has_work() && self.apply().await.is_err() {
             sleep(RETRY_DELAY).await;
         }
-        while self.site.has_work() {
+        while self.context.has_work() {
             let _ = self.act().await; // any request may fail during faults
             sleep(Duration::from_millis(self.random.below(MAX_PAUSE_MS))).await;
         }
@@ -86,7 +86,7 @@ impl<S: Site> ScheduleOperator<S> {
                 self.client.trigger_schedule(&self.id, request).await.map(drop)
             }
             3 => {
-                let now = self.site.wall_ms();
+                let now = self.context.wall_ms();
                 let [from, to] = [now - self.random.below(MAX_BACKFILL_MS), now].map(|ms| WallTime(ms).to_string());
                 self.client.backfill_schedule(&self.id, &BackfillRequest { from, to, dry_run: false }).await.map(drop)
             }
@@ -117,7 +117,7 @@ impl<S: Site> ScheduleOperator<S> {
     }
 
     async fn call(&mut self, call: &Call) -> Result<Answer, ClientError> {
-        self.site.call(call, &mut self.random).await
+        self.context.call(call, &mut self.random).await
     }
 
     /// Lets the leader run or skip every past scheduled time, then pauses the schedule so that the cluster can become
@@ -148,7 +148,7 @@ impl<S: Site> ScheduleOperator<S> {
     }
 
     fn record(&mut self, event: ScheduleEvent) {
-        self.site.write(What::Schedule { id: self.id.clone(), event });
+        self.context.write(What::Schedule { id: self.id.clone(), event });
     }
 }
 

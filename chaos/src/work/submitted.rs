@@ -29,7 +29,7 @@ pub(crate) enum RequestOutcome {
 
 impl Submitted {
     /// A random request about an earlier submission; `None` if there is no suitable graph yet.
-    pub(crate) fn about(&self, random: &mut Random) -> Option<Call> {
+    pub(crate) fn random_follow_up(&self, random: &mut Random) -> Option<Call> {
         let call = match random.below(52) {
             0..10 => Call::Submit { graph: self.submitted(random)? },
             10..13 => Call::Conflict { graph: self.acknowledged(RECENT, random)? },
@@ -46,10 +46,10 @@ impl Submitted {
         random.pick(last.len()).map(|place| last[place].clone())
     }
 
-    /// The id of one of the last `lately` acknowledged graphs.
-    fn acknowledged(&self, lately: usize, random: &mut Random) -> Option<String> {
+    /// The id of one of the last `count` acknowledged graphs.
+    fn acknowledged(&self, count: usize, random: &mut Random) -> Option<String> {
         let ids = self.graphs.iter().rev().map(|graph| &graph.id);
-        let last: Vec<&String> = ids.filter(|id| self.acknowledged.contains(*id)).take(lately).collect();
+        let last: Vec<&String> = ids.filter(|id| self.acknowledged.contains(*id)).take(count).collect();
         random.pick(last.len()).map(|place| last[place].clone())
     }
 }

@@ -11,7 +11,7 @@ use antfarm_model::FeatureLevel;
 use serde_json::Value;
 use tokio::time::sleep;
 
-use super::{Site, workflow};
+use super::{OperatorContext, workflow};
 use crate::history::{Call, InstanceEnd, RunEnd, What, Workflow, WorkflowEvent};
 use crate::random::Random;
 
@@ -20,16 +20,16 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const MAX_CANCEL_DELAY_MS: u64 = 900;
 
 pub(crate) struct WorkflowOperator<S> {
-    site: S,
+    context: S,
     client: Client,
     random: Random,
     /// The id of the current workflow.
     graph: String,
 }
 
-impl<S: Site> WorkflowOperator<S> {
-    pub(crate) fn new(site: S, seed: u64) -> Self {
-        Self { client: site.client(), site, random: Random::new(seed), graph: String::new() }
+impl<S: OperatorContext> WorkflowOperator<S> {
+    pub(crate) fn new(context: S, seed: u64) -> Self {
+        Self { client: context.client(), context, random: Random::new(seed), graph: String::new() }
     }
 
     /// Takes over a workflow whose run `run` was unfinished in a backup.
@@ -40,7 +40,7 @@ impl<S: Site> WorkflowOperator<S> {
 
     /// Submits and operates workflows, numbering them from `submitted + 1`.
     pub(crate) async fn work(mut self, number: u64, mut submitted: u64) {
-        while self.site.has_work() {
+        while self.context.has_work() {
             submitted += 1;
             self.graph = format!("w{number}-{submitted}");
             let spec = workflow(self.graph.clone(), &mut self.random);
@@ -86,8 +86,8 @@ impl<S: Site> WorkflowOperator<S> {
 
     /// Submits a workflow, and keeps trying while the cluster is unavailable or at feature level 1.
     async fn submit(&mut self, spec: &Workflow) -> Option<()> {
-        let _working = self.site.begin_work();
-        while self.site.has_work() {
+        let _working = self.context.begin_work();
+        while self.context.has_work() {
             match self.call(&Call::SubmitWorkflow { workflow: spec.clone() }).await {
                 Ok(_) => return Some(()),
                 Err(ClientError::Refused(problem)) if problem.status < 500 => {
@@ -117,8 +117,8 @@ impl<S: Site> WorkflowOperator<S> {
 
     /// Sends a request until it gets a definite response.
     async fn send(&mut self, request: &RetryRequest) -> Option<Response> {
-        let _working = self.site.begin_work();
-        while self.site.has_work() {
+        let _working = self.context.begin_work();
+        while self.context.has_work() {
             let (graph, from) = (self.graph.clone(), request.from.clone());
             match self
                 .call(&Call::Retry { graph, run: request.run?, from, confirmed: request.repeat_irrevocable })
@@ -150,11 +150,11 @@ impl<S: Site> WorkflowOperator<S> {
     }
 
     async fn call(&mut self, call: &Call) -> Result<Answer, ClientError> {
-        self.site.call(call, &mut self.random).await
+        self.context.call(call, &mut self.random).await
     }
 
     async fn wait(&mut self) -> Option<RunEnd> {
-        while self.site.is_open() {
+        while self.context.is_open() {
             if let Some(end) = self.poll().await {
                 return Some(end);
             }
@@ -167,7 +167,7 @@ impl<S: Site> WorkflowOperator<S> {
         let (index, graph) = self.read("").await?;
         if graph["nodes"]["needs_decision"] != 0 && graph["state"] != "running" {
             // Decide here, because the client that decides unknown outcomes looks only at running graphs.
-            self.site.decide_all_in(&self.graph, &mut self.random).await;
+            self.context.decide_all_in(&self.graph, &mut self.random).await;
         }
         graph["finished_at"].as_str()?;
         let instances = self.instances().await?;
@@ -199,7 +199,7 @@ impl<S: Site> WorkflowOperator<S> {
     }
 
     fn record(&mut self, event: WorkflowEvent) {
-        self.site.write(What::Workflow { graph: self.graph.clone(), event });
+        self.context.write(What::Workflow { graph: self.graph.clone(), event });
     }
 }
 

@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use super::World;
 use crate::checkers::sample::change;
 use crate::history::{
-    AttemptName, AttemptStep, Claim, Closer, Event, GraphShown, GraphSpec, Line, Mark, NodeSpec, OpenAttempt, Tool,
-    What,
+    AttemptName, AttemptStep, Claim, ClosedBy, Event, GraphShown, GraphSpec, Line, LineKind, NodeSpec, OpenAttempt,
+    Tool, What,
 };
 
 /// The exit status with which a program reports a failure that is safe to retry.
@@ -133,7 +133,7 @@ impl Work {
             for (place, node) in graph.nodes.iter().enumerate() {
                 let Node::Runs { fence, forager } = node else { continue };
                 let attempt = name(graph, place, *fence);
-                open.push(OpenAttempt { attempt, forager: forager.clone(), closer: Some(Closer::Lease) });
+                open.push(OpenAttempt { attempt, forager: forager.clone(), closer: Some(ClosedBy::Lease) });
             }
         }
         open
@@ -157,7 +157,7 @@ fn name(graph: &Graph, node: usize, fence: u64) -> AttemptName {
 
 impl World {
     /// Creates a graph, and returns the index of its entry.
-    pub(super) fn make(&mut self, number: usize) -> u64 {
+    pub(super) fn create_graph(&mut self, number: usize) -> u64 {
         let spec = spec(number);
         let index = self.commit(vec![of_graph(&spec.id, "running", false)]);
         let nodes = vec![Node::Waits; spec.nodes.len()];
@@ -182,7 +182,7 @@ impl World {
     }
 
     /// Picks a random node, and starts it if it is ready or ends it if it is running.
-    pub(super) fn work_on(&mut self) {
+    pub(super) fn step_random_node(&mut self) {
         let Some(place) = self.random.pick(self.work.graphs.len()) else { return };
         let graph = &self.work.graphs[place];
         let Some(node) = self.random.pick(graph.nodes.len()) else { return };
@@ -200,7 +200,7 @@ impl World {
         self.commit(vec![change(&attempt.graph, &attempt.node, "assigned", Some(fence))]);
         self.claim(self.leader, Claim::Dispatched { epoch: self.term, fence });
         self.attempt(&forager, &attempt, AttemptStep::Starts { epoch: self.term });
-        self.mark(place, node, (&forager, fence), Mark::Start, None);
+        self.mark(place, node, (&forager, fence), LineKind::Start, None);
         self.work.graphs[place].nodes[node] = Node::Runs { fence, forager };
     }
 
@@ -210,7 +210,7 @@ impl World {
         let fails = !cancelled && self.random.percent(30);
         let exit = fails.then_some(EX_TEMPFAIL);
         self.attempt(forager, &attempt, AttemptStep::Ends);
-        self.mark(place, node, (forager, fence), Mark::End, exit);
+        self.mark(place, node, (forager, fence), LineKind::End, exit);
         let (state, now) = match (cancelled, fails) {
             (true, _) => ("cancelled", Node::Cancelled),
             (false, true) => ("ready", Node::Waits),
@@ -240,9 +240,9 @@ impl World {
     }
 
     /// Writes a ledger line, if the node's tool writes any.
-    fn mark(&mut self, place: usize, node: usize, (forager, fence): (&str, u64), event: Mark, exit: Option<i32>) {
+    fn mark(&mut self, place: usize, node: usize, (forager, fence): (&str, u64), event: LineKind, exit: Option<i32>) {
         let graph = &self.work.graphs[place];
-        if !graph.spec.nodes[node].tool.leaves_marks() {
+        if !graph.spec.nodes[node].tool.writes_ledger() {
             return;
         }
         let (graph, node) = (graph.spec.id.clone(), graph.spec.nodes[node].id.clone());

@@ -19,7 +19,7 @@ pub(super) struct Client {
     name: String,
     request: Option<Request>,
     /// The requests that timed out and have not taken effect yet.
-    unheard: Vec<Call>,
+    timed_out: Vec<Call>,
 }
 
 #[derive(Debug)]
@@ -38,29 +38,29 @@ enum Answer {
 
 impl Client {
     pub(super) fn new(number: usize) -> Self {
-        Self { name: format!("client-{number}"), request: None, unheard: Vec::new() }
+        Self { name: format!("client-{number}"), request: None, timed_out: Vec::new() }
     }
 }
 
 impl World {
     /// Advances a random client by one step.
-    pub(super) fn serve(&mut self) {
+    pub(super) fn step_client(&mut self) {
         let Some(client) = self.random.pick(self.clients.len()) else { return };
-        if self.random.percent(LATE_PERCENT) && !self.clients[client].unheard.is_empty() {
-            let call = self.clients[client].unheard.remove(0);
-            self.hear(&call, 1);
+        if self.random.percent(LATE_PERCENT) && !self.clients[client].timed_out.is_empty() {
+            let call = self.clients[client].timed_out.remove(0);
+            self.execute(&call, 1);
         }
         match self.clients[client].request.take() {
-            None => self.ask(client),
+            None => self.send_request(client),
             Some(request) if request.answer.is_none() && !self.random.percent(LOST_PERCENT) => {
-                let answer = Some(self.hear(&request.call, request.queen));
+                let answer = Some(self.execute(&request.call, request.queen));
                 self.clients[client].request = Some(Request { answer, ..request });
             }
             Some(request) => self.answer(client, request),
         }
     }
 
-    fn ask(&mut self, client: usize) {
+    fn send_request(&mut self, client: usize) {
         let made = self.work.graphs.len() as u64;
         let number = usize::try_from(self.random.below((made + 2).min(MAX_GRAPHS))).unwrap_or(0);
         let graph = format!("g{number}");
@@ -82,7 +82,7 @@ impl World {
     }
 
     /// Executes a request at a queen, and returns the response.
-    fn hear(&mut self, call: &Call, queen: u16) -> Answer {
+    fn execute(&mut self, call: &Call, queen: u16) -> Answer {
         let id = match call {
             Call::Submit { graph } => &graph.id,
             Call::Conflict { graph } | Call::Cancel { graph } | Call::Read { graph, .. } => graph,
@@ -92,7 +92,7 @@ impl World {
         };
         let found = self.work.find(id);
         let (status, index) = match (call, found) {
-            (Call::Submit { .. }, None) => (201, self.make(id[1..].parse().expect("ids are numbered"))),
+            (Call::Submit { .. }, None) => (201, self.create_graph(id[1..].parse().expect("ids are numbered"))),
             (Call::Conflict { .. }, Some(_)) => return Answer::Refused { status: 409 },
             (Call::Cancel { .. }, Some(place)) if !self.cancel(place) => return Answer::Refused { status: 409 },
             (Call::Read { stale: true, .. }, _) => (200, self.applied[Self::place(queen)]),
@@ -104,14 +104,14 @@ impl World {
 
     fn answer(&mut self, client: usize, request: Request) {
         let Request { op, call, answer, .. } = request;
-        let was_heard = answer.is_some();
+        let was_executed = answer.is_some();
         let what = match answer.filter(|_| !self.random.percent(LOST_PERCENT)) {
             Some(Answer::Shown { status, index, graph }) => {
                 What::Ok { op, status, index, life: Some(1), graph: Some(graph) }
             }
             Some(Answer::Refused { status }) => What::Fail { op, status, index: 0, problem: "no".into() },
             None => {
-                self.clients[client].unheard.extend((!was_heard).then_some(call));
+                self.clients[client].timed_out.extend((!was_executed).then_some(call));
                 What::Info { op, why: "no answer".into() }
             }
         };

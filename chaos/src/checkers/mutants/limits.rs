@@ -1,7 +1,7 @@
 //! Mutations of the graphs with concurrency limits, rate limits or required labels in simulated histories.
 
 use super::{History, Mutant, mutant};
-use crate::history::{Call, Mark, What};
+use crate::history::{Call, LineKind, What};
 
 pub(super) const MUTANTS: &[Mutant] = &[
     mutant("S35", "a capped program never ends", |history, random| {
@@ -18,7 +18,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         true
     }),
     mutant("S36", "paced programs start twice as fast", |history: &mut History, _| {
-        let starts = history.ledger.iter_mut().filter(|line| line.node == "paced" && line.event == Mark::Start);
+        let starts = history.ledger.iter_mut().filter(|line| line.node == "paced" && line.event == LineKind::Start);
         starts.map(|line| line.at /= 2).count() > 0
     }),
     mutant("S37", "a program runs in the other zone", |history, random| {

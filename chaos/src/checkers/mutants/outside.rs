@@ -2,7 +2,7 @@
 
 use super::{History, Mutant, mutant};
 use crate::checkers::sample::{change, lost};
-use crate::history::{Goal, Line, Mark, What};
+use crate::history::{Goal, Line, LineKind, What};
 use crate::random::Random;
 
 pub(super) const MUTANTS: &[Mutant] = &[
@@ -12,7 +12,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         true
     }),
     mutant("S5", "an effect is doubled", |history, random| {
-        let Some(place) = history.any_line(random, |line| line.event == Mark::Start) else { return false };
+        let Some(place) = history.any_line(random, |line| line.event == LineKind::Start) else { return false };
         history.ledger.insert(place, history.ledger[place].clone());
         true
     }),
@@ -36,12 +36,12 @@ pub(super) const MUTANTS: &[Mutant] = &[
         true
     }),
     mutant("S8", "something starts before what it depends on has ended", |history, random| {
-        let second = |line: &Line| line.node == "write" && line.event == Mark::Start;
+        let second = |line: &Line| line.node == "write" && line.event == LineKind::Start;
         let depends =
             |line: &Line| second(line) && line.graph[1..].parse::<usize>().is_ok_and(|number| number % 3 == 2);
         let Some(place) = history.any_line(random, depends) else { return false };
         let graph = history.ledger[place].graph.clone();
-        history.ledger.retain(|line| !(line.graph == graph && line.node == "work" && line.event == Mark::End));
+        history.ledger.retain(|line| !(line.graph == graph && line.node == "work" && line.event == LineKind::End));
         true
     }),
     mutant("S11", "a graph exists that was never submitted", |history, random| {
@@ -83,7 +83,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         })
     }),
     mutant("S23", "an irrevocable attempt is repeated", |history, random| {
-        let paid = |line: &Line| line.node == "pay" && line.event == Mark::Start;
+        let paid = |line: &Line| line.node == "pay" && line.event == LineKind::Start;
         let Some(place) = history.any_line(random, paid) else { return false };
         let start = history.ledger[place].clone();
         let ends =
@@ -132,10 +132,12 @@ pub(super) const MUTANTS: &[Mutant] = &[
         history.records.remove(places[place]);
         true
     }),
-    mutant("L1", "there is no leader", |history, random| is_late(history, random, Goal::Leader)),
-    mutant("L2", "a new submission never completes", |history, random| is_late(history, random, Goal::FreshSubmission)),
-    mutant("L2", "a graph does not end", |history, random| is_late(history, random, Goal::AllFinal)),
-    mutant("L3", "a graph makes no progress", |history, random| is_late(history, random, Goal::Resumed)),
+    mutant("L1", "there is no leader", |history, random| miss_goal(history, random, Goal::Leader)),
+    mutant("L2", "a new submission never completes", |history, random| {
+        miss_goal(history, random, Goal::FreshSubmission)
+    }),
+    mutant("L2", "a graph does not end", |history, random| miss_goal(history, random, Goal::AllFinal)),
+    mutant("L3", "a graph makes no progress", |history, random| miss_goal(history, random, Goal::Resumed)),
     mutant("L3", "a node waits for no reason", |history, random| {
         history.change(random, |what| match what {
             What::Waits { reason, .. } => {
@@ -145,7 +147,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             _ => false,
         })
     }),
-    mutant("L4", "the cluster does not settle", |history, random| is_late(history, random, Goal::Settled)),
+    mutant("L4", "the cluster does not settle", |history, random| miss_goal(history, random, Goal::Settled)),
     mutant("L5", "a queen does not catch up", |history, random| {
         let queen = 1 + u16::try_from(random.below(3)).unwrap_or(0);
         let healed = history
@@ -170,7 +172,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }
         true
     }),
-    mutant("L6", "the cluster does not serve again", |history, random| is_late(history, random, Goal::ServesAgain)),
+    mutant("L6", "the cluster does not serve again", |history, random| miss_goal(history, random, Goal::ServesAgain)),
     mutant("L7", "a healthy forager is lost", |history, _| {
         read(history, 9_000, lost("forager-1"));
         true
@@ -205,7 +207,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
 
 /// The ledger positions of the first start and a later start of a random instance that was retried.
 fn two_attempts(history: &History, random: &mut Random) -> Option<(usize, usize)> {
-    let starts = |line: &Line| line.event == Mark::Start;
+    let starts = |line: &Line| line.event == LineKind::Start;
     let second = history.any_line(random, |line| {
         let first = history.ledger.iter().find(|other| starts(other) && other.instance() == line.instance());
         starts(line) && first != Some(line)
@@ -221,7 +223,7 @@ fn read(history: &mut History, index: u64, event: crate::history::Event) {
     history.records.last_mut().expect("there are records").by = "watch-1".into();
 }
 
-fn is_late(history: &mut History, random: &mut Random, late: Goal) -> bool {
+fn miss_goal(history: &mut History, random: &mut Random, late: Goal) -> bool {
     history.change(random, |what| match what {
         What::Reached { goal, after_ms, .. } if *goal == late => {
             *after_ms = None;

@@ -11,7 +11,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     mutant("S12", "the answers of two reads are swapped", swap_two_reads),
     mutant("S12", "a return is moved before an invocation", return_early),
     mutant("S12", "an acknowledged change is lost", answer_from_before),
-    mutant("S12", "a stale read goes back in its session", stale_goes_back),
+    mutant("S12", "a stale read goes back in its session", make_stale_read_non_monotonic),
     mutant("S12", "a graph that has ended runs again", run_again),
     mutant("S13", "a node of a cancelled graph is assigned", assign_after_cancel),
 ];
@@ -44,7 +44,7 @@ fn is_read(call: &Call) -> bool {
 }
 
 /// Changes a random response. The history may or may not remain valid.
-pub(super) fn distort(history: &mut History, random: &mut Random) {
+pub(super) fn mutate_response(history: &mut History, random: &mut Random) {
     let choice = random.below(6);
     let state = ["running", "succeeded", "cancelled"][random.pick(3).unwrap_or(0)].to_owned();
     let back = random.below(6);
@@ -165,7 +165,7 @@ fn answer_from_before(history: &mut History, random: &mut Random) -> bool {
     shown_at(history, answer).map(|(index, _)| *index = known - 1).is_some()
 }
 
-fn stale_goes_back(history: &mut History, random: &mut Random) -> bool {
+fn make_stale_read_non_monotonic(history: &mut History, random: &mut Random) -> bool {
     let is_stale = |call: &Call| matches!(call, Call::Read { stale: true, .. });
     let Some(last) = any_answer(history, random, is_stale) else { return false };
     let session = |history: &History, place: usize| {

@@ -1,7 +1,7 @@
 //! Mutations of simulated histories with restores.
 
 use super::{History, Mutant, mutant};
-use crate::history::{Line, Mark, What};
+use crate::history::{Line, LineKind, What};
 use crate::random::Random;
 
 pub(super) const MUTANTS: &[Mutant] = &[
@@ -15,7 +15,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         history.any(random, is_old).map(|place| history.records.remove(place)).is_some()
     }),
     mutant("S23", "a restored cluster repeats a payment", |history, random| {
-        let is_payment = |line: &Line| line.node == "pay" && line.event == Mark::Start;
+        let is_payment = |line: &Line| line.node == "pay" && line.event == LineKind::Start;
         let Some(start) = history.any_line(random, is_payment) else { return false };
         let fence = history.ledger.iter().map(|line| line.fence).max().unwrap_or(0);
         history.ledger.push(Line { fence, ..history.ledger[start].clone() });
@@ -40,6 +40,6 @@ fn any_restored(history: &History, random: &mut Random, node: &str) -> Option<us
         _ => None,
     })?;
     history.any_line(random, |line| {
-        line.graph.starts_with("payroll-0") && line.node == node && line.event == Mark::Start && line.fence >= base
+        line.graph.starts_with("payroll-0") && line.node == node && line.event == LineKind::Start && line.fence >= base
     })
 }

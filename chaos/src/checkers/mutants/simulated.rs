@@ -57,7 +57,7 @@ const WRITTEN: &[&str] = &[
 
 /// The mutants that do not apply to simulated histories. The first relies on the graph names of the random histories,
 /// and the others need records that only real runs write.
-const NOT_FOUND: &[(&str, &str)] = &[
+const INAPPLICABLE: &[(&str, &str)] = &[
     ("S8", "something starts before what it depends on has ended"),
     ("L3", "a graph makes no progress"),
     ("L3", "a node waits for no reason"),
@@ -75,12 +75,12 @@ fn checkers_catch_mutations_of_simulated_histories() {
     let written: BTreeSet<String> = histories.iter().flat_map(|history| &history.records).map(kind).collect();
     let unwritten: Vec<_> = WRITTEN.iter().filter(|kind| !written.contains(**kind)).collect();
     assert!(unwritten.is_empty(), "no simulated history contains {unwritten:?}");
-    let expected = all().into_iter().filter(|mutant| !NOT_FOUND.contains(&(mutant.property, mutant.what)));
+    let expected = all().into_iter().filter(|mutant| !INAPPLICABLE.contains(&(mutant.property, mutant.what)));
     let expected = expected.chain(super::schedules::MUTANTS);
     let missed = expected
         .chain(super::workflows::MUTANTS)
         .chain(super::limits::MUTANTS)
-        .filter(|mutant| !is_found(mutant, &histories));
+        .filter(|mutant| !is_caught(mutant, &histories));
     let missed: Vec<_> = missed.map(|mutant| (mutant.property, mutant.what)).collect();
     assert!(missed.is_empty(), "no checker found {missed:?}");
 }
@@ -92,7 +92,7 @@ fn checkers_catch_mutations_of_histories_with_restores() {
     assert!(violations.is_empty(), "{violations:?}");
     let histories = [History { records: evidence.records, ledger: evidence.ledger }];
     for mutant in super::restores::MUTANTS {
-        assert!(is_found(mutant, &histories), "{} did not find that {}", mutant.property, mutant.what);
+        assert!(is_caught(mutant, &histories), "{} did not find that {}", mutant.property, mutant.what);
     }
 }
 
@@ -105,9 +105,9 @@ fn kind(record: &Record) -> String {
     part.map_or_else(|| kind.clone(), |part| format!("{kind} {part}"))
 }
 
-fn is_found(mutant: &Mutant, histories: &[History]) -> bool {
+fn is_caught(mutant: &Mutant, histories: &[History]) -> bool {
     (0..TRIES).zip(histories.iter().cycle()).any(|(again, history)| {
         let mut history = history.clone();
-        (mutant.act)(&mut history, &mut Random::new(again)) && violates(history, mutant.property).is_ok()
+        (mutant.mutate)(&mut history, &mut Random::new(again)) && violates(history, mutant.property).is_ok()
     })
 }

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::{History, Mutant, mutant};
-use crate::history::{Call, Line, Mark, RunEnd, What, WorkflowEvent};
+use crate::history::{Call, Line, LineKind, RunEnd, What, WorkflowEvent};
 use crate::random::Random;
 
 pub(super) const MUTANTS: &[Mutant] = &[
@@ -57,7 +57,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     }),
     mutant("S31", "a node still runs when the clean-up starts", |history, random| {
         let Some(start) = history.any_line(random, |line| line.node == "clean") else { return false };
-        let line = Line { node: "list".into(), event: Mark::Tick, ..history.ledger[start].clone() };
+        let line = Line { node: "list".into(), event: LineKind::Tick, ..history.ledger[start].clone() };
         history.ledger.insert(start + 1, line);
         true
     }),

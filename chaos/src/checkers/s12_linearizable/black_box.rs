@@ -18,7 +18,7 @@ pub(super) enum Failure {
     /// No order exists. Describes where the search got stuck.
     NoOrder(String),
     /// The search stopped without a result after this many states.
-    GivenUp(usize),
+    LimitReached(usize),
 }
 
 /// The model of a graph, as far as responses reveal it.
@@ -32,7 +32,7 @@ enum Graph<'a> {
         identity: Option<(u64, &'a str)>,
         /// The graph's current run, counted from 1.
         run: u32,
-        fate: GraphEnd<'a>,
+        end: GraphEnd<'a>,
     },
 }
 
@@ -60,25 +60,28 @@ struct SearchState<'a> {
 pub(super) fn check(calls: &[Operation<'_>]) -> Result<(), Failure> {
     let (open, answered): (Vec<&Operation<'_>>, Vec<&Operation<'_>>) = calls
         .iter()
-        .filter(|made| made.asked != Request::ReadStale && made.said != Response::Nothing { may_count: false })
-        .partition(|made| matches!(made.said, Response::Nothing { .. }));
+        .filter(|operation| {
+            operation.request != Request::ReadStale
+                && operation.response != Response::Nothing { may_take_effect: false }
+        })
+        .partition(|operation| matches!(operation.response, Response::Nothing { .. }));
     let beginning = SearchState { first: 0, beyond: BTreeSet::new(), graph: Graph::Absent };
     let is_scheduled = is_scheduled(calls);
     let mut furthest = beginning.clone();
     let (mut seen, mut next) = (BTreeSet::from([beginning.clone()]), vec![beginning]);
-    while let Some(situation) = next.pop() {
-        if situation.first == answered.len() {
+    while let Some(current) = next.pop() {
+        if current.first == answered.len() {
             return Ok(());
         }
         if seen.len() > MAX_STATES {
-            return Err(Failure::GivenUp(seen.len()));
+            return Err(Failure::LimitReached(seen.len()));
         }
-        if situation.progress() > furthest.progress() {
-            furthest.clone_from(&situation);
+        if current.progress() > furthest.progress() {
+            furthest.clone_from(&current);
         }
-        for follower in situation.followers(&answered, &open, is_scheduled) {
-            if seen.insert(follower.clone()) {
-                next.push(follower);
+        for successor in current.successors(&answered, &open, is_scheduled) {
+            if seen.insert(successor.clone()) {
+                next.push(successor);
             }
         }
     }
@@ -91,34 +94,34 @@ impl<'a> SearchState<'a> {
     }
 
     /// The successor states. The earliest invoked operation comes last, so that the stack tries it first.
-    fn followers(&self, answered: &[&Operation<'a>], open: &[&Operation<'a>], is_scheduled: bool) -> Vec<Self> {
+    fn successors(&self, answered: &[&Operation<'a>], open: &[&Operation<'a>], is_scheduled: bool) -> Vec<Self> {
         let (candidates, before) = self.candidates(answered);
-        let may_happen = open.iter().filter(|made| made.invoked < before);
-        let changed = may_happen.map(|made| made.asked).chain(is_scheduled.then_some(Request::Submit));
-        let changed = changed.filter_map(|asked| self.graph.changed_by(asked));
-        let mut followers: Vec<Self> = changed.map(|graph| Self { graph, ..self.clone() }).collect();
+        let may_happen = open.iter().filter(|operation| operation.invoked < before);
+        let changed = may_happen.map(|operation| operation.request).chain(is_scheduled.then_some(Request::Submit));
+        let changed = changed.filter_map(|request| self.graph.changed_by(request));
+        let mut successors: Vec<Self> = changed.map(|graph| Self { graph, ..self.clone() }).collect();
         for place in candidates.into_iter().rev() {
-            let Some(graph) = self.graph.answers(answered[place]) else { continue };
-            let mut follower = Self { graph, ..self.clone() };
-            follower.beyond.insert(place);
-            while follower.beyond.remove(&follower.first) {
-                follower.first += 1;
+            let Some(graph) = self.graph.after_operation(answered[place]) else { continue };
+            let mut successor = Self { graph, ..self.clone() };
+            successor.beyond.insert(place);
+            while successor.beyond.remove(&successor.first) {
+                successor.first += 1;
             }
-            followers.push(follower);
+            successors.push(successor);
         }
-        followers
+        successors
     }
 
     /// The operations that can be linearized next, and the position of their earliest response. The next operation
     /// must have been invoked before that position.
     fn candidates(&self, answered: &[&Operation<'a>]) -> (Vec<usize>, usize) {
         let (mut candidates, mut before) = (Vec::new(), usize::MAX);
-        for (place, made) in answered.iter().enumerate().skip(self.first) {
-            if made.invoked > before {
+        for (place, operation) in answered.iter().enumerate().skip(self.first) {
+            if operation.invoked > before {
                 break;
             }
             if !self.beyond.contains(&place) {
-                before = before.min(made.returned);
+                before = before.min(operation.returned);
                 candidates.push(place);
             }
         }
@@ -137,16 +140,16 @@ impl<'a> SearchState<'a> {
 
 impl<'a> Graph<'a> {
     /// The graph after a request with an unknown outcome takes effect; `None` if that would change nothing.
-    fn changed_by(self, asked: Request) -> Option<Self> {
-        match (asked, self) {
+    fn changed_by(self, request: Request) -> Option<Self> {
+        match (request, self) {
             (Request::Submit | Request::SubmitOther, Self::Absent) => {
-                Some(Self::Present { own: asked == Request::Submit, identity: None, run: 1, fate: GraphEnd::Runs })
+                Some(Self::Present { own: request == Request::Submit, identity: None, run: 1, end: GraphEnd::Runs })
             }
-            (Request::Cancel, Self::Present { own, identity, run, fate: GraphEnd::Runs }) => {
-                Some(Self::Present { own, identity, run, fate: GraphEnd::Is(CANCELLED, false) })
+            (Request::Cancel, Self::Present { own, identity, run, end: GraphEnd::Runs }) => {
+                Some(Self::Present { own, identity, run, end: GraphEnd::Is(CANCELLED, false) })
             }
             (Request::Retry(retried), Self::Present { own, identity, run, .. }) if retried == run => {
-                Some(Self::Present { own, identity, run: run + 1, fate: GraphEnd::Runs })
+                Some(Self::Present { own, identity, run: run + 1, end: GraphEnd::Runs })
             }
             (
                 Request::Submit
@@ -161,47 +164,49 @@ impl<'a> Graph<'a> {
     }
 
     /// The graph after this operation; `None` if its response is impossible in this state.
-    fn answers(self, made: &Operation<'a>) -> Option<Self> {
-        match (self, made.said) {
+    fn after_operation(self, operation: &Operation<'a>) -> Option<Self> {
+        match (self, operation.response) {
             (Self::Absent, Response::NotFound) => Some(self),
             // Even the request that creates the graph may get "already exists", because a queen forwards it again if
             // the leader's response is lost.
             (Self::Absent, Response::Shown { graph, .. }) => {
                 let identity = Some((graph.number, graph.digest.as_str()));
-                let own = match made.asked {
+                let own = match operation.request {
                     Request::Submit => true,
                     Request::SubmitOther => false,
                     Request::Cancel | Request::Retry(_) | Request::Read | Request::ReadStale => return None,
                 };
-                Some(Self::Present { own, identity, run: 1, fate: GraphEnd::Runs })
+                Some(Self::Present { own, identity, run: 1, end: GraphEnd::Runs })
             }
-            (Self::Present { own, identity, mut run, fate }, Response::Shown { graph, new: false, .. }) => {
+            (Self::Present { own, identity, mut run, end }, Response::Shown { graph, new: false, .. }) => {
                 let shown = (graph.number, graph.digest.as_str());
-                let fate = match made.asked {
-                    Request::Submit | Request::SubmitOther if own != (made.asked == Request::Submit) => return None,
+                let end = match operation.request {
+                    Request::Submit | Request::SubmitOther if own != (operation.request == Request::Submit) => {
+                        return None;
+                    }
                     // A submission's response reads the graph's state after looking up the id, so that state is not
                     // checked.
-                    Request::Submit | Request::SubmitOther => fate,
-                    Request::Cancel => fate.cancelled()?,
-                    Request::Retry(retried) if retried < run => fate,
+                    Request::Submit | Request::SubmitOther => end,
+                    Request::Cancel => end.cancelled()?,
+                    Request::Retry(retried) if retried < run => end,
                     Request::Retry(retried) if retried == run => {
                         run += 1;
                         GraphEnd::Runs
                     }
                     Request::Retry(_) => return None,
-                    Request::Read | Request::ReadStale => fate.shown(&graph.state, graph.finished)?,
+                    Request::Read | Request::ReadStale => end.shown(&graph.state, graph.finished)?,
                 };
                 identity.is_none_or(|known| known == shown).then_some(Self::Present {
                     own,
                     identity: Some(shown),
                     run,
-                    fate,
+                    end,
                 })
             }
-            (Self::Present { own, identity, run, fate }, Response::Conflict) => match made.asked {
+            (Self::Present { own, identity, run, end }, Response::Conflict) => match operation.request {
                 Request::Submit => (!own).then_some(self),
                 Request::SubmitOther => own.then_some(self),
-                Request::Cancel => Some(Self::Present { own, identity, run, fate: fate.ended()? }),
+                Request::Cancel => Some(Self::Present { own, identity, run, end: end.ended()? }),
                 Request::Retry(_) | Request::Read | Request::ReadStale => None,
             },
             (Self::Absent | Self::Present { .. }, _) => None,

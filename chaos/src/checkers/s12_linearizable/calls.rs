@@ -19,8 +19,8 @@ pub(super) struct Calls<'a> {
 #[derive(Debug, Clone)]
 pub(super) struct Operation<'a> {
     pub(super) op: &'a Op,
-    pub(super) asked: Request,
-    pub(super) said: Response<'a>,
+    pub(super) request: Request,
+    pub(super) response: Response<'a>,
     pub(super) invoked: usize,
     /// The response's position in the history. `usize::MAX` if the outcome is unknown, because the request may then
     /// take effect at any time.
@@ -35,14 +35,14 @@ impl fmt::Display for Operation<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { op, invoked, returned, known, .. } = self;
         write!(f, "at {invoked} {} asked queen-{} to {}, knowing {known}", op.client, op.queen, op.call)?;
-        match self.said {
+        match self.response {
             Response::Shown { graph: GraphShown { state, finished, .. }, index, new } => {
                 write!(f, "; at {returned} it was {state} (finished: {finished}, new: {new}) at index {index}")
             }
             Response::NotFound => write!(f, "; at {returned} there was none"),
             Response::Conflict => write!(f, "; at {returned} it was refused"),
-            Response::Nothing { may_count } => {
-                write!(f, "; its outcome is unknown (may have taken effect: {may_count})")
+            Response::Nothing { may_take_effect } => {
+                write!(f, "; its outcome is unknown (may have taken effect: {may_take_effect})")
             }
         }
     }
@@ -72,8 +72,8 @@ pub(super) enum Response<'a> {
     NotFound,
     /// The id belongs to a different graph, or the graph has already ended.
     Conflict,
-    /// No response, or one that reveals nothing. `may_count` is whether the request may have taken effect.
-    Nothing { may_count: bool },
+    /// No response, or one that reveals nothing. `may_take_effect` is whether the request may have taken effect.
+    Nothing { may_take_effect: bool },
 }
 
 pub(super) fn of(evidence: &Evidence) -> Calls<'_> {
@@ -87,7 +87,7 @@ pub(super) fn of(evidence: &Evidence) -> Calls<'_> {
         while let Some((_, index)) = returns.next_if(|(place, _)| *place < op.invoked) {
             known = index.max(known);
         }
-        let (graph, asked) = match &op.call {
+        let (graph, request) = match &op.call {
             Call::Submit { graph } => (graph.id.as_str(), Request::Submit),
             Call::SubmitWorkflow { workflow } => (workflow.id.as_str(), Request::Submit),
             Call::Retry { graph, run, .. } => (graph.as_str(), Request::Retry(*run)),
@@ -97,25 +97,25 @@ pub(super) fn of(evidence: &Evidence) -> Calls<'_> {
             Call::Read { graph, stale: true } => (graph.as_str(), Request::ReadStale),
             Call::Decide { .. } => continue, // it concerns a node; the model lets a graph end at any time
         };
-        let said = said(evidence, op, asked);
-        let open = matches!(said, Response::Nothing { may_count: true });
+        let response = response(evidence, op, request);
+        let open = matches!(response, Response::Nothing { may_take_effect: true });
         let returned = op.returned.as_ref().map(|(place, _)| *place).filter(|_| !open).unwrap_or(usize::MAX);
         let is_scheduled = schedules.iter().any(|schedule| schedule.owns(graph));
-        let made = Operation { op, asked, said, invoked: op.invoked, returned, known, is_scheduled };
-        by_graph.entry(graph).or_default().push(made);
+        let operation = Operation { op, request, response, invoked: op.invoked, returned, known, is_scheduled };
+        by_graph.entry(graph).or_default().push(operation);
     }
     Calls { by_graph }
 }
 
 pub(super) fn is_scheduled(calls: &[Operation<'_>]) -> bool {
-    calls.iter().any(|made| made.is_scheduled)
+    calls.iter().any(|operation| operation.is_scheduled)
 }
 
-fn said<'a>(evidence: &Evidence, op: &'a Op, asked: Request) -> Response<'a> {
+fn response<'a>(evidence: &Evidence, op: &'a Op, request: Request) -> Response<'a> {
     // A refusal for too low a feature level has the same HTTP status as a conflict, but reveals nothing about the
     // graph.
     let is_about_graph = |place: usize| !matches!(&evidence.records[place].what, What::Fail { problem, .. } if problem == "feature-level-too-low");
-    let submits = matches!(asked, Request::Submit | Request::SubmitOther);
+    let submits = matches!(request, Request::Submit | Request::SubmitOther);
     match &op.returned {
         Some((_, Outcome::Ok { status, index, graph: Some(graph), .. })) => {
             Response::Shown { graph, index: *index, new: submits && *status == CREATED }
@@ -123,11 +123,13 @@ fn said<'a>(evidence: &Evidence, op: &'a Op, asked: Request) -> Response<'a> {
         Some((_, Outcome::Fail { status: NOT_FOUND })) => Response::NotFound,
         // A retry can be refused in any state: for a missing confirmation, or while attempts stop.
         Some((place, Outcome::Fail { status: CONFLICT }))
-            if is_about_graph(*place) && !matches!(asked, Request::Retry(_)) =>
+            if is_about_graph(*place) && !matches!(request, Request::Retry(_)) =>
         {
             Response::Conflict
         }
-        Some((_, Outcome::Fail { .. })) => Response::Nothing { may_count: false },
-        Some((_, Outcome::Ok { graph: None, .. } | Outcome::Unknown)) | None => Response::Nothing { may_count: true },
+        Some((_, Outcome::Fail { .. })) => Response::Nothing { may_take_effect: false },
+        Some((_, Outcome::Ok { graph: None, .. } | Outcome::Unknown)) | None => {
+            Response::Nothing { may_take_effect: true }
+        }
     }
 }

@@ -13,15 +13,15 @@ type Timeline<'a> = Vec<(u64, &'a str, bool)>;
 const CANCELLED: &str = "cancelled";
 
 /// Checks that each response, except to stale reads, reflects every response that preceded its invocation.
-pub(super) fn answers_rise(calls: &Calls<'_>) -> Result<(), String> {
-    for made in calls.by_graph.values().flatten().filter(|made| made.asked != Request::ReadStale) {
-        if let Response::Shown { index, .. } = made.said
-            && index < made.known
+pub(super) fn indexes_are_monotonic(calls: &Calls<'_>) -> Result<(), String> {
+    for operation in calls.by_graph.values().flatten().filter(|operation| operation.request != Request::ReadStale) {
+        if let Response::Shown { index, .. } = operation.response
+            && index < operation.known
         {
             return Err(format!(
                 "{} was answered at index {index}, although {} had been returned before it was sent",
-                named(made),
-                made.known
+                describe(operation),
+                operation.known
             ));
         }
     }
@@ -30,13 +30,13 @@ pub(super) fn answers_rise(calls: &Calls<'_>) -> Result<(), String> {
 
 /// Whether this check is complete for a graph: events cover it from its creation to its last response, and it was not
 /// retried. A refusal has no index, so only `black_box` can determine which of several runs it concerns.
-pub(super) fn sees_all_of(evidence: &Evidence, graph: &str, calls: &[Operation<'_>]) -> bool {
+pub(super) fn is_fully_covered(evidence: &Evidence, graph: &str, calls: &[Operation<'_>]) -> bool {
     if is_retried(calls) {
         return false;
     }
-    let last = calls.iter().map(|made| match made.said {
-        Response::Shown { index, .. } => index.max(made.known),
-        Response::NotFound | Response::Conflict | Response::Nothing { .. } => made.known,
+    let last = calls.iter().map(|operation| match operation.response {
+        Response::Shown { index, .. } => index.max(operation.known),
+        Response::NotFound | Response::Conflict | Response::Nothing { .. } => operation.known,
     });
     let last = last.max().unwrap_or(0);
     match timeline(evidence, graph).first() {
@@ -55,16 +55,20 @@ pub(super) fn check(evidence: &Evidence, graph: &str, calls: &[Operation<'_>]) -
     if is_retried && !evidence.log.coverage.has_all(before_submission + 1, created) {
         return Ok(()); // the first event that was seen may be a retry's
     }
-    let has_other = calls.iter().any(|made| made.asked == Request::SubmitOther && may_have_done(made));
-    let told =
+    let has_other =
+        calls.iter().any(|operation| operation.request == Request::SubmitOther && may_have_applied(operation));
+    let established =
         Established { created, timeline: &timeline, evidence, refused: Refused::of(calls), has_other, is_retried };
-    calls.iter().try_for_each(|made| told.fits(made))?;
+    calls.iter().try_for_each(|operation| established.fits(operation))?;
     let cancelled = timeline.iter().filter(|(_, state, _)| *state == CANCELLED);
     let cancelled = cancelled.map(|(index, ..)| (*index, Request::Cancel, usize::MAX));
-    let submitted = (!is_scheduled(calls)).then_some((created, Request::Submit, told.refused.is_there));
+    let submitted = (!is_scheduled(calls)).then_some((created, Request::Submit, established.refused.exists_from));
     for (index, wanted, before) in cancelled.chain(submitted) {
-        let might = |made: &Operation<'_>| {
-            is_kind(made.asked, wanted) && may_have_done(made) && made.known < index && made.invoked < before
+        let might = |operation: &Operation<'_>| {
+            is_kind(operation.request, wanted)
+                && may_have_applied(operation)
+                && operation.known < index
+                && operation.invoked < before
         };
         if !calls.iter().any(might) {
             let what = format!(
@@ -77,32 +81,36 @@ pub(super) fn check(evidence: &Evidence, graph: &str, calls: &[Operation<'_>]) -
 }
 
 fn is_retried(calls: &[Operation<'_>]) -> bool {
-    calls.iter().any(|made| matches!(made.asked, Request::Retry(_)) && may_have_done(made))
+    calls.iter().any(|operation| matches!(operation.request, Request::Retry(_)) && may_have_applied(operation))
 }
 
-fn may_have_done(made: &Operation<'_>) -> bool {
-    matches!(made.said, Response::Shown { .. } | Response::Nothing { may_count: true })
+fn may_have_applied(operation: &Operation<'_>) -> bool {
+    matches!(operation.response, Response::Shown { .. } | Response::Nothing { may_take_effect: true })
 }
 
-fn is_kind(asked: Request, wanted: Request) -> bool {
-    asked == wanted || (wanted == Request::Submit && asked == Request::SubmitOther)
+fn is_kind(request: Request, wanted: Request) -> bool {
+    request == wanted || (wanted == Request::Submit && request == Request::SubmitOther)
 }
 
 /// Checks that all responses show the same graph, and that at most one reports it as new.
 fn one_graph_under_one_id(calls: &[Operation<'_>]) -> Result<(), String> {
-    let (mut first, mut maker): (Option<&Operation<'_>>, Option<&Operation<'_>>) = (None, None);
-    for made in calls {
-        let Response::Shown { graph, new, .. } = made.said else { continue };
-        let known = *first.get_or_insert(made);
-        if let Response::Shown { graph: other, .. } = known.said
+    let (mut first, mut creator): (Option<&Operation<'_>>, Option<&Operation<'_>>) = (None, None);
+    for operation in calls {
+        let Response::Shown { graph, new, .. } = operation.response else { continue };
+        let known = *first.get_or_insert(operation);
+        if let Response::Shown { graph: other, .. } = known.response
             && (other.number, &other.digest) != (graph.number, &graph.digest)
         {
-            return Err(format!("{} saw a different graph from {}", named(made), named(known)));
+            return Err(format!("{} saw a different graph from {}", describe(operation), describe(known)));
         }
-        if let Some(maker) = maker.filter(|_| new) {
-            return Err(format!("both {} and {} got the response that their graph is new", named(maker), named(made)));
+        if let Some(creator) = creator.filter(|_| new) {
+            return Err(format!(
+                "both {} and {} got the response that their graph is new",
+                describe(creator),
+                describe(operation)
+            ));
         }
-        maker = maker.or(Some(made).filter(|_| new));
+        creator = creator.or(Some(operation).filter(|_| new));
     }
     Ok(())
 }
@@ -111,21 +119,21 @@ fn one_graph_under_one_id(calls: &[Operation<'_>]) -> Result<(), String> {
 /// graph.
 struct Refused {
     /// The graph exists from this history position on.
-    is_there: usize,
+    exists_from: usize,
     /// From this history position on, the graph has ended without being cancelled.
-    has_ended: usize,
+    ended_from: usize,
 }
 
 impl Refused {
     fn of(calls: &[Operation<'_>]) -> Self {
         let first = |is_cancel| {
-            let refused = calls
-                .iter()
-                .filter(|made| made.said == Response::Conflict && (made.asked == Request::Cancel) == is_cancel);
-            refused.map(|made| made.returned).min().unwrap_or(usize::MAX)
+            let refused = calls.iter().filter(|operation| {
+                operation.response == Response::Conflict && (operation.request == Request::Cancel) == is_cancel
+            });
+            refused.map(|operation| operation.returned).min().unwrap_or(usize::MAX)
         };
-        let has_ended = first(true);
-        Self { is_there: first(false).min(has_ended), has_ended }
+        let ended_from = first(true);
+        Self { exists_from: first(false).min(ended_from), ended_from }
     }
 }
 
@@ -142,10 +150,10 @@ struct Established<'a> {
 
 impl Established<'_> {
     /// Checks one response against these facts.
-    fn fits(&self, made: &Operation<'_>) -> Result<(), String> {
+    fn fits(&self, operation: &Operation<'_>) -> Result<(), String> {
         let created = self.created;
-        let was_known = created <= made.known || self.refused.is_there < made.invoked;
-        let why = match (made.asked, made.said) {
+        let was_known = created <= operation.known || self.refused.exists_from < operation.invoked;
+        let why = match (operation.request, operation.response) {
             (_, Response::Nothing { .. }) | (Request::ReadStale, Response::NotFound | Response::Conflict) => None,
             (_, Response::NotFound) => was_known.then(|| {
                 format!("it was not there; it was created at index {created}, which had already been observed")
@@ -165,24 +173,26 @@ impl Established<'_> {
             (Request::Submit | Request::SubmitOther, Response::Shown { new: true, .. }) if was_known => {
                 Some(format!("it was new; it was created at index {created}, which had already been observed"))
             }
-            (_, Response::Shown { graph, index, .. }) => self.differs(made, (&graph.state, graph.finished), index),
+            (_, Response::Shown { graph, index, .. }) => self.differs(operation, (&graph.state, graph.finished), index),
         };
-        why.map_or(Ok(()), |why| Err(format!("{} got the response that {why}", named(made))))
+        why.map_or(Ok(()), |why| Err(format!("{} got the response that {why}", describe(operation))))
     }
 
     /// Describes how the state shown at `index` contradicts the log or an earlier refusal, if it does.
-    fn differs(&self, made: &Operation<'_>, shown: (&str, bool), index: u64) -> Option<String> {
+    fn differs(&self, operation: &Operation<'_>, shown: (&str, bool), index: u64) -> Option<String> {
         if !self.evidence.log.coverage.has_all(self.created, index) {
             return None;
         }
         let (changed, state, finished) = self.timeline.iter().rfind(|(changed, ..)| *changed <= index)?;
-        let says = format!("it was {} (finished: {}) at index {index}", shown.0, shown.1);
+        let description = format!("it was {} (finished: {}) at index {index}", shown.0, shown.1);
         if shown != (*state, *finished) {
-            return Some(format!("{says}; it was {state} (finished: {finished}) from index {changed} on"));
+            return Some(format!("{description}; it was {state} (finished: {finished}) from index {changed} on"));
         }
         let has_not_ended = matches!(*state, "running" | "paused" | CANCELLED);
-        let refused = !self.is_retried && made.asked != Request::ReadStale && self.refused.has_ended < made.invoked;
-        (refused && has_not_ended).then(|| format!("{says}; a cancellation had been refused, because it had ended"))
+        let refused =
+            !self.is_retried && operation.request != Request::ReadStale && self.refused.ended_from < operation.invoked;
+        (refused && has_not_ended)
+            .then(|| format!("{description}; a cancellation had been refused, because it had ended"))
     }
 }
 
@@ -191,6 +201,6 @@ fn timeline<'a>(evidence: &'a Evidence, graph: &str) -> Timeline<'a> {
     events.filter_map(|(index, event)| Some((index, event.state.as_deref()?, event.finished?))).collect()
 }
 
-fn named(made: &Operation<'_>) -> String {
-    format!("{} of {} at queen-{}", made.op.call, made.op.client, made.op.queen)
+fn describe(operation: &Operation<'_>) -> String {
+    format!("{} of {} at queen-{}", operation.op.call, operation.op.client, operation.op.queen)
 }

@@ -14,7 +14,7 @@ pub(super) fn on_a_quorum(evidence: &Evidence) -> Result<(), Violation> {
     let mut disks = Disks::new();
     let voters = disks::all_configurations(evidence);
     for record in &evidence.records {
-        disks::note(&mut disks, &record.what);
+        disks::replay(&mut disks, &record.what);
         let Some((queen, Claim::Committed { upto }, _)) = disks::claim(&disks, &record.what) else { continue };
         if !disks::is_on_a_quorum(&disks, &voters, *upto) {
             let holds = |voter: &&u16| disks.get(voter).is_some_and(|disk| disk.holds(*upto));
@@ -33,7 +33,7 @@ pub(super) fn in_every_leaders_log(evidence: &Evidence) -> Result<(), Violation>
     let mut disks = Disks::new();
     let mut committed: BTreeSet<(u64, u64)> = BTreeSet::new(); // by term, then index
     for record in &evidence.records {
-        disks::note(&mut disks, &record.what);
+        disks::replay(&mut disks, &record.what);
         if let Some((_, Claim::Committed { upto }, _)) = disks::claim(&disks, &record.what) {
             committed.insert((upto.term, upto.index));
         }
@@ -51,14 +51,14 @@ pub(super) fn in_every_leaders_log(evidence: &Evidence) -> Result<(), Violation>
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::sample::{claim, disk, finds, with};
+    use crate::checkers::sample::{assert_violates, claim, disk, sample_with};
     use crate::history::{Claim, DiskStep, EntryId, Span, What};
 
     #[test]
     fn committing_an_entry_on_only_one_disk_violates_s14() {
-        finds(
+        assert_violates(
             "S14",
-            &with(|sample| {
+            &sample_with(|sample| {
                 let entries = vec![Span { term: 2, first: 31, last: 31 }];
                 sample.add("queen-1", disk(1, DiskStep::Kept { entries }));
                 sample.add("queen-1", claim(1, Claim::Committed { upto: EntryId { index: 31, term: 2 } }));
@@ -68,9 +68,9 @@ mod tests {
 
     #[test]
     fn a_new_leader_that_lacks_a_committed_entry_violates_s14() {
-        finds(
+        assert_violates(
             "S14",
-            &with(|sample| {
+            &sample_with(|sample| {
                 sample.add("queen-3", disk(3, DiskStep::Truncated { after: 20 }));
                 sample.add("queen-3", What::Leads { queen: 3, life: 1, epoch: 3 });
             }),

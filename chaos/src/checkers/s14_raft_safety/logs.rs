@@ -27,7 +27,7 @@ pub(super) fn one_entry_at_an_index(evidence: &Evidence) -> Result<(), Violation
 pub(super) fn match_each_other(evidence: &Evidence) -> Result<(), Violation> {
     let mut disks = Disks::new();
     for record in &evidence.records {
-        disks::note(&mut disks, &record.what);
+        disks::replay(&mut disks, &record.what);
         if matches!(record.what, What::Disk { step: DiskStep::Found { .. }, .. }) {
             all_match(&disks)?;
         }
@@ -64,14 +64,14 @@ fn mismatch(left: &Disk, right: &Disk) -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::sample::{disk, finds, with};
+    use crate::checkers::sample::{assert_violates, disk, sample_with};
     use crate::history::{DiskStep, Span, What};
 
     #[test]
     fn applying_different_entries_at_one_index_violates_s14() {
-        finds(
+        assert_violates(
             "S14",
-            &with(|sample| {
+            &sample_with(|sample| {
                 let digest = "another entry".into();
                 sample.add("queen-2", What::Applied { queen: 2, life: 1, index: 30, term: 2, digest });
             }),
@@ -80,9 +80,9 @@ mod tests {
 
     #[test]
     fn logs_that_differ_before_a_shared_entry_violate_s14() {
-        finds(
+        assert_violates(
             "S14",
-            &with(|sample| {
+            &sample_with(|sample| {
                 let entries = vec![Span { term: 1, first: 40, last: 40 }, Span { term: 2, first: 41, last: 41 }];
                 sample.add("queen-2", disk(2, DiskStep::Kept { entries }));
                 let entries = vec![Span { term: 2, first: 40, last: 41 }];

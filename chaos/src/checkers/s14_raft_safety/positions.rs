@@ -21,7 +21,7 @@ pub(super) fn in_order(evidence: &Evidence) -> Result<(), Violation> {
     Ok(())
 }
 
-pub(super) fn never_fall(evidence: &Evidence) -> Result<(), Violation> {
+pub(super) fn never_decrease(evidence: &Evidence) -> Result<(), Violation> {
     let mut before: BTreeMap<(u16, u32), &Progress> = BTreeMap::new();
     for it in progress(evidence) {
         let Some(former) = before.insert((it.queen, it.life), it) else { continue };
@@ -38,16 +38,16 @@ pub(super) fn never_fall(evidence: &Evidence) -> Result<(), Violation> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::sample::{finds, progress, with};
+    use crate::checkers::sample::{assert_violates, progress, sample_with};
     use crate::history::What;
 
     #[test]
     fn an_applied_index_above_the_commit_index_violates_s14() {
-        finds("S14", &with(|sample| sample.add("poll-1", What::Progress(progress(2, 31, 30)))));
+        assert_violates("S14", &sample_with(|sample| sample.add("poll-1", What::Progress(progress(2, 31, 30)))));
     }
 
     #[test]
     fn a_decreasing_commit_index_violates_s14() {
-        finds("S14", &with(|sample| sample.add("poll-1", What::Progress(progress(2, 20, 20)))));
+        assert_violates("S14", &sample_with(|sample| sample.add("poll-1", What::Progress(progress(2, 20, 20)))));
     }
 }

@@ -44,16 +44,22 @@ fn ballot(what: &What) -> Option<(u16, Ballot, bool)> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::sample::{disk, finds, with};
+    use crate::checkers::sample::{assert_violates, disk, sample_with};
     use crate::history::{Ballot, DiskStep};
 
     #[test]
     fn two_votes_in_one_term_violate_s14() {
-        finds("S14", &with(|sample| sample.add("queen-2", disk(2, DiskStep::Voted(Ballot { term: 2, candidate: 2 })))));
+        assert_violates(
+            "S14",
+            &sample_with(|sample| sample.add("queen-2", disk(2, DiskStep::Voted(Ballot { term: 2, candidate: 2 })))),
+        );
     }
 
     #[test]
     fn voting_in_a_lower_term_than_before_violates_s14() {
-        finds("S14", &with(|sample| sample.add("queen-2", disk(2, DiskStep::Voted(Ballot { term: 1, candidate: 3 })))));
+        assert_violates(
+            "S14",
+            &sample_with(|sample| sample.add("queen-2", disk(2, DiskStep::Voted(Ballot { term: 1, candidate: 3 })))),
+        );
     }
 }

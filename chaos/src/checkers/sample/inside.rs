@@ -1,8 +1,8 @@
 //! The sample history's records from inside queens and foragers.
 
 use crate::history::{
-    AttemptName, AttemptStep, Ballot, Claim, Closer, DiskStep, EntryId, HostileEnd, Membership, OpenAttempt, Progress,
-    Span, What,
+    AttemptName, AttemptStep, Ballot, Claim, ClosedBy, DiskStep, EntryId, HostileEnd, Membership, OpenAttempt,
+    Progress, Span, What,
 };
 
 /// The vote that all queens cast.
@@ -42,24 +42,24 @@ pub(in crate::checkers) fn attempt(node: &str, fence: u64, step: AttemptStep) ->
 
 /// All internal records of the sample, in order.
 pub(super) fn sound() -> impl Iterator<Item = What> {
-    queens().into_iter().chain(promises()).chain(foragers())
+    queens().into_iter().chain(claims()).chain(foragers())
 }
 
 fn queens() -> Vec<What> {
-    let mut said =
+    let mut initial =
         vec![What::Members { queen: 1, membership: Membership { index: 1, voters: vec![[1, 2, 3].into()] } }];
     for queen in 1..=3 {
         let entries = vec![Span { term: LAST.term, first: 1, last: LAST.index }];
-        said.extend([
+        initial.extend([
             disk(queen, DiskStep::Found { ballot: None, log: vec![], purged: 0, snapshot: 0 }),
             disk(queen, DiskStep::Voted(BALLOT)),
             disk(queen, DiskStep::Kept { entries }),
         ]);
     }
-    said
+    initial
 }
 
-fn promises() -> Vec<What> {
+fn claims() -> Vec<What> {
     let applied = |queen| {
         let EntryId { index, term } = LAST;
         What::Applied { queen, life: 1, index, term, digest: "the last".into() }
@@ -79,7 +79,7 @@ fn foragers() -> Vec<What> {
     let forager = || "forager-1".to_owned();
     let granted =
         |incarnation, until_us| What::Granted { queen: 1, epoch: 2, forager: forager(), incarnation, until_us };
-    let open = OpenAttempt { attempt: name("after", 14), forager: forager(), closer: Some(Closer::Lease) };
+    let open = OpenAttempt { attempt: name("after", 14), forager: forager(), closer: Some(ClosedBy::Lease) };
     let process = || "queen-1".to_owned();
     let (graph, node, reason) = ("g1".into(), "write".into(), "no_forager_available".into());
     vec![

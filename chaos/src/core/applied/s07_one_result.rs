@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use antfarm_model::ForagerNo;
 use antfarm_scheduler::{Command, Event, InstanceId, InstanceState};
 
-use super::{Applied, Seen};
+use super::{Applied, AppliedEntry};
 use crate::checkers::Violation;
 
 const PROPERTY: &str = "S7 one accepted result";
@@ -47,7 +47,7 @@ pub(super) fn check(applied: &Applied) -> Result<(), Violation> {
 }
 
 /// The foragers that an entry declares lost.
-fn losses(seen: &Seen) -> impl Iterator<Item = ForagerNo> {
+fn losses(seen: &AppliedEntry) -> impl Iterator<Item = ForagerNo> {
     let answered = seen.commands.iter().zip(&seen.outcome.answers).filter(|(_, answer)| answer.is_ok());
     answered.filter_map(|(command, _)| if let Command::Lose { forager, .. } = command { Some(*forager) } else { None })
 }

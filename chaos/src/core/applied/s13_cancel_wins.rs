@@ -9,7 +9,7 @@ use crate::checkers::Violation;
 
 pub(super) fn check(applied: &Applied) -> Result<(), Violation> {
     let mut cancelled = BTreeMap::new();
-    for (index, command) in applied.done() {
+    for (index, command) in applied.accepted_commands() {
         if let Command::CancelGraph { graph } = command {
             cancelled.entry(*graph).or_insert(index);
         }

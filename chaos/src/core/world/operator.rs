@@ -51,9 +51,9 @@ impl World {
         }
     }
 
-    fn any_graph(&mut self, is_meant: impl Fn(&GraphRecord) -> bool) -> Option<GraphNo> {
+    fn any_graph(&mut self, is_wanted: impl Fn(&GraphRecord) -> bool) -> Option<GraphNo> {
         let replica = self.random.pick(REPLICAS)?;
-        let graphs = self.replicas[replica].graphs_from(GraphNo(0)).filter(|graph| is_meant(graph));
+        let graphs = self.replicas[replica].graphs_from(GraphNo(0)).filter(|graph| is_wanted(graph));
         let graphs: Vec<_> = graphs.map(|graph| graph.no).collect();
         self.random.pick(graphs.len()).map(|place| graphs[place])
     }

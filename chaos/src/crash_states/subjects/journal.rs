@@ -15,7 +15,7 @@ pub(crate) const JOURNAL: Subject = Subject {
     name: "journal",
     work,
     open,
-    notices: &[DamageClass::BitOfContent, DamageClass::BitOfFrame, DamageClass::CutShort],
+    must_detect: &[DamageClass::BitOfContent, DamageClass::BitOfFrame, DamageClass::Truncated],
 };
 
 /// Record sizes that fit in a sector, cross a sector boundary, cross a page boundary, or span several pages.
@@ -31,37 +31,37 @@ pub(crate) fn path() -> PathBuf {
     Path::new(FOLDER).join("journal")
 }
 
-fn work(notes: &WorkloadDisk<'_>) -> Result<Vec<Contents>, StorageError> {
+fn work(workload: &WorkloadDisk<'_>) -> Result<Vec<Contents>, StorageError> {
     let mut records: Vec<Vec<u8>> = Vec::new();
     let mut history = vec![contents(&records)];
-    let (mut journal, _) = JournalFile::open(Arc::clone(&notes.disk), &path())?;
+    let (mut journal, _) = JournalFile::open(Arc::clone(&workload.disk), &path())?;
     for (number, size) in (1..).zip(SIZES) {
         let record = payload(number, size);
         records.push(record.clone());
         history.push(contents(&records));
-        notes.began(history.len() - 1);
+        workload.began(history.len() - 1);
         journal.append(&record)?;
         // Every third record is not synced, like the records of pure attempts.
         if number % 3 != 0 {
             journal.sync()?;
-            notes.acknowledged(history.len() - 1);
+            workload.acknowledged(history.len() - 1);
         }
         if number == REWRITTEN_AFTER {
             records.drain(..5);
             records.push(b"a summary".to_vec());
             history.push(contents(&records));
-            notes.began(history.len() - 1);
+            workload.began(history.len() - 1);
             journal.rewrite(&records)?;
-            notes.acknowledged(history.len() - 1);
+            workload.acknowledged(history.len() - 1);
         }
         if REOPENED_AFTER.contains(&number) {
             drop(journal);
-            (journal, _) = JournalFile::open(Arc::clone(&notes.disk), &path())?;
-            notes.acknowledged(history.len() - 1);
+            (journal, _) = JournalFile::open(Arc::clone(&workload.disk), &path())?;
+            workload.acknowledged(history.len() - 1);
         }
     }
     journal.sync()?;
-    notes.acknowledged(history.len() - 1);
+    workload.acknowledged(history.len() - 1);
     Ok(history)
 }
 

@@ -20,7 +20,7 @@ pub(crate) enum Call {
     /// Appends records of these sizes.
     Append(Vec<usize>),
     /// Truncates this many records from the end.
-    Cut(u64),
+    Truncate(u64),
     /// Purges this many records from the start.
     Purge(u64),
     Vote,
@@ -31,34 +31,41 @@ pub(crate) enum Call {
 type Group = Vec<Call>;
 
 /// A workload. Each inner list is one process lifetime, and the engine is reopened between them.
-pub(crate) type Lives = Vec<Vec<Group>>;
+pub(crate) type Workload = Vec<Vec<Group>>;
 
 /// Uses every engine operation, with records that fit in a sector, span several pages, or are stored in pieces.
-pub(crate) fn varied() -> Lives {
-    use Call::{Append, Cut, Fact as Keep, Purge, Vote};
+pub(crate) fn varied() -> Workload {
+    use Call::{Append, Fact as SaveFact, Purge, Truncate, Vote};
     let single = |sizes: &[usize]| vec![Append(sizes.to_vec())];
     vec![
         vec![
-            vec![Keep(Fact::Identity)],
+            vec![SaveFact(Fact::Identity)],
             vec![Vote],
             single(&[40]),
             single(&[0, 700, 5000]),
             vec![Vote, Append(vec![120]), Append(vec![30, 30])],
-            vec![Keep(Fact::Committed)],
-            vec![Cut(2), Append(vec![333])],
+            vec![SaveFact(Fact::Committed)],
+            vec![Truncate(2), Append(vec![333])],
             vec![Vote],
         ],
         vec![
             single(&[1000, 9000]),
-            vec![Keep(Fact::Purged), Purge(3)],
-            vec![Append(vec![1]), Append(vec![2]), Append(vec![3]), Keep(Fact::Committed), Vote, Append(vec![600; 3])],
-            vec![Keep(Fact::PeerDisk(7))],
-            vec![Cut(4)],
+            vec![SaveFact(Fact::Purged), Purge(3)],
+            vec![
+                Append(vec![1]),
+                Append(vec![2]),
+                Append(vec![3]),
+                SaveFact(Fact::Committed),
+                Vote,
+                Append(vec![600; 3]),
+            ],
+            vec![SaveFact(Fact::PeerDisk(7))],
+            vec![Truncate(4)],
             single(&[200]),
         ],
         vec![
             vec![Vote, Append(vec![64; 6]), Purge(5), Append(vec![4090])],
-            vec![Cut(100)],
+            vec![Truncate(100)],
             single(&[77, 78]),
             vec![Purge(4)],
             vec![Vote],
@@ -68,19 +75,19 @@ pub(crate) fn varied() -> Lives {
 }
 
 /// Appends and purges enough large records that files fill up and their space is reused.
-pub(crate) fn long() -> Lives {
+pub(crate) fn long() -> Workload {
     const LARGE: usize = 30_000;
-    let life = |number: usize| {
+    let process_calls = |number: usize| {
         let group = |turn: usize| match turn % 5 {
             0 => vec![Call::Append(vec![LARGE, 100, LARGE])],
             1 => vec![Call::Append(vec![2 * LARGE]), Call::Vote],
-            2 => vec![Call::Append(vec![LARGE]), Call::Cut(2), Call::Append(vec![5, 5])],
+            2 => vec![Call::Append(vec![LARGE]), Call::Truncate(2), Call::Append(vec![5, 5])],
             3 => vec![Call::Append(vec![LARGE + turn * 777])],
             _ => vec![Call::Fact(Fact::Committed), Call::Purge(4)],
         };
         (0..10 + number).map(group).collect()
     };
-    (0..3).map(life).collect()
+    (0..3).map(process_calls).collect()
 }
 
 /// Runs a workload on an engine, and returns the contents expected after each step.
@@ -88,27 +95,27 @@ pub(crate) fn long() -> Lives {
 /// A step must be atomic in a crash: a vote, a fact, a purge, or appending or truncating one record.
 pub(crate) fn work(
     recorder: &Recorder,
-    lives: Lives,
+    workload: Workload,
     open: &dyn Fn() -> Result<QueuedEngine, StorageError>,
 ) -> Result<Vec<Contents>, StorageError> {
     let model = MemoryEngine::new();
     let mut history = vec![contents::of_engine(&model)?];
     let mut number = 0;
-    for life in lives {
+    for process_calls in workload {
         let engine = open()?;
-        for group in life {
+        for group in process_calls {
             let mut answers = Vec::new();
             for call in &group {
                 number += 1;
                 for step in steps(call, number, &model) {
-                    make(&step, &model, Box::new(drop));
+                    apply(&step, &model, Box::new(drop));
                     history.push(contents::of_engine(&model)?);
                 }
                 let steps = history.len() - 1;
-                let whole = whole(call, number, &engine);
+                let change = as_change(call, number, &engine);
                 recorder.mark(Operation::Began(steps));
-                let (done, answer) = acknowledging(recorder.clone(), steps);
-                make(&whole, &engine, done);
+                let (done, answer) = acknowledgement_callback(recorder.clone(), steps);
+                apply(&change, &engine, done);
                 answers.push(answer);
             }
             engine.write_queued();
@@ -129,7 +136,7 @@ enum Change {
     Fact(Fact, Vec<u8>),
 }
 
-fn make(change: &Change, engine: &dyn LogEngine, done: OnDurable) {
+fn apply(change: &Change, engine: &dyn LogEngine, done: OnDurable) {
     match change {
         Change::Append(records) => engine.append(records.clone(), done),
         Change::TruncateAfter(index) => engine.truncate_after(*index, done),
@@ -140,14 +147,14 @@ fn make(change: &Change, engine: &dyn LogEngine, done: OnDurable) {
 }
 
 /// Converts a call to the single change that the engine under test receives.
-fn whole(call: &Call, number: usize, engine: &dyn LogEngine) -> Change {
+fn as_change(call: &Call, number: usize, engine: &dyn LogEngine) -> Change {
     let bounds = engine.bounds();
     match call {
         Call::Append(sizes) => {
             let records = (bounds.next()..).zip(sizes);
             Change::Append(records.map(|(index, size)| record(index, number, *size)).collect())
         }
-        Call::Cut(count) => Change::TruncateAfter(bounds.next().checked_sub(1 + count)),
+        Call::Truncate(count) => Change::TruncateAfter(bounds.next().checked_sub(1 + count)),
         Call::Purge(count) => Change::PurgeTo(bounds.first + count - 1),
         Call::Vote => Change::Vote(format!("vote {number}").into_bytes()),
         Call::Fact(fact) => Change::Fact(*fact, format!("{fact:?} {number}").into_bytes()),
@@ -162,12 +169,12 @@ fn steps(call: &Call, number: usize, model: &dyn LogEngine) -> Vec<Change> {
             let records = (bounds.next()..).zip(sizes);
             records.map(|(index, size)| Change::Append(vec![record(index, number, *size)])).collect()
         }
-        Call::Cut(count) => {
+        Call::Truncate(count) => {
             let length = bounds.next() - bounds.first;
             let kept = (1..=*count.min(&length)).map(|cut| bounds.next().checked_sub(1 + cut));
             kept.map(Change::TruncateAfter).collect()
         }
-        Call::Purge(_) | Call::Vote | Call::Fact(_) => vec![whole(call, number, model)],
+        Call::Purge(_) | Call::Vote | Call::Fact(_) => vec![as_change(call, number, model)],
     }
 }
 
@@ -175,7 +182,7 @@ fn record(index: u64, number: usize, size: usize) -> Record {
     Record { index, payload: Bytes::from(payload(number, size)) }
 }
 
-fn acknowledging(recorder: Recorder, steps: usize) -> (OnDurable, Receiver<Result<(), StorageError>>) {
+fn acknowledgement_callback(recorder: Recorder, steps: usize) -> (OnDurable, Receiver<Result<(), StorageError>>) {
     let (sender, receiver) = channel();
     let done = move |answer: Result<(), StorageError>| {
         if answer.is_ok() {

@@ -11,7 +11,8 @@ use crate::crash_states::subject::{FOLDER, Refusal, Subject, WorkloadDisk};
 use crate::crash_states::subjects::log;
 
 /// The workload that uses every engine operation, across several segments.
-pub(crate) const SEGMENTS: Subject = Subject { name: "segments", work: work_varied, open, notices: &DamageClass::ALL };
+pub(crate) const SEGMENTS: Subject =
+    Subject { name: "segments", work: work_varied, open, must_detect: &DamageClass::ALL };
 
 /// Appends and purges of large records, across many segments.
 pub(crate) const LONG_SEGMENTS: Subject = Subject { name: "segments, long", work: work_long, ..SEGMENTS };
@@ -27,12 +28,12 @@ fn engine(disk: &Arc<dyn Disk>) -> Result<QueuedEngine, StorageError> {
     SegmentEngine::open_by_hand(Arc::clone(disk), &folder(), SEGMENT_BYTES)
 }
 
-fn work_varied(notes: &WorkloadDisk<'_>) -> Result<Vec<Contents>, StorageError> {
-    log::work(notes.recorder, log::varied(), &|| engine(&notes.disk))
+fn work_varied(workload: &WorkloadDisk<'_>) -> Result<Vec<Contents>, StorageError> {
+    log::work(workload.recorder, log::varied(), &|| engine(&workload.disk))
 }
 
-fn work_long(notes: &WorkloadDisk<'_>) -> Result<Vec<Contents>, StorageError> {
-    log::work(notes.recorder, log::long(), &|| engine(&notes.disk))
+fn work_long(workload: &WorkloadDisk<'_>) -> Result<Vec<Contents>, StorageError> {
+    log::work(workload.recorder, log::long(), &|| engine(&workload.disk))
 }
 
 fn open(disk: &Arc<dyn Disk>) -> Result<Contents, Refusal> {

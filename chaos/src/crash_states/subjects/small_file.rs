@@ -12,20 +12,20 @@ use crate::crash_states::subject::{FOLDER, Refusal, Subject, WorkloadDisk};
 const WRITES: usize = 4;
 
 /// A small file. It need not detect damage, because its owner adds a checksum to the content.
-pub(crate) const SMALL_FILE: Subject = Subject { name: "small file", work, open, notices: &[] };
+pub(crate) const SMALL_FILE: Subject = Subject { name: "small file", work, open, must_detect: &[] };
 
 fn path() -> PathBuf {
     Path::new(FOLDER).join("small")
 }
 
-fn work(notes: &WorkloadDisk<'_>) -> Result<Vec<Contents>, StorageError> {
+fn work(workload: &WorkloadDisk<'_>) -> Result<Vec<Contents>, StorageError> {
     let mut history = vec![Contents::new()];
     for step in 1..=WRITES {
         let content = vec![u8::try_from(step).unwrap_or(u8::MAX); 5 + step * 700];
         history.push(Contents::from([("content".to_owned(), content.clone())]));
-        notes.began(step);
-        write_atomically(notes.disk.as_ref(), &path(), &content)?;
-        notes.acknowledged(step);
+        workload.began(step);
+        write_atomically(workload.disk.as_ref(), &path(), &content)?;
+        workload.acknowledged(step);
     }
     Ok(history)
 }

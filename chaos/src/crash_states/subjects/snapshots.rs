@@ -15,7 +15,7 @@ pub(crate) const SNAPSHOTS: Subject = Subject {
     name: "snapshots",
     work,
     open,
-    notices: &[DamageClass::BitOfContent, DamageClass::BitOfFrame, DamageClass::CutShort],
+    must_detect: &[DamageClass::BitOfContent, DamageClass::BitOfFrame, DamageClass::Truncated],
 };
 
 /// The log index and size of each snapshot. A repeated index replaces the earlier snapshot.
@@ -25,22 +25,22 @@ fn folder() -> PathBuf {
     Path::new(FOLDER).join("snapshots")
 }
 
-fn work(notes: &WorkloadDisk<'_>) -> Result<Vec<Contents>, StorageError> {
+fn work(workload: &WorkloadDisk<'_>) -> Result<Vec<Contents>, StorageError> {
     let mut history = vec![Contents::new()];
-    let mut files = SnapshotFiles::open(Arc::clone(&notes.disk), &folder())?;
+    let mut files = SnapshotFiles::open(Arc::clone(&workload.disk), &folder())?;
     for (step, (index, size)) in (1..).zip(SAVED) {
         if step == 3 {
             let mut given_up = files.begin(index, b"given up")?;
             given_up.write(&payload(99, 2000))?;
         }
         if step == 4 {
-            files = SnapshotFiles::open(Arc::clone(&notes.disk), &folder())?;
+            files = SnapshotFiles::open(Arc::clone(&workload.disk), &folder())?;
         }
         let (meta, content) = (format!("meta {step}").into_bytes(), payload(step, size));
         history.push(contents(index, meta.clone(), content.clone()));
-        notes.began(step);
+        workload.began(step);
         files.save(index, &meta, content.chunks(1000))?;
-        notes.acknowledged(step);
+        workload.acknowledged(step);
     }
     Ok(history)
 }

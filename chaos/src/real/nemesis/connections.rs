@@ -19,7 +19,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_millis(200);
 /// Makes the victim's connections to other daemons half-open: its sockets vanish, and their packets are dropped.
 ///
 /// New connections work. Confirmed by packets that the peers still sent on the old ones.
-pub(super) fn forget(injection: &mut Injection<'_>) -> Confirmation {
+pub(super) fn make_half_open(injection: &mut Injection<'_>) -> Confirmation {
     let (hosts, victim) = (injection.hosts()?, injection.victim());
     let (host, not_clients) = (Host::of(hosts, &victim), format!("not dst {}", hosts.address(CLIENTS)));
     await_effect(|| Ok(host.connections(&not_clients)?.len() as u64))?; // it may have just started

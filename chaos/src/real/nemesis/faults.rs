@@ -48,8 +48,9 @@ pub(in crate::real) const KILL: Fault = fault("kill", Kind::Kill, &[], Process, 
 pub(in crate::real) const STOP: Fault = fault("stop", Kind::Stop, &[], Process, stop::stop);
 pub(in crate::real) const ISOLATE: Fault = fault("isolate", Kind::Partition, HOSTS, Network, partition::isolate);
 pub(in crate::real) const CUT: Fault = fault("cut between", Kind::Partition, HOSTS, Network, partition::cut);
-pub(in crate::real) const MUTE: Fault = fault("mute", Kind::OneWay, HOSTS, Network, partition::mute);
-pub(in crate::real) const DEAFEN: Fault = fault("deafen", Kind::OneWay, HOSTS, Network, partition::deafen);
+pub(in crate::real) const DROP_OUTGOING: Fault = fault("mute", Kind::OneWay, HOSTS, Network, partition::drop_outgoing);
+pub(in crate::real) const DROP_INCOMING: Fault =
+    fault("deafen", Kind::OneWay, HOSTS, Network, partition::drop_incoming);
 pub(in crate::real) const FLAP: Fault = fault("flap links of", Kind::Flapping, HOSTS, Network, partition::flap);
 pub(in crate::real) const DELAY: Fault = fault("delay", Kind::Delay, &[Capability::PacketQueue], Network, link::delay);
 pub(in crate::real) const LOSS: Fault =
@@ -57,7 +58,7 @@ pub(in crate::real) const LOSS: Fault =
 pub(in crate::real) const THROTTLE: Fault =
     fault("limit bandwidth of", Kind::Bandwidth, &[Capability::TrafficShaper], Network, link::throttle);
 pub(in crate::real) const HALF_OPEN: Fault =
-    fault("forget connections of", Kind::HalfOpen, SOCKETS, Never, connections::forget);
+    fault("forget connections of", Kind::HalfOpen, SOCKETS, Never, connections::make_half_open);
 pub(in crate::real) const STORM: Fault = fault("storm", Kind::ReconnectStorm, SOCKETS, Network, connections::storm);
 pub(in crate::real) const SLOW_DISK: Fault = fault("slow disk of", Kind::SlowDisk, SYNCS, Process, sync::slow);
 pub(in crate::real) const STALL_DISK: Fault = fault("stall disk of", Kind::DiskStall, SYNCS, Never, sync::stall);

@@ -9,7 +9,7 @@ use anyhow::Context;
 
 use crate::history::{DiskStep, Goal, RecordWriter, What};
 use crate::random::Random;
-use crate::real::closing::goal;
+use crate::real::closing::await_goal;
 use crate::real::cluster::{Cluster, queen_id};
 use crate::real::harness::Harness;
 
@@ -89,14 +89,14 @@ impl<'a> Injection<'a> {
     /// Records what happens to the first victim's disk.
     pub(super) fn record_disk(&mut self, step: DiskStep) -> anyhow::Result<()> {
         let queen = self.queen()?;
-        self.records.write(What::Disk { queen, life: self.cluster.life_of_queen(queen), step });
+        self.records.write(What::Disk { queen, life: self.cluster.start_count(queen), step });
         Ok(())
     }
 
     /// Waits for something that the product must do, and records how long it took for the goal's checker.
-    pub(super) fn expect<T>(&mut self, expected: Goal, mut look: impl FnMut() -> anyhow::Result<T>) -> Option<T> {
+    pub(super) fn expect<T>(&mut self, expected: Goal, mut check: impl FnMut() -> anyhow::Result<T>) -> Option<T> {
         let mut seen = None;
-        goal(&mut self.records, expected, Instant::now(), || look().map(|value| seen = Some(value)));
+        await_goal(&mut self.records, expected, Instant::now(), || check().map(|value| seen = Some(value)));
         seen
     }
 

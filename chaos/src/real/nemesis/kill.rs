@@ -5,14 +5,14 @@ use antfarm_testkit::is_alive;
 use super::injection::{Confirmation, Injection};
 
 /// The percentage of kills that are followed by an immediate restart.
-const AT_ONCE_PERCENT: u64 = 30;
+const IMMEDIATE_RESTART_PERCENT: u64 = 30;
 
 pub(super) fn kill(injection: &mut Injection<'_>) -> Confirmation {
     let mut killed = Vec::new();
     for name in injection.victims.clone() {
         killed.push((injection.kill(&name)?, name));
     }
-    if !injection.random.percent(AT_ONCE_PERCENT) {
+    if !injection.random.percent(IMMEDIATE_RESTART_PERCENT) {
         std::thread::sleep(injection.hold);
     }
     let mut confirmed = Vec::new();

@@ -28,14 +28,14 @@ pub(super) fn isolate(injection: &mut Injection<'_>) -> Confirmation {
 }
 
 /// Drops the packets that the victims send.
-pub(super) fn mute(injection: &mut Injection<'_>) -> Confirmation {
+pub(super) fn drop_outgoing(injection: &mut Injection<'_>) -> Confirmation {
     let mut links = outer_links(injection);
     links.retain(|(from, _)| injection.victims.contains(from));
     hold(injection, &links, injection.hold)
 }
 
 /// Drops the packets sent to the victims.
-pub(super) fn deafen(injection: &mut Injection<'_>) -> Confirmation {
+pub(super) fn drop_incoming(injection: &mut Injection<'_>) -> Confirmation {
     let mut links = outer_links(injection);
     links.retain(|(_, to)| injection.victims.contains(to));
     hold(injection, &links, injection.hold)

@@ -22,13 +22,13 @@ pub(in crate::real) fn read_logs(cluster: &Cluster, records: &mut RecordWriter<'
     for process in cluster.processes() {
         for life in 1..=process.life() {
             let text = String::from_utf8_lossy(&fs::read(process.log(life)).unwrap_or_default()).into_owned();
-            let mut office = None;
+            let mut leadership = None;
             for line in text.lines() {
                 if let (Some(epoch), Some(queen)) = (number_after(line, LEADS), queen_id(process.name())) {
-                    office = Some((queen, epoch));
+                    leadership = Some((queen, epoch));
                     records.write(What::Leads { queen, life, epoch });
                 }
-                if let Some((queen, epoch)) = office.take_if(|_| line.contains(STEPS_DOWN)) {
+                if let Some((queen, epoch)) = leadership.take_if(|_| line.contains(STEPS_DOWN)) {
                     records.write(What::Leaves { queen, life, epoch });
                 }
                 if let Some(queen) = number_after(line, REGRESSED).and_then(|id| u16::try_from(id).ok()) {

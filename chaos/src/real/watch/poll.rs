@@ -22,7 +22,7 @@ const TIMEOUT: Duration = Duration::from_millis(700);
 pub(in crate::real) fn poll(harness: &Harness<'_>, queen: u16) {
     let mut records = harness.recorder.writer(format!("poll-{queen}"));
     let mut voters = BTreeSet::new();
-    for look in 0_usize.. {
+    for poll_number in 0_usize.. {
         if !harness.is_open() {
             return;
         }
@@ -31,7 +31,7 @@ pub(in crate::real) fn poll(harness: &Harness<'_>, queen: u16) {
             continue;
         }
         status(harness, queen, &mut records);
-        if look.is_multiple_of(DIGEST_PERIOD) {
+        if poll_number.is_multiple_of(DIGEST_PERIOD) {
             let stable_from = || harness.voters_stable_from.load(Ordering::Acquire);
             let (before, cluster) = (stable_from(), position(harness, queen, &mut records));
             let is_stable = |cluster: &Value| cluster["applied_index"].as_u64() >= Some(before.max(stable_from()));
@@ -47,10 +47,10 @@ pub(in crate::real) fn poll(harness: &Harness<'_>, queen: u16) {
 /// Sends a GET, and returns the queen's start count, the log index and the body. `None` if the request fails or the
 /// queen restarts meanwhile.
 fn get(harness: &Harness<'_>, queen: u16, path: &str) -> Option<(u32, u64, String)> {
-    let life = harness.cluster.life_of_queen(queen);
+    let life = harness.cluster.start_count(queen);
     let answer = harness.cluster.http(queen).within(TIMEOUT).get(path).ok()?;
     let index = answer.headers.get("antfarm-index")?.parse().ok()?;
-    let same = answer.status == 200 && life == harness.cluster.life_of_queen(queen);
+    let same = answer.status == 200 && life == harness.cluster.start_count(queen);
     same.then_some((life, index, answer.body))
 }
 

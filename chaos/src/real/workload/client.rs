@@ -6,7 +6,7 @@ use crate::history::{Call, GraphSpec, RecordWriter};
 use crate::random::Random;
 use crate::real::harness::Harness;
 use crate::real::workload::wall_ms;
-use crate::work::{Moments, RequestOutcome, graph};
+use crate::work::{RequestOutcome, Timing, graph};
 
 /// The longest pause between a client's requests, before any slowdown.
 const MAX_PAUSE_MS: u64 = 100;
@@ -29,14 +29,14 @@ pub(in crate::real) fn work(harness: &Harness<'_>, number: usize, guard: bool, m
         let queen = harness.any_queen(&mut random);
         if random.percent(NEW_PERCENT) {
             submitted += 1;
-            let moments = Moments { now_ms: wall_ms(), may_wait: true };
-            let graph = graph(format!("c{number}-{submitted}"), guard, moments, &mut random);
-            harness.known().graphs.push(graph.clone());
+            let timing = Timing { now_ms: wall_ms(), may_wait: true };
+            let graph = graph(format!("c{number}-{submitted}"), guard, timing, &mut random);
+            harness.submitted().graphs.push(graph.clone());
             submit(harness, &mut records, queen, &graph);
         } else {
-            let call = harness.known().about(&mut random);
+            let call = harness.submitted().random_follow_up(&mut random);
             if let Some(call) = call {
-                harness.ask(&mut records, queen, &call);
+                harness.call_queen(&mut records, queen, &call);
             }
         }
         std::thread::sleep(Duration::from_millis(random.below(MAX_PAUSE_MS * (1 + submitted / SLOWDOWN_EVERY))));
@@ -47,7 +47,7 @@ pub(in crate::real) fn work(harness: &Harness<'_>, number: usize, guard: bool, m
 pub(super) fn submit(harness: &Harness<'_>, records: &mut RecordWriter<'_>, first: u16, graph: &GraphSpec) {
     let call = Call::Submit { graph: graph.clone() };
     for queen in std::iter::successors(Some(first), |queen| Some(harness.cluster.queen_after(*queen))).take(TRIES) {
-        if harness.ask(records, queen, &call) != RequestOutcome::Unknown {
+        if harness.call_queen(records, queen, &call) != RequestOutcome::Unknown {
             return;
         }
     }

@@ -37,7 +37,7 @@ pub(super) fn decide_all_in(
         let (Some(id), Some(fence)) = (node["id"].as_str(), fence_of(harness, queen, graph, &node)) else { continue };
         let verdict = verdict(random);
         let index = node["index"].as_u64().and_then(|index| u32::try_from(index).ok()).unwrap_or(0);
-        harness.ask(
+        harness.call_queen(
             records,
             queen,
             &Call::Decide { graph: graph.to_owned(), node: id.to_owned(), index, fence, verdict },

@@ -27,7 +27,7 @@ const INVALID_REQUESTS: [(&str, &str, &str); 5] = [
 ];
 
 /// Sends garbage until the run closes.
-pub(in crate::real) fn disturb(harness: &Harness<'_>, mut random: Random) {
+pub(in crate::real) fn send_garbage(harness: &Harness<'_>, mut random: Random) {
     let mut records = harness.recorder.writer("hostile");
     while harness.is_open() {
         let queen = harness.any_queen(&mut random);

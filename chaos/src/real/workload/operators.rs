@@ -14,7 +14,7 @@ use super::decider::decide_all_in;
 use crate::history::{Call, GraphShown, RecordWriter, What};
 use crate::random::Random;
 use crate::real::harness::{Harness, TIMEOUT};
-use crate::work::{ScheduleOperator, Site, WorkflowOperator, limits, request};
+use crate::work::{OperatorContext, ScheduleOperator, WorkflowOperator, limits, request};
 
 const WORKFLOW_OPERATORS: u64 = 3;
 
@@ -30,47 +30,47 @@ pub(in crate::real) fn start_operators<'scope>(
     seed: u64,
 ) {
     let mut random = Random::new(seed ^ 0xf10e);
-    let site = move |name| RealSite { harness, records: harness.recorder.writer(name) };
+    let context = move |name| RealContext { harness, records: harness.recorder.writer(name) };
     for number in 1..=WORKFLOW_OPERATORS {
-        let (site, seed) = (site(format!("operator-{number}")), random.next());
-        threads.spawn(move || block_on(async { WorkflowOperator::new(site, seed).work(number, 0).await }));
+        let (context, seed) = (context(format!("operator-{number}")), random.next());
+        threads.spawn(move || block_on(async { WorkflowOperator::new(context, seed).work(number, 0).await }));
     }
     for (overlap, _) in Overlap::NAMED {
-        let (site, mut random) = (site(format!("scheduler-{overlap}")), Random::new(random.next()));
-        threads.spawn(move || block_on(async { ScheduleOperator::new(site, overlap, &mut random).work().await }));
+        let (context, mut random) = (context(format!("scheduler-{overlap}")), Random::new(random.next()));
+        threads.spawn(move || block_on(async { ScheduleOperator::new(context, overlap, &mut random).work().await }));
     }
-    let site = site("client-limits".to_owned());
-    threads.spawn(move || submit_limited(site, random));
+    let context = context("client-limits".to_owned());
+    threads.spawn(move || submit_limited(context, random));
 }
 
 fn block_on<T>(future: impl Future<Output = T>) -> T {
     tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime starts").block_on(future)
 }
 
-fn submit_limited(mut site: RealSite<'_>, mut random: Random) {
-    let harness = site.harness;
+fn submit_limited(mut context: RealContext<'_>, mut random: Random) {
+    let harness = context.harness;
     for manifest in limits::manifests() {
         let tool = serde_json::from_value(manifest).expect("it is a manifest");
-        while harness.has_work() && block_on(async { site.client().define_tool(&tool).await }).is_err() {
+        while harness.has_work() && block_on(async { context.client().define_tool(&tool).await }).is_err() {
             thread::sleep(POLL_INTERVAL);
         }
     }
     for number in (1..=u64::MAX).take_while(|_| harness.has_work()) {
         let graph = limits::graph(format!("limited-{number}"), &mut random);
-        harness.known().graphs.push(graph.clone());
-        let working = site.begin_work();
-        submit(harness, &mut site.records, harness.any_queen(&mut random), &graph);
+        harness.submitted().graphs.push(graph.clone());
+        let working = context.begin_work();
+        submit(harness, &mut context.records, harness.any_queen(&mut random), &graph);
         drop(working);
         thread::sleep(Duration::from_millis(random.below(MAX_PAUSE_MS)));
     }
 }
 
-struct RealSite<'a> {
+struct RealContext<'a> {
     harness: &'a Harness<'a>,
     records: RecordWriter<'a>,
 }
 
-impl RealSite<'_> {
+impl RealContext<'_> {
     fn client_of(&self, queens: impl IntoIterator<Item = u16>) -> Client {
         let servers: Vec<String> = queens.into_iter().map(|queen| self.harness.cluster.http(queen).url()).collect();
         let (env, net) = (Env::new(SystemEnvironment::current()), Net::new(TcpNetwork));
@@ -78,7 +78,7 @@ impl RealSite<'_> {
     }
 }
 
-impl Site for RealSite<'_> {
+impl OperatorContext for RealContext<'_> {
     /// A client for all queens, including the spares, which may replace others.
     fn client(&self) -> Client {
         self.client_of(self.harness.cluster.all_queens())
@@ -110,13 +110,13 @@ impl Site for RealSite<'_> {
             (path, Some(body)) => Ask::post(path, body.to_string(), "application/json"),
             (path, None) => Ask::read(path),
         };
-        let life = cluster.life_of_queen(queen);
+        let life = cluster.start_count(queen);
         let op = self.harness.invoke(&mut self.records, queen, call);
         let response = self.client_of([queen]).ask(&ask).await;
         self.records.write(match &response {
             Ok(answer) => {
                 let graph = answer.json::<Value>().ok().as_ref().and_then(GraphShown::read);
-                let life = Some(life).filter(|life| *life == cluster.life_of_queen(queen));
+                let life = Some(life).filter(|life| *life == cluster.start_count(queen));
                 What::Ok { op, status: answer.status.as_u16(), index: answer.index.unwrap_or(0), life, graph }
             }
             Err(ClientError::Refused(problem)) if problem.status < 500 => {

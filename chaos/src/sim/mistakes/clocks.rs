@@ -9,7 +9,7 @@ use tokio::time::sleep;
 use crate::history::Goal;
 use crate::random::Random;
 use crate::sim::clock::millis;
-use crate::sim::closing::goal;
+use crate::sim::closing::await_goal;
 use crate::sim::collector::RecordWriter;
 use crate::sim::harness::{Harness, TIMEOUT};
 use crate::sim::plan::Plan;
@@ -33,7 +33,7 @@ pub(super) async fn run(harness: &Harness, plan: &Plan, records: &mut RecordWrit
             clocks.jump(if position < wrong { error_ms } else { 0 } - now_wrong_ms);
         }
         sleep(READ_TIMEOUT).await;
-        goal(records, Goal::ClusterTime, async || check_time(harness, expected_error_ms).await).await;
+        await_goal(records, Goal::ClusterTime, async || check_time(harness, expected_error_ms).await).await;
     }
 }
 
@@ -42,7 +42,8 @@ async fn check_time(harness: &Harness, error_ms: i64) -> anyhow::Result<()> {
     let manifest = Manifest::new(Name::new("stamp")?, CostClass::Io);
     harness.client(&harness.queen_ids(), TIMEOUT).put_tool(&(&manifest).into()).await?;
     let leader = harness.queens().iter().find(|queen| queen.leads());
-    let clocks = leader.and_then(|leader| leader.look(|queen, _| queen.read(|state| (state.wall(), state.elapsed()))));
+    let clocks =
+        leader.and_then(|leader| leader.with_queen(|queen, _| queen.read(|state| (state.wall(), state.elapsed()))));
     let (wall, elapsed) = clocks.context("no queen leads")?;
     let expected = harness.time.wall_ms().saturating_add_signed(error_ms);
     ensure!(wall.0.abs_diff(expected) <= MAX_ERROR_MS, "cluster time is {} ms, not {expected} ms", wall.0);

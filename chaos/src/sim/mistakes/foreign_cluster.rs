@@ -14,12 +14,12 @@ use tokio::time::sleep;
 use crate::history::Goal;
 use crate::random::Random;
 use crate::sim::clock::{Clocks, env};
-use crate::sim::closing::goal;
+use crate::sim::closing::await_goal;
 use crate::sim::collector::RecordWriter;
 use crate::sim::harness::{Harness, RAFT_PORT, TIMEOUT, http};
-use crate::sim::life::{Life, Runtime};
 use crate::sim::network::{Fabric, Host, net};
 use crate::sim::plan::Plan;
+use crate::sim::process::{Runtime, SimulatedProcess};
 
 /// The foreign queen's host. The host number is also that queen's member id.
 pub(in crate::sim) const HOST: Host = Host(99);
@@ -30,11 +30,11 @@ const EXPOSURE: Duration = Duration::from_secs(3);
 pub(super) async fn run(harness: &Harness, plan: &Plan, records: &mut RecordWriter) {
     let mut random = Random::new(plan.seed);
     let level = [FeatureLevel::V1, FeatureLevel::V2, FeatureLevel::LATEST][random.pick(3).unwrap_or(0)];
-    let life = Life::new("foreign", 1, random);
-    let foreign = start(harness, &life, level).await;
+    let process = SimulatedProcess::new("foreign", 1, random);
+    let foreign = start(harness, &process, level).await;
     let (id, client) = (u64::from(HOST.0), harness.client(&harness.queen_ids(), 4 * TIMEOUT));
     let add = async || client.add_member(id, &http(HOST.0), &HOST.address(RAFT_PORT)).await.map(drop);
-    goal(records, Goal::ForeignRefused, async || {
+    await_goal(records, Goal::ForeignRefused, async || {
         ensure!(foreign.status().applied_index.0 > 0, "the foreign cluster has not started");
         let added = add().await;
         ensure!(matches!(&added, Err(ClientError::Refused(it)) if it.detail.contains("foreign log")), "{added:?}");
@@ -47,10 +47,10 @@ pub(super) async fn run(harness: &Harness, plan: &Plan, records: &mut RecordWrit
     let links =
         |act: fn(&Fabric, Host, Host)| harness.queens().iter().for_each(|queen| act(&harness.fabric, queen.host, HOST));
     links(Fabric::cut);
-    goal(records, Goal::ForeignRefused, async || Ok(add().await?)).await;
+    await_goal(records, Goal::ForeignRefused, async || Ok(add().await?)).await;
     links(Fabric::heal);
     sleep(EXPOSURE).await;
-    goal(records, Goal::ForeignRefused, async || {
+    await_goal(records, Goal::ForeignRefused, async || {
         client.remove_member(id, true).await?;
         let status = foreign.status();
         ensure!(foreign.leads() && status.term == term && status.members.len() == 1, "it was disturbed: {status:?}");
@@ -58,10 +58,10 @@ pub(super) async fn run(harness: &Harness, plan: &Plan, records: &mut RecordWrit
         Ok(())
     })
     .await;
-    life.end();
+    process.end();
 }
 
-async fn start(harness: &Harness, life: &Life, level: FeatureLevel) -> QueenHandle {
+async fn start(harness: &Harness, process: &SimulatedProcess, level: FeatureLevel) -> QueenHandle {
     let addresses = [
         format!("id = {}", HOST.0),
         format!("http = {:?}", http(HOST.0)),
@@ -73,9 +73,9 @@ async fn start(harness: &Harness, life: &Life, level: FeatureLevel) -> QueenHand
         addresses.join(", ")
     );
     let config = QueenConfig::parse(&text, &[]).expect("it is valid");
-    let (env, net) = (env(life, &Clocks::new(harness.time, 0)), net(&harness.fabric, HOST));
+    let (env, net) = (env(process, &Clocks::new(harness.time, 0)), net(&harness.fabric, HOST));
     let (started, handle) = oneshot::channel();
-    life.spawn(Box::pin(async move {
+    process.spawn(Box::pin(async move {
         let (engine, disk) = (Arc::new(MemoryEngine::new()), Arc::new(MemoryDisk::new()));
         let queen = Queen::start_with_max_level::<Runtime>(env.clone(), env, engine, disk, net, config, level).await;
         let _ = started.send(queen); // the run may be over

@@ -10,7 +10,7 @@ use tokio::time::sleep;
 
 use crate::history::{DiskStep, FaultKind, Goal, What};
 use crate::random::Random;
-use crate::sim::closing::goal;
+use crate::sim::closing::await_goal;
 use crate::sim::collector::RecordWriter;
 use crate::sim::hang::await_caught_up_leader;
 use crate::sim::harness::Harness;
@@ -26,7 +26,7 @@ const DOWNTIME: Duration = Duration::from_secs(1);
 pub(super) async fn run(harness: &Harness, plan: &Plan, records: &mut RecordWriter) {
     let Some(leader) = await_caught_up_leader(harness).await else { return };
     let follower = &harness.queens()[usize::from(leader.host.0) % harness.queens().len()];
-    let status = |queen: &Machine| queen.look(|handle, _| handle.status());
+    let status = |queen: &Machine| queen.with_queen(|handle, _| handle.status());
     let matched = |queen: &Machine| status(&leader)?.members.get(&MemberId(queen.host.0.into()))?.matched_index;
     let (Some(copied), Some(copy)) = (status(&leader), follower.copy_data()) else { return };
     let is_same_leadership = || leader.leads() && status(&leader).is_some_and(|now| now.term == copied.term);
@@ -43,13 +43,13 @@ pub(super) async fn run(harness: &Harness, plan: &Plan, records: &mut RecordWrit
     let rolls_back = is_safe && acknowledged.is_some_and(|index| index.0 > copy.last_index());
     if rolls_back {
         follower.restore_data(copy);
-        records.write(What::Disk { queen: follower.host.0, life: follower.lives(), step: DiskStep::RolledBack });
+        records.write(What::Disk { queen: follower.host.0, life: follower.start_count(), step: DiskStep::RolledBack });
     }
     follower.start();
     if rolls_back {
-        goal(records, Goal::LogRepaired, async || {
+        await_goal(records, Goal::LogRepaired, async || {
             ensure!(status(follower).map(|now| now.applied_index) >= acknowledged, "{} is behind", follower.name);
-            let alarms = leader.look(|handle, _| handle.alarms()).unwrap_or_default();
+            let alarms = leader.with_queen(|handle, _| handle.alarms()).unwrap_or_default();
             let is_reported = alarms.iter().any(|alarm| alarm.name == "log_regressed");
             ensure!(is_reported || !is_same_leadership(), "the leader has not reported it");
             Ok(())

@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep};
 use super::Injection;
 use crate::random::Random;
 use crate::sim::machine::Machine;
-use crate::sim::network::{Host, Weather};
+use crate::sim::network::{Host, Impairment};
 use crate::sim::plan::FaultAction;
 
 /// Directed links, as `(from, to)`.
@@ -22,8 +22,8 @@ impl Injection {
     pub(super) async fn cut(&self, targets: &[Arc<Machine>]) -> Option<String> {
         let cut = self.directions(targets);
         let fabric = &self.harness.fabric;
-        let held = || cut.iter().map(|(from, to)| fabric.held(*from, *to)).sum::<u64>();
-        let before = held();
+        let blocked = || cut.iter().map(|(from, to)| fabric.blocked(*from, *to)).sum::<u64>();
+        let before = blocked();
         let flaps = self.fault.action == FaultAction::Flap;
         let mut random = Random::new(self.fault.pick);
         let until = Instant::now() + self.fault.lasts;
@@ -41,7 +41,7 @@ impl Injection {
             }
             sleep(Duration::from_millis(1 + random.below(FLAP_MS))).await;
         }
-        let chunks = held() - before;
+        let chunks = blocked() - before;
         (chunks > 0).then(|| format!("{chunks} messages were blocked"))
     }
 
@@ -65,10 +65,10 @@ impl Injection {
     /// Adds delay or loss to all links for the duration of the fault.
     pub(super) async fn degrade_links(&self) -> Option<String> {
         let mut random = Random::new(self.fault.pick);
-        let weather = if self.fault.action == FaultAction::Slow {
-            Weather { late_ms: 5 + random.below(120), lost_percent: 0 }
+        let impairment = if self.fault.action == FaultAction::Slow {
+            Impairment { late_ms: 5 + random.below(120), lost_percent: 0 }
         } else {
-            Weather { late_ms: 0, lost_percent: 1 + random.below(25) }
+            Impairment { late_ms: 0, lost_percent: 1 + random.below(25) }
         };
         let hosts: Vec<Host> = self.harness.machines.iter().map(|machine| machine.host).collect();
         let all: Directions = hosts.iter().flat_map(|from| hosts.iter().map(|to| (*from, *to))).collect();
@@ -76,11 +76,11 @@ impl Injection {
         let disturbed = || all.iter().map(|(from, to)| fabric.disturbed(*from, *to)).sum::<u64>();
         let before = disturbed();
         for (from, to) in &all {
-            fabric.set_weather(*from, *to, weather);
+            fabric.set_impairment(*from, *to, impairment);
         }
         sleep(self.fault.lasts).await;
         for (from, to) in &all {
-            fabric.set_weather(*from, *to, Weather::default());
+            fabric.set_impairment(*from, *to, Impairment::default());
         }
         let chunks = disturbed() - before;
         (chunks > 0).then(|| format!("{chunks} messages were delayed or retransmitted"))

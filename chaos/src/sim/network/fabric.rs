@@ -13,7 +13,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::Host;
-use super::link::{Link, Shape, Weather};
+use super::link::{Impairment, Link, Shape};
 use super::pipe::{Next, Pipe};
 use super::stream::End;
 use crate::random::Random;
@@ -23,11 +23,11 @@ use crate::sim::clock::millis;
 pub(super) const SYN_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The percentage of connections with held data that are reset when their link heals, as if they had timed out.
-const GIVEN_UP_PERCENT: u64 = 30;
+const RESET_PERCENT: u64 = 30;
 
 /// The number of recent connections whose first bytes are kept for the replay fault.
-const REMEMBERED: usize = 16;
-const REMEMBERED_BYTES: usize = 4 << 10;
+const RECENT_CONNECTIONS: usize = 16;
+const KEPT_BYTES: usize = 4 << 10;
 
 /// All links and connections. Clones share the network.
 #[derive(Clone)]
@@ -38,12 +38,12 @@ struct State {
     random: Random,
     links: BTreeMap<(Host, Host), Link>,
     /// Machines without power.
-    dark: BTreeSet<Host>,
+    powered_off: BTreeSet<Host>,
     listeners: BTreeMap<String, mpsc::Sender<(Stream, String)>>,
     pipes: BTreeMap<u64, Pipe>,
     next: u64,
     /// The pipe id, destination address and first bytes of each recent connection.
-    remembered: VecDeque<(u64, String, Vec<u8>)>,
+    recent: VecDeque<(u64, String, Vec<u8>)>,
     counts: Counts,
 }
 
@@ -62,11 +62,11 @@ impl Fabric {
             began: Instant::now(),
             random,
             links: BTreeMap::new(),
-            dark: BTreeSet::new(),
+            powered_off: BTreeSet::new(),
             listeners: BTreeMap::new(),
             pipes: BTreeMap::new(),
             next: 0,
-            remembered: VecDeque::new(),
+            recent: VecDeque::new(),
             counts: Counts::default(),
         })))
     }
@@ -88,13 +88,13 @@ impl Fabric {
     }
 
     /// The number of chunks and connection attempts that cuts have held up in this direction.
-    pub(in crate::sim) fn held(&self, from: Host, to: Host) -> u64 {
-        self.state().link(from, to).held
+    pub(in crate::sim) fn blocked(&self, from: Host, to: Host) -> u64 {
+        self.state().link(from, to).blocked
     }
 
     /// Sets the delay and loss of this direction.
-    pub(in crate::sim) fn set_weather(&self, from: Host, to: Host, weather: Weather) {
-        self.state().link(from, to).weather = weather;
+    pub(in crate::sim) fn set_impairment(&self, from: Host, to: Host, impairment: Impairment) {
+        self.state().link(from, to).impairment = impairment;
     }
 
     pub(in crate::sim) fn set_shape(&self, from: Host, to: Host, shape: Shape) {
@@ -131,9 +131,9 @@ impl Fabric {
     }
 
     /// Marks a host as powered off. Its peers are not notified that their connections are gone.
-    pub(in crate::sim) fn darken(&self, host: Host) {
+    pub(in crate::sim) fn power_off(&self, host: Host) {
         let mut state = self.state();
-        state.dark.insert(host);
+        state.powered_off.insert(host);
         for pipe in state.pipes.values_mut().filter(|pipe| pipe.from == host || pipe.to == host) {
             pipe.silent = true;
         }
@@ -141,9 +141,9 @@ impl Fabric {
 
     /// Marks a host as powered on. It has forgotten its connections, so those on which a peer is still retransmitting
     /// unacknowledged data are reset.
-    pub(in crate::sim) fn brighten(&self, host: Host) {
+    pub(in crate::sim) fn power_on(&self, host: Host) {
         let mut state = self.state();
-        state.dark.remove(&host);
+        state.powered_off.remove(&host);
         let sent_to = |pipe: &Pipe| pipe.to == host && pipe.silent && pipe.has_unacknowledged_data();
         let ids: Vec<u64> = state.pipes.iter().filter(|(_, pipe)| sent_to(pipe)).map(|(id, _)| *id).collect();
         for id in ids {
@@ -152,11 +152,11 @@ impl Fabric {
     }
 
     /// The destination and first bytes of a random recent connection.
-    pub(in crate::sim) fn overheard(&self) -> Option<(String, Vec<u8>)> {
+    pub(in crate::sim) fn recent_connection(&self) -> Option<(String, Vec<u8>)> {
         let mut state = self.state();
-        let number = state.remembered.len();
+        let number = state.recent.len();
         let place = state.random.pick(number)?;
-        state.remembered.get(place).map(|(_, address, bytes)| (address.clone(), bytes.clone()))
+        state.recent.get(place).map(|(_, address, bytes)| (address.clone(), bytes.clone()))
     }
 
     // Socket operations.
@@ -166,10 +166,10 @@ impl Fabric {
         let mut state = self.state();
         let open = |state: &mut State, from, to| {
             let link = state.link(from, to);
-            link.held += u64::from(link.cuts > 0);
+            link.blocked += u64::from(link.cuts > 0);
             link.cuts == 0
         };
-        open(&mut state, from, to) && open(&mut state, to, from) && !state.dark.contains(&to)
+        open(&mut state, from, to) && open(&mut state, to, from) && !state.powered_off.contains(&to)
     }
 
     pub(super) fn round_trip(&self, from: Host, to: Host) -> Duration {
@@ -225,10 +225,10 @@ impl Fabric {
         }
         if pipe.reader_gone || pipe.silent {
             let silent = pipe.silent;
-            let nothing_comes_back = state.dark.contains(&to) || state.link(to, from).cuts > 0;
+            let nothing_comes_back = state.powered_off.contains(&to) || state.link(to, from).cuts > 0;
             if nothing_comes_back || state.link(from, to).cuts > 0 {
                 if let Some(pipe) = state.pipes.get_mut(&id) {
-                    pipe.unheard = true;
+                    pipe.has_discarded_data = true;
                 }
                 return Poll::Ready(Ok(bytes.len())); // the peer is gone, and no reset can reach the writer
             }
@@ -262,7 +262,7 @@ impl Fabric {
         let mut state = self.state();
         let Some(pipe) = state.pipes.get_mut(&id) else { return };
         pipe.reader_gone = true;
-        pipe.unheard |= pipe.silent && !pipe.chunks.is_empty();
+        pipe.has_discarded_data |= pipe.silent && !pipe.chunks.is_empty();
         pipe.chunks.clear();
         pipe.wake_writer();
         state.forget(id);
@@ -289,15 +289,15 @@ impl State {
         let waits = pipe.chunks.back().is_some_and(|chunk| chunk.at.is_none());
         let link = self.link(from, to);
         let at = if waits || link.cuts > 0 {
-            link.held += 1;
+            link.blocked += 1;
             None
         } else {
             Some((Instant::now() + self.transit(from, to, bytes.len())).max(last_at.unwrap_or_else(Instant::now)))
         };
-        if let Some((.., said)) = self.remembered.iter_mut().find(|(pipe, ..)| *pipe == id)
-            && said.len() < REMEMBERED_BYTES
+        if let Some((.., first_bytes)) = self.recent.iter_mut().find(|(pipe, ..)| *pipe == id)
+            && first_bytes.len() < KEPT_BYTES
         {
-            said.extend_from_slice(&bytes);
+            first_bytes.extend_from_slice(&bytes);
         }
         if let Some(pipe) = self.pipes.get_mut(&id) {
             pipe.send(bytes, at);
@@ -306,16 +306,16 @@ impl State {
 
     fn cut(&mut self, from: Host, to: Host) {
         let now = Instant::now();
-        let mut held = 0;
+        let mut blocked = 0;
         for pipe in self.pipes.values_mut().filter(|pipe| pipe.from == from && pipe.to == to) {
             for chunk in pipe.chunks.iter_mut().filter(|chunk| chunk.at.is_some_and(|at| at > now)) {
                 chunk.at = None;
-                held += 1;
+                blocked += 1;
             }
         }
         let link = self.link(from, to);
         link.cuts += 1;
-        link.held += held;
+        link.blocked += blocked;
     }
 
     fn heal(&mut self, from: Host, to: Host) {
@@ -327,7 +327,7 @@ impl State {
         let on_it = self.pipes.iter().filter(|(_, pipe)| pipe.from == from && pipe.to == to);
         let hung = on_it.filter(|(_, pipe)| pipe.chunks.iter().any(|chunk| chunk.at.is_none()));
         for id in hung.map(|(id, _)| *id).collect::<Vec<_>>() {
-            if self.random.percent(GIVEN_UP_PERCENT) {
+            if self.random.percent(RESET_PERCENT) {
                 self.reset(id);
                 continue;
             }
@@ -368,9 +368,9 @@ impl State {
     }
 
     fn remember(&mut self, pipe: u64, address: &str) {
-        if self.remembered.len() >= REMEMBERED {
-            self.remembered.pop_front();
+        if self.recent.len() >= RECENT_CONNECTIONS {
+            self.recent.pop_front();
         }
-        self.remembered.push_back((pipe, address.to_owned(), Vec::new()));
+        self.recent.push_back((pipe, address.to_owned(), Vec::new()));
     }
 }

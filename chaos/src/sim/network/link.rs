@@ -33,7 +33,7 @@ pub(in crate::sim) struct Shape {
 
 /// The temporary delay and loss that a fault adds to a link.
 #[derive(Debug, Clone, Copy, Default)]
-pub(in crate::sim) struct Weather {
+pub(in crate::sim) struct Impairment {
     /// The maximum added delay, in milliseconds.
     pub(in crate::sim) late_ms: u64,
     /// The percentage of chunks that need a retransmission.
@@ -45,13 +45,13 @@ pub(in crate::sim) struct Weather {
 pub(super) struct Link {
     /// The number of active cuts.
     pub(super) cuts: u32,
-    pub(super) weather: Weather,
+    pub(super) impairment: Impairment,
     pub(super) shape: Shape,
     /// The time at which the send queue becomes empty.
     free_at: Option<Instant>,
     pub(super) sent_bytes: u64,
     /// The number of chunks that a cut held up. `disturbed` counts those sent with added delay or loss.
-    pub(super) held: u64,
+    pub(super) blocked: u64,
     pub(super) disturbed: u64,
 }
 
@@ -62,7 +62,7 @@ impl Link {
 
     /// Queues a chunk of this size, and returns the time until it arrives.
     pub(super) fn transit(&mut self, bytes: u64, random: &mut Random) -> Duration {
-        let Weather { late_ms, lost_percent } = self.weather;
+        let Impairment { late_ms, lost_percent } = self.impairment;
         let mut transit = MIN_TRANSIT + Duration::from_millis(random.below(late_ms + 2));
         if random.percent(lost_percent) {
             let (least, most) = RETRANSMIT_MS;

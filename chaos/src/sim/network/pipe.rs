@@ -33,7 +33,7 @@ pub(super) struct Pipe {
     /// One of the two hosts lost power, without notifying the other.
     pub(super) silent: bool,
     /// Some data was discarded without an acknowledgement, so the sender would still be retransmitting it.
-    pub(super) unheard: bool,
+    pub(super) has_discarded_data: bool,
 }
 
 /// Data in transit.
@@ -69,7 +69,7 @@ impl Pipe {
             writer_gone: false,
             reset: false,
             silent: false,
-            unheard: false,
+            has_discarded_data: false,
         }
     }
 
@@ -80,7 +80,7 @@ impl Pipe {
 
     /// Whether any sent data is unacknowledged.
     pub(super) fn has_unacknowledged_data(&self) -> bool {
-        self.unheard || !self.chunks.is_empty()
+        self.has_discarded_data || !self.chunks.is_empty()
     }
 
     pub(super) fn wait_for_room(&mut self, waker: &Waker) {

@@ -31,25 +31,25 @@ impl Relay {
         Self { env, net, random: Arc::new(Mutex::new(Random::new(seed))), duplicates }
     }
 
-    async fn carry(self, address: String, mut client: DuplexStream, queen: Stream) -> io::Result<()> {
+    async fn forward(self, address: String, mut client: DuplexStream, queen: Stream) -> io::Result<()> {
         let request = read_request(&mut client).await?;
-        let (fate, delay) = {
+        let (draw, delay) = {
             let mut random = self.random.lock().unwrap_or_else(PoisonError::into_inner);
-            let fate = if request.starts_with("GET") { 0 } else { random.below(10) };
-            (fate, MAX_DELAY * u32::try_from(1 + random.below(100)).expect("it is small") / 100)
+            let draw = if request.starts_with("GET") { 0 } else { random.below(10) };
+            (draw, MAX_DELAY * u32::try_from(1 + random.below(100)).expect("it is small") / 100)
         };
-        let response = if (4..7).contains(&fate) {
+        let response = if (4..7).contains(&draw) {
             drop(queen);
             sleep(delay).await;
             exchange(self.net.connect(&address).await?, &request).await
         } else {
             exchange(queen, &request).await
         };
-        if fate != 7 {
+        if draw != 7 {
             let _ = client.write_all(&response.unwrap_or_default()).await; // the caller may have given up
         }
         drop(client);
-        if fate > 7 && self.duplicates && request.contains(headers::IDEMPOTENCY_KEY) {
+        if draw > 7 && self.duplicates && request.contains(headers::IDEMPOTENCY_KEY) {
             sleep(delay).await;
             exchange(self.net.connect(&address).await?, &request).await?;
         }
@@ -61,8 +61,8 @@ impl Network for Relay {
     fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Stream>> {
         Box::pin(async move {
             let (queen, (near, far)) = (self.net.connect(address).await?, tokio::io::duplex(64 << 10));
-            let carried = self.clone().carry(address.to_owned(), far, queen);
-            self.env.spawn(async move { drop(carried.await) }); // the caller sees a closed connection
+            let forwarding = self.clone().forward(address.to_owned(), far, queen);
+            self.env.spawn(async move { drop(forwarding.await) }); // the caller sees a closed connection
             Ok(Box::new(near) as Stream)
         })
     }

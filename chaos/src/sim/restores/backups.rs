@@ -9,7 +9,7 @@ use antfarm_scheduler::State;
 use anyhow::ensure;
 use tokio::time::sleep;
 
-use super::{WITHIN, applied_fence, last_fence};
+use super::{RESTORE_TIMEOUT, applied_fence, last_fence};
 use crate::random::Random;
 use crate::sim::features::Feature;
 use crate::sim::harness::Harness;
@@ -48,7 +48,8 @@ impl Backups {
 
     pub(super) async fn take(&self, harness: &Harness, cluster: usize) -> anyhow::Result<()> {
         let required = last_fence(harness);
-        let (mut stream, mut bytes) = (harness.client(&harness.queen_ids(), WITHIN).backup(false).await?, Vec::new());
+        let (mut stream, mut bytes) =
+            (harness.client(&harness.queen_ids(), RESTORE_TIMEOUT).backup(false).await?, Vec::new());
         while let Some(chunk) = stream.next_chunk().await? {
             bytes.extend(chunk);
         }

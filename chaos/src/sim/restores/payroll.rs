@@ -6,7 +6,7 @@ use antfarm_model::OnDeadline;
 use antfarm_scheduler::State;
 use tokio::time::timeout;
 
-use super::{Scene, read, until};
+use super::{Restorer, read, until};
 use crate::history::{Call, Items, Step, Tool, What, When, Workflow, WorkflowEvent};
 use crate::sim::workflows;
 use crate::work::RequestOutcome;
@@ -19,7 +19,7 @@ const DURING_PAYMENT_PERCENT: u64 = 75;
 /// The timeout for an irrevocable program to start. It exceeds the wait for a previous cluster's leases.
 const PAYMENT_TIMEOUT: Duration = Duration::from_secs(8);
 
-impl Scene<'_> {
+impl Restorer<'_> {
     /// Submits the workflows and returns the ids of the accepted ones. A cluster at feature level 1 refuses them.
     pub(super) async fn submit_payrolls(&mut self) -> Vec<String> {
         let mut accepted = Vec::new();
@@ -29,7 +29,7 @@ impl Scene<'_> {
             self.records.write(What::Workflow { graph: workflow.id.clone(), event });
             let (queen, call) =
                 (self.harness.any_queen(&mut self.random), Call::SubmitWorkflow { workflow: workflow.clone() });
-            if self.harness.ask(&mut self.records, queen, &call).await == RequestOutcome::Done {
+            if self.harness.call_queen(&mut self.records, queen, &call).await == RequestOutcome::Done {
                 accepted.push(workflow.id.clone());
                 workflows::adopt(&self.harness, workflow, 1, self.random.next());
             }
@@ -40,7 +40,7 @@ impl Scene<'_> {
     /// Waits until an irrevocable program runs for a `for_each` item, or for a random time.
     pub(super) async fn await_payment(&mut self, payrolls: &[String]) {
         if payrolls.is_empty() || !self.random.percent(DURING_PAYMENT_PERCENT) {
-            return self.pause(2_000).await;
+            return self.sleep_up_to(2_000).await;
         }
         // A workflow with an empty list has no item to wait for.
         let is_due = |state: &State| {
@@ -53,7 +53,7 @@ impl Scene<'_> {
         };
         let is_seen = || self.harness.queens().iter().any(|queen| read(queen, is_due) == Some(true)).then_some(());
         let _ = timeout(PAYMENT_TIMEOUT, until("a payment", is_seen)).await; // all slots may be taken
-        self.pause(150).await;
+        self.sleep_up_to(150).await;
     }
 }
 

@@ -6,7 +6,7 @@ use antfarm_model::{GraphNo, Span};
 use antfarm_scheduler::{GraphPhase, GraphRecord, InstanceId, InstanceState, State};
 use anyhow::ensure;
 
-use super::{Scene, applied_fence, read, until};
+use super::{Restorer, applied_fence, read, until};
 use crate::history::{Event, FaultKind, Restored, What};
 use crate::sim::machine::Machine;
 use crate::sim::network::{Fabric, Host};
@@ -23,11 +23,11 @@ pub(super) enum Source {
 /// The faults that outlast the start of the new cluster.
 pub(super) struct Leftovers {
     /// An old queen that still runs. Clients cannot reach it.
-    stray: Option<Arc<Machine>>,
+    old_queen: Option<Arc<Machine>>,
     cut_off: Option<Host>,
 }
 
-impl Scene<'_> {
+impl Restorer<'_> {
     /// Picks the queen to recover from. A follower may lose power at this point, so that it misses the last writes.
     pub(super) fn choose_survivor(&mut self) -> Arc<Machine> {
         let survivor = self.harness.queens()[usize::from(self.harness.any_queen(&mut self.random)) - 1].clone();
@@ -48,9 +48,9 @@ impl Scene<'_> {
         let restores_all = matches!(source, Source::Backup) && self.random.percent(60);
         // An empty queen exits if an old queen refuses it, so keep an old queen running only if all others are
         // restored.
-        let stray = queens.pop_if(|_| restores_all && self.random.percent(60));
-        let leftovers = self.destroy(&queens, stray);
-        self.pause(1_000).await;
+        let old_queen = queens.pop_if(|_| restores_all && self.random.percent(60));
+        let leftovers = self.destroy(&queens, old_queen);
+        self.sleep_up_to(1_000).await;
 
         let backup = matches!(source, Source::Backup).then(|| self.backups.choose(&mut self.random));
         let load = || backup.as_ref().map_or_else(|| queens[0].read_data(), super::backups::Backup::load);
@@ -84,7 +84,7 @@ impl Scene<'_> {
         Ok((restored, leftovers))
     }
 
-    fn destroy(&mut self, queens: &[Arc<Machine>], stray: Option<Arc<Machine>>) -> Leftovers {
+    fn destroy(&mut self, queens: &[Arc<Machine>], old_queen: Option<Arc<Machine>>) -> Leftovers {
         self.harness = self.harness.successor(self.random.next());
         self.records.write(What::Destroyed);
         // The fault names the foragers too, because the restore counts them as lost.
@@ -93,7 +93,7 @@ impl Scene<'_> {
         self.records.write(What::FaultOn { fault, kind: FaultKind::PowerLoss, on, confirmed_by: None });
         let foragers = self.harness.foragers();
         let cut_off = self.random.pick(2 * foragers.len()).and_then(|at| foragers.get(at)).map(|forager| forager.host);
-        let leftovers = Leftovers { stray, cut_off };
+        let leftovers = Leftovers { old_queen, cut_off };
         self.each_link(&leftovers, Fabric::cut);
         for queen in queens {
             queen.cut_power();
@@ -105,13 +105,13 @@ impl Scene<'_> {
     async fn start_with_power_cuts(&mut self, queens: &[Arc<Machine>]) {
         for queen in queens {
             queen.start();
-            self.pause(300).await;
+            self.sleep_up_to(300).await;
         }
         for _ in 0..self.random.below(4) {
             let queen = &queens[self.random.pick(queens.len()).unwrap_or(0)];
-            self.pause(300).await;
+            self.sleep_up_to(300).await;
             queen.cut_power();
-            self.pause(100).await;
+            self.sleep_up_to(100).await;
             queen.start();
         }
     }
@@ -119,11 +119,15 @@ impl Scene<'_> {
     /// Heals the links, and replaces the old queen that kept running with an empty queen.
     pub(super) fn clean_up(&mut self, leftovers: Leftovers, restored: &Restored) -> anyhow::Result<()> {
         self.each_link(&leftovers, Fabric::heal);
-        if let Some(stray) = leftovers.stray {
-            ensure!(read(&stray, State::restore_base) != Some(Some(restored.base)), "the old {} joined", stray.name);
-            stray.kill();
-            stray.wipe_data()?;
-            stray.start();
+        if let Some(old_queen) = leftovers.old_queen {
+            ensure!(
+                read(&old_queen, State::restore_base) != Some(Some(restored.base)),
+                "the old {} joined",
+                old_queen.name
+            );
+            old_queen.kill();
+            old_queen.wipe_data()?;
+            old_queen.start();
         }
         let confirmed_by = Some(format!("the new cluster counts from {}", restored.base));
         self.records.write(What::FaultOff { fault: FIRST_FAULT + self.cluster as u64 - 1, confirmed_by });
@@ -132,7 +136,8 @@ impl Scene<'_> {
 
     fn each_link(&self, leftovers: &Leftovers, act: fn(&Fabric, Host, Host)) {
         let to_queens = self.harness.queens().iter().filter_map(|queen| Some((leftovers.cut_off?, queen.host)));
-        for (one, other) in to_queens.chain(leftovers.stray.iter().map(|stray| (CLIENTS_HOST, stray.host))) {
+        for (one, other) in to_queens.chain(leftovers.old_queen.iter().map(|old_queen| (CLIENTS_HOST, old_queen.host)))
+        {
             act(&self.harness.fabric, one, other);
             act(&self.harness.fabric, other, one);
         }

@@ -10,7 +10,7 @@ use anyhow::ensure;
 use serde_json::json;
 use tokio::time::sleep;
 
-use super::{WITHIN, read};
+use super::{RESTORE_TIMEOUT, read};
 use crate::history::{GraphSpec, NodeSpec, Tool, What};
 use crate::sim::collector::RecordWriter;
 use crate::sim::features::Feature;
@@ -21,21 +21,21 @@ use crate::sim::plan::Plan;
 const ACTIVE: &str = "active";
 
 /// The id of the schedule that is paused on request before the backup.
-const HELD: &str = "held";
+const PAUSED: &str = "held";
 
 pub(super) async fn apply(harness: &Harness, plan: &Plan, records: &mut RecordWriter) -> anyhow::Result<()> {
     let level = harness.queens().iter().filter_map(|queen| read(queen, State::feature_level)).max();
     if !plan.has(Feature::Schedules) || level < Some(FeatureLevel::V2) {
         return Ok(());
     }
-    let client = harness.client(&harness.queen_ids(), WITHIN);
+    let client = harness.client(&harness.queen_ids(), RESTORE_TIMEOUT);
     let graph = json!({"nodes": {"pay": {"tool": "pay"}}});
     let document = json!({"every": "1s", "overlap": "allow", "catch_up": "all", "graph": graph});
-    for id in [HELD, ACTIVE] {
+    for id in [PAUSED, ACTIVE] {
         records.write(What::Template { graph: GraphSpec::new(id.into(), vec![NodeSpec::new("pay", Tool::Pay, &[])]) });
         client.apply_schedule(id, document.to_string(), "application/json").await?;
     }
-    client.pause_schedule(HELD).await?;
+    client.pause_schedule(PAUSED).await?;
     Ok(())
 }
 
@@ -46,7 +46,7 @@ pub(super) async fn resume(client: &Client, plan: &Plan) -> anyhow::Result<()> {
     }
     // After this wait, no queen's clock is behind a scheduled time that the previous cluster has run.
     sleep(Duration::from_millis(2 * plan.skew_ms)).await;
-    for (id, by_restore) in [(ACTIVE, true), (HELD, false)] {
+    for (id, by_restore) in [(ACTIVE, true), (PAUSED, false)] {
         let schedule = client.schedule(id).await?.schedule;
         ensure!(schedule.paused && schedule.paused_by_restore == by_restore, "after a restore: {schedule:?}");
         ensure!(schedule.queued == 0, "a restore has left runs queued: {schedule:?}");
@@ -57,7 +57,7 @@ pub(super) async fn resume(client: &Client, plan: &Plan) -> anyhow::Result<()> {
 
 /// Pauses the active schedule so that the cluster can become idle.
 pub(super) async fn stop(harness: &Harness, plan: &Plan) -> anyhow::Result<()> {
-    let client = harness.client(&harness.queen_ids(), WITHIN);
+    let client = harness.client(&harness.queen_ids(), RESTORE_TIMEOUT);
     if exists(&client, plan).await? {
         client.pause_schedule(ACTIVE).await?;
     }

@@ -19,10 +19,10 @@ impl Operators {
             clients.spawn(Box::pin(watch::read_events(harness.clone(), queen)));
             clients.spawn(Box::pin(watch::poll(harness.clone(), queen)));
         }
-        let habits = ClientSettings { most_pause_ms: plan.pause_ms, may_wait: !plan.sets_clocks_of_queens() };
+        let settings = ClientSettings { max_pause_ms: plan.pause_ms, may_wait: !plan.sets_clocks_of_queens() };
         for number in 1..=plan.clients {
             let random = Random::new(random.next());
-            clients.spawn(Box::pin(client::work(harness.clone(), number, habits, random)));
+            clients.spawn(Box::pin(client::work(harness.clone(), number, settings, random)));
         }
         clients.spawn(Box::pin(client::decide(harness.clone(), Random::new(random.next()))));
         workflows::start(harness, plan);

@@ -7,8 +7,8 @@ use antfarm_scheduler::{
     AttemptId, AttemptOutcome, Command, Decision, InstanceId, Instances, LeaseCommand, Registration, Verdict,
 };
 
-use super::cores::{Core, name};
 use super::leader::NOW;
+use super::state_cache::{CachedState, name};
 
 /// The only instance.
 pub(super) const INSTANCE: InstanceId = InstanceId { graph: GraphNo(1), node: NodeNo(0), index: 0 };
@@ -29,7 +29,7 @@ pub(super) type AttemptSet = u8;
 
 /// A scheduler command, expressed with the model's ids.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) enum Order {
+pub(super) enum ModelCommand {
     Assign {
         forager: usize,
         incarnation: u8,
@@ -52,12 +52,12 @@ pub(super) enum Order {
         incarnation: u8,
         up_to: Span,
     },
-    /// Registers a forager. `held` and `running` are the attempts that its hello listed as unstarted and as running.
+    /// Registers a forager. `unstarted` and `running` are the attempts that its hello listed as unstarted and as running.
     Register {
         forager: usize,
         process: u8,
         journal: u8,
-        held: AttemptSet,
+        unstarted: AttemptSet,
         running: AttemptSet,
     },
     End {
@@ -97,34 +97,34 @@ pub(super) fn registration(forager: usize, process: u8) -> Registration {
     }
 }
 
-impl Order {
-    /// Converts this order to a scheduler command, with the fences and incarnations of `core`.
-    pub(super) fn command(self, core: &Core) -> Command {
-        let id = |attempt| AttemptId { instance: INSTANCE, fence: core.fence(attempt) };
+impl ModelCommand {
+    /// Converts this order to a scheduler command, with the fences and incarnations of `cached`.
+    pub(super) fn command(self, cached: &CachedState) -> Command {
+        let id = |attempt| AttemptId { instance: INSTANCE, fence: cached.fence(attempt) };
         match self {
             Self::Assign { forager, incarnation, .. } => Command::Assign {
                 forager: forager_no(forager),
-                incarnation: core.incarnation(forager, incarnation),
+                incarnation: cached.incarnation(forager, incarnation),
                 instances: Instances::one(INSTANCE),
             },
             Self::Lose { forager, incarnation } => {
-                Command::Lose { forager: forager_no(forager), incarnation: core.incarnation(forager, incarnation) }
+                Command::Lose { forager: forager_no(forager), incarnation: cached.incarnation(forager, incarnation) }
             }
             Self::Mark { forager, incarnation } => Command::Lease(LeaseCommand::MarkSilent {
                 forager: forager_no(forager),
-                incarnation: core.incarnation(forager, incarnation),
+                incarnation: cached.incarnation(forager, incarnation),
                 since: Elapsed(NOW),
             }),
             Self::Trust { forager, incarnation } => {
-                Command::Trust { forager: forager_no(forager), incarnation: core.incarnation(forager, incarnation) }
+                Command::Trust { forager: forager_no(forager), incarnation: cached.incarnation(forager, incarnation) }
             }
             Self::ExpireGrace { forager, incarnation, up_to } => Command::Lease(LeaseCommand::ExpireGrace {
                 forager: forager_no(forager),
-                incarnation: core.incarnation(forager, incarnation),
+                incarnation: cached.incarnation(forager, incarnation),
                 up_to,
             }),
             Self::Register { forager, process, journal, .. } => Command::Register(Registration {
-                former: Some(core.incarnation(forager, journal)),
+                former: Some(cached.incarnation(forager, journal)),
                 ..registration(forager, process)
             }),
             Self::End { forager, attempt, ended } => {
@@ -137,7 +137,7 @@ impl Order {
             }
             Self::Retry { attempt, assume_ended } => Command::Decide(Decision {
                 instance: INSTANCE,
-                fence: core.fence(attempt),
+                fence: cached.fence(attempt),
                 verdict: Verdict::Retry { assume_ended },
                 by: "somebody".into(),
                 why: "it is over".into(),
@@ -146,7 +146,7 @@ impl Order {
     }
 }
 
-impl fmt::Display for Order {
+impl fmt::Display for ModelCommand {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Assign { forager, attempt, .. } => write!(f, "assign a{attempt} to f{forager}"),

@@ -21,20 +21,20 @@ const MAX_POLLS_PER_INSTANT: u64 = 100_000;
 
 thread_local! {
     /// The process whose task is being polled.
-    static CURRENT: RefCell<Option<Life>> = const { RefCell::new(None) };
+    static CURRENT: RefCell<Option<SimulatedProcess>> = const { RefCell::new(None) };
     /// The current instant, and the number of polls in it.
-    static MOMENT: Cell<(Option<Instant>, u64)> = const { Cell::new((None, 0)) };
+    static POLLS_IN_INSTANT: Cell<(Option<Instant>, u64)> = const { Cell::new((None, 0)) };
 }
 
 /// openraft's runtime in a simulation.
-pub(super) type Runtime = SimulatedRuntime<Life>;
+pub(super) type Runtime = SimulatedRuntime<SimulatedProcess>;
 
 /// One run of a simulated process. Clones share it.
 #[derive(Clone)]
-pub(super) struct Life(Arc<Inner>);
+pub(super) struct SimulatedProcess(Arc<Inner>);
 
 struct Inner {
-    process: String,
+    name: String,
     number: u32,
     random: Mutex<Random>,
     tasks: Mutex<Tasks>,
@@ -43,22 +43,17 @@ struct Inner {
 #[derive(Default)]
 struct Tasks {
     handles: Vec<AbortHandle>,
-    next_look: usize,
-    held: bool,
-    over: bool,
+    prune_at: usize,
+    is_paused: bool,
+    has_ended: bool,
     /// The tasks that were woken while the process was paused.
     waiting: Vec<Waker>,
 }
 
-impl Life {
-    pub(super) fn new(process: &str, number: u32, random: Random) -> Self {
-        let tasks = Tasks { next_look: PRUNE_AFTER, ..Tasks::default() };
-        Self(Arc::new(Inner {
-            process: process.to_owned(),
-            number,
-            random: Mutex::new(random),
-            tasks: Mutex::new(tasks),
-        }))
+impl SimulatedProcess {
+    pub(super) fn new(name: &str, number: u32, random: Random) -> Self {
+        let tasks = Tasks { prune_at: PRUNE_AFTER, ..Tasks::default() };
+        Self(Arc::new(Inner { name: name.to_owned(), number, random: Mutex::new(random), tasks: Mutex::new(tasks) }))
     }
 
     /// The process whose task is being polled; `None` in the harness's own code.
@@ -66,8 +61,8 @@ impl Life {
         CURRENT.with_borrow(Clone::clone)
     }
 
-    pub(super) fn process(&self) -> &str {
-        &self.0.process
+    pub(super) fn name(&self) -> &str {
+        &self.0.name
     }
 
     pub(super) fn number(&self) -> u32 {
@@ -87,25 +82,25 @@ impl Life {
     }
 
     fn own<F: Future<Output: Send + 'static> + Send + 'static>(&self, future: F) -> JoinHandle<F::Output> {
-        let handle = tokio::spawn(Owned { life: self.clone(), future: Box::pin(future) });
+        let handle = tokio::spawn(Owned { process: self.clone(), future: Box::pin(future) });
         let mut tasks = self.tasks();
         tasks.handles.push(handle.abort_handle());
-        if tasks.handles.len() >= tasks.next_look {
+        if tasks.handles.len() >= tasks.prune_at {
             tasks.handles.retain(|handle| !handle.is_finished());
-            tasks.next_look = 2 * tasks.handles.len() + PRUNE_AFTER;
+            tasks.prune_at = 2 * tasks.handles.len() + PRUNE_AFTER;
         }
         handle
     }
 
     /// Pauses all tasks. Time continues to pass.
-    pub(super) fn hold(&self) {
-        self.tasks().held = true;
+    pub(super) fn pause(&self) {
+        self.tasks().is_paused = true;
     }
 
     /// Resumes all tasks.
     pub(super) fn resume(&self) {
         let mut tasks = self.tasks();
-        tasks.held = false;
+        tasks.is_paused = false;
         let waiting = std::mem::take(&mut tasks.waiting);
         drop(tasks);
         waiting.into_iter().for_each(Waker::wake);
@@ -114,7 +109,7 @@ impl Life {
     /// Aborts all tasks. None is polled again, and their resources are dropped before simulated time advances.
     pub(super) fn end(&self) {
         let mut tasks = self.tasks();
-        tasks.over = true;
+        tasks.has_ended = true;
         tasks.waiting.clear();
         let handles = std::mem::take(&mut tasks.handles);
         drop(tasks);
@@ -122,23 +117,23 @@ impl Life {
     }
 
     pub(super) fn is_over(&self) -> bool {
-        self.tasks().over
+        self.tasks().has_ended
     }
 
     /// Whether tasks may be polled. If the process is paused, keeps `waker` to wake it on resume.
     fn may_run(&self, waker: &Waker) -> bool {
         let mut tasks = self.tasks();
-        if tasks.held && !tasks.over {
+        if tasks.is_paused && !tasks.has_ended {
             tasks.waiting.push(waker.clone());
         }
-        !tasks.held && !tasks.over
+        !tasks.is_paused && !tasks.has_ended
     }
 
     /// Counts one poll, and panics on a busy loop.
     fn count(&self) {
-        let (now, (moment, ran)) = (Some(Instant::now()), MOMENT.get());
+        let (now, (moment, ran)) = (Some(Instant::now()), POLLS_IN_INSTANT.get());
         let ran = if moment == now { ran + 1 } else { 1 };
-        MOMENT.set((now, ran));
+        POLLS_IN_INSTANT.set((now, ran));
         assert!(ran < MAX_POLLS_PER_INSTANT, "simulated time cannot advance: {self:?} is in a busy loop");
     }
 
@@ -148,22 +143,22 @@ impl Life {
 }
 
 /// A task that openraft spawns belongs to the current process.
-impl TaskOwner for Life {
+impl TaskOwner for SimulatedProcess {
     fn spawn<F: Future<Output: Send + 'static> + Send + 'static>(future: F) -> JoinHandle<F::Output> {
         let owner = Self::current().expect("only tasks of processes spawn others");
         owner.own(future)
     }
 }
 
-impl fmt::Debug for Life {
+impl fmt::Debug for SimulatedProcess {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} in life {}", self.0.process, self.0.number)
+        write!(f, "{} in life {}", self.0.name, self.0.number)
     }
 }
 
 /// A task that is polled only while its process is running.
 struct Owned<F> {
-    life: Life,
+    process: SimulatedProcess,
     future: Pin<Box<F>>,
 }
 
@@ -171,11 +166,11 @@ impl<F: Future> Future for Owned<F> {
     type Output = F::Output;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {
-        if !self.life.may_run(context.waker()) {
+        if !self.process.may_run(context.waker()) {
             return Poll::Pending; // paused, or already aborted because its process ended
         }
-        self.life.count();
-        let before = CURRENT.replace(Some(self.life.clone()));
+        self.process.count();
+        let before = CURRENT.replace(Some(self.process.clone()));
         let polled = self.future.as_mut().poll(context);
         CURRENT.set(before);
         polled

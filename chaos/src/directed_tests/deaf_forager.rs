@@ -19,51 +19,53 @@ use tokio_tungstenite::tungstenite::http::HeaderValue;
 use tokio_tungstenite::{WebSocketStream, client_async};
 
 use super::environment::env;
-use super::network::visited;
+use super::network::single_connection;
 use crate::checkers::Violation;
 
 const HTTP: &str = "127.0.0.1:7101";
 
 /// The number of heartbeats. Sending them all takes less time than the queen's write timeout.
 const HEARTBEATS: u64 = 4_800;
-const BETWEEN: Duration = Duration::from_millis(1);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(1);
 
 /// The limit on buffered replies: the capacity of the queue and the connection, plus 50 %.
-const MAX_ANSWERS: usize = 3_000;
+const MAX_REPLIES: usize = 3_000;
 
 const FRAME_BYTES: usize = 4 << 20;
 
 /// The read timeout. Buffered replies arrive immediately, so this much silence means that none are left.
 const READ_TIMEOUT: Duration = Duration::from_secs(1);
 
-pub(super) fn play(seed: u64) -> Result<(), Violation> {
+pub(super) fn run(seed: u64) -> Result<(), Violation> {
     let runtime = Builder::new_current_thread().enable_time().start_paused(true).build();
-    let answers = runtime.expect("a runtime without sockets").block_on(answers(seed));
-    if answers > MAX_ANSWERS {
-        let what = format!("{answers} replies were buffered for a forager that read none; the limit is {MAX_ANSWERS}");
+    let buffered_replies = runtime.expect("a runtime without sockets").block_on(buffered_replies(seed));
+    if buffered_replies > MAX_REPLIES {
+        let what = format!(
+            "{buffered_replies} replies were buffered for a forager that read none; the limit is {MAX_REPLIES}"
+        );
         return Err(Violation::new("L8 bounds", what));
     }
     Ok(())
 }
 
 /// Returns how many replies the queen buffered for a forager that read none.
-async fn answers(seed: u64) -> usize {
-    let (net, forager) = visited(HTTP);
+async fn buffered_replies(seed: u64) -> usize {
+    let (net, forager) = single_connection(HTTP);
     let queen = leading_queen(seed, net).await;
     let mut session = session(forager).await;
     for sequence in 0..HEARTBEATS {
         if session.send(heartbeat(sequence)).await.is_err() {
             break; // the queen closed the session, as it should
         }
-        sleep(BETWEEN).await;
+        sleep(HEARTBEAT_INTERVAL).await;
     }
-    let mut answers = 0;
+    let mut buffered_replies = 0;
     while let Ok(Some(Ok(message))) = timeout(READ_TIMEOUT, session.next()).await {
         let messages = Codec::Binary.decode::<QueenMessage>(&message.into_data(), FRAME_BYTES).unwrap_or_default();
-        answers += messages.iter().filter(|message| matches!(message, QueenMessage::HeartbeatAck(_))).count();
+        buffered_replies += messages.iter().filter(|message| matches!(message, QueenMessage::HeartbeatAck(_))).count();
     }
     queen.stop().await;
-    answers
+    buffered_replies
 }
 
 async fn leading_queen(seed: u64, net: Net) -> QueenHandle {

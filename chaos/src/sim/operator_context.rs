@@ -5,23 +5,23 @@ use tokio::sync::watch;
 
 use super::client::decide_all_in;
 use super::collector::RecordWriter;
-use super::harness::{Harness, TIMEOUT, ask_for};
+use super::harness::{Harness, TIMEOUT, http_request};
 use crate::history::{Call, What};
 use crate::random::Random;
-use crate::work::Site;
+use crate::work::OperatorContext;
 
-pub(super) struct SimulatedSite {
+pub(super) struct SimulatedContext {
     harness: Harness,
     records: RecordWriter,
 }
 
-impl SimulatedSite {
+impl SimulatedContext {
     pub(super) fn new(harness: &Harness, name: String) -> Self {
         Self { harness: harness.clone(), records: harness.collector.writer(name) }
     }
 }
 
-impl Site for SimulatedSite {
+impl OperatorContext for SimulatedContext {
     fn client(&self) -> Client {
         self.harness.client(&self.harness.queen_ids(), TIMEOUT)
     }
@@ -49,7 +49,7 @@ impl Site for SimulatedSite {
     async fn call(&mut self, call: &Call, random: &mut Random) -> Result<Answer, ClientError> {
         let queen = self.harness.any_queen(random);
         let client = self.harness.client(&[queen], TIMEOUT);
-        self.harness.exchange(&mut self.records, queen, call, client.ask(&ask_for(call))).await
+        self.harness.exchange(&mut self.records, queen, call, client.ask(&http_request(call))).await
     }
 
     async fn decide_all_in(&mut self, graph: &str, random: &mut Random) {

@@ -10,11 +10,11 @@ use crate::history::{Evidence, What};
 const PROPERTY: &str = "S28 a closer for each";
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
-    nothing_open_without_a_closer(evidence)?;
+    every_open_attempt_will_close(evidence)?;
     nothing_runs_in_a_finished_graph(evidence)
 }
 
-fn nothing_open_without_a_closer(evidence: &Evidence) -> Result<(), Violation> {
+fn every_open_attempt_will_close(evidence: &Evidence) -> Result<(), Violation> {
     for record in &evidence.records {
         let What::Open { queen, applied, attempts } = &record.what else { continue };
         if let Some(open) = attempts.iter().find(|open| open.closer.is_none()) {
@@ -70,14 +70,14 @@ pub(super) fn check_replicas(replicas: &[State]) -> Result<(), Violation> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checkers::sample::{finds, with};
+    use crate::checkers::sample::{assert_violates, sample_with};
     use crate::history::{AttemptName, OpenAttempt, What};
 
     #[test]
     fn an_open_attempt_that_nothing_will_close_violates_s28() {
-        finds(
+        assert_violates(
             "S28",
-            &with(|sample| {
+            &sample_with(|sample| {
                 let attempt = AttemptName { graph: "g1".into(), node: "after".into(), instance: 0, fence: 14 };
                 let attempts = vec![OpenAttempt { attempt, forager: "forager-1".into(), closer: None }];
                 sample.add("inside", What::Open { queen: 1, applied: 30, attempts });
@@ -87,9 +87,9 @@ mod tests {
 
     #[test]
     fn finishing_a_graph_with_an_open_attempt_violates_s28() {
-        finds(
+        assert_violates(
             "S28",
-            &with(|sample| {
+            &sample_with(|sample| {
                 for reader in &mut sample.readers {
                     reader.entry(21).or_default().retain(|event| event.r#type == "graph");
                 }

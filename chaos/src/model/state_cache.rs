@@ -15,20 +15,20 @@ use antfarm_scheduler::{
     State, Tool,
 };
 
-use super::order::{INSTANCE, Order, TOOL, forager_no, registration};
+use super::model_command::{INSTANCE, ModelCommand, TOOL, forager_no, registration};
 use super::scope::Scope;
 use super::view::View;
 use super::world::{ATTEMPTS, FORAGERS};
 
 /// The index of a state in the cache.
-pub(super) type CoreNo = u32;
+pub(super) type StateNo = u32;
 
 /// Placeholder fences and incarnations count from here, so that they match no real one.
 const UNKNOWN: u64 = 1 << 40;
 
 /// A state of the state machine, with the mapping from the model's small ids to its fences and incarnations.
 #[derive(Debug)]
-pub(super) struct Core {
+pub(super) struct CachedState {
     pub(super) state: State,
     pub(super) view: View,
     fences: [Option<Fence>; ATTEMPTS],
@@ -37,19 +37,19 @@ pub(super) struct Core {
 
 /// The cache of all states and transitions seen so far.
 #[derive(Debug)]
-pub(super) struct Cores(Mutex<Known>);
+pub(super) struct StateCache(Mutex<CacheContents>);
 
 #[derive(Debug, Default)]
-struct Known {
-    cores: Vec<Arc<Core>>,
-    numbers: BTreeMap<String, CoreNo>,
-    steps: BTreeMap<(CoreNo, u64, Vec<Order>), CoreNo>,
+struct CacheContents {
+    states: Vec<Arc<CachedState>>,
+    numbers: BTreeMap<String, StateNo>,
+    steps: BTreeMap<(StateNo, u64, Vec<ModelCommand>), StateNo>,
 }
 
-impl Cores {
+impl StateCache {
     /// Creates the cache and the initial state: both foragers are registered in term 1, and one node whose tool has
     /// this effect class is ready.
-    pub(super) fn new(effects: EffectClass, scope: Scope) -> (Self, CoreNo) {
+    pub(super) fn new(effects: EffectClass, scope: Scope) -> (Self, StateNo) {
         let mut state = State::new(0);
         let manifest = Manifest { effects, ..Manifest::new(name(TOOL), CostClass::Cpu) };
         let text = format!("{{id: g, nodes: {{n: {{tool: {TOOL}}}}}}}");
@@ -67,46 +67,46 @@ impl Cores {
         let put = Command::define_tool(Tool { disconnect_grace, ..manifest.into() });
         apply(&mut state, 1, vec![put]);
         apply(&mut state, 1, vec![Command::Submit(source)]);
-        let mut known = Known::default();
-        let first = known.number(Core::new(state, [None; ATTEMPTS], incarnations));
+        let mut known = CacheContents::default();
+        let first = known.number(CachedState::new(state, [None; ATTEMPTS], incarnations));
         (Self(Mutex::new(known)), first)
     }
 
     /// The number of distinct states.
     pub(super) fn len(&self) -> usize {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).cores.len()
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).states.len()
     }
 
-    pub(super) fn core(&self, number: CoreNo) -> Arc<Core> {
-        Arc::clone(&self.0.lock().unwrap_or_else(PoisonError::into_inner).cores[number as usize])
+    pub(super) fn get(&self, number: StateNo) -> Arc<CachedState> {
+        Arc::clone(&self.0.lock().unwrap_or_else(PoisonError::into_inner).states[number as usize])
     }
 
     /// Applies an entry of the given term to a state, and returns the resulting state's number.
-    pub(super) fn apply(&self, number: CoreNo, term: u64, orders: &[Order]) -> CoreNo {
+    pub(super) fn apply(&self, number: StateNo, term: u64, model_commands: &[ModelCommand]) -> StateNo {
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let step = (number, term, orders.to_vec());
+        let step = (number, term, model_commands.to_vec());
         if let Some(after) = known.steps.get(&step) {
             return *after;
         }
-        let after = known.cores[number as usize].after(term, orders);
+        let after = known.states[number as usize].after(term, model_commands);
         let after = known.number(after);
         known.steps.insert(step, after);
         after
     }
 }
 
-impl Known {
-    fn number(&mut self, core: Core) -> CoreNo {
-        let next = CoreNo::try_from(self.cores.len()).expect("there are few");
-        let number = *self.numbers.entry(core.named()).or_insert(next);
+impl CacheContents {
+    fn number(&mut self, cached: CachedState) -> StateNo {
+        let next = StateNo::try_from(self.states.len()).expect("there are few");
+        let number = *self.numbers.entry(cached.dedup_key()).or_insert(next);
         if number == next {
-            self.cores.push(Arc::new(core));
+            self.states.push(Arc::new(cached));
         }
         number
     }
 }
 
-impl Core {
+impl CachedState {
     fn new(mut state: State, fences: [Option<Fence>; ATTEMPTS], incarnations: [Vec<Incarnation>; FORAGERS]) -> Self {
         // Every forager gets feature level 2 as soon as it registers, if the cluster is at that level.
         let set_level = |&Forager { no: forager, incarnation, .. }| {
@@ -133,16 +133,17 @@ impl Core {
         self.state.forager(forager_no(forager)).expect("no forager is ever forgotten here")
     }
 
-    fn after(&self, term: u64, orders: &[Order]) -> Self {
+    fn after(&self, term: u64, model_commands: &[ModelCommand]) -> Self {
         let records: Vec<_> = self.state.snapshot().records().map(Ok::<_, LoadError>).collect();
         let mut state = State::load(records).expect("a snapshot loads");
         let (mut fences, mut incarnations) = (self.fences, self.incarnations.clone());
-        let answers = apply(&mut state, term, orders.iter().map(|order| order.command(self)).collect());
-        for (order, answer) in orders.iter().zip(&answers) {
-            if let (Order::Assign { attempt, .. }, Ok(_)) = (order, answer) {
+        let answers =
+            apply(&mut state, term, model_commands.iter().map(|model_command| model_command.command(self)).collect());
+        for (model_command, answer) in model_commands.iter().zip(&answers) {
+            if let (ModelCommand::Assign { attempt, .. }, Ok(_)) = (model_command, answer) {
                 fences[*attempt] = Some(state.fence(state.applied().index));
             }
-            if let (Order::Register { forager, .. }, Some(new)) = (order, registered(answer)) {
+            if let (ModelCommand::Register { forager, .. }, Some(new)) = (model_command, registered(answer)) {
                 let own = &mut incarnations[*forager];
                 own.extend(Some(new).filter(|new| !own.contains(new)));
             }
@@ -151,7 +152,7 @@ impl Core {
     }
 
     /// The deduplication key: the state of the foragers and the instance, with log indexes replaced by small ids.
-    fn named(&self) -> String {
+    fn dedup_key(&self) -> String {
         let fence = |fence: Fence| {
             let name = self.fences.iter().position(|known| *known == Some(fence));
             Fence(name.expect("every fence has a name") as u64)
@@ -159,9 +160,9 @@ impl Core {
         let foragers: Vec<Forager> = (0..FORAGERS).map(|number| self.named_forager(number, fence)).collect();
         let (graph, instance) = self.state.instance(INSTANCE).expect("it is never removed here");
         let mut named: Instance = instance.clone();
-        let story = named.history_mut();
-        story.open = instance.open.iter().map(|open| OpenAttempt { fence: fence(open.fence), ..*open }).collect();
-        story.closed.iter_mut().for_each(|closed| closed.fence = fence(closed.fence));
+        let history = named.history_mut();
+        history.open = instance.open.iter().map(|open| OpenAttempt { fence: fence(open.fence), ..*open }).collect();
+        history.closed.iter_mut().for_each(|closed| closed.fence = fence(closed.fence));
         let term = self.state.applied().term;
         let waits: Vec<_> =
             foragers.iter().map(|own| (self.state.silent_since(own.no), self.state.in_grace_since(own.no))).collect();

@@ -18,7 +18,7 @@ use crate::checkers::Violation;
 const FORAGERS: usize = 200;
 
 /// How long the queen is down before counting starts. By then, every forager has reached its maximum backoff.
-const AWAY: Duration = Duration::from_secs(10);
+const DOWNTIME: Duration = Duration::from_secs(10);
 
 /// How long connection attempts are counted.
 const COUNTED: Duration = Duration::from_secs(10);
@@ -29,13 +29,13 @@ const WINDOW: Duration = Duration::from_millis(250);
 /// The peak rate may be at most this multiple of the average.
 const MAX_PEAK_FACTOR: usize = 2;
 
-pub(super) fn play(seed: u64) -> Result<(), Violation> {
+pub(super) fn run(seed: u64) -> Result<(), Violation> {
     let runtime = Builder::new_current_thread().enable_time().start_paused(true).build();
     let tries = runtime.expect("a runtime without sockets").block_on(tries(seed));
     let windows = usize::try_from(COUNTED.as_millis() / WINDOW.as_millis()).unwrap_or(1);
     let mut counts = vec![0; windows];
     for at in &tries {
-        let window = at.checked_sub(AWAY).map(|at| at.as_millis() / WINDOW.as_millis());
+        let window = at.checked_sub(DOWNTIME).map(|at| at.as_millis() / WINDOW.as_millis());
         if let Some(count) = window.and_then(|window| counts.get_mut(usize::try_from(window).ok()?)) {
             *count += 1;
         }
@@ -53,17 +53,17 @@ pub(super) fn play(seed: u64) -> Result<(), Violation> {
 /// Starts the foragers and returns the times of their connection attempts.
 async fn tries(seed: u64) -> Vec<Duration> {
     let env = env(seed);
-    let nobody = RefusingNetwork { began: Instant::now(), tries: Arc::default() };
+    let network = RefusingNetwork { began: Instant::now(), tries: Arc::default() };
     for number in 0..FORAGERS {
         let name = Name::new(&format!("f{number}")).expect("a good name");
         let queen = "queen:7101".parse().expect("a good address");
         let config = ForagerConfig::new(name, vec![queen], "/data");
         let disk = Arc::new(MemoryDisk::new());
-        let forager = Forager::start(env.clone(), disk, Net::new(nobody.clone()), host(&env), config);
+        let forager = Forager::start(env.clone(), disk, Net::new(network.clone()), host(&env), config);
         forager.await.expect("a forager starts on an empty disk");
     }
-    sleep(AWAY + COUNTED).await;
-    nobody.tries.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    sleep(DOWNTIME + COUNTED).await;
+    network.tries.lock().unwrap_or_else(PoisonError::into_inner).clone()
 }
 
 /// A network that refuses every connection and records its time.

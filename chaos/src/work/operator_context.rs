@@ -7,7 +7,7 @@ use crate::history::{Call, What};
 use crate::random::Random;
 
 /// One operator's access to a cluster and to its history.
-pub(crate) trait Site {
+pub(crate) trait OperatorContext {
     /// A client of all queens.
     fn client(&self) -> Client;
 

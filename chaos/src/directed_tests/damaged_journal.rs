@@ -16,21 +16,21 @@ const RECORDS: u8 = 8;
 /// The maximum size of a record.
 const MAX_BYTES: u64 = 64;
 
-pub(super) fn play(seed: u64) -> Result<(), Violation> {
+pub(super) fn run(seed: u64) -> Result<(), Violation> {
     let mut random = Random::new(seed);
-    let (bytes, promised) = written(&mut random).expect("memory takes everything");
+    let (bytes, synced) = written(&mut random).expect("memory takes everything");
     for place in 0..bytes.len() {
         let mut damaged = bytes.clone();
         damaged[place] ^= 1 << random.below(8);
         match opened(&damaged) {
-            Ok(found) if found == promised => {}
+            Ok(found) if found == synced => {}
             Err(StorageError::Damaged { .. }) => {}
             Ok(found) => {
                 let what = format!(
                     "byte {place} of {} was damaged, and {} of {} records were returned without an error",
                     bytes.len(),
                     found.len(),
-                    promised.len()
+                    synced.len()
                 );
                 return Err(Violation::new("S18 damage is detected", what));
             }

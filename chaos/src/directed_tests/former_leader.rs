@@ -27,14 +27,14 @@ const PIPE_BYTES: usize = 64 << 10;
 const FRAME_BYTES: usize = 4 << 20;
 
 /// The epochs of the current leader and of the deposed one.
-const KNOWN: Epoch = Epoch(5);
+const CURRENT: Epoch = Epoch(5);
 const FORMER: Epoch = Epoch(4);
 
 /// If the forager reports no result within this time, it did not run the attempt.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Runs the scene. With an odd seed, the forager restarts before the deposed leader contacts it.
-pub(super) fn play(seed: u64) -> Result<(), Violation> {
+pub(super) fn run(seed: u64) -> Result<(), Violation> {
     let runtime = Builder::new_current_thread().enable_time().start_paused(true).build();
     let facts = runtime.expect("a runtime without sockets").block_on(facts(seed, seed % 2 == 1));
     check_facts(&facts)
@@ -42,25 +42,25 @@ pub(super) fn play(seed: u64) -> Result<(), Violation> {
 
 async fn facts(seed: u64, is_restarted: bool) -> Vec<Fact> {
     let (env, disk) = (env(seed), Arc::new(MemoryDisk::new()));
-    let (calls, mut called) = mpsc::unbounded_channel();
-    let net = Net::new(Switch(calls));
+    let (calls, mut connections) = mpsc::unbounded_channel();
+    let net = Net::new(InterceptingNetwork(calls));
     let mut forager = start(&env, &disk, &net).await;
-    let mut session = session(&mut called).await;
-    send(&mut session, leads(KNOWN, KNOWN.0)).await;
+    let mut session = session(&mut connections).await;
+    send(&mut session, welcomes(CURRENT, CURRENT.0)).await;
     let mut watch = forager.watch();
-    watch.wait_for(|status| status.epoch_seen == KNOWN).await.expect("it runs");
-    let mut facts = vec![Fact::EpochSeen { forager: ForagerNo(0), epoch: KNOWN }];
+    watch.wait_for(|status| status.epoch_seen == CURRENT).await.expect("it runs");
+    let mut facts = vec![Fact::EpochSeen { forager: ForagerNo(0), epoch: CURRENT }];
     if is_restarted {
         forager.stop();
         drop(session);
         forager.wait().await.expect("it was asked to stop");
         forager = start(&env, &disk, &net).await;
-        session = self::session(&mut called).await;
+        session = self::session(&mut connections).await;
     }
-    let incarnation = if is_restarted { KNOWN.0 + 1 } else { KNOWN.0 };
-    send(&mut session, leads(FORMER, incarnation)).await;
-    send(&mut session, vec![order(incarnation).into()]).await;
-    if is_run(&mut session).await {
+    let incarnation = if is_restarted { CURRENT.0 + 1 } else { CURRENT.0 };
+    send(&mut session, welcomes(FORMER, incarnation)).await;
+    send(&mut session, vec![assignment(incarnation).into()]).await;
+    if reports_result(&mut session).await {
         let instance = InstanceId { graph: GraphNo(1), node: NodeNo(0), index: 0 };
         let attempt = AttemptId { instance, fence: Fence(1) };
         facts.push(Fact::Dispatched { epoch: FORMER, attempt, committed: true });
@@ -82,7 +82,7 @@ fn name(text: &str) -> Name {
 }
 
 /// The two welcomes that a leader sends, before and after it registers a forager.
-fn leads(epoch: Epoch, incarnation: u64) -> Vec<QueenMessage> {
+fn welcomes(epoch: Epoch, incarnation: u64) -> Vec<QueenMessage> {
     let welcome = |incarnation| Welcome {
         member: MemberId(1),
         epoch: Some(epoch),
@@ -97,7 +97,7 @@ fn leads(epoch: Epoch, incarnation: u64) -> Vec<QueenMessage> {
 }
 
 /// The deposed leader's assignment: a pure `noop` attempt.
-fn order(incarnation: u64) -> Assign {
+fn assignment(incarnation: u64) -> Assign {
     let work = Work {
         graph_id: name("g"),
         node_id: name("n"),
@@ -119,8 +119,8 @@ fn order(incarnation: u64) -> Assign {
 }
 
 /// Whether the forager reports a result within `TIMEOUT`.
-async fn is_run(session: &mut WebSocketStream<Stream>) -> bool {
-    let heard = async {
+async fn reports_result(session: &mut WebSocketStream<Stream>) -> bool {
+    let has_result = async {
         while let Some(Ok(message)) = session.next().await {
             let messages =
                 Codec::Binary.decode::<ForagerMessage>(&message.into_data(), FRAME_BYTES).unwrap_or_default();
@@ -130,7 +130,7 @@ async fn is_run(session: &mut WebSocketStream<Stream>) -> bool {
         }
         false
     };
-    timeout(TIMEOUT, heard).await.unwrap_or(false)
+    timeout(TIMEOUT, has_result).await.unwrap_or(false)
 }
 
 async fn send(session: &mut WebSocketStream<Stream>, messages: Vec<QueenMessage>) {
@@ -144,8 +144,8 @@ async fn send(session: &mut WebSocketStream<Stream>, messages: Vec<QueenMessage>
 }
 
 /// Accepts the next session that the forager opens.
-async fn session(called: &mut mpsc::UnboundedReceiver<Stream>) -> WebSocketStream<Stream> {
-    let stream = called.recv().await.expect("the forager has the network");
+async fn session(connections: &mut mpsc::UnboundedReceiver<Stream>) -> WebSocketStream<Stream> {
+    let stream = connections.recv().await.expect("the forager has the network");
     #[expect(clippy::result_large_err, reason = "the library wants it so")]
     let subprotocol = |_: &Request, mut response: Response| {
         let chosen = HeaderValue::from_static(Codec::Binary.subprotocol());
@@ -156,13 +156,13 @@ async fn session(called: &mut mpsc::UnboundedReceiver<Stream>) -> WebSocketStrea
 }
 
 /// A network that hands every outgoing connection to the scene.
-struct Switch(mpsc::UnboundedSender<Stream>);
+struct InterceptingNetwork(mpsc::UnboundedSender<Stream>);
 
-impl Network for Switch {
+impl Network for InterceptingNetwork {
     fn connect<'a>(&'a self, _: &'a str) -> Pin<Box<dyn Future<Output = io::Result<Stream>> + Send + 'a>> {
         let (ours, theirs) = tokio::io::duplex(PIPE_BYTES);
-        let called = self.0.send(Box::new(theirs)).map_err(|_| io::ErrorKind::ConnectionRefused.into());
-        Box::pin(async move { called.map(|()| Box::new(ours) as Stream) })
+        let connections = self.0.send(Box::new(theirs)).map_err(|_| io::ErrorKind::ConnectionRefused.into());
+        Box::pin(async move { connections.map(|()| Box::new(ours) as Stream) })
     }
 
     fn listen<'a>(&'a self, _: &'a str) -> Pin<Box<dyn Future<Output = io::Result<Box<dyn Listener>>> + Send + 'a>> {

@@ -13,7 +13,7 @@ use crate::checkers::Violation;
 
 /// A directed test. A seed determines its details.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Scene {
+pub(crate) enum DirectedTest {
     /// A peer announces a frame above the size limit.
     AnnouncedLength,
     /// Foragers try to reconnect to a queen that is down.
@@ -32,7 +32,7 @@ pub(crate) enum Scene {
     Requests,
 }
 
-impl Scene {
+impl DirectedTest {
     /// All scenes.
     pub(crate) const ALL: [Self; 8] = [
         Self::AnnouncedLength,
@@ -60,16 +60,16 @@ impl Scene {
     }
 
     /// Runs the scene with a seed.
-    pub(crate) fn play(self, seed: u64) -> Result<(), Violation> {
+    pub(crate) fn run(self, seed: u64) -> Result<(), Violation> {
         match self {
-            Self::AnnouncedLength => announced_length::play(seed),
-            Self::ComingBack => reconnect::play(seed),
-            Self::DamagedJournal => damaged_journal::play(seed),
-            Self::DeafForager => deaf_forager::play(seed),
-            Self::FormerLeader => former_leader::play(seed),
-            Self::Outages => crate::sim::outages::play(seed),
-            Self::PowerCut => power_cut::play(seed),
-            Self::Requests => crate::sim::requests::play(seed),
+            Self::AnnouncedLength => announced_length::run(seed),
+            Self::ComingBack => reconnect::run(seed),
+            Self::DamagedJournal => damaged_journal::run(seed),
+            Self::DeafForager => deaf_forager::run(seed),
+            Self::FormerLeader => former_leader::run(seed),
+            Self::Outages => crate::sim::outages::run_seed(seed),
+            Self::PowerCut => power_cut::run(seed),
+            Self::Requests => crate::sim::requests::run_seed(seed),
         }
     }
 }

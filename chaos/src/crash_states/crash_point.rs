@@ -17,7 +17,7 @@ pub(crate) const SECTOR_BYTES: u64 = 512;
 
 /// A crash point: the state of the disk after a prefix of the recorded operations.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Cut {
+pub(crate) struct CrashPoint {
     /// The number of operations before this point.
     pub(crate) operations: usize,
     /// The synced state, which survives any power loss.
@@ -51,7 +51,7 @@ pub(crate) enum Persistence {
     /// Only this many leading bytes of a write reached the disk.
     Torn(usize),
     /// Like `Torn`, but the file has grown to the end of the whole write.
-    Stretched(usize),
+    ZeroFilled(usize),
 }
 
 impl fmt::Display for Change {
@@ -75,7 +75,7 @@ impl fmt::Display for Persistence {
             Self::Lost => f.write_str("lost"),
             Self::Kept => f.write_str("kept"),
             Self::Torn(count) => write!(f, "torn after {count}"),
-            Self::Stretched(count) => write!(f, "zeros after {count}"),
+            Self::ZeroFilled(count) => write!(f, "zeros after {count}"),
         }
     }
 }
@@ -115,7 +115,7 @@ impl Change {
             (Self::Write { file, offset, bytes }, Persistence::Torn(count)) => {
                 files.write(*file, *offset, &bytes[..count]);
             }
-            (Self::Write { file, offset, bytes }, Persistence::Stretched(count)) => {
+            (Self::Write { file, offset, bytes }, Persistence::ZeroFilled(count)) => {
                 let end = offset + bytes.len() as u64;
                 let length = end.max(files.content(*file).len() as u64);
                 files.write(*file, *offset, &bytes[..count]);
@@ -140,7 +140,7 @@ fn forget(files: &mut Files, path: &Path, file: FileNo) {
     }
 }
 
-impl Cut {
+impl CrashPoint {
     /// The crash point before the first operation.
     pub(crate) fn before(recording: &Recording) -> Self {
         Self { durable: recording.base.clone(), whole: recording.base.clone(), ..Self::default() }
@@ -181,10 +181,10 @@ impl Cut {
         &self.durable
     }
 
-    /// The files on disk after a power loss. `fates` says whether each pending change is kept, lost or torn.
-    pub(crate) fn files(&self, fates: &[Persistence]) -> Files {
+    /// The files on disk after a power loss. `outcomes` says whether each pending change is kept, lost or torn.
+    pub(crate) fn files(&self, outcomes: &[Persistence]) -> Files {
         let mut files = self.durable.clone();
-        for (change, persistence) in self.pending.iter().zip(fates) {
+        for (change, persistence) in self.pending.iter().zip(outcomes) {
             change.apply(&mut files, *persistence);
         }
         // A file is lost if its directory is lost.

@@ -18,7 +18,7 @@ pub(super) fn env(seed: u64) -> Env {
 
 /// A machine on which no program ever ends.
 pub(super) fn host(env: &Env) -> Host {
-    let keeper = SimulatedKeeper::new(Arc::new(Idle(env.clone())));
+    let keeper = SimulatedKeeper::new(Arc::new(EndlessPrograms(env.clone())));
     Host { boot_id: "one".into(), keeper: KeeperKind::Simulated(keeper) }
 }
 
@@ -49,9 +49,9 @@ impl Environment for SimulatedEnvironment {
     }
 }
 
-struct Idle(Env);
+struct EndlessPrograms(Env);
 
-impl ProgramSimulator for Idle {
+impl ProgramSimulator for EndlessPrograms {
     fn env(&self) -> Env {
         self.0.clone()
     }

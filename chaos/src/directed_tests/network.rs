@@ -14,19 +14,19 @@ type Pending<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
 const PIPE_BYTES: usize = 64 << 10;
 
 /// Returns the network, and the client's end of the connection to `address`.
-pub(super) fn visited(address: &'static str) -> (Net, DuplexStream) {
-    let (visitor, door) = tokio::io::duplex(PIPE_BYTES);
-    (Net::new(SingleConnection { address, visitor: Mutex::new(Some(door)) }), visitor)
+pub(super) fn single_connection(address: &'static str) -> (Net, DuplexStream) {
+    let (client_end, server_end) = tokio::io::duplex(PIPE_BYTES);
+    (Net::new(SingleConnection { address, incoming: Mutex::new(Some(server_end)) }), client_end)
 }
 
 struct SingleConnection {
     address: &'static str,
-    visitor: Mutex<Option<DuplexStream>>,
+    incoming: Mutex<Option<DuplexStream>>,
 }
 
 struct SingleListener {
     address: String,
-    visitor: Option<DuplexStream>,
+    incoming: Option<DuplexStream>,
 }
 
 impl Network for SingleConnection {
@@ -35,18 +35,18 @@ impl Network for SingleConnection {
     }
 
     fn listen<'a>(&'a self, address: &'a str) -> Pending<'a, Box<dyn Listener>> {
-        let mut waiting = self.visitor.lock().unwrap_or_else(PoisonError::into_inner);
-        let visitor = if address == self.address { waiting.take() } else { None };
-        let door = SingleListener { address: address.to_owned(), visitor };
-        Box::pin(async move { Ok(Box::new(door) as Box<dyn Listener>) })
+        let mut waiting = self.incoming.lock().unwrap_or_else(PoisonError::into_inner);
+        let incoming = if address == self.address { waiting.take() } else { None };
+        let listener = SingleListener { address: address.to_owned(), incoming };
+        Box::pin(async move { Ok(Box::new(listener) as Box<dyn Listener>) })
     }
 }
 
 impl Listener for SingleListener {
     fn accept(&mut self) -> Pending<'_, (Stream, String)> {
-        let visitor = self.visitor.take();
+        let incoming = self.incoming.take();
         Box::pin(async move {
-            match visitor {
+            match incoming {
                 Some(stream) => Ok((Box::new(stream) as Stream, "a visitor".to_owned())),
                 None => pending().await,
             }

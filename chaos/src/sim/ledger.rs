@@ -13,14 +13,14 @@ pub(super) const LEDGER: &str = "/ledger";
 
 /// The ledger. Clones share it.
 #[derive(Debug, Clone)]
-pub(super) struct Sink {
+pub(super) struct Ledger {
     time: Time,
     text: Arc<Mutex<Vec<u8>>>,
     /// An in-memory disk that is used only for its file lock.
     lock: MemoryDisk,
 }
 
-impl Sink {
+impl Ledger {
     pub(super) fn new(time: Time) -> Self {
         Self { time, text: Arc::default(), lock: MemoryDisk::new() }
     }
@@ -45,7 +45,7 @@ impl Sink {
 
     /// A writer that attributes lines to `machine`, whichever name its forager uses.
     pub(super) fn writer(&self, machine: &str) -> Box<dyn DiskWriter> {
-        Box::new(Writer { sink: self.clone(), machine: machine.to_owned() })
+        Box::new(Writer { ledger: self.clone(), machine: machine.to_owned() })
     }
 
     pub(super) fn lock(&self) -> Result<Box<dyn DiskLock>, StorageError> {
@@ -54,14 +54,14 @@ impl Sink {
 }
 
 struct Writer {
-    sink: Sink,
+    ledger: Ledger,
     machine: String,
 }
 
 impl DiskWriter for Writer {
     fn write(&mut self, bytes: &[u8]) -> Result<(), StorageError> {
         let line: Line = serde_json::from_slice(bytes).expect("tools write one line at a time");
-        self.sink.write(Line { forager: self.machine.clone(), ..line });
+        self.ledger.write(Line { forager: self.machine.clone(), ..line });
         Ok(())
     }
 

@@ -25,7 +25,7 @@ impl Injection {
             return None;
         }
         sleep(self.fault.lasts).await;
-        impostor.kill().then(|| format!("{} ran (life {})", impostor.name, impostor.lives()))
+        impostor.kill().then(|| format!("{} ran (life {})", impostor.name, impostor.start_count()))
     }
 
     /// Sends random bytes to a random queen's Raft or HTTP port.
@@ -41,7 +41,7 @@ impl Injection {
             bytes.splice(0..0, begins.iter().copied());
         }
         let to = Host(queen).address(port);
-        let end = self.say(&to, &bytes).await?;
+        let end = self.send_bytes(&to, &bytes).await?;
         let (process, sent) = (format!("queen-{queen}"), format!("{} random bytes sent to {to}", bytes.len()));
         self.harness.collector.writer(format!("stranger-{}", self.fault.number)).write(What::Hostile {
             to: process,
@@ -53,13 +53,13 @@ impl Injection {
 
     /// Replays the first bytes of an earlier connection on a new one.
     pub(super) async fn replay(&self) -> Option<String> {
-        let (to, bytes) = self.harness.fabric.overheard()?;
-        self.say(&to, &bytes).await?;
+        let (to, bytes) = self.harness.fabric.recent_connection()?;
+        self.send_bytes(&to, &bytes).await?;
         Some(format!("{} bytes were replayed to {to}", bytes.len()))
     }
 
     /// Sends bytes to an address and classifies the response. `None` if connecting or writing fails.
-    async fn say(&self, to: &str, bytes: &[u8]) -> Option<HostileEnd> {
+    async fn send_bytes(&self, to: &str, bytes: &[u8]) -> Option<HostileEnd> {
         let mut stream = timeout(RESPONSE_TIMEOUT, self.harness.net.connect(to)).await.ok()?.ok()?;
         stream.write_all(bytes).await.ok()?;
         let mut answer = [0; 64];

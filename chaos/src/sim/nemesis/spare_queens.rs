@@ -26,53 +26,53 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(150);
 
 impl Injection {
     /// Adds a spare queen and promotes it. In half of the cases, also tries to remove it when the fault ends.
-    pub(super) async fn welcome(&self) -> Option<String> {
-        let newcomer = self.harness.newcomer()?;
-        newcomer.start();
+    pub(super) async fn add_spare_queen(&self) -> Option<String> {
+        let spare = self.harness.take_spare_queen()?;
+        spare.start();
         let until = Instant::now() + self.fault.lasts.max(MIN_DURATION);
-        let comes = MemberChange::Come.granted(&self.harness, newcomer.host, until).await;
-        let votes = comes && MemberChange::Vote.granted(&self.harness, newcomer.host, until).await;
+        let was_added = MemberChange::Add.retry_until(&self.harness, spare.host, until).await;
+        let was_promoted = was_added && MemberChange::Promote.retry_until(&self.harness, spare.host, until).await;
         sleep_until(until).await;
         if self.fault.pick.is_multiple_of(2) {
-            dismiss(&self.harness, &newcomer, Instant::now() + RETRY_WINDOW).await;
+            remove_spare_queen(&self.harness, &spare, Instant::now() + RETRY_WINDOW).await;
         }
-        comes.then(|| format!("{} came{}", newcomer.name, if votes { ", and had a vote" } else { "" }))
+        was_added.then(|| format!("{} came{}", spare.name, if was_promoted { ", and had a vote" } else { "" }))
     }
 }
 
 /// Removes all spare queens, which restores the initial membership.
-pub(in crate::sim) async fn dismiss_all(harness: &Harness) -> anyhow::Result<()> {
-    for newcomer in harness.newcomers().iter().filter(|newcomer| newcomer.lives() > 0) {
-        let gone = dismiss(harness, newcomer, Instant::now() + REMOVAL_TIMEOUT).await;
-        ensure!(gone, "{} cannot be removed", newcomer.name);
+pub(in crate::sim) async fn remove_spare_queens(harness: &Harness) -> anyhow::Result<()> {
+    for spare in harness.spare_queens().iter().filter(|spare| spare.start_count() > 0) {
+        let was_removed = remove_spare_queen(harness, spare, Instant::now() + REMOVAL_TIMEOUT).await;
+        ensure!(was_removed, "{} cannot be removed", spare.name);
     }
     Ok(())
 }
 
 /// Allows a spare queen to exit, and removes it from the cluster. Returns whether the removal succeeded.
-async fn dismiss(harness: &Harness, newcomer: &Arc<Machine>, until: Instant) -> bool {
-    newcomer.dismiss();
-    let gone = MemberChange::Go.granted(harness, newcomer.host, until).await;
-    if gone {
-        newcomer.kill();
+async fn remove_spare_queen(harness: &Harness, spare: &Arc<Machine>, until: Instant) -> bool {
+    spare.expect_exit();
+    let was_removed = MemberChange::Remove.retry_until(harness, spare.host, until).await;
+    if was_removed {
+        spare.kill();
     }
-    gone
+    was_removed
 }
 
 /// A membership change: add, promote or remove.
 #[derive(Debug, Clone, Copy)]
 enum MemberChange {
-    Come,
-    Vote,
-    Go,
+    Add,
+    Promote,
+    Remove,
 }
 
 impl MemberChange {
     /// Retries the change until it succeeds or `until` passes. Returns whether it succeeded.
-    async fn granted(self, harness: &Harness, newcomer: Host, until: Instant) -> bool {
+    async fn retry_until(self, harness: &Harness, spare: Host, until: Instant) -> bool {
         let client = harness.client(&harness.queen_ids(), TIMEOUT);
         while Instant::now() < until {
-            if self.ask(&client, newcomer).await.is_ok() {
+            if self.request(&client, spare).await.is_ok() {
                 return true;
             }
             sleep(RETRY_INTERVAL).await;
@@ -80,12 +80,12 @@ impl MemberChange {
         false
     }
 
-    async fn ask(self, client: &Client, newcomer: Host) -> Result<(), ClientError> {
-        let id = u64::from(newcomer.0);
+    async fn request(self, client: &Client, spare: Host) -> Result<(), ClientError> {
+        let id = u64::from(spare.0);
         match self {
-            Self::Come => client.add_member(id, &http(newcomer.0), &newcomer.address(RAFT_PORT)).await.map(drop),
-            Self::Vote => client.promote_member(id).await.map(drop),
-            Self::Go => match client.remove_member(id, false).await {
+            Self::Add => client.add_member(id, &http(spare.0), &spare.address(RAFT_PORT)).await.map(drop),
+            Self::Promote => client.promote_member(id).await.map(drop),
+            Self::Remove => match client.remove_member(id, false).await {
                 Err(ClientError::Refused(problem)) if problem.status == 404 => Ok(()), // removed, or never added
                 removed => removed,
             },

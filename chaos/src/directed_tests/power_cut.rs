@@ -16,20 +16,20 @@ const SNAPSHOTS: u64 = 3;
 /// The maximum size of a snapshot, which spans several chunks.
 const MAX_BYTES: u64 = 1 << 20;
 
-pub(super) fn play(seed: u64) -> Result<(), Violation> {
+pub(super) fn run(seed: u64) -> Result<(), Violation> {
     let mut random = Random::new(seed);
     let disk = MemoryDisk::new();
-    let mut promised = None;
+    let mut synced = None;
     let files = SnapshotFiles::open(Arc::new(disk.clone()), Path::new(FOLDER)).expect("memory takes everything");
     for index in 1..=SNAPSHOTS {
         let length = usize::try_from(1 + random.below(MAX_BYTES)).unwrap_or(1);
         let content = vec![random.next().to_le_bytes()[0]; length];
         files.save(index, b"head", [&content]).expect("memory takes everything");
-        promised = Some((index, content));
+        synced = Some((index, content));
     }
     disk.crash();
     let found = newest(&disk);
-    if !matches!(&found, Ok(found) if *found == promised) {
+    if !matches!(&found, Ok(found) if *found == synced) {
         let found = found.map(|found| found.map(|(index, content)| (index, content.len())));
         let what = format!("a snapshot at index {SNAPSHOTS} was promised, and after a power cut there is {found:?}");
         return Err(Violation::new("S9 what is promised survives", what));

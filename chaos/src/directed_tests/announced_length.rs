@@ -12,7 +12,7 @@ use tokio::runtime::Builder;
 use tokio::time::timeout;
 
 use super::environment::env;
-use super::network::visited;
+use super::network::single_connection;
 use crate::checkers::Violation;
 use crate::random::Random;
 
@@ -30,7 +30,7 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 
 const PAGE_BYTES: u64 = 4 << 10;
 
-pub(super) fn play(seed: u64) -> Result<(), Violation> {
+pub(super) fn run(seed: u64) -> Result<(), Violation> {
     let runtime = Builder::new_current_thread().enable_time().build().expect("a runtime without sockets");
     let length = ANNOUNCED + u32::try_from(Random::new(seed).below(u64::from(ANNOUNCED))).unwrap_or(0);
     let grown = runtime.block_on(announce(seed, length));
@@ -43,7 +43,7 @@ pub(super) fn play(seed: u64) -> Result<(), Violation> {
 
 /// Sends a frame header with this length, and returns by how many bytes this process's address space grew.
 async fn announce(seed: u64, length: u32) -> u64 {
-    let (net, mut stranger) = visited(RAFT);
+    let (net, mut peer) = single_connection(RAFT);
     let (id, address) = (MemberId(1), RAFT.to_owned());
     let member = Member { raft: address.clone(), http: "queen:2".to_owned() };
     let config = ReplicaConfig::new(Name::new("ants").expect("a good name"), id, address, [(id, member)].into());
@@ -53,8 +53,8 @@ async fn announce(seed: u64, length: u32) -> u64 {
     let before = size();
     let header = [length.to_le_bytes(), [0; 4]].concat();
     let answered = async {
-        let _ = stranger.write_all(&header).await; // the queen may close the connection at once
-        let _ = stranger.read_to_end(&mut Vec::new()).await; // only the end of the stream matters
+        let _ = peer.write_all(&header).await; // the queen may close the connection at once
+        let _ = peer.read_to_end(&mut Vec::new()).await; // only the end of the stream matters
     };
     let _ = timeout(TIMEOUT, answered).await; // a queen that awaits the body has allocated its buffer by now
     let grown = size().saturating_sub(before);

@@ -7,7 +7,6 @@ mod assign;
 mod drill;
 mod failure_detector;
 mod fair;
-mod foresee;
 mod in_flight;
 mod item_keys;
 mod liveness;
@@ -17,6 +16,7 @@ mod queue;
 mod recall;
 mod retention;
 mod schedule_plan;
+mod speculation;
 
 use antfarm_model::{Elapsed, ForagerNo, WallTime};
 use antfarm_planted::{Bug, planted};
@@ -25,12 +25,12 @@ use crate::command::Command;
 use crate::machine::State;
 use crate::state::Policy;
 pub use failure_detector::mark_silent;
-pub use foresee::{Foreseen, foresee};
 pub use in_flight::InFlight;
 pub use item_keys::ItemKeys;
 pub use liveness::{Contact, Liveness, stall};
 pub use recall::recalls;
 pub use schedule_plan::{PendingSchedule, SchedulePlan};
+pub use speculation::{Foreseen, foresee};
 
 /// The time of a decision.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -70,14 +70,14 @@ pub fn decide(
         commands.extend(failure_detector::detect_failures(state, in_flight, now, liveness, policy));
         commands.extend(drill::clean_up(state, in_flight, now));
     }
-    commands.extend(retention::retire(state, in_flight, now, policy, budget.sweep));
+    commands.extend(retention::remove_expired(state, in_flight, now, policy, budget.sweep));
     if planted(Bug::WorkTakenBack) {
         let open = state.foragers().flat_map(|forager| forager.attempts().map(|(id, open)| (forager.no, *id, open)));
         let former = open.filter(|(_, _, open)| open.assigned_at < liveness.since);
         commands.extend(former.map(|(forager, id, _)| Command::Return { forager, attempts: id.into() }));
     }
-    let judged = commands.iter().filter_map(liveness_subject).collect();
-    commands.extend(assign::assign(state, in_flight, now, liveness, &judged, budget.instances));
+    let liveness_changes = commands.iter().filter_map(liveness_subject).collect();
+    commands.extend(assign::assign(state, in_flight, now, liveness, &liveness_changes, budget.instances));
     commands
 }
 

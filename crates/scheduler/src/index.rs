@@ -5,12 +5,12 @@
 
 mod forager_set;
 mod free;
-mod lanes;
 mod open_attempts;
 mod ready;
 mod roots;
 mod schedules;
 mod shares;
+mod subqueues;
 mod throttle;
 mod timers;
 mod unproven;
@@ -28,10 +28,10 @@ use schedules::ScheduleIndex;
 use throttle::Throttle;
 use unproven::Unproven;
 
-pub(crate) use free::Wanted;
-pub(crate) use lanes::{Head, Lane};
+pub(crate) use free::Capacity;
 pub(crate) use roots::Roots;
 pub(crate) use shares::{Rank, Shares};
+pub(crate) use subqueues::{QueueItem, SubqueueId};
 pub(crate) use timers::{Timer, Timers};
 
 /// All indexes.
@@ -89,8 +89,8 @@ impl Index {
         }
         index.count_lingering(core);
         index.count_usage(core, core.limited_tools());
-        index.follow_order(core);
-        index.settle(core, core.limited_tools().collect(), core.graphs.keys().copied().collect());
+        index.sync_fair_order(core);
+        index.refresh_limits(core, core.limited_tools().collect(), core.graphs.keys().copied().collect());
         for (upload, parts) in &core.uploads {
             index.timers.at_elapsed(parts.dropped_at, Timer::Upload(*upload));
         }
@@ -112,7 +112,7 @@ impl Index {
     }
 
     /// Rebuilds the indexes that depend on [`Core::counts_lingering`]. The caller must then pass all limited tools and
-    /// graphs to `settle`.
+    /// graphs to `refresh_limits`.
     pub(crate) fn count_lingering(&mut self, core: &Core) {
         self.schedules = ScheduleIndex::rebuild(core, |graph| self.open_attempts.open_of(graph) > 0);
         self.throttle.unproven = Unproven::rebuild(core);
@@ -141,7 +141,7 @@ impl Index {
     }
 
     /// Builds or drops the index of the fair order, to match the configured order. O(graphs) when it builds the index.
-    pub(crate) fn follow_order(&mut self, core: &Core) {
+    pub(crate) fn sync_fair_order(&mut self, core: &Core) {
         if core.settings.is_none_or(|settings| settings.order != Order::Fair) {
             self.shares = None;
         } else if self.shares.is_none() {
@@ -152,7 +152,7 @@ impl Index {
 
     /// Updates the indexes that only `decide` reads, after the attempts or limits of these tools and graphs have
     /// changed.
-    pub(crate) fn settle(&mut self, core: &Core, mut tools: BTreeSet<ToolNo>, mut graphs: BTreeSet<GraphNo>) {
+    pub(crate) fn refresh_limits(&mut self, core: &Core, mut tools: BTreeSet<ToolNo>, mut graphs: BTreeSet<GraphNo>) {
         tools.extend(self.throttle.due(core.elapsed));
         for tool in tools {
             if self.throttle.refresh_tool(tool, core.limiter(tool), core.elapsed) {
@@ -161,8 +161,8 @@ impl Index {
         }
         for &graph in &graphs {
             let most = core.graphs.get(&graph).and_then(|graph| graph.shape().max_parallel());
-            let is_held = most.is_some_and(|most| self.parallel(graph) >= most);
-            if self.throttle.refresh_graph(graph, is_held) {
+            let is_throttled = most.is_some_and(|most| self.parallel(graph) >= most);
+            if self.throttle.refresh_graph(graph, is_throttled) {
                 self.ready.touch_graph(graph);
             }
         }
@@ -173,7 +173,7 @@ impl Index {
                 shares.refresh(graph, ready, open_attempts);
             }
         }
-        ready.settle(throttle);
+        ready.reorder(throttle);
     }
 
     /// Memory use in bytes. O(graphs).

@@ -15,7 +15,7 @@ impl Step<'_> {
         let fence = self.fence();
         let graph = self.graph(instances.graph)?;
         let shape = Arc::clone(&graph.shape);
-        let alike: Vec<Instances> = graph.equal_runs(instances).collect();
+        let alike: Vec<Instances> = graph.equal_ranges(instances).collect();
         for instances in alike {
             self.open(&Attempts { instances, fence }, forager, &shape);
         }
@@ -67,7 +67,7 @@ impl Step<'_> {
         let running = (graph.phase == GraphPhase::Running && !graph.forbids_start(instances.node))
             || planted(Bug::CancelNotChecked);
         let fence = self.fence();
-        let ready = graph.equal_runs(instances).all(|alike| {
+        let ready = graph.equal_ranges(instances).all(|alike| {
             graph.instance(alike.node, alike.start).is_some_and(|instance| {
                 instance.state == InstanceState::Ready
                     && instance.closed.iter().all(|closed| closed.fence != fence)

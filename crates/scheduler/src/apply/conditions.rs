@@ -66,7 +66,7 @@ impl Step<'_> {
             return None;
         }
         self.graph_mut(by.graph)?.stopped_by = Some(by);
-        self.cancel_barred(by.graph);
+        self.cancel_blocked_attempts(by.graph);
         Some(Task::Halt { next: 0 })
     }
 

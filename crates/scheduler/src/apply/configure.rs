@@ -17,7 +17,7 @@ impl Step<'_> {
             let longest = LeaseTerms { ttl: old.ttl, drift_percent: old.drift_percent.max(new.drift_percent) };
             core.lease_horizon = core.lease_horizon.max(core.elapsed.plus(longest.patience()));
         }
-        self.state.index.follow_order(&self.state.core);
+        self.state.index.sync_fair_order(&self.state.core);
         Reply::Done
     }
 }

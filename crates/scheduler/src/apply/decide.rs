@@ -12,7 +12,7 @@ impl Step<'_> {
         let id = decision.instance;
         self.graph(id.graph)?;
         let instance = self.instance(id).ok_or(Refusal::UnknownInstance)?;
-        if let Some(before) = decided_before(instance, decision) {
+        if let Some(before) = answer_if_decided(instance, decision) {
             return before;
         }
         if instance.state != InstanceState::NeedsDecision {
@@ -25,7 +25,7 @@ impl Step<'_> {
         match &decision.verdict {
             Verdict::Retry { assume_ended } if !assume_ended && !last.ending.is_proven() => Err(Refusal::EndNotProven),
             Verdict::Retry { .. } => {
-                self.note(decision);
+                self.record_decision(decision);
                 if self.state.precedes_restore(decision.fence) {
                     self.retry_restored(id);
                 } else {
@@ -38,12 +38,12 @@ impl Step<'_> {
             }
             Verdict::Succeed { result } if result.len() > Command::MAX_RESULT_BYTES => Err(Refusal::ResultTooLarge),
             Verdict::Succeed { result } => {
-                self.note(decision);
+                self.record_decision(decision);
                 self.succeed(&Instances::one(id), result, None);
                 Ok(Reply::Decided { new: true })
             }
             Verdict::Fail => {
-                self.note(decision);
+                self.record_decision(decision);
                 self.fail(id, Failure::Decided { by: &decision.by, why: &decision.why });
                 Ok(Reply::Decided { new: true })
             }
@@ -51,7 +51,7 @@ impl Step<'_> {
     }
 
     /// Stores the verdict, its author and the reason with the instance's last attempt.
-    fn note(&mut self, decision: &Decision) {
+    fn record_decision(&mut self, decision: &Decision) {
         let Decision { by, why, verdict, .. } = decision;
         let decided = Decided { verdict: verdict.kind(), by: Arc::clone(by), why: Arc::clone(why), at: self.wall() };
         if let Some(last) =
@@ -64,7 +64,7 @@ impl Step<'_> {
 
 /// The reply for an attempt that already has a decision. An identical decision succeeds, because it may be a resend
 /// after a lost reply; a different decision is refused. Neither changes the state.
-fn decided_before(instance: &Instance, decision: &Decision) -> Option<Answer> {
+fn answer_if_decided(instance: &Instance, decision: &Decision) -> Option<Answer> {
     let attempt = instance.closed.iter().find(|closed| closed.fence == decision.fence)?;
     let before = attempt.decided.as_deref()?;
     let other_result = match &decision.verdict {

@@ -34,7 +34,7 @@ impl Step<'_> {
         let due = |at: Option<Elapsed>| at.is_some_and(|at| at <= now);
         let Some(record) = self.state.forager(forager).filter(|record| due(record.forget_at)) else { return };
         let name = record.name.clone();
-        if !record.is_gone() || self.is_waited_for(&name) {
+        if !record.is_gone() || self.has_pinned_nodes(&name) {
             self.schedule_removal(forager);
             return;
         }
@@ -53,7 +53,7 @@ impl Step<'_> {
         self.emit(Event::ForagerForgotten { forager, name });
     }
 
-    fn is_waited_for(&self, name: &Name) -> bool {
+    fn has_pinned_nodes(&self, name: &Name) -> bool {
         self.state.core.graphs.values().any(|graph| graph.finished_at.is_none() && graph.shape().pins(name))
     }
 }

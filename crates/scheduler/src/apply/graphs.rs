@@ -10,21 +10,21 @@ use crate::state::{CancelReason, GraphPhase, GraphState, InstanceId, InstanceSta
 impl Step<'_> {
     /// Sets a graph's final state, stops its assignments and cancels its open attempts. Unstarted instances are not
     /// modified, only reported as cancelled or skipped. O(log n) plus the open attempts.
-    pub(super) fn stop_graph(&mut self, graph: GraphNo, fate: GraphState, by: Option<InstanceId>) {
+    pub(super) fn stop_graph(&mut self, graph: GraphNo, final_state: GraphState, by: Option<InstanceId>) {
         let Some(record) = self.graph_mut(graph) else { return };
         if matches!(record.phase, GraphPhase::Stopped(_)) {
             return;
         }
-        record.phase = GraphPhase::Stopped(fate);
+        record.phase = GraphPhase::Stopped(final_state);
         record.stopped_by = by;
         self.drop_pending_work(graph);
-        self.cancel_barred(graph);
-        self.emit(Event::Graph { graph, state: fate, finished: false });
+        self.cancel_blocked_attempts(graph);
+        self.emit(Event::Graph { graph, state: final_state, finished: false });
         self.finish_graph(graph);
     }
 
     /// Cancels the attempts of the nodes that may no longer run.
-    pub(super) fn cancel_barred(&mut self, graph: GraphNo) {
+    pub(super) fn cancel_blocked_attempts(&mut self, graph: GraphNo) {
         let Some(record) = self.state.graph(graph) else { return };
         let open = self.state.open_attempts(graph).filter(|(id, _)| record.forbids_start(id.instance.node));
         let open: Vec<_> = open.map(|(id, forager)| (*id, forager)).collect();
@@ -41,7 +41,7 @@ impl Step<'_> {
 
     fn drop_pending_work(&mut self, graph: GraphNo) {
         self.state.index.ready.remove(graph);
-        self.state.index.timers.forget_schedule(&self.state.core.graphs[&graph]);
+        self.state.index.timers.cancel_schedule(&self.state.core.graphs[&graph]);
         self.drop_tasks(graph);
     }
 
@@ -54,8 +54,8 @@ impl Step<'_> {
         }
         let any = |state| record.counts.of(state) > 0;
         let halted_by = record.stopped_by.and_then(|id| record.instance(id.node, id.index)).map(|by| by.state);
-        let fate = match record.phase {
-            GraphPhase::Stopped(fate) => fate,
+        let final_state = match record.phase {
+            GraphPhase::Stopped(final_state) => final_state,
             GraphPhase::Running | GraphPhase::Paused if halted_by == Some(InstanceState::Expired) => {
                 GraphState::Expired
             }
@@ -64,11 +64,11 @@ impl Step<'_> {
             GraphPhase::Running | GraphPhase::Paused => GraphState::Succeeded,
         };
         let Some(record) = self.graph_mut(graph) else { return };
-        record.phase = GraphPhase::Stopped(fate);
+        record.phase = GraphPhase::Stopped(final_state);
         record.finished_at = Some((wall, elapsed));
         self.drop_pending_work(graph);
         self.state.index.finished.insert((elapsed, graph));
-        self.emit(Event::Graph { graph, state: fate, finished: true });
+        self.emit(Event::Graph { graph, state: final_state, finished: true });
         self.update_run(graph);
     }
 }

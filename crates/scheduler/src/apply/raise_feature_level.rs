@@ -26,7 +26,7 @@ impl Step<'_> {
     fn reset_checkpoints(&mut self) {
         let timers = &mut self.state.index.timers;
         for graph in self.state.core.graphs.values_mut().filter(|graph| graph.checkpoint != Checkpoint::default()) {
-            timers.forget_schedule(graph);
+            timers.cancel_schedule(graph);
             Arc::make_mut(graph).checkpoint = Checkpoint::default();
             timers.set_schedule(graph);
         }

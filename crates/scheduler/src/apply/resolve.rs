@@ -62,9 +62,9 @@ impl Step<'_> {
             }
             Ok(None) => {
                 let literal = spec.json().len().saturating_sub(next as usize * Reference::PLACEHOLDER.len());
-                self.conclude(graph, shape, node, Ok(literal + bytes as usize));
+                self.make_ready_or_fail(graph, shape, node, Ok(literal + bytes as usize));
             }
-            Err(error) => self.conclude(graph, shape, node, Err(error)),
+            Err(error) => self.make_ready_or_fail(graph, shape, node, Err(error)),
         }
     }
 
@@ -74,11 +74,11 @@ impl Step<'_> {
         let Some(template) = results.template(node) else { return };
         let size = template.render(None, self.state.args_limit()).map(|json| json.len());
         self.charge((results.scanned() + size.as_ref().map_or(0, |size| *size)) / cost::BULK);
-        self.conclude(graph, shape, node, size);
+        self.make_ready_or_fail(graph, shape, node, size);
     }
 
     /// Makes a node ready or fails it, given the size of its arguments.
-    fn conclude(&mut self, graph: GraphNo, shape: &Shape, node: NodeNo, size: Result<usize, RenderError>) {
+    fn make_ready_or_fail(&mut self, graph: GraphNo, shape: &Shape, node: NodeNo, size: Result<usize, RenderError>) {
         let size = match size {
             Ok(size) => size,
             Err(error) => {

@@ -124,7 +124,7 @@ fn require_decisions(graph: &mut GraphRecord, unknown: &ClosedAttempt) {
     let [of_one, of_items] = [Failure::Restored, Failure::RestoredWithoutList].map(Failure::text);
     for (node, _) in shape.nodes().filter(|(node, _)| shape.is_irrevocable(*node)) {
         let (all, why) = (graph.all_of(node), if graph.lacks_list(node) { &of_items } else { &of_one });
-        for run in graph.equal_runs(&all).collect::<Vec<_>>() {
+        for run in graph.equal_ranges(&all).collect::<Vec<_>>() {
             let Some(before) = graph.instance(node, run.start).map(|first| first.state) else { continue };
             if before.is_final() {
                 continue;

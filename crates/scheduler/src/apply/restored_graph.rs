@@ -137,7 +137,7 @@ impl Step<'_> {
     fn rewind_schedule(&mut self, graph: GraphNo, change: impl FnOnce(&mut Arc<Shape>)) {
         let State { core, index, .. } = &mut *self.state;
         let Some(record) = core.graphs.get_mut(&graph).map(Arc::make_mut) else { return };
-        index.timers.forget_schedule(record);
+        index.timers.cancel_schedule(record);
         record.checkpoint.fired = 0;
         change(&mut record.shape);
     }

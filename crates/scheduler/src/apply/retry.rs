@@ -110,7 +110,7 @@ fn reset_instances(record: &mut GraphRecord, node: NodeNo, scope: Scope) -> u32 
         return 1;
     }
     let (all, mut reset) = (record.all_of(node), 0);
-    for run in record.equal_runs(&all).collect::<Vec<_>>() {
+    for run in record.equal_ranges(&all).collect::<Vec<_>>() {
         let Some(first) = record.instance(node, run.start).filter(|first| scope.includes(first)) else { continue };
         reset += run.len;
         if *first == Instance::default() {

@@ -30,7 +30,7 @@ impl State {
         for graph in self.core.graphs.values_mut() {
             let due = graph.shape().schedule().partition_point(|(moment, _)| *moment <= wall);
             if let Some(due) = u32::try_from(due).ok().filter(|due| *due < graph.checkpoint.fired) {
-                timers.forget_schedule(graph);
+                timers.cancel_schedule(graph);
                 Arc::make_mut(graph).checkpoint.fired = due;
                 timers.set_schedule(graph);
             }

@@ -244,7 +244,7 @@ impl Step<'_> {
         let State { core, index, .. } = &mut *self.state;
         let record = Arc::make_mut(core.schedules.records.get_mut(id)?);
         index.schedules.remove(record);
-        record.digest.forget();
+        record.digest.clear();
         let result = change(record);
         index.schedules.insert(record);
         Some(result)

@@ -75,7 +75,7 @@ impl<'a> Step<'a> {
             index.refresh_forager(forager, core.applied.index);
         }
         index.ready.advance((core.backlog.budget as usize).div_ceil(cost::MOVE), garbage);
-        index.settle(core, self.metered_tools, self.metered_graphs);
+        index.refresh_limits(core, self.metered_tools, self.metered_graphs);
         self.events
     }
 

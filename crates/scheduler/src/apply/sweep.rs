@@ -21,7 +21,7 @@ impl Step<'_> {
                 return;
             }
         }
-        let run = rest.take_first(self.run_length(&rest, &change).unwrap_or(1));
+        let run = rest.take_first(self.batch_len(&rest, &change).unwrap_or(1));
         self.charge(run.len as usize / cost::BULK);
         if rest.len > 0 {
             self.run_next(Task::Sweep { node, next: rest.start, change: change.clone() });
@@ -40,7 +40,7 @@ impl Step<'_> {
     }
 
     /// How many instances can be handled together with the same effects and events as one by one.
-    fn run_length(&self, rest: &Instances, change: &Change) -> Option<u32> {
+    fn batch_len(&self, rest: &Instances, change: &Change) -> Option<u32> {
         if rest.len == 1 {
             return None;
         }
@@ -60,7 +60,7 @@ impl Step<'_> {
             let is_final = |index: &u32| graph.instance(rest.node, *index).is_some_and(|one| one.state.is_final());
             return batch.range().take_while(is_final).last().map(|last| last + 1 - rest.start);
         }
-        graph.equal_runs(&batch).next().map(|run| run.len)
+        graph.equal_ranges(&batch).next().map(|run| run.len)
     }
 }
 

@@ -24,7 +24,7 @@ impl Step<'_> {
     fn fire(&mut self, timer: Timer) {
         match timer {
             Timer::Deadline(graph) | Timer::NotBefore(graph) => self.fire_schedule(graph),
-            Timer::Hold(id) if self.is_active(id.graph) => self.fire_hold(id),
+            Timer::Hold(id) if self.is_active(id.graph) => self.end_backoff(id),
             Timer::Hold(_) => {}
             Timer::Timeout(id) => {
                 if let Some(forager) = self.state.holder(&id) {
@@ -49,10 +49,10 @@ impl Step<'_> {
         }
     }
 
-    fn fire_hold(&mut self, id: InstanceId) {
+    fn end_backoff(&mut self, id: InstanceId) {
         let now = self.elapsed();
-        let due = self.instance(id).is_some_and(|held| {
-            held.state == InstanceState::Waiting && held.held_until.is_some_and(|until| until <= now)
+        let due = self.instance(id).is_some_and(|instance| {
+            instance.state == InstanceState::Waiting && instance.held_until.is_some_and(|until| until <= now)
         });
         if due {
             self.charge(cost::MOVE);

@@ -22,12 +22,12 @@ pub struct Chunked<T> {
 struct Chunk<T> {
     elements: Vec<T>,
     digest: Memo<[u8; 32]>,
-    bytes_beside: Memo<usize>,
+    owned_bytes: Memo<usize>,
 }
 
 impl<T> From<Vec<T>> for Chunk<T> {
     fn from(elements: Vec<T>) -> Self {
-        Self { elements, digest: Memo::default(), bytes_beside: Memo::default() }
+        Self { elements, digest: Memo::default(), owned_bytes: Memo::default() }
     }
 }
 
@@ -35,8 +35,8 @@ impl<T: Clone> Chunk<T> {
     /// Mutable access to the elements. Copies a shared chunk first, and clears the cached values.
     fn change(shared: &mut Arc<Self>) -> &mut Vec<T> {
         let chunk = Arc::make_mut(shared);
-        chunk.digest.forget();
-        chunk.bytes_beside.forget();
+        chunk.digest.clear();
+        chunk.owned_bytes.clear();
         &mut chunk.elements
     }
 }
@@ -160,12 +160,12 @@ impl<T: Clone + PartialEq> Chunked<T> {
         self.chunks.iter().zip(&other.chunks).filter(|(own, others)| !Arc::ptr_eq(own, others)).count()
     }
 
-    /// Memory use in bytes. `beside` returns the heap bytes that a chunk's elements own, and is cached until the chunk
+    /// Memory use in bytes. `heap_bytes` returns the heap bytes that a chunk's elements own, and is cached until the chunk
     /// changes. Adjacent shared chunks count once.
-    pub(crate) fn bytes(&self, beside: impl Fn(&[T]) -> usize) -> usize {
+    pub(crate) fn bytes(&self, heap_bytes: impl Fn(&[T]) -> usize) -> usize {
         let of_chunk = |chunk: &Arc<Chunk<T>>| {
             let elements = &chunk.elements;
-            let owned = chunk.bytes_beside.of(|| beside(elements));
+            let owned = chunk.owned_bytes.of(|| heap_bytes(elements));
             allocated(COUNTERS + size_of::<Chunk<T>>()) + allocated(elements.capacity() * size_of::<T>()) + owned
         };
         let mut before: Option<&Arc<Chunk<T>>> = None;
@@ -287,26 +287,26 @@ mod tests {
     #[test]
     fn only_changed_chunks_recompute_their_digest_and_size() {
         let mut numbers: Chunked<usize> = (0..1_000).collect();
-        let (asked, counted) = (Cell::new(0), Cell::new(0));
-        let ask = |numbers: &Chunked<usize>| -> Vec<[u8; 32]> {
+        let (digest_calls, counted) = (Cell::new(0), Cell::new(0));
+        let measure = |numbers: &Chunked<usize>| -> Vec<[u8; 32]> {
             let digest = |all: &[usize]| {
-                asked.set(asked.get() + 1);
+                digest_calls.set(digest_calls.get() + 1);
                 [u8::try_from(all.iter().sum::<usize>() % 251).expect("less than 251"); 32]
             };
-            let beside = |all: &[usize]| {
+            let heap_bytes = |all: &[usize]| {
                 counted.set(counted.get() + all.len());
                 all.len()
             };
-            assert_eq!(numbers.bytes(beside) - numbers.bytes(|_| 0), 0, "what was counted is kept");
+            assert_eq!(numbers.bytes(heap_bytes) - numbers.bytes(|_| 0), 0, "what was counted is kept");
             numbers.digests(digest).copied().collect()
         };
-        let before = ask(&numbers);
-        assert_eq!((asked.get(), counted.get()), (4, 1_000));
+        let before = measure(&numbers);
+        assert_eq!((digest_calls.get(), counted.get()), (4, 1_000));
         let copy = numbers.clone();
         *numbers.get_mut(300).expect("there are a thousand") = 0;
-        let after = ask(&numbers);
-        assert_eq!((asked.get(), counted.get()), (5, 1_256));
+        let after = measure(&numbers);
+        assert_eq!((digest_calls.get(), counted.get()), (5, 1_256));
         assert!((0..4).all(|chunk| (before[chunk] == after[chunk]) == (chunk != 1)));
-        assert_eq!((ask(&copy), asked.get()), (before, 5));
+        assert_eq!((measure(&copy), digest_calls.get()), (before, 5));
     }
 }

@@ -14,7 +14,7 @@ impl<T> Memo<T> {
     }
 
     /// Clears the cache. Call this whenever the owner changes.
-    pub(crate) fn forget(&mut self) {
+    pub(crate) fn clear(&mut self) {
         self.0.take();
     }
 }
@@ -49,7 +49,7 @@ mod tests {
         assert_eq!((*memo.of(|| 1), *memo.of(|| 2)), (1, 1));
         let copy = memo.clone();
         assert_eq!(*copy.of(|| 3), 3);
-        memo.forget();
+        memo.clear();
         assert_eq!(*memo.of(|| 4), 4);
         assert_eq!(memo, copy);
     }

@@ -17,7 +17,7 @@ use super::liveness::Liveness;
 use super::placer::Placer;
 use super::queue::{ClassQueue, Queue};
 use crate::command::Command;
-use crate::index::Wanted;
+use crate::index::Capacity;
 use crate::machine::State;
 use crate::state::{InstanceId, Instances, Turns};
 
@@ -28,43 +28,43 @@ pub(super) fn assign(
     in_flight: &InFlight,
     now: Now,
     liveness: &Liveness,
-    judged: &BTreeSet<ForagerNo>,
+    liveness_changes: &BTreeSet<ForagerNo>,
     budget: usize,
 ) -> Vec<Command> {
-    let mut placer = Placer::new(state, in_flight, now, liveness, judged);
-    let runs = match &state.index.shares {
+    let mut placer = Placer::new(state, in_flight, now, liveness, liveness_changes);
+    let assignments = match &state.index.shares {
         Some(shares) => {
             let queues = CostClass::ALL.map(|class| FairQueue::new(shares, &mut placer, class));
             assign_all(queues, placer, budget)
         }
         None => assign_all(CostClass::ALL.map(|class| Queue::of_class(&mut placer, class)), placer, budget),
     };
-    runs.into_commands(state)
+    assignments.into_commands(state)
 }
 
-fn assign_all<'a>(mut queues: [impl ClassQueue<'a>; CLASSES], mut placer: Placer<'a>, budget: usize) -> Runs {
+fn assign_all<'a>(mut queues: [impl ClassQueue<'a>; CLASSES], mut placer: Placer<'a>, budget: usize) -> Assignments {
     let mut turns = placer.in_flight.turns().unwrap_or(placer.state.core.turns);
-    let mut runs = Runs::default();
-    fill(&mut runs, budget, &mut queues, &mut placer, &mut turns);
-    placer.want(Wanted::Room);
-    if CostClass::ALL.into_iter().any(|class| placer.has_left(class)) {
+    let mut assignments = Assignments::default();
+    fill(&mut assignments, budget, &mut queues, &mut placer, &mut turns);
+    placer.set_wanted(Capacity::Room);
+    if CostClass::ALL.into_iter().any(|class| placer.has_capacity_left(class)) {
         for queue in &mut queues {
-            queue.enter_again(&mut placer);
+            queue.begin_prefetching(&mut placer);
         }
-        fill(&mut runs, budget, &mut queues, &mut placer, &mut turns);
+        fill(&mut assignments, budget, &mut queues, &mut placer, &mut turns);
     }
-    runs
+    assignments
 }
 
 /// Places ready instances in order, until none can be placed or the budget is spent.
 fn fill<'a>(
-    runs: &mut Runs,
+    assignments: &mut Assignments,
     budget: usize,
     queues: &mut [impl ClassQueue<'a>; CLASSES],
     placer: &mut Placer<'a>,
     turns: &mut Turns,
 ) {
-    while runs.instances < budget {
+    while assignments.instances < budget {
         if queues.iter().any(ClassQueue::blocks_prefetching) {
             return;
         }
@@ -73,14 +73,14 @@ fn fill<'a>(
             Some((class, forager, instance))
         });
         let Some((class, forager, instance)) = next else { return };
-        runs.push(forager, instance);
+        assignments.push(forager, instance);
         turns.serve(class);
     }
 }
 
 /// Assignments, with adjacent instances merged into ranges.
 #[derive(Default)]
-pub(super) struct Runs {
+pub(super) struct Assignments {
     instances: usize,
     /// For each forager and node, the position in `all` of the range that can still grow.
     open: BTreeMap<(ForagerNo, GraphNo, NodeNo), usize>,
@@ -88,7 +88,7 @@ pub(super) struct Runs {
     all: Vec<(usize, ForagerNo, Instances)>,
 }
 
-impl Runs {
+impl Assignments {
     /// The number of instances.
     pub(super) fn len(&self) -> usize {
         self.instances
@@ -97,10 +97,10 @@ impl Runs {
     pub(super) fn push(&mut self, forager: ForagerNo, id: InstanceId) {
         self.instances += 1;
         let key = (forager, id.graph, id.node);
-        if let Some((last, _, run)) = self.open.get(&key).and_then(|at| self.all.get_mut(*at))
-            && run.start.checked_add(run.len) == Some(id.index)
+        if let Some((last, _, range)) = self.open.get(&key).and_then(|at| self.all.get_mut(*at))
+            && range.start.checked_add(range.len) == Some(id.index)
         {
-            run.len += 1;
+            range.len += 1;
             *last = self.instances;
             return;
         }

@@ -12,7 +12,7 @@ use antfarm_model::{CostClass, ForagerNo, GraphNo};
 
 use super::placer::Placer;
 use super::queue::{ClassQueue, Queue};
-use crate::index::{Lane, Rank, Shares};
+use crate::index::{Rank, Shares, SubqueueId};
 use crate::state::InstanceId;
 
 /// The first round-robin turn number that a decision gives out. It exceeds all turn numbers in the index.
@@ -24,73 +24,88 @@ pub(super) struct FairQueue<'a> {
     shares: &'a Shares,
     class: CostClass,
     /// The unvisited graphs of each lane.
-    lanes: Vec<(&'a Lane, Graphs<'a>)>,
+    subqueues: Vec<(&'a SubqueueId, Graphs<'a>)>,
     /// The first unvisited graph of each lane that a forager may be able to serve.
-    fronts: BinaryHeap<Reverse<(Rank, usize)>>,
+    next_graphs: BinaryHeap<Reverse<(Rank, usize)>>,
     /// The visited graphs.
     queues: BTreeMap<GraphNo, (Rank, Queue<'a>)>,
     /// The visited graphs that may still have an instance to place.
     active: BTreeSet<Rank>,
     next_turn: u64,
-    gives_room: bool,
+    is_prefetching: bool,
     blocks_prefetching: bool,
 }
 
 impl<'a> FairQueue<'a> {
     pub(super) fn new(shares: &'a Shares, placer: &mut Placer<'a>, class: CostClass) -> Self {
-        let (lanes, fronts, queues, active) = Default::default();
-        let (next_turn, gives_room, blocks_prefetching) = (FIRST_NEW_TURN, false, false);
-        let mut queue =
-            Self { shares, class, lanes, fronts, queues, active, next_turn, gives_room, blocks_prefetching };
+        let (subqueues, next_graphs, queues, active) = Default::default();
+        let (next_turn, is_prefetching, blocks_prefetching) = (FIRST_NEW_TURN, false, false);
+        let mut queue = Self {
+            shares,
+            class,
+            subqueues,
+            next_graphs,
+            queues,
+            active,
+            next_turn,
+            is_prefetching,
+            blocks_prefetching,
+        };
         if !placer.has_room_anywhere() {
             return queue;
         }
         let state = placer.state;
-        for lane in state.index.ready.lanes(class).map(|(_, lane)| lane).chain(placer.permits.released_lanes(class)) {
-            if placer.could_place(class, lane) {
-                let graphs: Box<dyn Iterator<Item = &Rank>> = Box::new(shares.waiting_in(class, lane));
-                queue.lanes.push((lane, graphs.peekable()));
-                queue.enter_lane(queue.lanes.len() - 1);
+        for subqueue in state
+            .index
+            .ready
+            .subqueues(class)
+            .map(|(_, subqueue)| subqueue)
+            .chain(placer.permits.released_subqueues(class))
+        {
+            if placer.could_place(class, subqueue) {
+                let graphs: Box<dyn Iterator<Item = &Rank>> = Box::new(shares.waiting_in(class, subqueue));
+                queue.subqueues.push((subqueue, graphs.peekable()));
+                queue.push_next_graph(queue.subqueues.len() - 1);
             }
         }
         // Visit graphs with an `End` in flight now: closing those attempts ranks them higher than the index shows.
         for graph in placer.permits.graphs_with_ends() {
-            queue.open(placer, graph);
+            queue.visit(placer, graph);
         }
         queue
     }
 
-    fn enter_lane(&mut self, at: usize) {
-        self.fronts.extend(self.lanes[at].1.peek().map(|rank| Reverse((**rank, at))));
+    fn push_next_graph(&mut self, at: usize) {
+        self.next_graphs.extend(self.subqueues[at].1.peek().map(|rank| Reverse((**rank, at))));
     }
 
     /// Visits the graphs that may rank before all graphs in `active`.
     fn admit(&mut self, placer: &mut Placer<'a>) {
-        while let Some(&Reverse((rank, at))) = self.fronts.peek() {
+        while let Some(&Reverse((rank, at))) = self.next_graphs.peek() {
             if self.active.first().is_some_and(|first| *first <= rank) {
                 return;
             }
-            self.fronts.pop();
-            if placer.has_place(self.class, self.lanes[at].0) {
-                self.open_first(placer, at);
+            self.next_graphs.pop();
+            if placer.has_place(self.class, self.subqueues[at].0) {
+                self.visit_first(placer, at);
             }
         }
     }
 
-    fn open_first(&mut self, placer: &mut Placer<'a>, at: usize) {
-        if let Some(rank) = self.lanes[at].1.next() {
-            self.open(placer, rank.graph);
-            self.enter_lane(at);
+    fn visit_first(&mut self, placer: &mut Placer<'a>, at: usize) {
+        if let Some(rank) = self.subqueues[at].1.next() {
+            self.visit(placer, rank.graph);
+            self.push_next_graph(at);
         }
     }
 
-    fn open(&mut self, placer: &mut Placer<'a>, graph: GraphNo) {
+    fn visit(&mut self, placer: &mut Placer<'a>, graph: GraphNo) {
         let known = self.shares.of(self.class, graph).filter(|_| !self.queues.contains_key(&graph));
-        let Some((rank, lanes)) = known else { return };
+        let Some((rank, subqueues)) = known else { return };
         let rank = Rank { open: placer.permits.open_in(graph, self.class), ..*rank };
-        let mut queue = Queue::of_graph(placer, self.class, graph, lanes);
-        if self.gives_room {
-            queue.enter_again(placer);
+        let mut queue = Queue::of_graph(placer, self.class, graph, subqueues);
+        if self.is_prefetching {
+            queue.begin_prefetching(placer);
             self.blocks_prefetching |= queue.blocks_prefetching();
         }
         self.queues.insert(graph, (rank, queue));
@@ -100,7 +115,7 @@ impl<'a> FairQueue<'a> {
 
 impl<'a> ClassQueue<'a> for FairQueue<'a> {
     fn next(&mut self, placer: &mut Placer<'a>) -> Option<(ForagerNo, InstanceId)> {
-        while placer.has_left(self.class) {
+        while placer.has_capacity_left(self.class) {
             self.admit(placer);
             if self.blocks_prefetching {
                 break;
@@ -118,15 +133,15 @@ impl<'a> ClassQueue<'a> for FairQueue<'a> {
         None
     }
 
-    fn enter_again(&mut self, placer: &mut Placer<'a>) {
-        self.gives_room = true;
+    fn begin_prefetching(&mut self, placer: &mut Placer<'a>) {
+        self.is_prefetching = true;
         for (rank, queue) in self.queues.values_mut() {
-            queue.enter_again(placer);
+            queue.begin_prefetching(placer);
             self.blocks_prefetching |= queue.blocks_prefetching();
             self.active.insert(*rank);
         }
-        self.fronts.clear();
-        (0..self.lanes.len()).for_each(|at| self.open_first(placer, at));
+        self.next_graphs.clear();
+        (0..self.subqueues.len()).for_each(|at| self.visit_first(placer, at));
     }
 
     fn blocks_prefetching(&self) -> bool {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use antfarm_model::{CostClass, ForagerNo, GraphNo, NodeNo, ToolNo};
 
-use super::foresee::Foreseen;
+use super::speculation::Foreseen;
 use crate::command::{Command, LeaseCommand};
 use crate::machine::State;
 use crate::state::{AttemptId, Attempts, GraphRecord, InstanceId, Instances, Turns};
@@ -155,7 +155,7 @@ impl InFlight {
     }
 
     /// Whether a proposal other than `proposal` submits graphs.
-    pub(crate) fn submits_beside(&self, proposal: u64) -> bool {
+    pub(crate) fn has_other_submission(&self, proposal: u64) -> bool {
         self.proposals.iter().any(|(number, noted)| *number != proposal && noted.submits)
     }
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use antfarm_model::{CostClass, Elapsed, GraphNo, ToolNo};
 
 use super::in_flight::{InFlight, Tally};
-use crate::index::Lane;
+use crate::index::SubqueueId;
 use crate::machine::State;
 
 pub(super) struct Permits<'a> {
@@ -26,25 +26,25 @@ impl<'a> Permits<'a> {
     }
 
     /// Whether the limits allow one more attempt from the lane.
-    pub(super) fn allow(&mut self, lane: &Lane) -> bool {
-        self.of_tool(lane.tool).is_none_or(|left| *left > 0)
-            && lane.capped.is_none_or(|graph| *self.of_graph(graph) > 0)
+    pub(super) fn allow(&mut self, subqueue: &SubqueueId) -> bool {
+        self.of_tool(subqueue.tool).is_none_or(|left| *left > 0)
+            && subqueue.capped.is_none_or(|graph| *self.of_graph(graph) > 0)
     }
 
     /// Consumes the permits that [`allow`](Self::allow) found.
-    pub(super) fn take(&mut self, lane: &Lane) {
-        let of_graph = lane.capped.and_then(|graph| self.of_graphs.get_mut(&graph));
-        self.of_tools.get_mut(&lane.tool).into_iter().chain(of_graph).for_each(|left| *left -= 1);
+    pub(super) fn take(&mut self, subqueue: &SubqueueId) {
+        let of_graph = subqueue.capped.and_then(|graph| self.of_graphs.get_mut(&graph));
+        self.of_tools.get_mut(&subqueue.tool).into_iter().chain(of_graph).for_each(|left| *left -= 1);
     }
 
     /// The lanes that the index marks as throttled, but that may have a permit again because time has passed or an
     /// `End` is in flight.
-    pub(super) fn released_lanes(&self, class: CostClass) -> BTreeSet<&'a Lane> {
+    pub(super) fn released_subqueues(&self, class: CostClass) -> BTreeSet<&'a SubqueueId> {
         let (ready, throttle) = (&self.state.index.ready, &self.state.index.throttle);
         let tools = throttle.due(self.now).chain(self.closed.tools.keys().copied());
-        let of_tools = tools.flat_map(|tool| ready.lanes_of_tool(class, tool));
-        let of_graphs = self.closed.graphs.keys().flat_map(|graph| ready.lanes_of_graph(class, *graph));
-        of_tools.chain(of_graphs).filter(|lane| throttle.holds(lane)).collect()
+        let of_tools = tools.flat_map(|tool| ready.subqueues_of_tool(class, tool));
+        let of_graphs = self.closed.graphs.keys().flat_map(|graph| ready.subqueues_of_graph(class, *graph));
+        of_tools.chain(of_graphs).filter(|subqueue| throttle.is_throttled(subqueue)).collect()
     }
 
     pub(super) fn graphs_with_ends(&self) -> Vec<GraphNo> {

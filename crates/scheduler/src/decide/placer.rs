@@ -13,19 +13,19 @@ use super::Now;
 use super::in_flight::InFlight;
 use super::liveness::Liveness;
 use super::permits::Permits;
-use crate::index::{Lane, Wanted};
+use crate::index::{Capacity, SubqueueId};
 use crate::machine::State;
 use crate::state::{ClosedAttempt, Ending, Forager, ForagerState, InstanceId};
 
 const CLASSES: usize = CostClass::ALL.len();
-const NOBODY: ForagerNo = ForagerNo(u32::MAX);
+const NO_FORAGER: ForagerNo = ForagerNo(u32::MAX);
 
 pub(super) enum Place {
     At(ForagerNo),
     /// This instance cannot be placed, but others in its lane may be.
-    NotThisOne,
+    SkipInstance,
     /// This node cannot be placed, for example because all free foragers rejected it. Other nodes in its lane may be.
-    NotThisNode,
+    SkipNode,
     /// No instance in this lane can be placed.
     Full,
 }
@@ -41,13 +41,13 @@ pub(super) struct Placer<'a> {
     pub(super) permits: Permits<'a>,
     liveness: &'a Liveness,
     /// Foragers for which this decision proposes `Suspect`, `Trust` or `Lose`. They get no work.
-    judged: &'a BTreeSet<ForagerNo>,
+    liveness_changes: &'a BTreeSet<ForagerNo>,
     /// Open attempts with an `End` in flight. They will be closed before the new assignments are applied.
     freed: BTreeMap<ForagerNo, [u32; CLASSES]>,
     /// Whether slots or prefetch room are being allocated.
-    wanted: Wanted,
+    wanted: Capacity,
     /// The pending change in each forager's number of open attempts, per class.
-    more: BTreeMap<ForagerNo, [i64; CLASSES]>,
+    open_delta: BTreeMap<ForagerNo, [i64; CLASSES]>,
     /// For each `Demand`, the first forager that may still have capacity. This cursor only moves forward.
     first: BTreeMap<Demand, ForagerNo>,
     policy: Placement,
@@ -64,7 +64,7 @@ impl<'a> Placer<'a> {
         in_flight: &'a InFlight,
         now: Now,
         liveness: &'a Liveness,
-        judged: &'a BTreeSet<ForagerNo>,
+        liveness_changes: &'a BTreeSet<ForagerNo>,
     ) -> Self {
         Self {
             state,
@@ -72,10 +72,10 @@ impl<'a> Placer<'a> {
             now,
             permits: Permits::new(state, in_flight, now.elapsed),
             liveness,
-            judged,
+            liveness_changes,
             freed: in_flight.freed(state),
-            wanted: Wanted::Slot,
-            more: BTreeMap::new(),
+            wanted: Capacity::Slot,
+            open_delta: BTreeMap::new(),
             first: BTreeMap::new(),
             policy: state.settings().map(|settings| settings.placement).unwrap_or_default(),
             last: in_flight.last_assigned().or(state.index.last_assigned),
@@ -84,13 +84,13 @@ impl<'a> Placer<'a> {
     }
 
     /// Switches between allocating slots and allocating prefetch room.
-    pub(super) fn want(&mut self, wanted: Wanted) {
+    pub(super) fn set_wanted(&mut self, wanted: Capacity) {
         self.wanted = wanted;
         self.first.clear();
     }
 
     /// Whether any forager has the wanted capacity left in this class, for any tool.
-    pub(super) fn has_left(&mut self, class: CostClass) -> bool {
+    pub(super) fn has_capacity_left(&mut self, class: CostClass) -> bool {
         self.first_for((class, None, None)).is_some()
     }
 
@@ -98,94 +98,95 @@ impl<'a> Placer<'a> {
     pub(super) fn has_room_anywhere(&self) -> bool {
         CostClass::ALL
             .into_iter()
-            .any(|class| self.candidates(Wanted::Room, class, None, ForagerNo(0)).next().is_some())
+            .any(|class| self.candidates(Capacity::Room, class, None, ForagerNo(0)).next().is_some())
     }
 
     /// Whether any forager may have a free slot or prefetch room for the lane at any point in this decision.
-    pub(super) fn could_place(&self, class: CostClass, lane: &Lane) -> bool {
-        let meets = |no| self.state.meets(no, lane.requires.as_ref());
-        match &lane.pin {
-            Some(_) => self.pinned(lane).is_some_and(|no| self.has(Wanted::Room, class, no)),
-            None => self.candidates(Wanted::Room, class, Some(lane.tool), ForagerNo(0)).any(meets),
+    pub(super) fn could_place(&self, class: CostClass, subqueue: &SubqueueId) -> bool {
+        let meets = |no| self.state.meets(no, subqueue.requires.as_ref());
+        match &subqueue.pin {
+            Some(_) => self.pinned(subqueue).is_some_and(|no| self.has(Capacity::Room, class, no)),
+            None => self.candidates(Capacity::Room, class, Some(subqueue.tool), ForagerNo(0)).any(meets),
         }
     }
 
     /// Whether the limits allow another attempt from the lane, and a forager that could run it has the wanted capacity.
-    pub(super) fn has_place(&mut self, class: CostClass, lane: &Lane) -> bool {
-        self.first_place(class, lane).is_some()
+    pub(super) fn has_place(&mut self, class: CostClass, subqueue: &SubqueueId) -> bool {
+        self.first_place(class, subqueue).is_some()
     }
 
     /// Whether the lane would starve, because its foragers prefetch only other tools and so never have a free slot.
-    pub(super) fn is_crowded_out(&self, class: CostClass, lane: &Lane) -> bool {
+    pub(super) fn would_starve(&self, class: CostClass, subqueue: &SubqueueId) -> bool {
         if self.state.index.auto_prefetching.is_empty() {
             return false;
         }
-        let pinned = lane.pin.as_ref().map(|_| self.pinned(lane));
-        let mut prefetching = (self.candidates(Wanted::Room, class, Some(lane.tool), ForagerNo(0)))
+        let pinned = subqueue.pin.as_ref().map(|_| self.pinned(subqueue));
+        let mut prefetching = (self.candidates(Capacity::Room, class, Some(subqueue.tool), ForagerNo(0)))
             .filter(|no| {
-                pinned.is_none_or(|pinned| pinned == Some(*no)) && self.state.meets(*no, lane.requires.as_ref())
+                pinned.is_none_or(|pinned| pinned == Some(*no)) && self.state.meets(*no, subqueue.requires.as_ref())
             })
             .filter(|no| self.state.forager(*no).is_some_and(|forager| forager.prefetch > 0))
             .peekable();
-        prefetching.peek().is_some() && !prefetching.any(|no| self.state.prefetch_covers(no, lane.tool))
+        prefetching.peek().is_some() && !prefetching.any(|no| self.state.prefetch_covers(no, subqueue.tool))
     }
 
-    pub(super) fn place(&mut self, class: CostClass, lane: &Lane, id: InstanceId) -> Place {
+    pub(super) fn place(&mut self, class: CostClass, subqueue: &SubqueueId, id: InstanceId) -> Place {
         if self.state.restore_wait(id, self.now.elapsed).is_some() {
             return Place::Full; // the rest of the lane uses the same tool, so it waits too
         }
         if self.state.graph_restore_wait(id.graph, self.now.elapsed).is_some() {
-            return Place::NotThisNode;
+            return Place::SkipNode;
         }
-        let Some(first) = self.first_place(class, lane) else { return Place::Full };
-        let from = |start| self.candidates(self.wanted, class, Some(lane.tool), start);
+        let Some(first) = self.first_place(class, subqueue) else { return Place::Full };
+        let from = |start| self.candidates(self.wanted, class, Some(subqueue.tool), start);
         let place = match (self.policy, self.last) {
-            _ if lane.pin.is_some() => self.choose(class, lane, id, first, [first].into_iter()),
+            _ if subqueue.pin.is_some() => self.choose(class, subqueue, id, first, [first].into_iter()),
             (Placement::Spread, Some(last)) if last >= first => {
                 let in_turn = from(ForagerNo(last.0.saturating_add(1))).chain(from(first).take_while(|no| *no <= last));
-                self.choose(class, lane, id, first, in_turn)
+                self.choose(class, subqueue, id, first, in_turn)
             }
             (Placement::RegistryOrder | Placement::Spread, _) => {
                 let others = [ForagerNo(first.0.saturating_add(1))].into_iter().flat_map(from);
-                self.choose(class, lane, id, first, [first].into_iter().chain(others))
+                self.choose(class, subqueue, id, first, [first].into_iter().chain(others))
             }
             (Placement::LeastLoaded, _) => {
                 self.sort_by_load();
                 let may_use =
-                    |no: &ForagerNo| self.state.forager(*no).is_some_and(|forager| forager.may_use(lane.tool));
-                self.choose(class, lane, id, first, self.by_load.iter().map(|(_, no)| *no).filter(may_use))
+                    |no: &ForagerNo| self.state.forager(*no).is_some_and(|forager| forager.may_use(subqueue.tool));
+                self.choose(class, subqueue, id, first, self.by_load.iter().map(|(_, no)| *no).filter(may_use))
             }
         };
         if let Place::At(no) = place {
-            self.permits.take(lane);
+            self.permits.take(subqueue);
             self.take(class, no);
         }
         place
     }
 
     /// The first forager in registry order with capacity for the lane, if the limits allow another attempt.
-    fn first_place(&mut self, class: CostClass, lane: &Lane) -> Option<ForagerNo> {
-        match &lane.pin {
-            _ if !self.permits.allow(lane) => None,
-            Some(_) => self.pinned(lane).filter(|no| self.takes(class, Some(lane.tool), *no)),
-            None => self.first_for((class, Some(lane.tool), lane.requires.clone())),
+    fn first_place(&mut self, class: CostClass, subqueue: &SubqueueId) -> Option<ForagerNo> {
+        match &subqueue.pin {
+            _ if !self.permits.allow(subqueue) => None,
+            Some(_) => self.pinned(subqueue).filter(|no| self.accepts(class, Some(subqueue.tool), *no)),
+            None => self.first_for((class, Some(subqueue.tool), subqueue.requires.clone())),
         }
     }
 
     /// The forager that the lane is pinned to, if it can run the lane.
-    fn pinned(&self, lane: &Lane) -> Option<ForagerNo> {
-        let forager = self.state.forager_named(lane.pin.as_ref()?.as_str())?;
-        (forager.may_use(lane.tool) && self.state.meets(forager.no, lane.requires.as_ref())).then_some(forager.no)
+    fn pinned(&self, subqueue: &SubqueueId) -> Option<ForagerNo> {
+        let forager = self.state.forager_named(subqueue.pin.as_ref()?.as_str())?;
+        (forager.may_use(subqueue.tool) && self.state.meets(forager.no, subqueue.requires.as_ref()))
+            .then_some(forager.no)
     }
 
     fn first_for(&mut self, demand: Demand) -> Option<ForagerNo> {
         let (class, tool, requires) = &demand;
         let known = |demand| self.first.get(demand).copied().unwrap_or_default();
         let from = known(&demand).max(known(&(*class, None, None)));
-        let fits = |no: &ForagerNo| self.takes(*class, *tool, *no) && self.state.meets(*no, requires.as_ref());
+        let fits = |no: &ForagerNo| self.accepts(*class, *tool, *no) && self.state.meets(*no, requires.as_ref());
         let found = self.candidates(self.wanted, *class, *tool, from).find(fits);
         if found != Some(from) {
-            self.first.insert(demand, found.unwrap_or(NOBODY));
+            self.first.insert(demand, found.unwrap_or(NO_FORAGER));
         }
         found
     }
@@ -194,7 +195,7 @@ impl<'a> Placer<'a> {
     fn choose(
         &self,
         class: CostClass,
-        lane: &Lane,
+        subqueue: &SubqueueId,
         id: InstanceId,
         first: ForagerNo,
         foragers: impl Iterator<Item = ForagerNo>,
@@ -202,8 +203,8 @@ impl<'a> Placer<'a> {
         let history = self.state.instance(id).map(|(_, instance)| instance);
         let mut all_back_off = true;
         let eligible = foragers.filter(|&no| {
-            let fits =
-                no == first || (self.takes(class, Some(lane.tool), no) && self.state.meets(no, lane.requires.as_ref()));
+            let fits = no == first
+                || (self.accepts(class, Some(subqueue.tool), no) && self.state.meets(no, subqueue.requires.as_ref()));
             if !fits || self.avoids(no, id) {
                 return false;
             }
@@ -212,14 +213,14 @@ impl<'a> Placer<'a> {
         });
         match with_fewest_failures(eligible, history.map_or(&[], |history| &history.closed)) {
             Some(no) => Place::At(no),
-            None if all_back_off => Place::NotThisNode,
-            None => Place::NotThisOne,
+            None if all_back_off => Place::SkipNode,
+            None => Place::SkipInstance,
         }
     }
 
     fn sort_by_load(&mut self) {
         if self.by_load.is_empty() {
-            let with_room = |class| self.candidates(Wanted::Room, class, None, ForagerNo(0));
+            let with_room = |class| self.candidates(Capacity::Room, class, None, ForagerNo(0));
             let foragers: BTreeSet<ForagerNo> = CostClass::ALL.into_iter().flat_map(with_room).collect();
             self.by_load = foragers.into_iter().map(|no| (self.load(no), no)).collect();
         }
@@ -228,7 +229,7 @@ impl<'a> Placer<'a> {
     /// The share of a forager's slots that is in use, in units of 2⁻²⁴.
     fn load(&self, no: ForagerNo) -> i64 {
         self.state.forager(no).map_or(i64::MAX, |forager| {
-            let open = i64::from(forager.open_count()) + self.more(no).iter().sum::<i64>();
+            let open = i64::from(forager.open_count()) + self.open_delta(no).iter().sum::<i64>();
             (open << 24) / i64::from(forager.slots.max(1))
         })
     }
@@ -236,7 +237,7 @@ impl<'a> Placer<'a> {
     /// The foragers that may have the wanted capacity, now or after the proposals in flight, in registry order.
     fn candidates(
         &self,
-        wanted: Wanted,
+        wanted: Capacity,
         class: CostClass,
         tool: Option<ToolNo>,
         first: ForagerNo,
@@ -256,19 +257,19 @@ impl<'a> Placer<'a> {
     }
 
     /// Whether a forager has the wanted capacity, for `tool` if one is given.
-    fn takes(&self, class: CostClass, tool: Option<ToolNo>, no: ForagerNo) -> bool {
-        let is_covered = self.wanted == Wanted::Slot || tool.is_none_or(|tool| self.state.prefetch_covers(no, tool));
+    fn accepts(&self, class: CostClass, tool: Option<ToolNo>, no: ForagerNo) -> bool {
+        let is_covered = self.wanted == Capacity::Slot || tool.is_none_or(|tool| self.state.prefetch_covers(no, tool));
         is_covered && self.has(self.wanted, class, no)
     }
 
-    fn has(&self, wanted: Wanted, class: CostClass, no: ForagerNo) -> bool {
+    fn has(&self, wanted: Capacity, class: CostClass, no: ForagerNo) -> bool {
         let Some(forager) = self.state.forager(no) else { return false };
         let contact = self.liveness.contact(forager);
-        let heard = contact.is_some_and(|contact| contact.broken_at.is_none() && !contact.draining);
-        heard
+        let is_connected = contact.is_some_and(|contact| contact.broken_at.is_none() && !contact.draining);
+        is_connected
             && forager.state() == ForagerState::Ready
-            && wanted.at(forager, class, &self.more(no)) > 0
-            && !self.judged.contains(&no)
+            && wanted.available(forager, class, &self.open_delta(no)) > 0
+            && !self.liveness_changes.contains(&no)
             && !self.in_flight.touches_forager(no)
     }
 
@@ -279,14 +280,14 @@ impl<'a> Placer<'a> {
             || self.state.is_too_old_for(no, id)
     }
 
-    fn more(&self, no: ForagerNo) -> [i64; CLASSES] {
-        self.more.get(&no).copied().unwrap_or_else(|| more_than_open(self.in_flight, &self.freed, no))
+    fn open_delta(&self, no: ForagerNo) -> [i64; CLASSES] {
+        self.open_delta.get(&no).copied().unwrap_or_else(|| in_flight_delta(self.in_flight, &self.freed, no))
     }
 
     fn take(&mut self, class: CostClass, no: ForagerNo) {
         let is_sorted = !self.by_load.is_empty() && self.by_load.remove(&(self.load(no), no));
         let (in_flight, freed) = (self.in_flight, &self.freed);
-        self.more.entry(no).or_insert_with(|| more_than_open(in_flight, freed, no))[class.index()] += 1;
+        self.open_delta.entry(no).or_insert_with(|| in_flight_delta(in_flight, freed, no))[class.index()] += 1;
         if is_sorted {
             self.by_load.insert((self.load(no), no));
         }
@@ -310,7 +311,7 @@ fn with_fewest_failures(foragers: impl Iterator<Item = ForagerNo>, closed: &[Clo
 }
 
 /// The change in a forager's number of open attempts once all proposals in flight are applied.
-fn more_than_open(in_flight: &InFlight, freed: &BTreeMap<ForagerNo, [u32; CLASSES]>, no: ForagerNo) -> [i64; CLASSES] {
+fn in_flight_delta(in_flight: &InFlight, freed: &BTreeMap<ForagerNo, [u32; CLASSES]>, no: ForagerNo) -> [i64; CLASSES] {
     let (taken, freed) = (in_flight.taken(no), freed.get(&no).copied().unwrap_or_default());
     std::array::from_fn(|class| i64::from(taken[class]) - i64::from(freed[class]))
 }

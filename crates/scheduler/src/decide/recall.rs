@@ -3,7 +3,7 @@
 use antfarm_model::{CostClass, ForagerNo};
 
 use super::liveness::Liveness;
-use crate::index::Wanted;
+use crate::index::Capacity;
 use crate::machine::State;
 use crate::state::{AttemptId, Forager, ForagerState};
 
@@ -14,27 +14,27 @@ const CLASSES: usize = CostClass::ALL.len();
 ///
 /// O(foragers), plus the open attempts of foragers that have more attempts than slots.
 pub fn recalls(state: &State, liveness: &Liveness) -> Vec<(ForagerNo, AttemptId)> {
-    let keeps = |forager: &&Forager| {
+    let has_prefetched = |forager: &&Forager| {
         // Skip foragers with automatic prefetch: they return attempts on their own if they cannot start them soon.
         let is_configured = forager.prefetch > 0 && !state.prefetches_automatically(forager.no);
         is_configured && forager.open_count() > forager.slots && is_connected(forager, liveness)
     };
-    let keepers: Vec<&Forager> = state.foragers().filter(keeps).collect();
+    let holders: Vec<&Forager> = state.foragers().filter(has_prefetched).collect();
     let mut recalled = Vec::new();
-    if keepers.is_empty() {
+    if holders.is_empty() {
         return recalled;
     }
-    for class in CostClass::ALL.into_iter().filter(|class| state.index.ready.lanes(*class).next().is_none()) {
+    for class in CostClass::ALL.into_iter().filter(|class| state.index.ready.subqueues(*class).next().is_none()) {
         let mut idle: Vec<(&Forager, u32)> = state
             .foragers()
             .filter(|forager| is_connected(forager, liveness))
             .filter_map(|f| slots_of(f, class))
             .collect();
-        for keeper in &keepers {
+        for holder in &holders {
             if idle.is_empty() {
                 break;
             }
-            recall_from(state, keeper, class, &mut idle, &mut recalled);
+            recall_from(state, holder, class, &mut idle, &mut recalled);
         }
     }
     recalled
@@ -42,20 +42,21 @@ pub fn recalls(state: &State, liveness: &Liveness) -> Vec<(ForagerNo, AttemptId)
 
 fn recall_from(
     state: &State,
-    keeper: &Forager,
+    holder: &Forager,
     class: CostClass,
     idle: &mut Vec<(&Forager, u32)>,
     recalled: &mut Vec<(ForagerNo, AttemptId)>,
 ) {
-    let beyond = keeper.open_count().saturating_sub(keeper.slots);
-    let unbegun = keeper.open[class.index()].iter().rev().filter(|(_, a)| a.started_at.is_none() && a.cancel.is_none());
-    for (id, _) in unbegun.take(beyond as usize) {
+    let beyond = holder.open_count().saturating_sub(holder.slots);
+    let unstarted =
+        holder.open[class.index()].iter().rev().filter(|(_, a)| a.started_at.is_none() && a.cancel.is_none());
+    for (id, _) in unstarted.take(beyond as usize) {
         let Some(graph) = state.graph(id.instance.graph) else { continue };
         let shape = graph.shape();
         let (tool, node) = (shape.tool(id.instance.node).tool, shape.node(id.instance.node));
         let may_run = |forager: &Forager| {
             let pinned_here = node.is_some_and(|node| node.pin.is_none_or(|pin| *pin == forager.name));
-            forager.no != keeper.no
+            forager.no != holder.no
                 && pinned_here
                 && forager.may_use(tool)
                 && state.meets(forager.no, shape.requires(id.instance.node))
@@ -66,7 +67,7 @@ fn recall_from(
         if idle[at].1 == 0 {
             idle.swap_remove(at);
         }
-        recalled.push((keeper.no, *id));
+        recalled.push((holder.no, *id));
     }
 }
 
@@ -77,6 +78,6 @@ fn is_connected(forager: &Forager, liveness: &Liveness) -> bool {
 }
 
 fn slots_of(forager: &Forager, class: CostClass) -> Option<(&Forager, u32)> {
-    let free = Wanted::Slot.at(forager, class, &[0; CLASSES]);
+    let free = Capacity::Slot.available(forager, class, &[0; CLASSES]);
     (free > 0).then_some((forager, free))
 }

@@ -11,7 +11,13 @@ const MAX_REMOVALS: usize = 256;
 
 /// Removes the oldest expired graphs on each tick, and between ticks whenever a full batch is due. A few removals thus
 /// cost at most one entry per tick, and the tick interval does not limit the removal rate.
-pub(super) fn retire(state: &State, in_flight: &InFlight, now: Now, policy: &Policy, sweep: bool) -> Vec<Command> {
+pub(super) fn remove_expired(
+    state: &State,
+    in_flight: &InFlight,
+    now: Now,
+    policy: &Policy,
+    sweep: bool,
+) -> Vec<Command> {
     let due = state.index.finished.iter().take_while(|(finished, _)| finished.plus(policy.retention) <= now.elapsed);
     if !sweep && due.clone().nth(MAX_REMOVALS - 1).is_none() {
         return Vec::new();

@@ -8,18 +8,18 @@ use crate::machine::State;
 use crate::state::{Forager, ForagerState, InstanceId};
 
 /// Maximum number of instances counted ahead of an instance in its queue.
-const MAX_PLACE: usize = 10_000;
+const MAX_AHEAD: usize = 10_000;
 
 impl State {
     /// The first ready instance of each tool and pinned forager in a class. The instances behind it wait for the same
     /// foragers.
     pub fn ready_fronts(&self, class: CostClass) -> impl Iterator<Item = InstanceId> {
-        self.index.ready.all_lanes(class).map(|(head, _)| head.instance)
+        self.index.ready.all_subqueues(class).map(|(head, _)| head.instance)
     }
 
     /// The last ready instance of each tool and pinned forager in a class, in the order of [`State::ready_fronts`].
     pub fn ready_backs(&self, class: CostClass) -> impl Iterator<Item = InstanceId> {
-        self.index.ready.all_lanes(class).filter_map(move |(_, lane)| self.index.ready.last(class, lane))
+        self.index.ready.all_subqueues(class).filter_map(move |(_, subqueue)| self.index.ready.last(class, subqueue))
     }
 }
 
@@ -112,7 +112,7 @@ impl View<'_> {
             let open = self.state.index.open_attempts.open_in(self.id.graph)[tool.class.index()];
             return Reason::FairShare { class: tool.class, open, others: graphs - 1 };
         }
-        let before = self.state.index.ready.place(shape, self.id, MAX_PLACE);
+        let before = self.state.index.ready.count_ahead(shape, self.id, MAX_AHEAD);
         if before > 0 {
             Reason::InQueue { class: tool.class, before, full }
         } else {

@@ -35,8 +35,8 @@ mod tests {
 
     #[test]
     fn durations_are_rounded_up_to_a_readable_unit() {
-        let said = [0, 1_999, 2_000, 29_001, 120_000, 7_200_000, 172_800_001]
+        let formatted = [0, 1_999, 2_000, 29_001, 120_000, 7_200_000, 172_800_001]
             .map(|millis| RoundedSpan(Span(millis)).to_string());
-        assert_eq!(said, ["0 ms", "1999 ms", "2 s", "30 s", "2 min", "2 h", "3 d"]);
+        assert_eq!(formatted, ["0 ms", "1999 ms", "2 s", "30 s", "2 min", "2 h", "3 d"]);
     }
 }

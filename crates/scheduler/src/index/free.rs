@@ -13,21 +13,21 @@ const CLASSES: usize = CostClass::ALL.len();
 
 /// The kind of capacity that an assignment needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Wanted {
+pub(crate) enum Capacity {
     /// A slot that is free now.
     Slot,
     /// A free slot, or room to prefetch an attempt.
     Room,
 }
 
-impl Wanted {
+impl Capacity {
     const ALL: [Self; 2] = [Self::Slot, Self::Room];
 
-    /// A forager's capacity of this kind, after adding `more` (which may be negative) to its open attempts.
-    pub(crate) fn at(self, forager: &Forager, class: CostClass, more: &[i64; CLASSES]) -> u32 {
+    /// A forager's capacity of this kind, after adding `open_delta` (which may be negative) to its open attempts.
+    pub(crate) fn available(self, forager: &Forager, class: CostClass, open_delta: &[i64; CLASSES]) -> u32 {
         match self {
-            Self::Slot => forager.free(class, more),
-            Self::Room => forager.room(class, more),
+            Self::Slot => forager.free(class, open_delta),
+            Self::Room => forager.room(class, open_delta),
         }
     }
 }
@@ -37,7 +37,7 @@ impl Wanted {
 #[derive(Debug, Default, PartialEq)]
 pub(crate) struct FreeSlots {
     /// For each kind of capacity and each class, the ready foragers that have such capacity.
-    with: [[ForagerSet; CLASSES]; Wanted::ALL.len()],
+    with: [[ForagerSet; CLASSES]; Capacity::ALL.len()],
     /// For each tool, the foragers that offer it and are not quarantined for it, whether or not they are ready.
     running: BTreeMap<ToolNo, ForagerSet>,
     /// The last indexed values of each forager, so that a refresh updates only the differences.
@@ -50,7 +50,7 @@ struct IndexedForager {
     tools: Arc<BTreeSet<ToolNo>>,
     /// The tools that are quarantined on this forager, and so are left out of `running`.
     quarantined: Vec<ToolNo>,
-    free: [[bool; CLASSES]; Wanted::ALL.len()],
+    free: [[bool; CLASSES]; Capacity::ALL.len()],
 }
 
 impl IndexedForager {
@@ -60,8 +60,9 @@ impl IndexedForager {
         Self {
             tools: Arc::clone(&forager.tools),
             quarantined: forager.standing.tools().filter_map(is_quarantined).collect(),
-            free: Wanted::ALL
-                .map(|wanted| CostClass::ALL.map(|class| takes_work && wanted.at(forager, class, &[0; CLASSES]) > 0)),
+            free: Capacity::ALL.map(|wanted| {
+                CostClass::ALL.map(|class| takes_work && wanted.available(forager, class, &[0; CLASSES]) > 0)
+            }),
         }
     }
 
@@ -93,7 +94,8 @@ impl FreeSlots {
 
     fn enter(&mut self, no: ForagerNo, entered: IndexedForager) {
         let before = self.entered.entry(no).or_default();
-        for (wanted, class) in (0..Wanted::ALL.len()).flat_map(|wanted| (0..CLASSES).map(move |class| (wanted, class)))
+        for (wanted, class) in
+            (0..Capacity::ALL.len()).flat_map(|wanted| (0..CLASSES).map(move |class| (wanted, class)))
         {
             match (before.free[wanted][class], entered.free[wanted][class]) {
                 (false, true) => self.with[wanted][class].insert(no),
@@ -112,7 +114,7 @@ impl FreeSlots {
     /// registry order. Finding the next one costs at most O(foragers / 64).
     pub(crate) fn with(
         &self,
-        wanted: Wanted,
+        wanted: Capacity,
         class: CostClass,
         tool: Option<ToolNo>,
         first: ForagerNo,

@@ -12,7 +12,7 @@ use std::ops::{Bound, Range};
 
 use antfarm_model::{CostClass, GraphNo, NodeNo, ToolNo, WallTime};
 
-use super::lanes::{Head, Lane, Lanes};
+use super::subqueues::{QueueItem, SubqueueId, Subqueues};
 use super::throttle::Throttle;
 use crate::collections::{of_map, of_set};
 use crate::state::{GraphPhase, GraphRecord, InstanceId, InstanceState, Instances, Shape};
@@ -22,22 +22,22 @@ const CLASSES: usize = CostClass::ALL.len();
 pub(super) const NEVER: WallTime = WallTime(u64::MAX);
 
 /// Ranges of consecutive instance indices: `(node, start) → length`.
-type Runs = BTreeMap<(NodeNo, u32), u32>;
-pub(super) type BucketKey = (usize, Lane, WallTime);
+type Ranges = BTreeMap<(NodeNo, u32), u32>;
+pub(super) type BucketKey = (usize, SubqueueId, WallTime);
 
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct Bucket {
-    pub(super) runs: Runs,
+    pub(super) ranges: Ranges,
     /// The number of instances in the bucket.
     pub(super) size: u64,
 }
 
 /// A range bound that sorts before all other bucket keys of a graph.
-const FIRST_KEY: BucketKey = (0, Lane::first_of(ToolNo(0)), WallTime(0));
+const FIRST_KEY: BucketKey = (0, SubqueueId::first_of(ToolNo(0)), WallTime(0));
 
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct ReadyQueues {
-    classes: [Lanes; CLASSES],
+    classes: [Subqueues; CLASSES],
     counts: [u64; CLASSES],
     /// The keys of each graph's buckets in the lanes. All graphs share one set, because most have very few buckets.
     of_graph: BTreeSet<(GraphNo, BucketKey)>,
@@ -50,20 +50,20 @@ pub(crate) struct ReadyQueues {
 
 fn key_of(shape: &Shape, graph: GraphNo, node: NodeNo) -> BucketKey {
     let (_, deadline) = shape.pin_and_deadline(node);
-    (shape.tool(node).class.index(), Lane::of(shape, graph, node), deadline.unwrap_or(NEVER))
+    (shape.tool(node).class.index(), SubqueueId::of(shape, graph, node), deadline.unwrap_or(NEVER))
 }
 
 impl Bucket {
     /// The bucket's instances, starting at node `from`.
-    fn heads(&self, (deadline, graph): (WallTime, GraphNo), from: NodeNo) -> impl Iterator<Item = Head> {
-        self.runs.range((from, 0)..).flat_map(move |((node, start), len)| {
+    fn items(&self, (deadline, graph): (WallTime, GraphNo), from: NodeNo) -> impl Iterator<Item = QueueItem> {
+        self.ranges.range((from, 0)..).flat_map(move |((node, start), len)| {
             (*start..start + len)
-                .map(move |index| Head { deadline, instance: InstanceId { graph, node: *node, index } })
+                .map(move |index| QueueItem { deadline, instance: InstanceId { graph, node: *node, index } })
         })
     }
 
     fn take(&mut self, instances: &Instances) -> bool {
-        let taken = take_run(&mut self.runs, instances);
+        let taken = take_range(&mut self.ranges, instances);
         self.size -= if taken { u64::from(instances.len) } else { 0 };
         taken
     }
@@ -83,9 +83,9 @@ impl ReadyQueues {
         let bucket = if let Some(buckets) = self.parking_for(graph, &key) {
             buckets.entry(key).or_default()
         } else {
-            let (class, lane, deadline) = &key;
+            let (class, subqueue, deadline) = &key;
             self.counts[*class] += u64::from(instances.len);
-            match self.classes[*class].change(lane).entry((*deadline, graph)) {
+            match self.classes[*class].change(subqueue).entry((*deadline, graph)) {
                 Entry::Occupied(bucket) => bucket.into_mut(),
                 Entry::Vacant(place) => {
                     self.of_graph.insert((graph, key));
@@ -96,9 +96,9 @@ impl ReadyQueues {
         };
         bucket.size += u64::from(instances.len);
         if instances.len == shape.instances(instances.node) && !shape.expands(instances.node) {
-            bucket.runs.insert((instances.node, 0), instances.len); // a whole node has no adjacent ranges to merge with
+            bucket.ranges.insert((instances.node, 0), instances.len); // a whole node has no adjacent ranges to merge with
         } else {
-            insert_run(&mut bucket.runs, (instances.node, instances.start), instances.len);
+            insert_range(&mut bucket.ranges, (instances.node, instances.start), instances.len);
         }
     }
 
@@ -113,8 +113,10 @@ impl ReadyQueues {
             }
             return;
         }
-        let (class, lane, deadline) = &key;
-        let Entry::Occupied(mut bucket) = self.classes[*class].change(lane).entry((*deadline, graph)) else { return };
+        let (class, subqueue, deadline) = &key;
+        let Entry::Occupied(mut bucket) = self.classes[*class].change(subqueue).entry((*deadline, graph)) else {
+            return;
+        };
         if bucket.get_mut().take(instances) {
             self.counts[*class] -= u64::from(instances.len);
         }
@@ -132,9 +134,9 @@ impl ReadyQueues {
 
     /// Adds a bucket to its lane, which must not already have a bucket with that key.
     pub(super) fn attach(&mut self, graph: GraphNo, key: BucketKey, bucket: Bucket) {
-        let (class, lane, deadline) = &key;
+        let (class, subqueue, deadline) = &key;
         self.counts[*class] += bucket.size;
-        self.classes[*class].change(lane).insert((*deadline, graph), bucket);
+        self.classes[*class].change(subqueue).insert((*deadline, graph), bucket);
         self.of_graph.insert((graph, key));
         self.changed.push(graph);
     }
@@ -154,121 +156,128 @@ impl ReadyQueues {
     }
 
     /// Updates the order of the lanes, which only decisions read.
-    pub(crate) fn settle(&mut self, throttle: &Throttle) {
-        self.classes.iter_mut().for_each(|lanes| lanes.settle(throttle));
+    pub(crate) fn reorder(&mut self, throttle: &Throttle) {
+        self.classes.iter_mut().for_each(|subqueues| subqueues.reorder(throttle));
         self.changed.clear();
     }
 
     /// Marks a tool's lanes as changed after it has reached or left its limit.
     pub(super) fn touch_tool(&mut self, tool: ToolNo) {
-        for lanes in &mut self.classes {
-            lanes.touch(lanes.of_tool(tool).cloned().collect());
+        for subqueues in &mut self.classes {
+            subqueues.touch(subqueues.of_tool(tool).cloned().collect());
         }
     }
 
     /// Marks a graph's lanes as changed after it has reached or left its limit.
     pub(super) fn touch_graph(&mut self, graph: GraphNo) {
         for class in CostClass::ALL {
-            let lanes = self.lanes_of_graph(class, graph).cloned().collect();
-            self.classes[class.index()].touch(lanes);
+            let subqueues = self.subqueues_of_graph(class, graph).cloned().collect();
+            self.classes[class.index()].touch(subqueues);
         }
     }
 
-    pub(crate) fn lanes_of_tool(&self, class: CostClass, tool: ToolNo) -> impl Iterator<Item = &Lane> {
+    pub(crate) fn subqueues_of_tool(&self, class: CostClass, tool: ToolNo) -> impl Iterator<Item = &SubqueueId> {
         self.classes[class.index()].of_tool(tool)
     }
 
     /// The lanes of a class in which a graph waits. O(log n) for each.
-    pub(crate) fn lanes_of_graph(&self, class: CostClass, graph: GraphNo) -> impl Iterator<Item = &Lane> {
+    pub(crate) fn subqueues_of_graph(&self, class: CostClass, graph: GraphNo) -> impl Iterator<Item = &SubqueueId> {
         let from = move |bound| {
-            let (of, (at, lane, _)) = self.of_graph.range((bound, Bound::Unbounded)).next()?;
-            (*of == graph && *at == class.index()).then_some(lane)
+            let (of, (at, subqueue, _)) = self.of_graph.range((bound, Bound::Unbounded)).next()?;
+            (*of == graph && *at == class.index()).then_some(subqueue)
         };
         let first = from(Bound::Included((graph, (class.index(), FIRST_KEY.1, WallTime(0)))));
-        std::iter::successors(first, move |lane| {
-            from(Bound::Excluded((graph, (class.index(), (*lane).clone(), NEVER))))
+        std::iter::successors(first, move |subqueue| {
+            from(Bound::Excluded((graph, (class.index(), (*subqueue).clone(), NEVER))))
         })
     }
 
-    /// Like [`lanes`](Self::lanes), followed by those that wait for a limit.
-    pub(crate) fn all_lanes(&self, class: CostClass) -> impl Iterator<Item = (&Head, &Lane)> {
-        self.lanes(class).chain(self.classes[class.index()].held())
+    /// Like [`subqueues`](Self::subqueues), followed by those that wait for a limit.
+    pub(crate) fn all_subqueues(&self, class: CostClass) -> impl Iterator<Item = (&QueueItem, &SubqueueId)> {
+        self.subqueues(class).chain(self.classes[class.index()].throttled())
     }
 
     /// The non-empty, unthrottled lanes of a class, ordered by their first instances.
-    pub(crate) fn lanes(&self, class: CostClass) -> impl Iterator<Item = (&Head, &Lane)> {
-        self.classes[class.index()].fronts()
+    pub(crate) fn subqueues(&self, class: CostClass) -> impl Iterator<Item = (&QueueItem, &SubqueueId)> {
+        self.classes[class.index()].unthrottled()
     }
 
     /// The instances of a lane, in order.
-    pub(crate) fn walk<'a>(&'a self, class: CostClass, lane: &Lane) -> impl Iterator<Item = Head> + use<'a> {
-        self.walk_from(class, lane, WallTime(0), GraphNo(0), NodeNo(0))
+    pub(crate) fn iter_subqueue<'a>(
+        &'a self,
+        class: CostClass,
+        subqueue: &SubqueueId,
+    ) -> impl Iterator<Item = QueueItem> + use<'a> {
+        self.iter_from(class, subqueue, WallTime(0), GraphNo(0), NodeNo(0))
     }
 
     /// The instances of a lane in order, from the given position on. The seek costs O(log n).
-    pub(crate) fn walk_from<'a>(
+    pub(crate) fn iter_from<'a>(
         &'a self,
         class: CostClass,
-        lane: &Lane,
+        subqueue: &SubqueueId,
         deadline: WallTime,
         graph: GraphNo,
         node: NodeNo,
-    ) -> impl Iterator<Item = Head> + use<'a> {
+    ) -> impl Iterator<Item = QueueItem> + use<'a> {
         let first = (deadline, graph);
-        let buckets = self.classes[class.index()].buckets(lane);
+        let buckets = self.classes[class.index()].buckets(subqueue);
         let buckets = buckets.into_iter().flat_map(move |buckets| buckets.range(first..));
         buckets
             .filter(|((_, graph), _)| !self.is_hidden(*graph))
-            .flat_map(move |(key, bucket)| bucket.heads(*key, if *key == first { node } else { NodeNo(0) }))
+            .flat_map(move |(key, bucket)| bucket.items(*key, if *key == first { node } else { NodeNo(0) }))
     }
 
-    /// Like [`walk_from`](Self::walk_from), for the instances of one graph.
-    pub(crate) fn walk_graph<'a>(
+    /// Like [`iter_from`](Self::iter_from), for the instances of one graph.
+    pub(crate) fn iter_graph<'a>(
         &'a self,
         class: CostClass,
-        lane: &Lane,
+        subqueue: &SubqueueId,
         deadline: WallTime,
         graph: GraphNo,
         node: NodeNo,
-    ) -> impl Iterator<Item = Head> + use<'a> {
-        let key = |deadline| (graph, (class.index(), lane.clone(), deadline));
-        let buckets = self.classes[class.index()].buckets(lane).filter(|_| !self.is_hidden(graph));
+    ) -> impl Iterator<Item = QueueItem> + use<'a> {
+        let key = |deadline| (graph, (class.index(), subqueue.clone(), deadline));
+        let buckets = self.classes[class.index()].buckets(subqueue).filter(|_| !self.is_hidden(graph));
         let deadlines = self.of_graph.range(key(deadline)..=key(NEVER)).map(|(_, (_, _, deadline))| *deadline);
         deadlines
             .map_while(move |at| Some((at, buckets?.get(&(at, graph))?)))
-            .flat_map(move |(at, bucket)| bucket.heads((at, graph), if at == deadline { node } else { NodeNo(0) }))
+            .flat_map(move |(at, bucket)| bucket.items((at, graph), if at == deadline { node } else { NodeNo(0) }))
     }
 
     /// The last instance of a lane.
-    pub(crate) fn last(&self, class: CostClass, lane: &Lane) -> Option<InstanceId> {
-        let ((_, graph), bucket) = self.classes[class.index()].buckets(lane)?.last_key_value()?;
-        let ((node, start), len) = bucket.runs.last_key_value()?;
+    pub(crate) fn last(&self, class: CostClass, subqueue: &SubqueueId) -> Option<InstanceId> {
+        let ((_, graph), bucket) = self.classes[class.index()].buckets(subqueue)?.last_key_value()?;
+        let ((node, start), len) = bucket.ranges.last_key_value()?;
         Some(InstanceId { graph: *graph, node: *node, index: start + len - 1 })
     }
 
     /// The number of instances ahead of `id` in its class, counted up to `bound`.
-    pub(crate) fn place(&self, shape: &Shape, id: InstanceId, bound: usize) -> usize {
+    pub(crate) fn count_ahead(&self, shape: &Shape, id: InstanceId, bound: usize) -> usize {
         let (class, _, deadline) = key_of(shape, id.graph, id.node);
-        let head = Head { deadline, instance: id };
+        let head = QueueItem { deadline, instance: id };
         let mut before = 0;
-        for (_, lane) in self.lanes(CostClass::ALL[class]).take_while(|(front, _)| **front < head).take(bound) {
-            before +=
-                self.walk(CostClass::ALL[class], lane).take_while(|other| *other < head).take(bound - before).count();
+        for (_, subqueue) in self.subqueues(CostClass::ALL[class]).take_while(|(front, _)| **front < head).take(bound) {
+            before += self
+                .iter_subqueue(CostClass::ALL[class], subqueue)
+                .take_while(|other| *other < head)
+                .take(bound - before)
+                .count();
         }
         before
     }
 
     /// Memory use of the runs in bytes. O(buckets).
     pub(crate) fn bytes(&self) -> usize {
-        let buckets = self.classes.iter().flat_map(Lanes::all_buckets);
-        let runs: usize =
-            buckets.chain(self.parked.values().flat_map(BTreeMap::values)).map(|bucket| of_map(&bucket.runs)).sum();
-        runs + of_set(&self.of_graph)
+        let buckets = self.classes.iter().flat_map(Subqueues::all_buckets);
+        let ranges: usize =
+            buckets.chain(self.parked.values().flat_map(BTreeMap::values)).map(|bucket| of_map(&bucket.ranges)).sum();
+        ranges + of_set(&self.of_graph)
     }
 }
 
 /// Inserts a run and merges it with adjacent runs, so that equal sets of instances give equal buckets.
-fn insert_run(bucket: &mut Runs, (node, start): (NodeNo, u32), len: u32) {
+fn insert_range(bucket: &mut Ranges, (node, start): (NodeNo, u32), len: u32) {
     let (mut start, mut len) = (start, len);
     if let Some(after) = bucket.remove(&(node, start + len)) {
         len += after;
@@ -284,7 +293,7 @@ fn insert_run(bucket: &mut Runs, (node, start): (NodeNo, u32), len: u32) {
 }
 
 /// Removes instances from the run that contains them. Returns `false` if no run does.
-fn take_run(bucket: &mut Runs, instances: &Instances) -> bool {
+fn take_range(bucket: &mut Ranges, instances: &Instances) -> bool {
     let Range { start: from, end: to } = instances.range();
     // Assignments usually take the first run.
     if let Some(first) = bucket.first_entry()
@@ -314,25 +323,25 @@ fn take_run(bucket: &mut Runs, instances: &Instances) -> bool {
 mod tests {
     use super::*;
 
-    fn run(start: u32, len: u32) -> Instances {
+    fn range(start: u32, len: u32) -> Instances {
         Instances { graph: GraphNo(1), node: NodeNo(0), start, len }
     }
 
     #[test]
     fn removing_instances_splits_a_range_and_reinserting_them_merges_it() {
-        let mut bucket = Runs::new();
-        insert_run(&mut bucket, (NodeNo(0), 0), 10);
-        assert!(take_run(&mut bucket, &run(4, 2)));
+        let mut bucket = Ranges::new();
+        insert_range(&mut bucket, (NodeNo(0), 0), 10);
+        assert!(take_range(&mut bucket, &range(4, 2)));
         assert!(
-            !take_run(&mut bucket, &run(4, 1))
-                && !take_run(&mut bucket, &run(3, 2))
-                && !take_run(&mut bucket, &run(5, 2))
+            !take_range(&mut bucket, &range(4, 1))
+                && !take_range(&mut bucket, &range(3, 2))
+                && !take_range(&mut bucket, &range(5, 2))
         );
-        assert!(take_run(&mut bucket, &run(0, 1)));
-        assert_eq!(bucket, Runs::from([((NodeNo(0), 1), 3), ((NodeNo(0), 6), 4)]));
-        insert_run(&mut bucket, (NodeNo(0), 4), 2);
-        assert_eq!(bucket, Runs::from([((NodeNo(0), 1), 9)]));
-        assert!(!take_run(&mut bucket, &run(9, 2)));
-        assert!(take_run(&mut bucket, &run(1, 9)) && bucket.is_empty());
+        assert!(take_range(&mut bucket, &range(0, 1)));
+        assert_eq!(bucket, Ranges::from([((NodeNo(0), 1), 3), ((NodeNo(0), 6), 4)]));
+        insert_range(&mut bucket, (NodeNo(0), 4), 2);
+        assert_eq!(bucket, Ranges::from([((NodeNo(0), 1), 9)]));
+        assert!(!take_range(&mut bucket, &range(9, 2)));
+        assert!(take_range(&mut bucket, &range(1, 9)) && bucket.is_empty());
     }
 }

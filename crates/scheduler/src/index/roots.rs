@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use antfarm_model::{GraphNo, NodeNo};
 
-use super::lanes::Lane;
 use super::ready::{Bucket, NEVER, ReadyQueues};
+use super::subqueues::SubqueueId;
 use crate::state::{Outline, QueueKey, Shape};
 
 /// The nodes that are ready on submission, by queue.
@@ -28,10 +28,10 @@ impl Roots {
             of_queues.entry(outline.queue_of(kind)).or_default().extend(nodes);
         }
         let bucket = |nodes: Vec<NodeNo>| {
-            let run = |node| ((node, 0), outline.shape().instances(node));
-            let runs: BTreeMap<_, _> = nodes.into_iter().map(run).collect();
-            let size = runs.values().map(|len| u64::from(*len)).sum();
-            Bucket { runs, size }
+            let range = |node| ((node, 0), outline.shape().instances(node));
+            let ranges: BTreeMap<_, _> = nodes.into_iter().map(range).collect();
+            let size = ranges.values().map(|len| u64::from(*len)).sum();
+            Bucket { ranges, size }
         };
         Self(of_queues.into_iter().map(|(key, nodes)| (key, bucket(nodes))).collect())
     }
@@ -42,8 +42,8 @@ impl ReadyQueues {
     pub(crate) fn add_roots(&mut self, graph: GraphNo, shape: &Shape, roots: Roots) {
         for ((tool, pin, requires, deadline), bucket) in roots.0 {
             let tool = &shape.tools()[tool as usize];
-            let lane = Lane { tool: tool.tool, pin, requires, capped: shape.max_parallel().map(|_| graph) };
-            self.attach(graph, (tool.class.index(), lane, deadline.unwrap_or(NEVER)), bucket);
+            let subqueue = SubqueueId { tool: tool.tool, pin, requires, capped: shape.max_parallel().map(|_| graph) };
+            self.attach(graph, (tool.class.index(), subqueue, deadline.unwrap_or(NEVER)), bucket);
         }
     }
 }

@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use antfarm_model::{CostClass, GraphNo};
 
-use super::lanes::Lane;
 use super::open_attempts::OpenAttempts;
 use super::ready::ReadyQueues;
+use super::subqueues::SubqueueId;
 use crate::collections::{of_map, of_set};
 
 /// A graph's priority in one cost class. The lowest rank is served first.
@@ -30,8 +30,8 @@ pub(crate) struct Shares {
 
 #[derive(Debug, Default, PartialEq)]
 struct Class {
-    graphs: BTreeMap<GraphNo, (Rank, Vec<Lane>)>,
-    lanes: BTreeMap<Lane, BTreeSet<Rank>>,
+    graphs: BTreeMap<GraphNo, (Rank, Vec<SubqueueId>)>,
+    subqueues: BTreeMap<SubqueueId, BTreeSet<Rank>>,
     /// The new turns of the graphs that the current entry has served.
     served: BTreeMap<GraphNo, u64>,
 }
@@ -48,27 +48,31 @@ impl Shares {
         for class in CostClass::ALL {
             let own = &mut self.classes[class.index()];
             let (served, before) = (own.served.remove(&graph), own.remove(graph));
-            let lanes: Vec<Lane> = ready.lanes_of_graph(class, graph).cloned().collect();
-            if lanes.is_empty() {
+            let subqueues: Vec<SubqueueId> = ready.subqueues_of_graph(class, graph).cloned().collect();
+            if subqueues.is_empty() {
                 continue;
             }
             let turn = served.or(before.map(|rank| rank.turn)).unwrap_or(self.next_turn);
             self.next_turn += 1;
             let rank = Rank { open: open_attempts.open_in(graph)[class.index()], turn, graph };
-            for lane in &lanes {
-                own.lanes.entry(lane.clone()).or_default().insert(rank);
+            for subqueue in &subqueues {
+                own.subqueues.entry(subqueue.clone()).or_default().insert(rank);
             }
-            own.graphs.insert(graph, (rank, lanes));
+            own.graphs.insert(graph, (rank, subqueues));
         }
     }
 
     /// The graphs that wait in a lane, in order.
-    pub(crate) fn waiting_in<'a>(&'a self, class: CostClass, lane: &Lane) -> impl Iterator<Item = &'a Rank> + use<'a> {
-        self.classes[class.index()].lanes.get(lane).into_iter().flatten()
+    pub(crate) fn waiting_in<'a>(
+        &'a self,
+        class: CostClass,
+        subqueue: &SubqueueId,
+    ) -> impl Iterator<Item = &'a Rank> + use<'a> {
+        self.classes[class.index()].subqueues.get(subqueue).into_iter().flatten()
     }
 
     /// The rank and the lanes of a graph that waits in a class.
-    pub(crate) fn of(&self, class: CostClass, graph: GraphNo) -> Option<&(Rank, Vec<Lane>)> {
+    pub(crate) fn of(&self, class: CostClass, graph: GraphNo) -> Option<&(Rank, Vec<SubqueueId>)> {
         self.classes[class.index()].graphs.get(&graph)
     }
 
@@ -79,16 +83,22 @@ impl Shares {
 
     /// The part of this index that is equal on all replicas: the class, lane, open attempts and number of each waiting
     /// graph.
-    pub(crate) fn without_turns(&self) -> BTreeSet<(usize, &Lane, u32, GraphNo)> {
-        let lanes =
-            self.classes.iter().enumerate().flat_map(|(at, class)| class.lanes.iter().map(move |one| (at, one)));
-        lanes.flat_map(|(at, (lane, ranks))| ranks.iter().map(move |rank| (at, lane, rank.open, rank.graph))).collect()
+    pub(crate) fn without_turns(&self) -> BTreeSet<(usize, &SubqueueId, u32, GraphNo)> {
+        let subqueues =
+            self.classes.iter().enumerate().flat_map(|(at, class)| class.subqueues.iter().map(move |one| (at, one)));
+        subqueues
+            .flat_map(|(at, (subqueue, ranks))| ranks.iter().map(move |rank| (at, subqueue, rank.open, rank.graph)))
+            .collect()
     }
 
     pub(super) fn bytes(&self) -> usize {
         let of_class = |class: &Class| {
             of_map(&class.graphs)
-                + class.lanes.values().map(|ranks| of_set(ranks) + ranks.len() * size_of::<Lane>()).sum::<usize>()
+                + class
+                    .subqueues
+                    .values()
+                    .map(|ranks| of_set(ranks) + ranks.len() * size_of::<SubqueueId>())
+                    .sum::<usize>()
         };
         self.classes.iter().map(of_class).sum()
     }
@@ -96,10 +106,10 @@ impl Shares {
 
 impl Class {
     fn remove(&mut self, graph: GraphNo) -> Option<Rank> {
-        let (rank, lanes) = self.graphs.remove(&graph)?;
-        for lane in &lanes {
-            if self.lanes.get_mut(lane).is_some_and(|ranks| ranks.remove(&rank) && ranks.is_empty()) {
-                self.lanes.remove(lane);
+        let (rank, subqueues) = self.graphs.remove(&graph)?;
+        for subqueue in &subqueues {
+            if self.subqueues.get_mut(subqueue).is_some_and(|ranks| ranks.remove(&rank) && ranks.is_empty()) {
+                self.subqueues.remove(subqueue);
             }
         }
         Some(rank)

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use antfarm_model::{Elapsed, GraphNo, ToolNo};
 
-use super::lanes::Lane;
+use super::subqueues::SubqueueId;
 use super::unproven::Unproven;
 use crate::state::{Limiter, ToolUsage};
 
@@ -27,8 +27,8 @@ impl Throttle {
     }
 
     /// Whether the lane's tool or graph was at its limit when the last entry was applied.
-    pub(crate) fn holds(&self, lane: &Lane) -> bool {
-        self.tools.contains_key(&lane.tool) || lane.capped.is_some_and(|graph| self.graphs.contains(&graph))
+    pub(crate) fn is_throttled(&self, subqueue: &SubqueueId) -> bool {
+        self.tools.contains_key(&subqueue.tool) || subqueue.capped.is_some_and(|graph| self.graphs.contains(&graph))
     }
 
     /// Updates a tool. Returns whether it has reached or left its limit.
@@ -38,17 +38,17 @@ impl Throttle {
             self.by_time.remove(&(at, tool));
         }
         let next = limiter.map_or(Some(now), |limiter| limiter.next_permit(self.usage(tool)));
-        let is_held = next.is_none_or(|at| at > now);
-        if is_held {
+        let is_throttled = next.is_none_or(|at| at > now);
+        if is_throttled {
             self.tools.insert(tool, next);
             self.by_time.extend(next.map(|at| (at, tool)));
         }
-        is_held != before.is_some()
+        is_throttled != before.is_some()
     }
 
     /// Updates a graph. Returns whether it has reached or left its limit.
-    pub(super) fn refresh_graph(&mut self, graph: GraphNo, is_held: bool) -> bool {
-        if is_held { self.graphs.insert(graph) } else { self.graphs.remove(&graph) }
+    pub(super) fn refresh_graph(&mut self, graph: GraphNo, is_throttled: bool) -> bool {
+        if is_throttled { self.graphs.insert(graph) } else { self.graphs.remove(&graph) }
     }
 
     /// The throttled tools that have a permit again at `now`.

@@ -38,7 +38,7 @@ pub(crate) struct Timers {
     wall: BTreeSet<(WallTime, Timer)>,
     elapsed: BTreeSet<(Elapsed, Timer)>,
     /// Retry backoffs are stored separately, so that other timers can fire while backoffs wait for work budget.
-    holds: BTreeSet<(Elapsed, Timer)>,
+    backoffs: BTreeSet<(Elapsed, Timer)>,
 }
 
 impl Timers {
@@ -47,7 +47,7 @@ impl Timers {
         self.wall.extend(next_scheduled(graph).filter(|_| !matches!(graph.phase, GraphPhase::Stopped(_))));
     }
 
-    pub(crate) fn forget_schedule(&mut self, graph: &GraphRecord) {
+    pub(crate) fn cancel_schedule(&mut self, graph: &GraphRecord) {
         if let Some(timer) = next_scheduled(graph) {
             self.wall.remove(&timer);
         }
@@ -58,7 +58,7 @@ impl Timers {
     }
 
     fn set_of(&mut self, timer: &Timer) -> &mut BTreeSet<(Elapsed, Timer)> {
-        if matches!(timer, Timer::Hold(_)) { &mut self.holds } else { &mut self.elapsed }
+        if matches!(timer, Timer::Hold(_)) { &mut self.backoffs } else { &mut self.elapsed }
     }
 
     /// Cancels a timer on the elapsed clock.
@@ -68,13 +68,13 @@ impl Timers {
 
     /// Memory use in bytes.
     pub(crate) fn bytes(&self) -> usize {
-        of_set(&self.wall) + of_set(&self.elapsed) + of_set(&self.holds)
+        of_set(&self.wall) + of_set(&self.elapsed) + of_set(&self.backoffs)
     }
 
     /// Whether any timer is due.
     pub(crate) fn is_due(&self, wall: WallTime, elapsed: Elapsed) -> bool {
         self.wall.first().is_some_and(|(moment, _)| *moment <= wall)
-            || self.holds.first().is_some_and(|(moment, _)| *moment <= elapsed)
+            || self.backoffs.first().is_some_and(|(moment, _)| *moment <= elapsed)
             || self.elapsed.first().is_some_and(|(moment, _)| *moment <= elapsed)
     }
 
@@ -84,8 +84,8 @@ impl Timers {
         if within_budget && self.wall.first().is_some_and(|(moment, _)| *moment <= wall) {
             return self.wall.pop_first().map(|(_, timer)| timer);
         }
-        let is_first = |hold| within_budget && self.elapsed.first().is_none_or(|other| hold < other);
-        let timers = if self.holds.first().is_some_and(is_first) { &mut self.holds } else { &mut self.elapsed };
+        let is_first = |backoff| within_budget && self.elapsed.first().is_none_or(|other| backoff < other);
+        let timers = if self.backoffs.first().is_some_and(is_first) { &mut self.backoffs } else { &mut self.elapsed };
         timers.first().filter(|(moment, _)| *moment <= elapsed)?;
         timers.pop_first().map(|(_, timer)| timer)
     }
@@ -94,7 +94,7 @@ impl Timers {
     /// effect is present.
     pub(crate) fn covers(&self, needed: &Self, elapsed: Elapsed) -> bool {
         self.wall == needed.wall
-            && self.holds.is_superset(&needed.holds)
+            && self.backoffs.is_superset(&needed.backoffs)
             && needed.elapsed.iter().all(|timer| timer.0 <= elapsed || self.elapsed.contains(timer))
     }
 

@@ -93,7 +93,7 @@ impl State {
         assert_eq!(*finished, derived.finished, "the index of finished graphs is derived");
         let mut ready = ready.clone();
         ready.advance(usize::MAX, &mut Garbage::default());
-        ready.settle(throttle);
+        ready.reorder(throttle);
         assert_eq!(ready, derived.ready, "the ready queues are derived");
         assert_eq!(*throttle, derived.throttle, "what is at a limit is derived");
         assert!(
@@ -200,7 +200,7 @@ fn foragers_keep_their_slots(core: &Core) {
         }
 
         let has = |tool| forager.tools.contains(&tool);
-        assert!(forager.standing.keeps_bounds(has), "forager {}: what speaks against it is bounded", forager.name);
+        assert!(forager.standing.is_within_bounds(has), "forager {}: what speaks against it is bounded", forager.name);
     }
 }
 

@@ -294,7 +294,7 @@ impl GraphRecord {
     }
 
     /// Splits a range into subranges of identical instances, which have the same state and history.
-    pub(crate) fn equal_runs<'a>(&'a self, instances: &Instances) -> impl Iterator<Item = Instances> + use<'a> {
+    pub(crate) fn equal_ranges<'a>(&'a self, instances: &Instances) -> impl Iterator<Item = Instances> + use<'a> {
         let mut left = *instances;
         std::iter::from_fn(move || {
             let (all, positions) = self.locate(&left)?;

@@ -88,7 +88,7 @@ impl Penalties {
 
     /// The tools with a quick failure since their last success.
     pub fn tools(&self) -> impl Iterator<Item = (ToolNo, &ToolQuarantine)> {
-        self.tools.iter().map(|(tool, standing)| (*tool, standing))
+        self.tools.iter().map(|(tool, record)| (*tool, record))
     }
 
     /// The end of a tool's quarantine, if it is quarantined.
@@ -157,21 +157,21 @@ impl Penalties {
             return false;
         }
         let fresh = ToolQuarantine { failures: 0, quarantined_until: None, last: instance, quarantines: 0 };
-        let standing = self.tools.entry(tool).or_insert(fresh);
-        if standing.failures > 0 && standing.last == instance {
+        let record = self.tools.entry(tool).or_insert(fresh);
+        if record.failures > 0 && record.last == instance {
             return false;
         }
-        standing.last = instance;
-        standing.failures = standing.failures.saturating_add(1);
-        standing.quarantined_until.is_none() && standing.failures.is_multiple_of(FAILURES)
+        record.last = instance;
+        record.failures = record.failures.saturating_add(1);
+        record.quarantined_until.is_none() && record.failures.is_multiple_of(FAILURES)
     }
 
     /// Quarantines a tool and returns the end of the quarantine.
     pub(crate) fn quarantine_tool(&mut self, tool: ToolNo, now: Elapsed) -> Option<Elapsed> {
-        let standing = self.tools.get_mut(&tool)?;
-        let until = now.plus(doubled(QUARANTINE, standing.quarantines, QUARANTINE_MAX));
-        standing.quarantines = standing.quarantines.saturating_add(1);
-        standing.quarantined_until = Some(until);
+        let record = self.tools.get_mut(&tool)?;
+        let until = now.plus(doubled(QUARANTINE, record.quarantines, QUARANTINE_MAX));
+        record.quarantines = record.quarantines.saturating_add(1);
+        record.quarantined_until = Some(until);
         Some(until)
     }
 
@@ -184,10 +184,10 @@ impl Penalties {
 
     /// Lifts a tool's expired quarantine. The next quick failure then starts a longer one.
     pub(crate) fn release_tool(&mut self, tool: ToolNo, now: Elapsed) {
-        if let Some(standing) = self.tools.get_mut(&tool)
-            && standing.quarantined_until.take_if(|until| *until <= now).is_some()
+        if let Some(record) = self.tools.get_mut(&tool)
+            && record.quarantined_until.take_if(|until| *until <= now).is_some()
         {
-            standing.failures = FAILURES - 1;
+            record.failures = FAILURES - 1;
         }
     }
 
@@ -197,7 +197,7 @@ impl Penalties {
     }
 
     /// Whether there are at most `MAX_BACKOFFS` backoffs, and failure records only for tools that the forager offers.
-    pub(crate) fn keeps_bounds(&self, has: impl Fn(ToolNo) -> bool) -> bool {
+    pub(crate) fn is_within_bounds(&self, has: impl Fn(ToolNo) -> bool) -> bool {
         self.backoffs.len() <= MAX_BACKOFFS && self.tools.keys().all(|tool| has(*tool))
     }
 }
@@ -222,18 +222,18 @@ mod tests {
 
     #[test]
     fn the_earliest_ending_backoff_is_dropped_when_a_forager_has_too_many() {
-        let mut standing = Penalties::default();
+        let mut penalties = Penalties::default();
         for node in 0..100 {
-            standing.note_reject(
+            penalties.note_reject(
                 (GraphNo(1), NodeNo(node)),
                 Fence(1),
                 RejectReason::NoSlot,
                 NOW.plus(Span(node.into())),
             );
         }
-        assert_eq!(standing.backoffs.len(), MAX_BACKOFFS);
-        assert_eq!(standing.backs_off(GraphNo(1), NodeNo(35), NOW), None);
-        assert_eq!(standing.backs_off(GraphNo(1), NodeNo(36), NOW), Some(NOW.plus(Span(136))));
-        assert_eq!(standing.rejects, 1, "all of one assignment count once");
+        assert_eq!(penalties.backoffs.len(), MAX_BACKOFFS);
+        assert_eq!(penalties.backs_off(GraphNo(1), NodeNo(35), NOW), None);
+        assert_eq!(penalties.backs_off(GraphNo(1), NodeNo(36), NOW), Some(NOW.plus(Span(136))));
+        assert_eq!(penalties.rejects, 1, "all of one assignment count once");
     }
 }

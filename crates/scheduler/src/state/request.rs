@@ -167,7 +167,7 @@ impl Requests {
         let until = self.get(&id).map_or(now.plus(kept_for), |started| started.until);
         self.insert(id, Remembered { fingerprint, until, answer });
         if self.positioned.len() > Request::MAX_POSITIONED {
-            self.forget_lowest_position();
+            self.evict_lowest_position();
         }
     }
 
@@ -200,7 +200,7 @@ impl Requests {
             if self.positioned.iter().next().is_none_or(|(_, lowest)| now < lowest.until) {
                 break;
             }
-            self.forget_lowest_position();
+            self.evict_lowest_position();
         }
         for _ in 0..EXPIRED_PER_ENTRY {
             let Some((&(_, id), ())) = self.expiry.iter().next().filter(|((until, _), ())| *until <= now) else {
@@ -210,7 +210,7 @@ impl Requests {
         }
     }
 
-    fn forget_lowest_position(&mut self) {
+    fn evict_lowest_position(&mut self) {
         let Some((&id, _)) = self.positioned.iter().next() else { return };
         self.floor = self.floor.max(id.position.unwrap_or_default().saturating_add(1));
         self.remove(id);

@@ -62,7 +62,7 @@ impl GraphRecord {
 
     /// The first instance of each range of identical instances.
     pub(crate) fn distinct_instances(&self, node: NodeNo) -> impl Iterator<Item = &Instance> {
-        self.equal_runs(&self.all_of(node)).filter_map(move |run| self.instance(node, run.start))
+        self.equal_ranges(&self.all_of(node)).filter_map(move |run| self.instance(node, run.start))
     }
 }
 

@@ -7,7 +7,7 @@ use antfarm_scheduler::{
 };
 use expect_test::expect;
 
-use crate::farm::{Farm, name, submission};
+use crate::cluster::{Cluster, name, submission};
 
 const RAISE: Command = Command::RaiseFeatureLevel { level: FeatureLevel::V2 };
 const DONE: Result<Reply, Refusal> = Ok(Reply::Done);
@@ -36,117 +36,118 @@ fn revoke_forager(forager: &str) -> Command {
     Command::Access(AccessCommand::RevokeForager(name(forager)))
 }
 
-fn upgraded() -> Farm {
-    let mut farm = Farm::new();
-    farm.apply(vec![RAISE]);
-    farm
+fn upgraded() -> Cluster {
+    let mut cluster = Cluster::new();
+    cluster.apply(vec![RAISE]);
+    cluster
 }
 
-fn reload(farm: &mut Farm) {
-    let snapshot = farm.state.snapshot();
-    farm.state = State::load(snapshot.records().map(Ok::<_, LoadError>)).expect("it loads");
-    farm.state.check();
-    assert_eq!(farm.state.snapshot().digest(), snapshot.digest());
+fn reload(cluster: &mut Cluster) {
+    let snapshot = cluster.state.snapshot();
+    cluster.state = State::load(snapshot.records().map(Ok::<_, LoadError>)).expect("it loads");
+    cluster.state.check();
+    assert_eq!(cluster.state.snapshot().digest(), snapshot.digest());
 }
 
-fn entry(farm: &Farm, commands: Vec<Command>) -> Entry {
-    Entry { epoch: farm.state.epoch(1), wall: farm.now.wall, elapsed: farm.now.elapsed, commands }
+fn entry(cluster: &Cluster, commands: Vec<Command>) -> Entry {
+    Entry { epoch: cluster.state.epoch(1), wall: cluster.now.wall, elapsed: cluster.now.elapsed, commands }
 }
 
 #[test]
 fn access_commands_require_feature_level_2() {
-    let answers = Farm::new().apply(vec![author("a"), create("a", hash(1), None), revoke_forager("f")]);
+    let answers = Cluster::new().apply(vec![author("a"), create("a", hash(1), None), revoke_forager("f")]);
     assert!(answers.iter().all(|answer| matches!(answer, Err(Refusal::UpgradeRequired { .. }))), "{answers:?}");
 }
 
 #[test]
 fn resent_token_commands_change_nothing_and_never_revive_a_revoked_token() {
-    let mut farm = upgraded();
-    farm.apply(vec![author("ops"), create("ci", hash(1), Some(Span(5_000)))]);
-    let created = farm.state.token(&hash(1)).cloned().expect("it was created");
-    assert_eq!(created.created, Some(Stamp { at: farm.now.wall, by: Some(name("ops")) }));
-    farm.pass(Span(1_000));
-    reload(&mut farm);
-    assert_eq!(farm.one(create("ci", hash(1), Some(Span(5_000)))), DONE);
-    assert_eq!(farm.state.token(&hash(1)), Some(&created));
-    assert_eq!(farm.one(create("ci", hash(2), None)), Err(Refusal::TokenNameTaken(name("ci"))));
-    assert_eq!(farm.one(create("other", hash(1), None)), Err(Refusal::TokenSecretUsed));
-    assert_eq!(farm.one(create("bootstrap", hash(2), None)), Err(Refusal::TokenNameTaken(name("bootstrap"))));
+    let mut cluster = upgraded();
+    cluster.apply(vec![author("ops"), create("ci", hash(1), Some(Span(5_000)))]);
+    let created = cluster.state.token(&hash(1)).cloned().expect("it was created");
+    assert_eq!(created.created, Some(Stamp { at: cluster.now.wall, by: Some(name("ops")) }));
+    cluster.advance_time(Span(1_000));
+    reload(&mut cluster);
+    assert_eq!(cluster.apply_one(create("ci", hash(1), Some(Span(5_000)))), DONE);
+    assert_eq!(cluster.state.token(&hash(1)), Some(&created));
+    assert_eq!(cluster.apply_one(create("ci", hash(2), None)), Err(Refusal::TokenNameTaken(name("ci"))));
+    assert_eq!(cluster.apply_one(create("other", hash(1), None)), Err(Refusal::TokenSecretUsed));
+    assert_eq!(cluster.apply_one(create("bootstrap", hash(2), None)), Err(Refusal::TokenNameTaken(name("bootstrap"))));
 
-    assert_eq!(farm.apply(vec![revoke("ci"), revoke("ci")]), [DONE, DONE]);
-    assert_eq!(farm.one(revoke("other")), Err(Refusal::UnknownToken(name("other"))));
-    reload(&mut farm);
-    assert_eq!(farm.one(create("ci", hash(1), Some(Span(5_000)))), Err(Refusal::TokenSecretUsed));
-    assert_eq!(farm.one(create("ci", hash(2), None)), DONE, "the name is free again");
+    assert_eq!(cluster.apply(vec![revoke("ci"), revoke("ci")]), [DONE, DONE]);
+    assert_eq!(cluster.apply_one(revoke("other")), Err(Refusal::UnknownToken(name("other"))));
+    reload(&mut cluster);
+    assert_eq!(cluster.apply_one(create("ci", hash(1), Some(Span(5_000)))), Err(Refusal::TokenSecretUsed));
+    assert_eq!(cluster.apply_one(create("ci", hash(2), None)), DONE, "the name is free again");
 }
 
 #[test]
 fn token_expiry_triggers_an_entry_on_an_idle_cluster_and_frees_the_token_name() {
-    let mut farm = upgraded();
-    farm.apply(vec![create("ci", hash(1), Some(Span(5_000)))]);
-    reload(&mut farm);
-    let is_due = |farm: &Farm, span| farm.state.is_due(farm.now.wall.plus(Span(span)), farm.now.elapsed);
-    assert!(!is_due(&farm, 4_999) && is_due(&farm, 5_000));
-    farm.pass(Span(5_000));
-    assert!(!is_due(&farm, 1_000_000));
-    assert_eq!(farm.one(create("ci", hash(2), None)), DONE);
-    assert!(farm.state.token(&hash(1)).is_some_and(|old| old.revoked.is_some()));
+    let mut cluster = upgraded();
+    cluster.apply(vec![create("ci", hash(1), Some(Span(5_000)))]);
+    reload(&mut cluster);
+    let is_due = |cluster: &Cluster, span| cluster.state.is_due(cluster.now.wall.plus(Span(span)), cluster.now.elapsed);
+    assert!(!is_due(&cluster, 4_999) && is_due(&cluster, 5_000));
+    cluster.advance_time(Span(5_000));
+    assert!(!is_due(&cluster, 1_000_000));
+    assert_eq!(cluster.apply_one(create("ci", hash(2), None)), DONE);
+    assert!(cluster.state.token(&hash(1)).is_some_and(|old| old.revoked.is_some()));
 }
 
 #[test]
 fn a_full_token_table_evicts_the_oldest_revoked_token_but_never_a_bootstrap_token() {
-    let mut farm = upgraded();
+    let mut cluster = upgraded();
     let (configured, new) = (hash(9_000), |number| create(&format!("t{number}"), hash(number), None));
-    farm.apply(std::iter::once(revoke_bootstrap(configured)).chain((0..Token::MAX_CREATED).map(new)).collect());
-    assert_eq!(farm.one(new(5_000)), Err(Refusal::TooManyTokens(Token::MAX_CREATED)));
-    farm.apply(vec![revoke("t7")]);
-    farm.pass(Span(1));
-    farm.apply(vec![revoke("t3")]);
-    assert_eq!(farm.one(new(5_000)), DONE);
-    let stored = [hash(7), hash(3), configured].map(|hash| farm.state.token(&hash).is_some());
+    cluster.apply(std::iter::once(revoke_bootstrap(configured)).chain((0..Token::MAX_CREATED).map(new)).collect());
+    assert_eq!(cluster.apply_one(new(5_000)), Err(Refusal::TooManyTokens(Token::MAX_CREATED)));
+    cluster.apply(vec![revoke("t7")]);
+    cluster.advance_time(Span(1));
+    cluster.apply(vec![revoke("t3")]);
+    assert_eq!(cluster.apply_one(new(5_000)), DONE);
+    let stored = [hash(7), hash(3), configured].map(|hash| cluster.state.token(&hash).is_some());
     assert_eq!(stored, [false, true, true]);
 
-    let answers = farm.apply((0..Token::MAX_BOOTSTRAP).map(|number| revoke_bootstrap(hash(10_000 + number))).collect());
+    let answers =
+        cluster.apply((0..Token::MAX_BOOTSTRAP).map(|number| revoke_bootstrap(hash(10_000 + number))).collect());
     assert_eq!(answers[Token::MAX_BOOTSTRAP - 2..], [DONE, Err(Refusal::TooManyBootstrapTokens(Token::MAX_BOOTSTRAP))]);
-    assert_eq!(farm.one(revoke_bootstrap(configured)), DONE);
+    assert_eq!(cluster.apply_one(revoke_bootstrap(configured)), DONE);
 }
 
 #[test]
 fn a_revoked_forager_gets_no_new_work_and_keeps_guarded_attempts_until_its_lease_expires() {
-    let mut farm = upgraded();
-    farm.tool("write", CostClass::Io, EffectClass::Guarded);
-    let revoked = farm.forager("revoked", 2, &["write"]);
-    farm.submit("{id: g, nodes: {a: {tool: write}}}").expect("it is valid");
-    farm.work();
-    assert_eq!(farm.one(revoke_forager("revoked")), DONE);
-    reload(&mut farm);
-    farm.hear(revoked);
-    farm.apply(vec![Command::Trust { forager: revoked, incarnation: farm.incarnation(revoked) }]);
-    farm.submit("{id: h, nodes: {a: {tool: write}}}").expect("it is valid");
-    farm.work();
-    let state = |farm: &Farm| farm.state.forager(revoked).map(|record| (record.state(), record.open_count()));
-    assert_eq!(state(&farm), Some((ForagerState::Suspect, 1)));
+    let mut cluster = upgraded();
+    cluster.tool("write", CostClass::Io, EffectClass::Guarded);
+    let revoked = cluster.forager("revoked", 2, &["write"]);
+    cluster.submit("{id: g, nodes: {a: {tool: write}}}").expect("it is valid");
+    cluster.work();
+    assert_eq!(cluster.apply_one(revoke_forager("revoked")), DONE);
+    reload(&mut cluster);
+    cluster.heartbeat(revoked);
+    cluster.apply(vec![Command::Trust { forager: revoked, incarnation: cluster.incarnation(revoked) }]);
+    cluster.submit("{id: h, nodes: {a: {tool: write}}}").expect("it is valid");
+    cluster.work();
+    let state = |cluster: &Cluster| cluster.state.forager(revoked).map(|record| (record.state(), record.open_count()));
+    assert_eq!(state(&cluster), Some((ForagerState::Suspect, 1)));
 
-    farm.pass_and_work(Span::from_secs(11));
-    assert_eq!(state(&farm), Some((ForagerState::Lost, 0)));
-    assert_eq!(farm.instance(farm.id("g", "a")).state, InstanceState::Ready);
-    assert_eq!(farm.one(Command::RemoveForager { forager: revoked }), DONE);
-    let again = farm.register(Farm::registration("revoked", 1, &["write"]));
+    cluster.advance_and_work(Span::from_secs(11));
+    assert_eq!(state(&cluster), Some((ForagerState::Lost, 0)));
+    assert_eq!(cluster.instance(cluster.id("g", "a")).state, InstanceState::Ready);
+    assert_eq!(cluster.apply_one(Command::RemoveForager { forager: revoked }), DONE);
+    let again = cluster.register(Cluster::registration("revoked", 1, &["write"]));
     assert_eq!(again, Err(Refusal::ForagerRevoked(name("revoked"))));
 }
 
 #[test]
 fn unregistered_forager_names_can_be_revoked_up_to_a_limit() {
-    let (mut farm, most) = (upgraded(), State::MAX_REVOKED_FORAGERS);
-    let answers = farm.apply((0..=most).map(|number| revoke_forager(&format!("f{number}"))).collect());
+    let (mut cluster, most) = (upgraded(), State::MAX_REVOKED_FORAGERS);
+    let answers = cluster.apply((0..=most).map(|number| revoke_forager(&format!("f{number}"))).collect());
     assert_eq!(answers[most - 1..], [DONE, Err(Refusal::TooManyRevokedForagers(most))]);
-    assert_eq!(farm.one(revoke_forager("f0")), DONE);
-    assert_eq!(farm.register(Farm::registration("f0", 1, &[])), Err(Refusal::ForagerRevoked(name("f0"))));
+    assert_eq!(cluster.apply_one(revoke_forager("f0")), DONE);
+    assert_eq!(cluster.register(Cluster::registration("f0", 1, &[])), Err(Refusal::ForagerRevoked(name("f0"))));
 }
 
 #[test]
 fn an_author_command_attributes_only_the_next_command() {
-    let mut farm = upgraded();
+    let mut cluster = upgraded();
     let commands = vec![
         author("a"),
         revoke_forager("f"),
@@ -155,27 +156,27 @@ fn an_author_command_attributes_only_the_next_command() {
         revoke("unknown"),
         revoke_forager("h"),
     ];
-    let position = Position { index: LogIndex(farm.state.applied().index.0 + 1), term: 1 };
-    let entry = entry(&farm, commands);
+    let position = Position { index: LogIndex(cluster.state.applied().index.0 + 1), term: 1 };
+    let entry = entry(&cluster, commands);
     let revoked = |forager| Event::Access(AccessEvent::ForagerRevoked(name(forager)));
     let expected = [Event::Author(Some(name("a"))), revoked("f"), Event::Author(None), revoked("g"), revoked("h")];
-    assert_eq!(farm.state.apply(position, &entry).events, expected);
+    assert_eq!(cluster.state.apply(position, &entry).events, expected);
 }
 
 #[test]
 fn a_graph_keeps_its_first_submitter_until_it_is_removed() {
-    let (mut farm, graph) = (upgraded(), GraphNo(1));
+    let (mut cluster, graph) = (upgraded(), GraphNo(1));
     let submit = || submission("{id: g, nodes: {a: {tool: noop}}}");
-    farm.apply(vec![author("first"), submit(), author("second"), submit()]);
-    reload(&mut farm);
-    assert_eq!(farm.state.submitter(graph), Some(&name("first")));
-    farm.apply(vec![Command::CancelGraph { graph }, Command::RemoveGraph { graph, dedupe_window: Span(1) }]);
-    assert_eq!(farm.state.submitter(graph), None);
+    cluster.apply(vec![author("first"), submit(), author("second"), submit()]);
+    reload(&mut cluster);
+    assert_eq!(cluster.state.submitter(graph), Some(&name("first")));
+    cluster.apply(vec![Command::CancelGraph { graph }, Command::RemoveGraph { graph, dedupe_window: Span(1) }]);
+    assert_eq!(cluster.state.submitter(graph), None);
 }
 
 #[test]
 fn commands_and_records_keep_their_bytes() {
-    let mut farm = upgraded();
+    let mut cluster = upgraded();
     let commands = vec![
         author("ops"),
         create("ci", TokenHash([1; 32]), Some(Span(9))),
@@ -184,11 +185,11 @@ fn commands_and_records_keep_their_bytes() {
         revoke_forager("f"),
         Command::Access(AccessCommand::Announce { action: name("member_added"), member: Some(MemberId(4)) }),
     ];
-    let entry = entry(&farm, commands.clone());
+    let entry = entry(&cluster, commands.clone());
     assert_eq!(Entry::decode(&entry.encode()).as_ref(), Ok(&entry));
-    farm.apply(commands);
-    farm.apply(vec![author("ci"), submission("{id: g, nodes: {a: {tool: noop}}}")]);
-    let snapshot = farm.state.snapshot();
+    cluster.apply(commands);
+    cluster.apply(vec![author("ci"), submission("{id: g, nodes: {a: {tool: noop}}}")]);
+    let snapshot = cluster.state.snapshot();
     let stored = std::iter::once(entry.encode()).chain(snapshot.records().filter(|record| record[1] == 2));
     let hex = |bytes: Vec<u8>| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat();
     expect![[r#"

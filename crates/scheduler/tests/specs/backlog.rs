@@ -10,18 +10,18 @@ use antfarm_scheduler::{
 use proptest::collection::vec;
 use proptest::prelude::*;
 
-use crate::farm::Farm;
+use crate::cluster::Cluster;
 
 const RAISE: Command = Command::RaiseFeatureLevel { level: FeatureLevel::V2 };
 const GRAPH: GraphNo = GraphNo(1);
 const FORAGER: ForagerNo = ForagerNo(0);
 
 /// A test cluster at feature level 2 with this work budget, or at level 1 if it is `None`.
-fn farm(budget: Option<u32>) -> Farm {
-    let mut farm = Farm::new();
-    farm.apply(budget.map_or_else(Vec::new, |units| vec![RAISE, Command::SetWorkBudget { units }]));
-    farm.forager("f", 100, &["noop"]);
-    farm
+fn cluster(budget: Option<u32>) -> Cluster {
+    let mut cluster = Cluster::new();
+    cluster.apply(budget.map_or_else(Vec::new, |units| vec![RAISE, Command::SetWorkBudget { units }]));
+    cluster.forager("f", 100, &["noop"]);
+    cluster
 }
 
 /// The time this many seconds after the start.
@@ -35,129 +35,129 @@ fn graph(head: &str, a: &str, count: u32, fields: impl Fn(u32) -> String) -> Str
     format!("{{id: g, {head} nodes: {{a: {{tool: noop, {a}}}, {}}}}}", nodes.join(", "))
 }
 
-fn record(farm: &Farm) -> &GraphRecord {
-    farm.state.graph(GRAPH).expect("it was submitted")
+fn record(cluster: &Cluster) -> &GraphRecord {
+    cluster.state.graph(GRAPH).expect("it was submitted")
 }
 
-fn restart(farm: &mut Farm) {
-    let snapshot = farm.state.snapshot();
-    farm.state = State::load(snapshot.records().map(Ok::<_, LoadError>)).expect("a snapshot loads");
-    assert_eq!(farm.state.snapshot().digest(), snapshot.digest());
+fn restart(cluster: &mut Cluster) {
+    let snapshot = cluster.state.snapshot();
+    cluster.state = State::load(snapshot.records().map(Ok::<_, LoadError>)).expect("a snapshot loads");
+    assert_eq!(cluster.state.snapshot().digest(), snapshot.digest());
 }
 
 /// Applies empty entries until no timer or backlog work is due, calling `before` ahead of each.
-fn drain(farm: &mut Farm, mut before: impl FnMut(&mut Farm)) {
+fn drain(cluster: &mut Cluster, mut before: impl FnMut(&mut Cluster)) {
     for _ in 0..10_000 {
-        if !farm.state.is_due(farm.now.wall, farm.now.elapsed) {
+        if !cluster.state.is_due(cluster.now.wall, cluster.now.elapsed) {
             return;
         }
-        before(farm);
-        farm.apply(Vec::new());
+        before(cluster);
+        cluster.apply(Vec::new());
     }
     panic!("the backlog never drains");
 }
 
-fn start(farm: &mut Farm, text: &str) {
-    farm.submit(text).expect("it is valid");
-    drain(farm, |_| {});
-    farm.work();
+fn start(cluster: &mut Cluster, text: &str) {
+    cluster.submit(text).expect("it is valid");
+    drain(cluster, |_| {});
+    cluster.work();
 }
 
 /// A test cluster that has begun to release 200 successors.
-fn mid_fan_out() -> Farm {
-    let mut farm = farm(Some(400));
-    start(&mut farm, &graph("", "", 200, |_| "after: [a], pin: other".into()));
-    farm.succeed(FORAGER, farm.open(FORAGER)[0], "1").expect("it is open");
-    assert!(farm.state.has_backlog());
-    farm
+fn mid_fan_out() -> Cluster {
+    let mut cluster = cluster(Some(400));
+    start(&mut cluster, &graph("", "", 200, |_| "after: [a], pin: other".into()));
+    cluster.succeed(FORAGER, cluster.open(FORAGER)[0], "1").expect("it is open");
+    assert!(cluster.state.has_backlog());
+    cluster
 }
 
 #[test]
 fn releasing_many_successors_continues_across_snapshots_and_elections() {
-    let mut farm = mid_fan_out();
-    drain(&mut farm, |farm| {
-        assert!(farm.state.last_work() < 600);
-        restart(farm);
-        farm.elect();
+    let mut cluster = mid_fan_out();
+    drain(&mut cluster, |cluster| {
+        assert!(cluster.state.last_work() < 600);
+        restart(cluster);
+        cluster.elect();
     });
-    assert_eq!(farm.state.ready_count(record(&farm).shape().tool(NodeNo(0)).class), 200);
+    assert_eq!(cluster.state.ready_count(record(&cluster).shape().tool(NodeNo(0)).class), 200);
 }
 
 #[test]
 fn cancelling_a_graph_discards_its_backlog_at_once() {
-    let mut farm = mid_fan_out();
-    farm.one(Command::CancelGraph { graph: GRAPH }).expect("it runs");
-    assert_eq!(record(&farm).counts().of(InstanceState::Cancelled), 200);
-    assert!(!farm.state.has_backlog());
-    farm.one(Command::RemoveGraph { graph: GRAPH, dedupe_window: Span(1) }).expect("it has finished");
+    let mut cluster = mid_fan_out();
+    cluster.apply_one(Command::CancelGraph { graph: GRAPH }).expect("it runs");
+    assert_eq!(record(&cluster).counts().of(InstanceState::Cancelled), 200);
+    assert!(!cluster.state.has_backlog());
+    cluster.apply_one(Command::RemoveGraph { graph: GRAPH, dedupe_window: Span(1) }).expect("it has finished");
 }
 
 #[test]
 fn a_small_graphs_backlog_does_not_wait_for_an_earlier_large_backlog() {
-    let mut farm = mid_fan_out();
-    farm.submit(&graph("", "", 10, |_| "after: [a]".into()).replace("id: g", "id: small")).expect("it is valid");
-    farm.work();
-    farm.succeed(FORAGER, farm.open(FORAGER)[0], "1").expect("it is open");
-    farm.apply(Vec::new());
-    assert_eq!(farm.instance(farm.id("small", "n9")).state, InstanceState::Ready);
-    assert!(farm.state.has_backlog());
+    let mut cluster = mid_fan_out();
+    cluster.submit(&graph("", "", 10, |_| "after: [a]".into()).replace("id: g", "id: small")).expect("it is valid");
+    cluster.work();
+    cluster.succeed(FORAGER, cluster.open(FORAGER)[0], "1").expect("it is open");
+    cluster.apply(Vec::new());
+    assert_eq!(cluster.instance(cluster.id("small", "n9")).state, InstanceState::Ready);
+    assert!(cluster.state.has_backlog());
 }
 
 #[test]
 fn a_result_after_the_deadline_is_discarded_even_if_the_expiry_is_still_in_the_backlog() {
-    let mut farm = farm(Some(40));
-    start(&mut farm, &graph("on_deadline: continue,", "", 20, |_| format!("deadline: {}", after(1))));
-    farm.pass(Span::from_secs(1));
-    let last = farm.open(FORAGER)[20];
-    assert_eq!(farm.instance(last.instance).state, InstanceState::Assigned);
-    farm.succeed(FORAGER, last, "1").expect("it is open");
-    assert_eq!(farm.instance(last.instance).state, InstanceState::Expired);
+    let mut cluster = cluster(Some(40));
+    start(&mut cluster, &graph("on_deadline: continue,", "", 20, |_| format!("deadline: {}", after(1))));
+    cluster.advance_time(Span::from_secs(1));
+    let last = cluster.open(FORAGER)[20];
+    assert_eq!(cluster.instance(last.instance).state, InstanceState::Assigned);
+    cluster.succeed(FORAGER, last, "1").expect("it is open");
+    assert_eq!(cluster.instance(last.instance).state, InstanceState::Expired);
 }
 
 #[test]
 fn a_paused_or_cancelled_graph_gets_no_assignments_while_its_instances_are_being_dequeued() {
-    let mut farm = farm(Some(128));
-    let ready = |farm: &Farm| CostClass::ALL.map(|class| farm.state.ready_count(class)).iter().sum::<u64>();
-    farm.submit(&graph("", "", 29, |at| format!("deadline: {}", after(at + 1)))).expect("it is valid");
+    let mut cluster = cluster(Some(128));
+    let ready = |cluster: &Cluster| CostClass::ALL.map(|class| cluster.state.ready_count(class)).iter().sum::<u64>();
+    cluster.submit(&graph("", "", 29, |at| format!("deadline: {}", after(at + 1)))).expect("it is valid");
     for stop in [Command::PauseGraph { graph: GRAPH }, Command::CancelGraph { graph: GRAPH }] {
-        farm.one(Command::ResumeGraph { graph: GRAPH }).expect("it is active");
-        drain(&mut farm, |_| {});
-        assert_eq!(ready(&farm), 30);
-        farm.one(stop).expect("it runs");
-        assert_eq!(ready(&farm), 26, "one entry moves four buckets");
-        drain(&mut farm, |farm| assert_eq!(farm.decisions(&InFlight::default()), []));
-        assert_eq!(ready(&farm), 0);
+        cluster.apply_one(Command::ResumeGraph { graph: GRAPH }).expect("it is active");
+        drain(&mut cluster, |_| {});
+        assert_eq!(ready(&cluster), 30);
+        cluster.apply_one(stop).expect("it runs");
+        assert_eq!(ready(&cluster), 26, "one entry moves four buckets");
+        drain(&mut cluster, |cluster| assert_eq!(cluster.decisions(&InFlight::default()), []));
+        assert_eq!(ready(&cluster), 0);
     }
 }
 
 #[test]
 fn replicas_agree_after_a_feature_level_upgrade_even_if_one_loaded_a_snapshot() {
     let digest = |restarts| {
-        let mut farm = farm(None);
-        start(&mut farm, &graph("on_deadline: continue,", "", 9, |at| format!("deadline: {}", after(at + 1))));
-        farm.pass(Span::from_secs(5));
+        let mut cluster = cluster(None);
+        start(&mut cluster, &graph("on_deadline: continue,", "", 9, |at| format!("deadline: {}", after(at + 1))));
+        cluster.advance_time(Span::from_secs(5));
         if restarts {
-            restart(&mut farm);
+            restart(&mut cluster);
         }
-        farm.apply(vec![RAISE, Command::SetWorkBudget { units: 1 }]);
-        farm.pass(Span::from_secs(5));
-        farm.state.snapshot().digest()
+        cluster.apply(vec![RAISE, Command::SetWorkBudget { units: 1 }]);
+        cluster.advance_time(Span::from_secs(5));
+        cluster.state.snapshot().digest()
     };
     assert_eq!(digest(true), digest(false));
 }
 
 #[test]
 fn arguments_exactly_at_the_size_limit_are_accepted_and_one_more_byte_fails() {
-    let mut farm = farm(Some(100));
-    farm.one(crate::fan_in::limit_arguments(1 << 20)).expect("accepted");
+    let mut cluster = cluster(Some(100));
+    cluster.apply_one(crate::fan_in::limit_arguments(1 << 20)).expect("accepted");
     let args = |pad| format!("args: [{{$ref: a}}, {{$ref: 'a#/1/0'}}, '{}']", "x".repeat(pad as usize));
-    start(&mut farm, &graph("on_failure: continue,", "array: {count: 2}", 2, args));
+    start(&mut cluster, &graph("on_failure: continue,", "array: {count: 2}", 2, args));
     let filler = format!("\"{}\"", "x".repeat(GraphRecord::MAX_ARGS_BYTES - r#"[["",[1]],1,""]"#.len()));
-    farm.succeed(FORAGER, farm.open(FORAGER)[1], " [1] ").expect("it is open");
-    farm.succeed(FORAGER, farm.open(FORAGER)[0], &filler).expect("it is open");
-    drain(&mut farm, |_| {});
-    assert_eq!(record(&farm).arguments(NodeNo(1)).map(|text| text.len()), Ok(GraphRecord::MAX_ARGS_BYTES));
-    let states = ["n0", "n1"].map(|node| farm.instance(farm.id("g", node)).state);
+    cluster.succeed(FORAGER, cluster.open(FORAGER)[1], " [1] ").expect("it is open");
+    cluster.succeed(FORAGER, cluster.open(FORAGER)[0], &filler).expect("it is open");
+    drain(&mut cluster, |_| {});
+    assert_eq!(record(&cluster).arguments(NodeNo(1)).map(|text| text.len()), Ok(GraphRecord::MAX_ARGS_BYTES));
+    let states = ["n0", "n1"].map(|node| cluster.instance(cluster.id("g", node)).state);
     assert_eq!(states, [InstanceState::Ready, InstanceState::Failed]);
 }
 
@@ -166,7 +166,7 @@ fn the_encoding_of_the_work_budget_is_stable() {
     let commands = vec![Command::SetWorkBudget { units: 9 }];
     let entry = Entry { epoch: Epoch(1), wall: WallTime(2), elapsed: Elapsed(3), commands };
     assert_eq!(entry.encode(), [1, 2, 0, 1, 2, 3, 1, 4, 9]);
-    let records: Vec<_> = farm(Some(9)).state.snapshot().records().collect();
+    let records: Vec<_> = cluster(Some(9)).state.snapshot().records().collect();
     assert_eq!(records[records.len() - 2], [2, 2, 0, 2, 0, 9, 0]);
 }
 
@@ -202,29 +202,29 @@ fn random_graph(nodes: &[RandomNode], continues: bool) -> String {
 
 /// Runs a graph in rounds, and returns the state after each. `failures` has a bit for each position in a batch of results.
 fn rounds(budget: Option<u32>, text: &str, failures: u64) -> Vec<String> {
-    let mut farm = farm(budget);
-    farm.submit(text).expect("it is valid");
-    let restart_sometimes = |farm: &mut Farm| {
-        if budget.is_some() && farm.state.applied().index.0.is_multiple_of(7) {
-            restart(farm);
+    let mut cluster = cluster(budget);
+    cluster.submit(text).expect("it is valid");
+    let restart_sometimes = |cluster: &mut Cluster| {
+        if budget.is_some() && cluster.state.applied().index.0.is_multiple_of(7) {
+            restart(cluster);
         }
     };
-    drain(&mut farm, restart_sometimes);
+    drain(&mut cluster, restart_sometimes);
     let round = |_| {
-        farm.hear_all();
-        farm.work();
-        let ends = farm.open(FORAGER).into_iter().zip(0..).map(|(attempt, at)| {
+        cluster.heartbeat_all();
+        cluster.work();
+        let ends = cluster.open(FORAGER).into_iter().zip(0..).map(|(attempt, at)| {
             let outcome = match failures >> at & 1 {
                 0 => AttemptOutcome::Succeeded { result: format!("{{\"x\":{at:200}}}").into() },
                 _ => AttemptOutcome::Failed { kind: FailureKind::Exit, message: "no".into() },
             };
             Command::End { forager: FORAGER, attempts: attempt.into(), outcome }
         });
-        farm.apply(ends.collect());
-        drain(&mut farm, restart_sometimes);
-        farm.pass(Span::from_secs(1));
-        drain(&mut farm, restart_sometimes);
-        farm.state.render().lines().skip(1).collect()
+        cluster.apply(ends.collect());
+        drain(&mut cluster, restart_sometimes);
+        cluster.advance_time(Span::from_secs(1));
+        drain(&mut cluster, restart_sometimes);
+        cluster.state.render().lines().skip(1).collect()
     };
     (0..5).map(round).collect()
 }

@@ -6,7 +6,7 @@
 use antfarm_model::{CostClass, EffectClass, Elapsed, Epoch, FeatureLevel, Span, ToolLimits, WallTime};
 use antfarm_scheduler::{AttemptOutcome, Command, Entry, FailureKind, LeaseCommand, LimitedTool, Tool};
 
-use crate::farm::{Farm, manifest};
+use crate::cluster::{Cluster, manifest};
 
 fn entry(command: &Command) -> Entry {
     Entry { epoch: Epoch(1), wall: WallTime(2), elapsed: Elapsed(3), commands: vec![command.clone()] }
@@ -37,28 +37,28 @@ fn a_tool_definition_is_stored_in_the_oldest_format_that_can_express_it() {
     ];
     for (released, disconnect_grace, limits) in cases {
         assert_stored_alike(&released, &Command::define_tool(Tool { manifest: manifest(), disconnect_grace, limits }));
-        let mut farm = Farm::new();
-        farm.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V2 }, released]);
-        assert_eq!((farm.state.tool_grace("t"), farm.state.tool_limits("t")), (disconnect_grace, limits));
+        let mut cluster = Cluster::new();
+        cluster.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V2 }, released]);
+        assert_eq!((cluster.state.tool_grace("t"), cluster.state.tool_limits("t")), (disconnect_grace, limits));
     }
 }
 
 #[test]
 fn a_permanent_failure_is_stored_as_a_failure_with_a_message_prefix() {
-    let mut farm = Farm::new();
-    farm.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V2 }]);
-    let forager = farm.forager("f", 1, &["noop"]);
-    farm.submit("{id: g, nodes: {a: {tool: noop, retries: 2}}}").expect("accepted");
-    farm.work();
-    let attempt = farm.open(forager)[0];
+    let mut cluster = Cluster::new();
+    cluster.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V2 }]);
+    let forager = cluster.forager("f", 1, &["noop"]);
+    cluster.submit("{id: g, nodes: {a: {tool: noop, retries: 2}}}").expect("accepted");
+    cluster.work();
+    let attempt = cluster.open(forager)[0];
     let end = |outcome| Command::End { forager, attempts: attempt.into(), outcome };
     let (kind, message) = (FailureKind::Exit, "é".repeat(Command::MAX_MESSAGE_BYTES / 2));
     let marked = format!("permanent failure: {message}");
     let current = end(AttemptOutcome::FailedPermanently { kind, message: message.into() });
     assert_stored_alike(&end(AttemptOutcome::Failed { kind, message: marked.as_str().into() }), &current);
 
-    farm.one(current).expect("the attempt is open");
+    cluster.apply_one(current).expect("the attempt is open");
     let truncated: String = marked.chars().take(Command::MAX_MESSAGE_BYTES / 4).collect();
-    assert_eq!(farm.instance(attempt.instance).closed[0].message.as_deref(), Some(truncated.as_str()));
-    assert!(farm.instance(attempt.instance).state.is_final());
+    assert_eq!(cluster.instance(attempt.instance).closed[0].message.as_deref(), Some(truncated.as_str()));
+    assert!(cluster.instance(attempt.instance).state.is_final());
 }

@@ -23,12 +23,12 @@ fn a_when_failure_node_is_skipped_if_nothing_fails_and_the_graph_succeeds() {
         waits_for_end: it waits for next
           → it becomes ready when all nodes upstream of it have ended, if one of them failed
     "#]]
-    .assert_eq(&pipeline.farm.explain("g", "alert"));
+    .assert_eq(&pipeline.cluster.explain("g", "alert"));
     pipeline.succeed("clean", "0").succeed("next", "0");
     expect!["succeeded: a=succeeded b=succeeded c=succeeded alert=skipped page=skipped clean=succeeded next=succeeded"]
         .assert_eq(&pipeline.states());
     let why = "skipped: alert runs only after a failure, and nothing before it failed\n";
-    assert_eq!(pipeline.farm.explain("g", "page"), why);
+    assert_eq!(pipeline.cluster.explain("g", "page"), why);
 }
 
 #[test]
@@ -43,7 +43,7 @@ fn with_the_fail_graph_policy_failure_handlers_run_after_cancelled_attempts_stop
     pipeline.succeed("alert", "0").succeed("page", "0");
     expect!["failed: a=failed b=cancelled c=skipped alert=succeeded page=succeeded clean=failed next=skipped"]
         .assert_eq(&pipeline.states());
-    assert!(pipeline.farm.explain("g", "b").starts_with("cancelled: a failed, which ended the graph"));
+    assert!(pipeline.cluster.explain("g", "b").starts_with("cancelled: a failed, which ended the graph"));
 }
 
 #[test]
@@ -67,19 +67,19 @@ fn a_relative_deadline_counts_from_submission_and_its_expiry_triggers_failure_ha
         "nodes: {a: {tool: work, not_before: 1s, deadline: 2s}, alert: {tool: work, when: failure, args: {$failures: /0}}}",
     );
     for (wait, states) in [(999, "a=waiting"), (1, "a=assigned"), (999, "a=assigned"), (1, "a=expired")] {
-        pipeline.farm.pass(Span(wait));
+        pipeline.cluster.advance_time(Span(wait));
         pipeline.settle();
         assert_eq!(pipeline.states(), format!("running: {states} alert=waiting"));
     }
-    let told = r#"alert {"node":"a","state":"expired","error":"its deadline passed"}"#;
-    assert_eq!(pipeline.confirm_cancel("a").running(), [told]);
+    let expected = r#"alert {"node":"a","state":"expired","error":"its deadline passed"}"#;
+    assert_eq!(pipeline.confirm_cancel("a").running(), [expected]);
     assert_eq!(pipeline.fail("alert").states(), "expired: a=expired alert=failed");
 }
 
 #[test]
 fn cancelling_a_graph_also_cancels_its_when_always_nodes() {
     let mut pipeline = Pipeline::new("nodes: {a: {tool: work}, clean: {tool: work, when: always}}");
-    pipeline.farm.one(Command::CancelGraph { graph: GRAPH }).expect("it runs");
+    pipeline.cluster.apply_one(Command::CancelGraph { graph: GRAPH }).expect("it runs");
     assert_eq!(pipeline.confirm_cancel("a").states(), "cancelled: a=cancelled clean=cancelled");
     assert_eq!(pipeline.running(), [""; 0]);
 }

@@ -5,7 +5,7 @@ use antfarm_model::{CostClass, DrillId, EffectClass, Elapsed, Epoch, FeatureLeve
 use antfarm_scheduler::{Command, DrillCommand, DrillOutcome, Entry, LoadError, Refusal, Reply, State};
 use expect_test::expect;
 
-use crate::farm::Farm;
+use crate::cluster::Cluster;
 
 const RAISE: Command = Command::RaiseFeatureLevel { level: FeatureLevel::V2 };
 const TTL: Span = Span(15_000);
@@ -24,80 +24,80 @@ fn end(id: DrillId, outcome: DrillOutcome) -> Command {
     Command::Drill(DrillCommand::End { id, outcome })
 }
 
-fn running() -> Farm {
-    let mut farm = Farm::new();
-    farm.apply(vec![RAISE, start(A)]);
-    farm
+fn running() -> Cluster {
+    let mut cluster = Cluster::new();
+    cluster.apply(vec![RAISE, start(A)]);
+    cluster
 }
 
-fn outcome(farm: &Farm) -> Option<DrillOutcome> {
-    farm.state.drill().expect("a drill has started").outcome
+fn outcome(cluster: &Cluster) -> Option<DrillOutcome> {
+    cluster.state.drill().expect("a drill has started").outcome
 }
 
 #[test]
 fn drills_require_feature_level_2() {
-    assert!(matches!(Farm::new().one(start(A)), Err(Refusal::UpgradeRequired { .. })));
+    assert!(matches!(Cluster::new().apply_one(start(A)), Err(Refusal::UpgradeRequired { .. })));
 }
 
 #[test]
 fn only_one_drill_runs_at_a_time_and_a_resent_start_does_not_restart_an_ended_drill() {
-    let mut farm = running();
-    farm.state = State::load(farm.state.snapshot().records().map(Ok::<_, LoadError>)).expect("it loads");
-    assert_eq!(farm.one(start(A)), Ok(Reply::Done));
-    assert_eq!(farm.one(start(B)), Err(Refusal::DrillInProgress(A)));
-    assert_eq!(farm.one(end(B, DrillOutcome::Aborted)), Err(Refusal::DrillNotRunning(B)));
-    farm.apply(vec![end(A, DrillOutcome::Passed), end(A, DrillOutcome::Failed)]);
-    assert_eq!(outcome(&farm), Some(DrillOutcome::Passed));
-    assert_eq!(farm.apply(vec![start(A), renew(A)]), vec![Err(Refusal::DrillNotRunning(A)); 2]);
-    assert_eq!(farm.one(start(B)), Ok(Reply::Done));
+    let mut cluster = running();
+    cluster.state = State::load(cluster.state.snapshot().records().map(Ok::<_, LoadError>)).expect("it loads");
+    assert_eq!(cluster.apply_one(start(A)), Ok(Reply::Done));
+    assert_eq!(cluster.apply_one(start(B)), Err(Refusal::DrillInProgress(A)));
+    assert_eq!(cluster.apply_one(end(B, DrillOutcome::Aborted)), Err(Refusal::DrillNotRunning(B)));
+    cluster.apply(vec![end(A, DrillOutcome::Passed), end(A, DrillOutcome::Failed)]);
+    assert_eq!(outcome(&cluster), Some(DrillOutcome::Passed));
+    assert_eq!(cluster.apply(vec![start(A), renew(A)]), vec![Err(Refusal::DrillNotRunning(A)); 2]);
+    assert_eq!(cluster.apply_one(start(B)), Ok(Reply::Done));
 }
 
 #[test]
 fn a_drill_expires_unless_it_is_renewed_first() {
-    let mut farm = running();
-    farm.pass(TTL);
-    farm.apply(vec![renew(A), end(A, DrillOutcome::Expired)]);
-    farm.pass_and_work(Span(TTL.0 - 1));
-    assert_eq!(outcome(&farm), None);
-    farm.elect();
-    farm.pass_and_work(Span(1));
-    assert_eq!(outcome(&farm), Some(DrillOutcome::Expired));
+    let mut cluster = running();
+    cluster.advance_time(TTL);
+    cluster.apply(vec![renew(A), end(A, DrillOutcome::Expired)]);
+    cluster.advance_and_work(Span(TTL.0 - 1));
+    assert_eq!(outcome(&cluster), None);
+    cluster.elect();
+    cluster.advance_and_work(Span(1));
+    assert_eq!(outcome(&cluster), Some(DrillOutcome::Expired));
 }
 
 #[test]
 fn cleanup_after_a_drill_removes_only_what_the_drill_created() {
-    let mut farm = running();
+    let mut cluster = running();
     let (tool, lookalike) = (format!("{A}.canary"), format!("{A}-mine"));
-    farm.tool(&tool, CostClass::Io, EffectClass::Guarded);
-    let canary = farm.forager(&format!("{A}.forager"), 1, &[&tool]);
-    let user = farm.forager("user", 1, &["noop"]);
+    cluster.tool(&tool, CostClass::Io, EffectClass::Guarded);
+    let canary = cluster.forager(&format!("{A}.forager"), 1, &[&tool]);
+    let user = cluster.forager("user", 1, &["noop"]);
     for (id, tool) in [(format!("{A}.runs"), &*tool), (format!("{A}.waits"), &tool), (lookalike.clone(), "noop")] {
-        farm.submit(&format!("{{id: {id}, nodes: {{a: {{tool: {tool}}}}}}}")).expect("it is valid");
+        cluster.submit(&format!("{{id: {id}, nodes: {{a: {{tool: {tool}}}}}}}")).expect("it is valid");
     }
-    farm.work();
-    assert_eq!((farm.open(canary).len(), farm.open(user).len()), (1, 1));
-    farm.one(end(A, DrillOutcome::Aborted)).expect("it runs");
-    farm.work();
-    assert_eq!(farm.one(start(B)), Err(Refusal::DrillInProgress(A)), "the canary's lease has not ended");
+    cluster.work();
+    assert_eq!((cluster.open(canary).len(), cluster.open(user).len()), (1, 1));
+    cluster.apply_one(end(A, DrillOutcome::Aborted)).expect("it runs");
+    cluster.work();
+    assert_eq!(cluster.apply_one(start(B)), Err(Refusal::DrillInProgress(A)), "the canary's lease has not ended");
     for _ in 0..20 {
-        farm.pass(Span(1_000));
-        farm.hear(user);
-        farm.work();
+        cluster.advance_time(Span(1_000));
+        cluster.heartbeat(user);
+        cluster.work();
     }
-    assert!(!farm.state.has_canaries(A));
-    assert_eq!((farm.state.graph_count(), farm.state.foragers().count(), farm.open(user).len()), (1, 1, 1));
-    assert!(farm.state.graph_named(&lookalike).is_some() && farm.state.manifest(&tool).is_none());
-    assert_eq!(farm.one(start(B)), Ok(Reply::Done));
+    assert!(!cluster.state.has_canaries(A));
+    assert_eq!((cluster.state.graph_count(), cluster.state.foragers().count(), cluster.open(user).len()), (1, 1, 1));
+    assert!(cluster.state.graph_named(&lookalike).is_some() && cluster.state.manifest(&tool).is_none());
+    assert_eq!(cluster.apply_one(start(B)), Ok(Reply::Done));
 }
 
 #[test]
 fn drill_commands_and_the_snapshot_record_match_the_golden_bytes() {
     let commands = vec![RAISE, start(A), renew(A), end(A, DrillOutcome::Aborted)];
-    let mut farm = Farm::new();
-    farm.apply(commands.clone());
+    let mut cluster = Cluster::new();
+    cluster.apply(commands.clone());
     let entry = Entry { epoch: Epoch(1), wall: WallTime(2), elapsed: Elapsed(3), commands };
     assert_eq!(Entry::decode(&entry.encode()).as_ref(), Ok(&entry));
-    let snapshot = farm.state.snapshot();
+    let snapshot = cluster.state.snapshot();
     let stored = std::iter::once(entry.encode()).chain(snapshot.records().filter(|record| record[1] == 2));
     let hex = |bytes: Vec<u8>| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat();
     expect![[r#"

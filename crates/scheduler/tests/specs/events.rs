@@ -6,29 +6,29 @@ use antfarm_scheduler::{
 };
 use expect_test::{Expect, expect};
 
-use crate::farm::Farm;
+use crate::cluster::Cluster;
 
-fn farm() -> Farm {
-    let mut farm = Farm::new();
-    farm.now.wall = WallTime(1_893_455_999_000);
-    farm.tool("work", CostClass::Cpu, EffectClass::Guarded);
-    farm.forager("f", 4, &["work"]);
-    farm
+fn cluster() -> Cluster {
+    let mut cluster = Cluster::new();
+    cluster.now.wall = WallTime(1_893_455_999_000);
+    cluster.tool("work", CostClass::Cpu, EffectClass::Guarded);
+    cluster.forager("f", 4, &["work"]);
+    cluster
 }
 
-fn events(farm: &mut Farm, commands: Vec<Command>) -> Vec<Event> {
-    let position = Position { index: LogIndex(farm.state.applied().index.0 + 1), term: 1 };
-    let (wall, elapsed): (WallTime, Elapsed) = (farm.now.wall, farm.now.elapsed);
-    let entry = Entry { epoch: farm.state.epoch(1), wall, elapsed, commands };
-    farm.state.apply(position, &entry).events
+fn events(cluster: &mut Cluster, commands: Vec<Command>) -> Vec<Event> {
+    let position = Position { index: LogIndex(cluster.state.applied().index.0 + 1), term: 1 };
+    let (wall, elapsed): (WallTime, Elapsed) = (cluster.now.wall, cluster.now.elapsed);
+    let entry = Entry { epoch: cluster.state.epoch(1), wall, elapsed, commands };
+    cluster.state.apply(position, &entry).events
 }
 
-fn check(farm: &mut Farm, commands: Vec<Command>, expected: &Expect) {
-    let told: String = events(farm, commands).iter().map(|event| say(event) + "\n").collect();
-    expected.assert_eq(&told);
+fn check(cluster: &mut Cluster, commands: Vec<Command>, expected: &Expect) {
+    let text: String = events(cluster, commands).iter().map(|event| describe(event) + "\n").collect();
+    expected.assert_eq(&text);
 }
 
-fn say(event: &Event) -> String {
+fn describe(event: &Event) -> String {
     let range = |instances: &Instances| {
         format!("n{}[{}..{}]", instances.node, instances.start, instances.start + instances.len)
     };
@@ -57,31 +57,31 @@ const GRAPH: &str = "{id: g, nodes: {n: {tool: work, array: {count: 4}}, m: {too
 
 #[test]
 fn a_graph_emits_events_from_submission_to_removal() {
-    let mut farm = farm();
+    let mut cluster = cluster();
     let graph = antfarm_model::document::graph(GRAPH.as_bytes(), &antfarm_model::Limits::default()).expect("good");
     let source = antfarm_scheduler::GraphSource::Inline(antfarm_scheduler::GraphSource::encode(&graph).into());
     check(
-        &mut farm,
+        &mut cluster,
         vec![Command::Submit(source)],
         &expect![[r#"
             graph 1 running
             n0[0..4] waiting -> ready
         "#]],
     );
-    let assign = farm.decisions(&antfarm_scheduler::InFlight::default());
+    let assign = cluster.decisions(&antfarm_scheduler::InFlight::default());
     check(
-        &mut farm,
+        &mut cluster,
         assign,
         &expect![[r#"
             n0[0..4] ready -> assigned (forager 0, fence 4)
         "#]],
     );
-    let forager = farm.state.forager_named("f").expect("registered").no;
-    let fence = farm.open(forager)[0].fence;
-    let id = farm.id("g", "n");
+    let forager = cluster.state.forager_named("f").expect("registered").no;
+    let fence = cluster.open(forager)[0].fence;
+    let id = cluster.id("g", "n");
     let attempts = |start, len| Attempts { instances: Instances { graph: id.graph, node: id.node, start, len }, fence };
     check(
-        &mut farm,
+        &mut cluster,
         vec![Command::Started { forager, attempts: attempts(0, 3) }],
         &expect![[r#"
             n0[0..3] assigned -> running (forager 0, fence 4)
@@ -89,7 +89,7 @@ fn a_graph_emits_events_from_submission_to_removal() {
     );
     let reject = Command::Reject { forager, attempts: attempts(3, 1), reason: RejectReason::NoSlot };
     check(
-        &mut farm,
+        &mut cluster,
         vec![reject],
         &expect![[r#"
             n0[3..4] 1 rejected by forager 0: no_slot
@@ -98,17 +98,17 @@ fn a_graph_emits_events_from_submission_to_removal() {
     );
     let outcome = AttemptOutcome::Succeeded { result: "1".into() };
     check(
-        &mut farm,
+        &mut cluster,
         vec![Command::End { forager, attempts: attempts(0, 3), outcome }],
         &expect![[r#"
             n0[0..3] running -> succeeded (forager 0, fence 4)
         "#]],
     );
-    farm.pass(Span(100));
-    farm.run_all("1");
+    cluster.advance_time(Span(100));
+    cluster.run_all("1");
     let remove = Command::RemoveGraph { graph: id.graph, dedupe_window: Span(1) };
     check(
-        &mut farm,
+        &mut cluster,
         vec![remove],
         &expect![[r#"
         graph g is gone
@@ -118,12 +118,12 @@ fn a_graph_emits_events_from_submission_to_removal() {
 
 #[test]
 fn a_graphs_expiry_event_follows_the_event_of_the_instance_that_expired() {
-    let mut farm = farm();
-    farm.submit("{id: g, nodes: {n: {tool: work, array: {count: 3}, deadline: 2030-01-01T00:00:00Z}, m: {tool: work, after: [n]}}}")
+    let mut cluster = cluster();
+    cluster.submit("{id: g, nodes: {n: {tool: work, array: {count: 3}, deadline: 2030-01-01T00:00:00Z}, m: {tool: work, after: [n]}}}")
         .expect("accepted");
-    farm.now.wall = farm.now.wall.plus(Span(1_000));
+    cluster.now.wall = cluster.now.wall.plus(Span(1_000));
     check(
-        &mut farm,
+        &mut cluster,
         vec![],
         &expect![[r#"
             n0[0..1] ready -> expired
@@ -135,9 +135,9 @@ fn a_graphs_expiry_event_follows_the_event_of_the_instance_that_expired() {
 
 #[test]
 fn changes_to_foragers_and_tools_emit_one_event_each() {
-    let mut farm = farm();
-    let forager = farm.state.forager_named("f").expect("registered").no;
-    let incarnation = farm.incarnation(forager);
+    let mut cluster = cluster();
+    let forager = cluster.state.forager_named("f").expect("registered").no;
+    let incarnation = cluster.incarnation(forager);
     let commands = vec![
         Command::Drain { forager },
         Command::Drain { forager },
@@ -145,12 +145,12 @@ fn changes_to_foragers_and_tools_emit_one_event_each() {
         Command::Suspect { forager, incarnation },
         Command::Trust { forager, incarnation },
         Command::Lose { forager, incarnation },
-        Command::define_tool(crate::farm::manifest("other", CostClass::Io, EffectClass::Pure)),
-        Command::define_tool(crate::farm::manifest("other", CostClass::Io, EffectClass::Pure)),
-        Command::DeleteTool { name: crate::farm::name("other") },
+        Command::define_tool(crate::cluster::manifest("other", CostClass::Io, EffectClass::Pure)),
+        Command::define_tool(crate::cluster::manifest("other", CostClass::Io, EffectClass::Pure)),
+        Command::DeleteTool { name: crate::cluster::name("other") },
     ];
     check(
-        &mut farm,
+        &mut cluster,
         commands,
         &expect![[r#"
         forager 0 draining
@@ -162,9 +162,9 @@ fn changes_to_foragers_and_tools_emit_one_event_each() {
         tool other
     "#]],
     );
-    farm.now.elapsed = farm.now.elapsed.plus(Span::from_secs(7 * 24 * 3_600));
+    cluster.now.elapsed = cluster.now.elapsed.plus(Span::from_secs(7 * 24 * 3_600));
     check(
-        &mut farm,
+        &mut cluster,
         vec![],
         &expect![[r#"
         forager f is forgotten
@@ -174,27 +174,27 @@ fn changes_to_foragers_and_tools_emit_one_event_each() {
 
 #[test]
 fn refused_commands_emit_no_events() {
-    let mut farm = farm();
-    farm.submit(GRAPH).expect("accepted");
-    let forager = farm.state.forager_named("f").expect("registered").no;
-    let id = farm.id("g", "n");
+    let mut cluster = cluster();
+    cluster.submit(GRAPH).expect("accepted");
+    let forager = cluster.state.forager_named("f").expect("registered").no;
+    let id = cluster.id("g", "n");
     let attempts = Attempts { instances: Instances::one(id), fence: antfarm_model::Fence(1) };
     let refused = vec![
         Command::Started { forager, attempts },
         Command::Reject { forager, attempts, reason: RejectReason::NoSlot },
         Command::End { forager, attempts, outcome: AttemptOutcome::Interrupted },
     ];
-    assert_eq!(events(&mut farm, refused), []);
+    assert_eq!(events(&mut cluster, refused), []);
 }
 
 #[test]
 fn an_event_can_still_name_its_forager_after_the_forager_is_removed() {
-    let mut farm = Farm::new();
-    farm.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V3 }]);
-    let forager = farm.forager("gone", 1, &[]);
-    farm.one(Command::Lose { forager, incarnation: farm.incarnation(forager) }).expect("it is registered");
-    let subjects = Subjects::of(&farm.state, &[Event::Forager { forager, state: ForagerState::Lost }]);
-    farm.one(Command::RemoveForager { forager }).expect("it is lost");
-    assert!(farm.state.forager(forager).is_none());
+    let mut cluster = Cluster::new();
+    cluster.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V3 }]);
+    let forager = cluster.forager("gone", 1, &[]);
+    cluster.apply_one(Command::Lose { forager, incarnation: cluster.incarnation(forager) }).expect("it is registered");
+    let subjects = Subjects::of(&cluster.state, &[Event::Forager { forager, state: ForagerState::Lost }]);
+    cluster.apply_one(Command::RemoveForager { forager }).expect("it is lost");
+    assert!(cluster.state.forager(forager).is_none());
     assert_eq!(subjects.forager(forager).map(Name::as_str), Some("gone"));
 }

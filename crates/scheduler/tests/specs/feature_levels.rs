@@ -5,7 +5,7 @@ use std::sync::Arc;
 use antfarm_model::{Elapsed, Epoch, FeatureLevel, ForagerNo, Span, WallTime};
 use antfarm_scheduler::{CodecError, Command, Entry, GraphSource, LoadError, Refusal, Reply, State};
 
-use crate::farm::{Farm, name};
+use crate::cluster::{Cluster, name};
 use crate::golden;
 
 const RAISE: Command = Command::RaiseFeatureLevel { level: FeatureLevel::V2 };
@@ -14,32 +14,32 @@ fn entry(commands: Vec<Command>) -> Entry {
     Entry { epoch: Epoch(1), wall: WallTime(2), elapsed: Elapsed(3), commands }
 }
 
-fn lose(farm: &mut Farm, forager: ForagerNo) {
-    farm.one(Command::Lose { forager, incarnation: farm.incarnation(forager) }).expect("it is registered");
+fn lose(cluster: &mut Cluster, forager: ForagerNo) {
+    cluster.apply_one(Command::Lose { forager, incarnation: cluster.incarnation(forager) }).expect("it is registered");
 }
 
 #[test]
 fn a_newer_command_is_refused_until_the_feature_level_is_raised() {
-    let mut farm = Farm::new();
-    let forager = farm.forager("f", 1, &[]);
-    lose(&mut farm, forager);
+    let mut cluster = Cluster::new();
+    let forager = cluster.forager("f", 1, &[]);
+    lose(&mut cluster, forager);
     let remove = Command::RemoveForager { forager };
     let refusal = Refusal::UpgradeRequired { needed: FeatureLevel::V2, current: FeatureLevel::V1 };
     assert!(refusal.to_string().contains("`antfarm cluster upgrade`"));
-    assert_eq!(farm.apply(vec![remove.clone(), RAISE, remove]), [Err(refusal), Ok(Reply::Done), Ok(Reply::Done)]);
-    assert!(farm.state.forager_named("f").is_none());
+    assert_eq!(cluster.apply(vec![remove.clone(), RAISE, remove]), [Err(refusal), Ok(Reply::Done), Ok(Reply::Done)]);
+    assert!(cluster.state.forager_named("f").is_none());
 }
 
 #[test]
 fn the_feature_level_never_decreases() {
-    let mut farm = Farm::new();
-    farm.apply(vec![RAISE, RAISE, Command::RaiseFeatureLevel { level: FeatureLevel::V1 }]);
-    assert_eq!(farm.state.feature_level(), FeatureLevel::V2);
+    let mut cluster = Cluster::new();
+    cluster.apply(vec![RAISE, RAISE, Command::RaiseFeatureLevel { level: FeatureLevel::V1 }]);
+    assert_eq!(cluster.state.feature_level(), FeatureLevel::V2);
 }
 
 #[test]
 fn the_feature_level_is_part_of_snapshots_and_digests() {
-    let (mut raised, mut unchanged) = (golden::farm(), golden::farm());
+    let (mut raised, mut unchanged) = (golden::cluster(), golden::cluster());
     raised.apply(vec![RAISE]);
     unchanged.apply(Vec::new());
     assert_ne!(raised.state.snapshot().digest(), unchanged.state.snapshot().digest());
@@ -86,17 +86,17 @@ fn an_unknown_format_version_is_refused_in_entries_snapshots_and_graphs() {
 
 #[test]
 fn only_a_lost_forager_can_be_removed_and_its_name_can_then_be_reused() {
-    let mut farm = Farm::new();
-    farm.apply(vec![RAISE]);
-    let forager = farm.forager("f", 1, &["noop"]);
-    farm.submit("{id: g, nodes: {a: {tool: noop, pin: f}}}").expect("it is valid");
-    farm.work();
-    assert_eq!(farm.one(Command::RemoveForager { forager }), Err(Refusal::ForagerNotLost(name("f"))));
-    lose(&mut farm, forager);
-    assert_eq!(farm.one(Command::RemoveForager { forager }), Ok(Reply::Done));
-    assert_eq!(farm.one(Command::RemoveForager { forager }), Err(Refusal::UnknownForager));
-    farm.pass(Span::from_secs(60));
-    let again = farm.forager("f", 1, &["noop"]);
-    farm.work();
-    assert_eq!(farm.open(again).len(), 1, "the pinned node runs on the new registration");
+    let mut cluster = Cluster::new();
+    cluster.apply(vec![RAISE]);
+    let forager = cluster.forager("f", 1, &["noop"]);
+    cluster.submit("{id: g, nodes: {a: {tool: noop, pin: f}}}").expect("it is valid");
+    cluster.work();
+    assert_eq!(cluster.apply_one(Command::RemoveForager { forager }), Err(Refusal::ForagerNotLost(name("f"))));
+    lose(&mut cluster, forager);
+    assert_eq!(cluster.apply_one(Command::RemoveForager { forager }), Ok(Reply::Done));
+    assert_eq!(cluster.apply_one(Command::RemoveForager { forager }), Err(Refusal::UnknownForager));
+    cluster.advance_time(Span::from_secs(60));
+    let again = cluster.forager("f", 1, &["noop"]);
+    cluster.work();
+    assert_eq!(cluster.open(again).len(), 1, "the pinned node runs on the new registration");
 }

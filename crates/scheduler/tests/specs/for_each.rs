@@ -4,7 +4,7 @@ use antfarm_model::{FeatureLevel, Limits, NodeNo};
 use antfarm_scheduler::{Command, Refusal, Settings};
 use expect_test::expect;
 
-use crate::farm::Farm;
+use crate::cluster::Cluster;
 use crate::pipeline::Pipeline;
 
 const MAP: &str = r#"nodes: {
@@ -68,14 +68,14 @@ fn a_for_each_list_that_exceeds_the_instance_or_argument_size_limit_fails() {
             Pipeline::new(r#"nodes: {a: {tool: work}, b: {tool: work, for_each: {$ref: a}, args: {$item: ""}}}"#);
         let limits = Limits { nodes: 1, ..Limits::default() };
         let settings = Settings {
-            policy: pipeline.farm.policy,
+            policy: pipeline.cluster.policy,
             limits,
             poison_limit: 3,
             args_bytes: 8,
             order: antfarm_model::Order::Deadline,
             placement: antfarm_model::Placement::RegistryOrder,
         };
-        pipeline.farm.one(Command::Configure(Box::new(settings))).expect("it is level 2");
+        pipeline.cluster.apply_one(Command::Configure(Box::new(settings))).expect("it is level 2");
         reason(pipeline.succeed("a", list), 0)
     };
     assert_eq!(limited("[1,2,3,4,5,6,7,8,12345678]"), "");
@@ -91,11 +91,11 @@ fn a_long_for_each_list_is_checked_over_several_entries_within_the_work_budget()
     let files: Vec<_> = (0..2_000).map(|at| format!(r#"{{"name":{at}}}"#)).collect();
     let result = format!(r#"{{"dir":0,"files":[{}]}}"#, files.join(","));
     let attempt = pipeline.attempt("list");
-    pipeline.farm.succeed(crate::pipeline::FORAGER, attempt, &result).expect("it is open");
+    pipeline.cluster.succeed(crate::pipeline::FORAGER, attempt, &result).expect("it is open");
     let mut entries = 0;
-    while pipeline.farm.state.has_backlog() {
+    while pipeline.cluster.state.has_backlog() {
         pipeline.step();
-        assert!(pipeline.farm.state.last_work() < 4_200);
+        assert!(pipeline.cluster.state.last_work() < 4_200);
         entries += 1;
     }
     assert!(entries > 3, "{entries}");
@@ -106,8 +106,8 @@ fn a_long_for_each_list_is_checked_over_several_entries_within_the_work_budget()
 #[test]
 fn for_each_when_and_relative_deadlines_require_feature_level_2() {
     for field in ["for_each: [1]", "when: always", "deadline: 2h"] {
-        let refused = Farm::new().submit(&format!("{{id: g, nodes: {{a: {{tool: noop, {field}}}}}}}"));
+        let refused = Cluster::new().submit(&format!("{{id: g, nodes: {{a: {{tool: noop, {field}}}}}}}"));
         assert_eq!(refused, Err(Refusal::UpgradeRequired { needed: FeatureLevel::V2, current: FeatureLevel::V1 }));
     }
-    assert!(Farm::new().submit("{id: g, nodes: {a: {tool: noop, when: success, args: {$item: 1}}}}").is_ok());
+    assert!(Cluster::new().submit("{id: g, nodes: {a: {tool: noop, when: success, args: {$item: 1}}}}").is_ok());
 }

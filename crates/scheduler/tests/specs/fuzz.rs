@@ -6,7 +6,7 @@ use antfarm_fuzzing::Target;
 use antfarm_model::{Args, Elapsed, Epoch, FeatureLevel, Graph, Limits, LogIndex, Node, WallTime, document};
 use antfarm_scheduler::{Command, Entry, GraphSource, LoadError, Position, Reply, State};
 
-use crate::farm::Farm;
+use crate::cluster::Cluster;
 use crate::golden;
 
 const FOLDER: &str = env!("CARGO_MANIFEST_DIR");
@@ -24,14 +24,14 @@ fn entry(commands: Vec<Command>) -> Entry {
     Entry { epoch: Epoch(1), wall: WallTime(2_000_000), elapsed: Elapsed(3_000), commands }
 }
 
-/// Commands that refer to records in the state of [`golden::farm`].
+/// Commands that refer to records in the state of [`golden::cluster`].
 fn commands() -> Vec<Command> {
     let mut commands: Vec<Command> = golden::commands().into_iter().map(|(_, command)| command).collect();
     let graph = document::graph(GRAPH.as_bytes(), &Limits::default()).expect("a good graph");
     commands.push(Command::Submit(GraphSource::Inline(GraphSource::encode(&graph).into())));
-    let farm = golden::farm();
+    let cluster = golden::cluster();
     commands.push(Command::RaiseFeatureLevel { level: FeatureLevel::LATEST });
-    for forager in farm.state.foragers() {
+    for forager in cluster.state.foragers() {
         commands.push(Command::RemoveForager { forager: forager.no });
         for (attempt, _) in forager.attempts() {
             commands.push(Command::Started { forager: forager.no, attempts: (*attempt).into() });
@@ -77,10 +77,10 @@ fn is_sound(mut state: State) {
     }
     apply(&mut state, Entry { wall: WallTime(u64::MAX), elapsed: Elapsed(u64::MAX), ..entry(Vec::new()) });
     state.check();
-    survives(&state);
+    check_round_trip(&state);
 }
 
-fn survives(state: &State) {
+fn check_round_trip(state: &State) {
     let again = load(&framed(state)).expect("a snapshot loads");
     assert_eq!(again.snapshot().digest(), state.snapshot().digest());
 }
@@ -93,7 +93,7 @@ fn is_large(command: &Command) -> bool {
 
 #[test]
 fn entries_of_the_log() {
-    let farm = framed(&golden::farm().state);
+    let cluster = framed(&golden::cluster().state);
     Target::new(FOLDER, "entries_of_the_log")
         .samples(commands().into_iter().map(|command| entry(vec![command]).encode()))
         .sample(entry(commands()).encode())
@@ -104,10 +104,10 @@ fn entries_of_the_log() {
             |_, entry| {
                 assert_eq!(Entry::decode(&entry.encode()).as_ref(), Ok(&entry));
                 if !entry.commands.iter().any(is_large) {
-                    let mut state = load(&farm).expect("it was just written");
+                    let mut state = load(&cluster).expect("it was just written");
                     apply(&mut state, entry);
                     state.check();
-                    survives(&state);
+                    check_round_trip(&state);
                 }
             },
         );
@@ -125,13 +125,13 @@ fn graphs_of_the_log() {
         .dense(move |elements| GraphSource::encode(&small(elements)))
         .run(
             |bytes| {
-                let mut farm = Farm::new();
-                farm.tool("t", antfarm_model::CostClass::Cpu, antfarm_model::EffectClass::Pure);
+                let mut cluster = Cluster::new();
+                cluster.tool("t", antfarm_model::CostClass::Cpu, antfarm_model::EffectClass::Pure);
                 let command = Command::Submit(GraphSource::Inline(Arc::from(bytes)));
                 if is_large(&command) {
                     return None;
                 }
-                matches!(farm.one(command), Ok(Reply::Submitted { .. })).then_some(farm.state)
+                matches!(cluster.apply_one(command), Ok(Reply::Submitted { .. })).then_some(cluster.state)
             },
             |_, state| is_sound(state),
         );
@@ -140,7 +140,7 @@ fn graphs_of_the_log() {
 #[test]
 fn records_of_snapshots() {
     Target::new(FOLDER, "records_of_snapshots")
-        .sample(framed(&golden::farm().state))
+        .sample(framed(&golden::cluster().state))
         .sample(framed(&State::new(1)))
         .takes(100)
         .run(load, |_, state| {

@@ -14,7 +14,7 @@ use antfarm_scheduler::{
 };
 use expect_test::expect;
 
-use crate::farm::{Farm, manifest, name};
+use crate::cluster::{Cluster, manifest, name};
 
 fn hex(bytes: &[u8]) -> String {
     bytes.iter().fold(String::new(), |text, byte| text + &format!("{byte:02x}"))
@@ -26,7 +26,7 @@ pub(crate) fn commands() -> Vec<(&'static str, Command)> {
     let instance = InstanceId { graph, node: NodeNo(1), index: 5 };
     let instances = Instances { len: 3, ..Instances::one(instance) };
     let attempts = Attempts { instances, fence: Fence(9) };
-    let mut registration = Farm::registration("f", 4, &["t"]);
+    let mut registration = Cluster::registration("f", 4, &["t"]);
     registration.former = Some(Incarnation(6));
     registration.known = vec![AttemptId { instance, fence: Fence(9) }];
     let decision =
@@ -104,38 +104,40 @@ fn every_command_encodes_to_its_golden_bytes() {
 }
 
 /// A state with every kind of record: tools, foragers, an upload, a tombstone, and attempts in various states.
-pub(crate) fn farm() -> Farm {
-    let mut farm = Farm::new();
-    farm.tool("t", CostClass::Io, EffectClass::Irrevocable);
-    let forager = farm.forager("f", 4, &["t"]);
-    let lost = farm.forager("g", 1, &[]);
-    farm.one(Command::Lose { forager: lost, incarnation: farm.incarnation(lost) }).expect("it counts");
-    farm.submit("{id: old, nodes: {a: {tool: t}}}").expect("accepted");
-    farm.one(Command::CancelGraph { graph: GraphNo(1) }).expect("it runs");
-    farm.one(Command::RemoveGraph { graph: GraphNo(1), dedupe_window: Span(60_000) }).expect("it has ended");
-    farm.one(Command::Upload { upload: 3, part: 0, bytes: Arc::from(*b"xyz"), parts: 1 }).expect("there is room");
-    farm.submit("{id: h, nodes: {n: {tool: t, array: {count: 6}, timeout: 5s}, m: {tool: t, args: {x: {$ref: 'n[0]#/y'}}, pin: g, deadline: 2030-01-01T00:00:00Z}}}")
+pub(crate) fn cluster() -> Cluster {
+    let mut cluster = Cluster::new();
+    cluster.tool("t", CostClass::Io, EffectClass::Irrevocable);
+    let forager = cluster.forager("f", 4, &["t"]);
+    let lost = cluster.forager("g", 1, &[]);
+    cluster.apply_one(Command::Lose { forager: lost, incarnation: cluster.incarnation(lost) }).expect("it counts");
+    cluster.submit("{id: old, nodes: {a: {tool: t}}}").expect("accepted");
+    cluster.apply_one(Command::CancelGraph { graph: GraphNo(1) }).expect("it runs");
+    cluster.apply_one(Command::RemoveGraph { graph: GraphNo(1), dedupe_window: Span(60_000) }).expect("it has ended");
+    cluster
+        .apply_one(Command::Upload { upload: 3, part: 0, bytes: Arc::from(*b"xyz"), parts: 1 })
+        .expect("there is room");
+    cluster.submit("{id: h, nodes: {n: {tool: t, array: {count: 6}, timeout: 5s}, m: {tool: t, args: {x: {$ref: 'n[0]#/y'}}, pin: g, deadline: 2030-01-01T00:00:00Z}}}")
         .expect("accepted");
-    farm.work();
-    let open = farm.open(forager);
-    farm.start(forager, open[0]);
-    farm.end(forager, open[0], AttemptOutcome::Interrupted).expect("open");
-    farm.decide(open[0], Verdict::Succeed { result: "{\"y\":1}".into() }).expect("it is undecided");
-    farm.reject(forager, open[1], RejectReason::NoSlot);
-    farm.end(forager, open[2], AttemptOutcome::Cancelled { started: true }).expect("open");
-    farm.fail(forager, open[3]).expect("open");
-    farm.submit("{id: i, nodes: {n: {tool: t}}}").expect("accepted");
-    farm.work();
-    let open = *farm.open(forager).last().expect("it got more");
-    farm.start(forager, open);
-    farm
+    cluster.work();
+    let open = cluster.open(forager);
+    cluster.start(forager, open[0]);
+    cluster.end(forager, open[0], AttemptOutcome::Interrupted).expect("open");
+    cluster.decide(open[0], Verdict::Succeed { result: "{\"y\":1}".into() }).expect("it is undecided");
+    cluster.reject(forager, open[1], RejectReason::NoSlot);
+    cluster.end(forager, open[2], AttemptOutcome::Cancelled { started: true }).expect("open");
+    cluster.fail(forager, open[3]).expect("open");
+    cluster.submit("{id: i, nodes: {n: {tool: t}}}").expect("accepted");
+    cluster.work();
+    let open = *cluster.open(forager).last().expect("it got more");
+    cluster.start(forager, open);
+    cluster
 }
 
 #[test]
 fn every_snapshot_record_encodes_to_its_golden_bytes() {
-    let farm = farm();
+    let cluster = cluster();
     let built_in = antfarm_model::Manifest::built_in().len();
-    let snapshot = farm.state.snapshot();
+    let snapshot = cluster.state.snapshot();
     let records = snapshot.records().enumerate().filter(|(number, _)| *number == 0 || *number > built_in);
     let lines = records.map(|(_, record)| hex(&record)).collect::<Vec<_>>().join("\n") + "\n";
     expect![[r#"

@@ -11,7 +11,7 @@ use expect_test::expect;
 use proptest::collection::vec;
 use proptest::prelude::*;
 
-use crate::farm::{cancelled, name, submission};
+use crate::cluster::{cancelled, name, submission};
 use crate::pipeline::{FORAGER, GRAPH, Pipeline};
 
 const CHAIN: &str =
@@ -28,8 +28,8 @@ fn a_graph_retry_keeps_succeeded_results_and_issues_higher_fences() {
     assert_eq!(pipeline.fail("b[1]").retry(None).running(), ["b[1] 1"]);
     let after = pipeline.attempt("b[1]");
     assert!(after.instance == before.instance && after.fence > before.fence);
-    assert_eq!((pipeline.farm.instance(after.instance).attempts, pipeline.graph().run()), (2, 2));
-    assert_eq!(pipeline.farm.succeed(FORAGER, before, "9"), Err(Refusal::UnknownAttempt));
+    assert_eq!((pipeline.cluster.instance(after.instance).attempts, pipeline.graph().run()), (2, 2));
+    assert_eq!(pipeline.cluster.succeed(FORAGER, before, "9"), Err(Refusal::UnknownAttempt));
     assert_eq!(pipeline.succeed("b[1]", "3").running(), ["c [2,3]"]);
     assert_eq!(pipeline.succeed("c", "0").graph().state(), GraphState::Succeeded);
     assert_eq!(pipeline.send(pipeline.request(None)), Ok(Reply::Retried { new: false }));
@@ -63,7 +63,10 @@ fn retrying_an_irrevocable_node_needs_confirmation_only_if_its_side_effect_may_h
     {
         let mut pipeline = Pipeline::new(CHAIN);
         let (attempt, request) = (pipeline.attempt("a"), pipeline.request(None));
-        pipeline.farm.end(FORAGER, attempt, AttemptOutcome::Failed { kind, message: "x".into() }).expect("it is open");
+        pipeline
+            .cluster
+            .end(FORAGER, attempt, AttemptOutcome::Failed { kind, message: "x".into() })
+            .expect("it is open");
         assert_eq!(pipeline.send(request), answer);
     }
     let mut never_ran = Pipeline::new("nodes: {a: {tool: work}, b: {tool: pay, after: [a]}}");
@@ -73,14 +76,15 @@ fn retrying_an_irrevocable_node_needs_confirmation_only_if_its_side_effect_may_h
 #[test]
 fn after_a_restore_every_irrevocable_node_of_an_older_graph_needs_confirmation() {
     let mut pipeline = Pipeline::new("nodes: {a: {tool: work}, b: {tool: pay, after: [a]}}");
-    let farm = &mut pipeline.fail("a").farm;
-    let old = std::mem::replace(&mut farm.state, antfarm_scheduler::State::new(0));
-    farm.state = old.into_restored(RestorePlan { seed: [1, 2], fence_above: 0 });
-    farm.elect();
-    farm.one(Command::Activate(Activation { now: WallTime(1 << 40), random: 1, lease_wait: Span(1) }))
+    let cluster = &mut pipeline.fail("a").cluster;
+    let old = std::mem::replace(&mut cluster.state, antfarm_scheduler::State::new(0));
+    cluster.state = old.into_restored(RestorePlan { seed: [1, 2], fence_above: 0 });
+    cluster.elect();
+    cluster
+        .apply_one(Command::Activate(Activation { now: WallTime(1 << 40), random: 1, lease_wait: Span(1) }))
         .expect("level 2");
     let request = pipeline.request(None);
-    assert_eq!(pipeline.farm.one(Command::RetryGraph(request)), repeats("b"));
+    assert_eq!(pipeline.cluster.apply_one(Command::RetryGraph(request)), repeats("b"));
 }
 
 #[test]
@@ -117,13 +121,13 @@ fn a_retry_restarts_relative_deadlines_and_drops_absolute_deadlines_that_have_pa
         "nodes: {a: {tool: work, deadline: 1970-01-01T00:16:41Z}, b: {tool: work, deadline: 5s},
             c: {tool: work, deadline: 1970-01-01T00:16:50Z}}",
     );
-    pipeline.farm.pass(Span(2_000));
+    pipeline.cluster.advance_time(Span(2_000));
     pipeline.confirm_cancel("a").confirm_cancel("b").confirm_cancel("c").retry(None);
     let deadlines: Vec<_> = pipeline.graph().shape().nodes().map(|(_, node)| node.deadline).collect();
     assert_eq!(deadlines, [None, Some(WallTime(1_007_000)), Some(WallTime(1_010_000))]);
-    pipeline.farm.pass(Span(4_999));
+    pipeline.cluster.advance_time(Span(4_999));
     assert_eq!(pipeline.states(), "running: a=assigned b=assigned c=assigned");
-    pipeline.farm.pass(Span(1));
+    pipeline.cluster.advance_time(Span(1));
     assert_eq!(pipeline.states(), "expired: a=cancelled b=expired c=cancelled");
 }
 
@@ -136,7 +140,7 @@ fn graph_retry_commands_and_records_encode_to_their_golden_bytes() {
     pipeline.retry(None).fail("a[0]");
     let commands = vec![submission(&format!("{{id: g, {nodes}}}")), Command::RetryGraph(request)];
     let entry = Entry { epoch: Epoch(1), wall: WallTime(2), elapsed: Elapsed(3), commands };
-    let snapshot = pipeline.farm.state.snapshot();
+    let snapshot = pipeline.cluster.state.snapshot();
     let stored = std::iter::once(entry.encode()).chain(snapshot.records().filter(|record| record[1..4] == [2, 0, 9]));
     let hex = |bytes: Vec<u8>| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat();
     expect![[r#"
@@ -145,16 +149,16 @@ fn graph_retry_commands_and_records_encode_to_their_golden_bytes() {
         020200090102fc40420f00
         02020009020101020101000000011100000000
         0202000903020001000001010000"#]].assert_eq(&stored.map(hex).collect::<Vec<_>>().join("\n"));
-    assert_eq!(pipeline.graph().digest, pipeline.farm.state.submitted_digest("g").expect("it exists"));
+    assert_eq!(pipeline.graph().digest, pipeline.cluster.state.submitted_digest("g").expect("it exists"));
     expect!["c36f1282ca34de93f7989cc4d04fdfeb5558d5229292a29c1729154b1a351e71"]
         .assert_eq(&hex(pipeline.graph().digest.to_vec()));
 }
 
 /// A randomly generated node: its condition, its kind, and two numbers that select its dependencies among earlier
 /// nodes.
-type Drawn = (usize, usize, [usize; 2]);
+type RandomNode = (usize, usize, [usize; 2]);
 
-fn node_text(at: usize, &(when, kind, needs): &Drawn) -> String {
+fn node_text(at: usize, &(when, kind, needs): &RandomNode) -> String {
     let [after, used] = needs.map(|choice| (choice % (at + 1)).checked_sub(1));
     let fields = [
         Some(format!("when: {}", ["success", "success", "success", "failure", "always"][when])),
@@ -178,7 +182,7 @@ fn check_open_attempts(pipeline: &Pipeline) {
         let spec = graph.shape().node(node).expect("it exists");
         spec.after().chain(spec.references().map(|reference| reference.of)).map(|of| of.node).collect::<Vec<NodeNo>>()
     };
-    for attempt in pipeline.farm.open(FORAGER) {
+    for attempt in pipeline.cluster.open(FORAGER) {
         let (node, mut before) = (attempt.instance.node, needs(attempt.instance.node));
         if graph.shape().when(node) == When::Success {
             assert!(before.into_iter().flat_map(instances).all(|one| one.state == InstanceState::Succeeded));
@@ -201,19 +205,19 @@ fn finish(pipeline: &mut Pipeline, choices: &mut impl Iterator<Item = u8>) {
     loop {
         let is_busy = pipeline.step();
         check_open_attempts(pipeline);
-        let open = pipeline.farm.open(FORAGER);
+        let open = pipeline.cluster.open(FORAGER);
         if open.is_empty() && !is_busy {
             return assert!(pipeline.graph().finished_at.is_some(), "stuck: {}", pipeline.states());
         }
         let choice = usize::from(choices.next().unwrap_or(1));
         let Some(&attempt) = open.get(choice % open.len().max(1)) else { continue };
-        let is_cancelled = pipeline.farm.instance(attempt.instance).state.is_final();
-        let farm = &mut pipeline.farm;
+        let is_cancelled = pipeline.cluster.instance(attempt.instance).state.is_final();
+        let cluster = &mut pipeline.cluster;
         match choice % 23 {
-            _ if is_cancelled => drop(farm.end(FORAGER, attempt, cancelled())),
-            0 | 5 | 10 | 15 => drop(farm.fail(FORAGER, attempt)),
-            22 => drop(farm.one(Command::CancelGraph { graph: GRAPH })),
-            other => drop(farm.succeed(FORAGER, attempt, ["[]", "[1,2]", "[3]"][other % 3])),
+            _ if is_cancelled => drop(cluster.end(FORAGER, attempt, cancelled())),
+            0 | 5 | 10 | 15 => drop(cluster.fail(FORAGER, attempt)),
+            22 => drop(cluster.apply_one(Command::CancelGraph { graph: GRAPH })),
+            other => drop(cluster.succeed(FORAGER, attempt, ["[]", "[1,2]", "[3]"][other % 3])),
         }
     }
 }
@@ -245,7 +249,7 @@ proptest! {
                 }
             }
             let request = pipeline.request(None);
-            pipeline.farm.one(Command::RetryGraph(request)).expect("it has finished");
+            pipeline.cluster.apply_one(Command::RetryGraph(request)).expect("it has finished");
         }
         prop_assert_eq!(pipeline.graph().state(), GraphState::Succeeded, "{}", pipeline.states());
     }

@@ -8,7 +8,7 @@ use antfarm_scheduler::{
 };
 use proptest::prelude::*;
 
-use crate::farm::Farm;
+use crate::cluster::Cluster;
 
 const TOOLS: [(&str, CostClass, EffectClass); 4] = [
     ("pure", CostClass::Cpu, EffectClass::Pure),
@@ -19,21 +19,21 @@ const TOOLS: [(&str, CostClass, EffectClass); 4] = [
 
 /// A random step in a history. Its numbers select among the existing foragers, attempts or graphs.
 #[derive(Debug, Clone)]
-enum Happening {
+enum Action {
     Submit(u8, u8),
     Register(u8, bool, bool),
     Work,
     Start(u8),
     End(u8, u8),
-    HandBack(u8, u8),
+    Return(u8, u8),
     /// Starts, ends, returns or rejects a range of attempts, not all of which need be open.
     Range(u8, u8),
     /// A forager immediately fails every attempt that it gets.
-    Swallow(u8),
+    FailAll(u8),
     /// Enough time passes for lost foragers to be removed.
     Forget,
     Duplicate(u8),
-    Judge(u8, u8),
+    Liveness(u8, u8),
     Graph(u8, u8),
     Drain(u8, bool),
     Decide(u8, u8),
@@ -48,98 +48,99 @@ enum Happening {
     RemoveForager(u8),
 }
 
-fn happening() -> impl Strategy<Value = Happening> {
-    use Happening as H;
+fn action() -> impl Strategy<Value = Action> {
+    use Action as A;
     prop_oneof![
-        2 => any::<(u8, u8)>().prop_map(|(id, shape)| H::Submit(id, shape)),
-        1 => any::<(u8, bool, bool)>().prop_map(|(who, proof, rebooted)| H::Register(who, proof, rebooted)),
-        6 => Just(H::Work),
-        3 => any::<u8>().prop_map(H::Start),
-        6 => any::<(u8, u8)>().prop_map(|(which, how)| H::End(which, how)),
-        1 => any::<(u8, u8)>().prop_map(|(which, how)| H::HandBack(which, how)),
-        3 => any::<(u8, u8)>().prop_map(|(which, how)| H::Range(which, how)),
-        1 => any::<u8>().prop_map(H::Swallow),
-        1 => prop::bool::weighted(0.1).prop_map(|long| if long { H::Forget } else { H::Pass(1) }),
-        1 => any::<u8>().prop_map(H::Duplicate),
-        2 => any::<(u8, u8)>().prop_map(|(who, how)| H::Judge(who, how)),
-        1 => any::<(u8, u8)>().prop_map(|(which, how)| H::Graph(which, how)),
-        1 => any::<(u8, bool)>().prop_map(|(who, on)| H::Drain(who, on)),
-        1 => any::<(u8, u8)>().prop_map(|(which, how)| H::Decide(which, how)),
-        2 => (0_u16..20_000).prop_map(H::Pass),
-        1 => Just(H::Elect),
-        1 => Just(H::Restart),
-        1 => Just(H::Upgrade),
-        1 => any::<u16>().prop_map(H::Rewind),
-        1 => (1_u32..60).prop_map(H::Budget),
-        1 => any::<u8>().prop_map(H::RemoveForager),
+        2 => any::<(u8, u8)>().prop_map(|(id, shape)| A::Submit(id, shape)),
+        1 => any::<(u8, bool, bool)>().prop_map(|(who, proof, rebooted)| A::Register(who, proof, rebooted)),
+        6 => Just(A::Work),
+        3 => any::<u8>().prop_map(A::Start),
+        6 => any::<(u8, u8)>().prop_map(|(which, how)| A::End(which, how)),
+        1 => any::<(u8, u8)>().prop_map(|(which, how)| A::Return(which, how)),
+        3 => any::<(u8, u8)>().prop_map(|(which, how)| A::Range(which, how)),
+        1 => any::<u8>().prop_map(A::FailAll),
+        1 => prop::bool::weighted(0.1).prop_map(|long| if long { A::Forget } else { A::Pass(1) }),
+        1 => any::<u8>().prop_map(A::Duplicate),
+        2 => any::<(u8, u8)>().prop_map(|(who, how)| A::Liveness(who, how)),
+        1 => any::<(u8, u8)>().prop_map(|(which, how)| A::Graph(which, how)),
+        1 => any::<(u8, bool)>().prop_map(|(who, on)| A::Drain(who, on)),
+        1 => any::<(u8, u8)>().prop_map(|(which, how)| A::Decide(which, how)),
+        2 => (0_u16..20_000).prop_map(A::Pass),
+        1 => Just(A::Elect),
+        1 => Just(A::Restart),
+        1 => Just(A::Upgrade),
+        1 => any::<u16>().prop_map(A::Rewind),
+        1 => (1_u32..60).prop_map(A::Budget),
+        1 => any::<u8>().prop_map(A::RemoveForager),
     ]
 }
 
 /// The test cluster and its command history. A second replica applies the same log, and a third gets each range command
 /// split into single instances.
 struct History {
-    farm: Farm,
+    cluster: Cluster,
     replica: State,
     one_by_one: State,
-    said: Vec<Command>,
+    sent: Vec<Command>,
     term: u64,
 }
 
 impl History {
     fn new() -> Self {
         let (replica, one_by_one) = (State::new(0), State::new(0));
-        let mut history = Self { farm: Farm::new(), replica, one_by_one, said: Vec::new(), term: 1 };
-        history.farm.now.wall = antfarm_model::WallTime(1_893_455_990_000);
+        let mut history = Self { cluster: Cluster::new(), replica, one_by_one, sent: Vec::new(), term: 1 };
+        history.cluster.now.wall = antfarm_model::WallTime(1_893_455_990_000);
         for (tool, class, effects) in TOOLS {
-            history.apply(vec![Command::define_tool(crate::farm::manifest(tool, class, effects))]);
+            history.apply(vec![Command::define_tool(crate::cluster::manifest(tool, class, effects))]);
         }
         history
     }
 
     fn apply(&mut self, commands: Vec<Command>) {
-        let position = Position { index: LogIndex(self.farm.state.applied().index.0 + 1), term: self.term };
-        let Farm { now, .. } = self.farm;
-        let entry = Entry { epoch: self.farm.state.epoch(self.term), wall: now.wall, elapsed: now.elapsed, commands };
-        let ours = self.farm.state.apply(position, &entry);
+        let position = Position { index: LogIndex(self.cluster.state.applied().index.0 + 1), term: self.term };
+        let Cluster { now, .. } = self.cluster;
+        let entry =
+            Entry { epoch: self.cluster.state.epoch(self.term), wall: now.wall, elapsed: now.elapsed, commands };
+        let ours = self.cluster.state.apply(position, &entry);
         let theirs = self.replica.apply(position, &entry);
         assert_eq!(ours, theirs, "replicas answer alike");
-        self.farm.state.check();
+        self.cluster.state.check();
         let taken = entry.commands.iter().zip(&ours.answers).filter(|(_, answer)| answer.is_ok());
         let commands = taken.flat_map(|(command, _)| instance_by_instance(command)).collect();
         self.one_by_one.apply(position, &Entry { commands, ..entry });
-        self.said.extend(entry.commands);
+        self.sent.extend(entry.commands);
     }
 
     fn open(&self, which: u8) -> Option<(ForagerNo, AttemptId)> {
-        let all: Vec<_> = self.farm.state.foragers().flat_map(|f| f.attempts().map(|(id, _)| (f.no, *id))).collect();
+        let all: Vec<_> = self.cluster.state.foragers().flat_map(|f| f.attempts().map(|(id, _)| (f.no, *id))).collect();
         all.get(usize::from(which) % all.len().max(1)).copied()
     }
 
     fn forager(&self, who: u8) -> Option<(ForagerNo, Incarnation)> {
-        let all: Vec<_> = self.farm.state.foragers().map(|f| (f.no, f.incarnation)).collect();
+        let all: Vec<_> = self.cluster.state.foragers().map(|f| (f.no, f.incarnation)).collect();
         all.get(usize::from(who) % all.len().max(1)).copied()
     }
 
-    fn happen(&mut self, happening: &Happening) {
-        match happening {
-            Happening::Submit(id, shape) => self.submit(*id, *shape),
-            Happening::Register(who, proof, rebooted) => self.register(*who, *proof, *rebooted),
-            Happening::Work => {
-                self.farm.hear_all();
-                let commands = self.farm.decisions(&InFlight::default());
+    fn perform(&mut self, action: &Action) {
+        match action {
+            Action::Submit(id, shape) => self.submit(*id, *shape),
+            Action::Register(who, proof, rebooted) => self.register(*who, *proof, *rebooted),
+            Action::Work => {
+                self.cluster.heartbeat_all();
+                let commands = self.cluster.decisions(&InFlight::default());
                 self.apply(commands);
             }
-            Happening::Start(which) => {
+            Action::Start(which) => {
                 if let Some((forager, id)) = self.open(*which) {
                     self.apply(vec![Command::Started { forager, attempts: id.into() }]);
                 }
             }
-            Happening::End(which, how) => {
+            Action::End(which, how) => {
                 if let Some((forager, id)) = self.open(*which) {
                     self.apply(vec![Command::End { forager, attempts: id.into(), outcome: outcome(*how) }]);
                 }
             }
-            Happening::HandBack(which, how) => {
+            Action::Return(which, how) => {
                 let Some((forager, id)) = self.open(*which) else { return };
                 let attempts = id.into();
                 let reasons = [
@@ -154,18 +155,18 @@ impl History {
                     None => Command::Return { forager, attempts },
                 }]);
             }
-            Happening::Range(which, how) => self.range(*which, *how),
-            Happening::Swallow(who) => self.swallow(*who),
-            Happening::Forget => {
-                self.farm.now.elapsed = self.farm.now.elapsed.plus(Span::from_secs(7 * 24 * 3_600));
+            Action::Range(which, how) => self.range(*which, *how),
+            Action::FailAll(who) => self.fail_all(*who),
+            Action::Forget => {
+                self.cluster.now.elapsed = self.cluster.now.elapsed.plus(Span::from_secs(7 * 24 * 3_600));
                 self.apply(Vec::new());
             }
-            Happening::Duplicate(which) => {
-                if let Some(command) = self.said.get(usize::from(*which) % self.said.len().max(1)).cloned() {
+            Action::Duplicate(which) => {
+                if let Some(command) = self.sent.get(usize::from(*which) % self.sent.len().max(1)).cloned() {
                     self.apply(vec![command]);
                 }
             }
-            Happening::Judge(who, how) => {
+            Action::Liveness(who, how) => {
                 let Some((forager, incarnation)) = self.forager(*who) else { return };
                 self.apply(vec![match how % 3 {
                     0 => Command::Suspect { forager, incarnation },
@@ -173,37 +174,37 @@ impl History {
                     _ => Command::Lose { forager, incarnation },
                 }]);
             }
-            Happening::Graph(which, how) => self.graph(*which, *how),
-            Happening::Drain(who, on) => {
+            Action::Graph(which, how) => self.graph(*which, *how),
+            Action::Drain(who, on) => {
                 let Some((forager, _)) = self.forager(*who) else { return };
                 self.apply(vec![if *on { Command::Drain { forager } } else { Command::Undrain { forager } }]);
             }
-            Happening::Decide(which, how) => self.decide(*which, *how),
-            Happening::Pass(span) => {
+            Action::Decide(which, how) => self.decide(*which, *how),
+            Action::Pass(span) => {
                 let span = Span(u64::from(*span));
-                self.farm.now.wall = self.farm.now.wall.plus(span);
-                self.farm.now.elapsed = self.farm.now.elapsed.plus(span);
+                self.cluster.now.wall = self.cluster.now.wall.plus(span);
+                self.cluster.now.elapsed = self.cluster.now.elapsed.plus(span);
                 self.apply(Vec::new());
             }
-            Happening::Elect => {
+            Action::Elect => {
                 self.term += 1;
-                self.farm.elect();
-                let position = Position { index: LogIndex(self.farm.state.applied().index.0 + 1), term: self.term };
-                self.farm.state.skip(position);
+                self.cluster.elect();
+                let position = Position { index: LogIndex(self.cluster.state.applied().index.0 + 1), term: self.term };
+                self.cluster.state.skip(position);
                 self.replica.skip(position);
                 self.one_by_one.skip(position);
             }
-            Happening::Budget(units) => self.lower_budget(*units),
-            Happening::Rewind(ms) => {
-                self.farm.now.wall.0 -= u64::from(*ms);
+            Action::Budget(units) => self.lower_budget(*units),
+            Action::Rewind(ms) => {
+                self.cluster.now.wall.0 -= u64::from(*ms);
                 self.apply(vec![Command::RewindWall]);
             }
-            Happening::Restart => self.restart(),
-            Happening::Upgrade => {
-                let level = FeatureLevel(self.farm.state.feature_level().0 + 1).min(FeatureLevel::LATEST);
+            Action::Restart => self.restart(),
+            Action::Upgrade => {
+                let level = FeatureLevel(self.cluster.state.feature_level().0 + 1).min(FeatureLevel::LATEST);
                 self.apply(vec![Command::RaiseFeatureLevel { level }]);
             }
-            Happening::RemoveForager(who) => {
+            Action::RemoveForager(who) => {
                 let Some((forager, _)) = self.forager(*who) else { return };
                 self.apply(vec![Command::RemoveForager { forager }]);
             }
@@ -214,15 +215,15 @@ impl History {
     fn heal(&mut self) {
         for who in 0..4 {
             self.register(12 + who, true, false); // with all tools
-            let all: Vec<ForagerNo> = self.farm.state.foragers().map(|forager| forager.no).collect();
+            let all: Vec<ForagerNo> = self.cluster.state.foragers().map(|forager| forager.no).collect();
             self.apply(all.into_iter().map(|forager| Command::Undrain { forager }).collect());
         }
         for _ in 0..200 {
-            self.happen(&Happening::Pass(15_000));
+            self.perform(&Action::Pass(15_000));
             self.resume_and_decide();
-            self.happen(&Happening::Work);
+            self.perform(&Action::Work);
             let open: Vec<_> =
-                self.farm.state.foragers().flat_map(|f| f.attempts().map(|(id, _)| (f.no, *id))).collect();
+                self.cluster.state.foragers().flat_map(|f| f.attempts().map(|(id, _)| (f.no, *id))).collect();
             let succeeded = || AttemptOutcome::Succeeded { result: r#"{"x":1}"#.into() };
             let end = |(forager, id): (ForagerNo, AttemptId)| Command::End {
                 forager,
@@ -231,9 +232,9 @@ impl History {
             };
             self.apply(open.into_iter().map(end).collect());
         }
-        let stuck = self.farm.state.graphs_from(GraphNo(0)).find(|graph| graph.finished_at.is_none());
-        assert!(stuck.is_none(), "a graph never ends:\n{}", self.farm.state.render());
-        assert_eq!(self.farm.state.open_count(), 0, "an attempt never ends:\n{}", self.farm.state.render());
+        let stuck = self.cluster.state.graphs_from(GraphNo(0)).find(|graph| graph.finished_at.is_none());
+        assert!(stuck.is_none(), "a graph never ends:\n{}", self.cluster.state.render());
+        assert_eq!(self.cluster.state.open_count(), 0, "an attempt never ends:\n{}", self.cluster.state.render());
     }
 
     fn lower_budget(&mut self, units: u32) {
@@ -241,13 +242,13 @@ impl History {
     }
 
     fn resume_and_decide(&mut self) {
-        let graphs: Vec<GraphNo> = self.farm.state.graphs_from(GraphNo(0)).map(|graph| graph.no).collect();
+        let graphs: Vec<GraphNo> = self.cluster.state.graphs_from(GraphNo(0)).map(|graph| graph.no).collect();
         let mut commands: Vec<_> = graphs.iter().map(|graph| Command::ResumeGraph { graph: *graph }).collect();
         for graph in graphs {
             for node in 0..4 {
                 for index in 0..4 {
                     let instance = InstanceId { graph, node: NodeNo(node), index };
-                    let Some((_, record)) = self.farm.state.instance(instance) else { continue };
+                    let Some((_, record)) = self.cluster.state.instance(instance) else { continue };
                     let Some(fence) = record.closed.last().map(|closed| closed.fence) else { continue };
                     let verdict = Verdict::Succeed { result: "2".into() };
                     commands.push(Command::Decide(Decision {
@@ -276,17 +277,17 @@ impl History {
         }]);
     }
 
-    fn swallow(&mut self, who: u8) {
+    fn fail_all(&mut self, who: u8) {
         let Some((forager, _)) = self.forager(who) else { return };
         for _ in 0..8 {
-            self.happen(&Happening::Work);
-            let Some(record) = self.farm.state.forager(forager) else { return };
+            self.perform(&Action::Work);
+            let Some(record) = self.cluster.state.forager(forager) else { return };
             let open: Vec<AttemptId> = record.attempts().map(|(id, _)| *id).collect();
             let failed = |_| AttemptOutcome::Failed { kind: FailureKind::NotStarted, message: "no".into() };
             let ends = open.into_iter().map(|id| Command::End { forager, attempts: id.into(), outcome: failed(id) });
             let ends = ends.collect();
             self.apply(ends);
-            self.happen(&Happening::Pass(1_000));
+            self.perform(&Action::Pass(1_000));
         }
     }
 
@@ -314,10 +315,10 @@ impl History {
     fn register(&mut self, who: u8, proof: bool, rebooted: bool) {
         let forager = format!("f{}", who % 4);
         let tools: Vec<&str> = TOOLS.iter().map(|(tool, ..)| *tool).take(1 + usize::from(who / 4 % 4)).collect();
-        let mut registration = Farm::registration(&forager, u32::from(who % 3) + 1, &tools);
+        let mut registration = Cluster::registration(&forager, u32::from(who % 3) + 1, &tools);
         registration.rebooted = rebooted;
         registration.process = [None, Some(1), Some(2)][usize::from(who / 86)];
-        if let Some(record) = self.farm.state.forager_named(&forager) {
+        if let Some(record) = self.cluster.state.forager_named(&forager) {
             registration.former = proof.then_some(record.incarnation);
             registration.known = record.attempts().map(|(id, _)| *id).step_by(2).collect();
         }
@@ -337,7 +338,7 @@ impl History {
     fn decide(&mut self, which: u8, how: u8) {
         let instance =
             InstanceId { graph: GraphNo(1 + u64::from(which % 12)), node: NodeNo(u32::from(which / 12 % 4)), index: 0 };
-        let Some((_, record)) = self.farm.state.instance(instance) else { return };
+        let Some((_, record)) = self.cluster.state.instance(instance) else { return };
         let Some(fence) = record.closed.last().map(|closed| closed.fence) else { return };
         let verdict = match how % 3 {
             0 => Verdict::Retry { assume_ended: how.is_multiple_of(2) },
@@ -351,7 +352,7 @@ impl History {
 
     /// Checks that every instance has an explanation.
     fn explain_all(&self) {
-        let Farm { state, liveness, policy, now, .. } = &self.farm;
+        let Cluster { state, liveness, policy, now, .. } = &self.cluster;
         for graph in state.graphs_from(GraphNo(0)) {
             for (node, spec) in graph.shape().nodes() {
                 for index in 0..spec.instances() {
@@ -365,7 +366,7 @@ impl History {
 
     /// Restarts the second replica from a snapshot of the first.
     fn restart(&mut self) {
-        let snapshot = self.farm.state.snapshot();
+        let snapshot = self.cluster.state.snapshot();
         let records = snapshot.records().map(Ok::<_, LoadError>);
         self.replica = State::load(records).expect("a snapshot loads");
         self.replica.check();
@@ -419,15 +420,15 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: cases(), ..ProptestConfig::default() })]
 
     #[test]
-    fn invariants_hold_and_replicas_agree_in_any_history(happenings in prop::collection::vec(happening(), 1..120)) {
+    fn invariants_hold_and_replicas_agree_in_any_history(actions in prop::collection::vec(action(), 1..120)) {
         let mut history = History::new();
-        for happening in &happenings {
-            history.happen(happening);
+        for action in &actions {
+            history.perform(action);
         }
-        prop_assert_eq!(history.farm.state.snapshot().digest(), history.replica.snapshot().digest());
-        prop_assert_eq!(history.farm.state.snapshot().digest(), history.one_by_one.snapshot().digest());
+        prop_assert_eq!(history.cluster.state.snapshot().digest(), history.replica.snapshot().digest());
+        prop_assert_eq!(history.cluster.state.snapshot().digest(), history.one_by_one.snapshot().digest());
         history.heal();
-        prop_assert_eq!(history.farm.state.snapshot().digest(), history.replica.snapshot().digest());
-        prop_assert_eq!(history.farm.state.snapshot().digest(), history.one_by_one.snapshot().digest());
+        prop_assert_eq!(history.cluster.state.snapshot().digest(), history.replica.snapshot().digest());
+        prop_assert_eq!(history.cluster.state.snapshot().digest(), history.one_by_one.snapshot().digest());
     }
 }

@@ -1,6 +1,6 @@
 //! Specifications of the scheduler: one file for each rule, driven through `apply` and `decide` alone.
 
-mod farm;
+mod cluster;
 mod pipeline;
 mod policies;
 
@@ -8,7 +8,6 @@ mod access;
 mod attempts;
 mod back_off;
 mod backlog;
-mod black_holes;
 mod compat;
 mod conditions;
 mod deadlines;
@@ -23,7 +22,6 @@ mod fair_order;
 mod fan_in;
 mod feature_levels;
 mod for_each;
-mod foresight;
 mod forgetting;
 mod fuzz;
 mod golden;
@@ -56,5 +54,7 @@ mod round_robin;
 mod scheduled_runs;
 mod schedules;
 mod settings;
+mod speculation;
 mod submissions;
+mod tool_quarantine;
 mod wall_time;

@@ -12,17 +12,17 @@ fn masked(result: &str) -> AttemptOutcome {
 /// A pipeline at feature level 3. It reloads the state from a snapshot at each step.
 fn at_level_3(fields: &str) -> Pipeline {
     let mut pipeline = Pipeline::new(fields);
-    pipeline.farm.one(Command::RaiseFeatureLevel { level: FeatureLevel::V3 }).expect("it is supported");
+    pipeline.cluster.apply_one(Command::RaiseFeatureLevel { level: FeatureLevel::V3 }).expect("it is supported");
     pipeline
 }
 
 fn succeed_masked(pipeline: &mut Pipeline, name: &str, result: &str) {
-    pipeline.farm.end(FORAGER, pipeline.attempt(name), masked(result)).expect("it is open");
+    pipeline.cluster.end(FORAGER, pipeline.attempt(name), masked(result)).expect("it is open");
     pipeline.settle();
 }
 
 fn history(pipeline: &Pipeline, node: &str) -> (Vec<Ending>, bool) {
-    let instance = pipeline.farm.instance(pipeline.farm.id("g", node));
+    let instance = pipeline.cluster.instance(pipeline.cluster.id("g", node));
     (instance.closed.iter().map(|closed| closed.ending).collect(), instance.has_masked_result())
 }
 
@@ -45,8 +45,8 @@ fn a_masked_result_is_passed_on_and_counted_until_a_retry_replaces_it() {
 fn the_masked_flag_is_part_of_the_digest() {
     let digests = [masked("1"), AttemptOutcome::Succeeded { result: "1".into() }].map(|outcome| {
         let mut pipeline = at_level_3("nodes: {a: {tool: work}}");
-        pipeline.farm.end(FORAGER, pipeline.attempt("a"), outcome).expect("it is open");
-        pipeline.farm.state.snapshot().digest()
+        pipeline.cluster.end(FORAGER, pipeline.attempt("a"), outcome).expect("it is open");
+        pipeline.cluster.state.snapshot().digest()
     });
     assert_ne!(digests[0], digests[1]);
 }
@@ -54,32 +54,32 @@ fn the_masked_flag_is_part_of_the_digest() {
 #[test]
 fn a_late_result_of_an_irrevocable_attempt_keeps_its_masked_flag() {
     let mut pipeline = at_level_3("nodes: {a: {tool: pay}}");
-    let (attempt, incarnation) = (pipeline.attempt("a"), pipeline.farm.incarnation(FORAGER));
-    pipeline.farm.one(Command::Lose { forager: FORAGER, incarnation }).expect("it is registered");
-    pipeline.farm.end(FORAGER, attempt, masked("1")).expect("nobody has decided");
+    let (attempt, incarnation) = (pipeline.attempt("a"), pipeline.cluster.incarnation(FORAGER));
+    pipeline.cluster.apply_one(Command::Lose { forager: FORAGER, incarnation }).expect("it is registered");
+    pipeline.cluster.end(FORAGER, attempt, masked("1")).expect("nobody has decided");
     assert_eq!(history(&pipeline, "a"), (vec![Ending::SucceededMasked], true));
 }
 
 #[test]
 fn only_the_winning_attempt_sets_the_masked_flag() {
-    let mut farm = at_level_3("nodes: {a: {tool: work}}").farm;
-    farm.tool("note", CostClass::Cpu, EffectClass::Pure);
-    let slow = farm.forager("slow", 1, &["note"]);
-    farm.submit("{id: h, nodes: {a: {tool: note}}}").expect("it is valid");
-    farm.work();
-    let fast = farm.forager("fast", 1, &["note"]);
-    farm.pass(Span(5_000));
-    farm.hear(fast);
-    farm.work();
-    let (loser, winner) = (farm.open(slow)[0], farm.open(fast)[0]);
-    farm.succeed(fast, winner, "1").expect("it is open");
-    farm.end(slow, loser, masked("2")).expect("it is open");
-    assert!(!farm.instance(winner.instance).has_masked_result());
+    let mut cluster = at_level_3("nodes: {a: {tool: work}}").cluster;
+    cluster.tool("note", CostClass::Cpu, EffectClass::Pure);
+    let slow = cluster.forager("slow", 1, &["note"]);
+    cluster.submit("{id: h, nodes: {a: {tool: note}}}").expect("it is valid");
+    cluster.work();
+    let fast = cluster.forager("fast", 1, &["note"]);
+    cluster.advance_time(Span(5_000));
+    cluster.heartbeat(fast);
+    cluster.work();
+    let (loser, winner) = (cluster.open(slow)[0], cluster.open(fast)[0]);
+    cluster.succeed(fast, winner, "1").expect("it is open");
+    cluster.end(slow, loser, masked("2")).expect("it is open");
+    assert!(!cluster.instance(winner.instance).has_masked_result());
 }
 
 #[test]
 fn level_2_refuses_a_masked_result() {
     let mut pipeline = Pipeline::new("nodes: {a: {tool: work}}");
     let refusal = Refusal::UpgradeRequired { needed: FeatureLevel::V3, current: FeatureLevel::V2 };
-    assert_eq!(pipeline.farm.end(FORAGER, pipeline.attempt("a"), masked("1")), Err(refusal));
+    assert_eq!(pipeline.cluster.end(FORAGER, pipeline.attempt("a"), masked("1")), Err(refusal));
 }

@@ -10,11 +10,11 @@ fn removed_members_survive_a_snapshot() {
     let mut state = State::new(0);
     let at = |index| Position { index: LogIndex(index), term: 1 };
     state.skip_membership(at(1), []);
-    let nobody = state.snapshot().records().count();
+    let without_members = state.snapshot().records().count();
     state.skip_membership(at(2), [MemberId(3)]);
     state.skip_membership(at(3), [MemberId(7)]);
     let snapshot = state.snapshot();
-    assert_eq!(snapshot.records().count(), nobody + 1);
+    assert_eq!(snapshot.records().count(), without_members + 1);
     let loaded = State::load(snapshot.records().map(Ok::<_, LoadError>)).expect("it was just written");
     assert_eq!(loaded.removed_members(), &BTreeSet::from([MemberId(3), MemberId(7)]));
     assert_eq!(loaded.snapshot().digest(), snapshot.digest());

@@ -5,13 +5,13 @@ use std::fmt::Write as _;
 use antfarm_model::{CostClass, EffectClass, FeatureLevel, ForagerNo, GraphNo};
 use antfarm_scheduler::{AttemptId, Command, GraphRecord, InFlight, LoadError, Refusal, Reply, Retry, State};
 
-use crate::farm::{Farm, cancelled};
+use crate::cluster::{Cluster, cancelled};
 
 pub(crate) const GRAPH: GraphNo = GraphNo(1);
 pub(crate) const FORAGER: ForagerNo = ForagerNo(0);
 
 pub(crate) struct Pipeline {
-    pub(crate) farm: Farm,
+    pub(crate) cluster: Cluster,
 }
 
 impl Pipeline {
@@ -21,30 +21,30 @@ impl Pipeline {
     }
 
     pub(crate) fn with_budget(fields: &str, units: u32) -> Self {
-        let mut farm = Farm::new();
-        farm.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V2 }, Command::SetWorkBudget { units }]);
-        farm.tool("work", CostClass::Cpu, EffectClass::Guarded);
-        farm.tool("pay", CostClass::Cpu, EffectClass::Irrevocable);
-        farm.forager("f", 100, &["work", "pay"]);
-        farm.submit(&format!("{{id: g, defaults: {{retries: 0}}, {fields}}}")).expect("it is valid");
-        let mut pipeline = Self { farm };
+        let mut cluster = Cluster::new();
+        cluster.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V2 }, Command::SetWorkBudget { units }]);
+        cluster.tool("work", CostClass::Cpu, EffectClass::Guarded);
+        cluster.tool("pay", CostClass::Cpu, EffectClass::Irrevocable);
+        cluster.forager("f", 100, &["work", "pay"]);
+        cluster.submit(&format!("{{id: g, defaults: {{retries: 0}}, {fields}}}")).expect("it is valid");
+        let mut pipeline = Self { cluster };
         pipeline.settle();
         pipeline
     }
 
     pub(crate) fn graph(&self) -> &GraphRecord {
-        self.farm.state.graph(GRAPH).expect("it was submitted")
+        self.cluster.state.graph(GRAPH).expect("it was submitted")
     }
 
     /// Applies the leader's decisions, then continues from a snapshot. Returns whether anything was due.
     pub(crate) fn step(&mut self) -> bool {
-        self.farm.hear_all();
-        let commands = self.farm.decisions(&InFlight::default());
-        let is_due = !commands.is_empty() || self.farm.state.is_due(self.farm.now.wall, self.farm.now.elapsed);
-        self.farm.apply(commands);
-        let snapshot = self.farm.state.snapshot();
-        self.farm.state = State::load(snapshot.records().map(Ok::<_, LoadError>)).expect("a snapshot loads");
-        assert_eq!(self.farm.state.snapshot().digest(), snapshot.digest());
+        self.cluster.heartbeat_all();
+        let commands = self.cluster.decisions(&InFlight::default());
+        let is_due = !commands.is_empty() || self.cluster.state.is_due(self.cluster.now.wall, self.cluster.now.elapsed);
+        self.cluster.apply(commands);
+        let snapshot = self.cluster.state.snapshot();
+        self.cluster.state = State::load(snapshot.records().map(Ok::<_, LoadError>)).expect("a snapshot loads");
+        assert_eq!(self.cluster.state.snapshot().digest(), snapshot.digest());
         is_due
     }
 
@@ -65,40 +65,40 @@ impl Pipeline {
             let args = self.graph().arguments_within(id.node, Some(id.index), 1 << 20).expect("they were checked");
             format!("{} {args}", self.name(attempt)).trim_end_matches(" {}").to_owned()
         };
-        self.farm.open(FORAGER).into_iter().map(describe).collect()
+        self.cluster.open(FORAGER).into_iter().map(describe).collect()
     }
 
     pub(crate) fn attempt(&self, name: &str) -> AttemptId {
-        let found = self.farm.open(FORAGER).into_iter().find(|attempt| self.name(*attempt) == name);
+        let found = self.cluster.open(FORAGER).into_iter().find(|attempt| self.name(*attempt) == name);
         found.unwrap_or_else(|| panic!("{name} is not among {:?}", self.running()))
     }
 
     pub(crate) fn succeed(&mut self, name: &str, result: &str) -> &mut Self {
-        self.farm.succeed(FORAGER, self.attempt(name), result).expect("it is open");
+        self.cluster.succeed(FORAGER, self.attempt(name), result).expect("it is open");
         self.settle();
         self
     }
 
     pub(crate) fn fail(&mut self, name: &str) -> &mut Self {
-        self.farm.fail(FORAGER, self.attempt(name)).expect("it is open");
+        self.cluster.fail(FORAGER, self.attempt(name)).expect("it is open");
         self.settle();
         self
     }
 
     pub(crate) fn confirm_cancel(&mut self, name: &str) -> &mut Self {
-        self.farm.end(FORAGER, self.attempt(name), cancelled()).expect("it is open");
+        self.cluster.end(FORAGER, self.attempt(name), cancelled()).expect("it is open");
         self.settle();
         self
     }
 
     /// A request to retry the current run.
     pub(crate) fn request(&self, from: Option<&str>) -> Retry {
-        let from = from.map(|node| self.farm.id("g", node).node);
+        let from = from.map(|node| self.cluster.id("g", node).node);
         Retry { graph: GRAPH, run: self.graph().run(), from, repeat_irrevocable: false }
     }
 
     pub(crate) fn send(&mut self, retry: Retry) -> Result<Reply, Refusal> {
-        let answer = self.farm.one(Command::RetryGraph(retry));
+        let answer = self.cluster.apply_one(Command::RetryGraph(retry));
         self.settle();
         answer
     }

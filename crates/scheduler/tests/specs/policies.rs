@@ -1,4 +1,4 @@
-//! A farm at feature level 2, for the specifications of limits, placement and order.
+//! A cluster at feature level 2, for the specifications of limits, placement and order.
 
 use antfarm_model::{
     CostClass, EffectClass, FeatureLevel, ForagerNo, Limits, Order, Placement, Rate, Span, ToolLimits,
@@ -7,7 +7,7 @@ use antfarm_scheduler::{
     AttemptId, AttemptOutcome, Command, InFlight, LeaseCommand, LoadError, Registration, Settings, State, Tool,
 };
 
-use crate::farm::{Farm, manifest, name};
+use crate::cluster::{Cluster, manifest, name};
 
 /// The tools of every forager. `pay` is irrevocable; all are of class `cpu`.
 pub(crate) const TOOLS: [&str; 3] = ["work", "call", "pay"];
@@ -25,23 +25,23 @@ pub(crate) fn put(tool: &str, limits: ToolLimits) -> Command {
     Command::define_tool(Tool { manifest: manifest(tool, CostClass::Cpu, effects), disconnect_grace: None, limits })
 }
 
-impl Farm {
+impl Cluster {
     pub(crate) fn with_policies(order: Order, placement: Placement) -> Self {
-        let mut farm = Self::new();
-        farm.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V2 }]);
-        farm.apply(TOOLS.map(|tool| put(tool, ToolLimits::default())).into());
-        farm.set_policies(order, placement);
-        farm
+        let mut cluster = Self::new();
+        cluster.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V2 }]);
+        cluster.apply(TOOLS.map(|tool| put(tool, ToolLimits::default())).into());
+        cluster.set_policies(order, placement);
+        cluster
     }
 
     pub(crate) fn set_policies(&mut self, order: Order, placement: Placement) {
         let (policy, limits, args_bytes) = (self.policy, Limits::default(), Settings::DEFAULT_ARGS_BYTES);
         let settings = Settings { policy, limits, poison_limit: 3, args_bytes, order, placement };
-        self.one(Command::Configure(Box::new(settings))).expect("the level is 2");
+        self.apply_one(Command::Configure(Box::new(settings))).expect("the level is 2");
     }
 
     pub(crate) fn limit(&mut self, tool: &str, limits: ToolLimits) {
-        self.one(put(tool, limits)).expect("the level is 2");
+        self.apply_one(put(tool, limits)).expect("the level is 2");
     }
 
     pub(crate) fn worker(&mut self, forager: &str, slots: u32, prefetch: u32) -> ForagerNo {
@@ -52,7 +52,8 @@ impl Farm {
     pub(crate) fn label(&mut self, forager: ForagerNo, labels: &[(&str, &str)]) {
         let labels = labels.iter().map(|(key, value)| (name(key), (*value).to_owned())).collect();
         let incarnation = self.incarnation(forager);
-        self.one(Command::Lease(LeaseCommand::SetLabels { forager, incarnation, labels })).expect("it is registered");
+        self.apply_one(Command::Lease(LeaseCommand::SetLabels { forager, incarnation, labels }))
+            .expect("it is registered");
     }
 
     /// Submits a graph whose node `a` is an array.
@@ -65,7 +66,7 @@ impl Farm {
     pub(crate) fn fail_over(&mut self) {
         self.state = State::load(self.state.snapshot().records().map(Ok::<_, LoadError>)).expect("it loads");
         self.elect();
-        self.hear_all();
+        self.heartbeat_all();
     }
 
     /// Ends an attempt with a success and assigns new work in the same log entry, as the leader does. Returns the

@@ -3,7 +3,7 @@
 use antfarm_model::{CostClass, EffectClass, FeatureLevel, Manifest, PERMANENT_FAILURE, SHELL_TOOL, Span};
 use antfarm_scheduler::{AttemptOutcome, Command, FailureKind, InstanceState, Refusal};
 
-use crate::farm::{Farm, name};
+use crate::cluster::{Cluster, name};
 
 const RAISE: Command = Command::RaiseFeatureLevel { level: FeatureLevel::V2 };
 
@@ -18,19 +18,19 @@ fn unusable_output_and_permanent_failures_are_retried_only_at_level_1() {
     ];
     for (effects, kind, message, is_permanent) in cases {
         for is_raised in [false, true] {
-            let mut farm = Farm::new();
-            farm.apply(is_raised.then_some(RAISE).into_iter().collect());
-            farm.tool("work", CostClass::Cpu, effects);
-            let forager = farm.forager("f", 1, &["work"]);
-            farm.submit("{id: g, nodes: {a: {tool: work, retries: 2}}}").expect("accepted");
-            farm.work();
-            let attempt = farm.open(forager)[0];
-            farm.end(forager, attempt, AttemptOutcome::Failed { kind, message: message.into() }).expect("open");
+            let mut cluster = Cluster::new();
+            cluster.apply(is_raised.then_some(RAISE).into_iter().collect());
+            cluster.tool("work", CostClass::Cpu, effects);
+            let forager = cluster.forager("f", 1, &["work"]);
+            cluster.submit("{id: g, nodes: {a: {tool: work, retries: 2}}}").expect("accepted");
+            cluster.work();
+            let attempt = cluster.open(forager)[0];
+            cluster.end(forager, attempt, AttemptOutcome::Failed { kind, message: message.into() }).expect("open");
             let is_final = is_permanent && is_raised;
             let expected = if is_final { InstanceState::Failed } else { InstanceState::Waiting };
-            assert_eq!(farm.instance(attempt.instance).state, expected, "{kind:?} {message} {is_raised}");
+            assert_eq!(cluster.instance(attempt.instance).state, expected, "{kind:?} {message} {is_raised}");
             if is_final {
-                assert_eq!(farm.state.forager(forager).expect("registered").standing.tools().count(), 0);
+                assert_eq!(cluster.state.forager(forager).expect("registered").standing.tools().count(), 0);
             }
         }
     }
@@ -39,25 +39,25 @@ fn unusable_output_and_permanent_failures_are_retried_only_at_level_1() {
 #[test]
 fn the_shell_tool_has_a_default_manifest_from_level_2() {
     const GRAPH: &str = "{id: g, nodes: {a: {run: make}}}";
-    let mut farm = Farm::new();
-    assert_eq!(farm.submit(GRAPH), Err(Refusal::UnknownTools(vec![name(SHELL_TOOL)])));
-    farm.apply(vec![RAISE]);
-    let mixed = farm.submit("{id: g, nodes: {a: {run: make}, b: {tool: unknown}}}");
+    let mut cluster = Cluster::new();
+    assert_eq!(cluster.submit(GRAPH), Err(Refusal::UnknownTools(vec![name(SHELL_TOOL)])));
+    cluster.apply(vec![RAISE]);
+    let mixed = cluster.submit("{id: g, nodes: {a: {run: make}, b: {tool: unknown}}}");
     assert_eq!(mixed, Err(Refusal::UnknownTools(vec![name("unknown")])));
-    farm.one(Command::define_tool(Manifest { retries: 9, ..Manifest::shell() })).expect("accepted");
+    cluster.apply_one(Command::define_tool(Manifest { retries: 9, ..Manifest::shell() })).expect("accepted");
     for _ in 0..2 {
-        farm.one(Command::DeleteTool { name: name(SHELL_TOOL) }).expect("accepted");
-        assert_eq!(farm.state.manifest(SHELL_TOOL), Some(&Manifest::shell()));
+        cluster.apply_one(Command::DeleteTool { name: name(SHELL_TOOL) }).expect("accepted");
+        assert_eq!(cluster.state.manifest(SHELL_TOOL), Some(&Manifest::shell()));
     }
-    farm.submit(GRAPH).expect("accepted");
-    assert!(farm.state.manifests().any(|manifest| *manifest == Manifest::shell()));
-    farm.forager("plain", 1, &["noop"]);
-    assert_eq!(farm.work(), Vec::<String>::new());
-    assert!(farm.explain("g", "a").contains("allow_shell = true"), "{}", farm.explain("g", "a"));
-    farm.forager("shell", 1, &[SHELL_TOOL]);
-    assert_eq!(farm.work(), ["g/a to shell"]);
+    cluster.submit(GRAPH).expect("accepted");
+    assert!(cluster.state.manifests().any(|manifest| *manifest == Manifest::shell()));
+    cluster.forager("plain", 1, &["noop"]);
+    assert_eq!(cluster.work(), Vec::<String>::new());
+    assert!(cluster.explain("g", "a").contains("allow_shell = true"), "{}", cluster.explain("g", "a"));
+    cluster.forager("shell", 1, &[SHELL_TOOL]);
+    assert_eq!(cluster.work(), ["g/a to shell"]);
 
     let changed = Manifest { timeout: Span::from_secs(5), ..Manifest::shell() };
-    farm.one(Command::define_tool(changed.clone())).expect("accepted");
-    assert_eq!(farm.state.manifest(SHELL_TOOL), Some(&changed));
+    cluster.apply_one(Command::define_tool(changed.clone())).expect("accepted");
+    assert_eq!(cluster.state.manifest(SHELL_TOOL), Some(&changed));
 }

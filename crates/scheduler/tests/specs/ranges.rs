@@ -5,28 +5,28 @@ use antfarm_scheduler::{
     AttemptOutcome, Attempts, Command, FailureKind, InstanceState, Instances, Refusal, RejectReason, Reply,
 };
 
-use crate::farm::Farm;
+use crate::cluster::Cluster;
 
 /// A cluster with ten instances, all assigned by one log entry.
-fn farm() -> (Farm, ForagerNo, Fence) {
-    let mut farm = Farm::new();
-    farm.tool("work", CostClass::Cpu, EffectClass::Guarded);
-    let forager = farm.forager("f", 10, &["work"]);
-    farm.submit("{id: g, on_failure: continue, defaults: {retries: 0}, nodes: {n: {tool: work, array: {count: 10}}, m: {tool: work, after: [n]}}}")
+fn cluster() -> (Cluster, ForagerNo, Fence) {
+    let mut cluster = Cluster::new();
+    cluster.tool("work", CostClass::Cpu, EffectClass::Guarded);
+    let forager = cluster.forager("f", 10, &["work"]);
+    cluster.submit("{id: g, on_failure: continue, defaults: {retries: 0}, nodes: {n: {tool: work, array: {count: 10}}, m: {tool: work, after: [n]}}}")
         .expect("accepted");
-    assert_eq!(farm.work(), ["g/n[0..10] to f"]);
-    let fence = farm.open(forager)[0].fence;
-    (farm, forager, fence)
+    assert_eq!(cluster.work(), ["g/n[0..10] to f"]);
+    let fence = cluster.open(forager)[0].fence;
+    (cluster, forager, fence)
 }
 
-fn range(farm: &Farm, fence: Fence, start: u32, len: u32) -> Attempts {
-    let id = farm.id("g", "n");
+fn range(cluster: &Cluster, fence: Fence, start: u32, len: u32) -> Attempts {
+    let id = cluster.id("g", "n");
     Attempts { instances: Instances { graph: id.graph, node: id.node, start, len }, fence }
 }
 
-fn states(farm: &Farm) -> String {
-    let graph = farm.state.graph_named("g").expect("submitted");
-    let letter = |index| match graph.instance(farm.id("g", "n").node, index).map(|one| one.state) {
+fn states(cluster: &Cluster) -> String {
+    let graph = cluster.state.graph_named("g").expect("submitted");
+    let letter = |index| match graph.instance(cluster.id("g", "n").node, index).map(|one| one.state) {
         Some(InstanceState::Ready) => 'r',
         Some(InstanceState::Assigned) => 'a',
         Some(InstanceState::Running) => 'R',
@@ -40,97 +40,98 @@ fn states(farm: &Farm) -> String {
 
 #[test]
 fn a_part_of_a_range_is_started_and_ended_without_the_rest() {
-    let (mut farm, forager, fence) = farm();
-    let attempts = range(&farm, fence, 2, 5);
-    assert_eq!(farm.one(Command::Started { forager, attempts }), Ok(Reply::Done));
-    assert_eq!(states(&farm), "aaRRRRRaaa");
-    let (attempts, outcome) = (range(&farm, fence, 0, 4), AttemptOutcome::Succeeded { result: "1".into() });
-    assert_eq!(farm.one(Command::End { forager, attempts, outcome }), Ok(Reply::Done));
-    assert_eq!(states(&farm), "ssssRRRaaa");
-    let attempts = range(&farm, fence, 4, 2);
+    let (mut cluster, forager, fence) = cluster();
+    let attempts = range(&cluster, fence, 2, 5);
+    assert_eq!(cluster.apply_one(Command::Started { forager, attempts }), Ok(Reply::Done));
+    assert_eq!(states(&cluster), "aaRRRRRaaa");
+    let (attempts, outcome) = (range(&cluster, fence, 0, 4), AttemptOutcome::Succeeded { result: "1".into() });
+    assert_eq!(cluster.apply_one(Command::End { forager, attempts, outcome }), Ok(Reply::Done));
+    assert_eq!(states(&cluster), "ssssRRRaaa");
+    let attempts = range(&cluster, fence, 4, 2);
     let outcome = AttemptOutcome::Failed { kind: FailureKind::Exit, message: "no".into() };
-    assert_eq!(farm.one(Command::End { forager, attempts, outcome }), Ok(Reply::Done));
-    assert_eq!(states(&farm), "ssssffRaaa");
+    assert_eq!(cluster.apply_one(Command::End { forager, attempts, outcome }), Ok(Reply::Done));
+    assert_eq!(states(&cluster), "ssssffRaaa");
 }
 
 #[test]
 fn a_report_on_a_range_skips_its_closed_attempts() {
-    let (mut farm, forager, fence) = farm();
+    let (mut cluster, forager, fence) = cluster();
     let outcome = AttemptOutcome::Succeeded { result: "1".into() };
     let end = |attempts| Command::End { forager, attempts, outcome: outcome.clone() };
-    let (first, all) = (range(&farm, fence, 3, 2), range(&farm, fence, 0, 10));
-    farm.one(end(first)).expect("open");
-    assert_eq!(farm.one(end(all)), Ok(Reply::Done));
-    assert_eq!(states(&farm), "ssssssssss");
-    assert_eq!(farm.one(end(all)), Err(Refusal::UnknownAttempt), "nothing of it is open");
-    assert_eq!(farm.work(), ["g/m to f"]);
+    let (first, all) = (range(&cluster, fence, 3, 2), range(&cluster, fence, 0, 10));
+    cluster.apply_one(end(first)).expect("open");
+    assert_eq!(cluster.apply_one(end(all)), Ok(Reply::Done));
+    assert_eq!(states(&cluster), "ssssssssss");
+    assert_eq!(cluster.apply_one(end(all)), Err(Refusal::UnknownAttempt), "nothing of it is open");
+    assert_eq!(cluster.work(), ["g/m to f"]);
 }
 
 #[test]
 fn a_range_beyond_the_last_instance_is_refused_entirely() {
-    let (mut farm, forager, fence) = farm();
-    let attempts = range(&farm, fence, 8, 3);
+    let (mut cluster, forager, fence) = cluster();
+    let attempts = range(&cluster, fence, 8, 3);
     for command in [
         Command::Started { forager, attempts },
         Command::Return { forager, attempts },
         Command::Reject { forager, attempts, reason: RejectReason::NoSlot },
         Command::End { forager, attempts, outcome: AttemptOutcome::Interrupted },
     ] {
-        assert_eq!(farm.one(command), Err(Refusal::UnknownInstance));
+        assert_eq!(cluster.apply_one(command), Err(Refusal::UnknownInstance));
     }
-    assert_eq!(states(&farm), "aaaaaaaaaa");
+    assert_eq!(states(&cluster), "aaaaaaaaaa");
 }
 
 #[test]
 fn a_returned_part_of_a_range_is_assigned_again() {
-    let (mut farm, forager, fence) = farm();
-    let attempts = range(&farm, fence, 6, 4);
-    assert_eq!(farm.one(Command::Return { forager, attempts }), Ok(Reply::Done));
-    assert_eq!(states(&farm), "aaaaaarrrr");
-    assert_eq!(farm.work(), ["g/n[6..10] to f"]);
-    assert!(farm.open(forager)[6].fence > fence);
+    let (mut cluster, forager, fence) = cluster();
+    let attempts = range(&cluster, fence, 6, 4);
+    assert_eq!(cluster.apply_one(Command::Return { forager, attempts }), Ok(Reply::Done));
+    assert_eq!(states(&cluster), "aaaaaarrrr");
+    assert_eq!(cluster.work(), ["g/n[6..10] to f"]);
+    assert!(cluster.open(forager)[6].fence > fence);
 }
 
 #[test]
 fn rejecting_part_of_a_range_counts_as_one_rejection() {
-    let (mut farm, forager, fence) = farm();
-    let attempts = range(&farm, fence, 0, 4);
-    farm.one(Command::Reject { forager, attempts, reason: RejectReason::NoSlot }).expect("open");
-    assert_eq!(states(&farm), "rrrraaaaaa");
-    assert_eq!(farm.work(), Vec::<String>::new());
-    assert_eq!(farm.pass_and_work(Span(100)), ["g/n[0..4] to f"]);
+    let (mut cluster, forager, fence) = cluster();
+    let attempts = range(&cluster, fence, 0, 4);
+    cluster.apply_one(Command::Reject { forager, attempts, reason: RejectReason::NoSlot }).expect("open");
+    assert_eq!(states(&cluster), "rrrraaaaaa");
+    assert_eq!(cluster.work(), Vec::<String>::new());
+    assert_eq!(cluster.advance_and_work(Span(100)), ["g/n[0..4] to f"]);
 }
 
 #[test]
 fn an_array_continues_after_a_failure_and_its_dependents_are_skipped() {
-    let (mut farm, forager, fence) = farm();
-    let attempts = range(&farm, fence, 0, 1);
+    let (mut cluster, forager, fence) = cluster();
+    let attempts = range(&cluster, fence, 0, 1);
     let outcome = AttemptOutcome::Failed { kind: FailureKind::Exit, message: "no".into() };
-    farm.one(Command::End { forager, attempts, outcome }).expect("open");
-    assert_eq!(states(&farm), "faaaaaaaaa");
-    let m = farm.id("g", "m");
-    assert_eq!(farm.instance(m).state, InstanceState::Skipped);
-    let (attempts, outcome) = (range(&farm, fence, 1, 9), AttemptOutcome::Succeeded { result: "1".into() });
-    farm.one(Command::End { forager, attempts, outcome }).expect("open");
-    assert_eq!(farm.state.graph_named("g").map(|graph| graph.state().as_str()), Some("failed"));
+    cluster.apply_one(Command::End { forager, attempts, outcome }).expect("open");
+    assert_eq!(states(&cluster), "faaaaaaaaa");
+    let m = cluster.id("g", "m");
+    assert_eq!(cluster.instance(m).state, InstanceState::Skipped);
+    let (attempts, outcome) = (range(&cluster, fence, 1, 9), AttemptOutcome::Succeeded { result: "1".into() });
+    cluster.apply_one(Command::End { forager, attempts, outcome }).expect("open");
+    assert_eq!(cluster.state.graph_named("g").map(|graph| graph.state().as_str()), Some("failed"));
 }
 
 #[test]
 fn a_range_report_equals_per_instance_reports_even_if_the_first_result_fails_the_graph() {
     let results = |one_by_one: bool| {
-        let mut farm = Farm::new();
-        farm.tool("work", CostClass::Cpu, EffectClass::Pure);
-        let forager = farm.forager("f", 10, &["work"]);
-        farm.submit("{id: g, nodes: {n: {tool: work, array: {count: 3}}, m: {tool: work, args: {$ref: 'n[0]#/x'}}}}")
+        let mut cluster = Cluster::new();
+        cluster.tool("work", CostClass::Cpu, EffectClass::Pure);
+        let forager = cluster.forager("f", 10, &["work"]);
+        cluster
+            .submit("{id: g, nodes: {n: {tool: work, array: {count: 3}}, m: {tool: work, args: {$ref: 'n[0]#/x'}}}}")
             .expect("accepted");
-        farm.work();
-        let attempts = range(&farm, farm.open(forager)[0].fence, 0, 3);
+        cluster.work();
+        let attempts = range(&cluster, cluster.open(forager)[0].fence, 0, 3);
         let each: Vec<Attempts> = if one_by_one { attempts.iter().map(Into::into).collect() } else { vec![attempts] };
         for attempts in each {
             let outcome = AttemptOutcome::Succeeded { result: "null".into() };
-            farm.one(Command::End { forager, attempts, outcome }).expect("open");
+            cluster.apply_one(Command::End { forager, attempts, outcome }).expect("open");
         }
-        states(&farm)
+        states(&cluster)
     };
     assert_eq!(results(true), "scc???????", "the first result has no /x");
     assert_eq!(results(false), results(true));

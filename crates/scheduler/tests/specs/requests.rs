@@ -8,22 +8,22 @@ use antfarm_scheduler::{
     RequestCounts, RequestError, RestorePlan, State,
 };
 
-use crate::farm::{Farm, manifest, name, submission};
+use crate::cluster::{Cluster, manifest, name, submission};
 
 const DONE: Result<Reply, Refusal> = Ok(Reply::Done);
 
-fn upgraded() -> Farm {
-    let mut farm = Farm::new();
-    farm.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V3 }]);
-    farm
+fn upgraded() -> Cluster {
+    let mut cluster = Cluster::new();
+    cluster.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V3 }]);
+    cluster
 }
 
 fn request(position: Option<u64>, key: usize) -> Request {
     Request::new(position, None, &key.to_string(), [b"PUT /", b""])
 }
 
-fn positioned(farm: &Farm, key: usize) -> Request {
-    request(Some(farm.state.request_position().expect("it is level 3")), key)
+fn positioned(cluster: &Cluster, key: usize) -> Request {
+    request(Some(cluster.state.request_position().expect("it is level 3")), key)
 }
 
 fn record(command: RequestCommand) -> Command {
@@ -35,96 +35,96 @@ fn finish(request: Request) -> Command {
 }
 
 /// Sets the effect class of the tool `pay` as a queen does for a caller with a token.
-fn put(farm: &mut Farm, request: Request, effects: EffectClass) -> Result<Reply, Refusal> {
+fn put(cluster: &mut Cluster, request: Request, effects: EffectClass) -> Result<Reply, Refusal> {
     let (guard, author) = (RequestCommand::Guard { request, commands: 2 }, AccessCommand::Author(name("ci")));
     let put = Command::define_tool(manifest("pay", CostClass::Io, effects));
-    farm.apply(vec![record(guard), Command::Access(author), put]).remove(2)
+    cluster.apply(vec![record(guard), Command::Access(author), put]).remove(2)
 }
 
-fn effects(farm: &Farm) -> Option<EffectClass> {
-    farm.state.manifest("pay").map(|manifest| manifest.effects)
+fn effects(cluster: &Cluster) -> Option<EffectClass> {
+    cluster.state.manifest("pay").map(|manifest| manifest.effects)
 }
 
-fn reload(farm: &mut Farm) {
-    let snapshot = farm.state.snapshot();
-    farm.state = State::load(snapshot.records().map(Ok::<_, LoadError>)).expect("it loads");
-    assert_eq!(farm.state.snapshot().digest(), snapshot.digest());
+fn reload(cluster: &mut Cluster) {
+    let snapshot = cluster.state.snapshot();
+    cluster.state = State::load(snapshot.records().map(Ok::<_, LoadError>)).expect("it loads");
+    assert_eq!(cluster.state.snapshot().digest(), snapshot.digest());
 }
 
 #[test]
 fn a_late_duplicate_request_changes_nothing_even_after_a_snapshot() {
-    let mut farm = upgraded();
-    for first in [positioned(&farm, 1), request(None, 1)] {
-        assert_eq!(put(&mut farm, first, EffectClass::Pure), DONE);
-        farm.tool("pay", CostClass::Io, EffectClass::Irrevocable);
-        reload(&mut farm);
-        assert_eq!(put(&mut farm, first, EffectClass::Pure), Err(Refusal::RequestRepeated));
-        assert_eq!(farm.state.request(&first), Ok(Some(&RequestAnswer::Succeeded(Reply::Done))));
+    let mut cluster = upgraded();
+    for first in [positioned(&cluster, 1), request(None, 1)] {
+        assert_eq!(put(&mut cluster, first, EffectClass::Pure), DONE);
+        cluster.tool("pay", CostClass::Io, EffectClass::Irrevocable);
+        reload(&mut cluster);
+        assert_eq!(put(&mut cluster, first, EffectClass::Pure), Err(Refusal::RequestRepeated));
+        assert_eq!(cluster.state.request(&first), Ok(Some(&RequestAnswer::Succeeded(Reply::Done))));
         let other = Request { fingerprint: [0; 16], ..first };
-        assert_eq!(put(&mut farm, other, EffectClass::Pure), Err(Refusal::RequestIdReused));
-        assert_eq!(effects(&farm), Some(EffectClass::Irrevocable));
+        assert_eq!(put(&mut cluster, other, EffectClass::Pure), Err(Refusal::RequestIdReused));
+        assert_eq!(effects(&cluster), Some(EffectClass::Irrevocable));
     }
 }
 
 #[test]
 fn a_duplicate_request_in_the_same_entry_skips_only_its_own_commands() {
-    let mut farm = upgraded();
-    let guard = record(RequestCommand::Guard { request: positioned(&farm, 1), commands: 1 });
+    let mut cluster = upgraded();
+    let guard = record(RequestCommand::Guard { request: positioned(&cluster, 1), commands: 1 });
     let graph = |id| submission(&format!("{{id: {id}, nodes: {{a: {{tool: noop}}}}}}"));
-    let answers = farm.apply(vec![guard.clone(), graph("a"), guard, graph("b"), graph("c")]);
+    let answers = cluster.apply(vec![guard.clone(), graph("a"), guard, graph("b"), graph("c")]);
     assert_eq!(answers.iter().map(Result::is_ok).collect::<Vec<_>>(), [true, true, false, false, true]);
-    assert_eq!(["a", "b", "c"].map(|id| farm.state.graph_named(id).is_some()), [true, false, true]);
+    assert_eq!(["a", "b", "c"].map(|id| cluster.state.graph_named(id).is_some()), [true, false, true]);
 }
 
 #[test]
 fn a_logged_refusal_blocks_later_duplicates_but_does_not_overwrite_a_success() {
-    let mut farm = upgraded();
+    let mut cluster = upgraded();
     let error = Arc::new(RequestError { kind: "conflict".into(), detail: "no".into() });
     let refuse = |request| record(RequestCommand::Finish { request, error: Some(Arc::clone(&error)) });
-    let [refused, applied] = [1, 2].map(|key| positioned(&farm, key));
-    assert_eq!(farm.one(refuse(refused)), DONE);
-    reload(&mut farm);
-    assert_eq!(put(&mut farm, refused, EffectClass::Pure), Err(Refusal::RequestRepeated));
-    assert_eq!(farm.state.request(&refused), Ok(Some(&RequestAnswer::Failed(Arc::clone(&error)))));
-    assert_eq!((effects(&farm), put(&mut farm, applied, EffectClass::Pure)), (None, DONE));
-    assert_eq!(farm.one(refuse(applied)), Err(Refusal::RequestRepeated));
+    let [refused, applied] = [1, 2].map(|key| positioned(&cluster, key));
+    assert_eq!(cluster.apply_one(refuse(refused)), DONE);
+    reload(&mut cluster);
+    assert_eq!(put(&mut cluster, refused, EffectClass::Pure), Err(Refusal::RequestRepeated));
+    assert_eq!(cluster.state.request(&refused), Ok(Some(&RequestAnswer::Failed(Arc::clone(&error)))));
+    assert_eq!((effects(&cluster), put(&mut cluster, applied, EffectClass::Pure)), (None, DONE));
+    assert_eq!(cluster.apply_one(refuse(applied)), Err(Refusal::RequestRepeated));
 }
 
 #[test]
 fn after_its_record_expires_a_positioned_key_is_refused_and_a_caller_chosen_key_is_new() {
-    let mut farm = upgraded();
-    let (old, key) = (positioned(&farm, 1), request(None, 1));
-    farm.apply(vec![finish(old), finish(key)]);
-    farm.pass(Request::POSITIONED_FOR);
-    reload(&mut farm);
-    assert_eq!(farm.state.request_counts(), RequestCounts { positioned: 0, keyed: 1 });
-    assert_eq!(put(&mut farm, old, EffectClass::Pure), Err(Refusal::RequestExpired));
-    assert_eq!(put(&mut farm, request(Some(u64::MAX), 2), EffectClass::Pure), Err(Refusal::RequestExpired));
-    farm.pass(Span(Request::KEYED_FOR.0 - Request::POSITIONED_FOR.0 - 1));
-    assert_eq!(put(&mut farm, key, EffectClass::Pure), Err(Refusal::RequestRepeated));
-    assert_eq!(effects(&farm), None);
-    farm.pass(Span(1));
-    for new in [key, positioned(&farm, 3)] {
-        assert_eq!(put(&mut farm, new, EffectClass::Pure), DONE);
+    let mut cluster = upgraded();
+    let (old, key) = (positioned(&cluster, 1), request(None, 1));
+    cluster.apply(vec![finish(old), finish(key)]);
+    cluster.advance_time(Request::POSITIONED_FOR);
+    reload(&mut cluster);
+    assert_eq!(cluster.state.request_counts(), RequestCounts { positioned: 0, keyed: 1 });
+    assert_eq!(put(&mut cluster, old, EffectClass::Pure), Err(Refusal::RequestExpired));
+    assert_eq!(put(&mut cluster, request(Some(u64::MAX), 2), EffectClass::Pure), Err(Refusal::RequestExpired));
+    cluster.advance_time(Span(Request::KEYED_FOR.0 - Request::POSITIONED_FOR.0 - 1));
+    assert_eq!(put(&mut cluster, key, EffectClass::Pure), Err(Refusal::RequestRepeated));
+    assert_eq!(effects(&cluster), None);
+    cluster.advance_time(Span(1));
+    for new in [key, positioned(&cluster, 3)] {
+        assert_eq!(put(&mut cluster, new, EffectClass::Pure), DONE);
     }
 }
 
 #[test]
 fn a_lagging_replica_does_not_treat_a_key_with_a_future_position_as_expired() {
-    let farm = upgraded();
-    let ahead = request(farm.state.request_position().map(|now| now + 1), 1);
-    assert_eq!(farm.state.request(&ahead), Ok(None));
-    assert_eq!(Farm::new().state.request(&ahead), Err(Refusal::RequestExpired), "level 1 issues no position");
+    let cluster = upgraded();
+    let ahead = request(cluster.state.request_position().map(|now| now + 1), 1);
+    assert_eq!(cluster.state.request(&ahead), Ok(None));
+    assert_eq!(Cluster::new().state.request(&ahead), Err(Refusal::RequestExpired), "level 1 issues no position");
 }
 
 #[test]
 fn the_state_digest_covers_each_stored_request_answer() {
     let digest = |key, detail: &str| {
-        let (mut farm, request) = (upgraded(), request(None, key));
+        let (mut cluster, request) = (upgraded(), request(None, key));
         let error = Some(Arc::new(RequestError { kind: "conflict".into(), detail: detail.into() }));
-        farm.apply(vec![record(RequestCommand::Start(request)), record(RequestCommand::Finish { request, error })]);
-        reload(&mut farm);
-        farm.state.snapshot().digest()
+        cluster.apply(vec![record(RequestCommand::Start(request)), record(RequestCommand::Finish { request, error })]);
+        reload(&mut cluster);
+        cluster.state.snapshot().digest()
     };
     assert_eq!(digest(1, "no"), digest(1, "no"));
     assert_ne!(digest(1, "no"), digest(1, "never"));
@@ -133,54 +133,54 @@ fn the_state_digest_covers_each_stored_request_answer() {
 
 #[test]
 fn a_full_request_table_evicts_the_oldest_positioned_key_and_refuses_new_caller_chosen_keys() {
-    let mut farm = upgraded();
-    let oldest = positioned(&farm, 0);
-    farm.apply(vec![finish(oldest)]);
-    farm.apply((1..=Request::MAX_POSITIONED).map(|key| finish(positioned(&farm, key))).collect());
-    farm.apply((0..Request::MAX_KEYED).map(|key| finish(request(None, key))).collect());
+    let mut cluster = upgraded();
+    let oldest = positioned(&cluster, 0);
+    cluster.apply(vec![finish(oldest)]);
+    cluster.apply((1..=Request::MAX_POSITIONED).map(|key| finish(positioned(&cluster, key))).collect());
+    cluster.apply((0..Request::MAX_KEYED).map(|key| finish(request(None, key))).collect());
     let full = RequestCounts { positioned: Request::MAX_POSITIONED, keyed: Request::MAX_KEYED };
-    assert_eq!(put(&mut farm, oldest, EffectClass::Pure), Err(Refusal::RequestExpired));
+    assert_eq!(put(&mut cluster, oldest, EffectClass::Pure), Err(Refusal::RequestExpired));
     let key = request(None, Request::MAX_KEYED);
-    assert_eq!(put(&mut farm, key, EffectClass::Pure), Err(Refusal::TooManyRequestKeys(Request::MAX_KEYED)));
-    assert_eq!(put(&mut farm, request(None, 0), EffectClass::Pure), Err(Refusal::RequestRepeated));
-    let new = positioned(&farm, 0);
-    assert_eq!((effects(&farm), put(&mut farm, new, EffectClass::Pure)), (None, DONE));
-    assert_eq!(farm.state.request_counts(), full);
+    assert_eq!(put(&mut cluster, key, EffectClass::Pure), Err(Refusal::TooManyRequestKeys(Request::MAX_KEYED)));
+    assert_eq!(put(&mut cluster, request(None, 0), EffectClass::Pure), Err(Refusal::RequestRepeated));
+    let new = positioned(&cluster, 0);
+    assert_eq!((effects(&cluster), put(&mut cluster, new, EffectClass::Pure)), (None, DONE));
+    assert_eq!(cluster.state.request_counts(), full);
 }
 
 #[test]
 fn a_started_request_can_be_restarted_only_until_another_request_starts() {
-    let mut farm = upgraded();
-    let [first, second] = [1, 2].map(|key| positioned(&farm, key));
+    let mut cluster = upgraded();
+    let [first, second] = [1, 2].map(|key| positioned(&cluster, key));
     let start = |request| record(RequestCommand::Start(request));
-    assert_eq!(farm.one(start(first)), DONE);
-    farm.elect();
-    reload(&mut farm);
-    assert_eq!(farm.one(start(first)), DONE);
-    assert_eq!(farm.state.request(&first), Ok(Some(&RequestAnswer::Started(farm.state.epoch(1)))));
-    assert_eq!(farm.apply(vec![start(second), start(first)]), [DONE, Err(Refusal::RequestExpired)]);
-    assert_eq!(farm.apply(vec![finish(second), start(second)]), [DONE, Err(Refusal::RequestRepeated)]);
+    assert_eq!(cluster.apply_one(start(first)), DONE);
+    cluster.elect();
+    reload(&mut cluster);
+    assert_eq!(cluster.apply_one(start(first)), DONE);
+    assert_eq!(cluster.state.request(&first), Ok(Some(&RequestAnswer::Started(cluster.state.epoch(1)))));
+    assert_eq!(cluster.apply(vec![start(second), start(first)]), [DONE, Err(Refusal::RequestExpired)]);
+    assert_eq!(cluster.apply(vec![finish(second), start(second)]), [DONE, Err(Refusal::RequestRepeated)]);
 }
 
 #[test]
 fn a_restored_cluster_refuses_requests_that_the_old_cluster_may_have_applied() {
-    let mut farm = upgraded();
-    let [before, after] = [1, 2].map(|key| positioned(&farm, key));
-    farm.apply(vec![finish(before)]);
-    farm.state = farm.state.into_restored(RestorePlan { seed: [1, 2], fence_above: 0 });
-    farm.elect();
-    farm.apply(vec![Command::Activate(Activation { now: WallTime(2_000_000), random: 1, lease_wait: Span(0) })]);
-    assert_eq!(put(&mut farm, before, EffectClass::Pure), Err(Refusal::RequestRepeated));
-    assert_eq!(put(&mut farm, after, EffectClass::Pure), Err(Refusal::RequestExpired));
-    let new = positioned(&farm, 2);
-    assert_eq!(put(&mut farm, new, EffectClass::Pure), DONE);
+    let mut cluster = upgraded();
+    let [before, after] = [1, 2].map(|key| positioned(&cluster, key));
+    cluster.apply(vec![finish(before)]);
+    cluster.state = cluster.state.into_restored(RestorePlan { seed: [1, 2], fence_above: 0 });
+    cluster.elect();
+    cluster.apply(vec![Command::Activate(Activation { now: WallTime(2_000_000), random: 1, lease_wait: Span(0) })]);
+    assert_eq!(put(&mut cluster, before, EffectClass::Pure), Err(Refusal::RequestRepeated));
+    assert_eq!(put(&mut cluster, after, EffectClass::Pure), Err(Refusal::RequestExpired));
+    let new = positioned(&cluster, 2);
+    assert_eq!(put(&mut cluster, new, EffectClass::Pure), DONE);
 }
 
 #[test]
 fn request_deduplication_requires_feature_level_3() {
-    let mut farm = Farm::new();
-    farm.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V2 }]);
-    assert_eq!(farm.state.request_position(), None);
+    let mut cluster = Cluster::new();
+    cluster.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V2 }]);
+    assert_eq!(cluster.state.request_position(), None);
     let too_low = Refusal::UpgradeRequired { needed: FeatureLevel::V3, current: FeatureLevel::V2 };
-    assert_eq!(farm.one(finish(request(None, 1))), Err(too_low));
+    assert_eq!(cluster.apply_one(finish(request(None, 1))), Err(too_low));
 }

@@ -5,29 +5,29 @@ use antfarm_model::{CostClass, EffectClass, ForagerNo};
 use antfarm_scheduler::{AttemptId, AttemptOutcome, Command, InFlight};
 use expect_test::expect;
 
-use crate::farm::Farm;
+use crate::cluster::Cluster;
 
-fn farm_with_classes() -> Farm {
-    let mut farm = Farm::new();
+fn cluster_with_classes() -> Cluster {
+    let mut cluster = Cluster::new();
     for (tool, class) in [("count", CostClass::Cpu), ("fetch", CostClass::Io), ("ask", CostClass::Model)] {
-        farm.tool(tool, class, EffectClass::Pure);
+        cluster.tool(tool, class, EffectClass::Pure);
     }
-    farm
+    cluster
 }
 
 #[test]
 fn a_flood_of_io_nodes_does_not_starve_the_model_cost_class() {
-    let mut farm = farm_with_classes();
-    let forager = farm.forager("f", 4, &["fetch", "ask"]);
-    farm.submit("{id: flood, nodes: {n: {tool: fetch, array: {count: 100000}}}}").expect("accepted");
-    farm.submit("{id: calls, nodes: {n: {tool: ask, array: {count: 100}}}}").expect("accepted");
-    let flood = farm.state.graph_named("flood").expect("submitted").no;
+    let mut cluster = cluster_with_classes();
+    let forager = cluster.forager("f", 4, &["fetch", "ask"]);
+    cluster.submit("{id: flood, nodes: {n: {tool: fetch, array: {count: 100000}}}}").expect("accepted");
+    cluster.submit("{id: calls, nodes: {n: {tool: ask, array: {count: 100}}}}").expect("accepted");
+    let flood = cluster.state.graph_named("flood").expect("submitted").no;
     let mut order = Vec::new();
     while order.len() < 400 {
-        farm.work();
-        let attempt = farm.open(forager)[order.len() % 4 % farm.open(forager).len()];
+        cluster.work();
+        let attempt = cluster.open(forager)[order.len() % 4 % cluster.open(forager).len()];
         order.push(attempt.instance.graph == flood);
-        farm.succeed(forager, attempt, "1").expect("open");
+        cluster.succeed(forager, attempt, "1").expect("open");
     }
     let model_calls = order.iter().filter(|is_io| !**is_io).count();
     assert!(model_calls >= 96, "of 400 instances with two classes waiting, {model_calls} of 100 model calls ended");
@@ -35,33 +35,33 @@ fn a_flood_of_io_nodes_does_not_starve_the_model_cost_class() {
 
 #[test]
 fn every_window_of_k_assignments_serves_every_class_that_waits() {
-    let mut farm = farm_with_classes();
-    farm.forager("f", 30, &["count", "fetch", "ask"]);
+    let mut cluster = cluster_with_classes();
+    cluster.forager("f", 30, &["count", "fetch", "ask"]);
     for (graph, tool) in [("a", "count"), ("b", "fetch"), ("c", "ask")] {
         let text = format!("{{id: {graph}, nodes: {{n: {{tool: {tool}, array: {{count: 50}}}}}}}}");
-        farm.submit(&text).expect("accepted");
+        cluster.submit(&text).expect("accepted");
     }
-    assert_eq!(farm.work(), ["a/n[0..10] to f", "b/n[0..10] to f", "c/n[0..10] to f"]);
+    assert_eq!(cluster.work(), ["a/n[0..10] to f", "b/n[0..10] to f", "c/n[0..10] to f"]);
 }
 
 #[test]
 fn a_cost_class_gets_its_round_robin_share_on_the_only_forager_that_serves_it() {
-    let mut farm = farm_with_classes();
-    let one = farm.forager("one", 1, &["count"]);
-    let two = farm.forager("two", 1, &["fetch", "ask"]);
+    let mut cluster = cluster_with_classes();
+    let one = cluster.forager("one", 1, &["count"]);
+    let two = cluster.forager("two", 1, &["fetch", "ask"]);
     for (graph, tool) in [("a", "count"), ("b", "fetch"), ("c", "ask")] {
         let text = format!("{{id: {graph}, nodes: {{n: {{tool: {tool}, array: {{count: 50}}}}}}}}");
-        farm.submit(&text).expect("accepted");
+        cluster.submit(&text).expect("accepted");
     }
-    farm.work();
-    let calls = farm.state.graph_named("c").expect("submitted").no;
+    cluster.work();
+    let calls = cluster.state.graph_named("c").expect("submitted").no;
     let mut served = 0;
     for _ in 0..10 {
         for forager in [two, one] {
-            let attempt = farm.open(forager)[0];
+            let attempt = cluster.open(forager)[0];
             served += u32::from(attempt.instance.graph == calls);
-            farm.succeed(forager, attempt, "1").expect("open");
-            farm.work();
+            cluster.succeed(forager, attempt, "1").expect("open");
+            cluster.work();
         }
     }
     assert_eq!(served, 5, "of ten slots that became free where two classes wait, each gets every other");
@@ -69,15 +69,15 @@ fn a_cost_class_gets_its_round_robin_share_on_the_only_forager_that_serves_it() 
 
 #[test]
 fn the_round_robin_over_cost_classes_continues_across_scheduling_rounds() {
-    let mut farm = farm_with_classes();
-    let forager = farm.forager("f", 1, &["fetch", "ask"]);
-    farm.submit("{id: b, nodes: {n: {tool: fetch, array: {count: 3}}}}").expect("accepted");
-    farm.submit("{id: c, nodes: {n: {tool: ask, array: {count: 3}}}}").expect("accepted");
+    let mut cluster = cluster_with_classes();
+    let forager = cluster.forager("f", 1, &["fetch", "ask"]);
+    cluster.submit("{id: b, nodes: {n: {tool: fetch, array: {count: 3}}}}").expect("accepted");
+    cluster.submit("{id: c, nodes: {n: {tool: ask, array: {count: 3}}}}").expect("accepted");
     let mut order = Vec::new();
     for _ in 0..6 {
-        order.extend(farm.work());
-        let attempt = farm.open(forager)[0];
-        farm.succeed(forager, attempt, "1").expect("open");
+        order.extend(cluster.work());
+        let attempt = cluster.open(forager)[0];
+        cluster.succeed(forager, attempt, "1").expect("open");
     }
     expect![[r#"
         [
@@ -94,118 +94,120 @@ fn the_round_robin_over_cost_classes_continues_across_scheduling_rounds() {
 
 #[test]
 fn earlier_deadlines_come_first_then_earlier_submissions() {
-    let mut farm = farm_with_classes();
-    farm.forager("f", 1, &["count"]);
-    let forager = farm.state.forager_named("f").expect("registered").no;
-    farm.submit("{id: first, nodes: {a: {tool: count}, b: {tool: count, deadline: 2030-01-02T00:00:00Z}}}")
+    let mut cluster = cluster_with_classes();
+    cluster.forager("f", 1, &["count"]);
+    let forager = cluster.state.forager_named("f").expect("registered").no;
+    cluster
+        .submit("{id: first, nodes: {a: {tool: count}, b: {tool: count, deadline: 2030-01-02T00:00:00Z}}}")
         .expect("accepted");
-    farm.submit("{id: second, nodes: {a: {tool: count, deadline: 2030-01-01T00:00:00Z}}}").expect("accepted");
+    cluster.submit("{id: second, nodes: {a: {tool: count, deadline: 2030-01-01T00:00:00Z}}}").expect("accepted");
     let mut order = Vec::new();
     for _ in 0..3 {
-        order.extend(farm.work());
-        let attempt = farm.open(forager)[0];
-        farm.succeed(forager, attempt, "1").expect("open");
+        order.extend(cluster.work());
+        let attempt = cluster.open(forager)[0];
+        cluster.succeed(forager, attempt, "1").expect("open");
     }
     assert_eq!(order, ["second/a to f", "first/b to f", "first/a to f"]);
 }
 
 #[test]
 fn an_unplaceable_node_does_not_block_the_queue() {
-    let mut farm = farm_with_classes();
-    farm.forager("f", 3, &["count"]);
-    farm.submit("{id: g, nodes: {a: {tool: fetch}, b: {tool: count, pin: elsewhere}, c: {tool: count}}}")
+    let mut cluster = cluster_with_classes();
+    cluster.forager("f", 3, &["count"]);
+    cluster
+        .submit("{id: g, nodes: {a: {tool: fetch}, b: {tool: count, pin: elsewhere}, c: {tool: count}}}")
         .expect("accepted");
-    assert_eq!(farm.work(), ["g/c to f"]);
+    assert_eq!(cluster.work(), ["g/c to f"]);
 }
 
 #[test]
 fn foragers_are_filled_in_registry_order() {
-    let mut farm = farm_with_classes();
-    farm.forager("zebra", 2, &["count"]);
-    farm.forager("ant", 2, &["count"]);
-    farm.submit("{id: g, nodes: {n: {tool: count, array: {count: 5}}}}").expect("accepted");
-    assert_eq!(farm.work(), ["g/n[0..2] to zebra", "g/n[2..4] to ant"]);
+    let mut cluster = cluster_with_classes();
+    cluster.forager("zebra", 2, &["count"]);
+    cluster.forager("ant", 2, &["count"]);
+    cluster.submit("{id: g, nodes: {n: {tool: count, array: {count: 5}}}}").expect("accepted");
+    assert_eq!(cluster.work(), ["g/n[0..2] to zebra", "g/n[2..4] to ant"]);
 }
 
 #[test]
 fn a_pinned_node_waits_for_its_forager() {
-    let mut farm = farm_with_classes();
-    farm.forager("one", 2, &["count"]);
-    farm.forager("two", 1, &["count"]);
-    farm.submit("{id: g, nodes: {n: {tool: count, pin: two, array: {count: 2}}}}").expect("accepted");
-    assert_eq!(farm.work(), ["g/n to two"]);
+    let mut cluster = cluster_with_classes();
+    cluster.forager("one", 2, &["count"]);
+    cluster.forager("two", 1, &["count"]);
+    cluster.submit("{id: g, nodes: {n: {tool: count, pin: two, array: {count: 2}}}}").expect("accepted");
+    assert_eq!(cluster.work(), ["g/n to two"]);
 }
 
 #[test]
 fn class_slot_limits_are_respected() {
-    let mut farm = farm_with_classes();
-    let mut registration = Farm::registration("f", 5, &["count", "ask"]);
+    let mut cluster = cluster_with_classes();
+    let mut registration = Cluster::registration("f", 5, &["count", "ask"]);
     registration.class_slots[CostClass::Model.index()] = Some(1);
-    farm.register(registration).expect("the name is free");
-    farm.submit("{id: c, nodes: {n: {tool: ask, array: {count: 9}}}}").expect("accepted");
-    farm.submit("{id: a, nodes: {n: {tool: count, array: {count: 9}}}}").expect("accepted");
-    assert_eq!(farm.work(), ["c/n to f", "a/n[0..4] to f"]);
+    cluster.register(registration).expect("the name is free");
+    cluster.submit("{id: c, nodes: {n: {tool: ask, array: {count: 9}}}}").expect("accepted");
+    cluster.submit("{id: a, nodes: {n: {tool: count, array: {count: 9}}}}").expect("accepted");
+    assert_eq!(cluster.work(), ["c/n to f", "a/n[0..4] to f"]);
 }
 
 #[test]
 fn an_assignment_in_flight_is_not_proposed_again() {
-    let mut farm = farm_with_classes();
-    farm.forager("f", 4, &["count"]);
-    farm.submit("{id: g, nodes: {n: {tool: count, array: {count: 6}}}}").expect("accepted");
+    let mut cluster = cluster_with_classes();
+    cluster.forager("f", 4, &["count"]);
+    cluster.submit("{id: g, nodes: {n: {tool: count, array: {count: 6}}}}").expect("accepted");
     let mut in_flight = InFlight::default();
-    let first = farm.decisions(&in_flight);
-    in_flight.add(1, &farm.state, &first);
-    assert_eq!(farm.decisions(&in_flight), []);
-    farm.apply(first);
+    let first = cluster.decisions(&in_flight);
+    in_flight.add(1, &cluster.state, &first);
+    assert_eq!(cluster.decisions(&in_flight), []);
+    cluster.apply(first);
     in_flight.settle(1);
     assert!(in_flight.is_empty());
-    assert_eq!(farm.decisions(&in_flight), []);
+    assert_eq!(cluster.decisions(&in_flight), []);
 }
 
 /// A successful `End` command for each open attempt of a forager, not yet applied.
-fn ends(farm: &Farm, forager: ForagerNo) -> Vec<Command> {
+fn ends(cluster: &Cluster, forager: ForagerNo) -> Vec<Command> {
     let outcome = AttemptOutcome::Succeeded { result: "1".into() };
     let end = |id: AttemptId| Command::End { forager, attempts: id.into(), outcome: outcome.clone() };
-    farm.open(forager).into_iter().map(end).collect()
+    cluster.open(forager).into_iter().map(end).collect()
 }
 
 #[test]
 fn a_slot_freed_by_an_uncommitted_result_is_reused_in_the_same_entry() {
-    let mut farm = farm_with_classes();
-    let forager = farm.forager("f", 2, &["count"]);
-    farm.submit("{id: g, nodes: {n: {tool: count, array: {count: 9}}}}").expect("accepted");
-    assert_eq!(farm.work(), ["g/n[0..2] to f"]);
+    let mut cluster = cluster_with_classes();
+    let forager = cluster.forager("f", 2, &["count"]);
+    cluster.submit("{id: g, nodes: {n: {tool: count, array: {count: 9}}}}").expect("accepted");
+    assert_eq!(cluster.work(), ["g/n[0..2] to f"]);
     let mut in_flight = InFlight::default();
-    assert_eq!(farm.decisions(&in_flight), []);
-    let mut entry = ends(&farm, forager);
-    in_flight.add(1, &farm.state, &entry);
-    let decided = farm.decisions(&in_flight);
-    in_flight.add(1, &farm.state, &decided);
-    assert_eq!(farm.decisions(&in_flight), [], "a slot is given away once");
+    assert_eq!(cluster.decisions(&in_flight), []);
+    let mut entry = ends(&cluster, forager);
+    in_flight.add(1, &cluster.state, &entry);
+    let decided = cluster.decisions(&in_flight);
+    in_flight.add(1, &cluster.state, &decided);
+    assert_eq!(cluster.decisions(&in_flight), [], "a slot is given away once");
     entry.extend(decided);
-    assert!(farm.apply(entry).iter().all(Result::is_ok));
-    let running: Vec<u32> = farm.open(forager).iter().map(|id| id.instance.index).collect();
+    assert!(cluster.apply(entry).iter().all(Result::is_ok));
+    let running: Vec<u32> = cluster.open(forager).iter().map(|id| id.instance.index).collect();
     assert_eq!(running, [2, 3]);
-    assert_eq!(farm.decisions(&in_flight), [], "what has been applied frees nothing again, settled or not");
+    assert_eq!(cluster.decisions(&in_flight), [], "what has been applied frees nothing again, settled or not");
     in_flight.settle(1);
     assert!(in_flight.is_empty());
-    assert_eq!(farm.decisions(&in_flight), []);
+    assert_eq!(cluster.decisions(&in_flight), []);
 }
 
 #[test]
 fn a_slot_that_becomes_free_keeps_its_place_in_the_registry_order() {
-    let mut farm = farm_with_classes();
-    let first = farm.forager("f1", 1, &["count"]);
-    let second = farm.forager("f2", 1, &["ask"]);
-    farm.forager("f3", 1, &["count"]);
-    farm.submit("{id: a, nodes: {n: {tool: count}}}").expect("accepted");
-    farm.submit("{id: b, nodes: {n: {tool: ask}}}").expect("accepted");
-    farm.work();
-    farm.submit("{id: c, nodes: {n: {tool: count, array: {count: 9}}}}").expect("accepted");
+    let mut cluster = cluster_with_classes();
+    let first = cluster.forager("f1", 1, &["count"]);
+    let second = cluster.forager("f2", 1, &["ask"]);
+    cluster.forager("f3", 1, &["count"]);
+    cluster.submit("{id: a, nodes: {n: {tool: count}}}").expect("accepted");
+    cluster.submit("{id: b, nodes: {n: {tool: ask}}}").expect("accepted");
+    cluster.work();
+    cluster.submit("{id: c, nodes: {n: {tool: count, array: {count: 9}}}}").expect("accepted");
     let mut in_flight = InFlight::default();
-    let ended: Vec<Command> = [first, second].into_iter().flat_map(|forager| ends(&farm, forager)).collect();
-    in_flight.add(1, &farm.state, &ended);
-    let decided = farm.decisions(&in_flight).into_iter().filter_map(|command| {
+    let ended: Vec<Command> = [first, second].into_iter().flat_map(|forager| ends(&cluster, forager)).collect();
+    in_flight.add(1, &cluster.state, &ended);
+    let decided = cluster.decisions(&in_flight).into_iter().filter_map(|command| {
         let Command::Assign { forager, instances, .. } = command else { return None };
         Some((forager, instances.start, instances.len))
     });
@@ -214,74 +216,75 @@ fn a_slot_that_becomes_free_keeps_its_place_in_the_registry_order() {
 
 #[test]
 fn a_forager_gets_no_assignments_until_the_leader_receives_its_heartbeat() {
-    let mut farm = farm_with_classes();
-    let forager = farm.forager("f", 4, &["count"]);
-    farm.submit("{id: g, nodes: {n: {tool: count}}}").expect("accepted");
-    farm.liveness.contacts.remove(&forager);
-    assert_eq!(farm.work(), Vec::<String>::new());
-    farm.hear(forager);
-    assert_eq!(farm.work(), ["g/n to f"]);
+    let mut cluster = cluster_with_classes();
+    let forager = cluster.forager("f", 4, &["count"]);
+    cluster.submit("{id: g, nodes: {n: {tool: count}}}").expect("accepted");
+    cluster.liveness.contacts.remove(&forager);
+    assert_eq!(cluster.work(), Vec::<String>::new());
+    cluster.heartbeat(forager);
+    assert_eq!(cluster.work(), ["g/n to f"]);
 }
 
 #[test]
 fn urgent_nodes_waiting_for_a_model_class_slot_do_not_block_cpu_nodes() {
-    let mut farm = farm_with_classes();
-    let mut registration = Farm::registration("f", 101, &["count", "ask"]);
+    let mut cluster = cluster_with_classes();
+    let mut registration = Cluster::registration("f", 101, &["count", "ask"]);
     registration.class_slots[CostClass::Model.index()] = Some(1);
-    farm.register(registration).expect("the name is free");
-    farm.submit("{id: calls, nodes: {n: {tool: ask, array: {count: 1000}, deadline: 2030-01-01T00:00:00Z}}}")
+    cluster.register(registration).expect("the name is free");
+    cluster
+        .submit("{id: calls, nodes: {n: {tool: ask, array: {count: 1000}, deadline: 2030-01-01T00:00:00Z}}}")
         .expect("accepted");
-    farm.submit("{id: sums, nodes: {n: {tool: count, array: {count: 100}}}}").expect("accepted");
-    assert_eq!(farm.work(), ["calls/n to f", "sums/n[0..100] to f"]);
+    cluster.submit("{id: sums, nodes: {n: {tool: count, array: {count: 100}}}}").expect("accepted");
+    assert_eq!(cluster.work(), ["calls/n to f", "sums/n[0..100] to f"]);
 }
 
 #[test]
 fn ten_thousand_unplaceable_instances_do_not_block_another_graph() {
-    let mut farm = farm_with_classes();
-    farm.forager("f", 1, &["count"]);
-    farm.submit("{id: stuck, nodes: {n: {tool: count, pin: elsewhere, array: {count: 5000}}, m: {tool: ask, array: {count: 5000}}}}")
+    let mut cluster = cluster_with_classes();
+    cluster.forager("f", 1, &["count"]);
+    cluster.submit("{id: stuck, nodes: {n: {tool: count, pin: elsewhere, array: {count: 5000}}, m: {tool: ask, array: {count: 5000}}}}")
         .expect("accepted");
-    farm.submit("{id: free, nodes: {n: {tool: count}}}").expect("accepted");
-    assert_eq!(farm.work(), ["free/n to f"]);
+    cluster.submit("{id: free, nodes: {n: {tool: count}}}").expect("accepted");
+    assert_eq!(cluster.work(), ["free/n to f"]);
 }
 
 #[test]
 fn queued_work_goes_to_foragers_that_join_later() {
-    let mut farm = farm_with_classes();
-    farm.forager("f0", 4, &["count"]);
-    farm.submit("{id: g, nodes: {n: {tool: count, array: {count: 100}}}}").expect("accepted");
-    assert_eq!(farm.work(), ["g/n[0..4] to f0"], "no forager gets more than it has slots");
+    let mut cluster = cluster_with_classes();
+    cluster.forager("f0", 4, &["count"]);
+    cluster.submit("{id: g, nodes: {n: {tool: count, array: {count: 100}}}}").expect("accepted");
+    assert_eq!(cluster.work(), ["g/n[0..4] to f0"], "no forager gets more than it has slots");
     for number in 1..5 {
-        farm.forager(&format!("f{number}"), 4, &["count"]);
+        cluster.forager(&format!("f{number}"), 4, &["count"]);
     }
-    assert_eq!(farm.work(), ["g/n[4..8] to f1", "g/n[8..12] to f2", "g/n[12..16] to f3", "g/n[16..20] to f4"]);
+    assert_eq!(cluster.work(), ["g/n[4..8] to f1", "g/n[8..12] to f2", "g/n[12..16] to f3", "g/n[16..20] to f4"]);
 }
 
 #[test]
 fn deadline_order_holds_across_tools() {
-    let mut farm = Farm::new();
+    let mut cluster = Cluster::new();
     let tools: Vec<String> = (0..30).map(|tool| format!("tool-{tool}")).collect();
     let names: Vec<&str> = tools.iter().map(String::as_str).collect();
     for tool in &names {
-        farm.tool(tool, CostClass::Io, EffectClass::Pure);
+        cluster.tool(tool, CostClass::Io, EffectClass::Pure);
     }
     // In deadline order, each node's tool number is seven above the previous one's. No forager offers every third tool.
     let deadline = |node: usize| format!("2030-01-01T00:{:02}:{:02}Z", node / 60, node % 60);
     let node = |node: usize| format!("n{node}: {{tool: tool-{}, deadline: \"{}\"}}", node * 7 % 30, deadline(node));
     let nodes: Vec<String> = (0..90).rev().map(node).collect();
-    farm.submit(&format!("{{id: g, nodes: {{{}}}}}", nodes.join(", "))).expect("accepted");
+    cluster.submit(&format!("{{id: g, nodes: {{{}}}}}", nodes.join(", "))).expect("accepted");
     let served: Vec<&str> =
         names.iter().copied().enumerate().filter(|(no, _)| no % 3 > 0).map(|(_, tool)| tool).collect();
-    let forager = farm.forager("f", 5, &served);
+    let forager = cluster.forager("f", 5, &served);
     let expected: Vec<usize> = (0..90).filter(|node| node * 7 % 30 % 3 > 0).collect();
     for five in expected.chunks(5) {
         let mut given: Vec<String> = five.iter().map(|node| format!("g/n{node} to f")).collect();
-        let mut work = farm.work();
+        let mut work = cluster.work();
         given.sort_unstable();
         work.sort_unstable();
         assert_eq!(work, given);
-        for attempt in farm.open(forager) {
-            farm.succeed(forager, attempt, "1").expect("open");
+        for attempt in cluster.open(forager) {
+            cluster.succeed(forager, attempt, "1").expect("open");
         }
     }
 }

@@ -3,16 +3,16 @@
 use antfarm_model::{CatchUp, GraphNo, Overlap, Schedule, Span, WallTime};
 use antfarm_scheduler::{Command, InFlight, Refusal, Reply, Retry, RunKind, ScheduleCommand, ScheduleRecord, foresee};
 
-use crate::farm::{Farm, name, submission};
+use crate::cluster::{Cluster, name, submission};
 use crate::schedules::{every, on_s, put};
 
 const FIRST: GraphNo = GraphNo(1);
 
-fn farm(overlap: Overlap) -> Farm {
-    Farm::with_schedule(every(10, overlap, CatchUp::All))
+fn cluster(overlap: Overlap) -> Cluster {
+    Cluster::with_schedule(every(10, overlap, CatchUp::All))
 }
 
-impl Farm {
+impl Cluster {
     /// A backfill of these seconds since 1970.
     pub(crate) fn backfill(&self, seconds: impl IntoIterator<Item = u64>) -> Command {
         let times = seconds.into_iter().map(|second| WallTime(second * 1_000)).collect();
@@ -28,10 +28,10 @@ impl Farm {
 #[test]
 fn the_overlap_policy_skips_queues_or_starts_a_run_while_the_previous_run_is_unfinished() {
     let outcomes = |overlap| {
-        let mut farm = farm(overlap);
-        (0..3).for_each(|_| farm.fire_after(10));
-        farm.finish_runs();
-        farm.outcomes()
+        let mut cluster = cluster(overlap);
+        (0..3).for_each(|_| cluster.fire_after(10));
+        cluster.finish_runs();
+        cluster.outcomes()
     };
     assert_eq!(outcomes(Overlap::Skip), "10 succeeded, 20..30 (2) overlap");
     assert_eq!(outcomes(Overlap::Queue), "10 succeeded, 20 running, 30 queued");
@@ -40,133 +40,139 @@ fn the_overlap_policy_skips_queues_or_starts_a_run_while_the_previous_run_is_unf
 
 #[test]
 fn catch_up_runs_are_queued_instead_of_skipped_under_overlap_skip() {
-    let mut farm = farm(Overlap::Skip);
-    farm.fire_after(20);
-    assert_eq!(farm.outcomes(), "10 running, 20 queued");
+    let mut cluster = cluster(Overlap::Skip);
+    cluster.fire_after(20);
+    assert_eq!(cluster.outcomes(), "10 running, 20 queued");
 }
 
 #[test]
 fn a_schedules_queue_and_history_are_bounded() {
-    let mut farm = farm(Overlap::Queue);
-    farm.fire_after(1_000);
-    farm.fire_after(30);
-    assert!(farm.outcomes().starts_with("10 running, 1020..1030 (2) queue_full, 20 queued"), "{}", farm.outcomes());
-    farm.one(put(every(10, Overlap::Allow, CatchUp::All))).expect("it is valid");
-    farm.fire_after(0);
-    let (totals, kept) = (farm.schedule().totals(), farm.schedule().history().len());
+    let mut cluster = cluster(Overlap::Queue);
+    cluster.fire_after(1_000);
+    cluster.fire_after(30);
+    assert!(
+        cluster.outcomes().starts_with("10 running, 1020..1030 (2) queue_full, 20 queued"),
+        "{}",
+        cluster.outcomes()
+    );
+    cluster.apply_one(put(every(10, Overlap::Allow, CatchUp::All))).expect("it is valid");
+    cluster.fire_after(0);
+    let (totals, kept) = (cluster.schedule().totals(), cluster.schedule().history().len());
     assert_eq!((totals.started, totals.skipped, kept), (101, 2, ScheduleRecord::MAX_HISTORY));
 }
 
 #[test]
 fn a_retried_graph_blocks_the_next_run_and_its_outcome_stays_in_the_history_after_removal() {
-    let mut farm = farm(Overlap::Skip);
-    farm.fire_after(10);
-    farm.one(Command::CancelGraph { graph: FIRST }).expect("it runs");
-    assert_eq!(farm.outcomes(), "10 cancelled");
-    farm.one(Command::RetryGraph(Retry { graph: FIRST, run: 1, from: None, repeat_irrevocable: false }))
+    let mut cluster = cluster(Overlap::Skip);
+    cluster.fire_after(10);
+    cluster.apply_one(Command::CancelGraph { graph: FIRST }).expect("it runs");
+    assert_eq!(cluster.outcomes(), "10 cancelled");
+    cluster
+        .apply_one(Command::RetryGraph(Retry { graph: FIRST, run: 1, from: None, repeat_irrevocable: false }))
         .expect("it ended");
-    farm.fire_after(10);
-    farm.finish_runs();
-    farm.one(Command::RemoveGraph { graph: FIRST, dedupe_window: Span(0) }).expect("it ended");
-    assert_eq!(farm.outcomes(), "10 succeeded, 20 overlap");
+    cluster.fire_after(10);
+    cluster.finish_runs();
+    cluster.apply_one(Command::RemoveGraph { graph: FIRST, dedupe_window: Span(0) }).expect("it ended");
+    assert_eq!(cluster.outcomes(), "10 succeeded, 20 overlap");
 }
 
 #[test]
 fn a_schedule_that_is_deleted_and_applied_again_waits_for_its_old_graph() {
-    let mut farm = farm(Overlap::Queue);
-    farm.fire_after(10);
+    let mut cluster = cluster(Overlap::Queue);
+    cluster.fire_after(10);
     let unknown = Err(Refusal::UnknownSchedule(name("s")));
-    assert_eq!(farm.apply(vec![on_s(ScheduleCommand::Delete); 2]), [Ok(Reply::Done), unknown]);
-    farm.fire_after(10);
-    farm.one(put(every(10, Overlap::Queue, CatchUp::All))).expect("it is valid");
-    farm.fire_after(10);
-    assert_eq!(farm.outcomes(), "30 queued");
-    farm.finish_runs();
-    assert_eq!(farm.outcomes(), "30 running");
+    assert_eq!(cluster.apply(vec![on_s(ScheduleCommand::Delete); 2]), [Ok(Reply::Done), unknown]);
+    cluster.fire_after(10);
+    cluster.apply_one(put(every(10, Overlap::Queue, CatchUp::All))).expect("it is valid");
+    cluster.fire_after(10);
+    assert_eq!(cluster.outcomes(), "30 queued");
+    cluster.finish_runs();
+    assert_eq!(cluster.outcomes(), "30 running");
 }
 
 #[test]
 fn a_run_whose_graph_is_refused_is_recorded_with_the_cause_and_the_schedule_continues() {
-    let mut farm = farm(Overlap::Skip);
-    farm.submit("{id: s-19700101T001650Z, nodes: {mine: {tool: noop}}}").expect("it is valid");
+    let mut cluster = cluster(Overlap::Skip);
+    cluster.submit("{id: s-19700101T001650Z, nodes: {mine: {tool: noop}}}").expect("it is valid");
     for graph in [
         r#"{"nodes":{"a":{"tool":"noop"}}}"#,
         r#"{"nodes":{"a":{"tool":"gone"}}}"#,
         "{}",
         r#"{"nodes":{"a":{"tool":"noop"}}}"#,
     ] {
-        farm.one(put(Schedule { graph: graph.into(), ..every(10, Overlap::Skip, CatchUp::All) }))
+        cluster
+            .apply_one(put(Schedule { graph: graph.into(), ..every(10, Overlap::Skip, CatchUp::All) }))
             .expect("it is stored");
-        farm.fire_after(10);
+        cluster.fire_after(10);
     }
-    expect_test::expect!["10 the graph id s-19700101T001650Z is already in use, 20 tools without a manifest: gone, 30 is missing the required field nodes, 40 running"].assert_eq(&farm.outcomes());
+    expect_test::expect!["10 the graph id s-19700101T001650Z is already in use, 20 tools without a manifest: gone, 30 is missing the required field nodes, 40 running"].assert_eq(&cluster.outcomes());
 }
 
 #[test]
 fn a_manual_trigger_is_deduplicated_jumps_the_queue_and_works_while_paused() {
     let trigger = |request| Command::Schedule(ScheduleCommand::Trigger { id: name("s"), request });
-    let mut farm = farm(Overlap::Queue);
-    farm.fire_after(20);
-    let answers = farm.apply(vec![trigger(1), trigger(2), trigger(1)]);
+    let mut cluster = cluster(Overlap::Queue);
+    cluster.fire_after(20);
+    let answers = cluster.apply(vec![trigger(1), trigger(2), trigger(1)]);
     let run = |ms| antfarm_scheduler::Run { time: WallTime(ms), kind: RunKind::Manual };
     let expected = [(1_020_000, true), (1_020_001, true), (1_020_000, false)];
     assert_eq!(answers, expected.map(|(ms, new)| Ok(Reply::Triggered { run: run(ms), new })));
-    (0..3).for_each(|_| farm.finish_runs());
-    farm.apply(vec![on_s(ScheduleCommand::Pause), trigger(2), trigger(3)]);
-    farm.finish_runs();
+    (0..3).for_each(|_| cluster.finish_runs());
+    cluster.apply(vec![on_s(ScheduleCommand::Pause), trigger(2), trigger(3)]);
+    cluster.finish_runs();
     assert_eq!(
-        farm.outcomes(),
+        cluster.outcomes(),
         "10 succeeded, 20 manual succeeded, 20 manual succeeded, 20 succeeded, 20 manual running"
     );
 }
 
 #[test]
 fn a_backfill_skips_times_that_already_ran_even_after_their_graphs_are_removed() {
-    let mut farm = farm(Overlap::Skip);
-    farm.fire_after(10);
-    farm.finish_runs();
-    farm.one(Command::RemoveGraph { graph: FIRST, dedupe_window: Span(0) }).expect("it ended");
-    farm.pass(Span::from_secs(10));
-    let request = farm.backfill([1_000, 1_010, 1_020]);
-    assert_eq!(farm.one(request.clone()), Ok(Reply::Backfilled { queued: 2, existing: 1 }));
-    farm.fire_after(0);
-    assert_eq!(farm.one(request), Ok(Reply::Backfilled { queued: 0, existing: 3 }));
-    farm.finish_runs();
-    assert_eq!(farm.outcomes(), "10 succeeded, 0 backfill succeeded, 20 backfill running");
+    let mut cluster = cluster(Overlap::Skip);
+    cluster.fire_after(10);
+    cluster.finish_runs();
+    cluster.apply_one(Command::RemoveGraph { graph: FIRST, dedupe_window: Span(0) }).expect("it ended");
+    cluster.advance_time(Span::from_secs(10));
+    let request = cluster.backfill([1_000, 1_010, 1_020]);
+    assert_eq!(cluster.apply_one(request.clone()), Ok(Reply::Backfilled { queued: 2, existing: 1 }));
+    cluster.fire_after(0);
+    assert_eq!(cluster.apply_one(request), Ok(Reply::Backfilled { queued: 0, existing: 3 }));
+    cluster.finish_runs();
+    assert_eq!(cluster.outcomes(), "10 succeeded, 0 backfill succeeded, 20 backfill running");
 }
 
 #[test]
 fn a_backfill_delays_a_scheduled_run_by_one_graph_and_does_not_skip_it() {
-    let mut farm = farm(Overlap::Skip);
-    farm.one(farm.backfill([980, 990])).expect("they are past");
-    farm.fire_after(0);
-    farm.fire_after(10);
-    farm.finish_runs();
-    assert_eq!(farm.outcomes(), "-20 backfill succeeded, 10 running, -10 queued");
+    let mut cluster = cluster(Overlap::Skip);
+    cluster.apply_one(cluster.backfill([980, 990])).expect("they are past");
+    cluster.fire_after(0);
+    cluster.fire_after(10);
+    cluster.finish_runs();
+    assert_eq!(cluster.outcomes(), "-20 backfill succeeded, 10 running, -10 queued");
 }
 
 #[test]
 fn a_backfill_refuses_future_or_too_many_times_and_a_pause_skips_its_queued_runs() {
-    let mut farm = farm(Overlap::Skip);
-    assert_eq!(farm.one(farm.backfill([1_010])), Err(Refusal::InvalidRunTimes));
-    farm.one(farm.backfill(1..=1_000)).expect("it fits");
-    assert!(matches!(farm.one(farm.backfill([0])), Err(Refusal::ScheduleQueueFull { .. })));
-    farm.fire_after(0);
-    farm.one(on_s(ScheduleCommand::Pause)).expect("it exists");
-    assert_eq!(farm.outcomes(), "-999 backfill running, -998..0 (999) backfill paused");
+    let mut cluster = cluster(Overlap::Skip);
+    assert_eq!(cluster.apply_one(cluster.backfill([1_010])), Err(Refusal::InvalidRunTimes));
+    cluster.apply_one(cluster.backfill(1..=1_000)).expect("it fits");
+    assert!(matches!(cluster.apply_one(cluster.backfill([0])), Err(Refusal::ScheduleQueueFull { .. })));
+    cluster.fire_after(0);
+    cluster.apply_one(on_s(ScheduleCommand::Pause)).expect("it exists");
+    assert_eq!(cluster.outcomes(), "-999 backfill running, -998..0 (999) backfill paused");
 }
 
 #[test]
 fn speculative_assignment_skips_a_graph_submitted_after_an_uncommitted_scheduled_run() {
-    let mut farm = farm(Overlap::Skip);
-    farm.pass(Span::from_secs(10));
-    let (fire, submit) = (farm.schedule_commands(), submission("{id: g, nodes: {a: {tool: noop}}}"));
+    let mut cluster = cluster(Overlap::Skip);
+    cluster.advance_time(Span::from_secs(10));
+    let (fire, submit) = (cluster.schedule_commands(), submission("{id: g, nodes: {a: {tool: noop}}}"));
     let guesses = |in_flight: &InFlight, commands: Vec<&Command>| {
-        foresee(&farm.state, in_flight, 2, farm.now, &farm.liveness, &commands).commands.len()
+        foresee(&cluster.state, in_flight, 2, cluster.now, &cluster.liveness, &commands).commands.len()
     };
     let mut in_flight = InFlight::default();
     assert_eq!(guesses(&in_flight, vec![&submit]), 1);
     assert_eq!(guesses(&in_flight, fire.iter().chain([&submit]).collect()), 0);
-    in_flight.add(1, &farm.state, &fire);
+    in_flight.add(1, &cluster.state, &fire);
     assert_eq!(guesses(&in_flight, vec![&submit]), 0);
 }

@@ -12,9 +12,9 @@ use antfarm_scheduler::{
 };
 use expect_test::expect;
 
-use crate::farm::{Farm, name};
+use crate::cluster::{Cluster, name};
 
-/// The farm's first wall time, in seconds. Times are printed relative to it.
+/// The cluster's first wall time, in seconds. Times are printed relative to it.
 const START: i64 = 1_000;
 
 pub(crate) fn every(seconds: u64, overlap: Overlap, catch_up: CatchUp) -> Schedule {
@@ -46,13 +46,13 @@ fn next_after(schedule: &Schedule, after: WallTime) -> Option<WallTime> {
     Some(WallTime((after.0 / interval + 1) * interval))
 }
 
-impl Farm {
+impl Cluster {
     pub(crate) fn with_schedule(schedule: Schedule) -> Self {
-        let mut farm = Self::new();
-        farm.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V2 }, put(schedule)]);
-        farm.forager("f", 4, &["noop"]);
-        farm.fire_after(0);
-        farm
+        let mut cluster = Self::new();
+        cluster.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V2 }, put(schedule)]);
+        cluster.forager("f", 4, &["noop"]);
+        cluster.fire_after(0);
+        cluster
     }
 
     pub(crate) fn schedule(&self) -> &ScheduleRecord {
@@ -67,7 +67,7 @@ impl Farm {
 
     /// Advances time, then fires due schedules until none is left. Restarts from a snapshot after every entry.
     pub(crate) fn fire_after(&mut self, seconds: u64) {
-        self.pass(Span::from_secs(seconds));
+        self.advance_time(Span::from_secs(seconds));
         while let commands @ [_, ..] = self.schedule_commands().as_slice() {
             let answers = self.apply(commands.to_vec());
             assert!(answers.iter().all(Result::is_ok), "{answers:?}");
@@ -112,30 +112,30 @@ fn describe(RunRecord { times, kind, outcome }: &RunRecord) -> String {
 
 #[test]
 fn schedules_require_feature_level_2() {
-    let answer = Farm::new().one(put(every(1, Overlap::Skip, CatchUp::Latest)));
+    let answer = Cluster::new().apply_one(put(every(1, Overlap::Skip, CatchUp::Latest)));
     assert!(matches!(answer, Err(Refusal::UpgradeRequired { .. })));
 }
 
 #[test]
 fn a_new_leader_cannot_fire_the_same_scheduled_time_again() {
-    let mut farm = Farm::with_schedule(every(10, Overlap::Allow, CatchUp::All));
-    farm.pass(Span(9_999));
-    assert_eq!(farm.schedule_commands(), []);
-    farm.pass(Span(1));
-    let commands = farm.schedule_commands();
-    assert_eq!(farm.apply(commands.clone()), [Ok(Reply::Done), Ok(Reply::Done)]);
-    farm.elect();
-    assert_eq!(farm.apply(commands), vec![Err(Refusal::ScheduleChanged(name("s"))); 2]);
-    assert_eq!(farm.outcomes(), "10 running");
-    assert!(farm.state.graph_named("s-19700101T001650Z").is_some());
+    let mut cluster = Cluster::with_schedule(every(10, Overlap::Allow, CatchUp::All));
+    cluster.advance_time(Span(9_999));
+    assert_eq!(cluster.schedule_commands(), []);
+    cluster.advance_time(Span(1));
+    let commands = cluster.schedule_commands();
+    assert_eq!(cluster.apply(commands.clone()), [Ok(Reply::Done), Ok(Reply::Done)]);
+    cluster.elect();
+    assert_eq!(cluster.apply(commands), vec![Err(Refusal::ScheduleChanged(name("s"))); 2]);
+    assert_eq!(cluster.outcomes(), "10 running");
+    assert!(cluster.state.graph_named("s-19700101T001650Z").is_some());
 }
 
 #[test]
 fn catch_up_selects_which_missed_times_run_after_an_outage() {
     let after = |catch_up, interval, outage| {
-        let mut farm = Farm::with_schedule(every(interval, Overlap::Allow, catch_up));
-        farm.fire_after(outage);
-        farm.outcomes()
+        let mut cluster = Cluster::with_schedule(every(interval, Overlap::Allow, catch_up));
+        cluster.fire_after(outage);
+        cluster.outcomes()
     };
     assert_eq!(after(CatchUp::All, 500, 1_061), "500 running, 1000 running");
     assert_eq!(after(CatchUp::Latest, 500, 1_561), "500..1000 (2) missed, 1500 running");
@@ -146,82 +146,83 @@ fn catch_up_selects_which_missed_times_run_after_an_outage() {
 #[test]
 fn a_year_of_missed_runs_is_recorded_as_one_range_and_catch_up_is_bounded() {
     for (timing, range) in [(Timing::Every(Span(1_000)), "31535900"), (Timing::Cron("1".into()), "1001+")] {
-        let mut farm = Farm::with_schedule(Schedule { timing, ..every(1, Overlap::Queue, CatchUp::All) });
-        farm.fire_after(31_536_000);
-        let outcomes = farm.outcomes();
+        let mut cluster = Cluster::with_schedule(Schedule { timing, ..every(1, Overlap::Queue, CatchUp::All) });
+        cluster.fire_after(31_536_000);
+        let outcomes = cluster.outcomes();
         assert!(outcomes.starts_with(&format!("1..31535900 ({range}) missed, 31535901 running, ")), "{outcomes}");
-        assert_eq!(farm.schedule().queue().len(), ScheduleRecord::MAX_QUEUED - 1);
-        assert_eq!(farm.schedule().next().map(second), Some(31_536_001));
+        assert_eq!(cluster.schedule().queue().len(), ScheduleRecord::MAX_QUEUED - 1);
+        assert_eq!(cluster.schedule().next().map(second), Some(31_536_001));
     }
 }
 
 #[test]
 fn a_pause_skips_scheduled_times_and_invalidates_runs_proposed_before_it() {
-    let mut farm = Farm::with_schedule(every(10, Overlap::Queue, CatchUp::All));
-    farm.fire_after(20);
-    farm.pass(Span::from_secs(10));
-    let stale = farm.schedule_commands();
-    farm.one(on_s(ScheduleCommand::Pause)).expect("it exists");
-    farm.fire_after(25);
-    farm.one(on_s(ScheduleCommand::Resume)).expect("it exists");
-    assert_eq!(farm.apply(stale), [Err(Refusal::ScheduleChanged(name("s")))]);
-    farm.fire_after(5);
-    assert_eq!(farm.outcomes(), "10 running, 20..50 (4) paused, 60 queued");
+    let mut cluster = Cluster::with_schedule(every(10, Overlap::Queue, CatchUp::All));
+    cluster.fire_after(20);
+    cluster.advance_time(Span::from_secs(10));
+    let stale = cluster.schedule_commands();
+    cluster.apply_one(on_s(ScheduleCommand::Pause)).expect("it exists");
+    cluster.fire_after(25);
+    cluster.apply_one(on_s(ScheduleCommand::Resume)).expect("it exists");
+    assert_eq!(cluster.apply(stale), [Err(Refusal::ScheduleChanged(name("s")))]);
+    cluster.fire_after(5);
+    assert_eq!(cluster.outcomes(), "10 running, 20..50 (4) paused, 60 queued");
 }
 
 #[test]
 fn a_changed_timing_applies_from_its_log_entry_and_an_unchanged_timing_is_a_no_op() {
     let (old, new) = (every(10, Overlap::Allow, CatchUp::All), every(4, Overlap::Allow, CatchUp::All));
-    let mut farm = Farm::with_schedule(old.clone());
-    farm.pass(Span::from_secs(25));
-    let before = farm.schedule().clone();
-    assert_eq!(farm.one(put(old.clone())), Ok(Reply::SchedulePut { created: false, changed: false }));
-    assert_eq!(*farm.schedule(), before);
-    assert_eq!(farm.one(put(new)), Ok(Reply::SchedulePut { created: false, changed: true }));
-    farm.fire_after(6);
-    farm.one(put(old)).expect("it is valid");
-    farm.fire_after(10);
-    assert_eq!(farm.outcomes(), "10 running, 20 running, 28 running, 40 running");
-    assert_eq!(farm.schedule().revision(), 3);
+    let mut cluster = Cluster::with_schedule(old.clone());
+    cluster.advance_time(Span::from_secs(25));
+    let before = cluster.schedule().clone();
+    assert_eq!(cluster.apply_one(put(old.clone())), Ok(Reply::SchedulePut { created: false, changed: false }));
+    assert_eq!(*cluster.schedule(), before);
+    assert_eq!(cluster.apply_one(put(new)), Ok(Reply::SchedulePut { created: false, changed: true }));
+    cluster.fire_after(6);
+    cluster.apply_one(put(old)).expect("it is valid");
+    cluster.fire_after(10);
+    assert_eq!(cluster.outcomes(), "10 running, 20 running, 28 running, 40 running");
+    assert_eq!(cluster.schedule().revision(), 3);
 }
 
 #[test]
 fn no_scheduled_time_repeats_or_fires_early_when_the_wall_clock_is_set_back() {
-    let mut farm = Farm::with_schedule(every(10, Overlap::Allow, CatchUp::All));
-    farm.fire_after(10);
-    farm.pass(Span::from_secs(10));
-    let stale = farm.schedule_commands();
-    farm.now.wall.0 -= 15_000;
-    farm.apply(vec![Command::RewindWall]);
-    assert_eq!(farm.apply(stale)[0], Err(Refusal::InvalidRunTimes));
-    farm.fire_after(14);
-    assert_eq!(farm.outcomes(), "10 running");
-    farm.fire_after(1);
-    assert_eq!(farm.outcomes(), "10 running, 20 running");
+    let mut cluster = Cluster::with_schedule(every(10, Overlap::Allow, CatchUp::All));
+    cluster.fire_after(10);
+    cluster.advance_time(Span::from_secs(10));
+    let stale = cluster.schedule_commands();
+    cluster.now.wall.0 -= 15_000;
+    cluster.apply(vec![Command::RewindWall]);
+    assert_eq!(cluster.apply(stale)[0], Err(Refusal::InvalidRunTimes));
+    cluster.fire_after(14);
+    assert_eq!(cluster.outcomes(), "10 running");
+    cluster.fire_after(1);
+    assert_eq!(cluster.outcomes(), "10 running, 20 running");
 }
 
 #[test]
 fn a_restored_schedule_is_paused_and_repeats_nothing_that_the_old_cluster_may_have_run() {
-    let mut farm = Farm::new();
-    farm.pass(Span::from_secs(300_000_000)); // so that the clock, not the old fences, sets the restore base
-    farm.apply(vec![
+    let mut cluster = Cluster::new();
+    cluster.advance_time(Span::from_secs(300_000_000)); // so that the clock, not the old fences, sets the restore base
+    cluster.apply(vec![
         Command::RaiseFeatureLevel { level: FeatureLevel::V2 },
         put(every(10, Overlap::Queue, CatchUp::All)),
     ]);
-    farm.forager("f", 4, &["noop"]);
-    farm.fire_after(0);
-    farm.fire_after(30);
-    farm.state = farm.state.into_restored(RestorePlan { seed: [1, 2], fence_above: 0 });
-    farm.elect();
-    farm.pass(Span::from_secs(15));
-    farm.one(Command::Activate(Activation { now: farm.now.wall, random: 3, lease_wait: Span(0) }))
+    cluster.forager("f", 4, &["noop"]);
+    cluster.fire_after(0);
+    cluster.fire_after(30);
+    cluster.state = cluster.state.into_restored(RestorePlan { seed: [1, 2], fence_above: 0 });
+    cluster.elect();
+    cluster.advance_time(Span::from_secs(15));
+    cluster
+        .apply_one(Command::Activate(Activation { now: cluster.now.wall, random: 3, lease_wait: Span(0) }))
         .expect("it is valid");
-    farm.fire_after(10);
-    assert!(farm.schedule().is_paused_by_restore());
-    farm.one(on_s(ScheduleCommand::Resume)).expect("it exists");
-    farm.fire_after(5);
+    cluster.fire_after(10);
+    assert!(cluster.schedule().is_paused_by_restore());
+    cluster.apply_one(on_s(ScheduleCommand::Resume)).expect("it exists");
+    cluster.fire_after(5);
     assert_eq!(
-        farm.outcomes(),
+        cluster.outcomes(),
         "300000010 running, 300000020..300000040 (3) restored, 300000050 paused, 300000060 queued"
     );
 }
@@ -229,17 +230,17 @@ fn a_restored_schedule_is_paused_and_repeats_nothing_that_the_old_cluster_may_ha
 #[test]
 fn a_schedule_paused_by_an_operator_is_not_marked_as_paused_by_a_restore() {
     for requests_first in [true, false] {
-        let mut farm = Farm::with_schedule(every(10, Overlap::Queue, CatchUp::All));
+        let mut cluster = Cluster::with_schedule(every(10, Overlap::Queue, CatchUp::All));
         if requests_first {
-            farm.one(on_s(ScheduleCommand::Pause)).expect("it exists");
+            cluster.apply_one(on_s(ScheduleCommand::Pause)).expect("it exists");
         }
         for _ in 0..2 {
-            farm.state = farm.state.into_restored(RestorePlan { seed: [1, 2], fence_above: 0 });
-            assert_eq!(farm.schedule().is_paused_by_restore(), !requests_first);
-            farm.elect();
+            cluster.state = cluster.state.into_restored(RestorePlan { seed: [1, 2], fence_above: 0 });
+            assert_eq!(cluster.schedule().is_paused_by_restore(), !requests_first);
+            cluster.elect();
         }
-        farm.one(on_s(ScheduleCommand::Pause)).expect("it exists");
-        assert!(farm.schedule().is_paused() && !farm.schedule().is_paused_by_restore());
+        cluster.apply_one(on_s(ScheduleCommand::Pause)).expect("it exists");
+        assert!(cluster.schedule().is_paused() && !cluster.schedule().is_paused_by_restore());
     }
 }
 
@@ -248,19 +249,19 @@ fn commands_and_records_keep_their_bytes() {
     let mut schedule = every(10, Overlap::Queue, CatchUp::Latest);
     schedule.graph = r#"{"params":{"p":""},"nodes":{"a":{"tool":"noop"}}}"#.into();
     schedule.params.insert("p".into(), "v".into());
-    let mut farm = Farm::with_schedule(schedule.clone());
-    farm.pass(Span::from_secs(20));
-    let mut commands = farm.schedule_commands();
+    let mut cluster = Cluster::with_schedule(schedule.clone());
+    cluster.advance_time(Span::from_secs(20));
+    let mut commands = cluster.schedule_commands();
     commands.extend([
         Command::Schedule(ScheduleCommand::Trigger { id: name("s"), request: 7 }),
-        farm.backfill([990]),
+        cluster.backfill([990]),
         put(Schedule { timing: Timing::Cron("5".into()), ..schedule }),
     ]);
-    assert!(farm.apply(commands.clone()).iter().all(Result::is_ok));
+    assert!(cluster.apply(commands.clone()).iter().all(Result::is_ok));
     commands.extend([ScheduleCommand::Pause, ScheduleCommand::Resume, ScheduleCommand::Delete].map(on_s));
     let entry = Entry { epoch: Epoch(1), wall: WallTime(2), elapsed: Elapsed(3), commands };
     assert_eq!(Entry::decode(&entry.encode()).as_ref(), Ok(&entry));
-    let snapshot = farm.state.snapshot();
+    let snapshot = cluster.state.snapshot();
     let stored = std::iter::once(entry.encode()).chain(snapshot.records().filter(|record| record[1] == 2));
     let hex = |bytes: Vec<u8>| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat();
     expect![[r#"

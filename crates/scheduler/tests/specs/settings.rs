@@ -4,7 +4,7 @@
 use antfarm_model::{Elapsed, Epoch, FeatureLevel, Limits, Span, WallTime};
 use antfarm_scheduler::{Command, Entry, LoadError, Policy, Refusal, Settings, State};
 
-use crate::farm::Farm;
+use crate::cluster::Cluster;
 
 fn configure(ttl_secs: u64) -> Command {
     let policy = Policy { lease_ttl: Span::from_secs(ttl_secs), ..Policy::default() };
@@ -18,40 +18,40 @@ fn configure(ttl_secs: u64) -> Command {
     }))
 }
 
-fn farm(ttls: &[u64]) -> Farm {
-    let mut farm = Farm::new();
-    farm.one(Command::RaiseFeatureLevel { level: FeatureLevel::V2 }).expect("accepted");
+fn cluster(ttls: &[u64]) -> Cluster {
+    let mut cluster = Cluster::new();
+    cluster.apply_one(Command::RaiseFeatureLevel { level: FeatureLevel::V2 }).expect("accepted");
     for &ttl in ttls {
-        farm.one(configure(ttl)).expect("accepted");
+        cluster.apply_one(configure(ttl)).expect("accepted");
     }
-    farm
+    cluster
 }
 
 #[test]
 fn a_forager_is_lost_only_after_the_longest_lease_that_may_have_been_granted() {
     for (ttls, wait_ms) in [(&[10][..], 10_100), (&[3, 10], 10_100), (&[30, 10], 30_300), (&[30, 20, 10], 30_300)] {
-        let mut farm = farm(ttls);
-        let forager = farm.forager("f", 1, &[]);
-        let is_lost = |farm: &Farm| farm.state.forager(forager).expect("registered").lost;
-        farm.elect();
-        farm.pass_and_work(Span(wait_ms));
-        assert!(!is_lost(&farm), "{ttls:?}");
-        farm.pass_and_work(Span(1));
-        assert!(is_lost(&farm), "{ttls:?}");
+        let mut cluster = cluster(ttls);
+        let forager = cluster.forager("f", 1, &[]);
+        let is_lost = |cluster: &Cluster| cluster.state.forager(forager).expect("registered").lost;
+        cluster.elect();
+        cluster.advance_and_work(Span(wait_ms));
+        assert!(!is_lost(&cluster), "{ttls:?}");
+        cluster.advance_and_work(Span(1));
+        assert!(is_lost(&cluster), "{ttls:?}");
     }
 }
 
 #[test]
 fn a_snapshot_keeps_the_settings_and_the_latest_possible_expiry_of_earlier_leases() {
-    let farm = farm(&[30, 10]);
-    let loaded = State::load(farm.state.snapshot().records().map(Ok::<_, LoadError>)).expect("it loads");
+    let cluster = cluster(&[30, 10]);
+    let loaded = State::load(cluster.state.snapshot().records().map(Ok::<_, LoadError>)).expect("it loads");
     assert_eq!(loaded.settings().map(|settings| settings.policy), Some(Policy::default()));
-    assert_eq!(loaded.lease_horizon(), farm.state.elapsed().plus(Span(30_300)));
+    assert_eq!(loaded.lease_horizon(), cluster.state.elapsed().plus(Span(30_300)));
 }
 
 #[test]
 fn replicated_settings_require_feature_level_2() {
-    assert!(matches!(Farm::new().one(configure(10)), Err(Refusal::UpgradeRequired { .. })));
+    assert!(matches!(Cluster::new().apply_one(configure(10)), Err(Refusal::UpgradeRequired { .. })));
 }
 
 #[test]

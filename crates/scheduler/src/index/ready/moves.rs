@@ -78,7 +78,7 @@ impl ReadyQueues {
             }
             Move::Discard => {
                 let (_, bucket) = self.detach(graph).or_else(|| self.parked.get_mut(&graph)?.pop_first())?;
-                garbage.discard(bucket.runs.len(), bucket);
+                garbage.discard(bucket.ranges.len(), bucket);
             }
         }
         Some(())
@@ -92,8 +92,8 @@ impl ReadyQueues {
         let place = self.first_attached(graph)?.clone();
         self.of_graph.remove(&place);
         self.changed.push(graph);
-        let (class, lane, deadline) = &place.1;
-        let bucket = self.classes[*class].change(lane).remove(&(*deadline, graph))?;
+        let (class, subqueue, deadline) = &place.1;
+        let bucket = self.classes[*class].change(subqueue).remove(&(*deadline, graph))?;
         self.counts[*class] -= bucket.size;
         Some((place.1, bucket))
     }

@@ -96,7 +96,7 @@ impl GraphRecord {
     pub fn undecided(&self) -> impl Iterator<Item = InstanceId> {
         let any = self.counts.of(InstanceState::NeedsDecision) > 0;
         let nodes = (0..).map(NodeNo).take(if any { self.shape.node_count() } else { 0 });
-        let runs = nodes.flat_map(|node| self.equal_runs(&self.all_of(node)));
+        let runs = nodes.flat_map(|node| self.equal_ranges(&self.all_of(node)));
         runs.filter(|run| self.instance(run.node, run.start).is_some_and(|it| it.state == InstanceState::NeedsDecision))
             .flat_map(|run| run.iter())
     }

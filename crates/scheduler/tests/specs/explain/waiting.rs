@@ -4,11 +4,11 @@ use antfarm_model::Span;
 use antfarm_scheduler::Command;
 use expect_test::expect;
 
-use super::farm;
+use super::cluster;
 
 #[test]
 fn explain_lists_the_unfinished_dependencies_of_a_waiting_instance() {
-    let (mut farm, one, _) = farm();
+    let (mut cluster, one, _) = cluster();
     let many: Vec<String> = (0..10).map(|number| format!("n{number}: {{tool: work}}")).collect();
     let names: Vec<String> = (0..10).map(|number| format!("n{number}")).collect();
     let text = format!(
@@ -16,62 +16,62 @@ fn explain_lists_the_unfinished_dependencies_of_a_waiting_instance() {
         many.join(", "),
         names.join(", ")
     );
-    farm.submit(&text).expect("accepted");
+    cluster.submit(&text).expect("accepted");
     expect![[r#"
         waits_for: it waits for n0, fan[1]
           → it becomes ready when its dependencies have succeeded
         waits_for: it waits for n0, n1, n2, n3, n4, n5, n6, n7 and 2 more
           → it becomes ready when its dependencies have succeeded
     "#]]
-    .assert_eq(&(farm.explain("g", "b") + &farm.explain("g", "all")));
-    farm.work();
-    let attempt = farm.open(one)[0];
-    farm.succeed(one, attempt, "1").expect("open");
+    .assert_eq(&(cluster.explain("g", "b") + &cluster.explain("g", "all")));
+    cluster.work();
+    let attempt = cluster.open(one)[0];
+    cluster.succeed(one, attempt, "1").expect("open");
     expect![[r#"
         waits_for: it waits for fan[1]
           → it becomes ready when its dependencies have succeeded
     "#]]
-    .assert_eq(&farm.explain("g", "b"));
+    .assert_eq(&cluster.explain("g", "b"));
 }
 
 #[test]
 fn explain_names_the_not_before_time_of_a_waiting_instance() {
-    let (mut farm, ..) = farm();
-    farm.submit("{id: g, nodes: {a: {tool: work, not_before: 2030-01-01T00:00:00Z}}}").expect("accepted");
+    let (mut cluster, ..) = cluster();
+    cluster.submit("{id: g, nodes: {a: {tool: work, not_before: 2030-01-01T00:00:00Z}}}").expect("accepted");
     expect![[r#"
         not_before: it must not start before 2030-01-01T00:00:00Z
           → it becomes ready at that time
     "#]]
-    .assert_eq(&farm.explain("g", "a"));
+    .assert_eq(&cluster.explain("g", "a"));
 }
 
 #[test]
 fn explain_reports_the_remaining_retry_backoff() {
-    let (mut farm, one, _) = farm();
-    farm.submit("{id: g, nodes: {a: {tool: work, retries: 3, pin: one}}}").expect("accepted");
+    let (mut cluster, one, _) = cluster();
+    cluster.submit("{id: g, nodes: {a: {tool: work, retries: 3, pin: one}}}").expect("accepted");
     for _ in 0..2 {
-        farm.hear_all();
-        farm.work();
-        let attempt = farm.open(one)[0];
-        farm.fail(one, attempt).expect("open");
-        farm.pass(Span(1_000));
+        cluster.heartbeat_all();
+        cluster.work();
+        let attempt = cluster.open(one)[0];
+        cluster.fail(one, attempt).expect("open");
+        cluster.advance_time(Span(1_000));
     }
     expect![[r#"
         held_back: 2 of its 4 allowed attempts failed; the next starts in 1000 ms
           → nothing needs to be done
     "#]]
-    .assert_eq(&farm.explain("g", "a"));
+    .assert_eq(&cluster.explain("g", "a"));
 }
 
 #[test]
 fn explain_shows_the_resume_command_for_an_instance_of_a_paused_graph() {
-    let (mut farm, ..) = farm();
-    farm.submit("{id: g, nodes: {a: {tool: work}}}").expect("accepted");
-    let graph = farm.id("g", "a").graph;
-    farm.one(Command::PauseGraph { graph }).expect("it runs");
+    let (mut cluster, ..) = cluster();
+    cluster.submit("{id: g, nodes: {a: {tool: work}}}").expect("accepted");
+    let graph = cluster.id("g", "a").graph;
+    cluster.apply_one(Command::PauseGraph { graph }).expect("it runs");
     expect![[r#"
         paused: its graph is paused
           → `antfarm graph resume g` resumes it
     "#]]
-    .assert_eq(&farm.explain("g", "a"));
+    .assert_eq(&cluster.explain("g", "a"));
 }

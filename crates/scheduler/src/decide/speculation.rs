@@ -9,12 +9,12 @@ use std::sync::Arc;
 use antfarm_model::{CostClass, GraphNo, Name, NodeNo};
 
 use super::Now;
-use super::assign::Runs;
+use super::assign::Assignments;
 use super::in_flight::InFlight;
 use super::liveness::Liveness;
 use super::placer::{Place, Placer};
 use crate::command::{Command, GraphSource};
-use crate::index::{Head, Lane};
+use crate::index::{QueueItem, SubqueueId};
 use crate::machine::State;
 use crate::state::{GraphPhase, GraphRecord, InstanceId, Instances, Shape};
 
@@ -56,20 +56,20 @@ pub fn foresee(
     liveness: &Liveness,
     commands: &[&Command],
 ) -> Foreseen {
-    let nobody = BTreeSet::new();
-    let mut placer = Placer::new(state, in_flight, now, liveness, &nobody);
-    if !CostClass::ALL.into_iter().any(|class| placer.has_left(class)) {
+    let no_foragers = BTreeSet::new();
+    let mut placer = Placer::new(state, in_flight, now, liveness, &no_foragers);
+    if !CostClass::ALL.into_iter().any(|class| placer.has_capacity_left(class)) {
         return Foreseen::default();
     }
-    let mut pending = if in_flight.submits_beside(proposal) { Vec::new() } else { submitted(state, commands) };
+    let mut pending = if in_flight.has_other_submission(proposal) { Vec::new() } else { submitted(state, commands) };
     pending.extend(released(state, commands));
     let mut speculation =
-        Speculation { state, in_flight, now, placer, runs: Runs::default(), classes: BTreeMap::new() };
+        Speculation { state, in_flight, now, placer, assignments: Assignments::default(), classes: BTreeMap::new() };
     for node in &pending {
         speculation.assign(node);
     }
-    let Speculation { runs, classes, .. } = speculation;
-    Foreseen { commands: runs.into_commands(state), classes }
+    let Speculation { assignments, classes, .. } = speculation;
+    Foreseen { commands: assignments.into_commands(state), classes }
 }
 
 /// The roots of small new graphs. Graph numbers are predicted from the order of the submissions.
@@ -147,7 +147,7 @@ struct Speculation<'a> {
     in_flight: &'a InFlight,
     now: Now,
     placer: Placer<'a>,
-    runs: Runs,
+    assignments: Assignments,
     classes: BTreeMap<(GraphNo, NodeNo), CostClass>,
 }
 
@@ -158,25 +158,25 @@ impl Speculation<'_> {
         let Some(spec) = shape.node(node) else { return };
         let too_early = spec.not_before.is_some_and(|moment| moment > self.now.wall);
         let too_late = spec.deadline.is_some_and(|deadline| deadline <= self.now.wall);
-        let (class, lane) = (shape.tool(node).class, Lane::of(shape, graph, node));
-        let is_limited = lane.capped.is_some() || self.state.core.limiter(lane.tool).is_some();
-        if too_early || too_late || is_limited || shape.control(node).is_some() || self.others_wait(class, &lane) {
+        let (class, subqueue) = (shape.tool(node).class, SubqueueId::of(shape, graph, node));
+        let is_limited = subqueue.capped.is_some() || self.state.core.limiter(subqueue.tool).is_some();
+        if too_early || too_late || is_limited || shape.control(node).is_some() || self.others_wait(class, &subqueue) {
             return;
         }
         for instance in (Instances { graph, node, start: 0, len: spec.instances() }).iter() {
-            if self.runs.len() == MAX_INSTANCES {
+            if self.assignments.len() == MAX_INSTANCES {
                 return;
             }
-            let Place::At(forager) = self.placer.place(class, &lane, instance) else { return };
-            self.runs.push(forager, instance);
+            let Place::At(forager) = self.placer.place(class, &subqueue, instance) else { return };
+            self.assignments.push(forager, instance);
             self.classes.insert((graph, node), class);
         }
     }
 
     /// Whether the lane has a ready instance without an assignment in flight.
-    fn others_wait(&self, class: CostClass, lane: &Lane) -> bool {
-        let mut heads = self.state.index.ready.walk(class, lane);
-        let is_assigned = |head: Head| self.in_flight.is_assigned(&head.instance);
-        heads.by_ref().take(MAX_ASSIGNED).any(|head| !is_assigned(head)) || heads.next().is_some()
+    fn others_wait(&self, class: CostClass, subqueue: &SubqueueId) -> bool {
+        let mut items = self.state.index.ready.iter_subqueue(class, subqueue);
+        let is_assigned = |item: QueueItem| self.in_flight.is_assigned(&item.instance);
+        items.by_ref().take(MAX_ASSIGNED).any(|item| !is_assigned(item)) || items.next().is_some()
     }
 }

@@ -26,7 +26,7 @@ pub(crate) fn submission(text: &str) -> Command {
 }
 
 /// A test cluster: the scheduler's state, with a simulated leader's clocks, liveness records and policy.
-pub(crate) struct Farm {
+pub(crate) struct Cluster {
     pub(crate) state: State,
     pub(crate) now: Now,
     pub(crate) liveness: Liveness,
@@ -34,7 +34,7 @@ pub(crate) struct Farm {
     term: u64,
 }
 
-impl Farm {
+impl Cluster {
     pub(crate) fn new() -> Self {
         let now = Now { wall: WallTime(1_000_000), elapsed: Elapsed(0) };
         Self { state: State::new(0), now, liveness: Liveness::default(), policy: Policy::default(), term: 1 }
@@ -52,12 +52,12 @@ impl Farm {
     }
 
     /// Applies one command.
-    pub(crate) fn one(&mut self, command: Command) -> Result<Reply, Refusal> {
+    pub(crate) fn apply_one(&mut self, command: Command) -> Result<Reply, Refusal> {
         self.apply(vec![command]).remove(0)
     }
 
     /// Advances both clocks and applies an empty entry, which fires the due timers.
-    pub(crate) fn pass(&mut self, span: Span) {
+    pub(crate) fn advance_time(&mut self, span: Span) {
         self.now = Now { wall: self.now.wall.plus(span), elapsed: self.now.elapsed.plus(span) };
         self.apply(Vec::new());
     }
@@ -69,13 +69,13 @@ impl Farm {
     }
 
     /// Advances time, then applies the leader's decisions.
-    pub(crate) fn pass_and_work(&mut self, span: Span) -> Vec<String> {
-        self.pass(span);
+    pub(crate) fn advance_and_work(&mut self, span: Span) -> Vec<String> {
+        self.advance_time(span);
         self.work()
     }
 
     pub(crate) fn tool(&mut self, tool: &str, class: CostClass, effects: EffectClass) {
-        self.one(Command::define_tool(manifest(tool, class, effects))).expect("a manifest is never refused");
+        self.apply_one(Command::define_tool(manifest(tool, class, effects))).expect("a manifest is never refused");
     }
 
     pub(crate) fn registration(forager: &str, slots: u32, tools: &[&str]) -> Registration {
@@ -105,9 +105,9 @@ impl Farm {
     }
 
     pub(crate) fn register(&mut self, registration: Registration) -> Result<ForagerNo, Refusal> {
-        match self.one(Command::Register(registration))? {
+        match self.apply_one(Command::Register(registration))? {
             Reply::Registered { forager, .. } => {
-                self.hear(forager);
+                self.heartbeat(forager);
                 Ok(forager)
             }
             other @ (Reply::Done
@@ -123,7 +123,7 @@ impl Farm {
     }
 
     /// Records a heartbeat from a forager at the current time.
-    pub(crate) fn hear(&mut self, forager: ForagerNo) {
+    pub(crate) fn heartbeat(&mut self, forager: ForagerNo) {
         let contact = Contact {
             incarnation: self.incarnation(forager),
             heard_at: self.now.elapsed,
@@ -133,10 +133,10 @@ impl Farm {
         self.liveness.contacts.insert(forager, contact);
     }
 
-    pub(crate) fn hear_all(&mut self) {
+    pub(crate) fn heartbeat_all(&mut self) {
         let all: Vec<ForagerNo> = self.state.foragers().map(|forager| forager.no).collect();
         for forager in all {
-            self.hear(forager);
+            self.heartbeat(forager);
         }
     }
 
@@ -145,7 +145,7 @@ impl Farm {
     }
 
     pub(crate) fn submit(&mut self, text: &str) -> Result<Reply, Refusal> {
-        self.one(submission(text))
+        self.apply_one(submission(text))
     }
 
     /// The leader's current decisions, without applying them.
@@ -190,7 +190,7 @@ impl Farm {
     }
 
     pub(crate) fn start(&mut self, forager: ForagerNo, attempt: AttemptId) {
-        self.one(Command::Started { forager, attempts: attempt.into() }).expect("the attempt is open");
+        self.apply_one(Command::Started { forager, attempts: attempt.into() }).expect("the attempt is open");
     }
 
     pub(crate) fn end(
@@ -199,11 +199,11 @@ impl Farm {
         attempt: AttemptId,
         outcome: AttemptOutcome,
     ) -> Result<Reply, Refusal> {
-        self.one(Command::End { forager, attempts: Attempts::from(attempt), outcome })
+        self.apply_one(Command::End { forager, attempts: Attempts::from(attempt), outcome })
     }
 
     pub(crate) fn reject(&mut self, forager: ForagerNo, attempt: AttemptId, reason: RejectReason) {
-        self.one(Command::Reject { forager, attempts: attempt.into(), reason }).expect("the attempt is open");
+        self.apply_one(Command::Reject { forager, attempts: attempt.into(), reason }).expect("the attempt is open");
     }
 
     /// Applies a decision by the operator `ada`.
@@ -219,7 +219,7 @@ impl Farm {
         why: &str,
     ) -> Result<Reply, Refusal> {
         let AttemptId { instance, fence } = attempt;
-        self.one(Command::Decide(Decision { instance, fence, verdict, by: by.into(), why: why.into() }))
+        self.apply_one(Command::Decide(Decision { instance, fence, verdict, by: by.into(), why: why.into() }))
     }
 
     pub(crate) fn instance(&self, id: InstanceId) -> &Instance {
@@ -251,7 +251,7 @@ impl Farm {
     /// Assigns work and completes each attempt with `result`, until no attempt is open.
     pub(crate) fn run_all(&mut self, result: &str) {
         loop {
-            self.hear_all();
+            self.heartbeat_all();
             self.work();
             let open: Vec<(ForagerNo, AttemptId)> =
                 self.state.foragers().flat_map(|forager| forager.attempts().map(|(id, _)| (forager.no, *id))).collect();

@@ -1,0 +1,136 @@
+//! The lanes of one cost class, ordered by their first ready instance. A lane holds the instances that the same
+//! foragers may run.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use antfarm_model::{GraphNo, Labels, Name, NodeNo, ToolNo, WallTime};
+
+use super::ready::Bucket;
+use super::throttle::Throttle;
+use crate::state::{InstanceId, Shape};
+
+/// Identifies a queue of instances that the same foragers may run, under the same limits.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct SubqueueId {
+    pub(crate) tool: ToolNo,
+    pub(crate) pin: Option<Name>,
+    pub(crate) requires: Option<Arc<Labels>>,
+    /// The graph, if it has `max_parallel`.
+    pub(crate) capped: Option<GraphNo>,
+}
+
+impl SubqueueId {
+    /// The lane of a node's instances.
+    pub(crate) fn of(shape: &Shape, graph: GraphNo, node: NodeNo) -> Self {
+        Self {
+            tool: shape.tool(node).tool,
+            pin: shape.pin_and_deadline(node).0.cloned(),
+            requires: shape.requires(node).cloned(),
+            capped: shape.max_parallel().map(|_| graph),
+        }
+    }
+
+    /// A range bound that sorts before all other lanes of the tool.
+    pub(super) const fn first_of(tool: ToolNo) -> Self {
+        Self { tool, pin: None, requires: None, capped: None }
+    }
+}
+
+/// An instance's sort key within its class.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct QueueItem {
+    pub(crate) deadline: WallTime,
+    pub(crate) instance: InstanceId,
+}
+
+/// A lane's buckets, by deadline and graph. No bucket is empty.
+pub(super) type Buckets = BTreeMap<(WallTime, GraphNo), Bucket>;
+
+/// The non-empty lanes of a class.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(super) struct Subqueues {
+    all: BTreeMap<SubqueueId, Subqueue>,
+    /// The first instance of each lane, as of the last `reorder`.
+    unthrottled: BTreeMap<QueueItem, SubqueueId>,
+    /// The first instance of each lane that is throttled by a limit. These lanes are not in `unthrottled`.
+    throttled: BTreeMap<QueueItem, SubqueueId>,
+    /// Lanes that have changed since the last `reorder`.
+    changed: Vec<SubqueueId>,
+}
+
+/// The ready instances of a lane.
+#[derive(Debug, Clone, Default, PartialEq)]
+struct Subqueue {
+    buckets: Buckets,
+    /// The lane's key in `unthrottled` or `throttled`.
+    front: Option<QueueItem>,
+    is_throttled: bool,
+}
+
+impl Subqueues {
+    /// A lane's buckets.
+    pub(super) fn buckets(&self, subqueue: &SubqueueId) -> Option<&Buckets> {
+        self.all.get(subqueue).map(|queue| &queue.buckets)
+    }
+
+    /// Mutable access to a lane's buckets. Marks the lane as changed.
+    pub(super) fn change(&mut self, subqueue: &SubqueueId) -> &mut Buckets {
+        if self.changed.last() != Some(subqueue) {
+            self.changed.push(subqueue.clone());
+        }
+        &mut self.all.entry(subqueue.clone()).or_default().buckets
+    }
+
+    /// Reorders the changed lanes, so that a lane moves at most once per entry. O(log n) for each change.
+    pub(super) fn reorder(&mut self, throttle: &Throttle) {
+        let Self { all, unthrottled, throttled, changed } = self;
+        for subqueue in changed.drain(..) {
+            let Some(queue) = all.get_mut(&subqueue) else { continue };
+            let (front, is_throttled) = (first_of(&queue.buckets), throttle.is_throttled(&subqueue));
+            if (front, is_throttled) != (queue.front, queue.is_throttled) {
+                let from = if queue.is_throttled { &mut *throttled } else { &mut *unthrottled };
+                queue.front.take().map(|before| from.remove(&before));
+                (queue.front, queue.is_throttled) = (front, is_throttled);
+                let to = if is_throttled { &mut *throttled } else { &mut *unthrottled };
+                front.map(|front| to.insert(front, subqueue.clone()));
+            }
+            if front.is_none() {
+                all.remove(&subqueue);
+            }
+        }
+    }
+
+    /// Marks these lanes as changed, so that the next [`reorder`](Self::reorder) reorders them.
+    pub(super) fn touch(&mut self, subqueues: Vec<SubqueueId>) {
+        self.changed.extend(subqueues);
+    }
+
+    pub(super) fn of_tool(&self, tool: ToolNo) -> impl Iterator<Item = &SubqueueId> {
+        self.all
+            .range(SubqueueId::first_of(tool)..)
+            .map(|(subqueue, _)| subqueue)
+            .take_while(move |subqueue| subqueue.tool == tool)
+    }
+
+    /// Like [`unthrottled`](Self::unthrottled), for the lanes that wait for a limit.
+    pub(super) fn throttled(&self) -> impl Iterator<Item = (&QueueItem, &SubqueueId)> {
+        self.throttled.iter()
+    }
+
+    /// The unthrottled lanes with their first instances, ordered by those instances.
+    pub(super) fn unthrottled(&self) -> impl Iterator<Item = (&QueueItem, &SubqueueId)> {
+        self.unthrottled.iter()
+    }
+
+    /// All buckets.
+    pub(super) fn all_buckets(&self) -> impl Iterator<Item = &Bucket> {
+        self.all.values().flat_map(|queue| queue.buckets.values())
+    }
+}
+
+fn first_of(buckets: &Buckets) -> Option<QueueItem> {
+    let ((deadline, graph), bucket) = buckets.first_key_value()?;
+    let ((node, index), _) = bucket.ranges.first_key_value()?;
+    Some(QueueItem { deadline: *deadline, instance: InstanceId { graph: *graph, node: *node, index: *index } })
+}

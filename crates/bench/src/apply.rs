@@ -62,7 +62,7 @@ mod tests {
         for (name, shape) in shapes::ALL.iter().chain(shapes::LEVEL_2) {
             let measured = Trial::run(*shape, NODES, Some(BUDGET));
             assert!(measured.most_work <= u64::from(3 * BUDGET), "{name}: {measured:?}");
-            // The number of events would also reveal work that was not counted against the budget.
+            // Also bound the number of events, to catch work that is not charged to the work budget.
             assert!(measured.most_events < NODES as usize / 2, "{name}: {measured:?}");
         }
     }

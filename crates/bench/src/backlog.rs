@@ -1,4 +1,4 @@
-//! Submits a backlog of nodes that never finish, because the first node of each graph needs a tool that no forager has.
+//! Submits a backlog of nodes that never run, because no forager has their tool.
 
 use antfarm_cli_support::console::Console;
 use antfarm_client::Client;
@@ -8,11 +8,11 @@ use anyhow::Context;
 
 use super::core::linked;
 
-/// The number of nodes per graph, and their tool.
+/// The number of nodes in each backlog graph.
 const NODES_PER_GRAPH: u32 = 10_000;
 const UNSERVED_TOOL: &str = "nobodys";
 
-/// Submits `nodes` nodes in total.
+/// Submits backlog graphs with `nodes` nodes in total.
 pub(super) async fn submit(client: &Client, nodes: u32, console: &Console) -> anyhow::Result<()> {
     let name = Name::new(UNSERVED_TOOL).context("it has the form of a name")?;
     client.put_tool(&ManifestDocument::from(&Manifest::new(name, CostClass::Io))).await?;

@@ -38,11 +38,11 @@ pub(super) struct Cluster {
     foragers: Vec<(Spec, Running)>,
     relays: Option<Relays>,
     ledgers: PathBuf,
-    // Dropped last, because the processes keep their files in it.
+    // The directory with the processes' files. It is the last field, so it is removed after the processes are killed.
     folder: TempDir,
 }
 
-/// The build to measure, and the options of its clients.
+/// The Antfarm build to measure, and the command-line options for connecting to it.
 pub(super) struct Target {
     pub(super) global: Global,
     /// The executable to run as the daemons, or `None` for the current executable.
@@ -55,13 +55,13 @@ pub(super) struct Shape {
     pub(super) queens: u16,
     pub(super) foragers: u16,
     pub(super) slots: u32,
-    /// Attempts that each forager may hold beyond its slots. `None` is the default.
+    /// The number of attempts that each forager may queue beyond its slots. `None` selects automatic prefetch.
     pub(super) prefetch: Option<u32>,
     /// The `RUST_LOG` filter. With `None`, the foragers' logs are parsed to time the first assignment of each epoch.
     pub(super) log: Option<&'static str>,
     /// If set, queens reach each other through relays that add this round-trip time and can isolate a queen.
     pub(super) relayed: Option<Duration>,
-    /// How long finished graphs are kept, instead of the default.
+    /// How long finished graphs are kept. `None` uses the default.
     pub(super) retention: Option<Span>,
     /// Whether the cluster uses TLS and tokens.
     pub(super) secure: bool,
@@ -127,7 +127,7 @@ impl Cluster {
         &self.each
     }
 
-    /// A client that uses only this queen.
+    /// A client that connects only to the queen with this member id.
     pub(super) fn client_of(&self, queen: u64) -> anyhow::Result<Client> {
         let index = usize::try_from(queen).ok().and_then(|queen| queen.checked_sub(1));
         Ok(index.and_then(|index| self.each.get(index)).context("it is one of the queens")?.clone())
@@ -148,12 +148,12 @@ impl Cluster {
         self.folder.path()
     }
 
-    /// A file that the processes share.
+    /// The path of the file `name` in the directory where foragers may write with the `append` tool.
     pub(super) fn file(&self, name: &str) -> PathBuf {
         self.ledgers.join(name)
     }
 
-    /// Waits until there is a leader, all followers have caught up, and all foragers are ready.
+    /// Waits until all queens agree on a leader, the leader can reach every queen, and all foragers are ready.
     pub(super) async fn healthy(&self) -> anyhow::Result<Healthy> {
         let mut why = anyhow::anyhow!("no status received");
         let polling = async {
@@ -192,7 +192,7 @@ impl Cluster {
         self.queen(queen)?.1.as_ref().context("the queen is not running")?.signal(signal)
     }
 
-    /// Isolates a queen from the others, or ends the isolation for `None`. The cluster must be relayed.
+    /// Isolates a queen from the other queens, or ends the isolation if `queen` is `None`. Requires `Shape::relayed`.
     pub(super) fn isolate(&self, queen: Option<u64>) -> anyhow::Result<()> {
         self.relays.as_ref().context("there are relays between these queens")?.isolate(queen);
         Ok(())
@@ -224,7 +224,7 @@ impl Cluster {
     }
 }
 
-/// The logs of a cluster that has ended. Dropping it removes them.
+/// The log files of a stopped cluster. Dropping this value deletes them.
 pub(super) struct Logs {
     /// The queens' log files, in order of member id.
     pub(super) queens: Vec<PathBuf>,

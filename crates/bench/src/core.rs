@@ -21,7 +21,7 @@ use fixture::Size;
 pub(super) use memory::linked;
 use snapshot::Costs;
 
-/// The baseline size. Each series varies one of its dimensions.
+/// The baseline state size. Each series of measurements varies one field and keeps the others.
 const BASELINE: Size = Size { nodes: 10_000, foragers: 8, graphs: 1, tools: 1, history: 0 };
 
 /// Measure the pure scheduler, in this process
@@ -46,7 +46,7 @@ pub(super) struct Core {
     schedules: u32,
 }
 
-/// Costs in nanoseconds, by the varied dimension and its size.
+/// The benchmark's results. The two `_ns` maps are keyed by the varied dimension, and then by its value.
 #[derive(Debug, Serialize)]
 struct Report {
     /// The time to decide and apply one assignment.
@@ -54,7 +54,7 @@ struct Report {
     /// The time to apply one result.
     end_ns: BTreeMap<&'static str, BTreeMap<u32, Range>>,
     bytes_per_open_node: u64,
-    /// The state's own accounting, as in `antfarm_state_bytes`.
+    /// The memory per open node as the scheduler counts it for the metric `antfarm_state_bytes`.
     counted_bytes_per_open_node: u64,
     snapshot: Costs,
     /// The cost of submitting one large graph, by shape.
@@ -81,7 +81,7 @@ impl Core {
         let grown = [
             ("nodes", sizes(1_000, self.nodes, |nodes| Size { nodes, ..BASELINE })),
             ("foragers", sizes(3, few, |foragers| Size { foragers, ..BASELINE })),
-            // The first series has at least ten nodes per graph. In the second, every assignment is the first of its
+            // "graphs" keeps at least ten nodes per graph. In "graphs of one node", every assignment starts a new
             // graph.
             ("graphs", sizes(1, few, |graphs| Size { graphs, nodes: BASELINE.nodes.max(graphs * 10), ..BASELINE })),
             ("graphs of one node", sizes(1_000, few, |graphs| Size { graphs, nodes: graphs, ..BASELINE })),
@@ -115,7 +115,7 @@ impl Core {
     }
 }
 
-/// One `Size` each for `least`, `most` and the powers of ten between them.
+/// Calls `size` with `least`, `most` and each power of ten between them. Returns each number with its `Size`.
 fn sizes(least: u32, most: u32, size: impl Fn(u32) -> Size) -> Vec<(u32, Size)> {
     let powers = (0..=u32::MAX.ilog10()).map(|power| 10_u32.pow(power));
     let between = powers.filter(|number| (least + 1..most).contains(number));

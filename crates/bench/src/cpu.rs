@@ -11,7 +11,7 @@ pub(super) struct CpuTimes(BTreeMap<i32, Process>);
 
 struct Process {
     parent: i32,
-    /// The process's own CPU time, plus that of its reaped children.
+    /// The process's CPU time plus that of its reaped children, in clock ticks.
     ticks: u64,
 }
 
@@ -54,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn cpu_time_includes_descendants() {
+    fn the_cpu_time_of_a_process_includes_its_descendants() {
         let stat = |parent, ticks| format!("42 (a) b) S {parent} 40 40 0 -1 0 1 0 0 0 {ticks} 20 0 1 0 9 0 0");
         let lines =
             [(7, stat(1, "10 5 200 0")), (8, stat(7, "1 1 0 0")), (9, stat(8, "0 0 0 3")), (10, stat(1, "9 9 9 9"))];
@@ -64,10 +64,10 @@ mod tests {
     }
 
     #[test]
-    fn this_process_has_nonzero_cpu_time() {
+    fn a_busy_process_eventually_shows_nonzero_cpu_time() {
         let mut sum = 0_u64;
         while CpuTimes::now().is_ok_and(|times| times.of(std::process::id().cast_signed()).is_zero()) {
-            sum = (0..100_000).fold(sum, |sum, number| sum.rotate_left(1) ^ number); // until a tick has passed
+            sum = (0..100_000).fold(sum, |sum, number| sum.rotate_left(1) ^ number); // burn CPU
         }
         assert_ne!(sum, 1);
     }

@@ -26,11 +26,11 @@ use antfarm_report::{Spread, longest_gap, millis};
 /// The background load, in nodes per second.
 const RATE: u32 = 2_000;
 
-/// The number of foragers, and the slots of each.
+/// The number of foragers, and the number of slots per forager.
 const FORAGERS: u16 = 3;
 const SLOTS: u32 = 32;
 
-/// The number and duration of attempts that run across each fault. They must not be restarted.
+/// The number and duration of the attempts that keep running during each fault. A failover must not restart them.
 const LONG_ATTEMPTS: u32 = 16;
 const LONG_ATTEMPT_MS: u64 = 500;
 
@@ -43,7 +43,8 @@ const WARM_UP: Duration = Duration::from_secs(2);
 /// The longest random delay before a fault, so that faults hit any phase of the cluster's timers.
 const MAX_JITTER: Duration = Duration::from_millis(250);
 
-/// The time within which a forager would be declared lost: a lease, its drift allowance and a tick.
+/// The wait after the last trial, so that a wrongly expired lease shows in the report. It covers a lease, the clock
+/// drift allowance and one leader tick.
 const LOSS_TIMEOUT: Duration = Duration::from_secs(12);
 
 /// Measure failover time
@@ -81,13 +82,13 @@ struct Report {
     mode: Mode,
     trials: u32,
     queens: u16,
-    /// Nodes that stayed open throughout.
+    /// The number of backlog nodes that stayed open during all trials.
     open: u32,
     #[serde(flatten)]
     spread: Spread,
-    /// Live foragers that were declared lost.
+    /// The number of running foragers that the leader wrongly declared lost.
     wrongly_lost: usize,
-    /// Attempts that were started again.
+    /// The number of attempts that were started a second time.
     restarted: usize,
     /// How far the Raft term advanced.
     terms: u64,
@@ -158,8 +159,8 @@ impl Failover {
         Ok(report)
     }
 
-    /// Injects one fault. Returns the time to the first assignment, the client's write gap, and the time until the
-    /// whole fleet followed the new leader.
+    /// Injects and repairs one fault. Returns the time to the new leader's first assignment, the client's longest wait
+    /// for a write, and the time until all in-process foragers had seen the new leader.
     async fn trial(
         &self,
         cluster: &mut Cluster,

@@ -36,7 +36,7 @@ impl Mode {
         }
     }
 
-    /// Injects the fault into the leader, and returns the time on `CLOCK_MONOTONIC`.
+    /// Injects the fault into the leader, and returns the `CLOCK_MONOTONIC` time just before the injection.
     pub(super) async fn inject(self, cluster: &Cluster, leader: u64) -> anyhow::Result<Duration> {
         let at = SystemClocks::monotonic();
         match self {

@@ -1,4 +1,4 @@
-//! Thousands of foragers inside the benchmark's process, since that many processes would not fit on one machine.
+//! Runs thousands of foragers inside the benchmark's process, since that many processes would not fit on one machine.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -33,7 +33,7 @@ impl Fleet {
         let parent = if Path::new(IN_MEMORY).is_dir() { IN_MEMORY.into() } else { std::env::temp_dir() };
         let directory = tempfile::Builder::new().prefix("antfarm-fleet-").tempdir_in(parent)?;
         let maximum = getrlimit(Resource::Nofile).maximum;
-        let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }); // a small fleet fits the old limit
+        let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }); // few foragers need no raise
         let queens = cluster.client.servers().iter().map(|server| server.parse());
         let queens: Vec<QueenAddress> = queens.collect::<Result<_, _>>()?;
         let host = Host::this(KeeperCommand::this_program())?;
@@ -70,7 +70,7 @@ impl Fleet {
     pub(super) async fn stop(self) {
         self.foragers.iter().for_each(|(forager, _)| forager.stop());
         for (forager, _) in self.foragers {
-            let _ = forager.wait().await; // the measurement is complete
+            let _ = forager.wait().await; // an error no longer affects the measurement
         }
     }
 }

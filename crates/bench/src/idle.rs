@@ -14,7 +14,7 @@ use super::cluster::{Cluster, Shape, Target};
 use super::cpu::CpuTimes;
 use super::usage::resident_kib;
 
-/// How long the cluster may settle before the measurement starts.
+/// The pause between the cluster becoming healthy and the start of the measurement.
 const SETTLE_TIME: Duration = Duration::from_secs(3);
 
 /// Measure the resource usage of an idle cluster
@@ -44,9 +44,9 @@ struct Report {
 #[derive(Debug, Clone, Copy, Serialize)]
 struct Queen {
     leads: bool,
-    /// Percent of a core.
+    /// The queen's mean CPU use, in percent of one core.
     cpu_percent: f64,
-    /// Resident memory at the end.
+    /// The queen's resident memory at the end of the measurement.
     resident_mib: f64,
 }
 

@@ -1,4 +1,5 @@
-//! `antfarm bench latency`: how long one node takes on an idle cluster, and how soon nodes start at a constant rate.
+//! `antfarm bench latency`: the latency of one node on an idle cluster, and the delay from ready to started under a
+//! constant load.
 
 mod percentiles;
 mod stages;
@@ -72,7 +73,7 @@ impl Latency {
 }
 
 impl Report {
-    /// `runs` must not be empty.
+    /// Computes the medians of `runs`, which must not be empty.
     fn new(rate: u32, runs: Vec<Run>) -> Self {
         let median = Run {
             round_trip: Percentiles::median(&runs.iter().map(|run| run.round_trip)),

@@ -1,7 +1,7 @@
 //! `antfarm bench`: local benchmarks of the pure scheduler and of clusters of real processes.
 //!
 //! ```text
-//!  antfarm bench ──┬── Farm: antfarm queen run × 3, antfarm forager run × N      real processes, default settings
+//!  antfarm bench ──┬── Cluster: antfarm queen run × 3, antfarm forager run × N   real processes, default settings
 //!                  ├── Load: submits graphs at a constant rate                   a client like any other
 //!                  └── one module for each measurement; times are taken here, from outside, on CLOCK_MONOTONIC
 //! ```
@@ -66,7 +66,8 @@ enum Command {
 }
 
 impl Bench {
-    /// Runs the benchmark and prints its report. The current executable must be `antfarm`: it is started as the daemons.
+    /// Runs the benchmark and prints its report. The current executable must be `antfarm`, because the benchmark runs
+    /// it as the queens and foragers.
     #[inline(never)]
     pub fn run(&self, global: &Global, console: &Console) -> anyhow::Result<Exit> {
         if self.binary.is_some() && matches!(self.command, Command::Apply(_) | Command::Core(_)) {

@@ -12,7 +12,7 @@ use tokio::time::{MissedTickBehavior, interval};
 /// The number of graphs submitted per second. Each graph has one array node.
 const GRAPHS_PER_SECOND: u32 = 20;
 
-/// The most submissions in flight. At this limit, as during an election, the load waits.
+/// The maximum number of submissions in flight. The load pauses at this limit, for example during an election.
 const MAX_IN_FLIGHT: usize = 256;
 
 /// A background load that runs until it is dropped.
@@ -25,7 +25,8 @@ impl Load {
         Self::of(client, GRAPHS_PER_SECOND, move |_| json!({"each": {"tool": "noop", "array": {"count": nodes}}}))
     }
 
-    /// Starts a load of `graphs_per_second` graphs per second. `nodes` builds each from its sequence number.
+    /// Starts a load of `graphs_per_second` graphs per second. `nodes` returns a graph's nodes, given its sequence
+    /// number.
     pub(super) fn of(client: Client, graphs_per_second: u32, nodes: impl Fn(u64) -> Value + Send + 'static) -> Self {
         Self(tokio::spawn(submit_at_rate(client, graphs_per_second, nodes)))
     }
@@ -47,7 +48,7 @@ async fn submit_at_rate(client: Client, graphs_per_second: u32, nodes: impl Fn(u
         let client = client.clone();
         let graph = json!({"id": format!("load-{number}"), "nodes": nodes(number)});
         tokio::spawn(async move {
-            // A failed submission only lowers the load briefly, which the assignment rates show.
+            // Ignore a failed submission: it only lowers the load briefly.
             let _ = client.submit(graph.to_string(), "application/json").await;
             drop(permit);
         });

@@ -11,7 +11,7 @@ pub(super) struct Range {
 }
 
 impl Range {
-    /// Needs at least one measurement. For an even count, the median is the upper of the two middle values.
+    /// Summarizes `measurements`, which must not be empty. For an even count, the median is the upper middle value.
     pub(super) fn of(measurements: impl IntoIterator<Item = f64>) -> Self {
         let mut all: Vec<f64> = measurements.into_iter().collect();
         all.sort_by(f64::total_cmp);

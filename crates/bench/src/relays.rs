@@ -12,28 +12,28 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
-/// The most bytes that are forwarded in one piece.
+/// The maximum number of bytes that a relay reads and forwards at once.
 const PIECE_BYTES: usize = 64 << 10;
 
-/// Pieces in flight in one direction of a connection.
+/// The maximum number of delayed reads that a relay buffers in each direction of a connection.
 const MAX_DELAYED_PIECES: usize = 256;
 
-/// The most bytes that are read to find the sender in a hello message.
+/// The maximum number of bytes that a relay reads to find the sender's id in the hello message that opens a connection.
 const MAX_HELLO_BYTES: usize = 4 << 10;
 
-/// The bytes of a hello before the cluster name: the frame's length and checksum, the payload's kind and version, the
-/// magic number, and the protocol version, which fits in one byte.
+/// The offset of the cluster name in a hello message. It follows the frame's length and checksum, the payload's kind
+/// and version, the magic number, and the one-byte protocol version.
 const NAME_OFFSET: usize = 8 + 3 + 8 + 1;
 
-/// The relays of a cluster. Dropping it ends all connections through them.
+/// The relays of a cluster. Dropping this value closes all connections through them.
 pub(super) struct Relays {
     isolated: watch::Sender<Option<u64>>,
     _tasks: JoinSet<()>,
 }
 
 impl Relays {
-    /// Starts one relay per member, in order of member id from 1. Each forwards from the first address of its pair to
-    /// the second, with a `delay` in each direction.
+    /// Starts one relay per member, in order of member id from 1. Each pair in `addresses` is the relay's listen
+    /// address and the queen's. `delay` is added in each direction.
     pub(super) async fn start(addresses: &[(String, String)], delay: Duration) -> anyhow::Result<Self> {
         let isolated = watch::Sender::new(None);
         let mut tasks = JoinSet::new();

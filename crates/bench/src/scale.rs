@@ -47,7 +47,7 @@ pub(super) struct Scale {
     open: u32,
 }
 
-/// The results. Each range gives the median, minimum and maximum across the queens.
+/// The benchmark's results. Each range gives the median, minimum and maximum across the queens.
 #[derive(Debug, Serialize)]
 struct Report {
     open: u32,
@@ -132,8 +132,8 @@ async fn of_each(cluster: &Cluster, metric: &str) -> anyhow::Result<Vec<f64>> {
     Ok(values)
 }
 
-/// Grows the log, but not the state, until every queen has written two more snapshots. The first of the two may have
-/// begun before this call.
+/// Grows the log, but not the state, until every queen has written two more snapshots. One would not suffice, because
+/// it may have begun before this call.
 async fn cause_snapshots(cluster: &Cluster) -> anyhow::Result<()> {
     let written = || of_each(cluster, "antfarm_snapshot_seconds_count");
     let before = written().await?;

@@ -29,7 +29,8 @@ use crate::usage::resident_kib;
 const RETENTION: Span = Span::from_secs(20);
 const GRAPHS_PER_SECOND: u32 = 20;
 
-/// The faults, injected in rotation. Only a kill replaces a process, so each queen lives long enough to show a leak.
+/// The faults, injected in rotation. Only one in four is a kill, so that queen processes live long enough to reveal a
+/// leak.
 const FAULTS: [Mode; 4] = [Mode::Pause, Mode::Transfer, Mode::Pause, Mode::Kill];
 
 const PROBE_INTERVAL: Duration = Duration::from_millis(100);
@@ -49,7 +50,8 @@ pub(super) struct Soak {
     seconds: u32,
 }
 
-/// The measurements of one round. Memory and descriptor counts are those of the largest process of each kind.
+/// The measurements of one round. Memory is that of the largest queen and the largest forager, and `descriptors` is the
+/// highest count of any of them.
 #[derive(Debug, Serialize)]
 struct Round {
     queen_kib: u32,
@@ -57,7 +59,7 @@ struct Round {
     /// The total size of all data directories.
     disk_kib: u64,
     descriptors: usize,
-    /// From the submission of one node to its result.
+    /// The time from the submission of one node to its result.
     latency: Spread,
 }
 
@@ -139,7 +141,7 @@ fn mixed_work(number: u64) -> Value {
     }
 }
 
-/// The total size of the files under `path`. Files that disappear during the scan count as empty.
+/// The disk usage of the files under `path`. Files that disappear during the scan are skipped.
 fn disk_bytes(path: &Path) -> u64 {
     let below = fs::read_dir(path).into_iter().flatten().flatten().map(|entry| disk_bytes(&entry.path()));
     below.sum::<u64>() + fs::symlink_metadata(path).map_or(0, |file| file.blocks() * 512)

@@ -17,9 +17,9 @@ pub(super) struct Usage {
     pub(super) foragers: Duration,
     /// The CPU time of the benchmark's own process.
     pub(super) client: Duration,
-    /// Syncs of the logs of all queens.
+    /// The number of log syncs, summed over all queens.
     pub(super) fsyncs: f64,
-    /// The bytes that those syncs made durable.
+    /// The log bytes synced, summed over all queens.
     pub(super) fsynced_bytes: f64,
 }
 
@@ -58,7 +58,7 @@ pub(super) fn resident_kib(pid: i32) -> anyhow::Result<u32> {
     line.trim().trim_end_matches(" kB").parse().context("its VmRSS is not a number of kB")
 }
 
-/// A queen's metrics.
+/// Fetches a queen's metrics in the Prometheus text format.
 pub(super) async fn metrics(client: &Client) -> anyhow::Result<String> {
     Ok(client.ask(&Ask::read("/metrics")).await?.text())
 }

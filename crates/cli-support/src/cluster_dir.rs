@@ -24,10 +24,10 @@ use anyhow::Context;
 
 use crate::exit::Stop;
 
-/// The permissions of keys and tokens.
+/// The file mode of private keys and tokens.
 const SECRET: u32 = 0o600;
 
-/// The permissions of all other files.
+/// The file mode of files without secrets, such as certificates.
 pub const PUBLIC: u32 = 0o644;
 
 const TOKEN_PREFIX: &str = "export ANTFARM_TOKEN=";
@@ -42,7 +42,7 @@ impl ClusterDir {
         self.0.join("ca.pem")
     }
 
-    /// The file that configures the operator's shell.
+    /// The path of `client.env`, a shell script that exports the cluster's addresses, CA and token.
     pub fn client_env(&self) -> PathBuf {
         self.0.join("client.env")
     }
@@ -78,7 +78,7 @@ impl ClusterDir {
         self.0.join("issuer.pem")
     }
 
-    /// Loads the issuer, with the key in `key` or else the stored one.
+    /// Loads the signing CA. `key` is the path of its private key; `None` uses `issuer-key.pem`.
     pub fn issuer(&self, key: Option<&Path>) -> anyhow::Result<Authority> {
         let stored = self.0.join("issuer-key.pem");
         if key.is_none() && !stored.exists() {
@@ -140,14 +140,15 @@ pub fn new_secret() -> TokenSecret {
     TokenSecret::from_random(rand::random())
 }
 
-/// Turns on TLS and tokens in the options of a queen whose configuration lies in a host's directory.
+/// Enables TLS and tokens in a queen's options, with `token` as the bootstrap token. The TLS paths are relative to the
+/// host's directory.
 pub fn secure_queen(options: &mut QueenOptions, token: &str) {
     [options.tls_ca, options.tls_cert, options.tls_key] = tls_paths("queen");
     options.auth_enabled = true;
     options.bootstrap_token_sha256 = Some(TokenHash::of(token.as_bytes()).to_string());
 }
 
-/// The options of a forager whose configuration lies in a host's directory.
+/// Forager options with TLS enabled. The TLS paths are relative to the host's directory.
 pub fn secure_forager() -> ForagerOptions {
     let (mut options, mut tls) = (ForagerOptions::default(), ForagerTls::default());
     [tls.ca, tls.cert, tls.key] = tls_paths("forager");
@@ -159,7 +160,7 @@ fn tls_paths(role: &str) -> [Option<PathBuf>; 3] {
     ["ca.pem", "cert.pem", "key.pem"].map(|file| Some(Path::new(role).join(file)))
 }
 
-/// `queen` or `forager`.
+/// The name of an identity's role: `queen` or `forager`.
 pub fn role(identity: &Identity) -> &'static str {
     match identity {
         Identity::Queen(_) => "queen",
@@ -167,7 +168,7 @@ pub fn role(identity: &Identity) -> &'static str {
     }
 }
 
-/// Loads a CA from its two files.
+/// Loads a CA from its certificate chain file and its private key file.
 pub fn load_authority(chain: &Path, key: &Path) -> anyhow::Result<Authority> {
     let invalid = |why| Stop::usage(format!("{} and {}: {why}", chain.display(), key.display()));
     Authority::load(&read(chain)?, &read(key)?).map_err(invalid)

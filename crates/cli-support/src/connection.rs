@@ -14,7 +14,7 @@ use crate::runtime;
 /// How long to wait for a first response before printing a notice.
 const NOTICE_DELAY: Duration = Duration::from_secs(1);
 
-/// Runs a command that needs a cluster.
+/// Creates a client from the global options and runs `command` with it. Prints a notice if no queen responds at first.
 pub fn with(global: &Global, command: impl AsyncFnOnce(Client) -> anyhow::Result<Exit>) -> anyhow::Result<Exit> {
     runtime::block_on(async {
         let client = client(global, &global.server)?;

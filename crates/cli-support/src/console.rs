@@ -33,7 +33,8 @@ struct Settings {
     is_closed: AtomicBool,
 }
 
-/// Ends a command whose only remaining work is to print to a closed pipe. The process exits quietly with status 0.
+/// The error that ends a command when standard output is closed and only printing remains. The process then exits
+/// quietly with status 0.
 #[derive(Debug, thiserror::Error)]
 #[error("standard output is closed")]
 pub struct OutputClosed;
@@ -61,7 +62,7 @@ impl Console {
         self.0.is_terminal
     }
 
-    /// Writes a result: one JSON document on one line, or text for people.
+    /// Prints a command's result: `value` as one line of JSON with `--json`, and otherwise the output of `text`.
     pub fn result<T: Serialize>(&self, value: &T, text: impl FnOnce() -> String) -> anyhow::Result<()> {
         if !self.0.json {
             return self.print(&text());
@@ -70,7 +71,8 @@ impl Console {
         self.write(&format!("{}\n", escape::flattened(&json)))
     }
 
-    /// Writes to standard output. A closed pipe discards the text, so the command finishes and returns its real status.
+    /// Escapes `text` and writes it to standard output. A closed pipe is not an error, so that the command still
+    /// finishes and returns its real exit status.
     pub fn print(&self, text: &str) -> anyhow::Result<()> {
         self.write(&escape::text(text))
     }

@@ -17,17 +17,17 @@ pub fn text(text: &str) -> String {
     escaped
 }
 
-/// Also escapes line breaks, so that the text cannot forge another line.
+/// Escapes control characters including line breaks, so that the text cannot forge another line.
 pub fn line(line: &str) -> String {
     text(line).replace('\n', "\\n")
 }
 
-/// Puts a table cell or a JSON document on one line. In JSON the replaced whitespace occurs only between tokens.
+/// Replaces line breaks and tabs with spaces, and escapes other control characters. A JSON document keeps its value.
 pub fn flattened(value: &str) -> String {
     text(&value.replace(['\n', '\r', '\t'], " "))
 }
 
-/// Indents continuation lines, so that they cannot pass for lines of the surrounding summary.
+/// Escapes `value` and indents its continuation lines, so that they cannot be mistaken for the surrounding output.
 pub fn indented(value: &str) -> String {
     text(value).replace('\n', "\n    ")
 }

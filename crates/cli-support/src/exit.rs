@@ -9,17 +9,17 @@ use antfarm_client::ClientError;
 pub enum Exit {
     /// Success.
     Done,
-    /// The command failed, or its subject (such as a graph) did.
+    /// The command failed, or the graph or drill that it reports on failed.
     Failed,
-    /// A transient failure, so a retry is safe. This is `EX_TEMPFAIL`, with which tools ask foragers for a retry.
+    /// A transient failure that is safe to retry. The status is `EX_TEMPFAIL`, which makes a forager retry a tool.
     Temporary,
-    /// A fence refused the attempt. Tools report this to foragers with the same status.
+    /// The attempt's fencing token is stale. A tool reports this to its forager by exiting with the same status.
     Fenced,
     /// The command line or an input file is invalid.
     Usage,
-    /// The cluster refused: invalid, conflict, forbidden, overloaded.
+    /// The cluster refused the request, for example as invalid, conflicting or forbidden, or because of overload.
     Refused,
-    /// No leader answered, or the outcome is unknown; a retry is safe.
+    /// No leader responded, or the outcome is unknown; a retry is safe.
     Unknown,
 }
 
@@ -66,27 +66,27 @@ pub struct Stop {
 }
 
 impl Stop {
-    /// The command line or an input file is invalid.
+    /// An error for an invalid command line or input file (exit status 2).
     pub fn usage(message: impl Into<String>) -> anyhow::Error {
         Self { exit: Exit::Usage, message: message.into() }.into()
     }
 
-    /// No leader responded, or the outcome is unknown.
+    /// An error for a request that reached no leader, or whose outcome is unknown (exit status 3).
     pub fn unknown(message: impl Into<String>) -> anyhow::Error {
         Self { exit: Exit::Unknown, message: message.into() }.into()
     }
 
-    /// A transient failure, which is safe to retry.
+    /// An error for a transient failure that is safe to retry (exit status 75).
     pub fn temporary(message: impl Into<String>) -> anyhow::Error {
         Self { exit: Exit::Temporary, message: message.into() }.into()
     }
 
-    /// A newer attempt has already passed the fence.
+    /// An error for an attempt whose fencing token is stale (exit status 76).
     pub fn fenced(message: impl Into<String>) -> anyhow::Error {
         Self { exit: Exit::Fenced, message: message.into() }.into()
     }
 
-    /// The request was refused.
+    /// An error for a refused request (exit status 4).
     pub fn refused(message: impl Into<String>) -> anyhow::Error {
         Self { exit: Exit::Refused, message: message.into() }.into()
     }
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn each_outcome_has_its_own_exit_status() {
+    fn each_kind_of_error_maps_to_its_exit_status() {
         let problem = Problem {
             r#type: "urn:antfarm:problem:conflict".to_owned(),
             title: String::new(),

@@ -27,7 +27,7 @@ pub async fn unless_interrupted<T>(console: &Console, message: &str, wait: impl 
 pub struct Interrupts(watch::Receiver<u32>);
 
 impl Interrupts {
-    /// Starts counting. This replaces the signals' default action of ending the process.
+    /// Starts counting SIGINT and SIGTERM. From then on, these signals no longer terminate the process.
     pub fn listen() -> anyhow::Result<Self> {
         let handled = "cannot handle SIGINT and SIGTERM";
         let mut interrupt = signal(SignalKind::interrupt()).context(handled)?;
@@ -45,7 +45,7 @@ impl Interrupts {
         Ok(Self(receiver))
     }
 
-    /// Whether there was an interrupt.
+    /// Whether SIGINT or SIGTERM has been received.
     pub fn any(&self) -> bool {
         *self.0.borrow() > 0
     }
@@ -55,7 +55,7 @@ impl Interrupts {
         let mut receiver = self.0.clone();
         async move {
             if receiver.wait_for(|now| *now >= count).await.is_err() {
-                std::future::pending::<()>().await; // the runtime is shutting down, so no more will arrive
+                std::future::pending::<()>().await; // the runtime is shutting down, so no more signals will arrive
             }
         }
     }

@@ -1,7 +1,7 @@
 //! Log settings shared by the daemons and the commands that start them.
 
-/// The default for `RUST_LOG`. openraft is verbose at `info`, and warns about an absent peer at every heartbeat. Our
-/// transport logs each disconnect and reconnect once instead.
+/// The default for `RUST_LOG`. It hides openraft's records below `error`, because openraft is verbose and warns about
+/// an absent peer at every heartbeat. The Raft transport logs each disconnect and reconnect once instead.
 pub const LOG: &str = "info,openraft=error";
 
 /// If this variable is set, each log line begins with `CLOCK_MONOTONIC` in microseconds, so that the logs of processes

@@ -60,7 +60,7 @@ fn length(cell: &str) -> usize {
     cell.chars().count()
 }
 
-/// One name and value per line, with the values aligned. Ends with a line break.
+/// Formats one name and value per line, with the values aligned. The text ends with a line break.
 pub fn fields(fields: &[(&str, String)]) -> String {
     let width = fields.iter().map(|(name, _)| length(name)).max().unwrap_or(0);
     let mut text = String::new();
@@ -82,7 +82,7 @@ pub fn lines(texts: impl IntoIterator<Item = String>) -> String {
     lines
 }
 
-/// At most `most` characters, with `…` for the rest.
+/// Truncates `text` to at most `most` characters. Truncated text ends with `…`.
 pub fn shortened(text: &str, most: usize) -> String {
     if length(text) <= most {
         return text.to_owned();
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn field_values_are_aligned() {
+    fn a_field_list_aligns_its_values_including_continuation_lines() {
         let text = fields(&[("state", "failed".to_owned()), ("why", "one\ntwo".to_owned()), ("x", String::new())]);
         let expected = expect![[r"
             state  failed

@@ -7,15 +7,15 @@ use antfarm_model::{Manifest, Span, ToolLimits};
 /// A tool's manifest for the cluster, and the command that a forager runs for it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Tool {
-    /// Its name, cost class, effect class, timeout and retries.
+    /// The tool's name, cost class, effect class, timeout and retries.
     pub manifest: Manifest,
-    /// By how much a guarded attempt may outlive its lease.
+    /// How long a guarded attempt may keep running after its forager's lease has expired.
     pub disconnect_grace: Option<Span>,
-    /// Its cluster-wide limits.
+    /// The tool's cluster-wide concurrency and rate limits.
     pub limits: ToolLimits,
     /// The program and its arguments, or `None` if the file has only the manifest.
     pub command: Option<Vec<String>>,
-    /// The other keys that control how the program runs.
+    /// The options for running the program, such as its environment and working directory.
     pub options: ProgramOptions,
 }
 

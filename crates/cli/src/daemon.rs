@@ -49,7 +49,7 @@ pub(crate) struct DaemonArgs {
 
 /// The text of a configuration, with its overrides.
 pub(crate) struct ConfigText {
-    /// The name of its source, for messages.
+    /// The file's path, or `standard input`, for messages.
     pub(crate) name: String,
     pub(crate) text: String,
     pub(crate) overrides: Vec<(String, String)>,
@@ -168,7 +168,7 @@ impl ConfigText {
         self.invalid_error(&ConfigError::Toml(self.locate(&why)))
     }
 
-    /// Adds the line of the key that an error or warning names.
+    /// Prefixes an error or warning with the line number of the configuration key that it names.
     pub(crate) fn locate(&self, message: &str) -> String {
         toml_lines::locate(&self.text, message, &self.overrides)
     }
@@ -230,7 +230,7 @@ impl Orphaned {
     pub(crate) async fn wait(&mut self) {
         match &mut self.0 {
             Some(receiver) => {
-                let _ = receiver.await; // the watcher always sends before it ends
+                let _ = receiver.await; // the thread that reads standard input always sends first
             }
             None => std::future::pending().await,
         }
@@ -245,8 +245,8 @@ pub(crate) fn raise_open_files() -> u64 {
     now.unwrap_or(u64::MAX)
 }
 
-/// The number of consensus threads. The state machine may block one and a snapshot another, which leaves one free. More
-/// would only add wake-ups.
+/// The number of consensus threads. The state machine can block one thread and a snapshot another, so three keep one
+/// free for Raft. More threads would only add wake-ups.
 const CONSENSUS_THREADS: usize = 3;
 
 /// A dedicated runtime for consensus, so that a queen's other work cannot delay a heartbeat or a vote.
@@ -274,7 +274,7 @@ impl Drop for ConsensusThreads {
     }
 }
 
-/// Reads `key=value`.
+/// Parses a `KEY=VALUE` argument.
 pub(crate) fn key_and_value(text: &str) -> Result<(String, String), String> {
     match text.split_once('=') {
         Some((key, value)) if !key.is_empty() => Ok((key.to_owned(), value.to_owned())),
@@ -302,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn overrides_take_precedence_over_the_file() {
+    fn set_options_take_precedence_over_the_config_file() {
         let overrides = [("slots", "4"), ("class_slots.model", "1"), ("kill_grace", "5s"), ("labels.a", "\"b\"")];
         let overrides = overrides.map(|(key, value)| (key.to_owned(), value.to_owned())).to_vec();
         let text = ConfigText { name: "f.toml".to_owned(), text: "slots = 8\nname = \"f\"\n".to_owned(), overrides };

@@ -129,7 +129,7 @@ impl Dev {
         daemon::block_on(self.run_cluster(&layout, &tools, (submissions, backup), global, console))
     }
 
-    /// Refuses a graph whose `run` nodes would wait forever.
+    /// Refuses a graph with `run` nodes unless `--allow-shell` is set, because those nodes would wait forever.
     fn check_shell(&self, submissions: &[Submission]) -> anyhow::Result<()> {
         if self.allow_shell || self.foragers == 0 {
             return Ok(());
@@ -200,7 +200,7 @@ impl Dev {
     }
 }
 
-/// The folder of a cluster: the user's, or one that is removed at the end.
+/// The cluster's directory: either `--dir`, which is kept, or a temporary directory.
 enum Folder {
     Kept(PathBuf),
     Temporary(TempDir),

@@ -44,7 +44,7 @@ pub(crate) enum FenceError {
         folder.display(), folder::MARKER, folder.display()
     )]
     NoFences {
-        /// The folder.
+        /// The path that was given as the fence directory.
         folder: PathBuf,
     },
 

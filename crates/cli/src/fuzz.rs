@@ -10,7 +10,7 @@ use crate::input::wfformat::{Conversion, is_wfformat};
 const FOLDER: &str = env!("CARGO_MANIFEST_DIR");
 
 #[test]
-fn files_of_tools() {
+fn fuzzed_tools_files_parse_without_panic_in_bounded_memory() {
     Target::new(FOLDER, "files_of_tools")
         .sample(include_str!("../../../examples/tools.toml"))
         .sample("[tools.count]\ncommand = [\"wc\", \"-w\"]\ncost_class = \"cpu\"\nbackoff = { max = \"10s\" }\n")
@@ -29,7 +29,7 @@ fn files_of_tools() {
             "retries = 5000",
             "\\u0000",
         ])
-        // The TOML parser's memory per input byte: its tokens, its tree and the strings in it.
+        // Allow 400 bytes of memory per input byte, for the TOML parser's tokens, tree and strings.
         .takes(400)
         .dense(|elements| format!("a = [{}]", "1,".repeat(elements)).into())
         .dense(|elements| format!("tools = {{ {} }}", "a = 1,".repeat(elements)).into())
@@ -37,7 +37,7 @@ fn files_of_tools() {
 }
 
 #[test]
-fn workflows_of_others() {
+fn fuzzed_wfformat_workflows_are_rejected_or_convert_to_valid_json() {
     let conversion = Conversion {
         id: None,
         time_scale: 0.0, // accepts tasks without a runtime

@@ -20,8 +20,9 @@ use antfarm_cli_support::{connection, console, escape, exit, interrupts, table};
 use cli::Cli;
 use exit::Exit;
 
-/// Faster than the system allocator for small allocations from many threads (docs/decisions/0008-jemalloc.md).
-#[cfg(not(test))] // tests count what decoders take, by an allocator of their own
+/// jemalloc, which is faster than the system allocator for small allocations from many threads
+/// (docs/decisions/0008-jemalloc.md).
+#[cfg(not(test))] // fuzz tests install their own allocator to measure memory use
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 

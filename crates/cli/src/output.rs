@@ -1,4 +1,4 @@
-//! What several commands print: progress, outcomes, hints and excerpts.
+//! Output that several commands share: progress, outcomes, hints and log excerpts.
 
 pub(crate) mod excerpt;
 pub(crate) mod hints;

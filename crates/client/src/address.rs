@@ -61,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_server_may_be_written_with_or_without_its_scheme() {
+    fn a_server_address_is_accepted_with_or_without_its_scheme() {
         for text in ["http://127.0.0.1:7101", "127.0.0.1:7101", " http://127.0.0.1:7101/ "] {
             assert_eq!(server("http://", text).as_deref(), Ok("127.0.0.1:7101"));
         }

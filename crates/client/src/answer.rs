@@ -38,7 +38,8 @@ impl Answer {
         String::from_utf8_lossy(&self.body).into_owned()
     }
 
-    /// The problem document of an error response, or `None` on success. Any other error body is wrapped in a problem.
+    /// The problem document (RFC 9457) of an error response, or `None` on success. An error body in another format is
+    /// wrapped in a problem document.
     pub(crate) fn problem(&self) -> Option<Problem> {
         if self.status.is_success() {
             return None;

@@ -32,7 +32,7 @@ impl Client {
     /// Starts a backup that holds every write acknowledged so far. With `stale`, the first queen that responds sends its
     /// own state, which needs no quorum.
     pub async fn backup(&self, stale: bool) -> Result<BackupStream, ClientError> {
-        // Send an ordinary request first, because it reports a wrong address or CA with a better error.
+        // Send a health check first, because an ordinary request gives a clearer error for a wrong address or CA.
         self.ask(&Ask::read(Operation::Health.path())).await?;
         let ask = Ask::read([Operation::Backup.path(), if stale { "?consistency=stale" } else { "" }].concat());
         let deadline = Instant::now() + self.timeout;

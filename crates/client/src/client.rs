@@ -90,7 +90,7 @@ impl Client {
         Ok(Self { transport, scheme, servers: servers.into(), timeout, preferred: Arc::default() })
     }
 
-    /// `http://` or `https://`.
+    /// The URL scheme of the queens: `http://` or `https://`.
     pub fn scheme(&self) -> &'static str {
         self.scheme
     }
@@ -105,7 +105,8 @@ impl Client {
         self.transport.has_answered()
     }
 
-    /// Sends a request until a queen gives a final answer. A write takes effect at most once.
+    /// Sends a request, and retries it until a queen returns a final response or the timeout passes. A write takes
+    /// effect at most once.
     ///
     /// To repeat a write across calls, put your own `Idempotency-Key` into its headers.
     pub async fn ask(&self, ask: &Ask) -> Result<Answer, ClientError> {
@@ -128,7 +129,8 @@ impl Client {
         answer.problem().map_or(Ok(answer), |problem| Err(ClientError::Refused(problem)))
     }
 
-    /// Returns the final response and the index of the queen that sent it. Also updates the preferred queen.
+    /// Sends a request to the queens, starting with `first`, until one returns a final response. Returns that response
+    /// and the queen's index, and updates the preferred queen.
     pub(crate) fn find<'a>(
         &'a self,
         ask: &'a Ask,
@@ -164,7 +166,7 @@ impl Client {
         self.ask(&Ask::change(Method::DELETE, path)).await.map(|_| ())
     }
 
-    // Graphs.
+    // Requests about graphs.
 
     /// Submits a graph; `kind` is the media type of the document: `application/json`, `application/yaml` or
     /// `application/x-ndjson`.
@@ -209,7 +211,8 @@ impl Client {
         self.post(path(Operation::ResumeGraph, &[id]), &json!({})).await
     }
 
-    /// Runs a finished graph again, keeping what succeeded. Set `run`, so that a resent request cannot start two runs.
+    /// Reruns the nodes of a finished graph that did not succeed. Set `request.run`, so that a resent request cannot
+    /// start two runs.
     pub async fn retry(&self, id: &str, request: &RetryRequest) -> Result<RetriedGraph, ClientError> {
         self.post(path(Operation::RetryGraph, &[id]), request).await
     }
@@ -224,7 +227,7 @@ impl Client {
         self.read(paged(page, &path(Operation::ListResults, &[id]))).await
     }
 
-    // Nodes.
+    // Requests about nodes.
 
     /// Lists nodes in submission order. With a state filter, lists individual instances.
     pub async fn nodes(&self, graph: &str, page: &Page) -> Result<NodePage, ClientError> {
@@ -279,7 +282,7 @@ impl Client {
         self.post(path(Operation::DecideNode, &[graph, node]), ruling).await
     }
 
-    // Foragers.
+    // Requests about foragers.
 
     /// Lists foragers in registration order.
     pub async fn foragers(&self, page: &Page) -> Result<ForagerPage, ClientError> {
@@ -311,7 +314,7 @@ impl Client {
         self.post(path(Operation::UndrainForager, &[name]), &json!({})).await
     }
 
-    // The cluster.
+    // Requests about the cluster and its members.
 
     /// Like [`Client::cluster`], with the feature level and each member's version.
     pub async fn cluster_status(&self) -> Result<ClusterStatus, ClientError> {

@@ -31,7 +31,8 @@ pub enum ClientError {
 }
 
 impl ClientError {
-    /// Turns a refusal with `status`, which an older queen returns for a route that it lacks, into an upgrade hint.
+    /// Replaces a refusal that has the HTTP status `status` with a hint to upgrade. `status` is what an older queen
+    /// returns for a route that it lacks.
     pub(crate) fn or_old_queen(self, status: u16) -> Self {
         if !matches!(&self, Self::Refused(problem) if problem.status == status) {
             return self;
@@ -41,7 +42,7 @@ impl ClientError {
         Self::Refused(Problem::new(antfarm_api::ProblemType::FeatureLevelTooLow, detail.to_owned()))
     }
 
-    /// The exit code of the command line.
+    /// The exit status that the `antfarm` command uses for this error.
     pub const fn exit_code(&self) -> u8 {
         match self {
             Self::BadServer(_) | Self::NoServer => 2,

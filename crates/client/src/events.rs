@@ -17,7 +17,7 @@ use crate::error::ClientError;
 use crate::sse::{Message, Parser};
 use crate::transport::Ask;
 
-/// A stream that is silent for this long counts as broken, for example because its queen is paused or partitioned.
+/// How long a stream may deliver no data before the client reconnects, as when the queen is paused or partitioned.
 /// Queens send a keep-alive every second.
 const READ_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -27,8 +27,8 @@ const OPEN_TIMEOUT: Duration = Duration::from_secs(1);
 /// The pause after every queen has failed, and the minimum time between two connections.
 const ROUND_PAUSE: Duration = Duration::from_millis(200);
 
-/// How long to keep retrying a queen that is not ready after another queen has refused permanently. The unready queen
-/// may still have the events that the other has dropped.
+/// How long to keep retrying after one queen has refused permanently while another is not ready. The unready queen may
+/// still have the events that the first queen has discarded.
 const RETRY_AFTER_REFUSAL: Duration = Duration::from_secs(5);
 
 /// Maximum size of an error response.
@@ -57,7 +57,8 @@ impl WatchedEvent {
 #[derive(Debug)]
 pub struct EventStream {
     client: Client,
-    /// The log index after which to resume. `None` until a stream without a start index has received its first id.
+    /// The log index after which to resume. For a stream without a start index, it is `None` until the first event id
+    /// arrives.
     since: Option<u64>,
     graph: Option<String>,
     connect_timeout: Duration,
@@ -81,11 +82,11 @@ struct Connection {
     received_at: Instant,
 }
 
-/// The result of a round in which no queen started a stream.
+/// The result of trying every queen once without opening a stream.
 struct FailedRound {
     /// The error to report: the first permanent refusal, or else the last error.
     error: ClientError,
-    /// Whether a queen refused only temporarily.
+    /// Whether any queen refused with a temporary status, 429 or 503.
     try_again: bool,
 }
 
@@ -153,7 +154,8 @@ impl EventStream {
         self.ready.pop_front()
     }
 
-    /// Connects if necessary, or else reads more of the stream, which may only advance the position. Cancel safe.
+    /// Connects if necessary, and otherwise reads more of the stream. A read may advance the position without yielding
+    /// an event. Cancel safe.
     pub(crate) async fn advance(&mut self) -> Result<(), ClientError> {
         let Some(connection) = &mut self.connection else {
             sleep_until(self.reconnect_at).await;
@@ -174,7 +176,8 @@ impl EventStream {
         Ok(())
     }
 
-    /// Buffers one message. Returns `None` if it violates the protocol.
+    /// Buffers one server-sent message. A message with an id completes a log entry. Returns `None` on a protocol
+    /// violation.
     fn take(&mut self, Message { id, data }: Message) -> Option<()> {
         let partial = &mut self.connection.as_mut()?.partial;
         if let Some(data) = data {
@@ -211,7 +214,7 @@ impl EventStream {
         }
     }
 
-    /// Tries each queen once.
+    /// Tries to open a stream on each queen once, and returns the first that succeeds.
     async fn round(&mut self) -> Result<Connection, FailedRound> {
         let servers = self.client.servers().len();
         let mut failed = FailedRound { error: ClientError::NoServer, try_again: false };
@@ -337,7 +340,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_silent_stream_is_replaced_after_the_timeout() {
+    async fn a_stream_that_stops_sending_is_resumed_on_another_queen_after_the_read_timeout() {
         let mock = MockQueens::default()
             .respond("a:1", MockResponse::stream("id: 5\ndata: 50\n\n").then_stall())
             .respond("b:1", MockResponse::stream("id: 6\ndata: 60\n\n"));
@@ -347,7 +350,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn cancelling_next_does_not_reset_the_silence_timeout() {
+    async fn cancelling_a_call_to_next_does_not_reset_the_read_timeout() {
         let mock = MockQueens::default()
             .respond("a:1", MockResponse::stream("id: 5\n\n").then_stall())
             .respond("b:1", MockResponse::stream("id: 6\ndata: 60\n\n"));

@@ -18,14 +18,14 @@ const FOLDER: &str = env!("CARGO_MANIFEST_DIR");
 /// Peak memory factor of a growing `Vec`: the old buffer plus a new one of twice the size.
 const GROWTH: usize = 3;
 
-/// Memory of a JSON object with one entry: a B-tree node, which has room for eleven entries.
+/// The memory used by a JSON object with one entry: one B-tree node, which has room for eleven entries.
 const MAP_BYTES: usize = 11 * (size_of::<String>() + size_of::<serde_json::Value>()) + 16;
 
 const TOKENS: &[&str] =
     &["{", "}", "[", "]", ",", ":", "null", "\"\"", "\\u0000", "\\ud800", "0", "-1", "1e400", "\"id\":"];
 
 #[test]
-fn event_streams() {
+fn fuzzed_event_streams_parse_the_same_whole_and_in_chunks() {
     let parse = |bytes: &[u8], size: usize| {
         let mut parser = Parser::default();
         let pieces = bytes.chunks(size).map(|piece| parser.take(piece));
@@ -49,7 +49,7 @@ fn event_streams() {
 }
 
 #[test]
-fn documents_of_events() {
+fn fuzzed_event_documents_decode_without_panic_in_bounded_memory() {
     Target::new(FOLDER, "documents_of_events")
         .sample(r#"{"type": "node", "graph": "g", "node": "a", "from": "ready", "state": "assigned", "fence": 7}"#)
         .sample(r#"{"type": "instances", "graph": "g", "from": "ready", "ids": [["a", 1], {"b": null}], "n": -1.5e3}"#)
@@ -67,7 +67,7 @@ fn documents_of_events() {
 }
 
 #[test]
-fn problems() {
+fn fuzzed_error_bodies_become_printable_problems_without_panic() {
     let answer = |bytes: &[u8]| Answer {
         server: "q:1".into(),
         status: StatusCode::CONFLICT,
@@ -90,7 +90,7 @@ fn problems() {
 }
 
 #[test]
-fn answers() {
+fn fuzzed_response_bodies_are_rejected_or_round_trip() {
     fn round_trips<T: Serialize + DeserializeOwned + PartialEq + Debug>(bytes: &[u8]) -> bool {
         let Ok(value) = serde_json::from_slice::<T>(bytes) else { return false };
         let json = serde_json::to_vec(&value).expect("views are JSON");

@@ -108,7 +108,8 @@ impl GraphWatch {
         Ok(self.graph)
     }
 
-    /// A read can be ahead of the stream, so the watch continues until the stream has caught up with it.
+    /// Whether the graph has finished and all its events were returned. A read can show the graph as finished before
+    /// the stream has delivered those events.
     fn is_over(&self) -> bool {
         let has_returned_all = self.events.peek().is_none() && self.events.position() >= Some(self.index);
         self.graph.finished_at.is_some() && (self.has_returned_end || has_returned_all)
@@ -195,7 +196,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn node_events_update_the_counts_and_the_final_event_triggers_a_read() {
+    async fn a_watch_updates_counts_from_node_events_and_rereads_the_graph_when_it_finishes() {
         let events = [
             node_event(11, 1, "waiting", "ready"),
             node_event(12, 2, "waiting", "succeeded"),
@@ -212,7 +213,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn events_covered_by_a_read_are_delivered_but_not_counted_twice() {
+    async fn a_watch_delivers_events_that_its_last_read_reflects_without_counting_them_twice() {
         let events = [
             graph_event(11, "paused"),
             node_event(12, 1, "waiting", "succeeded"),
@@ -248,7 +249,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn after_a_gap_the_watch_rereads_the_graph_and_resumes_from_that_index() {
+    async fn after_missing_events_a_watch_rereads_the_graph_and_resumes_from_that_index() {
         let gone = || MockResponse::new(410, "", r#"{"type": "urn:antfarm:problem:gone", "status": 410}"#);
         let mock = MockQueens::default()
             .respond("a:1", graph_response(10, "running", 3, 0))

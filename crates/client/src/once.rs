@@ -1,7 +1,7 @@
 //! Sends a write so that it takes effect at most once.
 //!
-//! From feature level 3, all copies of a write carry one key, and the cluster applies only the first. Below that, a write
-//! that may have arrived is sent again only if a late copy is harmless.
+//! From feature level 3, all copies of a write carry the same idempotency key, and the cluster applies only the first.
+//! At lower levels, a write that may have arrived is resent only if a late duplicate is harmless.
 
 use antfarm_api::{Operation, ProblemType, RequestKey, headers};
 use antfarm_planted::{Bug, planted};
@@ -13,13 +13,13 @@ use crate::client::Client;
 use crate::error::ClientError;
 use crate::transport::{Ask, Copies};
 
-/// The most idempotency keys for one write. A write that is safe to repeat gets a new key if its key expires in
-/// transit.
+/// The maximum number of idempotency keys for one write. A write that is safe to repeat gets a new key if its key
+/// expires in transit.
 const MAX_KEYS: usize = 3;
 
 impl Client {
-    /// Sends a write so that it takes effect at most once. The future is boxed, so that callers of [`Client::ask`] do
-    /// not compile it again.
+    /// Sends a write so that it takes effect at most once. The future is boxed to keep its code out of every caller of
+    /// [`Client::ask`], which shortens compile times.
     pub(crate) fn write<'a>(&'a self, ask: &'a Ask) -> BoxFuture<'a, Result<Answer, ClientError>> {
         Box::pin(self.write_once(ask))
     }
@@ -64,17 +64,19 @@ impl Client {
         }
     }
 
-    /// Returns a recent position for a new idempotency key (`None` below feature level 3), and the queen to try first.
+    /// Returns a recent cluster position for a new idempotency key (`None` below feature level 3), and the queen to try
+    /// first.
     ///
-    /// Below level 3, a write that is not safe to repeat bypasses the cache, so that this request finds a responsive
-    /// queen.
+    /// Below level 3, a write that is not safe to repeat can be sent only once. The cached position is then skipped, so
+    /// that the position request finds a responsive queen for the write.
     async fn position(&self, is_safe: bool, deadline: Instant) -> Result<(Option<u64>, usize), ClientError> {
         if let Some(known) = self.transport.recent_position().filter(|known| known.position.is_some() || is_safe) {
             return Ok((known.position, self.preferred()));
         }
         let (ask, requested_at) = (Ask::read(Operation::ShowPosition.path()), Instant::now());
         let (answer, server) = self.find(&ask, Copies::Harmless, self.preferred(), deadline).await?;
-        // Treat any refusal as no position. Older queens lack the route, and otherwise the write reports its own error.
+        // Treat a refusal as having no position. Either the queen is too old to have this route, or the write will fail
+        // with its own error.
         let view = answer.json::<antfarm_api::views::PositionView>().ok().filter(|_| answer.status.is_success());
         let position = view.and_then(|view| view.position?.parse().ok());
         self.transport.cache_position(position, requested_at);

@@ -39,7 +39,7 @@ impl Client {
 
     /// Like [`Client::schedule`], with the runs that block the next one.
     pub async fn schedule_report(&self, id: &str) -> Result<ScheduleReport, ClientError> {
-        // Decoded separately, because serde cannot flatten the raw JSON of the graph.
+        // The `blocked_by` field. It is decoded separately, because serde cannot flatten the raw JSON of the graph.
         #[derive(serde::Deserialize)]
         struct Blocked {
             #[serde(default)]
@@ -76,7 +76,8 @@ impl Client {
     }
 }
 
-/// Turns a 404 for an unknown route into an upgrade hint. A queen with these routes names the schedule in each 404.
+/// Turns a 404 for an unknown route into an upgrade hint. A 404 for an unknown schedule is recognized by its text and
+/// left unchanged.
 fn or_unknown_route(error: ClientError) -> ClientError {
     let is_about_schedule = matches!(&error, ClientError::Refused(problem) if problem.detail.contains("no schedule"));
     if is_about_schedule { error } else { error.or_old_queen(StatusCode::NOT_FOUND.as_u16()) }

@@ -50,7 +50,7 @@ impl MockResponse {
         Self { text: format!("HTTP/1.1 200 OK\r\ncontent-type: text/event-stream\r\n\r\n{body}"), then_closes: true }
     }
 
-    /// No response at all.
+    /// Sends no response, and keeps the connection open.
     pub(crate) fn no_response() -> Self {
         Self { text: String::new(), then_closes: false }
     }
@@ -105,7 +105,7 @@ impl MockQueens {
             let _ = write!(summary, " {word}"); // writing to a String cannot fail
         }
         if let Some((_, rest)) = head.split_once("last-event-id: ") {
-            let _ = write!(summary, " {}", rest.split_whitespace().next().unwrap_or_default()); // cannot fail, as above
+            let _ = write!(summary, " {}", rest.split_whitespace().next().unwrap_or_default()); // cannot fail
         }
         let key = head.lines().find_map(|line| line.strip_prefix("idempotency-key: "));
         self.with(|state| (state.requests.push(summary), state.keys.extend(key.map(str::to_owned))));

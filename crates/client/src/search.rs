@@ -15,18 +15,19 @@ use crate::transport::{Ask, Copies, NoAnswer, Transport};
 /// How long to wait for a response before also sending the request to the next queen.
 const HEDGE_DELAY: Duration = Duration::from_millis(300);
 
-/// Once a queen reports `no-quorum`, retries end this long after the first `no-quorum` or `outcome-unknown` response.
-/// If that report took longer to arrive, as on a slow network, its latency is used instead.
+/// How long to keep retrying once a queen reports `no-quorum`, counted from the first `no-quorum` or `outcome-unknown`
+/// response. If the `no-quorum` response itself took longer, as on a slow network, its latency is used instead.
 const AFTER_NO_QUORUM: Duration = Duration::from_secs(2);
 
 /// The pause after a round in which no queen gave a final response.
 pub(crate) const ROUND_PAUSE: Duration = Duration::from_millis(100);
 
-/// A larger body goes to one queen at a time, because copies would compete for the same links.
+/// A request with a body above this size goes to one queen at a time, because parallel copies would compete for
+/// bandwidth.
 const LARGE_BODY_BYTES: usize = 64 << 10;
 
-/// Extra time per byte of a large body, while its queen is alive. Covers upload, forwarding and replication at
-/// 1 Mbit/s.
+/// The extra timeout per byte of a large body, which applies while the queen responds to health probes. It allows for
+/// upload, forwarding and replication at 1 Mbit/s.
 const TIME_PER_BYTE: Duration = Duration::from_micros(24);
 
 /// Interval and timeout of the health probes to a queen that is handling a large request.
@@ -43,7 +44,7 @@ pub(crate) struct Search<'a> {
     deadline: Instant,
     /// Whether the deadline has already been extended once for a long upload.
     was_extended: bool,
-    /// Set when a queen reports that there is no quorum.
+    /// The time at which retries end, set when a queen first reports that there is no quorum.
     no_quorum_until: Option<Instant>,
     first_no_quorum: Option<Instant>,
     may_have_arrived: bool,
@@ -146,7 +147,7 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Tries each queen once, starting the next request only after the previous one has failed.
+    /// Sends a large request to each queen once, starting the next request only after the previous one has failed.
     async fn large_round(&mut self, first: usize) -> Option<(Answer, usize)> {
         let limit = self.within + TIME_PER_BYTE * u32::try_from(self.body_bytes()).unwrap_or(u32::MAX);
         for step in 0..self.servers.len() {
@@ -195,7 +196,7 @@ impl<'a> Search<'a> {
         self.ask.body.as_ref().map_or(0, |(body, _)| body.len())
     }
 
-    /// Returns the answer if it is final, and otherwise records why it is not.
+    /// Returns a queen's response if it is final. Otherwise records the failure and returns `None`.
     fn final_response(&mut self, server: usize, sent_at: Instant, result: Result<Answer, NoAnswer>) -> Option<Answer> {
         match result {
             Ok(answer) => match self.classify(&answer, sent_at.elapsed()) {
@@ -211,7 +212,8 @@ impl<'a> Search<'a> {
                     self.untrusted = Some(format!("{}: {why}", self.servers[server]));
                 }
                 self.may_have_arrived |= may_have_arrived;
-                // A queen's report about the quorum is more useful than a failed connection to another queen.
+                // Keep an earlier report about the quorum as the error, because it is more useful than a failed
+                // connection.
                 if self.first_no_quorum.is_none() {
                     self.last = Some(format!("{}: {why}", self.servers[server]));
                 }
@@ -267,7 +269,8 @@ mod tests {
     use super::*;
     use crate::scripted::{MockQueens, MockResponse};
 
-    /// A mock cluster at feature level 3: its first response is a position for idempotency keys.
+    /// A mock cluster at feature level 3. Its first response is the cluster position, which the client requests before
+    /// a write.
     fn at_level_3() -> MockQueens {
         MockQueens::default().respond("a:1", MockResponse::new(200, "", r#"{"position": "7"}"#))
     }

@@ -73,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn parsing_is_independent_of_chunk_boundaries() {
+    fn event_stream_parsing_is_independent_of_chunk_boundaries() {
         let text = "retry: 500\n\n: alive\nid: 7\n\ndata: {\"a\":1}\r\n\r\nid: 9\ndata:x\ndata: y\n\n";
         let expected = [message(Some("7"), None), message(None, Some("{\"a\":1}")), message(Some("9"), Some("x\ny"))];
         for size in 1..=text.len() {
@@ -85,14 +85,14 @@ mod tests {
     }
 
     #[test]
-    fn a_message_is_returned_only_after_its_blank_line() {
+    fn an_event_stream_message_is_returned_only_after_its_terminating_blank_line() {
         let mut parser = Parser::default();
         assert_eq!(parser.take(b"id: 1\ndata: x\n"), Ok(Vec::new()));
         assert_eq!(parser.take(b"\n"), Ok(vec![message(Some("1"), Some("x"))]));
     }
 
     #[test]
-    fn an_oversized_message_is_rejected() {
+    fn an_event_stream_message_above_the_size_limit_is_rejected() {
         let (mut parser, line) =
             (Parser::default(), [b"data: ".to_vec(), vec![b'x'; 1 << 20], b"\n".to_vec()].concat());
         let fitting = (0..MAX_LINE_BYTES >> 20).take_while(|_| parser.take(&line) == Ok(Vec::new())).count();
@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn an_oversized_line_is_rejected() {
+    fn an_event_stream_line_above_the_size_limit_is_rejected() {
         let mut parser = Parser::default();
         assert_eq!(parser.take(&vec![b'x'; MAX_LINE_BYTES + 1]), Err(LineTooLong));
     }

@@ -66,7 +66,7 @@ impl Client {
         self.read(path(Operation::ShowGraph, &[id])).await
     }
 
-    /// Like [`graph_details`](Self::graph_details), with the results that masking changed.
+    /// Like [`graph_details`](Self::graph_details), and also lists the results in which a secret was masked.
     pub async fn graph_report(&self, id: &str) -> Result<GraphReport, ClientError> {
         self.read(path(Operation::ShowGraph, &[id])).await
     }

@@ -32,7 +32,8 @@ impl Client {
     /// The route replaces the whole tool, so this reads it first. If another client changes the tool between the read
     /// and the write, that change is lost.
     pub async fn put_tool(&self, manifest: &ManifestDocument) -> Result<ManifestDocument, ClientError> {
-        // Untyped, so that the fields of newer queens are kept too. Every queen accepts its own response as a request.
+        // Read the tool as untyped JSON, so that fields that only newer queens know are kept. A queen accepts its own
+        // response as a request.
         let mut tool: Map<String, Value> = match self.read(path(Operation::ShowTool, &[&manifest.name])).await {
             Err(error) if error.is_not_found() => Map::new(),
             read => read?,
@@ -77,7 +78,8 @@ mod tests {
         serde_json::from_value(json!({"name": "t", "cost_class": "io", "retries": 7})).expect("a manifest")
     }
 
-    /// The body that `put_tool` sends to a queen of an earlier release, after this response to its read.
+    /// Returns the body that `put_tool` writes to a queen of an earlier release, given that queen's response to the
+    /// preceding read.
     async fn body_after(read: MockResponse) -> Value {
         let written = MockResponse::new(200, "", &json!(manifest()).to_string());
         let mock = MockQueens::default().respond("a:1", read).respond("a:1", not_found()).respond("a:1", written);

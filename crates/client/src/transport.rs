@@ -22,18 +22,18 @@ use crate::answer::Answer;
 /// Maximum size of a response body.
 const MAX_ANSWER_BYTES: usize = 256 << 20;
 
-/// How long a position is reused for new idempotency keys. On a busy cluster, keys with an older position would expire
-/// sooner.
+/// How long a cached cluster position is used for new idempotency keys. A key built from an older position would expire
+/// sooner on a busy cluster.
 const POSITION_TTL: Duration = Duration::from_secs(2);
 
 /// Whether a request may be resent after an earlier copy may have arrived.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Copies {
-    /// It may be resent, because a late copy is harmless.
+    /// The request may be resent, because a late duplicate is harmless.
     Harmless,
-    /// It may be resent, because the cluster deduplicates it by its key.
+    /// The request may be resent, because the cluster deduplicates it by its idempotency key.
     Keyed,
-    /// It must not be resent.
+    /// The request must not be resent.
     One,
 }
 
@@ -79,7 +79,8 @@ impl Ask {
         Self { body: Some((body.into(), kind)), ..self }
     }
 
-    /// For a planted bug: the same submission under a different graph id. `None` if the body has no id.
+    /// Returns the same submission with a different graph id, or `None` if the body has no id. Only `Bug::AnotherId`, a
+    /// deliberate bug that chaos tests must detect, uses this.
     pub(crate) fn under_another_id(&self) -> Option<Self> {
         let (body, kind) = self.body.as_ref()?;
         let mut document: Value = serde_json::from_slice(body).ok()?;
@@ -114,7 +115,7 @@ impl NoAnswer {
     }
 }
 
-/// Idle connections kept to each queen, so that concurrent requests need no new handshakes.
+/// The maximum number of idle connections kept per queen, so that concurrent requests need no new handshakes.
 const MAX_IDLE: usize = 64;
 
 type Sender = SendRequest<Full<Bytes>>;
@@ -122,10 +123,10 @@ type Sender = SendRequest<Full<Bytes>>;
 /// Idle connections by address, the most recently used last.
 type IdleConnections = BTreeMap<String, Vec<Sender>>;
 
-/// The cluster's latest position for request keys.
+/// The cached cluster position, from which new idempotency keys are built.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ReportedPosition {
-    /// `None` below feature level 3.
+    /// The position, or `None` if the cluster is below feature level 3 and has no idempotency keys.
     pub(crate) position: Option<u64>,
     requested_at: Instant,
 }
@@ -170,7 +171,8 @@ impl Transport {
         {
             return Err(NoAnswer::sent(&problem));
         }
-        // The proxy may have forwarded the request before it failed.
+        // Treat a gateway error as a request that may have arrived, because the proxy may have forwarded it before
+        // failing.
         answer.gateway_error().map_or(Ok(answer), |why| Err(NoAnswer::sent(&why)))
     }
 
@@ -218,7 +220,8 @@ impl Transport {
         let kept = self.lock_idle().get_mut(server).and_then(Vec::pop);
         let mut was_sent = false;
         if let Some(mut sender) = kept.filter(SendRequest::is_ready) {
-            // If this idle connection has died unnoticed, the other idle connections to the queen may be dead too.
+            // Close the queen's other idle connections unless this request gets a response: if this connection has died
+            // unnoticed, they may have too.
             let drop_idle = DropIdle { transport: self, server };
             match sender.try_send_request(self.request(server, ask)?).await {
                 Ok(response) => {
@@ -283,7 +286,7 @@ impl Transport {
     }
 }
 
-/// Closes the idle connections to a queen when it is dropped.
+/// A guard that closes all idle connections to a queen when the guard is dropped.
 struct DropIdle<'a> {
     transport: &'a Transport,
     server: &'a str,

@@ -132,7 +132,7 @@ async fn calls(env: Env, net: Net, manifest: &ManifestDocument, submitted: Submi
 }
 
 #[test]
-fn states_can_be_built_assigned_matched_and_moved_as_strings() {
+fn the_state_field_of_release_0_1_0_remains_a_plain_string() {
     let mut trouble = TroubleView { id: "a".to_owned(), state: String::new(), reason: None };
     trouble.state = String::from("failed");
     assert!(matches!(trouble.state.as_str(), "failed" | "expired"));
@@ -141,7 +141,7 @@ fn states_can_be_built_assigned_matched_and_moved_as_strings() {
 }
 
 #[test]
-fn problems_can_be_built_and_printed() {
+fn a_problem_can_be_constructed_and_formatted_as_in_release_0_1_0() {
     let faults = vec![Fault { path: "id".into(), line: Some(1), column: Some(2), message: "missing".into() }];
     let problem =
         Problem { r#type: "urn:x:invalid".into(), title: "Bad".into(), status: 422, detail: String::new(), faults };

@@ -1,4 +1,5 @@
-//! Checks a trial's canary tasks against the guarantees, and deletes their graphs.
+//! Checks a trial's canary tasks (the drill's own test workload) for lost writes and duplicate starts, and deletes
+//! their graphs.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +15,7 @@ use crate::sightings::Kind;
 use crate::trial::{hold_id, write_id};
 use crate::wait::{self, now};
 
-/// Graphs that are checked at the same time.
+/// The number of graphs that are checked concurrently.
 const CONCURRENCY: usize = 8;
 
 /// Which attempts the cluster may correctly start again, because their lease ended.
@@ -40,7 +41,8 @@ pub(crate) async fn audit(
     let states = states.buffered(CONCURRENCY).try_collect::<Vec<_>>().await;
     outcome.sightings = session.canaries.sightings.since(outcome.time.start);
     check_epochs(outcome);
-    // Once the drill has expired, the leader cancels and removes its graphs, which would look like lost writes.
+    // Renew the drill to confirm that it has not expired. The leader removes an expired drill's graphs, which would
+    // look like lost writes.
     session.queens.client.renew_drill(session.id).await.context("cannot check the canaries")?;
     let ledger = Ledger::read(&session.canaries.file(trial, "ledger"))?;
     ledger.restarts().iter().for_each(|restart| check_restart(restart, allowed_reissues, outcome));

@@ -1,6 +1,6 @@
-//! The foragers that a drill starts for itself.
+//! The canary foragers, which a drill starts to run its own test tasks, called canaries.
 //!
-//! They have no built-in tools, and their one program has a name that belongs to the drill. So users' work is never
+//! These foragers have no built-in tools, and their only tool is named after the drill. So users' work is never
 //! assigned to them, and canaries are never assigned to users' foragers.
 
 use std::cell::RefCell;
@@ -37,12 +37,13 @@ pub(crate) struct Canaries {
 }
 
 impl Canaries {
-    /// Writes the configurations, and starts nothing.
+    /// Writes the canary foragers' configurations, without starting the foragers.
     pub(crate) fn prepare(id: DrillId, queens: &Queens, epoch_base: u64) -> anyhow::Result<Self> {
         let directory = tempfile::Builder::new().prefix("antfarm-drill-").tempdir();
         let directory = directory.context("cannot create a temporary directory for the canary foragers")?;
         let (path, tool) = (std::path::absolute(directory.path())?, Name::new(&format!("{id}.canary"))?);
-        // Canaries have no certificate. A queen admits them by the operator's token, under the drill's names only.
+        // Canary foragers have no certificate. A queen accepts the operator's token instead, but only for forager names
+        // that belong to the drill.
         let (mut options, mut tls) = (ForagerOptions::default(), ForagerTls::default());
         tls.ca = queens.global.ca.as_ref().map(std::path::absolute).transpose()?;
         options.tls = (queens.client.scheme() == "https://").then_some(tls);
@@ -116,7 +117,8 @@ impl Canaries {
         self.specs.iter().map(|spec| spec.name.as_str())
     }
 
-    /// The path of a trial's ledger, or of its hold file, which keeps tasks running while it exists; see `canary.sh`.
+    /// The path of a trial's file with this extension: `ledger`, where tasks record their starts, or `hold`, which
+    /// keeps tasks running while it exists. See `canary.sh`.
     pub(crate) fn file(&self, trial: &str, extension: &str) -> PathBuf {
         self.directory.path().join(format!("{trial}.{extension}"))
     }

@@ -7,7 +7,8 @@ use std::time::Duration;
 use antfarm_client::views::DrillStatus;
 use antfarm_model::DrillId;
 
-/// A fault lasts this long, or four expected failovers if that is longer, within the queens' limit.
+/// The default duration of a fault. It is raised to four times the expected failover time, and capped at the queens'
+/// maximum.
 const FAULT_DURATION: Duration = Duration::from_secs(4);
 
 /// Each queen's status in member order, or the error from requesting it.
@@ -63,7 +64,8 @@ impl Statuses {
     }
 }
 
-/// An alarm or a missing forager, except alarms about `ignored` members and the canaries of `drill`.
+/// Describes an alarm or a missing forager in `status`. Skips alarms about `ignored` members, and the canary foragers
+/// of `drill`.
 fn problem(status: &DrillStatus, ignored: &BTreeSet<u64>, drill: Option<DrillId>) -> Option<String> {
     let alarm = status.alarms.iter().find(|alarm| alarm.member.is_none_or(|member| !ignored.contains(&member)));
     let missing = status.missing_foragers.iter().find(|name| drill.is_none_or(|drill| !drill.owns(name)));

@@ -1,4 +1,5 @@
-//! The file in which tasks record their own starts and heartbeats, in the format of the built-in `append` tool.
+//! The ledger: a file in which tasks record their own starts and heartbeats, in the format of the built-in `append`
+//! tool.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -25,9 +26,9 @@ pub(crate) struct Line {
 /// A start of an instance that had started before.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Restart {
-    /// `graph/node`.
+    /// The instance, as `graph/node`.
     pub(crate) instance: String,
-    /// Where the previous attempt ran.
+    /// The forager on which the previous attempt ran.
     pub(crate) previous_forager: String,
     /// The fencing tokens of the previous attempt and of this one.
     pub(crate) fences: (u64, u64),
@@ -61,7 +62,7 @@ impl Ledger {
         self.0.iter().filter(|line| line.event == "start")
     }
 
-    /// Every start beyond the first of each instance.
+    /// Returns every start of an instance after its first.
     pub fn restarts(&self) -> Vec<Restart> {
         let mut latest = BTreeMap::new();
         let starts = self.0.iter().enumerate().filter(|(_, line)| line.event == "start");
@@ -93,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn a_restart_overlaps_if_the_previous_attempt_writes_after_it() {
+    fn a_restart_overlaps_if_the_previous_attempt_writes_to_the_ledger_afterwards() {
         assert_eq!(restarts(&[("start", 0, 1), ("start", 1, 1), ("end", 0, 1)]), []);
         assert_eq!(restarts(&[("start", 0, 1), ("alive", 0, 1), ("start", 0, 5), ("alive", 1, 1)]), [((1, 5), false)]);
         assert_eq!(restarts(&[("start", 0, 1), ("start", 0, 5), ("alive", 0, 1)]), [((1, 5), true)]);

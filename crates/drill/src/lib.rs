@@ -59,7 +59,7 @@ enum Command {
 }
 
 impl Drill {
-    /// Runs the subcommand. The current executable must be `antfarm`: it is started as the canary foragers.
+    /// Runs the subcommand. The current executable must be `antfarm`, because the drill runs it as the canary foragers.
     #[inline(never)]
     pub fn run(&self, global: &Global, console: &Console) -> anyhow::Result<Exit> {
         match &self.command {

@@ -14,11 +14,11 @@ use crate::wait::now;
 const INTERVAL: Duration = Duration::from_millis(250);
 const MIN_STATUS_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// A problem that lasts this long is a real fault.
+/// How long a problem that the drill did not cause must last before it is reported as a real fault.
 const REAL_FAULT_AFTER: Duration = Duration::from_secs(1);
 
 pub(crate) struct Monitor {
-    /// The state of each queen when the drill last stopped disturbing it.
+    /// The healthy status against which each queen is compared: from before the drill, or from its latest recovery.
     baseline: RefCell<Healthy>,
     /// The indexes of the queens that the current trial disturbs. Their problems are not real faults.
     victims: RefCell<BTreeSet<usize>>,
@@ -44,7 +44,7 @@ impl Monitor {
         }
     }
 
-    /// Returns when a real fault has appeared.
+    /// Polls the queens until a fault appears that the drill did not cause, and returns its description.
     pub(crate) async fn real_fault(&self, queens: &Queens, drill: DrillId) -> String {
         let timeout = self.baseline.borrow().expected_failover().max(MIN_STATUS_TIMEOUT);
         let mut since = None;

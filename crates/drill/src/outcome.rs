@@ -1,4 +1,4 @@
-//! What one trial measured.
+//! The measurements and violations of one trial.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use serde::Serialize;
 use crate::scenario::Scenario;
 use crate::sightings::{Kind, Sighting};
 
-/// All times are on this host's monotonic clock.
+/// The result of one trial. All times are on this host's monotonic clock.
 #[derive(Debug)]
 pub(crate) struct Outcome {
     pub(crate) scenario: Scenario,
@@ -25,10 +25,10 @@ pub(crate) struct Outcome {
     /// The term and leader before the fault, and after the recovery.
     pub(crate) leaders: Vec<(u64, u64)>,
     pub(crate) writes: Vec<Write>,
-    /// A write that was still waiting at the end.
+    /// The write that was still unacknowledged when the trial ended, if any.
     pub(crate) unacknowledged: Option<Write>,
     pub(crate) sightings: Vec<Sighting>,
-    /// Attempts that the cluster rightly started again after a lease had ended.
+    /// The number of attempts that the cluster correctly started again after a lease had ended.
     pub(crate) reissued: usize,
     pub(crate) violations: Vec<Violation>,
 }
@@ -147,7 +147,7 @@ impl Outcome {
         }
     }
 
-    /// One line of progress.
+    /// Summarizes the trial in one line, for progress output.
     pub(crate) fn line(&self) -> String {
         let times = [("write gap", self.write_gap()), ("first assignment", self.first_assignment())];
         let mut parts: Vec<String> =

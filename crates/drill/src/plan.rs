@@ -1,4 +1,4 @@
-//! What a run will do, and the checks that can refuse it before anything changes.
+//! The plan of a drill run, and the safety checks that must pass before the run changes anything.
 
 use std::fmt::Write as _;
 use std::time::Duration;

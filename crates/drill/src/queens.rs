@@ -1,4 +1,4 @@
-//! The cluster under test: a client of all queens, and one of each.
+//! The cluster under test, with one client for the whole cluster and one client per queen.
 
 use std::time::Duration;
 
@@ -23,13 +23,13 @@ pub(crate) struct Queens {
     pub(crate) cluster: ClusterStatus,
     /// The options with the CA and token for connecting to the queens.
     pub(crate) global: Global,
-    /// One client per queen, indexed like `cluster.members`. The drill calls this index the queen's seat; a replacement
-    /// queen takes the same index.
+    /// One client per queen, indexed like `cluster.members`. A replacement queen takes the index of the queen that it
+    /// replaces.
     clients: Vec<Client>,
 }
 
 impl Queens {
-    /// Finds all members through any of them.
+    /// Discovers all queens from the cluster status that `client` returns.
     pub(crate) async fn discover(client: &Client, global: &Global) -> anyhow::Result<Self> {
         let cluster = client.cluster_status().await?;
         if cluster.cluster.members.is_empty() {
@@ -52,7 +52,7 @@ impl Queens {
         &self.clients[queen_index]
     }
 
-    /// A replicated setting that is a duration.
+    /// Returns the value of the cluster setting `key`, which must be a duration.
     pub(crate) fn setting(&self, key: &str) -> anyhow::Result<Duration> {
         let text = self.cluster.settings.get(key).with_context(|| format!("the cluster does not report {key}"))?;
         Ok(text.trim_matches('"').parse::<Span>()?.to_std())

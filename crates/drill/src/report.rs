@@ -17,7 +17,7 @@ use crate::scenario::Scenario;
 use crate::session::Session;
 use crate::sightings::Kind;
 
-/// The most violations that the text and HTML reports list. The JSON report has all of them.
+/// The maximum number of violations in the text and HTML reports. The JSON report lists all violations.
 const MAX_LISTED: usize = 20;
 
 const COLUMNS: [&str; 9] =

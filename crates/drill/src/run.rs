@@ -1,4 +1,4 @@
-//! `antfarm drill run`: from the command line to the report.
+//! `antfarm drill run`: builds the plan from the options, runs it, and prints the report.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -98,7 +98,7 @@ impl RunArgs {
         Ok(Plan { drills, budget: self.budget, recovery: self.recovery_timeout })
     }
 
-    /// Prints the plan. Returns true for a dry run, which ends here.
+    /// Prints the plan. Returns true for a dry run, in which case the caller must stop.
     fn show_plan(&self, plan: &Plan, cluster: &str, console: &Console) -> anyhow::Result<bool> {
         let text = plan.describe(cluster);
         if self.dry_run {

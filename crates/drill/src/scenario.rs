@@ -52,7 +52,7 @@ impl Scenario {
         matches!(self, Self::LoseQuorum | Self::LoseDisk)
     }
 
-    /// Whether a queen injects a fault into itself.
+    /// Whether this drill requires a queen to inject a fault into itself, which needs `drills.enabled`.
     pub(crate) fn injects(self) -> bool {
         !matches!(self, Self::Transfer | Self::LoseForager | Self::Manual) && !self.is_local_only()
     }

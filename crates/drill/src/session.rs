@@ -42,7 +42,7 @@ pub(crate) struct Session<'a> {
     pub(crate) canaries: Canaries,
     pub(crate) monitor: Monitor,
     pub(crate) console: &'a Console,
-    /// The first reason to stop early.
+    /// The reason why the drill must stop early, once there is one. Only the first reason is kept.
     stop: watch::Sender<Option<String>>,
 }
 
@@ -87,7 +87,7 @@ impl<'a> Session<'a> {
             for number in 1..=step.trials {
                 self.run_trial(*step, number, outcomes).await?;
                 if outcomes.iter().any(Outcome::is_unsafe) {
-                    return Ok(()); // more faults could lose users' data too
+                    return Ok(()); // stop, because more faults could lose users' data too
                 }
             }
         }
@@ -122,8 +122,8 @@ impl<'a> Session<'a> {
         anyhow::Error::msg(reason.unwrap_or_default())
     }
 
-    /// Stops the drill on a real fault, on Ctrl-C or when the drill expires. Keeps renewing it while the last trial is
-    /// checked.
+    /// Requests a stop on a real fault, on Ctrl-C or when the drill expires. Never returns, so that the drill stays
+    /// renewed while the last trial is checked.
     async fn supervise(&self, interrupts: &Interrupts) -> Infallible {
         let stop = |reason: String| {
             if self.stop.borrow().is_none() {
@@ -155,7 +155,8 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Ends every fault that can end early. A paused or dead queen does not respond.
+    /// Asks the given queens to end their injected faults. Errors are ignored, because a paused or dead queen cannot
+    /// respond.
     pub(crate) async fn heal(&self, queen_indexes: impl IntoIterator<Item = usize>) {
         join_all(queen_indexes.into_iter().map(|queen_index| self.queens.at(queen_index).heal_fault(self.id))).await;
     }
@@ -173,7 +174,8 @@ impl<'a> Session<'a> {
             return Ok(());
         }
         let within = CLEANUP_TIMEOUT + self.queens.setting("lease.ttl")?;
-        // Poll by ending the drill again, which changes nothing and returns the leader's view of the canaries.
+        // Poll with `end_drill`: repeating it changes nothing, and its response shows whether the leader still has
+        // canaries.
         wait::until("the canaries were not removed", within, async || {
             sleep(Duration::from_millis(100)).await;
             let drill = client.end_drill(self.id, state).await;

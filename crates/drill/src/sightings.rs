@@ -13,7 +13,7 @@ use crate::wait::now;
 /// A log filter that also shows every accepted assignment.
 pub(crate) const WITH_ASSIGNMENTS: &str = "info,antfarm_assignments=trace";
 
-/// A message that arrived at a forager.
+/// An assignment or a rejected message, as observed in a forager's log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Sighting {
     /// The arrival time, on the monotonic clock.
@@ -26,7 +26,7 @@ pub struct Sighting {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Kind {
     FirstAssignment,
-    /// The forager rejected this type of message, because it had seen the higher epoch `seen`.
+    /// The forager rejected a message of type `message`, because it had seen the higher epoch `seen`.
     Rejected {
         message: String,
         seen: u64,
@@ -43,21 +43,22 @@ impl Sighting {
     }
 }
 
-/// The sightings of several foragers.
+/// Collects the assignments and rejected messages that several foragers log.
 #[derive(Default)]
 pub struct Sightings {
     all: watch::Sender<Vec<Sighting>>,
-    /// The epoch of term 0.
+    /// The offset from Raft terms to epochs, which is nonzero after a restore.
     epoch_base: u64,
 }
 
 impl Sightings {
-    /// For a cluster whose epochs count from `epoch_base`, as after a restore.
+    /// Creates an empty collection for a cluster whose epochs start at `epoch_base`, as after a restore.
     pub(crate) fn counting_from(epoch_base: u64) -> Self {
         Self { epoch_base, ..Self::default() }
     }
 
-    /// Starts a forager with this log filter, and reads its log on a thread. The log file is still written.
+    /// Starts a forager with this log filter, and parses its log on a thread. The thread also copies the log to the
+    /// forager's log file.
     pub fn start(&self, forager: &Spec, filter: &str) -> anyhow::Result<Running> {
         let file = OpenOptions::new().create(true).append(true).open(&forager.log);
         let mut file = file.with_context(|| format!("cannot write {}", forager.log.display()))?;
@@ -73,7 +74,7 @@ impl Sightings {
                         all.push(Sighting { at, epoch, term: epoch.saturating_sub(epoch_base), kind });
                     });
                 }
-                let _ = writeln!(file, "{line}"); // only error messages quote the file
+                let _ = writeln!(file, "{line}"); // ignore failure: the file only adds detail to error messages
             }
         });
         Ok(running)
@@ -84,7 +85,7 @@ impl Sightings {
         self.first(|sighting| sighting.kind == Kind::FirstAssignment && sighting.term() > term).await
     }
 
-    /// Waits for the first sighting that matches.
+    /// Waits for the first observed message that satisfies `matches`.
     pub(crate) async fn first(&self, matches: impl Fn(&Sighting) -> bool) -> Sighting {
         let mut all = self.all.subscribe();
         loop {
@@ -107,7 +108,8 @@ fn parse(line: &str, highest: &mut u64) -> Option<(u64, Kind)> {
     let epoch: u64 = field("epoch")?.parse().ok()?;
     let seen = *highest;
     *highest = seen.max(epoch);
-    // The rest of this message differs in 0.1.0, which `bench --binary` may run.
+    // Match only two words, because the rest of this log message differs in version 0.1.0, which `bench --binary` may
+    // run.
     if line.contains("first assignment") {
         Some((epoch, Kind::FirstAssignment))
     } else if line.contains("rejected a message with a stale epoch") {

@@ -22,16 +22,16 @@ use crate::session::Session;
 use crate::wait::{self, now};
 use crate::writer::Writer;
 
-/// The pause between writes while no fault is starting. It keeps the drill's load small.
+/// The pause between writes, which keeps the drill's load small. It is skipped around the start of a fault.
 const WRITE_PAUSE: Duration = Duration::from_millis(50);
 
 /// The writer sends without pauses until this long after a fault starts.
 const BURST: Duration = Duration::from_millis(150);
 
-/// A random wait before the fault, so that it does not always hit the same phase of the cluster's timers.
+/// The maximum random wait before a fault, so that faults do not always hit the same phase of the cluster's timers.
 const JITTER: Duration = Duration::from_millis(250);
 
-/// There is no evidence that the fault took effect, so the trial does not count.
+/// The error for a fault with no evidence that it took effect. Such a trial is repeated.
 #[derive(Debug, thiserror::Error)]
 #[error("not confirmed: {0}")]
 pub(crate) struct Unconfirmed(pub(crate) String);
@@ -40,7 +40,7 @@ pub(crate) struct Trial<'a> {
     pub(crate) session: &'a Session<'a>,
     /// The name prefix of the trial's graphs and files.
     pub(crate) name: String,
-    /// The cluster before the first fault.
+    /// The cluster's status before the first fault.
     pub(crate) before: Healthy,
     pub(crate) writer: Writer,
     pub(crate) outcome: Outcome,
@@ -49,12 +49,12 @@ pub(crate) struct Trial<'a> {
     hold: HoldFile,
 }
 
-/// A file that keeps the long-running canaries alive. Dropping this removes the file, which ends them.
+/// A file that keeps the long-running canary tasks running. Dropping this value removes the file, which ends the tasks.
 struct HoldFile(PathBuf);
 
 impl Drop for HoldFile {
     fn drop(&mut self) {
-        let _ = fs::remove_file(&self.0); // it may be gone already
+        let _ = fs::remove_file(&self.0); // the file may already be gone
     }
 }
 
@@ -124,7 +124,8 @@ impl<'a> Trial<'a> {
         outcome.writes = writer.writes();
         outcome.unacknowledged = writer.pending_since().map(|sent| Write { sent, acked: outcome.time.end });
         drop(hold);
-        // A long outage, or a stall of this host, lets the canaries' leases expire, so reissues are then expected.
+        // A long outage, or a stall of this host, lets the canaries' leases expire. The cluster may then correctly
+        // restart their attempts.
         let ack_interval = outcome.longest_ack_interval();
         let is_outage = matches!(allowed_reissues, AllowedReissues::None) && ack_interval >= before.fault_duration();
         let audited = async {
@@ -161,7 +162,7 @@ impl<'a> Trial<'a> {
         }
     }
 
-    /// Tells the monitor that the drill deliberately disturbs the queens at these seats.
+    /// Marks these queens as deliberately disturbed, so that the monitor does not report their problems as real faults.
     pub(crate) fn target(&self, queen_indexes: impl IntoIterator<Item = usize>) {
         self.session.monitor.add_victims(queen_indexes);
     }
@@ -198,8 +199,8 @@ impl<'a> Trial<'a> {
         Ok(self.record_fault(label, sent + Duration::from_micros(fault.delay_us)))
     }
 
-    /// Waits until a write is in flight, then records and returns the start of a fault that this process injects
-    /// itself.
+    /// Prepares for a fault that this process injects itself: makes the writer send continuously, and then records and
+    /// returns the fault's start time.
     pub(crate) async fn begin_fault(&mut self, label: String) -> Duration {
         self.writer.burst_until(now() + BURST);
         sleep(WRITE_PAUSE).await;

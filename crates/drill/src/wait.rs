@@ -8,7 +8,7 @@ use tokio::time::{sleep, timeout};
 
 const POLL: Duration = Duration::from_millis(25);
 
-/// Every measurement uses this host's monotonic clock.
+/// The time on this host's monotonic clock, which every measurement uses.
 pub(crate) fn now() -> Duration {
     SystemClocks::monotonic()
 }

@@ -13,7 +13,7 @@ use crate::wait::now;
 /// The pause after a failed submission.
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
-/// Writes until it is dropped.
+/// A background task that submits graphs until this value is dropped.
 pub struct Writer {
     task: JoinHandle<()>,
     log: watch::Receiver<Log>,
@@ -75,7 +75,7 @@ impl Writer {
         self.log.borrow().pending_since
     }
 
-    /// Why the write in flight has failed so far.
+    /// The latest error of the write in flight, if any.
     pub(crate) fn error(&self) -> Option<String> {
         self.log.borrow().error.clone()
     }

@@ -43,13 +43,13 @@ mod tests {
     }
 
     #[test]
-    fn another_clients_acknowledgement_ends_a_gap() {
+    fn an_acknowledgement_to_any_client_ends_a_write_gap() {
         assert_eq!(gap(&[(0, 10), (3, 4)], 0..99), Some(4..10));
         assert_eq!(gap(&[(0, 10), (6, 7)], 0..99), Some(0..7));
     }
 
     #[test]
-    fn only_gaps_that_overlap_the_window_count() {
+    fn only_write_gaps_that_overlap_the_time_window_are_reported() {
         let writes = [(0, 20), (20, 25), (25, 26)];
         assert_eq!(gap(&writes, 22..30), Some(20..25));
         assert_eq!(gap(&writes, 30..40), None);

@@ -2,13 +2,13 @@
 
 use std::fmt::{self, Display, Formatter, Write};
 
-/// Chart geometry in SVG units: lane names are left of `LEFT`, and the plot ends at `RIGHT`.
+/// Chart geometry in SVG units: row names are left of `LEFT`, and the plot ends at `RIGHT`.
 pub(crate) const WIDTH: f64 = 1_000.0;
 pub(crate) const LEFT: f64 = 150.0;
 pub(crate) const RIGHT: f64 = 970.0;
 pub(crate) const ROW: f64 = 30.0;
 
-/// Text that is safe in HTML content and in quoted attributes.
+/// Displays text escaped for use in HTML content and in quoted attributes.
 pub(crate) struct Text<'a>(pub(crate) &'a str);
 
 impl Display for Text<'_> {
@@ -21,7 +21,7 @@ impl Display for Text<'_> {
     }
 }
 
-/// The top of row `number`, from 0.
+/// The y coordinate of the top of row `number`, counting from 0.
 pub(crate) fn row_top(number: usize) -> f64 {
     ROW * f64::from(u32::try_from(number).unwrap_or(u32::MAX))
 }

@@ -94,7 +94,7 @@ mod tests {
     use crate::{Lane, Mark, Tone};
 
     #[test]
-    fn all_text_is_html_escaped() {
+    fn all_text_in_a_report_page_is_html_escaped() {
         let text = || r#""><script>x</script>"#.to_owned();
         let window = Duration::ZERO..Duration::from_secs(1);
         let marks = vec![Mark { time: window.clone(), label: text(), tone: Tone::Bad }];

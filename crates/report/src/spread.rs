@@ -14,7 +14,7 @@ pub struct Spread {
 }
 
 impl Spread {
-    /// Returns `None` if there are no measurements.
+    /// Computes the percentiles of `times`. Returns `None` if it is empty.
     pub fn of(times: &[Duration]) -> Option<Self> {
         let mut sorted = times.to_vec();
         sorted.sort_unstable();
@@ -23,7 +23,7 @@ impl Spread {
     }
 }
 
-/// Milliseconds, rounded to the microsecond.
+/// Converts a duration to milliseconds, rounded to the microsecond.
 pub fn millis(time: Duration) -> f64 {
     (time.as_secs_f64() * 1e6).round() / 1e3
 }
@@ -50,7 +50,7 @@ mod tests {
     }
 
     #[test]
-    fn the_time_unit_is_chosen_after_rounding() {
+    fn format_ms_chooses_the_unit_and_precision_after_rounding() {
         assert_eq!([9.44, 99.96, 999.6].map(format_ms), ["9.4 ms", "100 ms", "1.00 s"]);
     }
 }

@@ -1,4 +1,4 @@
-//! Lanes of intervals and instants on a common time axis.
+//! A timeline chart: rows of intervals and instants on a common time axis.
 
 use std::fmt::{self, Display, Formatter};
 use std::ops::Range;
@@ -27,7 +27,7 @@ pub struct Timeline {
 pub struct Lane {
     /// The row's label. About 20 characters fit.
     pub name: String,
-    /// Later marks are drawn over earlier ones.
+    /// The row's intervals and instants. Later marks are drawn over earlier ones.
     pub marks: Vec<Mark>,
 }
 
@@ -36,7 +36,7 @@ pub struct Lane {
 pub struct Mark {
     /// The interval that the mark covers.
     pub time: Range<Duration>,
-    /// Shown inside the mark if it fits, and always as a tooltip.
+    /// The mark's text. It is drawn inside the mark if it fits, and is always shown as a tooltip.
     pub label: String,
     /// The mark's color.
     pub tone: Tone,

@@ -35,10 +35,10 @@ pub(super) const ALL: &[(&str, Shape)] = &[
 pub(super) const LEVEL_2: &[(&str, Shape)] =
     &[("for_each", for_each), ("failure handler", failure_handler), ("graph retry", graph_retry)];
 
-/// The number of items in the large result, whose size is 60 KB.
+/// The number of items in the 60 KB list that the source node of a fan-out returns.
 const ITEMS: u32 = 20_000;
 
-/// Longer than every deadline and backoff.
+/// A time step that is longer than every deadline and backoff in these shapes.
 const LATER: Span = Span::from_secs(3_600);
 
 const GRAPH: GraphNo = GraphNo(1);
@@ -54,7 +54,8 @@ fn fan_out(trial: &mut Trial, graphs: u32, n: u32, successor: fn(u32) -> Node) {
     trial.expect(Ready, graphs * n);
 }
 
-/// Arguments hold at most 1 MiB, so a larger graph has several sinks.
+/// Makes sink nodes refer to the results of `n` nodes. A node's arguments are limited to 1 MiB, so a large `n` needs
+/// several sinks.
 fn fan_in(trial: &mut Trial, n: u32) {
     const PER_SINK: u32 = 200_000;
     let sinks = n.div_ceil(PER_SINK);
@@ -111,7 +112,8 @@ fn pause(trial: &mut Trial, n: u32, root: fn(u32) -> Node) {
     trial.expect(Ready, n);
 }
 
-/// Open attempts are limited by the cluster's slots: here a tenth of the nodes, and at most 20,000.
+/// Cancels a graph while a tenth of its nodes, at most 20,000, are assigned. A real cluster's slots impose a similar
+/// limit.
 fn cancel_while_running(trial: &mut Trial, n: u32) {
     trial.submit(1, Continue, (0..n).map(node));
     let ids: Vec<_> = (0..(n / 10).min(20_000)).map(|at| id(at, 0)).collect();
@@ -123,7 +125,7 @@ fn cancel_while_running(trial: &mut Trial, n: u32) {
     }
 }
 
-/// A result holds at most 512 KiB here, so the list is shorter than a very large `n`.
+/// Expands a `for_each` node over a list of `n` items, capped at 250,000 so that the list fits in a 512 KiB result.
 fn for_each(trial: &mut Trial, n: u32) {
     let count = n.min(250_000);
     let map = "{tool: noop, for_each: {$ref: list}, args: {$item: ''}}";

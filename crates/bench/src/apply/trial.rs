@@ -1,4 +1,4 @@
-//! Drives a state machine through one shape, and measures every entry.
+//! Runs one graph shape on a scheduler state machine, and times each log entry.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,10 +14,10 @@ use antfarm_scheduler::{
 use rustix::time::{ClockId, clock_gettime};
 use serde::Serialize;
 
-/// Submits graphs of the given total size, and triggers their work.
+/// A benchmark case: submits graphs with the given total number of nodes, and triggers the work to measure.
 pub(super) type Shape = fn(&mut Trial, u32);
 
-/// The most results in one entry, and their maximum total size, as with default limits.
+/// The maximum number of results in one log entry, and their maximum total size, under the default limits.
 const MAX_RESULTS: u32 = 4_096;
 const MAX_RESULT_BYTES: usize = 512 << 10;
 
@@ -29,7 +29,7 @@ pub(super) struct Measured {
     pub(super) longest_ms: f64,
     pub(super) total_ms: f64,
     pub(super) entries: u32,
-    /// The most work units that one entry used.
+    /// The highest number of work units that one log entry used.
     pub(super) most_work: u64,
     pub(super) total_work: u64,
     pub(super) most_events: usize,
@@ -38,7 +38,7 @@ pub(super) struct Measured {
 pub(super) struct Trial {
     state: State,
     now: Now,
-    /// The most results in one log entry.
+    /// The maximum number of results in one log entry.
     pub(super) batch: usize,
     measured: Measured,
 }
@@ -132,7 +132,7 @@ impl Trial {
         assert_eq!(found, count, "instances that are {state}");
     }
 
-    /// Applies one entry, then empty entries while the state has work due, as a leader does.
+    /// Applies one log entry, and then empty entries until no deferred work or timer is due, as a leader does.
     pub(super) fn apply(&mut self, commands: Vec<Command>) {
         self.apply_entry(commands);
         while self.state.is_due(self.now.wall, self.now.elapsed) {

@@ -1,4 +1,4 @@
-//! What limited tools and schedules cost, as a ratio to the same work without them.
+//! Measures the overhead of tool limits and schedules, as a ratio to the same work without them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,13 +14,13 @@ use crate::range::Range;
 /// The number of nodes for each tool that is at its limit. One node is assigned, and the others wait.
 const NODES_PER_BLOCKED_TOOL: u32 = 10;
 
-/// Limits that are counted but never reached.
+/// Tool limits that the scheduler must track but that are never reached.
 const GENEROUS: ToolLimits = ToolLimits {
     max_concurrent: Some(1_000_000),
     rate: Some(Rate { count: 1_000, per: Span(1_000), burst: 1_000_000 }),
 };
 
-/// Limits that one attempt exhausts.
+/// Two tool limits, on concurrency and on rate, each of which one attempt exhausts.
 const TIGHT: [ToolLimits; 2] = [
     ToolLimits { max_concurrent: Some(1), rate: None },
     ToolLimits { max_concurrent: None, rate: Some(Rate { count: 1, per: Span::from_secs(3_600), burst: 1 }) },
@@ -31,14 +31,14 @@ const TIGHT: [ToolLimits; 2] = [
 pub(super) struct Features {
     /// The number of tools. The measured work uses half of them.
     pub(super) tools: u32,
-    /// Whether all tools have limits. The half that the measured work does not use is then at its limits, with older
-    /// work waiting.
+    /// Whether all tools have limits. If so, the tools that the measured work does not use are at their limits, and
+    /// have nodes waiting.
     pub(super) limited: bool,
     /// The number of schedules, none of which is due.
     pub(super) schedules: u32,
 }
 
-/// The cost of a node, assigned and ended, with and without the features.
+/// The time to assign and finish one node, with and without the features.
 #[derive(Debug, Serialize)]
 pub(super) struct Comparison {
     pub(super) plain_ns: Range,
@@ -76,7 +76,7 @@ fn build(Features { tools, limited, schedules }: Features) -> Fixture {
     });
     fixture.apply(put.collect());
     if limited {
-        // One more forager holds the attempts that exhaust the limits.
+        // An extra forager runs the attempts that keep the blocked tools at their limits.
         fixture.register_with_slots(BASELINE.foragers, blocked_count, blocked.iter().map(|tool| name(tool)).collect());
         fixture.submit(&independent("blocked", blocked_count * NODES_PER_BLOCKED_TOOL, blocked));
         while let commands @ [_, ..] = &fixture.decide()[..] {

@@ -11,7 +11,7 @@ use antfarm_scheduler::{
 
 use super::snapshot::millis_since;
 
-/// Slots of each forager.
+/// The number of slots per forager.
 const SLOTS: u32 = 32;
 
 /// The minimum number of assignments measured in one run.
@@ -27,18 +27,18 @@ pub(super) struct Size {
     pub(super) nodes: u32,
     pub(super) foragers: u32,
     pub(super) graphs: u32,
-    /// Each node uses one of the tools, and every forager has all of them.
+    /// The number of tools. Each node uses one tool, and every forager has all tools.
     pub(super) tools: u32,
-    /// Nodes in finished graphs that are still retained.
+    /// The number of nodes in finished graphs that are still retained.
     pub(super) history: u32,
 }
 
 /// The cost of one node, in nanoseconds.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Cost {
-    /// The time to decide and apply its assignment.
+    /// The time to decide and apply the node's assignment.
     pub(super) assignment_ns: f64,
-    /// The time to apply its result.
+    /// The time to apply the node's result.
     pub(super) end_ns: f64,
 }
 
@@ -49,7 +49,7 @@ pub(super) fn measure(size: Size) -> Cost {
 
 /// Like [`measure`], with an existing fixture.
 pub(super) fn measure_in(mut fixture: Fixture) -> Cost {
-    fixture.cycle(); // warm-up, which absorbs the allocator's cleanup after the build
+    fixture.cycle(); // warm-up cycle, so that allocator cleanup after building the fixture is not measured
     let (mut assigned, mut assigning, mut ending) = (0, 0.0, 0.0);
     while assigned < MEASURED {
         let cycle = fixture.cycle();
@@ -79,7 +79,7 @@ pub(super) struct Fixture {
 }
 
 impl Fixture {
-    /// A state without graphs or foragers, in which the nodes' tool is declared.
+    /// A fixture without graphs or foragers, in which only the tool `noop` is declared.
     pub(super) fn empty() -> Self {
         let mut fixture = Self { state: State::new(0), liveness: Liveness::default() };
         fixture.apply(vec![Command::define_tool(Manifest::new(name("noop"), CostClass::Io))]);
@@ -121,7 +121,7 @@ impl Fixture {
         Cycle { instances, assigning, ending }
     }
 
-    /// Submits a graph in the form of [`document::parse_ndjson_graph`].
+    /// Submits a graph written in NDJSON, as [`document::parse_ndjson_graph`] reads it.
     pub(super) fn submit(&mut self, text: &str) {
         let limits = Limits { graph_bytes: 1 << 30, nodes: u32::MAX, ..Limits::default() };
         let graph = document::parse_ndjson_graph(text.as_bytes(), &limits).expect("the graph is sound");
@@ -152,7 +152,7 @@ impl Fixture {
         self.liveness.contacts.insert(forager, contact);
     }
 
-    /// Applies commands in one entry. None may be refused.
+    /// Applies commands in one log entry. Panics if a command is refused.
     pub(super) fn apply(&mut self, commands: Vec<Command>) -> Vec<Reply> {
         let position = Position { index: LogIndex(self.state.applied().index.0 + 1), term: 1 };
         let Now { wall, elapsed } = self.now();
@@ -197,7 +197,7 @@ impl Fixture {
     }
 }
 
-/// A graph of independent nodes that use the tools in turn.
+/// An NDJSON graph of `nodes` nodes without dependencies, which use `tools` round-robin.
 pub(super) fn independent(id: &str, nodes: u32, tools: &[String]) -> String {
     let mut text = format!("{{\"id\":\"{id}\"}}\n");
     for (node, tool) in (0..nodes).zip(tools.iter().cycle()) {

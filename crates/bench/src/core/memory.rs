@@ -1,4 +1,4 @@
-//! Measures the memory per open node, from the resident size before and after submitting many.
+//! Measures the memory per open node, from the resident size before and after submitting many nodes.
 
 use std::fmt::Write as _;
 
@@ -8,16 +8,16 @@ use crate::usage::resident_kib;
 /// The number of graphs that the nodes are spread over.
 pub(super) const GRAPHS: u32 = 100;
 
-/// Bytes per node.
+/// The memory per open node, in bytes.
 pub(super) struct Memory {
     /// The growth in resident memory.
     pub(super) resident: u64,
-    /// The state's own accounting.
+    /// The growth in the size that the scheduler counts for its state and indexes.
     pub(super) counted: u64,
 }
 
-/// Measures `nodes` nodes in [`GRAPHS`] graphs. Each has a 20-character name, two references and 100 bytes of other
-/// arguments.
+/// Measures the memory of `nodes` open nodes in [`GRAPHS`] graphs. Each node has a 20-character name, two references
+/// and 100 bytes of other arguments.
 pub(super) fn of_open_nodes(nodes: u32) -> anyhow::Result<Memory> {
     let per_graph = nodes.div_ceil(GRAPHS);
     let counted = |fixture: &Fixture| (fixture.state.snapshot().bytes() + fixture.state.index_bytes()) as u64;

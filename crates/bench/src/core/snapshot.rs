@@ -9,7 +9,7 @@ use serde::Serialize;
 use super::fixture::{Fixture, name};
 use super::memory::{GRAPHS, linked};
 
-/// Foragers that run nodes while the snapshot exists.
+/// The number of foragers that run nodes while the snapshot exists.
 const FORAGERS: u32 = 8;
 
 /// The number of rounds of assignments and results that are applied while the snapshot exists.

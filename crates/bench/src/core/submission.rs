@@ -1,4 +1,4 @@
-//! Measures a large submission: decoding it, which blocks nothing, and applying it, which blocks the state.
+//! Measures a large submission: decoding, which runs outside the state lock, and applying, which holds the lock.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,8 +21,8 @@ pub(super) struct Costs {
     pub(super) apply_ms: f64,
 }
 
-/// Measures the submission of three graphs of size `nodes` (linked, all ready, and one array), and of a linked graph a
-/// hundredth of that size.
+/// Measures the submission of three graphs of size `nodes`: linked nodes, independent nodes and one array. Also
+/// measures a linked graph of a hundredth of that size.
 pub(super) fn measure(nodes: u32) -> BTreeMap<&'static str, Costs> {
     let array = format!("{{\"id\":\"array\"}}\n{{\"id\":\"n\",\"tool\":\"noop\",\"array\":{{\"count\":{nodes}}}}}\n");
     let tools = ["noop".to_owned()];

@@ -1,4 +1,4 @@
-//! Breaks round trips down into stages, using the leader's metrics.
+//! Splits the latency from submission to result into stages, using the leader's metrics.
 
 use antfarm_client::Client;
 use serde::Serialize;
@@ -6,7 +6,7 @@ use serde::Serialize;
 use crate::range::Range;
 use crate::usage::{metrics, value};
 
-/// The mean duration of each stage of a round trip. A node needs three consecutive log entries: submission, assignment
+/// The mean duration of the stages of one log entry. Each node needs three consecutive entries: submission, assignment
 /// and result.
 #[derive(Debug, Clone, Copy, Serialize)]
 pub(super) struct Stages {
@@ -16,7 +16,7 @@ pub(super) struct Stages {
     pub(super) fsync_ms: f64,
 }
 
-/// The leader's metrics before the round trips.
+/// The sum and count of the leader's commit and fsync histograms at the start of a measurement.
 pub(super) struct Baseline {
     commits: [f64; 2],
     fsyncs: [f64; 2],

@@ -14,13 +14,13 @@ pub(super) const LOG: &str = "info,openraft=error,antfarm_timing=trace";
 /// The text that precedes the message in timing log lines.
 const LOG_PREFIX: &str = " TRACE antfarm_timing: ";
 
-/// Graph, node and index, as numbers.
+/// An instance, identified by its graph number, node number and array index.
 pub(super) type Instance = [u64; 3];
 
 /// The `CLOCK_MONOTONIC` time at which an event was first logged for each instance.
 pub(super) type EventTimes = BTreeMap<Instance, Duration>;
 
-/// Adds the times of the event `event`, which is `ready` or `called`, from a log to `times`.
+/// Reads a log, and adds to `times` when `event` (`ready` or `called`) first occurred for each instance.
 pub(super) fn read(log: &Path, event: &str, times: &mut EventTimes) -> anyhow::Result<()> {
     let file = File::open(log).with_context(|| format!("cannot read {}", log.display()))?;
     for line in BufReader::new(file).lines() {

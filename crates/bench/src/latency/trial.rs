@@ -1,4 +1,4 @@
-//! One run on a new cluster: round trips while it is idle, then a constant rate.
+//! One latency run on a new cluster: submits single nodes to the idle cluster, and then a load at a constant rate.
 
 use std::time::Duration;
 
@@ -16,11 +16,11 @@ use crate::cluster::{Cluster, Logs, Shape, Target};
 use crate::load::Load;
 use antfarm_report::millis;
 
-/// The number of foragers, and the slots of each.
+/// The number of foragers, and the number of slots per forager.
 const FORAGERS: u16 = 8;
 const SLOTS: u32 = 32;
 
-/// The warm-up: a number of round trips, and a time at the constant rate.
+/// The number of unmeasured round trips, and the unmeasured time under load, that precede each measurement.
 const WARM_TRIPS: u32 = 50;
 const WARM_UP: Duration = Duration::from_secs(2);
 
@@ -28,7 +28,7 @@ const WARM_UP: Duration = Duration::from_secs(2);
 /// timers.
 const MAX_PAUSE: Duration = Duration::from_millis(5);
 
-/// Nodes per graph at the constant rate, in chains of two.
+/// The number of nodes in each graph of the constant-rate load. They form chains of two.
 const NODES: u32 = 10;
 
 /// How long the last submitted graph may take to run.
@@ -36,7 +36,7 @@ const COMPLETION_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The parameters of a run.
 pub(super) struct Trial {
-    /// Nodes per second.
+    /// The target load, in nodes per second.
     pub(super) rate: u32,
     pub(super) seconds: u32,
     pub(super) trips: u32,
@@ -47,7 +47,7 @@ pub(super) struct Trial {
 pub(super) struct Run {
     /// The time from sending a submission until a response reports that the node succeeded.
     pub(super) round_trip: Percentiles,
-    /// The leader's breakdown of those round trips.
+    /// The leader's mean commit and fsync times during the round trips.
     #[serde(flatten)]
     pub(super) stages: Stages,
     /// The time from the leader applying the entry that makes a node ready until a forager calls the node's tool.

@@ -1,4 +1,4 @@
-//! The report over all runs.
+//! The report of `antfarm bench schedule`, which combines all runs.
 
 use serde::Serialize;
 
@@ -16,7 +16,7 @@ pub(super) struct Report {
 }
 
 impl Report {
-    /// `runs` must not be empty.
+    /// Computes the medians of `runs`, which must not be empty.
     pub(super) fn new(trial: Trial, runs: Vec<Run>) -> Self {
         let median = |of: fn(&Run) -> f64| Range::of(runs.iter().map(of)).median;
         let median = Run {

@@ -21,16 +21,16 @@ use super::work::{Document, Pattern};
 use crate::cluster::{Cluster, Shape, Target};
 use crate::usage::Usage;
 
-/// The warm-up is a tenth of the work, and no more than this.
+/// The maximum number of warm-up nodes. Below it, the warm-up is a tenth of the measured workload.
 const MAX_WARM_UP: u32 = 20_000;
 
-/// The time limit for the work.
+/// The time limit for the measured workload.
 const WORK_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// The `wait` parameter of a long poll for the end of a graph.
 const WAIT: &str = "5s";
 
-/// Precedes the tool call count in the last line of a forager's log.
+/// The text before the tool call count in the last line of a forager's log.
 const LOG_PREFIX: &str = "stopped calls=";
 
 /// The parameters of a run.
@@ -54,18 +54,18 @@ pub(super) struct Trial {
 pub(super) struct Run {
     pub(super) nodes_per_second: f64,
     pub(super) cpu_us_per_node: Cpu,
-    /// Syncs of the logs of all queens.
+    /// The number of log syncs per node, summed over all queens.
     pub(super) fsyncs_per_node: f64,
-    /// The bytes that those log syncs made durable, per node.
+    /// The log bytes synced per node, summed over all queens.
     pub(super) bytes_per_node: f64,
-    /// Tool calls. The run fails unless there is exactly one per instance.
+    /// The number of tool calls. The run fails unless there is exactly one per instance.
     #[serde(rename = "instances_run")]
     pub(super) calls: u64,
     /// How far the Raft term advanced during the run.
     pub(super) elections: u64,
 }
 
-/// Microseconds of CPU.
+/// CPU time in microseconds, by kind of process.
 #[derive(Debug, Clone, Copy, Serialize)]
 pub(super) struct Cpu {
     pub(super) queens: f64,
@@ -134,7 +134,7 @@ impl Trial {
 
 /// A completed workload.
 struct Done {
-    /// From the start of the first submission until a read shows that the last graph succeeded.
+    /// The time from the start of the first submission until a read shows that the last graph succeeded.
     took: Duration,
     /// The tool calls that the workload should cause.
     calls: Calls,
@@ -216,7 +216,7 @@ async fn wait_for_all(client: &Client, submitted: &[Submitted]) -> anyhow::Resul
     Ok(())
 }
 
-/// The calls that all foragers together have counted.
+/// Sums the tool calls that the foragers report in their logs.
 fn count(logs: &[PathBuf]) -> anyhow::Result<Calls> {
     let mut all = Calls::default();
     for log in logs {

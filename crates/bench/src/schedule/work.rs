@@ -10,13 +10,13 @@ use anyhow::Context;
 use clap::ValueEnum;
 use serde::Serialize;
 
-/// The length of a chain.
+/// The number of nodes in each chain of the `Chains` pattern.
 const CHAIN: u32 = 10;
 
 /// The tool that runs an external program.
 pub(crate) const PROGRAM: &str = "true";
 
-/// The length of the text that a request echoes.
+/// The length of the text that each node of the `Requests` pattern echoes.
 const PAYLOAD_BYTES: usize = 1_000;
 
 /// How nodes are submitted.
@@ -40,7 +40,7 @@ pub(crate) enum Pattern {
 /// A graph that is to be submitted.
 pub(super) struct Document {
     pub(super) id: String,
-    /// NDJSON: the graph, then its nodes.
+    /// The graph as NDJSON: a header line, and then one line per node.
     pub(super) body: String,
     nodes: u32,
     /// Instances per node.
@@ -67,7 +67,7 @@ impl Pattern {
         }
     }
 
-    /// Submissions in flight at once.
+    /// The number of concurrent submissions.
     pub(super) fn clients(self) -> usize {
         if self == Self::Requests { 64 } else { 4 }
     }
@@ -102,7 +102,7 @@ impl Pattern {
         }])
     }
 
-    /// Graphs with about `nodes` nodes in total. No chain is split, and no graph is empty.
+    /// Builds `graphs` graphs with at least `nodes` nodes in total, rounding up to equal graphs and whole chains.
     pub(super) fn documents(self, name: &str, nodes: u32, graphs: u32) -> Vec<Document> {
         let each = nodes.div_ceil(graphs);
         (0..graphs).map(|number| self.document(format!("{name}-{number}"), each)).collect()
@@ -167,7 +167,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_pattern_is_a_valid_graph_with_the_stated_instance_count() {
+    fn every_workload_pattern_builds_valid_graphs_with_the_requested_instance_count() {
         for pattern in Pattern::value_variants() {
             for document in pattern.documents("work", 60, 3) {
                 let graph = document::parse_ndjson_graph(document.body.as_bytes(), &Limits::default());

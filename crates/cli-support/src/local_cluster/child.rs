@@ -26,12 +26,12 @@ const EOF_GRACE: Duration = Duration::from_secs(4);
 const LAST_LINES: usize = 8;
 const LAST_BYTES: u64 = 4 << 10;
 
-/// How a child is started.
+/// The name, configuration and log file of a queen or forager to start as a child process.
 #[derive(Debug, Clone)]
 pub struct Spec {
     /// The child's name, such as `queen-1` or `forager-2`.
     pub name: String,
-    /// `queen` or `forager`.
+    /// The child's subcommand: `queen` or `forager`.
     pub role: &'static str,
     /// The child's configuration file.
     pub config: PathBuf,
@@ -39,7 +39,7 @@ pub struct Spec {
     pub log: PathBuf,
     /// The child's `ANTFARM_TOKEN`. Only the canary foragers of a drill have a token.
     pub token: Option<TokenSecret>,
-    /// The executable, if it is not this program.
+    /// The executable to run, or `None` for the current executable.
     pub binary: Option<PathBuf>,
 }
 
@@ -47,7 +47,7 @@ pub struct Spec {
 pub struct Running {
     child: Child,
     pid: Pid,
-    /// The child exits when this is closed, so it cannot outlive this process.
+    /// The pipe to the child's standard input. The child exits when the pipe closes, so it cannot outlive this process.
     stdin: Option<ChildStdin>,
 }
 
@@ -62,7 +62,7 @@ impl Spec {
         self.start_with(Stdio::piped(), Some(filter))
     }
 
-    /// Like [`Spec::start`], with `filter` as its `RUST_LOG` and `CLOCK_MONOTONIC` timestamps in the log.
+    /// Like [`Spec::start`], but sets `RUST_LOG` to `filter` and makes the child log `CLOCK_MONOTONIC` timestamps.
     pub fn start_logging(&self, filter: &str) -> anyhow::Result<Running> {
         self.start_with(self.open_log()?, Some(filter))
     }
@@ -129,8 +129,8 @@ impl Running {
         self.child.wait().await.unwrap_or_else(|_| ExitStatus::from_raw(0)) // fails only if already reaped
     }
 
-    /// Stops the child with SIGTERM, then by closing its standard input, and finally with SIGKILL. `hurry` cuts the
-    /// wait after SIGTERM short.
+    /// Stops the child with SIGTERM, then by closing its standard input, and finally with SIGKILL. The wait after
+    /// SIGTERM ends early if `hurry` completes.
     pub async fn stop(mut self, hurry: impl Future<Output = ()>) {
         let _ = kill_process(self.pid, Signal::TERM); // the child may already have exited
         tokio::select! {
@@ -145,7 +145,7 @@ impl Running {
     }
 }
 
-/// Whether SIGKILL, SIGTERM or SIGINT ended the child, in which case its log has no explanation.
+/// Whether SIGKILL, SIGTERM or SIGINT ended the child. If so, the child's log does not show the cause.
 #[doc(hidden)]
 pub fn was_terminated(status: ExitStatus) -> bool {
     let signals = [Signal::KILL, Signal::TERM, Signal::INT];
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_last_lines_of_a_log_are_shown() {
+    fn last_lines_returns_only_the_end_of_a_long_log() {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let log = folder.path().join("log");
         let spec = Spec {

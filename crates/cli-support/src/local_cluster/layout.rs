@@ -23,7 +23,7 @@ use crate::cluster_dir::{ClusterDir, secure_forager, secure_queen};
 use crate::connection;
 use crate::exit::Stop;
 
-/// A cluster on loopback, under one folder.
+/// The settings of a cluster that runs on loopback and keeps all files in one directory.
 #[derive(Default)]
 pub struct Layout {
     /// The directory for all configurations, data and logs.
@@ -34,11 +34,11 @@ pub struct Layout {
     pub foragers: u16,
     /// Slots per forager.
     pub slots: u32,
-    /// Attempts that each forager may hold beyond its slots. `None` is automatic.
+    /// The number of attempts that each forager may queue beyond its slots. `None` selects automatic prefetch.
     pub prefetch: Option<u32>,
     /// Queen N serves HTTP on this port plus N.
     pub base_port: u16,
-    /// Whether queens reach each other through relays.
+    /// Whether queens reach each other through the benchmark's TCP relays, which can delay or block traffic.
     pub relayed: bool,
     /// The log storage engine. `None` keeps the engine of existing data, or else uses the default.
     pub engine: Option<Engine>,
@@ -46,18 +46,19 @@ pub struct Layout {
     pub secure: bool,
     /// How work is ordered and placed.
     pub scheduling: Scheduling,
-    /// Another executable to run as the daemons. It gets only the settings that version 0.1.0 knows.
+    /// Another executable to run as the daemons. Unless `secure` is set, its queens get only settings that version
+    /// 0.1.0 supports.
     pub binary: Option<PathBuf>,
-    /// How long finished graphs and their ids are kept, instead of the default.
+    /// How long finished graphs and their ids are kept. `None` uses the defaults.
     pub retention: Option<Span>,
 }
 
 /// The scheduling policies of a local cluster, and the labels of its foragers.
 #[derive(Debug, Clone, Default)]
 pub struct Scheduling {
-    /// `scheduler.order`.
+    /// The queens' `scheduler.order` setting: which ready node is assigned first.
     pub order: Order,
-    /// `scheduler.placement`.
+    /// The queens' `scheduler.placement` setting: which forager gets a node.
     pub placement: Placement,
     /// The labels of forager 1, forager 2 and so on. Further foragers have none.
     pub labels: Vec<Labels>,
@@ -108,12 +109,12 @@ impl Layout {
         Err(Stop::usage("no free ports were found for a cluster on loopback"))
     }
 
-    /// Where clients and foragers reach a queen.
+    /// The `host:port` at which clients and foragers reach a queen.
     pub fn http(&self, queen: u16) -> String {
         format!("127.0.0.1:{}", self.base_port + queen)
     }
 
-    /// As [`Layout::http`], as an address for clients.
+    /// The address from [`Layout::http`] as a URL, with `https://` in a secure cluster and `http://` otherwise.
     pub fn url(&self, queen: u16) -> String {
         format!("{}://{}", if self.secure { "https" } else { "http" }, self.http(queen))
     }
@@ -128,7 +129,7 @@ impl Layout {
         connection::client(&self.credentials(global), &self.urls())
     }
 
-    /// `global` with this cluster's CA and token instead of the user's.
+    /// Returns a copy of `global` with this cluster's CA and token instead of the user's.
     pub fn credentials(&self, global: &Global) -> Global {
         let files = self.files();
         let (ca, token) = if self.secure { (Some(files.ca()), files.token().map(Into::into)) } else { (None, None) };
@@ -140,7 +141,7 @@ impl Layout {
         ClusterDir(self.dir.clone())
     }
 
-    /// The directory in which the foragers of a secure cluster allow `append`.
+    /// The directory in which the built-in `append` tool may write in a secure cluster.
     pub fn ledgers(&self) -> PathBuf {
         self.folder("ledgers")
     }
@@ -171,18 +172,19 @@ impl Layout {
         files.write_client_env(&self.urls())
     }
 
-    /// Where a queen's peers reach it.
+    /// The address at which other queens reach this queen. In a relayed cluster, this is the relay's address.
     pub fn raft(&self, queen: u16) -> String {
         format!("127.0.0.1:{}", self.base_port + RAFT_OFFSET + queen)
     }
 
-    /// Where a queen listens for its peers.
+    /// The address on which a queen listens for Raft connections.
     pub fn raft_listen(&self, queen: u16) -> String {
         let relayed = if self.relayed { RELAYED_OFFSET } else { 0 };
         format!("127.0.0.1:{}", self.base_port + RAFT_OFFSET + relayed + queen)
     }
 
-    /// Checks that the folder holds no other kind of cluster, and that the ports are free.
+    /// Checks that the ports are free, and that any existing cluster in the directory has the same base port, engine
+    /// and number of queens.
     pub fn check(&self) -> anyhow::Result<()> {
         self.check_folder()?;
         for queen in 1..=self.queens {
@@ -249,7 +251,8 @@ impl Layout {
             if let Some(retention) = self.retention {
                 (config.retention.finished, config.retention.dedupe_window) = (retention, retention);
             }
-            // Another build may be 0.1.0, which rejects these options. A secure cluster needs a newer build anyway.
+            // `binary` may be version 0.1.0, which rejects `options`, so omit them. A secure cluster needs a newer
+            // build anyway.
             let text = if self.binary.is_some() && !self.secure {
                 config.print()
             } else {

@@ -52,14 +52,14 @@ impl Group {
     }
 }
 
-/// What all children of a cluster share.
+/// The state and settings that the supervisors of a cluster's children share.
 #[derive(Clone)]
 pub struct Supervision {
     /// The pids of the running children.
     pub pids: Pids,
-    /// Where exits and restarts are announced.
+    /// The console on which exits and restarts are printed.
     pub console: Console,
-    /// Whether to announce only the exits that no signal explains.
+    /// Whether to omit messages about restarts, and about children that SIGKILL, SIGTERM or SIGINT ended.
     pub quiet: bool,
     /// The stop signals received. A second signal cuts a graceful stop short.
     pub interrupts: Interrupts,
@@ -150,7 +150,7 @@ impl Pids {
         };
     }
 
-    /// The pid of a child, if it runs.
+    /// The pid of the child `name`, or `None` if it is not running.
     pub fn of(&self, name: &str) -> Option<i32> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).get(name).copied()
     }

@@ -98,7 +98,7 @@ impl ValidGraph {
 }
 
 pub(crate) fn now() -> WallTime {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default(); // a clock before 1970 counts as 1970
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default(); // clamp a clock before 1970
     WallTime(u64::try_from(now.as_millis()).unwrap_or(u64::MAX))
 }
 
@@ -124,7 +124,7 @@ fn check(
     }
 }
 
-/// The report on a valid schedule, with its next five times.
+/// Validates a schedule. Returns a report with its next five run times, as JSON and as text.
 fn check_schedule(
     source: &ScheduleSource,
     known_tools: Option<&BTreeSet<String>>,
@@ -219,7 +219,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn errors_and_unknown_tools_are_reported_together() {
+    fn validation_errors_and_unknown_tools_are_reported_together() {
         let text = "id: a\nnodes:\n  x: {tool: nop, after: [y]}\n  z: {tool: noop}\n";
         let known: BTreeSet<String> = ["echo".to_owned(), "noop".to_owned()].into();
         let errors = check(text.as_bytes(), &ReadOptions::default(), Some(&known), WallTime(0)).expect_err("faults");

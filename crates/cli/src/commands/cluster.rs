@@ -168,21 +168,22 @@ impl Status {
     }
 }
 
-/// The highest index known to be committed. A restarted queen may lag, so all members' applied indexes count too.
+/// The highest log index known to be committed. The responding queen may lag after a restart, so this also considers
+/// every member's applied index.
 fn committed(cluster: &ClusterView) -> u64 {
     let applied = cluster.members.iter().filter_map(|member| member.applied_index);
     applied.fold(cluster.commit_index, u64::max)
 }
 
-/// The index that a healthy member must reach. The commit index is too low right after an election: until the leader commits
-/// its first entry, it does not know how much of its log is committed.
+/// The leader's last log index, which a healthy member must reach. The commit index would be too low right after an
+/// election, because a new leader learns it only when it commits its first entry.
 fn end_of_leaders_log(cluster: &ClusterView) -> Option<u64> {
     let leader = cluster.members.iter().find(|member| Some(member.id) == cluster.leader)?;
     Some(leader.last_log_index?.max(committed(cluster)))
 }
 
-/// Describes the members that are unreachable or have not applied the log index `goal`. The goal is fixed, so that
-/// members can reach it under load.
+/// Describes the members that are unreachable or have not applied the log index `goal`. The caller keeps `goal` fixed
+/// across polls, so that members can reach it while the log grows.
 fn unready_members(cluster: &ClusterView, goal: Option<u64>) -> Vec<String> {
     let why = cluster.members.iter().filter_map(|member| match member.applied_index {
         _ if !member.reachable => Some(format!("queen {} is unreachable", member.id)),

@@ -208,7 +208,7 @@ mod tests {
         assert_eq!(printed.check(), Ok(()));
     }
 
-    /// Each key of a template, with the default and the range in the parentheses that end its comment.
+    /// Maps each key of a template to its default and range, which are parsed from the end of the key's comment.
     fn keys(template: &str) -> BTreeMap<String, [Option<String>; 2]> {
         let (mut keys, mut section, mut comment) = (BTreeMap::new(), String::new(), "");
         for line in template.lines().map(|line| line.trim_start_matches("# ")) {
@@ -228,14 +228,14 @@ mod tests {
         keys
     }
 
-    /// `UPDATE_EXPECT=1` writes the defaults and ranges into `docs/configuration.md`.
+    /// Run with `UPDATE_EXPECT=1` to write the defaults and ranges into `docs/configuration.md`.
     #[test]
     fn the_configuration_reference_lists_every_key_with_its_default_and_range() {
         let file = expect_test::expect_file![concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/configuration.md")];
         let (mut page, mut missing) = (String::new(), BTreeMap::new());
         for line in file.data().lines() {
             if let Some(heading) = line.strip_prefix("## ") {
-                // The forager's tables of tools, labels and classes have keys that users choose.
+                // Users choose the keys under `tools`, `labels` and `class_slots`, so the page need not list them.
                 missing.retain(|key: &String, _| {
                     !["tools.", "labels.", "class_slots."].iter().any(|table| key.starts_with(table))
                 });

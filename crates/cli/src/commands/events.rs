@@ -80,7 +80,7 @@ pub(crate) fn describe(WatchedEvent { index, document }: &WatchedEvent) -> Strin
     format!("{index:>10}  {}\n", escape::line(&words.join(" ")))
 }
 
-/// Instances of an array node: `[3]`, `[3..=7]`.
+/// Formats a range of array indexes, such as `[3]` or `[3..=7]`.
 fn range(first: Option<u64>, count: Option<u64>) -> String {
     match (first, count) {
         (Some(first), Some(1)) => format!("[{first}]"),

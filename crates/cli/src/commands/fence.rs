@@ -102,8 +102,8 @@ impl Fence {
         Key::new(&bytes).map_err(|why| Stop::usage(why.to_string()))
     }
 
-    /// Executes the command in place of this process, and returns only on failure. Releasing the lock then is harmless,
-    /// since nothing ran.
+    /// Executes the command in place of this process, passing it the lock. Returns only on failure, when nothing has
+    /// run and the lock can safely be released.
     fn exec_command(&self, lock: &KeyLock) -> anyhow::Error {
         let Some((program, arguments)) = self.command.split_first() else {
             return Stop::usage("there is no command");

@@ -43,8 +43,8 @@ pub(crate) struct Sentry {
     _folder: PathBuf,
 }
 
-/// Whether a keeper started this process as a sentry. A sentry starts for every program run, so it skips the full
-/// command-line parser.
+/// Whether a keeper started this process as a sentry. `main` checks this first to skip the command-line parser, because
+/// a sentry starts for every program run.
 pub(crate) fn is_sentry() -> bool {
     std::env::args_os().nth(1).is_some_and(|name| name == "sentry") && std::env::var_os(SENTRY_VARIABLE).is_some()
 }

@@ -32,9 +32,9 @@ impl Man {
     }
 }
 
-/// Writes the pages of a command and its subcommands, and returns their number.
+/// Writes the manual pages of a command and its subcommands, and returns the number of pages.
 fn write_pages(command: &Command, directory: &Path) -> std::io::Result<usize> {
-    // clap_mangen would reflow the examples, so they are appended unfilled.
+    // `clap_mangen` would reflow the examples, so remove them here and append them verbatim below.
     let bare = command.clone().after_long_help(None::<&str>);
     let man =
         clap_mangen::Man::new(bare).source(concat!("Antfarm ", env!("CARGO_PKG_VERSION"))).manual("Antfarm Manual");
@@ -66,7 +66,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_visible_command_gets_a_page_with_its_options_and_examples() {
+    fn every_visible_command_gets_a_man_page_with_its_options_and_examples() {
         let directory = tempfile::tempdir().expect("a temporary directory");
         Man { directory: directory.path().to_owned() }.run(&Console::new(false, true)).expect("it can be written");
         let page = fs::read_to_string(directory.path().join("antfarm-queen-run.1")).expect("it was written");

@@ -1,4 +1,4 @@
-//! `antfarm node`: one node, or one instance of an array node.
+//! `antfarm node`: the commands that inspect or decide one node, or one instance of an array node.
 
 mod decide;
 mod explain;

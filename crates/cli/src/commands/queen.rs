@@ -19,10 +19,10 @@ use crate::interrupts::Interrupts;
 /// File descriptors reserved for the log, snapshots and peers, besides those for clients and foragers.
 const OTHER_FILES: u64 = 256;
 
-/// A request may be forwarded to the leader over a second connection.
+/// The file descriptors per client connection. The second is for forwarding a request to the leader.
 const FILES_PER_CONNECTION: u64 = 2;
 
-/// The open-file limit never lowers the connection limit below this.
+/// The minimum connection limit, which applies however low the open-file limit is.
 const MIN_CONNECTIONS: u32 = 64;
 
 /// Run a queen: a replica of the control plane
@@ -116,7 +116,7 @@ async fn serve(run: &Run, config: QueenConfig, options: QueenOptions, mut orphan
     tokio::select! {
         () = until_restart(run, &queen) => restart = true,
         failure = queen.failed() => {
-            // Removal is intentional, so exit with status 0: a supervisor need not restart this queen.
+            // Exit with status 0 if this queen was removed from the cluster, so that a supervisor does not restart it.
             anyhow::ensure!(failure == Failure::Removed, "the queen stopped: {failure}");
             tracing::warn!("{failure}");
             return Ok(Exit::Done);
@@ -139,7 +139,7 @@ async fn serve(run: &Run, config: QueenConfig, options: QueenOptions, mut orphan
     Ok(Exit::Done)
 }
 
-/// Carries out drill faults, until one asks for a restart.
+/// Injects the process faults that a drill requests. Returns when the drill requests a restart.
 async fn until_restart(run: &Run, queen: &QueenHandle) {
     loop {
         match queen.process_fault().await {

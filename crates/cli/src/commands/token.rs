@@ -1,4 +1,4 @@
-//! `antfarm token create|list|revoke|show|generate`.
+//! `antfarm token`: creates, lists, shows and revokes API tokens, and generates a bootstrap token.
 
 use antfarm_cli_support::cluster_dir::new_secret;
 use antfarm_client::api::{self, TokenState};
@@ -157,7 +157,7 @@ fn generate(console: &Console) -> anyhow::Result<Exit> {
     Ok(Exit::Done)
 }
 
-/// Validates a token name. Rejects a secret given by mistake, so that it appears in no request or message.
+/// Validates a token name. Rejects a secret passed by mistake, so that the secret appears in no request or message.
 fn checked(name: &str) -> anyhow::Result<&str> {
     if name.starts_with(TokenSecret::PREFIX) {
         return Err(Stop::usage("expected a token's name, not its secret; `antfarm token show` prints the name"));

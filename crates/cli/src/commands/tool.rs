@@ -1,4 +1,4 @@
-//! `antfarm tool`: the manifests of a cluster.
+//! `antfarm tool`: lists, shows, applies and deletes the cluster's tool manifests.
 
 use std::path::PathBuf;
 

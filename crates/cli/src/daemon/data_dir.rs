@@ -27,19 +27,21 @@ const STAGING: &str = "staging";
 const INCOMING: &str = "incoming-";
 const REPLACED: &str = "replaced-";
 
-/// A locked data directory. If root works in another user's directory, dropping this value makes that user the owner of
-/// the new files.
+/// A locked data directory. If this process runs as root in another user's directory, dropping this value makes that
+/// user the owner of the new files.
 pub(crate) struct DataDir {
     path: PathBuf,
     /// The user and group of the directory, or of its closest ancestor if it had to be created.
     owner: (u32, u32),
-    /// The outermost directory that was created, or else `path`.
+    /// The outermost directory that `lock` created, or `path` if it already existed. Ownership is changed from here
+    /// down.
     top: PathBuf,
     _lock: DataFolderLock,
 }
 
 impl DataDir {
-    /// Creates the directory if necessary. Refuses one that a queen uses.
+    /// Locks the directory, creating it if necessary, and completes any interrupted replacement. Fails if a queen is
+    /// using it.
     pub(crate) fn lock(path: &Path) -> anyhow::Result<Self> {
         let path = std::path::absolute(path)?;
         let top = path.ancestors().take_while(|dir| !dir.exists()).last().unwrap_or(&path).to_owned();
@@ -124,7 +126,7 @@ impl Drop for DataDir {
     }
 }
 
-/// Locks a queen's data directory. A newly created directory is private, because the log holds the arguments and
+/// Locks a queen's data directory. A newly created directory gets mode 0700, because the log holds the arguments and
 /// results of tasks.
 pub(crate) fn acquire(path: &Path) -> Result<DataFolderLock, StorageError> {
     let is_new = !path.exists();
@@ -148,7 +150,8 @@ fn open_store(data_dir: &Path, engine: EngineKind) -> Result<Store, StorageError
     Ok(Store::new(open_log(data_dir, engine)?, SnapshotFiles::open(Arc::new(SystemDisk), &data_dir.join(SNAPSHOTS))?))
 }
 
-/// Completes a replacement that was committed, if there is one. The directory must be locked.
+/// Completes a replacement of the log and snapshots that was committed as `incoming-N`, if any. The directory must be
+/// locked.
 pub(crate) fn complete_replacement(data_dir: &Path) -> anyhow::Result<()> {
     for name in SystemDisk.list(data_dir)? {
         let Some(number) = name.strip_prefix(INCOMING) else { continue };

@@ -10,12 +10,12 @@ use std::process::Command;
 /// The variable from which jemalloc reads its settings at process start.
 const SETTINGS: &str = "_RJEM_MALLOC_CONF";
 
-/// Huge pages, and two arenas instead of four per CPU. Each arena has its own pages, which an idle queen does not fill,
-/// but a single arena causes contention.
+/// The jemalloc settings: huge pages, and two arenas instead of four per CPU. More arenas would waste huge pages on an
+/// idle queen, and a single arena would cause contention.
 const ALLOCATOR_OPTIONS: &str = "thp:always,narenas:2";
 
-/// Re-executes this process with huge pages enabled, keeping its pid and arguments. Does nothing if the variable is
-/// already set.
+/// Re-executes this process with huge pages enabled, keeping its pid and arguments. Does nothing if `_RJEM_MALLOC_CONF`
+/// is already set.
 pub(crate) fn enable() {
     if std::env::var_os(SETTINGS).is_some() {
         return;

@@ -16,7 +16,7 @@ use crate::daemon::log_fields::EscapedFields;
 use crate::escape;
 use crate::exit::Exit;
 
-/// The target of the last record of a process that fails. `RUST_LOG` cannot hide it.
+/// The `tracing` target of the record that reports a fatal error or panic. `RUST_LOG` cannot hide it.
 const FATAL: &str = "fatal";
 
 /// The log options of a daemon.
@@ -36,12 +36,13 @@ enum Format {
 }
 
 impl LogArgs {
-    /// Starts the log and runs `daemon`. In JSON, its error or panic becomes a record too.
+    /// Initializes logging and runs `daemon`. With the JSON format, a fatal error or panic is also logged as a JSON
+    /// record.
     pub(crate) fn run(&self, daemon: impl FnOnce() -> anyhow::Result<Exit>) -> anyhow::Result<Exit> {
         let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(LOG));
         let timer = Timer { is_monotonic: std::env::var_os(LOG_MONOTONIC).is_some() };
-        // Ignore failed log writes, as on a full disk. Reporting one would write to standard error again and end the
-        // process.
+        // Ignore failed log writes, as on a full disk. Reporting the failure would write to standard error again, and
+        // that would panic.
         let log = tracing_subscriber::fmt().log_internal_errors(false).with_timer(timer);
         match self.log_format {
             Format::Text => {
@@ -62,9 +63,9 @@ impl LogArgs {
         }
     }
 
-    /// Puts the format into the environment, from which the keeper inherits it.
+    /// Sets `ANTFARM_LOG_FORMAT` to the selected format, so that the keeper inherits it.
     ///
-    /// Safe Rust cannot change a process's environment, so this executes the same command line again if necessary.
+    /// Safe Rust cannot change a process's environment, so this re-executes the same command line if necessary.
     pub(crate) fn export(&self) -> anyhow::Result<()> {
         let name = match self.log_format {
             Format::Text => "text",

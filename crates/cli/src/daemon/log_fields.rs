@@ -8,7 +8,7 @@ use tracing_subscriber::fmt::format::{DefaultFields, Writer};
 
 use crate::escape;
 
-/// The default field format on one line, without control characters.
+/// Formats fields like the default formatter, but escapes line breaks and control characters.
 pub(crate) struct EscapedFields;
 
 impl<'writer> FormatFields<'writer> for EscapedFields {

@@ -23,12 +23,13 @@ const HANDLED: [Signal; 7] = [
     Signal::SIGUSR2,
 ];
 
-/// In PID 1, supervises the command and returns its exit status. Must be called before any thread starts.
+/// If this process is PID 1, runs the same command line as a child and returns its exit status. Otherwise returns
+/// `None`. Must be called before any thread starts.
 pub(crate) fn run_if_pid_1() -> anyhow::Result<Option<ExitCode>> {
     let handled = SigSet::from_iter(HANDLED);
     if std::process::id() != 1 {
         if getppid().as_raw() == 1 {
-            handled.thread_unblock().context("cannot unblock signals")?; // the mask below is inherited
+            handled.thread_unblock().context("cannot unblock signals")?; // undo the mask inherited from PID 1
         }
         return Ok(None);
     }
@@ -52,9 +53,9 @@ fn supervise(signals: &SignalFd) -> anyhow::Result<ExitCode> {
                 let _ = kill(child, signal); // the child is not reaped yet, so its pid cannot have been reused
             }
         } else if let Some(status) = reap(child) {
-            // A forager exits on SIGHUP and leaves its programs to its successor. Restart it, because the programs
-            // would die if PID 1 exited.
-            let has_hung_up = status == 0 || i32::from(status) == 128 + Signal::SIGHUP as i32; // 129 during startup
+            // On SIGHUP a forager exits and leaves its programs running for the next forager process. Start that
+            // process here, because the programs would die if PID 1 exited.
+            let has_hung_up = status == 0 || i32::from(status) == 128 + Signal::SIGHUP as i32; // killed in startup
             if !(has_hung_up && is_reloading && !is_stopping && is_forager()) {
                 return Ok(status.into());
             }
@@ -77,7 +78,7 @@ fn spawn() -> anyhow::Result<Pid> {
     Ok(Pid::from_raw(child.id().cast_signed()))
 }
 
-/// Reaps every process that has exited. Returns the status of `child`, as a shell reports it, if it is among them.
+/// Reaps every process that has exited. If `child` is among them, returns its exit status as a shell would report it.
 fn reap(child: Pid) -> Option<u8> {
     let mut status = None;
     while let Ok(Some((pid, exit))) = wait(WaitOptions::NOHANG) {

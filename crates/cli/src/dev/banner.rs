@@ -48,7 +48,7 @@ impl Cluster<'_> {
         table.render()
     }
 
-    /// How to point other commands at this cluster. Empty if their defaults find it.
+    /// A hint on how to connect other commands to this cluster. Empty if the default addresses work.
     fn hint(&self) -> String {
         if self.layout.secure {
             let file = quoted(&self.layout.files().client_env().to_string_lossy());

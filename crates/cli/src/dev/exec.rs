@@ -25,11 +25,11 @@ const NOTICE_DELAY: Duration = Duration::from_secs(3);
 /// The interval between retries while there is no leader.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The most final nodes whose results are shown, and the most characters of each result.
+/// The maximum number of final nodes (those without successors) whose results are shown, and of characters per result.
 const MAX_RESULTS: usize = 5;
 const MAX_RESULT_CHARS: usize = 2_000;
 
-/// Advice on debugging an unsuccessful graph, since its cluster is about to be removed.
+/// The advice printed after a graph fails. `--exec` stops the cluster, so the user cannot inspect the graph afterwards.
 const DEBUGGING_HINT: &str = "\
   to debug: start the same cluster without --exec, submit the graph from another terminal, and run
   `antfarm node explain GRAPH/NODE` and `antfarm node logs GRAPH/NODE`";
@@ -65,7 +65,8 @@ pub(super) async fn apply_tools(
     Ok(())
 }
 
-/// The error for a cluster that elected no leader. It quotes the logs, because they may be deleted next.
+/// The error for a cluster that elected no leader. It quotes the queens' logs, because a temporary directory is about
+/// to be deleted.
 fn no_leader(queens: &[Spec]) -> anyhow::Error {
     let mut text = format!("no leader after {} s; see the queens' logs", LEADER_TIMEOUT.as_secs());
     for queen in queens {
@@ -112,7 +113,7 @@ struct Summary {
     finished: Finished,
     /// The total number of attempts, or `None` if there are too many instances to count.
     attempts: Option<u64>,
-    /// The names and JSON results of the final nodes.
+    /// The names and JSON results of the nodes without successors.
     results: Vec<(String, String)>,
 }
 

@@ -12,7 +12,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Polls the cluster and prints each new leader, until the future is dropped.
 pub(super) async fn announce(client: Client, supervision: Supervision) {
-    // A term has one leader, so a new leader has a higher term. A lower term comes from a lagging queen.
+    // Print only terms above `known_term`. A new leader always has a higher term, and a lagging queen may report an old
+    // one.
     let mut known_term = 0;
     loop {
         if let Ok(LeaderView { leader: Some(leader), term }) = client.leader().await

@@ -35,7 +35,8 @@ struct Label {
 }
 
 impl SchedulingArgs {
-    /// The settings of a cluster with this many foragers. A label for one forager overrides a label for all.
+    /// The scheduling settings and labels for a cluster of `foragers` foragers. A label for one forager overrides a
+    /// label for all foragers.
     pub(super) fn scheduling(&self, foragers: u16) -> anyhow::Result<Scheduling> {
         let mut labels = vec![Labels::new(); foragers.into()];
         let (for_all, for_one): (Vec<_>, Vec<_>) = self.label.iter().partition(|label| label.forager.is_none());

@@ -18,7 +18,7 @@ const MARKER_HEAD: &str = "antfarm fences 1\n";
 /// The rest of the marker, for human readers.
 const MARKER_REST: &str = "Each *.fence has the highest fence of one key. Do not edit them.\n";
 
-/// The interval between tries to take a held lock.
+/// The interval between attempts to take a key's lock while another process holds it.
 const LOCK_POLL: Duration = Duration::from_millis(10);
 
 /// An open fence directory.
@@ -28,12 +28,12 @@ pub(crate) struct Fences {
     disk: SystemDisk,
 }
 
-/// The result of presenting a fence for a key.
+/// The result of checking a fence against a key's record.
 #[derive(Debug)]
 pub(crate) enum Entry {
-    /// Admitted. No other fence for this key is admitted until the lock is released.
+    /// The fence is admitted. No other fence for this key is admitted until the lock is released.
     Admitted(KeyLock),
-    /// Refused, because this higher fence was admitted earlier.
+    /// The fence is refused, because the contained higher fence was admitted earlier.
     Stale(Fence),
 }
 

@@ -7,7 +7,7 @@ use sha2::{Digest, Sha256};
 use super::Key;
 use super::record::{decode, encode, hex};
 
-/// Repairs a record's checksum.
+/// Recomputes a mutated record's checksum, so that the fuzzer gets past the checksum test.
 fn repair_checksum(bytes: &mut Vec<u8>) {
     let end = bytes.windows(7).rposition(|window| window == b"sha256 ").unwrap_or(bytes.len());
     bytes.truncate(end);
@@ -16,7 +16,7 @@ fn repair_checksum(bytes: &mut Vec<u8>) {
 }
 
 #[test]
-fn records_of_fences() {
+fn fuzzed_records_of_fences_are_rejected_or_round_trip() {
     let key = Key::new(b"nightly/clean").expect("a key");
     Target::new(env!("CARGO_MANIFEST_DIR"), "records_of_fences")
         .sample(encode(&key, Fence(4_711)))

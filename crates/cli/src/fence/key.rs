@@ -16,10 +16,10 @@ pub(crate) struct Key(Vec<u8>);
 pub(crate) struct InvalidKey(usize);
 
 impl Key {
-    /// Enough for a graph name, a node name and an index, or for an address.
+    /// The maximum key length, which is enough for a graph name, a node name and an index, or for an address.
     pub(crate) const MAX_BYTES: usize = 1_024;
 
-    /// Accepts any 1 to `MAX_BYTES` bytes.
+    /// Creates a key from arbitrary bytes. Fails unless their number is between 1 and `MAX_BYTES`.
     pub(crate) fn new(bytes: &[u8]) -> Result<Self, InvalidKey> {
         if (1..=Self::MAX_BYTES).contains(&bytes.len()) {
             Ok(Self(bytes.to_vec()))
@@ -35,8 +35,8 @@ impl Key {
     }
 }
 
-/// The form used in records and messages. Bytes other than letters, digits and `-._/` are percent-encoded, so every key
-/// has exactly one form, on one line.
+/// Formats the key for records and messages. Bytes other than letters, digits and `-._/` are percent-encoded, so every
+/// key has exactly one form, on one line.
 impl fmt::Display for Key {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for byte in &self.0 {

@@ -12,7 +12,7 @@ use rustix::io::{FdFlags, fcntl_setfd};
 pub(crate) struct KeyLock(File);
 
 impl KeyLock {
-    /// Takes the lock, or returns `None` if it is held.
+    /// Takes the lock without blocking. Returns `None` if it is already held, or if the file was replaced meanwhile.
     pub(super) fn try_take(path: &Path) -> io::Result<Option<Self>> {
         let file = OpenOptions::new().write(true).create(true).truncate(false).open(path)?;
         match file.try_lock() {
@@ -29,14 +29,15 @@ impl KeyLock {
 }
 
 impl Drop for KeyLock {
-    /// Unlocks explicitly, because a forked child shares the file until it calls `exec`. A process that passes the lock
-    /// to a command gets here only if its `exec` fails.
+    /// Unlocks explicitly, because closing the file does not release the lock while a forked child still shares it. A
+    /// process that passes the lock to a command runs this only if its `exec` fails.
     fn drop(&mut self) {
         let _ = self.0.unlock(); // on failure, the last close releases the lock
     }
 }
 
-/// Whether `path` still names `file`. If it was removed between our open and lock, others would lock a different file.
+/// Whether `path` still names `file`. If the file was removed between opening and locking it, other processes would
+/// lock a different file.
 fn is_at(file: &File, path: &Path) -> io::Result<bool> {
     let ours = file.metadata()?;
     match std::fs::metadata(path) {

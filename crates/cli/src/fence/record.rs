@@ -10,7 +10,7 @@ use crate::fence::Key;
 /// The first line, with the format version.
 const HEAD: &str = "antfarm fence 1";
 
-/// The largest record: a fully percent-encoded key, plus the other lines.
+/// The maximum size of a record: a fully percent-encoded key, plus the other lines.
 pub(super) const MAX_BYTES: usize = 3 * Key::MAX_BYTES + 256;
 
 /// The record of a key whose highest fence is `fence`.
@@ -41,7 +41,7 @@ pub(super) fn decode(key: &Key, bytes: &[u8]) -> Result<Fence, &'static str> {
     if encode(key, Fence(fence)) == text { Ok(Fence(fence)) } else { Err("its checksum is wrong") }
 }
 
-/// Bytes as hexadecimal digits.
+/// Encodes bytes as lowercase hexadecimal.
 pub(super) fn hex(bytes: &[u8]) -> String {
     bytes.iter().fold(String::new(), |mut text, byte| {
         let _ = write!(text, "{byte:02x}"); // cannot fail
@@ -60,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_is_plain_text_with_a_sha256_checksum() {
+    fn a_fence_record_is_plain_text_with_a_sha256_checksum() {
         let expected = expect![[r#"
             antfarm fence 1
             key nightly/clean

@@ -12,7 +12,7 @@ use crate::fence::{FenceError, Key, record};
 pub(crate) enum Admission {
     /// No higher fence was admitted before, and the record is durable.
     Admitted,
-    /// This higher fence was admitted earlier.
+    /// The fence is refused, because the contained higher fence was admitted earlier.
     Stale(Fence),
 }
 
@@ -44,7 +44,8 @@ pub(super) fn admit(disk: &dyn Disk, path: &Path, key: &Key, fence: Fence) -> Re
     match highest(disk, path, key)? {
         Some(highest) if highest > fence => Ok(Admission::Stale(highest)),
         Some(highest) if highest == fence => {
-            // The writer may have been killed before its rename was durable.
+            // Sync the directory: the process that wrote this record may have been killed before its rename was
+            // durable.
             disk.sync_folder(path.parent().expect("a record has a parent directory"))?;
             Ok(Admission::Admitted)
         }

@@ -2,7 +2,7 @@
 
 use antfarm_model::document::{Key, Tree, Value};
 
-/// A tree as JSON. Maps keep their order and numbers their digits.
+/// Serializes a tree as JSON, preserving the order of keys and the exact digits of numbers.
 pub(crate) fn json(tree: &Tree<'_>) -> String {
     let mut text = String::new();
     tree.write_json(&mut text);
@@ -69,7 +69,7 @@ id: nightly
     }
 
     #[test]
-    fn yaml_becomes_the_same_graph_in_json() {
+    fn a_yaml_graph_serialized_as_json_parses_to_the_same_graph() {
         let text = json(&tree(GRAPH));
         let expected = expect![[
             r#"{"on_failure":"continue","nodes":{"fetch":{"tool":"echo","args":{"big":12345678901234567890,"text":"a\nb"},"retries":0},"fan":{"tool":"noop","array":{"count":3},"after":["fetch"]}},"id":"nightly"}"#

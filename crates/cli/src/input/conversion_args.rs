@@ -33,7 +33,7 @@ pub(crate) struct ConversionArgs {
 }
 
 impl ConversionArgs {
-    /// The conversion, with an id for the graph if there is one.
+    /// Builds the workflow conversion settings from these options. `id`, if given, overrides the graph's id.
     pub(crate) fn conversion(&self, id: Option<&Name>) -> anyhow::Result<Conversion> {
         let args: Map<String, Value> = serde_json::from_str(&self.args).map_err(|why| {
             Stop::usage(format!("--args: {why}; write a JSON object, such as '{{\"path\": \"/tmp/ledger\"}}'"))

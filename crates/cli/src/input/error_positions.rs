@@ -5,7 +5,8 @@ use antfarm_model::document::{Position, Tree, Value};
 
 use crate::exit::Stop;
 
-/// The error for a file that a queen refused. Each validation error gets its line in the file, if `tree` has one.
+/// Converts a queen's refusal of `file` into an error. Each validation error gets its line and column, if `tree`
+/// contains its path.
 pub(crate) fn with_positions(file: &str, tree: Option<&Tree<'_>>, error: ClientError) -> anyhow::Error {
     let ClientError::Refused(problem) = &error else { return error.into() };
     if problem.faults.is_empty() {

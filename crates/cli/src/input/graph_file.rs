@@ -44,7 +44,7 @@ pub(crate) struct Submission {
     pub(crate) file: String,
     /// The file's content. `None` for a converted workflow, whose lines do not correspond to the graph.
     text: Option<Vec<u8>>,
-    /// How the text was read.
+    /// The options with which `text` was parsed.
     options: ReadOptions,
     /// The request body.
     body: String,
@@ -80,7 +80,8 @@ impl Submission {
         Ok(Self { text: Some(source.bytes), ..checked })
     }
 
-    /// Submits the graph, with retries, which are safe. Errors from the cluster get their lines in the file.
+    /// Submits the graph; retries are safe, because submission is idempotent. Adds positions in the file to the
+    /// cluster's validation errors.
     pub(crate) async fn send(&self, client: &Client) -> anyhow::Result<Submitted> {
         let kind = if self.is_ndjson { "application/x-ndjson" } else { "application/json" };
         client.submit(self.body.clone(), kind).await.map_err(|error| {
@@ -153,7 +154,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_workflow_is_named_after_its_file() {
+    fn a_workflows_default_graph_id_is_its_sanitized_file_stem() {
         assert_eq!(stem(Path::new("some/montage 05.json")), Name::new("montage_05").ok());
         assert_eq!(stem(Path::new("-")), None);
     }

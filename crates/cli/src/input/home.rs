@@ -1,4 +1,4 @@
-//! `~` at the start of a path in a configuration or tools file.
+//! Expands a leading `~` in the paths of a configuration or tools file.
 
 use std::path::{Path, PathBuf};
 
@@ -7,8 +7,8 @@ use antfarm_forager::ProgramOptions;
 /// Replaces a leading `~` with the home directory. `key` names the setting in errors, and relative paths start at
 /// `base`.
 ///
-/// Version 0.1.0 created a literal directory named `~`. A path that exists under it is left unchanged, so that no data
-/// is abandoned.
+/// Version 0.1.0 did not expand `~`, and created a directory with that literal name. A path that exists under that
+/// directory is left unchanged, so that no data is abandoned.
 pub(crate) fn expand(key: &str, path: &mut PathBuf, base: &Path) -> Result<(), String> {
     if !path.as_os_str().as_encoded_bytes().starts_with(b"~") || base.join(&path).exists() {
         return Ok(());

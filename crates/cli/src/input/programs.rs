@@ -25,7 +25,7 @@ pub(crate) fn check_all(name: &str, tools: &[Tool]) -> anyhow::Result<()> {
 
 /// Checks that a program can be run on this machine.
 pub(crate) fn check(program: &str, options: Option<&ProgramOptions>) -> Result<(), String> {
-    // The program of a tool with its own `PATH` is looked up there at start, so it cannot be checked here.
+    // If the tool sets its own `PATH`, the forager searches that path when it starts the program, so skip the check.
     if !program.contains('/') && options.is_some_and(|options| options.env.contains_key("PATH")) {
         return Ok(());
     }

@@ -1,4 +1,4 @@
-//! The options that make one run of a graph file: parameter values and a unique id.
+//! The options that vary between runs of a graph file: parameter values and a unique id.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -50,7 +50,8 @@ impl RunArgs {
         self.unique || !self.params.params.is_empty()
     }
 
-    /// The options for one run of `file`. The suffix is chosen here, once, so that retries submit the same id.
+    /// The options for reading `file` for one run. The `--unique` suffix is chosen once, here, so that retries submit
+    /// the same id.
     pub(crate) fn options(&self, file: &Path) -> anyhow::Result<ReadOptions> {
         let mut options = self.params.options(file)?;
         options.id_suffix = self.unique.then(|| unique_suffix(crate::commands::check::now(), rand::random()));

@@ -38,7 +38,7 @@ impl ScheduleSource {
         &self.schedule.name
     }
 
-    /// The schedule and the graph of its first run after `now`. Tools are not checked.
+    /// Validates the schedule, and returns it with the graph of its first run after `now`. Tool names are not checked.
     pub(crate) fn check(&self, now: WallTime) -> Result<(Schedule, GraphDefinition), Vec<FileError>> {
         let next_time = |timing: &Timing, zone: &str| antfarm_calendar::next_time(timing, zone, now);
         let checked = self.parse()?.compile(&Limits::default(), &self.options, &next_time);
@@ -73,7 +73,8 @@ impl ScheduleSource {
         Ok(file)
     }
 
-    /// Attributes an error under `graph` to the graph file, if there is one.
+    /// Pairs an error with the name of its file: the graph file, if there is one and the error's path is under `graph`,
+    /// and otherwise the schedule file.
     pub(crate) fn in_file(&self, error: Fault) -> FileError {
         let rest = error.path.strip_prefix("graph").filter(|rest| rest.is_empty() || rest.starts_with(['.', '[']));
         match (&self.graph, rest) {

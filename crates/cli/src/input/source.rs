@@ -14,9 +14,9 @@ pub(crate) const STANDARD_INPUT: &str = "standard input";
 
 /// A file that was read.
 pub(crate) struct Source {
-    /// Its name in messages.
+    /// The file's name in messages.
     pub(crate) name: String,
-    /// Its content.
+    /// The file's content.
     pub(crate) bytes: Vec<u8>,
 }
 

@@ -6,12 +6,12 @@
 use antfarm_model::document::did_you_mean;
 use toml::de::DeTable;
 
-/// How the parser starts an error that has a line.
+/// The prefix of a TOML parser error that already includes a line number.
 pub(crate) const LOCATED_PREFIX: &str = "TOML parse error at line";
 
-/// Starts an error with `line N: ` if it names a key of `text`, or with `--set: ` if that key is overridden.
+/// Prefixes an error with `line N: ` if it names a key of `text`, or with `--set: ` if that key is overridden.
 ///
-/// The key is the start of the message, or its last line is ``in `key` ``, as serde writes it.
+/// The key is taken from the start of the message, or from a last line of the form ``in `key` ``, which serde appends.
 pub(crate) fn locate(text: &str, error: &str, overrides: &[(String, String)]) -> String {
     let error = with_suggestion(&plain_types(error.trim_end()));
     if error.contains(LOCATED_PREFIX) {
@@ -46,7 +46,7 @@ fn plain_types(error: &str) -> String {
         .fold(error.to_owned(), |error, name| error.replace(&format!("expected {name}"), "expected a whole number"))
 }
 
-/// Appends the nearest known word to serde's ``unknown field `a`, expected one of `b`, `c` ``, and the same for variants.
+/// Appends a "did you mean" suggestion to serde's errors about an unknown field or variant.
 fn with_suggestion(error: &str) -> String {
     let suggest = |line: &str| {
         let unknown = ["unknown field `", "unknown variant `"].iter().find_map(|start| line.split_once(start));
@@ -58,7 +58,8 @@ fn with_suggestion(error: &str) -> String {
     error.split('\n').map(suggest).collect::<Vec<_>>().join("\n")
 }
 
-/// The byte offset of the dotted key that `path` starts with. Keys may contain dots and spaces: the longest one is meant.
+/// The byte offset of the dotted key that `path` starts with. Keys may contain dots and spaces, so the longest match
+/// wins.
 fn offset(table: &DeTable<'_>, path: &str) -> Option<usize> {
     let matches = table.iter().filter_map(|(key, value)| Some((key, value, after_key(path, key.get_ref())?)));
     let (key, value, rest) = matches.min_by_key(|(_, _, rest)| rest.len())?;

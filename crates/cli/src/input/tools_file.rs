@@ -20,7 +20,7 @@ const EXAMPLE: &str = r#"a tool looks like this:
   cost_class = "cpu"               # or "io", "model"
   effects = "pure"                 # or "idempotent", "guarded", "irrevocable""#;
 
-/// The content of the file: one manifest, or tools by name.
+/// The content of a tools file: one `[tools.NAME]` table per tool.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct ToolsDocument {
@@ -88,7 +88,7 @@ fn resolve_program(folder: &Path, program: &str) -> Result<String, String> {
     path.into_os_string().into_string().map_err(|path| format!("{} is not UTF-8", path.display()))
 }
 
-/// Reads a file with one manifest, or one with `[tools.NAME]` tables.
+/// Reads the manifests in a file that has either a single top-level manifest or `[tools.NAME]` tables.
 pub(crate) fn read_manifests(path: &Path) -> anyhow::Result<Vec<Tool>> {
     let (name, text) = Source::read_text(path)?;
     let mut table: toml::Table =
@@ -292,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_key_is_reported_with_its_position() {
+    fn an_unknown_key_in_a_tools_file_is_reported_with_its_line() {
         let error = parse("[tools.a]\ncost_clas = \"cpu\"\n").expect_err("a fault").join("\n");
         assert!(error.contains("line 2") && error.contains("unknown field `cost_clas`"), "{error}");
     }

@@ -1,4 +1,5 @@
-//! Converts WfCommons WfFormat 1.5 to a graph with the same edges, in which each node takes its task's recorded time.
+//! Converts a WfCommons workflow (WfFormat 1.5) to a graph with the same edges, whose nodes simulate the tasks'
+//! recorded runtimes.
 
 mod document;
 mod names;
@@ -18,11 +19,11 @@ pub(crate) use names::sanitized;
 pub(crate) struct Conversion {
     /// The id of the graph. `None` uses the document's name.
     pub(crate) id: Option<Name>,
-    /// Recorded seconds are multiplied by this.
+    /// The factor by which each task's recorded runtime is multiplied.
     pub(crate) time_scale: f64,
     /// The tool of every node.
     pub(crate) tool: Name,
-    /// Extra arguments for every node. They can override `ms`.
+    /// Extra arguments for every node. They can override the argument `ms`, which holds the scaled runtime.
     pub(crate) args: Map<String, Value>,
 }
 
@@ -30,7 +31,7 @@ impl Conversion {
     /// The default time scale, at which one recorded second becomes one millisecond.
     pub(crate) const DEFAULT_TIME_SCALE: f64 = 0.001;
 
-    /// The graph as JSON text, or all errors in the workflow.
+    /// Converts a workflow to a graph in JSON, or returns all errors in the workflow.
     pub(crate) fn convert(&self, bytes: &[u8]) -> Result<String, Vec<String>> {
         let document = Document::read(bytes).map_err(|error| vec![error])?;
         let tasks = document.tasks()?;
@@ -90,7 +91,7 @@ impl Conversion {
     }
 }
 
-/// Twice the node's duration, or `None` if the default timeout is at least that long.
+/// The timeout for a node that runs for `ms`: twice that time, or `None` if the default timeout is at least as long.
 fn timeout_ms(ms: u64) -> Option<u64> {
     let doubled = ms.saturating_mul(2);
     (doubled > Manifest::DEFAULT_TIMEOUT.0).then_some(doubled)
@@ -107,7 +108,7 @@ struct Task<'d> {
     runtime_s: Option<f64>,
 }
 
-/// Names of nodes by the ids of their tasks.
+/// Maps task ids to node names.
 type Names<'d> = BTreeMap<&'d str, String>;
 
 #[cfg(test)]

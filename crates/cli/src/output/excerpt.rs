@@ -5,15 +5,16 @@ use crate::output::hints;
 /// A failure message with at most this many lines is shown in full.
 const MAX_LINES: usize = 5;
 
-/// How many of the last lines that are not indented are shown. Stack frames are indented in most languages.
+/// The number of unindented lines to show from the end of the message. Indented lines are skipped, because they are
+/// usually stack frames.
 const LAST_LINES: usize = 3;
 
 const MAX_LINE_CHARS: usize = 500;
 
-/// The last line with one of these words is shown wherever it is.
+/// The last unindented line that contains one of these words is always shown.
 const KEYWORDS: [&str; 4] = ["error", "exception", "fatal", "panic"];
 
-/// Returns a few lines of `failure`, followed by the command for the rest if anything is left out.
+/// Returns a few lines of `failure`. If anything is omitted, appends the command that prints the full log.
 pub(crate) fn of_failure(failure: &str, graph: &str, node: &str) -> String {
     let all: Vec<&str> = failure.trim_end().split('\n').collect();
     let shown = if all.len() <= MAX_LINES { all.clone() } else { select(&all) };
@@ -26,7 +27,8 @@ pub(crate) fn of_failure(failure: &str, graph: &str, node: &str) -> String {
     lines.chain([hint]).collect::<Vec<_>>().join("\n")
 }
 
-/// A long line keeps its start, which names the failure, and its end, which the program wrote last.
+/// Cuts the middle out of a long line. Keeps the start, which names the failure, and the end, which the program wrote
+/// last.
 fn without_middle(line: &str) -> String {
     let chars: Vec<char> = line.chars().collect();
     if chars.len() <= MAX_LINE_CHARS {

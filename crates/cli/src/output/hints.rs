@@ -4,7 +4,7 @@ use antfarm_client::views::GraphView;
 
 use crate::table;
 
-/// An id has at most this many characters.
+/// The maximum length of a graph id.
 const MAX_ID_CHARS: usize = 128;
 
 /// Suggested commands, one per line and ready to paste. Empty if the user can only wait.
@@ -32,7 +32,7 @@ pub(crate) fn of(graph: &GraphView) -> String {
     table::lines(hints.into_iter().map(|hint| format!("  {hint}")))
 }
 
-/// The next id of a series: `nightly`, `nightly-2`, `nightly-3`.
+/// The next graph id in the series `nightly`, `nightly-2`, `nightly-3`.
 pub(crate) fn next_id(id: &str) -> String {
     // Increment only a one-digit suffix, because a longer number may be part of a date.
     let numbered = id.rsplit_once('-').filter(|(_, number)| number.len() == 1 && *number != "0");
@@ -54,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_next_id_continues_a_numbered_series() {
+    fn the_suggested_graph_id_increments_a_one_digit_suffix_or_appends_2() {
         for (id, next) in
             [("nightly", "nightly-2"), ("nightly-2", "nightly-3"), ("a-b", "a-b-2"), ("x-0", "x-0-2"), ("a-9", "a-10")]
         {

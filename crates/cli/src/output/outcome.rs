@@ -16,7 +16,8 @@ pub(crate) struct Finished {
     pub(crate) masked_results: Option<MaskedResults>,
 }
 
-/// `nightly succeeded: 163 of 163 nodes succeeded, in 21.4 s`, with a line for each problem. Ends with a line break.
+/// Summarizes a finished graph, as in `nightly succeeded: 163 of 163 nodes succeeded, in 21.4 s`, with a further line
+/// for each problem. The text ends with a line break.
 pub(crate) fn summary(Finished { graph, masked_results }: &Finished) -> String {
     let nodes = &graph.nodes;
     let others = [
@@ -45,7 +46,7 @@ pub(crate) fn masking(MaskedResults { count, first }: &MaskedResults) -> String 
     format!("  masking changed the {results} of {}{more}: a secret was replaced by ***\n", first.join(", "))
 }
 
-/// A line for each of the first instances that did not succeed, with the reason.
+/// Lists the first instances that failed, expired or need a decision, each with its reason.
 pub(crate) fn problem_lines(graph: &GraphView) -> String {
     let trouble = |trouble: &TroubleView| {
         let default_reason = if trouble.state == "expired" { "its deadline passed" } else { "no reason was recorded" };

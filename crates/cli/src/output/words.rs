@@ -1,18 +1,18 @@
 //! Formats counts, states and labels for messages.
 
-/// `1 node`, `2 nodes`.
+/// Formats a count with its noun, as in `1 node` or `2 nodes`.
 pub(crate) fn count(number: u64, what: &str) -> String {
     let plural = if number == 1 { "" } else { "s" };
     format!("{number} {what}{plural}")
 }
 
-/// `4 nodes`, or `4 nodes, 163 instances` if the counts differ.
+/// Formats a graph's size as `4 nodes`, or as `4 nodes, 163 instances` if the counts differ.
 pub(crate) fn sizes(nodes: u64, instances: u64) -> String {
     let nodes_text = count(nodes, "node");
     if instances == nodes { nodes_text } else { format!("{nodes_text}, {}", count(instances, "instance")) }
 }
 
-/// The predicate for a state of a graph or node: `is ready`, `has failed`, `needs a decision`.
+/// Formats the state of a graph or node as a verb phrase, such as `is ready`, `has failed` or `needs a decision`.
 pub(crate) fn state_phrase(state: &str) -> String {
     match state {
         "succeeded" | "failed" | "expired" => format!("has {state}"),
@@ -22,7 +22,7 @@ pub(crate) fn state_phrase(state: &str) -> String {
     }
 }
 
-/// As in `gpu=a100, zone=b`; `None` if there are no labels.
+/// Formats labels as in `gpu=a100, zone=b`. Returns `None` if there are no labels.
 pub(crate) fn labels(labels: &std::collections::BTreeMap<String, String>) -> Option<String> {
     let pairs: Vec<String> = labels.iter().map(|(name, value)| format!("{name}={value}")).collect();
     (!pairs.is_empty()).then(|| crate::escape::line(&pairs.join(", ")))
@@ -44,7 +44,7 @@ mod tests {
     }
 
     #[test]
-    fn counts_are_pluralized() {
+    fn graph_sizes_use_the_plural_unless_the_count_is_one() {
         assert_eq!(sizes(1, 1), "1 node");
         assert_eq!(sizes(4, 163), "4 nodes, 163 instances");
     }

@@ -1,4 +1,4 @@
-//! The hosts of a cluster directory, and their configuration files.
+//! Reads the hosts of a directory from `antfarm cluster init`, and writes their configurations and certificates.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -21,16 +21,16 @@ use crate::table::Table;
 /// A queen or forager in a cluster directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Daemon {
-    /// The name of its host's directory.
+    /// The daemon's host, which is also the name of its subdirectory.
     pub(super) host: String,
     pub(super) identity: Identity,
 }
 
-/// What a cluster directory holds, as its configuration files describe it.
+/// The queens and foragers in a cluster directory, according to its configuration files.
 pub(super) struct Inventory {
     pub(super) dir: ClusterDir,
     pub(super) cluster: Name,
-    /// In the order of their ids; never empty.
+    /// The queens' configurations, sorted by member id. Never empty.
     pub(super) queens: Vec<(QueenConfig, QueenOptions)>,
     pub(super) daemons: Vec<Daemon>,
 }
@@ -94,7 +94,7 @@ impl Daemon {
         Certificate::from_pem(&fs::read(dir.credentials(&self.host, &self.identity).join("cert.pem")).ok()?)
     }
 
-    /// Writes a new key and certificate. A queen keeps the names of its previous certificate.
+    /// Writes a new key and certificate. A queen keeps the DNS names and IP addresses of its previous certificate.
     pub(super) fn issue(
         &self,
         dir: &ClusterDir,
@@ -122,7 +122,8 @@ impl Daemon {
     }
 }
 
-/// The configuration of the queen `own`. It bootstraps the cluster if it is one of `members`, and otherwise joins them.
+/// The configuration file of the queen `own`. The queen bootstraps the cluster if it is one of `members`, and otherwise
+/// joins them.
 pub(super) fn queen_config(
     own: &InitialMember,
     cluster: &Name,
@@ -169,8 +170,8 @@ pub(super) fn forager_config(host: &str, cluster: &Name, members: &[InitialMembe
     Ok(format!("# `antfarm config print forager` describes all keys.\n{text}"))
 }
 
-/// The address to listen on. Except on loopback, it covers all interfaces, because a host's name may resolve to
-/// loopback on the host itself, and its address may be behind NAT.
+/// The address on which a queen listens, given its advertised `address`. Except on loopback, the queen listens on all
+/// interfaces, because its host name may resolve to loopback locally, or its address may be behind NAT.
 fn listen_address(address: &str) -> String {
     let (host, port) = address.rsplit_once(':').unwrap_or_default();
     match host.trim_matches(['[', ']']).parse::<IpAddr>() {
@@ -181,7 +182,7 @@ fn listen_address(address: &str) -> String {
     }
 }
 
-/// `host:port`.
+/// Formats `host:port`, with brackets around an IPv6 address.
 pub(super) fn address(host: &str, port: u16) -> String {
     if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }
@@ -204,7 +205,7 @@ pub(super) fn host(text: &str) -> Result<String, String> {
     not_reserved(text)
 }
 
-/// Parses the host of a forager, which is also its name.
+/// Parses a forager's host name, which must also be valid as the forager's name.
 pub(super) fn forager_host(text: &str) -> Result<String, String> {
     Name::new(text).map_err(|why| format!("a forager is named after its host, and {why}"))?;
     not_reserved(text)

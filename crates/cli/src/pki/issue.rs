@@ -82,7 +82,7 @@ impl Issue {
         Ok(())
     }
 
-    /// The daemons that the options name, whether the directory has them or not.
+    /// The daemons that the command line selects, including new ones that the directory does not contain yet.
     fn daemons(&self, inventory: &Inventory) -> anyhow::Result<Vec<Daemon>> {
         if self.all {
             return Ok(inventory.daemons.clone());

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use antfarm_testkit::{Command, Ports, Scratch, Turn, wait_until};
 
-/// Set in a child process, which then runs the example: a test cannot change its own environment.
+/// The variable that makes a child test process run the example. A child is needed, because a test cannot change its
+/// own environment.
 const IS_CHILD: &str = "ANTFARM_RUN_EXAMPLE";
 
 #[test]

@@ -111,7 +111,8 @@ fn trial_timeline(outcome: &Outcome) -> Timeline {
     }
 }
 
-/// The old epoch ends at its leader's fault, and each new one starts with its first assignment.
+/// Returns one timeline mark per leader. The old leader's mark ends at its fault, and each new leader's mark starts
+/// with its first assignment.
 fn epoch_marks(outcome: &Outcome) -> Vec<Mark> {
     let Some((old, _)) = outcome.leaders.first() else { return Vec::new() };
     let mut starts = vec![(outcome.time.start, *old)];

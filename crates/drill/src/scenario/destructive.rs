@@ -38,7 +38,7 @@ pub(super) async fn lose_quorum(trial: &mut Trial<'_>) -> anyhow::Result<String>
     Ok(format!("queens {first} and {second} were dead for {}, and {acked} writes succeeded meanwhile", since(start)))
 }
 
-/// Follows "Replace a queen" in `docs/membership.md`.
+/// Destroys the leader's data, and replaces that queen by the procedure "Replace a queen" in `docs/membership.md`.
 pub(super) async fn lose_disk(trial: &mut Trial<'_>) -> anyhow::Result<String> {
     let (local, before, session) = (local(trial)?, trial.before.clone(), trial.session);
     let (client, within, queen_index) = (&session.queens.client, session.plan.recovery, before.leader);

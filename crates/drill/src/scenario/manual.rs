@@ -9,7 +9,7 @@ use tokio::time::{sleep, timeout};
 use crate::trial::Trial;
 use crate::wait::{self, now};
 
-/// How long the operator has to cause the fault, and again to repair it.
+/// How long the operator has to cause the fault. The same time is allowed to repair it.
 const OPERATOR_TIMEOUT: Duration = Duration::from_mins(10);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -59,9 +59,10 @@ pub(super) async fn manual(trial: &mut Trial<'_>) -> anyhow::Result<String> {
     })
     .await?;
     trial.end_fault();
-    let _ = timeout(session.plan.recovery, trial.writer.acked_after(now())).await; // the trial checks this again
+    let _ = timeout(session.plan.recovery, trial.writer.acked_after(now())).await; // the trial reports a timeout
     let writes = trial.writer.writes();
-    // If the leader changed, infer when its fault began from the write that it delayed, since the operator caused it.
+    // The operator caused the fault, so its start time is unknown. If the leader changed, use the start of the longest
+    // write gap instead.
     if after.term() != before.term() {
         let assigned = timeout(session.plan.recovery, session.canaries.sightings.above(before.term())).await;
         let assigned = assigned.ok().context("the new leader assigned no work")?.at;

@@ -9,7 +9,8 @@ use tokio::time::timeout;
 use crate::trial::{Trial, Unconfirmed};
 use crate::wait::{self, now};
 
-/// An isolation lasts at least this long, so that the queen's own timers fire before it rejoins.
+/// The minimum duration of an isolation, so that the queen's own timers fire before it rejoins. It is capped at half
+/// the fault duration.
 const MIN_ISOLATION: Duration = Duration::from_millis(1_500);
 
 pub(super) async fn isolate_leader(trial: &mut Trial<'_>) -> anyhow::Result<String> {
@@ -39,7 +40,7 @@ pub(super) async fn lose_follower(trial: &mut Trial<'_>) -> anyhow::Result<Strin
     }
 }
 
-/// Returns the statuses of the isolated queen and of another one, taken before the isolation ends.
+/// Ends the isolation. Returns the statuses of the queens `isolated` and `other` from just before it ended.
 async fn observe_and_heal(
     trial: &mut Trial<'_>,
     isolated: usize,

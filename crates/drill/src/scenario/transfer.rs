@@ -23,7 +23,8 @@ pub(super) async fn transfer(trial: &mut Trial<'_>) -> anyhow::Result<String> {
     Ok(format!("queen {new} took over from queen {old}"))
 }
 
-/// The leader holds back a committed assignment, loses its leadership, and then sends it.
+/// Makes the leader delay a committed assignment, transfer leadership, and then send the assignment, which a forager
+/// must reject.
 pub(super) async fn stale_leader(trial: &mut Trial<'_>) -> anyhow::Result<String> {
     let (before, session) = (trial.before.clone(), trial.session);
     let start = trial.inject(&before, before.leader, FaultKind::DelayCanaries).await?;

@@ -1,4 +1,4 @@
-//! `antfarm cluster decide`: one decision about many instances after a restore, with a preview.
+//! `antfarm cluster decide`: previews and records one decision for many undecided instances after a restore.
 
 use antfarm_client::api::requests::RestoreQuery;
 use antfarm_client::api::{Reported, Verdict};
@@ -17,10 +17,10 @@ use crate::console::Console;
 use crate::exit::{Exit, Stop};
 use crate::table::{self, Table};
 
-/// The most decision requests in flight at once.
+/// The maximum number of decision requests in flight.
 const CONCURRENT: usize = 32;
 
-/// The most characters of a result that a table row shows.
+/// The maximum number of characters of a result in a table row.
 const RESULT_CHARS: usize = 60;
 
 /// Decide many instances after a restore, with a preview
@@ -56,7 +56,7 @@ fn reports() -> impl TypedValueParser<Value = Reported> {
 struct Plan {
     verdict: Verdict,
     instances: Vec<UndecidedInstance>,
-    /// Undecided instances in scope that are not selected.
+    /// The number of undecided instances that match the graph and node filter but are not selected.
     not_selected: usize,
     code: String,
     /// The number of decisions that were recorded.
@@ -130,8 +130,8 @@ impl Decide {
         Ok(Plan { verdict, not_selected: in_scope - instances.len(), instances, code, decided: 0 })
     }
 
-    /// Sends the decisions, and returns how many were accepted. Each names a fence, so none can apply to a later
-    /// attempt.
+    /// Sends the decisions, and returns how many were accepted. Each decision includes its attempt's fence, so it
+    /// cannot apply to a later attempt.
     async fn record(
         &self,
         client: &Client,

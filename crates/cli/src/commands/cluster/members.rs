@@ -1,4 +1,4 @@
-//! `antfarm cluster add`, `promote` and `remove`: membership changes, one at a time.
+//! `antfarm cluster add`, `promote`, `remove` and `move`: change the cluster's membership, one queen at a time.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! What the commands that work without a running cluster share: reading their inputs, and summarizing a state.
+//! Helpers for the commands that work without a running cluster: reads configurations, backups and data directories,
+//! and summarizes a stored state.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -37,7 +38,8 @@ impl QueenFile {
     }
 }
 
-/// Reads a queen's configuration. `queen run --insecure` is implied, because nothing listens.
+/// Reads a queen's configuration. Accepts one that would need `queen run --insecure`, because offline commands listen
+/// on no port.
 pub(super) fn read_config(path: &Path, overrides: &[(String, String)]) -> anyhow::Result<(QueenConfig, QueenOptions)> {
     let mut text = ConfigText::read(path, overrides)?;
     text.queen().or_else(|error| {
@@ -71,7 +73,7 @@ pub(super) fn read_data(dir: &DataDir) -> anyhow::Result<(Store, Stored, EngineK
     Ok((store, stored, engine))
 }
 
-/// Like [`read_data`], and refuses the data of another queen.
+/// Like [`read_data`], but fails if the data belongs to another queen or cluster than `config`.
 pub(super) fn read_own_data(dir: &DataDir, config: &QueenConfig) -> anyhow::Result<(Store, Stored)> {
     let (store, stored, _) = read_data(dir)?;
     let (cluster, member) = (stored.cluster(), stored.member());
@@ -99,7 +101,7 @@ pub(super) struct Summary {
     feature_level: u16,
     pub(super) index: u64,
     term: u64,
-    /// The cluster time of the last entry.
+    /// The cluster's wall-clock time at the last applied log entry.
     pub(super) last_write: String,
     graphs: usize,
     pub(super) open_graphs: usize,

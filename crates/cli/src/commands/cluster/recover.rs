@@ -40,7 +40,7 @@ pub(super) struct Recover {
 struct Recovered {
     #[serde(flatten)]
     restored: Restored,
-    /// Entries that are kept although the survivor did not know whether they were committed.
+    /// The number of log entries that are kept although the surviving queen did not know whether they were committed.
     unconfirmed_entries: u64,
 }
 
@@ -69,8 +69,8 @@ impl Recover {
         Ok(Exit::Done)
     }
 
-    /// Refuses to recover while other members run. Even a minority may have a longer log, or belong to a quorum that
-    /// the survivor does not know about.
+    /// Refuses to recover while other members are running. Even a minority of them may have a longer log than this
+    /// queen, or belong to a quorum that this queen does not know about.
     fn check_others(&self, stored: &Stored, found: &BTreeMap<MemberId, PeerState>) -> anyhow::Result<()> {
         let running: Vec<&MemberId> =
             found.iter().filter(|(_, state)| **state == PeerState::Running).map(|(id, _)| id).collect();

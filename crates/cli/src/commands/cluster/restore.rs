@@ -70,7 +70,7 @@ pub(super) struct Restored {
     data_dir: String,
     /// Where the previous data was moved.
     replaced: Option<String>,
-    /// The last entry of the previous cluster that survives.
+    /// The index of the last log entry that is kept from the previous cluster.
     index: u64,
     last_write: String,
     paused_graphs: usize,
@@ -115,8 +115,8 @@ impl Restore {
 }
 
 impl Fences {
-    /// Refuses a restore if this host's clock is behind the data. New fences derive from the clock, so they could
-    /// repeat old fences.
+    /// Refuses a restore if this host's clock is behind `known`, the time of the data. New fences derive from the
+    /// clock, so a slow clock could make them repeat old fences.
     pub(super) fn check_clock(&self, known: WallTime) -> anyhow::Result<()> {
         let now = WallTime(Env::new(SystemEnvironment::current()).wall_ms());
         if self.fence_above.is_none() && now.plus(CLOCK_TOLERANCE) < known {

@@ -1,4 +1,4 @@
-//! `antfarm cluster review`: what happened between the backup and the restore.
+//! `antfarm cluster review`: lists the attempts that foragers ran between the backup and the restore.
 
 use antfarm_client::Client;
 use antfarm_client::api::requests::RestoreQuery;
@@ -12,7 +12,7 @@ use crate::exit::Exit;
 use crate::output::words::or_dash;
 use crate::table::{self, Table};
 
-/// The most characters of an attempt's arguments that a table row shows.
+/// The maximum number of characters of an attempt's arguments in a table row.
 const ARGS_CHARS: usize = 60;
 
 /// List what foragers ran between the backup and the restore
@@ -43,8 +43,8 @@ impl Review {
     }
 }
 
-/// Warns if the review may be incomplete: a forager's record does not reach back to the backup, or a list was
-/// truncated.
+/// Warns if the review may be incomplete, because a forager's record of attempts does not reach back to the backup or a
+/// list was truncated.
 pub(super) fn warn_of_gaps(review: &RestoreReview, console: &Console) {
     let gaps: Vec<&str> =
         review.foragers.iter().filter(|one| !one.covers_backup).map(|one| one.name.as_str()).collect();

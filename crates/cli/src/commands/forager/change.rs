@@ -1,4 +1,4 @@
-//! `antfarm forager drain|undrain|remove|revoke`.
+//! `antfarm forager drain`, `undrain`, `remove` and `revoke`: the commands that change a forager's state.
 
 use antfarm_client::Client;
 use antfarm_client::views::ForagerView;

@@ -52,7 +52,7 @@ impl Run {
     }
 }
 
-/// What ends the forager.
+/// The event that makes the forager daemon exit.
 enum StopCause {
     Stopped,
     Drain,

@@ -1,4 +1,4 @@
-//! `antfarm graph cancel|pause|delete`.
+//! `antfarm graph cancel`, `pause` and `delete`: the commands that stop or remove graphs.
 
 use antfarm_client::Client;
 use antfarm_client::views::GraphView;

@@ -23,7 +23,7 @@ pub(super) struct Results {
     node: Option<String>,
 }
 
-/// All results, as one document.
+/// The `--json` output: all results of a graph.
 #[derive(Debug, Serialize)]
 struct Document<'a> {
     graph: &'a str,

@@ -1,4 +1,4 @@
-//! `antfarm graph resume`.
+//! `antfarm graph resume`: resumes paused graphs, including those that a restore paused.
 
 use antfarm_client::api::requests::RestoreQuery;
 use antfarm_client::api::{Deadlines, ProblemType};
@@ -46,7 +46,7 @@ impl Resume {
                     console.notice(&format!("{} stays paused: {problem}", graph.id));
                     overdue += 1;
                 }
-                Err(ClientError::Refused(problem)) if matches!(problem.status, 404 | 409) => {} // it has ended since
+                Err(ClientError::Refused(problem)) if matches!(problem.status, 404 | 409) => {} // the graph has ended
                 view => resumed.push(view.with_context(|| {
                     format!("cannot resume {} (resumed so far: {}; repeat the command)", graph.id, resumed.len())
                 })?),

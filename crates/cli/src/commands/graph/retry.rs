@@ -13,7 +13,8 @@ use super::wait::until_finished;
 use crate::console::Console;
 use crate::exit::Exit;
 
-/// How long to wait for cancelled attempts. They end within the kill grace, or within a lease if their forager is dead.
+/// How long to wait for the graph's cancelled attempts to stop. They stop within `kill_grace`, or within a lease if
+/// their forager is dead.
 const MAX_WAIT_FOR_ATTEMPTS: Duration = Duration::from_mins(1);
 const PAUSE: Duration = Duration::from_millis(200);
 

@@ -1,4 +1,4 @@
-//! `antfarm graph show`: one graph, and its nodes if asked for.
+//! `antfarm graph show`: prints one graph, and optionally its nodes.
 
 use antfarm_client::views::{GraphReport, GraphView, NodeView};
 use antfarm_client::{Client, GraphWatch, Page, Seen};
@@ -13,7 +13,7 @@ use crate::output::{hints, outcome, watch};
 use crate::pages;
 use crate::table::{self, Table};
 
-/// The most nodes that are shown. `--state` narrows a longer list.
+/// The maximum number of nodes to list. Users can narrow a longer list with `--state`.
 const MAX_NODES: usize = 10_000;
 
 /// The states of an instance.

@@ -87,13 +87,14 @@ impl Logs {
     }
 }
 
-/// Reads chunk by chunk, so that `--timeout` bounds one small request even on a slow link.
+/// Reads an attempt's whole log in chunks, so that `--timeout` applies to each small request and a slow link does not
+/// fail.
 async fn read(client: &Client, NodePath { graph, node }: &NodePath, fence: u64) -> anyhow::Result<String> {
     let (mut log, mut offset) = (String::new(), 0);
     for _ in 0..LogChunkView::MAX_PER_LOG {
         let chunk = match client.log_chunk(graph, node, fence, offset).await {
-            // A 0.1.0 queen has no chunk route, so request the whole log. For an unknown attempt, that request fails
-            // too.
+            // A 0.1.0 queen cannot serve chunks, so request the whole log. If the 404 was for an unknown attempt, this
+            // request reports that.
             Err(error) if error.is_not_found() => return Ok(client.log(graph, node, fence).await?),
             chunk => chunk?,
         };
@@ -109,7 +110,7 @@ async fn read(client: &Client, NodePath { graph, node }: &NodePath, fence: u64) 
     Ok(log)
 }
 
-/// The number of attempts before the listed ones.
+/// The number of old attempts that `page` only counts and does not list.
 fn older_count(page: &AttemptPage) -> usize {
     page.older.iter().map(|older| older.count as usize).sum()
 }

@@ -12,7 +12,7 @@ use crate::exit::Exit;
 use crate::output::words::{self, or_dash};
 use crate::table::{self, Table, shortened};
 
-/// The most characters of arguments and results in text output.
+/// The maximum number of characters of a node's arguments or result in text output.
 const MAX_JSON_CHARS: usize = 2_000;
 
 /// Show a node: its state, arguments, result and attempts
@@ -27,7 +27,7 @@ pub(super) struct Show {
     node: NodePath,
 }
 
-/// A node with its attempts, as one document.
+/// The `--json` output: a node with its attempts.
 #[derive(Debug, Serialize)]
 struct Document<'a> {
     #[serde(flatten)]

@@ -73,8 +73,8 @@ fn summary(AppliedSchedule { schedule, created, changed, .. }: &AppliedSchedule)
     format!("{} {change}; {}\n", schedule.id, next_run(schedule))
 }
 
-/// Converts a refusal into an error with positions in the user's files. The cluster's positions refer to the request
-/// body.
+/// Converts a refusal into an error with positions in the user's files. The positions that the cluster returns are not
+/// used, because they refer to the request body.
 fn refused(source: &ScheduleSource, error: ClientError) -> anyhow::Error {
     let ClientError::Refused(problem) = &error else { return error.into() };
     let faults = problem.faults.iter().map(|fault| source.locate(fault.path.clone(), fault.message.clone()));

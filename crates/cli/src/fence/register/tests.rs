@@ -1,4 +1,5 @@
-//! An admitted fence survives power cuts and killed processes, and a foreign file is never overwritten.
+//! Tests that an admitted fence survives power cuts and killed processes, and that an invalid record is never
+//! overwritten.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -68,7 +69,7 @@ fn a_record_left_unsynced_by_a_kill_is_synced_before_its_fence_is_admitted() {
     assert_eq!(admits(&disk, 5), Admission::Admitted);
     for left in 0.. {
         let failing = Failing { disk: disk.clone(), left: Arc::new(AtomicUsize::new(left)) };
-        let killed = admit(&failing, &path(), &key(), Fence(9)).is_err(); // no power cut follows
+        let killed = admit(&failing, &path(), &key(), Fence(9)).is_err(); // kill, without a power cut
         if highest(&disk, &path(), &key()).expect("the record is whole") == Some(Fence(9)) {
             assert!(killed, "it was killed between the rename and the sync of the folder");
             break;
@@ -103,7 +104,7 @@ struct Failing {
 impl Failing {
     fn step(&self) -> Result<(), StorageError> {
         let left = self.left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1));
-        // Any storage error will do.
+        // Read a missing file to obtain a `StorageError`; its kind does not matter.
         left.map(|_| ()).map_err(|_| self.disk.read(Path::new("/gone")).expect_err("there is no such file"))
     }
 }

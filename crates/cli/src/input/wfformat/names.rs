@@ -6,7 +6,8 @@ use antfarm_model::Name;
 
 use super::Names;
 
-/// Maps ids to names. A valid id is kept. Any other is sanitized, and numbered if the result is taken.
+/// Maps task ids to node names. An id that is a valid name is kept. Any other id is sanitized, and gets a numeric
+/// suffix if the result is taken.
 pub(super) fn of<'d>(ids: impl Iterator<Item = &'d str> + Clone) -> Names<'d> {
     let mut taken: BTreeSet<String> = ids.clone().filter(|id| Name::new(id).is_ok()).map(str::to_owned).collect();
     let mut names = Names::new();
@@ -18,7 +19,8 @@ pub(super) fn of<'d>(ids: impl Iterator<Item = &'d str> + Clone) -> Names<'d> {
     names
 }
 
-/// Replaces invalid characters with `_`, and truncates to the length of a name.
+/// Turns `text` into a valid name: replaces invalid characters with `_`, prepends `t` unless it starts with a letter or
+/// digit, and truncates it.
 pub(crate) fn sanitized(text: &str) -> String {
     let mut name: String =
         text.chars().map(|c| if c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-') { c } else { '_' }).collect();

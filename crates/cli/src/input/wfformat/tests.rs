@@ -56,7 +56,7 @@ fn workflow_tasks_become_nodes_and_their_parents_become_dependencies() {
 }
 
 #[test]
-fn the_tool_and_its_arguments_can_be_overridden() {
+fn workflow_conversion_uses_the_given_tool_and_arguments() {
     let args = json!({"path": "/tmp/ledger"}).as_object().expect("an object").clone();
     let append = Conversion { tool: Name::new("append").expect("a valid name"), args, ..conversion() };
     let json = append.convert(&cake()).expect("a sound document");
@@ -65,7 +65,7 @@ fn the_tool_and_its_arguments_can_be_overridden() {
 }
 
 #[test]
-fn a_long_task_gets_a_longer_timeout() {
+fn a_long_workflow_task_gets_a_timeout_of_twice_its_runtime() {
     let json = Conversion { time_scale: 1.0, ..conversion() }.convert(&cake()).expect("a sound document");
     assert!(json.contains(r#""args":{"ms":2400000},"after":["mix"],"timeout":"4800000ms""#), "{json}");
     assert_eq!(compiled(&json).nodes[0].timeout, None);
@@ -112,7 +112,7 @@ fn task_ids_are_converted_to_valid_unique_node_names() {
 }
 
 #[test]
-fn the_format_is_detected_from_the_content() {
+fn wfformat_is_detected_from_the_content_and_not_confused_with_a_graph() {
     assert!(is_wfformat(&cake()));
     assert!(!is_wfformat(br#"{"id": "a", "nodes": {"workflow": {"tool": "noop"}}}"#));
     assert!(!is_wfformat(b"id: a\nnodes: {b: {tool: noop}}"));

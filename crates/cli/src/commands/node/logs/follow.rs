@@ -77,7 +77,8 @@ impl Follower<'_> {
         Ok((state, self.client.attempts(graph, node).await?))
     }
 
-    /// Prints one attempt's log to its end. Returns false if its forager could not be reached for the rest.
+    /// Prints one attempt's log to its end. Returns false if part of the log is missing, because the forager is
+    /// unreachable or the attempt is no longer recorded.
     async fn print_attempt(&mut self, attempt: &AttemptView) -> anyhow::Result<bool> {
         let NodePath { graph, node } = self.path;
         let (mut offset, mut reached_at) = (0, Instant::now());
@@ -94,7 +95,8 @@ impl Follower<'_> {
                 if chunk.more {
                     continue;
                 }
-                // If a closed attempt still runs, its forager was lost, and is stopping it now.
+                // Do not wait for a closed attempt's log to end: if its program still runs, its forager was declared
+                // lost and is stopping it.
                 if state == LogState::Ended || is_closed {
                     chunk.detail.inspect(|detail| self.console.info(detail));
                     break None;
@@ -114,7 +116,7 @@ impl Follower<'_> {
         Ok(problem.inspect(|problem| self.console.notice(&format!("antfarm: warning: {problem}"))).is_none())
     }
 
-    /// Returns `None` if the attempt has dropped out of the instance's history.
+    /// Reads the log chunk at `offset`. Returns `None` if the attempt is no longer in the instance's history.
     async fn read(&self, fence: u64, offset: u64) -> anyhow::Result<Option<LogChunkView>> {
         let NodePath { graph, node } = self.path;
         match self.client.log_chunk(graph, node, fence, offset).await {

@@ -106,11 +106,11 @@ impl Bootstrap {
 
     async fn request_statuses(&self) -> BTreeMap<MemberId, StatusV1> {
         let others = self.initial_members.iter().filter(|(id, _)| **id != self.member);
-        let asked = others.map(async |(id, member)| {
+        let requests = others.map(async |(id, member)| {
             let answer = self.peers.call(*id, &member.raft, Purpose::Control, &Request::Status, STATUS_TIMEOUT).await;
             if let Ok(Response::Status(status)) = answer { Some((*id, status)) } else { None }
         });
-        futures_util::future::join_all(asked).await.into_iter().flatten().collect()
+        futures_util::future::join_all(requests).await.into_iter().flatten().collect()
     }
 
     /// Whether all other members reported that they are empty and have the same initial members.

@@ -133,7 +133,7 @@ impl Core for RaftCore {
             self.drafting.drafted(upload).await;
             let mut others = self.metrics.voters();
             others.remove(&self.config.member);
-            self.drafting.drafted_by(others, &self.peers, upload).await;
+            self.drafting.wait_for_voters(others, &self.peers, upload).await;
         })
     }
 
@@ -178,7 +178,7 @@ impl Core for RaftCore {
     }
 
     fn transfer(&self, to: Option<MemberId>) -> BoxFuture<'_, Result<MemberId, TransferError>> {
-        Box::pin(self.hand_over(to))
+        Box::pin(self.transfer_leadership(to))
     }
 
     fn change_membership<'a>(&'a self, change: &'a Change) -> BoxFuture<'a, Result<Changed, ChangeError>> {
@@ -334,7 +334,7 @@ impl RaftCore {
         }
     }
 
-    async fn hand_over(&self, to: Option<MemberId>) -> Result<MemberId, TransferError> {
+    async fn transfer_leadership(&self, to: Option<MemberId>) -> Result<MemberId, TransferError> {
         let mut leadership = self.leadership.subscribe();
         if let Leadership::Following { leader } = *leadership.borrow_and_update() {
             return Err(TransferError::NotLeader { leader });

@@ -31,7 +31,7 @@ pub(crate) struct DiskWatch {
 struct Queue {
     waiting: u64,
     /// When a write last completed, or was added to an empty queue.
-    moved_at: Duration,
+    progressed_at: Duration,
 }
 
 impl DiskWatch {
@@ -44,7 +44,7 @@ impl DiskWatch {
         let now = self.env.monotonic();
         let mut queue = self.queue();
         if queue.waiting == 0 {
-            queue.moved_at = now;
+            queue.progressed_at = now;
         }
         queue.waiting += 1;
     }
@@ -54,14 +54,14 @@ impl DiskWatch {
         let now = self.env.monotonic();
         let mut queue = self.queue();
         queue.waiting = queue.waiting.saturating_sub(1);
-        queue.moved_at = now;
+        queue.progressed_at = now;
     }
 
     /// How long the pending writes have made no progress. Zero if no write is pending.
     pub(crate) fn stalled_for(&self) -> Duration {
         let now = self.env.monotonic();
         let queue = self.queue();
-        if queue.waiting == 0 { Duration::ZERO } else { now.saturating_sub(queue.moved_at) }
+        if queue.waiting == 0 { Duration::ZERO } else { now.saturating_sub(queue.progressed_at) }
     }
 
     fn queue(&self) -> MutexGuard<'_, Queue> {
@@ -96,9 +96,9 @@ mod tests {
 
     /// A manually advanced clock, in milliseconds.
     #[derive(Clone, Default)]
-    struct ByHand(Arc<AtomicU64>);
+    struct ManualClock(Arc<AtomicU64>);
 
-    impl Environment for ByHand {
+    impl Environment for ManualClock {
         fn monotonic(&self) -> Duration {
             Duration::from_millis(self.0.load(Ordering::Relaxed))
         }
@@ -120,24 +120,24 @@ mod tests {
 
     #[test]
     fn stall_time_grows_only_while_pending_writes_make_no_progress() {
-        let clock = ByHand::default();
+        let clock = ManualClock::default();
         let watch = DiskWatch::new(Env::new(clock.clone()));
-        let still_at = |ms: u64| {
+        let stalled_ms_at = |ms: u64| {
             clock.0.store(ms, Ordering::Relaxed);
             watch.stalled_for().as_millis()
         };
-        assert_eq!(still_at(5_000), 0, "nothing waits");
+        assert_eq!(stalled_ms_at(5_000), 0, "nothing waits");
         watch.queued();
         watch.queued();
-        assert_eq!(still_at(7_000), 2_000);
+        assert_eq!(stalled_ms_at(7_000), 2_000);
         watch.queued();
-        assert_eq!(still_at(7_500), 2_500, "that more waits moves nothing");
+        assert_eq!(stalled_ms_at(7_500), 2_500, "that more waits moves nothing");
         watch.done();
-        assert_eq!(still_at(7_700), 200, "it is slow, and moves");
+        assert_eq!(stalled_ms_at(7_700), 200, "it is slow, and moves");
         watch.done();
         watch.done();
-        assert_eq!(still_at(99_000), 0, "nothing waits any more");
+        assert_eq!(stalled_ms_at(99_000), 0, "nothing waits any more");
         watch.queued();
-        assert_eq!(still_at(99_100), 100);
+        assert_eq!(stalled_ms_at(99_100), 100);
     }
 }

@@ -38,7 +38,7 @@ pub(crate) struct Drafting {
     env: Env,
     feed: Feed,
     /// The index of the last entry that was checked for completed uploads.
-    followed: Arc<AtomicU64>,
+    checked_index: Arc<AtomicU64>,
     /// The drafts that were started, by upload id.
     started: Arc<Mutex<BTreeMap<u64, PendingDraft>>>,
 }
@@ -54,7 +54,7 @@ struct PendingDraft {
 
 impl Drafting {
     pub(crate) fn new(env: Env, feed: Feed) -> Self {
-        Self { env, feed, followed: Arc::default(), started: Arc::default() }
+        Self { env, feed, checked_index: Arc::default(), started: Arc::default() }
     }
 
     /// Returns the drafts of the graphs that `entry` submits, waiting for unfinished ones. Call before applying it.
@@ -92,7 +92,7 @@ impl Drafting {
 
     /// Starts drafts for the uploads that `entry` completed, and drops the drafts of removed uploads. Call after
     /// applying `entry`.
-    pub(crate) fn follow(&self, index: LogIndex, entry: &Entry) {
+    pub(crate) fn on_applied(&self, index: LogIndex, entry: &Entry) {
         let mut started = self.started();
         if !started.is_empty() {
             self.feed.read(|state| started.retain(|upload, _| state.is_uploading(*upload)));
@@ -105,18 +105,18 @@ impl Drafting {
                 self.begin(*upload, parts);
             }
         }
-        self.followed.store(index.0, Ordering::Release);
+        self.checked_index.store(index.0, Ordering::Release);
     }
 
     fn begin(&self, upload: u64, parts: Vec<Arc<[u8]>>) {
-        let (ends, ready) = watch::channel(());
+        let (ready_sender, ready) = watch::channel(());
         let pending = PendingDraft { ready, draft: Arc::default() };
         let (env, draft) = (self.env.clone(), Arc::clone(&pending.draft));
         self.started().insert(upload, pending);
         self.env.spawn(async move {
             let read = env.blocking(move || Draft::read(parts)).await;
             *draft.lock().unwrap_or_else(PoisonError::into_inner) = Some(read);
-            drop(ends);
+            drop(ready_sender);
         });
     }
 
@@ -131,13 +131,14 @@ impl Drafting {
     /// Whether this replica has applied up to `query.applied`, and the upload's draft is ready or not needed.
     pub(crate) fn has_draft(&self, query: DraftQueryV1) -> bool {
         let is_ready = |pending: &PendingDraft| pending.ready.has_changed().is_err(); // closed once built
-        self.followed.load(Ordering::Acquire) >= query.applied && self.started().get(&query.upload).is_none_or(is_ready)
+        self.checked_index.load(Ordering::Acquire) >= query.applied
+            && self.started().get(&query.upload).is_none_or(is_ready)
     }
 
     /// Waits until `others` have their drafts too, because a replica that reaches the submission without its draft
     /// delays the entries after it. This affects only latency, not correctness.
-    pub(crate) async fn drafted_by(&self, others: BTreeMap<MemberId, Member>, peers: &Peers, upload: u64) {
-        let query = DraftQueryV1 { upload, applied: self.followed.load(Ordering::Acquire) };
+    pub(crate) async fn wait_for_voters(&self, others: BTreeMap<MemberId, Member>, peers: &Peers, upload: u64) {
+        let query = DraftQueryV1 { upload, applied: self.checked_index.load(Ordering::Acquire) };
         let all = others.iter().map(|(id, member)| wait_for_draft(peers, *id, member, query));
         let _ = timeout(VOTERS_TIMEOUT, join_all(all)).await;
     }
@@ -145,7 +146,7 @@ impl Drafting {
     /// Drops all drafts, after a snapshot at index `applied` has replaced the state.
     pub(crate) fn clear(&self, applied: LogIndex) {
         self.started().clear();
-        self.followed.store(applied.0, Ordering::Release);
+        self.checked_index.store(applied.0, Ordering::Release);
     }
 
     fn started(&self) -> MutexGuard<'_, BTreeMap<u64, PendingDraft>> {
@@ -156,8 +157,8 @@ impl Drafting {
 /// Polls a member until it has its draft. Gives up if a request fails.
 async fn wait_for_draft(peers: &Peers, id: MemberId, member: &Member, query: DraftQueryV1) {
     let request = Request::HasDraft(query);
-    let ask = || peers.call(id, &member.raft, Purpose::Control, &request, RESPONSE_TIMEOUT);
-    while let Ok(Response::HasDraft(false)) = ask().await {
+    let poll = || peers.call(id, &member.raft, Purpose::Control, &request, RESPONSE_TIMEOUT);
+    while let Ok(Response::HasDraft(false)) = poll().await {
         sleep(POLL_INTERVAL).await;
     }
 }
@@ -181,7 +182,7 @@ mod tests {
             let entry = Entry { epoch: Epoch(1), wall: WallTime(1), elapsed: Elapsed(1), commands: vec![upload] };
             feed.apply(Position { index: LogIndex(index), term: 1 }, &entry, &mut Drafts::default());
             assert!(!drafting.has_draft(query), "its last part has not come, or is not followed yet");
-            drafting.follow(LogIndex(index), &entry);
+            drafting.on_applied(LogIndex(index), &entry);
         }
         assert!(!drafting.has_draft(query), "its reading has not begun, as nothing has run since");
         drafting.drafted(query.upload).await;

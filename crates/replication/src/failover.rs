@@ -132,23 +132,23 @@ impl Failover {
                 () = sleep(wake.unwrap_or_default()), if wake.is_some() => {}
             }
             let Some((view, members)) = self.read_view().await else { return };
-            self.follow_silence(&view, silence);
+            self.track_silence(&view, silence);
             wake = self.step(&view, &members).await;
         }
     }
 
     /// Records a newly unresponsive leader as failed, and withdraws the failure report when the leader responds.
-    fn follow_silence(&mut self, view: &View, found: Option<Silence>) {
+    fn track_silence(&mut self, view: &View, found: Option<Silence>) {
         let holds = |silence: &Silence| view.leader() == Some(silence.leader.0) && silence.continues(&self.context);
         if self.silence.take_if(|silence| !holds(silence)).is_some() {
             self.election.withdraw();
         }
         if let Some(silence) = found.filter(holds)
-            && !self.election.has_found(view.vote)
+            && !self.election.has_detected_failure(view.vote)
         {
             tracing::info!(leader = %silence.leader, term = view.vote.leader_id.term, "the leader is not responding");
             self.silence = Some(silence);
-            self.election.find_silent(view.vote);
+            self.election.record_silent_leader(view.vote);
         }
     }
 
@@ -212,7 +212,7 @@ impl Failover {
                 found @ (ProbeResult::Refused | ProbeResult::Restarted) => {
                     tracing::info!(%leader, term = view.vote.leader_id.term, ?found, "the leader appears to be down");
                     self.silence = None;
-                    return self.election.find_dead(view.vote);
+                    return self.election.record_dead_leader(view.vote);
                 }
                 ProbeResult::Alive => return self.election.withdraw(),
                 ProbeResult::Unknown => return,
@@ -245,7 +245,7 @@ impl Failover {
             if self.silence.is_some() { "not responding" } else { "down" }
         );
         if self.silence.is_none() {
-            self.campaigns.on_proof(&view.vote);
+            self.campaigns.on_leader_crash(&view.vote);
         }
         let request = TransferLeaderRequest::new(view.vote, self.member, view.last);
         match take_over(&self.context, &self.raft, request).await {

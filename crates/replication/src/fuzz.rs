@@ -33,7 +33,7 @@ pub(crate) fn decode<T: DeserializeOwned>(kind: Kind) -> impl Fn(&[u8]) -> Optio
     move |bytes| codec::decode(kind, bytes).ok()
 }
 
-pub(crate) fn is_the_same_again<T: Serialize + DeserializeOwned + PartialEq + Debug>(kind: Kind, value: &T) {
+pub(crate) fn assert_round_trips<T: Serialize + DeserializeOwned + PartialEq + Debug>(kind: Kind, value: &T) {
     assert_eq!(codec::decode::<T>(kind, &codec::encode(kind, value)).as_ref(), Ok(value));
 }
 
@@ -52,7 +52,7 @@ pub(crate) fn head() -> SnapshotHead {
 }
 
 #[test]
-fn records_of_the_log() {
+fn fuzzed_records_of_the_log_are_rejected_or_round_trip() {
     let entries = [
         EntryPayload::Blank,
         EntryPayload::Normal(Payload(Bytes::from_static(b"ab"))),
@@ -78,7 +78,7 @@ fn records_of_the_log() {
 }
 
 #[test]
-fn votes_and_log_ids() {
+fn fuzzed_votes_and_log_ids_are_rejected_or_round_trip() {
     Target::new(FOLDER, "votes_and_log_ids")
         .sample(record::encode_vote(&Vote::new_committed(5, 2)))
         .sample(record::encode_log_id(log_id(5, 2)))
@@ -94,7 +94,7 @@ fn votes_and_log_ids() {
 }
 
 #[test]
-fn heads_of_snapshots() {
+fn fuzzed_heads_of_snapshots_are_rejected_or_round_trip() {
     Target::new(FOLDER, "heads_of_snapshots")
         .sample(codec::encode(Kind::SnapshotHead, &head()))
         .sample(codec::encode(Kind::SnapshotHead, &SnapshotHead::from(&SnapshotMeta::default())))
@@ -104,12 +104,12 @@ fn heads_of_snapshots() {
                 let head: SnapshotHead = codec::decode(Kind::SnapshotHead, bytes).ok()?;
                 SnapshotMeta::try_from(head).ok()
             },
-            |_, meta| is_the_same_again(Kind::SnapshotHead, &SnapshotHead::from(&meta)),
+            |_, meta| assert_round_trips(Kind::SnapshotHead, &SnapshotHead::from(&meta)),
         );
 }
 
 #[test]
-fn identities_and_disks_of_peers() {
+fn fuzzed_identities_and_disks_of_peers_are_rejected_or_round_trip() {
     let identity = Identity { cluster: Name::new("ants").expect("a name"), member: MemberId(3), disk: 1 << 40 };
     Target::new(FOLDER, "identities_and_disks_of_peers")
         .sample(codec::encode(Kind::Identity, &identity))
@@ -122,14 +122,14 @@ fn identities_and_disks_of_peers() {
             },
             |_, identity| {
                 if let Some(identity) = identity {
-                    is_the_same_again(Kind::Identity, &identity);
+                    assert_round_trips(Kind::Identity, &identity);
                 }
             },
         );
 }
 
 #[test]
-fn contents_of_snapshots() {
+fn fuzzed_contents_of_snapshots_are_rejected_or_read_completely() {
     let framed =
         |record: Vec<u8>| [u32::try_from(record.len()).expect("it is small").to_le_bytes().to_vec(), record].concat();
     let read = |content: &[u8]| {

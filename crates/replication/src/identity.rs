@@ -66,7 +66,7 @@ pub(crate) struct PeerDisks {
 
 /// The maximum number of disk ids that a process records. It far exceeds any cluster's size, and guards against a flood
 /// of unknown member ids.
-const MEMBERS_REMEMBERED: usize = 64;
+const MAX_RECORDED_DISKS: usize = 64;
 
 /// Why the disk of a peer was not accepted.
 #[derive(Debug, thiserror::Error)]
@@ -77,7 +77,7 @@ pub(crate) enum DiskRefused {
     Removed(MemberId),
     #[error("cannot read the recorded disk identity of member {0}")]
     Unreadable(MemberId),
-    #[error("more than {MEMBERS_REMEMBERED} members have connected")]
+    #[error("more than {MAX_RECORDED_DISKS} members have connected")]
     TooMany,
     #[error(transparent)]
     Storage(#[from] StorageError),
@@ -121,7 +121,7 @@ impl PeerDisks {
     fn record_disk(&self, member: MemberId, disk: u64, on_durable: OnDurable) -> Result<(), DiskRefused> {
         let seen = self.seen();
         let noted = match self.engine.fact(Fact::PeerDisk(member.0)) {
-            None if seen.len() >= MEMBERS_REMEMBERED => Err(DiskRefused::TooMany),
+            None if seen.len() >= MAX_RECORDED_DISKS => Err(DiskRefused::TooMany),
             None => Ok(disk),
             Some(bytes) => codec::decode(Kind::PeerDisk, &bytes).map_err(|_| DiskRefused::Unreadable(member)),
         };

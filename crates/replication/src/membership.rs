@@ -101,16 +101,16 @@ impl RaftCore {
     }
 
     async fn commit_change(&self, change: &Change) -> Result<Changed, ChangeError> {
-        let mut met_another = false;
+        let mut has_concurrent_change = false;
         loop {
             let leadership = self.confirm_for_change().await?;
             let stored = self.configuration().await?;
-            met_another |= !self.await_applied(&stored).await?;
+            has_concurrent_change |= !self.await_applied(&stored).await?;
             let removed = self.feed.read(|state| state.removed_members().clone());
             let Some(next) = plan::next(stored.membership(), &removed, change)? else {
                 return Ok(Changed { index: leadership.index, new: false });
             };
-            if met_another {
+            if has_concurrent_change {
                 return Err(ChangeError::UnderWay);
             }
             self.check(change, &next, leadership.index).await?;
@@ -119,7 +119,7 @@ impl RaftCore {
             }
             let term = self.feed.term(leadership.epoch).ok_or(ChangeError::NotLeader { leader: None })?;
             match self.append_configuration(change, next, &stored, term).await {
-                Err(ChangeError::UnderWay) => met_another = true,
+                Err(ChangeError::UnderWay) => has_concurrent_change = true,
                 appended => {
                     let index = appended?;
                     tracing::info!(?change, %index, "the membership has changed");

@@ -33,7 +33,7 @@ const SNAPSHOT_FLOOR_BYTES: u64 = 1 << 20;
 static DISK: LazyLock<MemoryDisk> = LazyLock::new(MemoryDisk::new);
 static STORE: AtomicU64 = AtomicU64::new(0);
 
-fn build(engine: Arc<dyn LogEngine>) -> Result<(LogStore, Gaps), StorageError<C>> {
+fn build(engine: Arc<dyn LogEngine>) -> Result<(LogStore, SuiteAdapter), StorageError<C>> {
     let env = Env::new(SystemEnvironment::current());
     let log = LogStore::open(engine, env.clone(), ENTRIES_BYTES).map_err(|error| failed(&error))?;
     let folder = format!("/snapshots/{}", STORE.fetch_add(1, Ordering::Relaxed));
@@ -48,19 +48,19 @@ fn build(engine: Arc<dyn LogEngine>) -> Result<(LogStore, Gaps), StorageError<C>
         crate::lineage::Lineage::default(),
         antfarm_model::FeatureLevel::LATEST,
     );
-    Ok((log, Gaps { feed, files, machine }))
+    Ok((log, SuiteAdapter { feed, files, machine }))
 }
 
 /// Adapts the state machine to the suite. It fills the index gaps between applied entries, which the scheduler's state
 /// would refuse, and copies snapshots between stores, which the transport does in production.
-struct Gaps {
+struct SuiteAdapter {
     feed: Feed,
     files: SnapshotFiles,
     machine: StateMachine,
 }
 
-impl Gaps {
-    fn carried_over(&self, meta: &SnapshotMeta, content: SnapshotContent) -> io::Result<SnapshotContent> {
+impl SuiteAdapter {
+    fn copy_snapshot(&self, meta: &SnapshotMeta, content: SnapshotContent) -> io::Result<SnapshotContent> {
         let SnapshotContent::File(file) = content else { return Ok(content) };
         let (_, mut reader) = snapshot::open(&self.files, &file)?;
         let mut writer = snapshot::begin(&self.files, meta)?;
@@ -71,7 +71,7 @@ impl Gaps {
     }
 }
 
-impl RaftStateMachine<C> for Gaps {
+impl RaftStateMachine<C> for SuiteAdapter {
     type SnapshotData = SnapshotContent;
     type SnapshotBuilder = SnapshotBuilder;
 
@@ -103,7 +103,7 @@ impl RaftStateMachine<C> for Gaps {
     }
 
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, content: SnapshotContent) -> io::Result<()> {
-        let content = self.carried_over(meta, content)?;
+        let content = self.copy_snapshot(meta, content)?;
         RaftStateMachine::<C>::install_snapshot(&mut self.machine, meta, content).await
     }
 
@@ -118,8 +118,8 @@ fn failed<E: std::error::Error + 'static>(error: &E) -> StorageError<C> {
 
 struct OnMemory;
 
-impl StoreBuilder<C, LogStore, Gaps> for OnMemory {
-    async fn build(&self) -> Result<((), LogStore, Gaps), StorageError<C>> {
+impl StoreBuilder<C, LogStore, SuiteAdapter> for OnMemory {
+    async fn build(&self) -> Result<((), LogStore, SuiteAdapter), StorageError<C>> {
         let (log, machine) = build(Arc::new(MemoryEngine::new()))?;
         Ok(((), log, machine))
     }
@@ -127,8 +127,8 @@ impl StoreBuilder<C, LogStore, Gaps> for OnMemory {
 
 struct OnSled;
 
-impl StoreBuilder<C, LogStore, Gaps, TempDir> for OnSled {
-    async fn build(&self) -> Result<(TempDir, LogStore, Gaps), StorageError<C>> {
+impl StoreBuilder<C, LogStore, SuiteAdapter, TempDir> for OnSled {
+    async fn build(&self) -> Result<(TempDir, LogStore, SuiteAdapter), StorageError<C>> {
         let folder = tempfile::tempdir().map_err(|error| failed(&error))?;
         let engine = SledEngine::open(folder.path()).map_err(|error| failed(&error))?;
         let (log, machine) = build(Arc::new(engine))?;
@@ -138,8 +138,8 @@ impl StoreBuilder<C, LogStore, Gaps, TempDir> for OnSled {
 
 struct OnSegments;
 
-impl StoreBuilder<C, LogStore, Gaps, TempDir> for OnSegments {
-    async fn build(&self) -> Result<(TempDir, LogStore, Gaps), StorageError<C>> {
+impl StoreBuilder<C, LogStore, SuiteAdapter, TempDir> for OnSegments {
+    async fn build(&self) -> Result<(TempDir, LogStore, SuiteAdapter), StorageError<C>> {
         let folder = tempfile::tempdir().map_err(|error| failed(&error))?;
         let engine = SegmentEngine::open(Arc::new(SystemDisk), folder.path()).map_err(|error| failed(&error))?;
         let (log, machine) = build(Arc::new(engine))?;

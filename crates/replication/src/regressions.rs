@@ -52,7 +52,7 @@ pub(crate) struct Sent<'a> {
 }
 
 impl Regressions {
-    /// Call before sending a request, and pass the response to [`Sent::answered`].
+    /// Call before sending a request, and pass the response to [`Sent::on_response`].
     pub(crate) fn sending(&self, member: MemberId, request: &AppendEntriesRequest<Types>) -> Sent<'_> {
         let (term, previous) = (request.vote.leader_id.term, request.prev_log_id);
         let followers = self.followers();
@@ -75,7 +75,7 @@ impl Regressions {
 }
 
 impl Sent<'_> {
-    pub(crate) fn answered(self, response: &AppendEntriesResponse<Types>) {
+    pub(crate) fn on_response(self, response: &AppendEntriesResponse<Types>) {
         let Self { regressions, member, term, must_have, last } = self;
         let mut followers = regressions.followers();
         let follower = followers.entry(member).or_default();

@@ -159,12 +159,12 @@ async fn assemble(
         connections: Mutex::default(),
     };
     tasks.spawn(transport::serve(listener, Arc::new(handler)));
-    begin(&core);
+    spawn_membership_tasks(&core);
     Ok(Replica { core: Arc::new(core), feed, compaction, checkpoints, disk_watch })
 }
 
 /// Spawns the tasks that bootstrap or join the cluster if necessary, and that detect this member's removal.
-fn begin(core: &RaftCore) {
+fn spawn_membership_tasks(core: &RaftCore) {
     let (member, removed, failure) = (core.config.member, core.removed.clone(), core.failure.clone());
     let refusals = core.context.refusals.clone();
     core.tasks.spawn(async move {

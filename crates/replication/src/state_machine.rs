@@ -112,7 +112,7 @@ impl StateMachine {
                 self.compaction.record(|usage| usage.applied_bytes += bytes.len() as u64);
                 self.checkpoints.on_applied(entry.elapsed);
                 self.lineage.set_uid(self.feed.read(antfarm_scheduler::State::cluster_uid));
-                self.drafting.follow(position.index, &entry);
+                self.drafting.on_applied(position.index, &entry);
                 self.record_stall(
                     began,
                     if waited > SLOW_OPERATION { "decoding a graph" } else { "applying an entry" },

@@ -129,7 +129,7 @@ mod tests {
             operation: "syncing",
             source: Arc::new(std::io::Error::other("no more disk")),
         });
-        let told = failure.borrow().clone();
-        assert!(matches!(&told, Some(Failure::Storage(why)) if why.contains("no more disk")), "{told:?}");
+        let published = failure.borrow().clone();
+        assert!(matches!(&published, Some(Failure::Storage(why)) if why.contains("no more disk")), "{published:?}");
     }
 }

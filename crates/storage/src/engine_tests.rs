@@ -12,19 +12,19 @@ use crate::disk::{HookedDisk, MemoryDisk, SystemDisk};
 use crate::engine::{OnDurable, Record};
 use crate::{Disk, QueuedEngine, SegmentEngine, SledEngine, StorageError};
 
-mod honesty;
-mod survival;
+mod durability;
+mod restart;
 
 /// A test timeout, far longer than any disk operation takes.
-pub(crate) const PATIENCE: Duration = Duration::from_mins(1);
+pub(crate) const TEST_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// A test fixture: the place where one kind of engine stores its data.
-trait Home {
+trait Fixture {
     fn new() -> Self;
 
     fn open(&self) -> Result<QueuedEngine, StorageError>;
 
-    /// Like [`Home::open`], but calls `hook` before each sync of written data.
+    /// Like [`Fixture::open`], but calls `hook` before each sync of written data.
     fn open_hooked(&self, hook: impl FnMut() -> io::Result<()> + Send + 'static) -> QueuedEngine;
 }
 
@@ -34,7 +34,7 @@ struct OnSegments(TempDir);
 
 struct SegmentsInMemory(MemoryDisk);
 
-impl Home for OnSled {
+impl Fixture for OnSled {
     fn new() -> Self {
         Self(folder())
     }
@@ -48,7 +48,7 @@ impl Home for OnSled {
     }
 }
 
-impl Home for OnSegments {
+impl Fixture for OnSegments {
     fn new() -> Self {
         Self(folder())
     }
@@ -62,7 +62,7 @@ impl Home for OnSegments {
     }
 }
 
-impl Home for SegmentsInMemory {
+impl Fixture for SegmentsInMemory {
     fn new() -> Self {
         Self(MemoryDisk::new())
     }
@@ -85,25 +85,25 @@ fn hooked(disk: Arc<dyn Disk>, mut hook: impl FnMut() -> io::Result<()> + Send +
 }
 
 /// Generates one test per check and kind of engine.
-macro_rules! for_each_home {
+macro_rules! for_each_fixture {
     ($($check:ident,)+) => {
-        for_each_home!(@ sled OnSled $($check)+);
-        for_each_home!(@ segments OnSegments $($check)+);
-        for_each_home!(@ segments_in_memory SegmentsInMemory $($check)+);
+        for_each_fixture!(@ sled OnSled $($check)+);
+        for_each_fixture!(@ segments OnSegments $($check)+);
+        for_each_fixture!(@ segments_in_memory SegmentsInMemory $($check)+);
     };
-    (@ $module:ident $home:ident $($check:ident)+) => {
+    (@ $module:ident $fixture:ident $($check:ident)+) => {
         mod $module {
             $(
                 #[test]
                 fn $check() {
-                    super::$check(&<super::super::$home as super::super::Home>::new());
+                    super::$check(&<super::super::$fixture as super::super::Fixture>::new());
                 }
             )+
         }
     };
 }
 
-use for_each_home;
+use for_each_fixture;
 
 pub(crate) fn folder() -> TempDir {
     tempfile::tempdir_in(antfarm_testkit::temp_root()).unwrap()
@@ -125,5 +125,5 @@ pub(crate) fn callback() -> (OnDurable, Receiver<Result<(), StorageError>>) {
 pub(crate) fn wait(change: impl FnOnce(OnDurable)) -> Result<(), StorageError> {
     let (done, durable) = callback();
     change(done);
-    durable.recv_timeout(PATIENCE).unwrap()
+    durable.recv_timeout(TEST_TIMEOUT).unwrap()
 }

@@ -24,7 +24,7 @@ pub struct JournalFile {
     file: Box<dyn DiskFile>,
     length: u64,
     /// The synced offset stored in the file's header.
-    marked: u64,
+    synced_offset: u64,
     failure: Option<StorageError>,
 }
 
@@ -38,7 +38,7 @@ impl JournalFile {
     /// [`StorageError::Damaged`]. The returned records are durable, including any that were never synced and survived
     /// only because the machine kept running.
     pub fn open(disk: Arc<dyn Disk>, path: &Path) -> Result<(Self, Vec<Vec<u8>>), StorageError> {
-        let empty = || format::mark(format::MARK_BYTES as u64).to_vec();
+        let empty = || format::file_header(format::FILE_HEADER_BYTES as u64).to_vec();
         let bytes = match disk.read(path) {
             Err(error) if error.is_not_found() => {
                 write_atomically(disk.as_ref(), path, &empty())?;
@@ -54,9 +54,15 @@ impl JournalFile {
         let file = disk.open_file(path)?;
         file.sync()?;
         disk.sync_folder(folder_of(path))?;
-        let mut journal =
-            Self { disk, path: path.to_owned(), file, length: valid_bytes as u64, marked: synced, failure: None };
-        journal.mark()?;
+        let mut journal = Self {
+            disk,
+            path: path.to_owned(),
+            file,
+            length: valid_bytes as u64,
+            synced_offset: synced,
+            failure: None,
+        };
+        journal.store_synced_offset()?;
         Ok((journal, records))
     }
 
@@ -71,25 +77,25 @@ impl JournalFile {
     /// Makes everything that was appended durable.
     pub fn sync(&mut self) -> Result<(), StorageError> {
         self.write_or_stop(|journal| journal.file.sync())?;
-        self.mark()
+        self.store_synced_offset()
     }
 
     /// Durably replaces all records with `records`. A crash leaves either the old records or the new ones.
     pub fn rewrite(&mut self, records: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Result<(), StorageError> {
-        let mut bytes = format::mark(0).to_vec();
+        let mut bytes = format::file_header(0).to_vec();
         for record in records {
             bytes.extend(format::encode(bytes.len() as u64, record.as_ref())?);
             check_size(bytes.len() as u64)?;
         }
         let length = bytes.len() as u64;
-        bytes[..format::MARK_BYTES].copy_from_slice(&format::mark(length));
+        bytes[..format::FILE_HEADER_BYTES].copy_from_slice(&format::file_header(length));
         self.write_or_stop(|journal| {
             write_atomically(journal.disk.as_ref(), &journal.path, &bytes)?;
             journal.file = journal.disk.open_file(&journal.path)?;
             Ok(())
         })?;
         self.length = length;
-        self.marked = length;
+        self.synced_offset = length;
         Ok(())
     }
 
@@ -100,10 +106,10 @@ impl JournalFile {
 
     /// After a sync, stores the file's length in the header as the synced offset, so that the loss of a synced record
     /// is detected.
-    fn mark(&mut self) -> Result<(), StorageError> {
-        if self.marked != self.length {
-            self.write_or_stop(|journal| journal.file.write_at(0, &format::mark(journal.length)))?;
-            self.marked = self.length;
+    fn store_synced_offset(&mut self) -> Result<(), StorageError> {
+        if self.synced_offset != self.length {
+            self.write_or_stop(|journal| journal.file.write_at(0, &format::file_header(journal.length)))?;
+            self.synced_offset = self.length;
         }
         Ok(())
     }

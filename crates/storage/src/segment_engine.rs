@@ -11,13 +11,13 @@
 //! data only at the end of the last segment, and only if neither a later group header nor the `acknowledged` file shows
 //! that it was once durable. Anything else is reported as damage.
 
-mod content;
 mod format;
 #[cfg(test)]
 mod fuzz;
 mod group;
 mod locations;
 mod metadata;
+mod operation;
 mod recovery;
 mod scan;
 mod writer;

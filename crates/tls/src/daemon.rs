@@ -18,7 +18,7 @@ use crate::{Certificate, Files, LoadError, Validity};
 const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long [`Tls::expiry`] includes a forager that was disconnected by the expiry of its certificate.
-const EXPIRED_SECONDS: i64 = 3_600;
+const REPORT_EXPIRED_SECONDS: i64 = 3_600;
 
 /// The TLS state of a queen or forager. Clones share it.
 ///
@@ -57,7 +57,7 @@ impl Tls {
         let credentials = RwLock::new(Arc::new(Credentials::new(&files, &contents, cluster, identity)?));
         let (revision, checked_at, foragers, expired) = Default::default();
         let inner = Arc::new(Inner { credentials, revision, checked_at, foragers, expired });
-        env.spawn(follow(env.clone(), Arc::downgrade(&inner), files, contents));
+        env.spawn(reload_periodically(env.clone(), Arc::downgrade(&inner), files, contents));
         Ok(Self(inner))
     }
 
@@ -70,7 +70,7 @@ impl Tls {
 
     /// The validity of the certificates in use.
     pub fn expiry(&self) -> Expiry {
-        self.expired().retain(|_, forager| self.checked_at() < forager.1.not_after + EXPIRED_SECONDS);
+        self.expired().retain(|_, forager| self.checked_at() < forager.1.not_after + REPORT_EXPIRED_SECONDS);
         let first = self.foragers().iter().filter_map(Weak::upgrade).min_by_key(|forager| forager.1.not_after);
         Expiry { forager: first.as_deref().cloned(), ..self.credentials().expiry.clone() }
     }
@@ -103,7 +103,7 @@ impl Tls {
     }
 
     /// The current revision and credentials. The revision is read first, so a concurrent reload cannot be missed.
-    pub(crate) fn revised_credentials(&self) -> (u64, Arc<Credentials>) {
+    pub(crate) fn credentials_with_revision(&self) -> (u64, Arc<Credentials>) {
         (self.revision(), self.credentials())
     }
 
@@ -126,7 +126,7 @@ impl Tls {
     }
 }
 
-async fn follow(env: Env, inner: Weak<Inner>, files: Files, mut loaded: Contents) {
+async fn reload_periodically(env: Env, inner: Weak<Inner>, files: Files, mut loaded: Contents) {
     // Files are replaced one at a time, so an error is logged only when it is seen twice.
     let (mut last_error, mut repeats) = (String::new(), 0_u64);
     loop {

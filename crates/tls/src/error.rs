@@ -97,7 +97,7 @@ pub(crate) fn refusal(error: &io::Error) -> Option<&Refusal> {
 }
 
 /// Replaces an error of rustls with a [`Refusal`].
-pub(crate) fn translate(error: io::Error) -> io::Error {
+pub(crate) fn map_rustls_error(error: io::Error) -> io::Error {
     error.downcast::<rustls::Error>().map_or_else(|other| other, |error| Refusal::Protocol(error).into())
 }
 

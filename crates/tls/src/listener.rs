@@ -10,7 +10,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, timeout};
 use tokio_rustls::TlsAcceptor;
 
-use crate::error::{Refusal, translate};
+use crate::error::{Refusal, map_rustls_error};
 use crate::network::Pending;
 use crate::stream::{PeerCheck, VerifiedStream};
 use crate::{Tls, is_refusal};
@@ -89,11 +89,11 @@ impl Acceptor {
         if !is_tls {
             return Ok((stream, Peer::plaintext(address)));
         }
-        let used = self.tls.revised_credentials();
+        let used = self.tls.credentials_with_revision();
         let acceptor = TlsAcceptor::from(used.1.server.clone());
         let stream = match acceptor.accept(stream).into_fallible().await {
             Ok(stream) => stream,
-            Err((error, stream)) => return Err(self.refuse(stream, &address, translate(error)).await),
+            Err((error, stream)) => return Err(self.refuse(stream, &address, map_rustls_error(error)).await),
         };
         let chain = stream.get_ref().1.peer_certificates();
         let check = chain.map(|chain| PeerCheck::new(self.tls.clone(), used, chain, None));

@@ -11,7 +11,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
 use crate::Tls;
-use crate::error::{Refusal, refusal, translate};
+use crate::error::{Refusal, map_rustls_error, refusal};
 use crate::listener::TlsListener;
 use crate::stream::{PeerCheck, VerifiedStream};
 
@@ -26,7 +26,7 @@ pub(crate) struct TlsNetwork {
 impl Network for TlsNetwork {
     fn connect<'a>(&'a self, address: &'a str) -> Pending<'a, Stream> {
         Box::pin(async move {
-            let (used, name) = (self.tls.revised_credentials(), server_name(address)?);
+            let (used, name) = (self.tls.credentials_with_revision(), server_name(address)?);
             let stream = self.inner.connect(address).await?;
             let stream = match handshake(used.1.client.clone(), name.clone(), stream).await {
                 Err(error) if self.allow_plaintext && lacks_tls(&error) => return self.inner.connect(address).await,
@@ -54,7 +54,7 @@ pub(crate) async fn handshake(
     name: ServerName<'static>,
     stream: Stream,
 ) -> io::Result<TlsStream<Stream>> {
-    TlsConnector::from(config).connect(name, stream).await.map_err(translate)
+    TlsConnector::from(config).connect(name, stream).await.map_err(map_rustls_error)
 }
 
 /// The host of `host:port`.

@@ -10,7 +10,7 @@ use rustls::pki_types::{CertificateDer, ServerName};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use crate::credentials::Credentials;
-use crate::error::{Refusal, translate};
+use crate::error::{Refusal, map_rustls_error};
 use crate::{Certificate, Tls, Validity};
 
 pub(crate) struct VerifiedStream {
@@ -33,7 +33,7 @@ pub(crate) struct PeerCheck {
 }
 
 impl PeerCheck {
-    /// `used` is the result of [`Tls::revised_credentials`] from before the handshake.
+    /// `used` is the result of [`Tls::credentials_with_revision`] from before the handshake.
     pub(crate) fn new(
         tls: Tls,
         (revision, used): (u64, Arc<Credentials>),
@@ -82,7 +82,7 @@ impl AsyncRead for VerifiedStream {
         match Pin::new(&mut self.stream).poll_read(cx, buf) {
             // A killed peer sends no close_notify. All our protocols frame their messages, so they detect truncation.
             Poll::Ready(Err(error)) if error.kind() == io::ErrorKind::UnexpectedEof => Poll::Ready(Ok(())),
-            read @ (Poll::Ready(_) | Poll::Pending) => read.map_err(translate),
+            read @ (Poll::Ready(_) | Poll::Pending) => read.map_err(map_rustls_error),
         }
     }
 }

@@ -12,7 +12,7 @@ use crate::fuzz::FOLDER;
 
 /// Appends a valid checksum to each input; otherwise the checksum would reject every mutation.
 #[test]
-fn backup_files() {
+fn fuzzed_backup_files_are_rejected_or_read_completely() {
     let unsealed = |bytes: &[u8]| bytes[..bytes.len() - 32].to_vec();
     let read = |body: &[u8]| load(Cursor::new([body, &Sha256::digest(body)].concat())).ok();
     Target::new(FOLDER, "backup_files")

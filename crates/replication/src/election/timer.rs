@@ -31,31 +31,31 @@ pub(crate) struct Timer {
     leaderless_terms: u32,
     /// Campaigns since the vote changed or a leader's message arrived.
     campaigns: u32,
-    wait: Wait,
+    countdown: Countdown,
     had_quorum: bool,
 }
 
 /// One countdown of the election timeout.
-struct Wait {
+struct Countdown {
     since: Duration,
     /// The timeout's jitter, as a fraction of [`JITTER_STEPS`].
     jitter: u32,
     /// This member defers its campaign until this time, because it granted another candidate a pre-vote. Set only once
     /// per countdown, so that a candidate that cannot win does not keep delaying the campaign.
-    yields_until: Option<Duration>,
+    deferred_until: Option<Duration>,
 }
 
-impl Wait {
+impl Countdown {
     fn start(context: &Context) -> Self {
         let jitter = u32::try_from(context.env.random() % u64::from(JITTER_STEPS)).unwrap_or(0);
-        Self { since: context.env.monotonic(), jitter, yields_until: None }
+        Self { since: context.env.monotonic(), jitter, deferred_until: None }
     }
 }
 
 impl Timer {
     pub(crate) fn new(context: Arc<Context>, raft: Raft<Types, StateMachine>, voter: Arc<Voter>) -> Self {
-        let wait = Wait::start(&context);
-        Self { context, raft, voter, vote: None, leaderless_terms: 0, campaigns: 0, wait, had_quorum: true }
+        let countdown = Countdown::start(&context);
+        Self { context, raft, voter, vote: None, leaderless_terms: 0, campaigns: 0, countdown, had_quorum: true }
     }
 
     /// Runs until the replica stops.
@@ -114,8 +114,8 @@ impl Timer {
     fn observe(&mut self, vote: Vote) {
         if self.vote.replace(vote) != Some(vote) {
             self.leaderless_terms = if vote.committed { 0 } else { self.leaderless_terms.saturating_add(1) };
-            (self.campaigns, self.wait) = (0, Wait::start(&self.context));
-        } else if self.context.leader_contact.at() > Some(self.wait.since) {
+            (self.campaigns, self.countdown) = (0, Countdown::start(&self.context));
+        } else if self.context.leader_contact.at() > Some(self.countdown.since) {
             self.campaigns = 0;
         }
     }
@@ -124,15 +124,15 @@ impl Timer {
         let (timing, now) = (&self.context.timing, self.context.env.monotonic());
         let latency = timing.latency();
         let from = if vote.committed {
-            self.voter.follows_leader_until().max(self.wait.since + 2 * latency.round_trip)
+            self.voter.follows_leader_until().max(self.countdown.since + 2 * latency.round_trip)
         } else {
-            self.voter.awaits_candidate_until().max(self.wait.since + 2 * latency.round_trip + latency.sync)
+            self.voter.awaits_candidate_until().max(self.countdown.since + 2 * latency.round_trip + latency.sync)
         };
         let range =
             jitter_range(timing.election_max.saturating_sub(timing.election_min), latency, self.leaderless_terms);
-        let mut due = from + timing.election_min + range * self.wait.jitter / JITTER_STEPS;
+        let mut due = from + timing.election_min + range * self.countdown.jitter / JITTER_STEPS;
         if due <= now {
-            due = *self.wait.yields_until.get_or_insert_with(|| self.voter.awaits_request_until());
+            due = *self.countdown.deferred_until.get_or_insert_with(|| self.voter.awaits_request_until());
         }
         due.saturating_sub(now)
     }
@@ -142,7 +142,7 @@ impl Timer {
         if self.campaigns.is_power_of_two() {
             self.log_cause(vote);
         }
-        self.wait = Wait::start(&self.context);
+        self.countdown = Countdown::start(&self.context);
         // openraft starts no pre-vote during its leader lease. End the lease with a transfer to a dummy id, which has
         // no other effect.
         let other = !self.context.identity.member.0;

@@ -56,13 +56,13 @@ pub(crate) struct Campaigns(Arc<Mutex<Option<(u64, ElectionCause)>>>);
 
 impl Campaigns {
     /// Records a campaign against the dead leader of `vote`.
-    pub(super) fn on_proof(&self, vote: &Vote) {
+    pub(super) fn on_leader_crash(&self, vote: &Vote) {
         let former = MemberId(vote.leader_id.voted_for);
         self.record(vote, ElectionCause::Proof { former });
     }
 
     /// Records that the leader of `vote` is transferring leadership to this member.
-    pub(crate) fn handed_over(&self, vote: &Vote) {
+    pub(crate) fn on_transfer(&self, vote: &Vote) {
         self.record(vote, ElectionCause::HandOver);
     }
 
@@ -85,10 +85,10 @@ mod tests {
     #[test]
     fn a_recorded_election_cause_applies_to_one_term_only() {
         let campaigns = Campaigns::default();
-        campaigns.on_proof(&Vote::new_committed(4, 2));
+        campaigns.on_leader_crash(&Vote::new_committed(4, 2));
         assert_eq!(campaigns.cause(5), ElectionCause::Proof { former: MemberId(2) });
         assert_eq!(campaigns.cause(6), ElectionCause::Silence);
-        campaigns.handed_over(&Vote::new_committed(6, 1));
+        campaigns.on_transfer(&Vote::new_committed(6, 1));
         assert_eq!(campaigns.cause(7), ElectionCause::HandOver);
     }
 }

@@ -62,11 +62,11 @@ pub(super) struct Election {
     /// How long a candidate needs to sync its vote and reach the others.
     latency: Duration,
     /// The vote whose leader this member has found dead or unresponsive, but not reported yet.
-    found: Option<Vote>,
+    detected: Option<Vote>,
     /// Whether this member found the leader only unresponsive, without proof of a crash.
     is_silent: bool,
     /// The vote whose leader this member reported last.
-    own: Option<Vote>,
+    last_reported: Option<Vote>,
     /// The current vote, and when this member first saw it.
     seen: Option<(Vote, Duration)>,
     /// The latest report of each member, including this one.
@@ -94,9 +94,20 @@ impl View {
 
 impl Election {
     pub(super) fn new(member: u64, spacing: Duration) -> Self {
-        let (found, own, seen, reports) = (None, None, None, BTreeMap::new());
+        let (detected, last_reported, seen, reports) = (None, None, None, BTreeMap::new());
         let (latency, is_silent) = (Duration::ZERO, false);
-        Self { member, spacing, latency, found, is_silent, own, seen, reports, quorum: None, campaigned: None }
+        Self {
+            member,
+            spacing,
+            latency,
+            detected,
+            is_silent,
+            last_reported,
+            seen,
+            reports,
+            quorum: None,
+            campaigned: None,
+        }
     }
 
     /// Sets the measured latency, which lengthens the delay between candidates.
@@ -114,23 +125,23 @@ impl Election {
     }
 
     /// Records that this member has proof that the leader of `vote` is dead.
-    pub(super) fn find_dead(&mut self, vote: Vote) {
-        (self.found, self.is_silent) = (Some(vote), false);
+    pub(super) fn record_dead_leader(&mut self, vote: Vote) {
+        (self.detected, self.is_silent) = (Some(vote), false);
     }
 
     /// Records that the leader of `vote` does not respond to this member.
-    pub(super) fn find_silent(&mut self, vote: Vote) {
-        (self.found, self.is_silent) = (Some(vote), true);
+    pub(super) fn record_silent_leader(&mut self, vote: Vote) {
+        (self.detected, self.is_silent) = (Some(vote), true);
     }
 
     /// Whether this member reports the leader of `vote` as failed, or will once the rate limit allows.
-    pub(super) fn has_found(&self, vote: Vote) -> bool {
-        self.found == Some(vote) || self.is_reporting(vote)
+    pub(super) fn has_detected_failure(&self, vote: Vote) -> bool {
+        self.detected == Some(vote) || self.is_reporting(vote)
     }
 
     /// Withdraws this member's failure report, whether sent or pending, because the leader is alive.
     pub(super) fn withdraw(&mut self) {
-        self.found = None;
+        self.detected = None;
         self.reports.remove(&self.member);
     }
 
@@ -145,7 +156,7 @@ impl Election {
         if view.leader().is_none_or(|leader| leader == self.member) || !view.is_voter(self.member) {
             return Decision::Wait;
         }
-        if let Some(due) = self.report_finding(view, now) {
+        if let Some(due) = self.report_detected_failure(view, now) {
             return Decision::RecheckAt(due);
         }
         let fresh_for = REPORT_INTERVAL * MISSED_REPETITIONS + self.latency;
@@ -170,18 +181,18 @@ impl Election {
 
     /// Turns a failure that this member detected into a report. If the rate limit forbids that, returns when the limit
     /// expires.
-    fn report_finding(&mut self, view: &View, now: Duration) -> Option<Duration> {
-        if self.found == Some(view.vote) {
-            let reported_another = self.own.is_some_and(|vote| vote != view.vote);
+    fn report_detected_failure(&mut self, view: &View, now: Duration) -> Option<Duration> {
+        if self.detected == Some(view.vote) {
+            let reported_another = self.last_reported.is_some_and(|vote| vote != view.vote);
             let due = self.seen.filter(|_| reported_another).map(|(_, since)| since + self.spacing);
             if due.is_some_and(|due| now < due) {
                 return due;
             }
-            self.found = None;
+            self.detected = None;
             self.reports.insert(self.member, Report { vote: view.vote, last: view.last, at: now });
         }
         if self.is_reporting(view.vote) {
-            self.own = Some(view.vote);
+            self.last_reported = Some(view.vote);
         }
         None
     }
@@ -196,7 +207,7 @@ impl Election {
         self.seen = self.seen.filter(|(vote, _)| *vote == view.vote).or(Some((view.vote, now)));
         let (term, lifetime) = (view.vote.leader_id.term, (self.spacing + self.latency) * REPORT_LIFETIME_TIMEOUTS);
         self.reports.retain(|_, report| report.vote.leader_id.term >= term && now < report.at + lifetime);
-        self.found = self.found.filter(|vote| vote.leader_id.term >= term);
+        self.detected = self.detected.filter(|vote| vote.leader_id.term >= term);
         self.quorum = self.quorum.filter(|(vote, _)| *vote == view.vote);
     }
 }

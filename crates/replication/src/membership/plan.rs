@@ -28,13 +28,13 @@ pub(super) fn next(
             members.insert(id.0, member.clone());
         }
         Change::Promote { id } => {
-            known(&members, removed, *id)?;
+            check_is_member(&members, removed, *id)?;
             if !voters.insert(id.0) {
                 return Ok(None);
             }
         }
         Change::Move { id, member } => {
-            known(&members, removed, *id)?;
+            check_is_member(&members, removed, *id)?;
             if members.remove(&id.0).as_ref() == Some(member) {
                 return Ok(None);
             }
@@ -45,7 +45,7 @@ pub(super) fn next(
             if removed.contains(id) {
                 return Ok(None);
             }
-            known(&members, removed, *id)?;
+            check_is_member(&members, removed, *id)?;
             voters.remove(&id.0);
             members.remove(&id.0);
             if voters.is_empty() {
@@ -83,7 +83,11 @@ fn may_be_added(
     Ok(true)
 }
 
-fn known(members: &BTreeMap<u64, Member>, removed: &BTreeSet<MemberId>, id: MemberId) -> Result<(), ChangeError> {
+fn check_is_member(
+    members: &BTreeMap<u64, Member>,
+    removed: &BTreeSet<MemberId>,
+    id: MemberId,
+) -> Result<(), ChangeError> {
     if members.contains_key(&id.0) {
         return Ok(());
     }

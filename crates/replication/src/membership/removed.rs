@@ -22,11 +22,11 @@ impl Removed {
     /// Updates the copy from the replicated state.
     pub(crate) fn update(&self, removed: &BTreeSet<MemberId>) {
         self.0.send_if_modified(|known| {
-            let is_news = known != removed;
-            if is_news {
+            let has_changed = known != removed;
+            if has_changed {
                 known.clone_from(removed);
             }
-            is_news
+            has_changed
         });
     }
 

@@ -53,8 +53,8 @@ impl Stored {
         Box::pin(async move {
             let uid = self.state.cluster_uid().map(|uid| uid.bits);
             let others = self.members.iter().filter(|(id, _)| **id != self.identity.member);
-            let asked = others.map(async |(id, at)| (*id, survey(tcp, peers, &self.identity, uid, &at.raft).await));
-            join_all(asked).await.into_iter().collect()
+            let requests = others.map(async |(id, at)| (*id, survey(tcp, peers, &self.identity, uid, &at.raft).await));
+            join_all(requests).await.into_iter().collect()
         })
     }
 }

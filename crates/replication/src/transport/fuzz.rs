@@ -11,7 +11,7 @@ use super::wire::{
     StatusV1, TransferResponseV1, TransferV1, VoteRequestV1, VoteResponseV1,
 };
 use crate::codec::{self, Kind};
-use crate::fuzz::{FOLDER, GROWTH, decode, head, is_the_same_again};
+use crate::fuzz::{FOLDER, GROWTH, assert_round_trips, decode, head};
 use crate::lineage::LineageV2;
 use crate::record::{self, LogIdV1, VoteV1};
 use crate::types::{SnapshotMeta, Vote, log_id};
@@ -22,13 +22,13 @@ fn append(entries: Vec<Bytes>) -> Request {
 }
 
 #[test]
-fn requests_of_peers() {
+fn fuzzed_requests_of_peers_are_rejected_or_round_trip() {
     let (vote, last) = (VoteV1::from(Vote::new(7, 2)), Some(LogIdV1::from(log_id(6, 300))));
-    let ask = VoteRequestV1 { vote, last, leadership_transfer: true };
+    let vote_request = VoteRequestV1 { vote, last, leadership_transfer: true };
     let requests = [
         append(vec![Bytes::from_static(b"one"), Bytes::new()]),
-        Request::Vote(ask),
-        Request::PreVote(ask),
+        Request::Vote(vote_request),
+        Request::PreVote(vote_request),
         Request::Transfer(TransferV1 { from: vote, to: 3, last }),
         Request::Status,
         Request::SnapshotBegin(head()),
@@ -46,7 +46,7 @@ fn requests_of_peers() {
         .dense(|elements| codec::encode(Kind::Request, &append(vec![Bytes::new(); elements])))
         .dense(|elements| codec::encode(Kind::Request, &Request::SnapshotChunk(vec![0; elements].into())))
         .run(decode(Kind::Request), |_, request: Request| {
-            is_the_same_again(Kind::Request, &request);
+            assert_round_trips(Kind::Request, &request);
             match request {
                 Request::Append(append) => {
                     for (index, entry) in (append.first_index..u64::MAX).zip(&append.entries) {
@@ -70,7 +70,7 @@ fn requests_of_peers() {
 }
 
 #[test]
-fn responses_of_peers() {
+fn fuzzed_responses_of_peers_are_rejected_or_round_trip() {
     let (vote, last) = (VoteV1::from(Vote::new_committed(7, 2)), Some(LogIdV1::from(log_id(6, 300))));
     let status = |members| StatusV1 { initialised: true, initial_members: members, wall_ms: 9 };
     let responses = [
@@ -90,11 +90,11 @@ fn responses_of_peers() {
         .samples(responses.iter().map(|response| codec::encode(Kind::Response, response)))
         .takes(GROWTH * size_of::<u64>())
         .dense(move |elements| codec::encode(Kind::Response, &Response::Status(status(vec![0; elements]))))
-        .run(decode(Kind::Response), |_, response: Response| is_the_same_again(Kind::Response, &response));
+        .run(decode(Kind::Response), |_, response: Response| assert_round_trips(Kind::Response, &response));
 }
 
 #[test]
-fn greetings_of_peers() {
+fn fuzzed_greetings_of_peers_are_rejected_or_round_trip() {
     let hello = [&[16, 1, 0][..], b"ANTFQUEN", &[1, 4], b"ants", &[1, 2, 251, 44, 1, 2]].concat();
     let welcomes =
         [&[17, 1, 0, 0, 2, 7][..], &[17, 1, 0, 1, 2, 1], &[17, 1, 0, 1, 0, 1, b'a', 1, b'b'], &[17, 1, 0, 1, 4]];
@@ -111,21 +111,21 @@ fn greetings_of_peers() {
             },
             |_, (hello, welcome)| {
                 if let Some(hello) = hello {
-                    is_the_same_again(Kind::Hello, &hello);
+                    assert_round_trips(Kind::Hello, &hello);
                 }
                 if let Some(welcome) = welcome {
-                    is_the_same_again(Kind::Welcome, &welcome);
+                    assert_round_trips(Kind::Welcome, &welcome);
                 }
             },
         );
 }
 
 #[test]
-fn lineages_of_peers() {
+fn fuzzed_lineages_of_peers_are_rejected_or_round_trip() {
     Target::new(FOLDER, "lineages_of_peers")
         .sample([20, 1, 0, 1, 7, 7, 2, 1, 1, 11, 2, 0, 0])
         .takes(GROWTH * size_of::<(u64, Option<u64>)>())
-        .run(decode(Kind::Lineage), |_, lineage: LineageV2| is_the_same_again(Kind::Lineage, &lineage));
+        .run(decode(Kind::Lineage), |_, lineage: LineageV2| assert_round_trips(Kind::Lineage, &lineage));
 }
 
 /// Reads frames from `bytes` until the first error.
@@ -139,7 +139,7 @@ async fn frames_of(bytes: &[u8]) -> Vec<Bytes> {
 }
 
 #[test]
-fn frames_of_peers() {
+fn fuzzed_frames_of_peers_never_decode_to_more_bytes_than_the_input() {
     let body = |elements: usize| {
         let mut frame = u32::try_from(elements).expect("few").to_le_bytes().to_vec();
         frame.extend_from_slice(&crc32c::crc32c(&vec![7; elements]).to_le_bytes());
@@ -148,7 +148,7 @@ fn frames_of_peers() {
     };
     Target::new(FOLDER, "frames_of_peers")
         .sample([body(4), body(0), body(300)].concat())
-        .repaired_by(mend_frame)
+        .repaired_by(repair_frame)
         // The result has one `Bytes` per frame, and the smallest frame takes eight bytes of input.
         .takes(GROWTH + GROWTH * size_of::<Bytes>() / 8)
         .dense(body)
@@ -164,7 +164,7 @@ fn frames_of_peers() {
 
 /// Fixes the first frame's checksum, and its length if the body is truncated.
 #[expect(clippy::ptr_arg, reason = "a target's repair may change the length")]
-fn mend_frame(bytes: &mut Vec<u8>) {
+fn repair_frame(bytes: &mut Vec<u8>) {
     let Some((head, body)) = bytes.split_first_chunk_mut::<8>() else { return };
     let stated = u32::from_le_bytes([head[0], head[1], head[2], head[3]]) as usize;
     let length = stated.min(body.len());

@@ -25,7 +25,7 @@ pub(crate) struct Gate {
 
 /// The length of a pause, in contact timeouts. A follower gives up on its leader after one timeout, waits two more on
 /// 0.1.0 if it has seen a longer log than its own, and campaigns after a fourth. The fifth is a margin for delays.
-const SILENT_TIMEOUTS: u32 = 5;
+const PAUSE_TIMEOUTS: u32 = 5;
 
 /// How long the leader sends between pauses to probe for a quorum, in contact timeouts.
 const PROBE_TIMEOUTS: u32 = 1;
@@ -51,7 +51,7 @@ impl Gate {
         // retransmission.
         let is_needed = || timing.is_following(target) && timing.has_quorum();
         *self.disk_stalled.borrow()
-            || (is_quiet(timing.quorum_silence().min(age), timing.contact_timeout()) && !is_needed())
+            || (is_paused(timing.quorum_silence().min(age), timing.contact_timeout()) && !is_needed())
     }
 
     pub(super) async fn wait_until_open(&self, target: MemberId) {
@@ -63,8 +63,8 @@ impl Gate {
 
 /// Whether the leader is in a pause, if a quorum last responded `acked` ago. The first pause starts after one
 /// `timeout`; then pauses and probes alternate.
-fn is_quiet(acked: Duration, timeout: Duration) -> bool {
-    let (silent, whole) = (timeout * SILENT_TIMEOUTS, timeout * (SILENT_TIMEOUTS + PROBE_TIMEOUTS));
+fn is_paused(acked: Duration, timeout: Duration) -> bool {
+    let (silent, whole) = (timeout * PAUSE_TIMEOUTS, timeout * (PAUSE_TIMEOUTS + PROBE_TIMEOUTS));
     acked.checked_sub(timeout).is_some_and(|over| over.as_nanos() % whole.as_nanos().max(1) < silent.as_nanos())
 }
 
@@ -74,13 +74,13 @@ mod tests {
 
     #[test]
     fn a_leader_without_a_quorum_alternates_between_pauses_and_probes_after_one_timeout() {
-        let quiet = |ms| is_quiet(Duration::from_millis(ms), Duration::from_millis(300));
-        assert!(!quiet(299));
-        assert!(quiet(300));
-        assert!(quiet(1_799));
-        assert!(!quiet(1_800));
-        assert!(!quiet(2_099));
-        assert!(quiet(2_100));
+        let paused = |ms| is_paused(Duration::from_millis(ms), Duration::from_millis(300));
+        assert!(!paused(299));
+        assert!(paused(300));
+        assert!(paused(1_799));
+        assert!(!paused(1_800));
+        assert!(!paused(2_099));
+        assert!(paused(2_100));
     }
 
     #[test]
@@ -88,7 +88,7 @@ mod tests {
         let timeout_ms = 300;
         // After the last heartbeat: one timeout to give up on the leader, two that openraft adds, and one to campaign.
         let campaigns_ms = timeout_ms + (1 + 2 + 1) * timeout_ms;
-        let quiet = |ms| is_quiet(Duration::from_millis(ms), Duration::from_millis(timeout_ms));
-        assert!((timeout_ms..=campaigns_ms).all(quiet));
+        let paused = |ms| is_paused(Duration::from_millis(ms), Duration::from_millis(timeout_ms));
+        assert!((timeout_ms..=campaigns_ms).all(paused));
     }
 }

@@ -127,17 +127,17 @@ pub(super) async fn connect(
 ) -> Result<Connection, HandshakeError> {
     // If the cluster has a unique id, all its members have run a build after 0.1.0, so an unknown 0.1.0 peer is either
     // joining or from another cluster.
-    Dial { context, address, to, purpose, expect_newcomer: context.lineage.has_uid() }.connect(min_protocol).await
+    Dial { context, address, to, purpose, distrust_legacy_peer: context.lineage.has_uid() }.connect(min_protocol).await
 }
 
 /// Completes a handshake with a queen that is about to be added.
 pub(super) async fn inspect(context: &Context, address: &str) -> Result<(), HandshakeError> {
-    let dial = Dial { context, address, to: ANY_MEMBER, purpose: Purpose::Probe, expect_newcomer: true };
+    let dial = Dial { context, address, to: ANY_MEMBER, purpose: Purpose::Probe, distrust_legacy_peer: true };
     dial.connect(PROTOCOL).await.map(drop)
 }
 
 /// Sends a hello to any queen at `address` and returns its response, without completing the handshake.
-pub(super) async fn greet(net: &Net, own: &identity::Identity, address: &str) -> io::Result<WelcomeV1> {
+pub(super) async fn request_welcome(net: &Net, own: &identity::Identity, address: &str) -> io::Result<WelcomeV1> {
     let mut connection = Connection::new(net.connect(address).await?);
     let (cluster, from, disk, purpose) = (own.cluster.clone(), own.member, own.disk, Purpose::Probe);
     let hello = HelloV1 { magic: MAGIC, protocol: NEWEST_PROTOCOL, cluster, from, to: ANY_MEMBER, disk, purpose };
@@ -151,7 +151,7 @@ struct Dial<'a> {
     to: MemberId,
     purpose: Purpose,
     /// Whether to treat a 0.1.0 peer as part of another cluster unless it is empty or its disk id is already recorded.
-    expect_newcomer: bool,
+    distrust_legacy_peer: bool,
 }
 
 impl Dial<'_> {
@@ -189,10 +189,13 @@ impl Dial<'_> {
         let Context { identity, disks, lineage, .. } = self.context;
         let foreign = Err(HandshakeError::Refused(Refusal::ForeignLog));
         match welcome {
-            WelcomeV1::Refused(Refusal::OtherDisk(_) | Refusal::Removed(_)) if self.expect_newcomer => foreign,
+            WelcomeV1::Refused(Refusal::OtherDisk(_) | Refusal::Removed(_)) if self.distrust_legacy_peer => foreign,
             WelcomeV1::Refused(refusal) => Err(HandshakeError::RefusedByPeer(refusal)),
             WelcomeV1::Welcome { member, disk } => {
-                if self.expect_newcomer && disks.recorded(member) != Some(disk) && connection.peer_has_log().await? {
+                if self.distrust_legacy_peer
+                    && disks.recorded(member) != Some(disk)
+                    && connection.peer_has_log().await?
+                {
                     return foreign;
                 }
                 Ok((member, disk))

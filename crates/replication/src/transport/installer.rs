@@ -21,22 +21,22 @@ use crate::types::{Types, Vote};
 pub(crate) struct Installer {
     raft: Raft<Types, StateMachine>,
     tasks: Tasks,
-    turn: Arc<Semaphore>,
+    install_lock: Arc<Semaphore>,
 }
 
 impl Installer {
     pub(crate) fn new(raft: Raft<Types, StateMachine>, tasks: Tasks) -> Self {
-        Self { raft, tasks, turn: Arc::new(Semaphore::new(1)) }
+        Self { raft, tasks, install_lock: Arc::new(Semaphore::new(1)) }
     }
 
     /// Waits until earlier snapshots are installed, then installs `snapshot`.
     pub(super) async fn install(&self, vote: Vote, snapshot: RaftSnapshot) -> io::Result<SnapshotResponse<Types>> {
-        let turn = self.turn.clone().acquire_owned().await.map_err(io::Error::other)?;
+        let install_lock = self.install_lock.clone().acquire_owned().await.map_err(io::Error::other)?;
         let (raft, (sender, response)) = (self.raft.clone(), oneshot::channel());
         // A broken connection drops this future while openraft continues, so a separate task holds the permit.
         self.tasks.spawn(async move {
             let _ = sender.send(raft.install_full_snapshot(vote, snapshot).await);
-            drop(turn);
+            drop(install_lock);
         });
         response.await.map_err(io::Error::other)?.map_err(io::Error::other)
     }

@@ -143,7 +143,7 @@ impl RaftNetworkV2<Types> for Network {
         match self.appender.send(append, last).await {
             Ok(Response::Append(answer)) => {
                 let answer = convert::append_response_from_wire(answer);
-                sent.answered(&answer);
+                sent.on_response(&answer);
                 Ok(answer)
             }
             Ok(_) => Err(unexpected()),

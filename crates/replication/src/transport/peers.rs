@@ -19,9 +19,9 @@ use crate::regressions::Regressions;
 use crate::tasks::Tasks;
 use crate::timing::Timing;
 use crate::transport::hello::Refusal;
-use crate::transport::lane::{self, Lane};
 use crate::transport::leader_contact::LeaderContact;
 use crate::transport::links::Links;
+use crate::transport::outbound::{self, OutboundConnection};
 use crate::transport::wire::{Purpose, Request, Response};
 
 /// The state that all of a replica's connections share.
@@ -61,13 +61,13 @@ pub(crate) enum CallError {
 /// The peers of a replica.
 pub(crate) struct Peers {
     context: Arc<Context>,
-    lanes: Mutex<BTreeMap<(MemberId, Purpose), Lane>>,
+    connections: Mutex<BTreeMap<(MemberId, Purpose), OutboundConnection>>,
     members: watch::Receiver<BTreeMap<MemberId, Member>>,
 }
 
 impl Peers {
     pub(crate) fn new(context: Arc<Context>, members: watch::Receiver<BTreeMap<MemberId, Member>>) -> Self {
-        Self { context, lanes: Mutex::default(), members }
+        Self { context, connections: Mutex::default(), members }
     }
 
     /// Sends a request, and waits for the answer for `within` plus the round trips of a new connection.
@@ -79,10 +79,10 @@ impl Peers {
         request: &Request,
         within: Duration,
     ) -> Result<Response, CallError> {
-        let lane = self.lane(member, address, purpose);
+        let connection = self.connection(member, address, purpose);
         let within = within.saturating_add(3 * self.context.timing.round_trip(member));
         let within = if planted(Bug::NoDeadline) { Duration::MAX } else { within };
-        match tokio::time::timeout(within, lane.call(request)).await {
+        match tokio::time::timeout(within, connection.call(request)).await {
             Ok(Ok(Response::Failed)) => Err(CallError::Failed),
             Ok(answer) => answer,
             Err(_) => Err(CallError::Timeout),
@@ -99,24 +99,24 @@ impl Peers {
 
     /// The longest queue of calls to any peer.
     pub(crate) fn longest_queue(&self) -> QueueLength {
-        let lanes = self.lanes.lock().unwrap_or_else(PoisonError::into_inner);
-        let length = lanes.values().map(Lane::queued).max().unwrap_or(0);
-        QueueLength { name: "calls to a peer", length, limit: lane::MAX_QUEUED }
+        let connections = self.connections.lock().unwrap_or_else(PoisonError::into_inner);
+        let length = connections.values().map(OutboundConnection::queued).max().unwrap_or(0);
+        QueueLength { name: "calls to a peer", length, limit: outbound::MAX_QUEUED }
     }
 
-    fn lane(&self, member: MemberId, address: &str, purpose: Purpose) -> Lane {
+    fn connection(&self, member: MemberId, address: &str, purpose: Purpose) -> OutboundConnection {
         // openraft keeps its clients when a member moves, so the caller's address may be out of date.
         let current = self.members.borrow().get(&member).filter(|at| at.raft != address).map(|at| at.raft.clone());
         let address = current.as_deref().unwrap_or(address);
-        let mut lanes = self.lanes.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(lane) = lanes.get(&(member, purpose))
-            && lane.address() == address
+        let mut connections = self.connections.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(connection) = connections.get(&(member, purpose))
+            && connection.address() == address
         {
-            return lane.clone();
+            return connection.clone();
         }
         // This replaces any connection to an old address. The old connection closes when its last caller finishes.
-        let lane = Lane::open(self.context.clone(), member, address, purpose);
-        lanes.insert((member, purpose), lane.clone());
-        lane
+        let connection = OutboundConnection::open(self.context.clone(), member, address, purpose);
+        connections.insert((member, purpose), connection.clone());
+        connection
     }
 }

@@ -48,7 +48,7 @@ pub(crate) async fn probe(context: &Context, member: MemberId, address: &str, te
 pub(crate) async fn is_at(context: &Context, member: MemberId, address: &str) -> bool {
     let request = async {
         if member == context.identity.member {
-            let welcome = hello::greet(&context.net, &context.identity, address).await;
+            let welcome = hello::request_welcome(&context.net, &context.identity, address).await;
             return matches!(welcome, Ok(hello::WelcomeV1::Introduction { disk, .. }) if disk == context.identity.disk);
         }
         call_once(context, member, address, &Request::ProcessStart).await.is_ok()

@@ -85,9 +85,9 @@ async fn reply(writer: &mut WriteHalf<Stream>, response: &Response) -> Result<()
 
 /// Accepts connections until the task is cancelled.
 pub(crate) async fn serve(mut listener: Box<dyn Listener>, handler: Arc<Handler>) {
-    let unknown = Arc::new(Semaphore::new(MAX_HANDSHAKES));
+    let handshakes = Arc::new(Semaphore::new(MAX_HANDSHAKES));
     loop {
-        let Ok(permit) = unknown.clone().acquire_owned().await else { return };
+        let Ok(permit) = handshakes.clone().acquire_owned().await else { return };
         match listener.accept_peer().await {
             Err(error) => {
                 tracing::warn!(%error, "cannot accept a connection from a peer");
@@ -284,7 +284,7 @@ impl Handler {
             Request::Transfer(request) => {
                 let request = convert::transfer_from_wire(request);
                 if *request.to_node_id() == self.context.identity.member.0 {
-                    self.campaigns.handed_over(request.from_leader());
+                    self.campaigns.on_transfer(request.from_leader());
                 }
                 let answer = take_over(&self.context, raft, request).await.map_err(io::Error::other)?;
                 Response::Transfer(convert::transfer_response_to_wire(&answer))
@@ -303,7 +303,7 @@ impl Handler {
                 let _ = self.failure_reports.try_send((member, report));
                 Response::Ack
             }
-            Request::HasDraft(asked) => Response::HasDraft(self.drafting.has_draft(asked)),
+            Request::HasDraft(query) => Response::HasDraft(self.drafting.has_draft(query)),
             Request::SnapshotBegin(head) => {
                 *incoming = Some(Incoming::begin(&self.files, head)?);
                 Response::Ack

@@ -31,7 +31,7 @@ pub(crate) async fn survey(tcp: &Net, peers: &Net, own: &Identity, uid: Option<[
         Ok(Err(error)) => return PeerState::Unreachable(error.to_string()),
         Err(_) => return PeerState::Unreachable("timed out".to_owned()),
     }
-    match timeout(TIMEOUT, hello::greet(peers, own, address)).await {
+    match timeout(TIMEOUT, hello::request_welcome(peers, own, address)).await {
         Ok(Ok(WelcomeV1::Refused(Refusal::OtherCluster { .. }))) => PeerState::Replaced,
         Ok(Ok(WelcomeV1::Introduction { lineage, .. })) if lineage.holds_no_log_of(uid) => PeerState::Replaced,
         Ok(Ok(_)) => PeerState::Running,

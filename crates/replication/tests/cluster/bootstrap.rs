@@ -11,19 +11,19 @@ async fn a_cluster_bootstraps_only_when_all_initial_members_are_running() {
     cluster.start(2).await.expect("a member starts");
     eventually("the two have met", async || {
         let clocks = cluster.replicas[&1].status();
-        (clocks.members.is_empty() && met(&cluster, 1, 2)).then_some(())
+        (clocks.members.is_empty() && has_recorded_disk(&cluster, 1, 2)).then_some(())
     })
     .await;
     assert!(cluster.replicas.values().all(|replica| !replica.status().initialised));
     cluster.start(3).await.expect("a member starts");
     let (_, leadership) = cluster.leader().await;
-    cluster.agree(leadership.index).await;
+    cluster.assert_converges(leadership.index).await;
     assert!(cluster.replicas.values().all(|replica| replica.status().initialised));
     cluster.shutdown().await;
 }
 
 /// Whether `member` has recorded the disk id of `other`.
-fn met(cluster: &Cluster, member: u64, other: u64) -> bool {
+fn has_recorded_disk(cluster: &Cluster, member: u64, other: u64) -> bool {
     use antfarm_storage::{Fact, LogEngine};
     cluster.storages[&member].engine.fact(Fact::PeerDisk(other)).is_some()
 }
@@ -31,14 +31,14 @@ fn met(cluster: &Cluster, member: u64, other: u64) -> bool {
 #[tokio::test(start_paused = true)]
 async fn members_with_different_initial_members_do_not_bootstrap() {
     let mut cluster = Cluster::new(3);
-    cluster.change = |config| {
+    cluster.configure = |config| {
         if config.member == MemberId(3) {
             config.initial_members.remove(&MemberId(1));
         }
     };
     cluster.start_all().await;
     eventually("all have met", async || {
-        [(1, 2), (1, 3), (2, 3)].into_iter().all(|(one, other)| met(&cluster, one, other)).then_some(())
+        [(1, 2), (1, 3), (2, 3)].into_iter().all(|(one, other)| has_recorded_disk(&cluster, one, other)).then_some(())
     })
     .await;
     assert!(cluster.replicas.values().all(|replica| !replica.status().initialised));

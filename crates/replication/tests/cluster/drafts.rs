@@ -38,18 +38,18 @@ async fn an_uploaded_graph_gives_the_same_state_on_all_replicas_and_after_a_rest
     let (index, reply) = commit(replica, leadership.epoch, submit()).await;
     assert!(matches!(reply, Reply::Submitted { new: true, .. }), "{reply:?}");
     replica.drafted(UPLOAD).await; // returns at once: the submission consumed the upload
-    cluster.agree(index).await;
+    cluster.assert_converges(index).await;
     let behind = (1..=3).find(|id| *id != leader).expect("there are others");
     cluster.crash(behind).await;
     cluster.start(behind).await.expect("it replays the log");
-    cluster.agree(cluster.commit().await).await;
+    cluster.assert_converges(cluster.commit().await).await;
     cluster.shutdown().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_upload_loaded_from_a_snapshot_can_be_submitted() {
     let mut cluster = Cluster::new(1);
-    cluster.change = |config| {
+    cluster.configure = |config| {
         config.snapshot_floor_bytes = 1024;
         config.entries_kept = 10;
     };

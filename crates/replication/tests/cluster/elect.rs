@@ -3,7 +3,7 @@
 use antfarm_model::MemberId;
 use antfarm_replication::{Leadership, NotLeading, ProposeError, TransferError};
 
-use crate::harness::{Cluster, PATIENCE, address, eventually, propose};
+use crate::harness::{Cluster, TEST_TIMEOUT, address, eventually, propose};
 
 #[tokio::test(start_paused = true)]
 async fn three_replicas_elect_one_leader_and_reach_the_same_state() {
@@ -12,7 +12,7 @@ async fn three_replicas_elect_one_leader_and_reach_the_same_state() {
     for _ in 0..20 {
         last = cluster.commit().await;
     }
-    cluster.agree(last).await;
+    cluster.assert_converges(last).await;
     let (leader, _) = cluster.leader().await;
     for (id, replica) in &cluster.replicas {
         let status = replica.status();
@@ -45,7 +45,7 @@ async fn in_a_cluster_of_three_a_quickly_restarted_leader_never_resumes_its_old_
     cluster.start(leader).await.expect("the member starts again");
     let (_, after) = cluster.leader().await;
     assert!(after.epoch > before.epoch, "{before:?} {after:?}");
-    cluster.agree(cluster.commit().await).await;
+    cluster.assert_converges(cluster.commit().await).await;
     cluster.shutdown().await;
 }
 
@@ -57,7 +57,7 @@ async fn a_leader_that_can_send_but_not_receive_is_replaced() {
     for other in (1..=3).filter(|id| *id != old) {
         cluster.switch.mute(&address(other), &address(old));
     }
-    let unheard = propose(&cluster.replicas[&old], leadership.epoch).await;
+    let unacknowledged = propose(&cluster.replicas[&old], leadership.epoch).await;
 
     let (new, successor) = cluster.leader_among(|id| id != old).await;
     assert!(successor.epoch > leadership.epoch);
@@ -71,9 +71,12 @@ async fn a_leader_that_can_send_but_not_receive_is_replaced() {
     );
 
     cluster.switch.heal();
-    cluster.agree(index).await;
-    let unheard = unheard.await;
-    assert!(!matches!(unheard, Err(ProposeError::NotLeading { .. })), "it was appended, and is in the log or not");
+    cluster.assert_converges(index).await;
+    let unacknowledged = unacknowledged.await;
+    assert!(
+        !matches!(unacknowledged, Err(ProposeError::NotLeading { .. })),
+        "it was appended, and is in the log or not"
+    );
     cluster.shutdown().await;
 }
 
@@ -81,18 +84,18 @@ async fn a_leader_that_can_send_but_not_receive_is_replaced() {
 async fn an_isolated_follower_does_not_raise_the_term() {
     let cluster = Cluster::running(3).await;
     let (leader, leadership) = cluster.leader().await;
-    let lonely = (1..=3).find(|id| *id != leader).expect("there are others");
-    for other in (1..=3).filter(|id| *id != lonely) {
-        cluster.switch.cut(&address(lonely), &address(other));
-        cluster.switch.cut(&address(other), &address(lonely));
+    let isolated = (1..=3).find(|id| *id != leader).expect("there are others");
+    for other in (1..=3).filter(|id| *id != isolated) {
+        cluster.switch.cut(&address(isolated), &address(other));
+        cluster.switch.cut(&address(other), &address(isolated));
     }
     eventually("the isolated follower asks for votes", async || {
-        (cluster.switch.vain(&address(lonely)) >= 4).then_some(())
+        (cluster.switch.blocked_attempts(&address(isolated)) >= 4).then_some(())
     })
     .await;
     let last = cluster.commit().await;
     cluster.switch.heal();
-    cluster.agree(last).await;
+    cluster.assert_converges(last).await;
     assert_eq!(cluster.leader().await.1.epoch, leadership.epoch, "nobody was deposed");
     cluster.shutdown().await;
 }
@@ -124,7 +127,7 @@ async fn leadership_cannot_be_confirmed_without_a_quorum() {
     let pending = propose(replica, leadership.epoch).await;
     cluster.start((1..=3).find(|id| *id != leader).expect("there are others")).await.expect("a member comes back");
     let (_, again) = cluster.leader().await;
-    assert!(tokio::time::timeout(PATIENCE, pending).await.is_ok(), "the proposal has ended, one way or the other");
-    cluster.agree(again.index).await;
+    assert!(tokio::time::timeout(TEST_TIMEOUT, pending).await.is_ok(), "the proposal has ended, one way or the other");
+    cluster.assert_converges(again.index).await;
     cluster.shutdown().await;
 }

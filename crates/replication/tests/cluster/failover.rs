@@ -12,36 +12,36 @@ use crate::harness::{Cluster, address, eventually};
 const NEVER: Duration = Duration::from_mins(2);
 
 /// An election after proof of a dead leader completes within this much virtual time.
-const AT_ONCE: Duration = Duration::from_secs(5);
+const FAST_FAILOVER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A cluster whose election timeouts never expire during a test.
-async fn patient(members: u64) -> Cluster {
+async fn cluster_without_election_timeouts(members: u64) -> Cluster {
     let mut cluster = Cluster::new(members);
-    cluster.change = |config| (config.election_timeout_min, config.election_timeout_max) = (NEVER, 2 * NEVER);
+    cluster.configure = |config| (config.election_timeout_min, config.election_timeout_max) = (NEVER, 2 * NEVER);
     cluster.start_all().await;
     cluster.leader().await;
     cluster
 }
 
 async fn next_leader(cluster: &Cluster, former: u64, before: ConfirmedLeadership) -> (u64, ConfirmedLeadership) {
-    let found = tokio::time::timeout(AT_ONCE, cluster.leader_among(|id| id != former)).await;
+    let found = tokio::time::timeout(FAST_FAILOVER_TIMEOUT, cluster.leader_among(|id| id != former)).await;
     let (next, after) = found.expect("another member leads at once");
     assert_eq!(after.epoch.0, before.epoch.0 + 1, "one election is enough");
     (next, after)
 }
 
 async fn a_crashed_leader_is_replaced_at_once(members: u64) {
-    let mut cluster = patient(members).await;
+    let mut cluster = cluster_without_election_timeouts(members).await;
     // Sync the logs first: members with different logs may refuse each other's single fast-failover campaign, and then
     // only the election timer would elect a leader.
-    cluster.agree(cluster.commit().await).await;
+    cluster.assert_converges(cluster.commit().await).await;
     let (former, before) = cluster.leader().await;
     cluster.crash(former).await;
     let (_, after) = next_leader(&cluster, former, before).await;
     assert_eq!(after.cause, ElectionCause::Proof { former: MemberId(former) });
     let last = cluster.commit().await;
     cluster.start(former).await.expect("it comes back");
-    cluster.agree(last).await;
+    cluster.assert_converges(last).await;
     assert_eq!(cluster.leader().await.1.epoch, after.epoch, "its return disturbs nobody");
     cluster.shutdown().await;
 }
@@ -58,7 +58,7 @@ async fn a_crashed_leader_of_five_voters_is_replaced_before_the_election_timeout
 
 #[tokio::test(start_paused = true)]
 async fn a_leader_that_restarts_before_it_is_probed_is_replaced_at_once() {
-    let mut cluster = patient(3).await;
+    let mut cluster = cluster_without_election_timeouts(3).await;
     let (former, before) = cluster.leader().await;
     // No connection is refused, so the only proof of the crash is the restarted process's response.
     cluster.switch.wait_for_listener(&address(former));
@@ -66,7 +66,7 @@ async fn a_leader_that_restarts_before_it_is_probed_is_replaced_at_once() {
     cluster.start(former).await.expect("it comes back");
     let (_, after) = next_leader(&cluster, former, before).await;
     assert_eq!(after.cause, ElectionCause::Proof { former: MemberId(former) });
-    cluster.agree(cluster.commit().await).await;
+    cluster.assert_converges(cluster.commit().await).await;
     cluster.shutdown().await;
 }
 
@@ -77,7 +77,7 @@ async fn connection_resets_between_the_leader_and_one_voter_cause_no_election() 
     let other = (1..=3).find(|id| *id != leader).expect("there are others");
     cluster.switch.reset(&address(leader), &address(other));
     eventually("the voter behind the box tries to reach the leader", async || {
-        (cluster.switch.vain(&address(other)) >= 8).then_some(())
+        (cluster.switch.blocked_attempts(&address(other)) >= 8).then_some(())
     })
     .await;
     for _ in 0..20 {
@@ -86,21 +86,21 @@ async fn connection_resets_between_the_leader_and_one_voter_cause_no_election() 
     let (still, after) = cluster.leader().await;
     assert_eq!((still, after.epoch), (leader, before.epoch), "the leader is not deposed");
     cluster.switch.heal();
-    cluster.agree(cluster.commit().await).await;
+    cluster.assert_converges(cluster.commit().await).await;
     assert_eq!(cluster.leader().await.1.epoch, before.epoch);
     cluster.shutdown().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn connection_resets_between_the_leader_and_all_voters_cause_one_election() {
-    let cluster = patient(3).await;
+    let cluster = cluster_without_election_timeouts(3).await;
     let (former, before) = cluster.leader().await;
     for other in (1..=3).filter(|id| *id != former) {
         cluster.switch.reset(&address(former), &address(other));
     }
     let (next, after) = next_leader(&cluster, former, before).await;
     cluster.switch.heal();
-    cluster.agree(cluster.commit().await).await;
+    cluster.assert_converges(cluster.commit().await).await;
     let (leader, now) = cluster.leader().await;
     assert_eq!((leader, now.epoch), (next, after.epoch), "the former leader follows, and disturbs nobody");
     cluster.shutdown().await;
@@ -110,7 +110,8 @@ async fn connection_resets_between_the_leader_and_all_voters_cause_one_election(
 async fn fast_failover_elections_are_rate_limited() {
     const LONGEST: Duration = Duration::from_secs(3);
     let mut cluster = Cluster::new(5);
-    cluster.change = |config| (config.election_timeout_min, config.election_timeout_max) = (LONGEST * 9 / 10, LONGEST);
+    cluster.configure =
+        |config| (config.election_timeout_min, config.election_timeout_max) = (LONGEST * 9 / 10, LONGEST);
     cluster.start_all().await;
     let (first, before) = cluster.leader().await;
     let crashed_at = Instant::now();
@@ -128,7 +129,8 @@ async fn fast_failover_elections_are_rate_limited() {
 async fn the_failover_rate_limit_expires_after_a_leadership_transfer_over_existing_connections() {
     const LONGEST: Duration = Duration::from_secs(3);
     let mut cluster = Cluster::new(3);
-    cluster.change = |config| (config.election_timeout_min, config.election_timeout_max) = (LONGEST * 9 / 10, LONGEST);
+    cluster.configure =
+        |config| (config.election_timeout_min, config.election_timeout_max) = (LONGEST * 9 / 10, LONGEST);
     cluster.start_all().await;
     let (first, before) = cluster.leader().await;
     cluster.crash(first).await;
@@ -136,7 +138,7 @@ async fn the_failover_rate_limit_expires_after_a_leadership_transfer_over_existi
     cluster.start(first).await.expect("it comes back");
     // In the last transfer all connections already exist, so only the changed vote reveals the new leadership.
     for (from, to) in [(second, first), (first, second), (second, first)] {
-        cluster.agree(cluster.commit().await).await;
+        cluster.assert_converges(cluster.commit().await).await;
         cluster.replicas[&from].transfer(Some(MemberId(to))).await.expect("it hands over");
         cluster.leader_among(|id| id == to).await;
     }
@@ -164,7 +166,7 @@ async fn a_quorum_replaces_a_silent_leader_before_the_election_timeout() {
     let took = cut_at.elapsed().as_millis(); // virtual time
     assert!((200..300).contains(&took), "{took} ms: 250 ms after the last heartbeat, and before any election timer");
     cluster.switch.heal();
-    cluster.agree(cluster.commit().await).await;
+    cluster.assert_converges(cluster.commit().await).await;
     cluster.shutdown().await;
 }
 
@@ -177,7 +179,7 @@ async fn a_leader_cut_off_from_one_voter_at_a_time_stays_leader() {
         cluster.switch.cut(&address(other), &address(leader));
         tokio::time::sleep(Duration::from_millis(290)).await;
         cluster.switch.heal();
-        cluster.agree(cluster.commit().await).await;
+        cluster.assert_converges(cluster.commit().await).await;
     }
     assert_eq!(cluster.leader().await.1.epoch, before.epoch);
     cluster.shutdown().await;
@@ -185,7 +187,7 @@ async fn a_leader_cut_off_from_one_voter_at_a_time_stays_leader() {
 
 #[tokio::test(start_paused = true)]
 async fn a_leadership_transfer_is_reported_as_the_election_cause() {
-    let cluster = patient(3).await;
+    let cluster = cluster_without_election_timeouts(3).await;
     let (former, _) = cluster.leader().await;
     cluster.replicas[&former].transfer(None).await.expect("somebody takes over");
     assert_eq!(cluster.leader().await.1.cause, ElectionCause::HandOver);

@@ -13,7 +13,7 @@ use crate::harness::{Cluster, Storage, add, address, entry, eventually, member, 
 const UIDS: [(Option<u64>, Option<u64>); 4] = [(None, None), (Some(1), None), (None, Some(2)), (Some(1), Some(2))];
 
 /// Long enough for several handshakes after a refusal.
-const SEVERAL_TRIES: Duration = Duration::from_secs(5);
+const HANDSHAKE_RETRY_PERIOD: Duration = Duration::from_secs(5);
 
 async fn set_uid(leader: &Replica, uid: Option<u64>) {
     let leadership = eventually("it leads", async || leader.confirm_leadership().await.ok()).await;
@@ -61,7 +61,7 @@ async fn two_clusters_that_add_each_others_members_do_not_replicate_to_each_othe
         let foreign = foreign(&cluster, 4, theirs).await;
         let before = foreign.status();
         cluster.change(add(4)).await.expect("nothing checks here");
-        tokio::time::sleep(SEVERAL_TRIES).await;
+        tokio::time::sleep(HANDSHAKE_RETRY_PERIOD).await;
         assert_eq!((foreign.status().term, foreign.status().members.len()), (before.term, 1));
         assert_eq!(leader.status().members[&MemberId(4)].matched_index, None, "{ours:?}, {theirs:?}");
 
@@ -69,10 +69,10 @@ async fn two_clusters_that_add_each_others_members_do_not_replicate_to_each_othe
         cluster.change(remove(4)).await.expect("it has no vote");
         let id = MemberId(1);
         foreign.change_membership(&Change::Add { id, member: member(1) }).await.expect("nothing checks here");
-        tokio::time::sleep(SEVERAL_TRIES).await;
+        tokio::time::sleep(HANDSHAKE_RETRY_PERIOD).await;
         assert!(!foreign.has_failed(), "{ours:?}, {theirs:?}");
         assert_eq!(foreign.status().members[&id].matched_index, None);
-        cluster.agree(cluster.commit().await).await;
+        cluster.assert_converges(cluster.commit().await).await;
         foreign.shutdown().await;
         cluster.shutdown().await;
     }

@@ -17,9 +17,9 @@ use crate::switch::Switch;
 use crate::virtual_time::{Runtime, VirtualTime};
 
 /// The timeout for every wait in a test.
-pub(crate) const PATIENCE: Duration = Duration::from_mins(1);
+pub(crate) const TEST_TIMEOUT: Duration = Duration::from_mins(1);
 
-const ASK_AGAIN: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// A member's storage, which survives a crash of its process.
 #[derive(Clone)]
@@ -47,7 +47,7 @@ pub(crate) struct Cluster {
     pub(crate) replicas: BTreeMap<u64, Replica>,
     pub(crate) storages: BTreeMap<u64, Storage>,
     pub(crate) members: u64,
-    pub(crate) change: fn(&mut ReplicaConfig),
+    pub(crate) configure: fn(&mut ReplicaConfig),
 }
 
 pub(crate) fn address(id: u64) -> String {
@@ -75,7 +75,7 @@ impl Cluster {
             replicas: BTreeMap::new(),
             storages: (1..=members).map(|id| (id, Storage::empty())).collect(),
             members,
-            change: |_| (),
+            configure: |_| (),
         }
     }
 
@@ -100,7 +100,7 @@ impl Cluster {
             config.initial_members.clear();
             config.join = (1..=self.members).map(address).collect();
         }
-        (self.change)(&mut config);
+        (self.configure)(&mut config);
         config
     }
 
@@ -185,7 +185,7 @@ impl Cluster {
     }
 
     /// Waits until all running members have applied the same position, at least `index`, and asserts equal states.
-    pub(crate) async fn agree(&self, index: LogIndex) {
+    pub(crate) async fn assert_converges(&self, index: LogIndex) {
         let mut snapshots = eventually("all members have applied the same", async || {
             let snapshots: Vec<_> = self.replicas.values().map(|replica| replica.read(State::snapshot)).collect();
             let position = snapshots.first()?.position();
@@ -218,16 +218,16 @@ pub(crate) async fn propose(replica: &Replica, epoch: Epoch) -> Pending {
     replica.propose(&entry(epoch)).await.expect("the entry stands in line")
 }
 
-/// Polls `ask` until it returns `Some`. Panics after `PATIENCE`.
-pub(crate) async fn eventually<T>(what: &str, ask: impl AsyncFn() -> Option<T>) -> T {
-    let asking = async {
+/// Polls `poll` until it returns `Some`. Panics after `TEST_TIMEOUT`.
+pub(crate) async fn eventually<T>(what: &str, poll: impl AsyncFn() -> Option<T>) -> T {
+    let polling = async {
         loop {
-            if let Some(answer) = ask().await {
+            if let Some(answer) = poll().await {
                 return answer;
             }
-            tokio::time::sleep(ASK_AGAIN).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     };
-    let answer = tokio::time::timeout(PATIENCE, asking).await;
+    let answer = tokio::time::timeout(TEST_TIMEOUT, polling).await;
     answer.unwrap_or_else(|_| panic!("it never happened that {what}"))
 }

@@ -3,11 +3,11 @@
 use antfarm_model::MemberId;
 use antfarm_replication::{Change, ChangeError, Changed, Failure, Leadership};
 
-use crate::harness::{Cluster, PATIENCE, Storage, add, address, eventually, member, promote, propose, remove};
+use crate::harness::{Cluster, Storage, TEST_TIMEOUT, add, address, eventually, member, promote, propose, remove};
 
 /// Waits until a member fails, and returns the cause.
 async fn failure(cluster: &Cluster, id: u64) -> Failure {
-    let failed = tokio::time::timeout(PATIENCE, cluster.replicas[&id].failed()).await;
+    let failed = tokio::time::timeout(TEST_TIMEOUT, cluster.replicas[&id].failed()).await;
     failed.unwrap_or_else(|_| panic!("member {id} does not stop"))
 }
 
@@ -23,15 +23,15 @@ async fn a_queen_that_lost_its_disk_can_rejoin_under_a_new_id() {
     cluster.change(add(4)).await.expect("it is added");
     assert_eq!(cluster.configuration().await.1, [4]);
     cluster.change(promote(4)).await.expect("it catches up and votes");
-    cluster.agree(cluster.commit().await).await;
+    cluster.assert_converges(cluster.commit().await).await;
     // With the new member, any two of the three voters form a quorum.
     let (leader, _) = cluster.leader().await;
     let other = *cluster.replicas.keys().find(|id| **id != leader && **id != 4).expect("there is another");
     cluster.crash(other).await;
-    cluster.agree(cluster.commit().await).await;
+    cluster.assert_converges(cluster.commit().await).await;
     cluster.crash(leader).await;
     cluster.start(other).await.expect("it comes back");
-    cluster.agree(cluster.commit().await).await;
+    cluster.assert_converges(cluster.commit().await).await;
     cluster.shutdown().await;
 }
 
@@ -81,7 +81,7 @@ async fn a_queen_removed_while_partitioned_stops_without_deposing_the_leader() {
     }
     cluster.change(remove(away)).await.expect("the two others are a quorum");
     eventually("the absent one asks for votes in vain", async || {
-        (cluster.switch.vain(&address(away)) >= 4).then_some(())
+        (cluster.switch.blocked_attempts(&address(away)) >= 4).then_some(())
     })
     .await;
     cluster.switch.heal();
@@ -102,7 +102,7 @@ async fn a_queen_removed_while_partitioned_stops_without_deposing_the_leader() {
 #[tokio::test(start_paused = true)]
 async fn a_member_that_joins_from_a_snapshot_knows_the_removed_ids() {
     let mut cluster = Cluster::new(1);
-    cluster.change = |config| {
+    cluster.configure = |config| {
         config.snapshot_floor_bytes = 1024;
         config.entries_kept = 10;
     };
@@ -217,17 +217,17 @@ async fn a_joining_queen_survives_restarts_and_stops_if_its_id_is_taken() {
     cluster.start(2).await.expect("it starts again, and waits");
     assert!(!cluster.replicas[&2].status().initialised);
     cluster.change(add(2)).await.expect("it is added");
-    cluster.agree(cluster.commit().await).await;
+    cluster.assert_converges(cluster.commit().await).await;
     cluster.crash(2).await;
     cluster.start(2).await.expect("it starts again as a learner");
     cluster.change(promote(2)).await.expect("it votes");
     cluster.crash(2).await;
     cluster.start(2).await.expect("it starts again as a voter");
-    cluster.agree(cluster.commit().await).await;
+    cluster.assert_converges(cluster.commit().await).await;
     let leads = |id: u64| matches!(*cluster.replicas[&id].leadership().borrow(), Leadership::Leading { .. });
     assert!(leads(1) || leads(2));
     // A joining replica that uses another member's id is refused and stops.
-    cluster.change = |config| {
+    cluster.configure = |config| {
         if config.raft_listen == address(3) {
             config.member = MemberId(1);
         }

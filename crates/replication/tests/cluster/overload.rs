@@ -19,7 +19,7 @@ fn large(epoch: antfarm_model::Epoch, bytes: usize) -> Entry {
 #[tokio::test(start_paused = true)]
 async fn large_entries_replicate_and_entries_over_the_size_limit_are_refused() {
     let mut cluster = Cluster::new(3);
-    cluster.change = |config| {
+    cluster.configure = |config| {
         config.limits.entry_bytes = ENTRY_BYTES;
         config.limits.frame_bytes = 3 * ENTRY_BYTES;
     };
@@ -34,7 +34,7 @@ async fn large_entries_replicate_and_entries_over_the_size_limit_are_refused() {
     for proposal in pending {
         last = proposal.await.expect("it commits").position.index;
     }
-    cluster.agree(last).await;
+    cluster.assert_converges(last).await;
     let refused = replica.propose(&large(leadership.epoch, ENTRY_BYTES as usize)).await;
     assert!(matches!(refused, Err(ProposeError::TooLarge { limit: ENTRY_BYTES, .. })));
     cluster.shutdown().await;
@@ -43,7 +43,7 @@ async fn large_entries_replicate_and_entries_over_the_size_limit_are_refused() {
 #[tokio::test(start_paused = true)]
 async fn proposals_beyond_the_in_flight_limit_wait() {
     let mut cluster = Cluster::new(3);
-    cluster.change = |config| config.proposals_in_flight = 2;
+    cluster.configure = |config| config.proposals_in_flight = 2;
     cluster.start_all().await;
     let (leader, leadership) = cluster.leader().await;
     let replica = &cluster.replicas[&leader];
@@ -68,7 +68,7 @@ async fn entry_waits(replica: &antfarm_replication::Replica, epoch: antfarm_mode
 #[tokio::test(start_paused = true)]
 async fn a_slow_subscriber_is_told_how_many_outcomes_it_missed() {
     let mut cluster = Cluster::new(1);
-    cluster.change = |config| config.outcomes_kept = 4;
+    cluster.configure = |config| config.outcomes_kept = 4;
     cluster.start_all().await;
     cluster.leader().await;
     let mut outcomes = cluster.replicas[&1].outcomes();
@@ -84,14 +84,14 @@ async fn a_slow_subscriber_is_told_how_many_outcomes_it_missed() {
 async fn garbage_on_the_raft_port_closes_only_that_connection() {
     let cluster = Cluster::running(3).await;
     let (leader, leadership) = cluster.leader().await;
-    for nonsense in [&b"GET / HTTP/1.1\r\n\r\n"[..], &[0xff; 64], &[4, 0, 0, 0, 1, 2, 3, 4, b'a', b'n', b't', b's']] {
+    for garbage in [&b"GET / HTTP/1.1\r\n\r\n"[..], &[0xff; 64], &[4, 0, 0, 0, 1, 2, 3, 4, b'a', b'n', b't', b's']] {
         let mut stream = cluster.switch.at("stranger:1").connect(&address(leader)).await.expect("it listens");
-        stream.write_all(nonsense).await.expect("it takes a few bytes");
+        stream.write_all(garbage).await.expect("it takes a few bytes");
         let mut answer = Vec::new();
         stream.read_to_end(&mut answer).await.expect("it hangs up");
         assert!(answer.is_empty());
     }
-    cluster.agree(cluster.commit().await).await;
+    cluster.assert_converges(cluster.commit().await).await;
     assert_eq!(cluster.leader().await.1.epoch, leadership.epoch);
     cluster.shutdown().await;
 }

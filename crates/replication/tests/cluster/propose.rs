@@ -27,7 +27,7 @@ async fn a_proposal_in_another_epoch_is_refused_and_nothing_is_appended() {
 async fn a_follower_refuses_proposals_and_names_the_leader() {
     let cluster = Cluster::running(3).await;
     let index = cluster.commit().await;
-    cluster.agree(index).await;
+    cluster.assert_converges(index).await;
     let (leader, leadership) = cluster.leader().await;
     for (_, follower) in cluster.replicas.iter().filter(|(id, _)| **id != leader) {
         let refused = propose(follower, leadership.epoch).await.await;
@@ -40,7 +40,7 @@ async fn a_follower_refuses_proposals_and_names_the_leader() {
 async fn pipelined_proposals_commit_in_order_with_the_same_outcomes_on_all_replicas() {
     let cluster = Cluster::running(3).await;
     let (leader, leadership) = cluster.leader().await;
-    cluster.agree(leadership.index).await;
+    cluster.assert_converges(leadership.index).await;
     let mut readers: Vec<_> = cluster.replicas.values().map(antfarm_replication::Replica::outcomes).collect();
     let mut pending = Vec::new();
     for _ in 0..500 {

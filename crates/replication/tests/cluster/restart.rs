@@ -15,6 +15,6 @@ async fn a_crash_of_all_members_loses_nothing_that_was_acknowledged() {
     cluster.start_all().await;
     let (_, leadership) = cluster.leader().await;
     assert!(leadership.index > last);
-    cluster.agree(leadership.index).await;
+    cluster.assert_converges(leadership.index).await;
     cluster.shutdown().await;
 }

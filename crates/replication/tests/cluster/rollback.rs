@@ -9,11 +9,11 @@ async fn an_idle_leader_reports_and_repairs_a_follower_started_from_old_data() {
     for needs_snapshot in [false, true] {
         let mut cluster = Cluster::new(3);
         if needs_snapshot {
-            cluster.change = |config| (config.snapshot_floor_bytes, config.entries_kept) = (64, 16);
+            cluster.configure = |config| (config.snapshot_floor_bytes, config.entries_kept) = (64, 16);
         }
         cluster.start_all().await;
         let copied_at = cluster.commit().await;
-        cluster.agree(copied_at).await;
+        cluster.assert_converges(copied_at).await;
         let (leader, _) = cluster.leader().await;
         let (follower, leader) = (leader % 3 + 1, cluster.replicas[&leader].clone());
         cluster.crash(follower).await;
@@ -34,7 +34,7 @@ async fn an_idle_leader_reports_and_repairs_a_follower_started_from_old_data() {
         let found =
             eventually("it is repaired", async || leader.log_regressions().pop().filter(|it| it.repaired)).await;
         assert_eq!((found.member, found.lost_index), (MemberId(follower), last));
-        cluster.agree(last).await;
+        cluster.assert_converges(last).await;
         cluster.shutdown().await;
         tokio::time::sleep(std::time::Duration::from_mins(10)).await;
         assert_eq!(leader.log_regressions(), [], "the report ends by itself");

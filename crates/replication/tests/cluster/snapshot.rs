@@ -2,18 +2,18 @@
 
 use antfarm_replication::Gap;
 
-use crate::harness::{Cluster, PATIENCE, eventually, propose};
+use crate::harness::{Cluster, TEST_TIMEOUT, eventually, propose};
 
 #[tokio::test(start_paused = true)]
 async fn a_follower_that_was_down_catches_up_by_snapshot() {
     let mut cluster = Cluster::new(3);
-    cluster.change = |config| {
+    cluster.configure = |config| {
         config.snapshot_floor_bytes = 1024;
         config.entries_kept = 10;
     };
     cluster.start_all().await;
     let (leader, _) = cluster.leader().await;
-    cluster.agree(cluster.commit().await).await;
+    cluster.assert_converges(cluster.commit().await).await;
     let behind = (1..=3).find(|id| *id != leader).expect("there are others");
     cluster.crash(behind).await;
     let (leader, leadership) = cluster.leader().await;
@@ -33,7 +33,7 @@ async fn a_follower_that_was_down_catches_up_by_snapshot() {
     .await;
     cluster.start(behind).await.expect("it comes back");
     let mut outcomes = cluster.replicas[&behind].outcomes();
-    let installed = tokio::time::timeout(PATIENCE, async {
+    let installed = tokio::time::timeout(TEST_TIMEOUT, async {
         loop {
             if let Err(gap) = outcomes.next().await {
                 return gap;
@@ -41,13 +41,13 @@ async fn a_follower_that_was_down_catches_up_by_snapshot() {
         }
     });
     assert!(matches!(installed.await, Ok(Gap::Installed(index)) if index.0 > 1000), "readers are told");
-    cluster.agree(last).await;
+    cluster.assert_converges(last).await;
     eventually("its status names the snapshot that it was given", async || {
         (cluster.replicas[&behind].status().snapshot_index.0 > 1000).then_some(())
     })
     .await;
     cluster.crash(behind).await;
     cluster.start(behind).await.expect("it starts from the snapshot that it was given");
-    cluster.agree(cluster.commit().await).await;
+    cluster.assert_converges(cluster.commit().await).await;
     cluster.shutdown().await;
 }

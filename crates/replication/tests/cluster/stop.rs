@@ -7,7 +7,7 @@ use antfarm_model::Epoch;
 use antfarm_replication::{Failure, Gap, Leadership, NotLeading, ProposeError};
 use antfarm_storage::StorageError;
 
-use crate::harness::{Cluster, PATIENCE, entry, eventually, propose};
+use crate::harness::{Cluster, TEST_TIMEOUT, entry, eventually, propose};
 
 #[tokio::test(start_paused = true)]
 async fn a_disk_failure_stops_the_leader_and_the_followers_elect_a_new_leader() {
@@ -20,7 +20,7 @@ async fn a_disk_failure_stops_the_leader_and_the_followers_elect_a_new_leader() 
     };
     cluster.storages[&leader].engine.fail(&error);
     let pending = cluster.replicas[&leader].propose(&entry(leadership.epoch)).await;
-    let failure = tokio::time::timeout(PATIENCE, cluster.replicas[&leader].failed()).await;
+    let failure = tokio::time::timeout(TEST_TIMEOUT, cluster.replicas[&leader].failed()).await;
     let Ok(Failure::Storage(reason)) = failure else { panic!("the replica must stop: {failure:?}") };
     assert!(reason.contains("no more disk"), "{reason}");
     if let Ok(pending) = pending {
@@ -33,9 +33,9 @@ async fn a_disk_failure_stops_the_leader_and_the_followers_elect_a_new_leader() 
 }
 
 /// A cluster whose disks count as stalled after two seconds, which is ten maximum election timeouts.
-async fn impatient() -> Cluster {
+async fn cluster_with_short_stall_timeout() -> Cluster {
     let mut cluster = Cluster::new(3);
-    cluster.change = |config| {
+    cluster.configure = |config| {
         (config.election_timeout_min, config.election_timeout_max) =
             (Duration::from_millis(150), Duration::from_millis(200));
     };
@@ -45,7 +45,7 @@ async fn impatient() -> Cluster {
 
 #[tokio::test(start_paused = true)]
 async fn a_leader_whose_disk_hangs_steps_down_and_catches_up_when_it_recovers() {
-    let cluster = impatient().await;
+    let cluster = cluster_with_short_stall_timeout().await;
     let (leader, leadership) = cluster.leader().await;
     cluster.storages[&leader].engine.hold(true);
     let pending = propose(&cluster.replicas[&leader], leadership.epoch).await;
@@ -56,13 +56,13 @@ async fn a_leader_whose_disk_hangs_steps_down_and_catches_up_when_it_recovers() 
     assert!(matches!(seems, Leadership::Following { .. }), "{seems:?}");
 
     cluster.storages[&leader].engine.hold(false);
-    cluster.agree(cluster.commit().await).await;
+    cluster.assert_converges(cluster.commit().await).await;
     cluster.shutdown().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn the_leader_steps_down_without_repeated_elections_when_all_disks_hang() {
-    let cluster = impatient().await;
+    let cluster = cluster_with_short_stall_timeout().await;
     let (leader, leadership) = cluster.leader().await;
     let hold = |held| cluster.storages.values().for_each(|storage| storage.engine.hold(held));
     hold(true);
@@ -82,7 +82,7 @@ async fn the_leader_steps_down_without_repeated_elections_when_all_disks_hang() 
     let (_, successor) = cluster.leader().await;
     let terms = successor.epoch.0 - leadership.epoch.0;
     assert!(terms <= 4, "{terms} terms: each of the two asks once while disks hang, and perhaps once more");
-    cluster.agree(cluster.commit().await).await;
+    cluster.assert_converges(cluster.commit().await).await;
     cluster.shutdown().await;
 }
 

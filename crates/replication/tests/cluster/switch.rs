@@ -16,25 +16,25 @@ pub(crate) type Pending<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Se
 
 const BUFFER_BYTES: usize = 64 << 10;
 const WAITING_CONNECTIONS: usize = 16;
-const LISTENER_LOOKED_FOR_EVERY: Duration = Duration::from_millis(1);
+const LISTENER_POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 /// The network. Clones share it.
 #[derive(Clone, Default)]
-pub(crate) struct Switch(Arc<Mutex<Wires>>);
+pub(crate) struct Switch(Arc<Mutex<NetworkState>>);
 
 #[derive(Default)]
-struct Wires {
+struct NetworkState {
     listeners: BTreeMap<String, mpsc::Sender<(Stream, String)>>,
     cut: BTreeSet<(String, String)>,
     muted: BTreeSet<(String, String)>,
     /// Links that reset their connections, as some middleboxes do.
     reset: BTreeSet<(String, String)>,
     /// The number of connection attempts over a cut or reset link, by source address.
-    vain: BTreeMap<String, u32>,
+    blocked_attempts: BTreeMap<String, u32>,
     /// Incremented whenever a link is reset.
     resets: watch::Sender<u64>,
     /// Addresses at which a connection waits for a listener instead of being refused.
-    patient: BTreeSet<String>,
+    awaiting_listener: BTreeSet<String>,
 }
 
 impl Switch {
@@ -45,73 +45,73 @@ impl Switch {
 
     /// Drops all further bytes from one address to another. Connections stay open.
     pub(crate) fn cut(&self, from: &str, to: &str) {
-        self.wires().cut.insert((from.to_owned(), to.to_owned()));
+        self.state().cut.insert((from.to_owned(), to.to_owned()));
     }
 
     /// Drops all bytes from one address to another except the first write of each connection, so that handshakes
     /// succeed but messages are lost in one direction.
     pub(crate) fn mute(&self, from: &str, to: &str) {
-        self.wires().muted.insert((from.to_owned(), to.to_owned()));
+        self.state().muted.insert((from.to_owned(), to.to_owned()));
     }
 
     /// Breaks all connections between two addresses, and refuses new ones from now on.
     pub(crate) fn reset(&self, one: &str, other: &str) {
-        let mut wires = self.wires();
-        wires.reset.insert((one.to_owned(), other.to_owned()));
-        wires.reset.insert((other.to_owned(), one.to_owned()));
-        wires.resets.send_modify(|resets| *resets += 1);
+        let mut state = self.state();
+        state.reset.insert((one.to_owned(), other.to_owned()));
+        state.reset.insert((other.to_owned(), one.to_owned()));
+        state.resets.send_modify(|resets| *resets += 1);
     }
 
     /// Makes connections to `address` wait for a listener instead of being refused.
     pub(crate) fn wait_for_listener(&self, address: &str) {
-        self.wires().patient.insert(address.to_owned());
+        self.state().awaiting_listener.insert(address.to_owned());
     }
 
     /// Clears all cuts, mutes and resets. A connection that has lost bytes breaks when it is next used.
     pub(crate) fn heal(&self) {
-        let mut wires = self.wires();
-        wires.cut.clear();
-        wires.muted.clear();
-        wires.reset.clear();
+        let mut state = self.state();
+        state.cut.clear();
+        state.muted.clear();
+        state.reset.clear();
     }
 
     /// The number of connection attempts from `from` over a cut or reset link.
-    pub(crate) fn vain(&self, from: &str) -> u32 {
-        self.wires().vain.get(from).copied().unwrap_or(0)
+    pub(crate) fn blocked_attempts(&self, from: &str) -> u32 {
+        self.state().blocked_attempts.get(from).copied().unwrap_or(0)
     }
 
     fn is_cut(&self, from: &str, to: &str) -> bool {
-        self.wires().cut.contains(&(from.to_owned(), to.to_owned()))
+        self.state().cut.contains(&(from.to_owned(), to.to_owned()))
     }
 
     fn is_muted(&self, from: &str, to: &str) -> bool {
-        self.wires().muted.contains(&(from.to_owned(), to.to_owned()))
+        self.state().muted.contains(&(from.to_owned(), to.to_owned()))
     }
 
     fn is_reset(&self, from: &str, to: &str) -> bool {
-        self.wires().reset.contains(&(from.to_owned(), to.to_owned()))
+        self.state().reset.contains(&(from.to_owned(), to.to_owned()))
     }
 
-    fn is_to_wait(&self, address: &str) -> bool {
-        let wires = self.wires();
-        let listens = wires.listeners.get(address).is_some_and(|listener| !listener.is_closed());
-        wires.patient.contains(address) && !listens
+    fn must_wait_for_listener(&self, address: &str) -> bool {
+        let state = self.state();
+        let listens = state.listeners.get(address).is_some_and(|listener| !listener.is_closed());
+        state.awaiting_listener.contains(address) && !listens
     }
 
     /// Waits until the link is reset.
     async fn until_reset(&self, from: &str, to: &str) {
-        let mut resets = self.wires().resets.subscribe();
+        let mut resets = self.state().resets.subscribe();
         while !self.is_reset(from, to) {
             resets.changed().await.expect("the network is there as long as its wires");
         }
     }
 
-    fn wires(&self) -> MutexGuard<'_, Wires> {
+    fn state(&self) -> MutexGuard<'_, NetworkState> {
         self.0.lock().expect("no test panics while it holds this")
     }
 
     /// Copies bytes in one direction until either end closes.
-    async fn carry(
+    async fn forward(
         self,
         from: String,
         to: String,
@@ -119,7 +119,7 @@ impl Switch {
         mut sink: WriteHalf<DuplexStream>,
     ) {
         let mut buffer = vec![0; BUFFER_BYTES];
-        let (mut lost, mut greeted) = (false, false);
+        let (mut lost, mut is_past_first_write) = (false, false);
         loop {
             let read = tokio::select! {
                 biased;
@@ -127,24 +127,24 @@ impl Switch {
                 read = source.read(&mut buffer) => read,
             };
             let Ok(count @ 1..) = read else { break };
-            if self.is_cut(&from, &to) || (greeted && self.is_muted(&from, &to)) {
+            if self.is_cut(&from, &to) || (is_past_first_write && self.is_muted(&from, &to)) {
                 lost = true;
             } else if lost || sink.write_all(&buffer[..count]).await.is_err() {
                 break;
             }
-            greeted = true;
+            is_past_first_write = true;
         }
         let _ = sink.shutdown().await;
     }
 
     /// Creates a connection and returns both ends.
-    fn wire(&self, from: &str, to: &str) -> (Stream, Stream) {
+    fn connected_pair(&self, from: &str, to: &str) -> (Stream, Stream) {
         let (near, near_inside) = duplex(BUFFER_BYTES);
         let (far, far_inside) = duplex(BUFFER_BYTES);
         let (near_reads, near_writes) = split(near_inside);
         let (far_reads, far_writes) = split(far_inside);
-        tokio::spawn(self.clone().carry(from.to_owned(), to.to_owned(), near_reads, far_writes));
-        tokio::spawn(self.clone().carry(to.to_owned(), from.to_owned(), far_reads, near_writes));
+        tokio::spawn(self.clone().forward(from.to_owned(), to.to_owned(), near_reads, far_writes));
+        tokio::spawn(self.clone().forward(to.to_owned(), from.to_owned(), far_reads, near_writes));
         (Box::new(near), Box::new(far))
     }
 }
@@ -158,19 +158,19 @@ impl Network for Port {
     fn connect<'a>(&'a self, address: &'a str) -> Pending<'a, Stream> {
         Box::pin(async move {
             if self.switch.is_cut(&self.address, address) || self.switch.is_cut(address, &self.address) {
-                *self.switch.wires().vain.entry(self.address.clone()).or_default() += 1;
+                *self.switch.state().blocked_attempts.entry(self.address.clone()).or_default() += 1;
                 return std::future::pending().await;
             }
             if self.switch.is_reset(&self.address, address) {
-                *self.switch.wires().vain.entry(self.address.clone()).or_default() += 1;
+                *self.switch.state().blocked_attempts.entry(self.address.clone()).or_default() += 1;
                 return Err(io::ErrorKind::ConnectionReset.into());
             }
-            while self.switch.is_to_wait(address) {
-                tokio::time::sleep(LISTENER_LOOKED_FOR_EVERY).await;
+            while self.switch.must_wait_for_listener(address) {
+                tokio::time::sleep(LISTENER_POLL_INTERVAL).await;
             }
-            let listener = self.switch.wires().listeners.get(address).cloned();
+            let listener = self.switch.state().listeners.get(address).cloned();
             let listener = listener.ok_or(io::ErrorKind::ConnectionRefused)?;
-            let (near, far) = self.switch.wire(&self.address, address);
+            let (near, far) = self.switch.connected_pair(&self.address, address);
             let refused = |_| io::Error::from(io::ErrorKind::ConnectionRefused);
             listener.send((far, self.address.clone())).await.map_err(refused)?;
             Ok(near)
@@ -180,7 +180,7 @@ impl Network for Port {
     fn listen<'a>(&'a self, address: &'a str) -> Pending<'a, Box<dyn Listener>> {
         Box::pin(async move {
             let (connections, accepted) = mpsc::channel(WAITING_CONNECTIONS);
-            self.switch.wires().listeners.insert(address.to_owned(), connections);
+            self.switch.state().listeners.insert(address.to_owned(), connections);
             Ok(Box::new(Accepting { accepted, address: address.to_owned() }) as Box<dyn Listener>)
         })
     }

@@ -69,7 +69,7 @@ async fn commit_batches(cluster: &Cluster, batch_entries: usize) -> LogIndex {
 async fn replicas_on_sled_and_tcp_reach_the_same_state() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = on_sled(folder.path(), 3).await;
-    cluster.agree(commit_batches(&cluster, 10).await).await;
+    cluster.assert_converges(commit_batches(&cluster, 10).await).await;
     cluster.shutdown().await;
 }
 

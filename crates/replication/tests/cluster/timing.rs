@@ -15,7 +15,7 @@ async fn earlier_outages_do_not_slow_down_a_failover() {
     let cluster = Cluster::running(3).await;
     let mut times = Vec::new();
     for _ in 0..5 {
-        cluster.agree(cluster.commit().await).await;
+        cluster.assert_converges(cluster.commit().await).await;
         sleep(Duration::from_secs(2)).await;
         let (former, _) = cluster.leader().await;
         for other in (1..=3).filter(|id| *id != former) {
@@ -51,7 +51,7 @@ async fn a_partitioned_leader_fails_reads_despite_recent_quorum_contact() {
 async fn failed_pings_to_a_restarted_member_do_not_delay_a_failover_after_a_crash() {
     let mut cluster = Cluster::running(3).await;
     for _ in 0..5 {
-        cluster.agree(cluster.commit().await).await;
+        cluster.assert_converges(cluster.commit().await).await;
         let (former, _) = cluster.leader().await;
         let crashed_at = Instant::now();
         cluster.crash(former).await;

@@ -22,7 +22,7 @@ const VERSION: u8 = 1;
 const HEAD_BYTES: usize = 1 + 4 + 4 + 4;
 
 /// The size of the file header (the mark), and so the offset of the first record.
-pub(super) const MARK_BYTES: usize = 16;
+pub(super) const FILE_HEADER_BYTES: usize = 16;
 
 pub(super) const MAX_RECORD_BYTES: usize = 16 << 20;
 
@@ -47,8 +47,8 @@ pub(super) fn encode(offset: u64, content: &[u8]) -> Result<Vec<u8>, StorageErro
 }
 
 /// Encodes the header of a file that is synced up to offset `synced`.
-pub(super) fn mark(synced: u64) -> [u8; MARK_BYTES] {
-    let mut bytes = [0; MARK_BYTES];
+pub(super) fn file_header(synced: u64) -> [u8; FILE_HEADER_BYTES] {
+    let mut bytes = [0; FILE_HEADER_BYTES];
     bytes[0] = VERSION;
     bytes[8..].copy_from_slice(&synced.to_le_bytes());
     let crc = crc32c::crc32c_append(crc32c::crc32c(&bytes[..4]), &bytes[8..]);
@@ -70,7 +70,7 @@ pub(super) struct Decoded {
 /// invalid record, because a power loss can keep any part of unsynced data.
 pub(super) fn decode(path: &Path, bytes: &[u8]) -> Result<Decoded, StorageError> {
     let synced = synced(bytes).map_err(|what| StorageError::damaged(path, what))?;
-    let mut found = Decoded { records: Vec::new(), valid_bytes: MARK_BYTES, synced };
+    let mut found = Decoded { records: Vec::new(), valid_bytes: FILE_HEADER_BYTES, synced };
     while found.valid_bytes < bytes.len() {
         match record_at(bytes, found.valid_bytes) {
             Ok(content) => {
@@ -93,10 +93,10 @@ pub(super) fn decode(path: &Path, bytes: &[u8]) -> Result<Decoded, StorageError>
 
 fn synced(bytes: &[u8]) -> Result<u64, Damage> {
     let item = Item::JournalMark;
-    let Some(found) = bytes.first_chunk::<MARK_BYTES>() else { return Err(Damage::Malformed { item }) };
+    let Some(found) = bytes.first_chunk::<FILE_HEADER_BYTES>() else { return Err(Damage::Malformed { item }) };
     let [.., s0, s1, s2, s3, s4, s5, s6, s7] = *found;
     let synced = u64::from_le_bytes([s0, s1, s2, s3, s4, s5, s6, s7]);
-    if *found == mark(synced) { Ok(synced) } else { Err(Damage::Checksum { item }) }
+    if *found == file_header(synced) { Ok(synced) } else { Err(Damage::Checksum { item }) }
 }
 
 fn record_at(bytes: &[u8], offset: usize) -> Result<&[u8], Damage> {

@@ -4,13 +4,13 @@ use std::path::Path;
 
 use antfarm_fuzzing::Target;
 
-use super::format::{MARK_BYTES, decode, encode, mark};
+use super::format::{FILE_HEADER_BYTES, decode, encode, file_header};
 
 const HEAD_BYTES: usize = 13;
 
 /// Encodes a journal whose header gives `synced` as the synced offset.
 fn journal(records: &[&[u8]], synced: u64) -> Vec<u8> {
-    let mut bytes = mark(synced).to_vec();
+    let mut bytes = file_header(synced).to_vec();
     for record in records {
         bytes.extend(encode(bytes.len() as u64, record).expect("it is short"));
     }
@@ -19,12 +19,14 @@ fn journal(records: &[&[u8]], synced: u64) -> Vec<u8> {
 
 /// Fixes the checksums of the file header and all records, and the length of the last record.
 #[expect(clippy::ptr_arg, reason = "a target's repair may change the length")]
-fn mend(bytes: &mut Vec<u8>) {
-    if let Some(synced) = bytes.get(8..MARK_BYTES).and_then(|synced| synced.try_into().ok()).map(u64::from_le_bytes) {
-        let mended = mark(synced % (bytes.len() as u64 + 1));
-        bytes[..MARK_BYTES].copy_from_slice(&mended);
+fn repair_checksums(bytes: &mut Vec<u8>) {
+    if let Some(synced) =
+        bytes.get(8..FILE_HEADER_BYTES).and_then(|synced| synced.try_into().ok()).map(u64::from_le_bytes)
+    {
+        let repaired = file_header(synced % (bytes.len() as u64 + 1));
+        bytes[..FILE_HEADER_BYTES].copy_from_slice(&repaired);
     }
-    let mut offset = MARK_BYTES;
+    let mut offset = FILE_HEADER_BYTES;
     while bytes.len() >= offset + HEAD_BYTES {
         let stated = bytes[offset + 1..offset + 5].try_into().map_or(0, u32::from_le_bytes) as usize;
         let length = stated.min(bytes.len() - offset - HEAD_BYTES);
@@ -39,12 +41,12 @@ fn mend(bytes: &mut Vec<u8>) {
 }
 
 #[test]
-fn journals() {
+fn fuzzed_journals_are_rejected_or_round_trip() {
     let path = Path::new("/f/journal");
     Target::new(env!("CARGO_MANIFEST_DIR"), "journals")
         .sample(journal(&[b"one", b"", b"three"], 32))
         .sample([journal(&[b"one"], 16), vec![0; 40]].concat())
-        .repaired_by(mend)
+        .repaired_by(repair_checksums)
         // Records are copied. An empty one takes 13 bytes of input and up to 3 × 24 in the growing `Vec`.
         .takes(7)
         .dense(|elements| journal(&vec![&b""[..]; elements], 16))

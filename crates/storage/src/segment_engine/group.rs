@@ -1,8 +1,8 @@
 //! Encodes a group of records.
 
-use crate::segment_engine::content::Content;
 use crate::segment_engine::format::{self, GROUP_HEAD, GroupHead};
 use crate::segment_engine::locations::Location;
+use crate::segment_engine::operation::Operation;
 
 /// A group of records that is being encoded.
 pub(super) struct Group {
@@ -21,9 +21,9 @@ impl Group {
     }
 
     /// Adds a record, and returns where it will be stored.
-    pub(super) fn add(&mut self, content: &Content<'_>) -> Location {
+    pub(super) fn add(&mut self, operation: &Operation<'_>) -> Location {
         let location = Location { position: self.position + self.bytes.len() as u64, previous_crc: self.last };
-        self.last = content.encode(|kind, parts| format::encode_record(&mut self.bytes, self.last, kind, parts));
+        self.last = operation.encode(|kind, parts| format::encode_record(&mut self.bytes, self.last, kind, parts));
         location
     }
 

@@ -10,8 +10,8 @@ use crate::disk::DiskFile;
 use crate::engine::Record;
 use crate::engine_name::SEGMENT_SUFFIX;
 use crate::error::{Damage, Item, StorageError};
-use crate::segment_engine::content::Content;
 use crate::segment_engine::format::{self, RECORD_HEAD};
+use crate::segment_engine::operation::Operation;
 
 /// The location of a record, and the chained checksum needed to verify it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -54,12 +54,12 @@ pub(super) enum LocationUpdate {
 
 impl LocationUpdate {
     /// The index update for an operation stored at `location`, if it needs one.
-    pub(super) fn of(content: &Content<'_>, location: Location) -> Option<Self> {
+    pub(super) fn of(content: &Operation<'_>, location: Location) -> Option<Self> {
         match content {
-            Content::Append { index, .. } => Some(Self::Add(*index, location)),
-            Content::Truncate { next } => Some(Self::Truncate { next: *next }),
-            Content::Purge { start } => Some(Self::Purge { start: *start }),
-            Content::Resume { .. } | Content::Vote(_) | Content::Fact(..) => None,
+            Operation::Append { index, .. } => Some(Self::Add(*index, location)),
+            Operation::Truncate { next } => Some(Self::Truncate { next: *next }),
+            Operation::Purge { start } => Some(Self::Purge { start: *start }),
+            Operation::Resume { .. } | Operation::Vote(_) | Operation::Fact(..) => None,
         }
     }
 }
@@ -135,9 +135,9 @@ impl Located {
             rest = &mut rest[count..];
         }
         let stored = format::decode_record(&bytes, self.location.previous_crc);
-        let content = stored.and_then(|stored| Content::decode(stored.kind, stored.content));
+        let content = stored.and_then(|stored| Operation::decode(stored.kind, stored.content));
         match content {
-            Some(Content::Append { index, payload }) if index == self.index && payload.len() == length as usize => {
+            Some(Operation::Append { index, payload }) if index == self.index && payload.len() == length as usize => {
                 let head = bytes.len() - length as usize;
                 Ok(Record { index, payload: Bytes::from(bytes).slice(head..) })
             }

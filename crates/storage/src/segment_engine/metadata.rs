@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::engine::Fact;
-use crate::segment_engine::content::Content;
+use crate::segment_engine::operation::Operation;
 
 /// The state that results from all written operations, without the record payloads.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -18,30 +18,30 @@ pub(super) struct Metadata {
 
 impl Metadata {
     /// Applies the next operation.
-    pub(super) fn apply(&mut self, content: &Content<'_>) {
-        match content {
-            Content::Resume { start, next } => (self.start, self.next) = (*start, *next),
-            Content::Append { index, .. } => {
+    pub(super) fn apply(&mut self, operation: &Operation<'_>) {
+        match operation {
+            Operation::Resume { start, next } => (self.start, self.next) = (*start, *next),
+            Operation::Append { index, .. } => {
                 self.start.get_or_insert(*index);
                 self.next = index + 1;
             }
-            Content::Truncate { next } => self.next = *next,
-            Content::Purge { start } => {
+            Operation::Truncate { next } => self.next = *next,
+            Operation::Purge { start } => {
                 self.start = Some(*start);
                 self.next = self.next.max(*start);
             }
-            Content::Vote(vote) => self.vote = Some(vote.to_vec()),
-            Content::Fact(fact, value) => {
+            Operation::Vote(vote) => self.vote = Some(vote.to_vec()),
+            Operation::Fact(fact, value) => {
                 self.facts.insert(*fact, value.to_vec());
             }
         }
     }
 
     /// The operations that recreate this state at the start of a new segment.
-    pub(super) fn contents(&self) -> impl Iterator<Item = Content<'_>> {
-        let resume = Content::Resume { start: self.start, next: self.next };
-        let vote = self.vote.as_deref().map(Content::Vote);
-        let facts = self.facts.iter().map(|(fact, value)| Content::Fact(*fact, value));
+    pub(super) fn operations(&self) -> impl Iterator<Item = Operation<'_>> {
+        let resume = Operation::Resume { start: self.start, next: self.next };
+        let vote = self.vote.as_deref().map(Operation::Vote);
+        let facts = self.facts.iter().map(|(fact, value)| Operation::Fact(*fact, value));
         std::iter::once(resume).chain(vote).chain(facts)
     }
 }

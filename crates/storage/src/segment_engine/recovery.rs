@@ -13,9 +13,9 @@ use crate::disk::Disk;
 use crate::engine::Record;
 use crate::error::{Damage, Item, StorageError};
 use crate::queued_engine::RECENT_BYTES;
-use crate::segment_engine::content::Content;
 use crate::segment_engine::locations::{self, LocationUpdate, Locations, SegmentFile};
 use crate::segment_engine::metadata::Metadata;
+use crate::segment_engine::operation::Operation;
 use crate::segment_engine::scan::Scan;
 use crate::view::View;
 
@@ -52,10 +52,10 @@ pub(super) fn recover(disk: &dyn Disk, folder: &Path) -> Result<Recovered, Stora
         file.file.sync()?;
         found.locations.add_segment(Arc::new(file));
         while let Some(operations) = scan.next_group()? {
-            for (content, location) in operations {
-                found.check(&content).map_err(|what| scan.damaged(what))?;
-                found.apply(&content);
-                if let Some(update) = LocationUpdate::of(&content, location) {
+            for (operation, location) in operations {
+                found.check(&operation).map_err(|what| scan.damaged(what))?;
+                found.apply(&operation);
+                if let Some(update) = LocationUpdate::of(&operation, location) {
                     found.locations.apply(&update);
                 }
             }
@@ -69,40 +69,40 @@ pub(super) fn recover(disk: &dyn Disk, folder: &Path) -> Result<Recovered, Stora
 }
 
 impl Recovered {
-    /// Checks that `content` is a valid next operation.
-    fn check(&self, content: &Content<'_>) -> Result<(), Damage> {
+    /// Checks that `operation` is a valid next operation.
+    fn check(&self, operation: &Operation<'_>) -> Result<(), Damage> {
         let metadata = &self.metadata;
         let first_index = metadata.start.unwrap_or(0);
-        let is_next = match content {
-            Content::Resume { start, next } if self.resumed => (*start, *next) == (metadata.start, metadata.next),
-            Content::Resume { start, next } => start.map_or(*next == 0, |start| start <= *next),
+        let is_next = match operation {
+            Operation::Resume { start, next } if self.resumed => (*start, *next) == (metadata.start, metadata.next),
+            Operation::Resume { start, next } => start.map_or(*next == 0, |start| start <= *next),
             _ if !self.resumed => false,
-            Content::Append { index, .. } if metadata.start.is_some() && *index != metadata.next => {
+            Operation::Append { index, .. } if metadata.start.is_some() && *index != metadata.next => {
                 return Err(Damage::Hole { expected: metadata.next, found: *index });
             }
-            Content::Append { .. } | Content::Vote(_) | Content::Fact(..) => true,
-            Content::Truncate { next } => (first_index..=metadata.next).contains(next),
-            Content::Purge { start } => *start > 0 && *start >= first_index,
+            Operation::Append { .. } | Operation::Vote(_) | Operation::Fact(..) => true,
+            Operation::Truncate { next } => (first_index..=metadata.next).contains(next),
+            Operation::Purge { start } => *start > 0 && *start >= first_index,
         };
         if is_next { Ok(()) } else { Err(Damage::Malformed { item: Item::Bookkeeping }) }
     }
 
-    fn apply(&mut self, content: &Content<'_>) {
-        self.metadata.apply(content);
+    fn apply(&mut self, operation: &Operation<'_>) {
+        self.metadata.apply(operation);
         let first = self.view.bounds().first;
-        match content {
+        match operation {
             // Records before the oldest segment are gone. After the replay, `check_complete` verifies that they were
             // purged.
-            Content::Resume { start, next } if !self.resumed => self.view = empty_view(start.map(|_| *next)),
-            Content::Append { index, payload } => {
+            Operation::Resume { start, next } if !self.resumed => self.view = empty_view(start.map(|_| *next)),
+            Operation::Append { index, payload } => {
                 let record = Record { index: *index, payload: Bytes::copy_from_slice(payload) };
                 self.view.append(vec![record], 0);
                 self.view.evict(RECENT_BYTES, 0);
             }
-            Content::Truncate { next } if *next < first => self.view = empty_view(Some(*next)),
-            Content::Truncate { next } => drop(self.view.truncate_after(next.checked_sub(1))),
-            Content::Purge { start } => drop(self.view.purge_to(start - 1)),
-            Content::Resume { .. } | Content::Vote(_) | Content::Fact(..) => {}
+            Operation::Truncate { next } if *next < first => self.view = empty_view(Some(*next)),
+            Operation::Truncate { next } => drop(self.view.truncate_after(next.checked_sub(1))),
+            Operation::Purge { start } => drop(self.view.purge_to(start - 1)),
+            Operation::Resume { .. } | Operation::Vote(_) | Operation::Fact(..) => {}
         }
         self.resumed = true;
     }

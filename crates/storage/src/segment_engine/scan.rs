@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use crate::error::{Damage, Item, StorageError};
-use crate::segment_engine::content::Content;
 use crate::segment_engine::format::{self, GROUP_HEAD, GroupHead, SECTOR, SEGMENT_HEAD, SegmentHead};
 use crate::segment_engine::locations::Location;
+use crate::segment_engine::operation::Operation;
 
 /// A cursor over the bytes of one segment.
 pub(super) struct Scan<'a> {
@@ -22,7 +22,7 @@ pub(super) struct Scan<'a> {
 }
 
 /// The operations of one intact group, with their locations.
-pub(super) type Operations<'a> = Vec<(Content<'a>, Location)>;
+pub(super) type Operations<'a> = Vec<(Operation<'a>, Location)>;
 
 impl<'a> Scan<'a> {
     /// Checks the header of the segment at position `begin`. `chain` is the previous record's checksum, if known.
@@ -79,7 +79,7 @@ impl<'a> Scan<'a> {
         while offset < length {
             let location = Location { position: self.position + offset as u64, previous_crc: chain };
             let record = format::decode_record(&group[offset..], chain)?;
-            operations.push((Content::decode(record.kind, record.content)?, location));
+            operations.push((Operation::decode(record.kind, record.content)?, location));
             offset += record.length;
             chain = record.crc;
         }

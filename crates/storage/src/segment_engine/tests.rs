@@ -11,8 +11,8 @@ use crate::{QueuedEngine, SegmentEngine, StorageError};
 mod damage;
 mod faults;
 mod golden;
+mod lifecycle;
 mod torn;
-mod upkeep;
 
 const FOLDER: &str = "/log";
 
@@ -85,7 +85,7 @@ fn put(disk: &MemoryDisk, path: &Path, bytes: &[u8]) {
 }
 
 /// A log with several segments and a history of truncations, purges and votes.
-fn seasoned() -> MemoryDisk {
+fn log_with_history() -> MemoryDisk {
     let disk = MemoryDisk::new();
     for round in 0..2 {
         let engine = open(&disk).unwrap();

@@ -7,11 +7,11 @@ use crate::StorageError;
 use crate::change::Change;
 use crate::disk::Disk;
 use crate::queued_engine::GroupWriter;
-use crate::segment_engine::content::Content;
 use crate::segment_engine::format::{SEGMENT_HEAD, SegmentHead};
 use crate::segment_engine::group::Group;
 use crate::segment_engine::locations::{self, LocationUpdate, Locations, SegmentFile};
 use crate::segment_engine::metadata::Metadata;
+use crate::segment_engine::operation::Operation;
 use crate::sync_times::SyncTimer;
 
 /// The size at which the next write starts a new segment. Purges free disk space in steps of this size.
@@ -42,7 +42,7 @@ pub(super) struct Writer {
 pub(super) struct Current {
     segment: Arc<SegmentFile>,
     /// The file length, including preallocated zeros.
-    ahead: u64,
+    file_length: u64,
 }
 
 impl Writer {
@@ -54,7 +54,7 @@ impl Writer {
         let segment = SegmentFile { file: self.disk.open_file(&path)?, path, position: self.end };
         segment.file.write_at(0, &SegmentHead { position: self.end, chain: self.chain }.encode())?;
         self.end += SEGMENT_HEAD as u64;
-        Ok(Current { segment: Arc::new(segment), ahead: SEGMENT_HEAD as u64 })
+        Ok(Current { segment: Arc::new(segment), file_length: SEGMENT_HEAD as u64 })
     }
 
     /// Writes a group at the end of the log.
@@ -63,10 +63,10 @@ impl Writer {
         let offset = self.end - current.segment.position;
         self.end += bytes.len() as u64;
         self.chain = chain;
-        if offset + bytes.len() as u64 > current.ahead {
-            let ahead = usize::try_from(PREALLOCATED_BYTES.min(self.segment_bytes)).expect("a small constant");
-            bytes.resize(bytes.len() + ahead, 0);
-            current.ahead = offset + bytes.len() as u64;
+        if offset + bytes.len() as u64 > current.file_length {
+            let zeros = usize::try_from(PREALLOCATED_BYTES.min(self.segment_bytes)).expect("a small constant");
+            bytes.resize(bytes.len() + zeros, 0);
+            current.file_length = offset + bytes.len() as u64;
         }
         current.segment.file.write_at(offset, &bytes)
     }
@@ -82,18 +82,18 @@ impl Writer {
         let mut group = Group::new(self.end, self.chain);
         if durable < self.end {
             // This is a new segment with only its header, so it starts with the log's metadata.
-            self.metadata.contents().for_each(|content| {
-                group.add(&content);
+            self.metadata.operations().for_each(|operation| {
+                group.add(&operation);
             });
         }
-        for content in changes.iter().flat_map(Content::of) {
+        for operation in changes.iter().flat_map(Operation::of) {
             if group.length() >= GROUP_BYTES {
                 self.write_group(current, group, durable)?;
                 group = Group::new(self.end, self.chain);
             }
-            let location = group.add(&content);
-            updates.extend(LocationUpdate::of(&content, location));
-            self.metadata.apply(&content);
+            let location = group.add(&operation);
+            updates.extend(LocationUpdate::of(&operation, location));
+            self.metadata.apply(&operation);
         }
         self.write_group(current, group, durable)?;
         Ok(updates)

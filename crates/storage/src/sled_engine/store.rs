@@ -25,17 +25,17 @@ pub(super) struct SledStore {
     db: sled::Db,
     folder: PathBuf,
     // Drop order matters: first the database, then this field, which waits until it has closed, then the lock.
-    _closing: Closing,
+    _close_guard: CloseGuard,
     _lock: Box<dyn DiskLock>,
 }
 
 /// A guard whose drop waits until sled has released its file. sled's background threads can outlive the database
 /// briefly, and until they finish the directory cannot be opened again.
-pub(super) struct Closing {
+pub(super) struct CloseGuard {
     file: File,
 }
 
-impl Closing {
+impl CloseGuard {
     const ATTEMPTS: u32 = 1000;
     const PAUSE: Duration = Duration::from_millis(5);
 
@@ -46,7 +46,7 @@ impl Closing {
     }
 }
 
-impl Drop for Closing {
+impl Drop for CloseGuard {
     fn drop(&mut self) {
         for _ in 0..Self::ATTEMPTS {
             // sled holds a lock on this file for as long as it uses it.
@@ -68,7 +68,7 @@ impl SledStore {
         SystemDisk.create_folders(folder)?;
         let lock = SystemDisk.lock(&folder.join("lock"))?;
         anchor::advance(folder)?;
-        clear(folder)?;
+        remove_stale_files(folder)?;
         let config = sled::Config::new().path(folder).cache_capacity(CACHE_BYTES).flush_every_ms(None);
         // sled panics on some damaged files. With `panic = "abort"`, the process exits here, before any data is used.
         let db = catch_unwind(AssertUnwindSafe(move || config.open()))
@@ -82,7 +82,7 @@ impl SledStore {
         SystemDisk.sync_folder(folder)?;
         anchor::advance(folder)?; // for a rollback: 0.1.0 deletes snapshots without moving the anchor
         SystemDisk.sync_folder(folder_of(folder))?;
-        Ok(Self { db, folder: folder.to_owned(), _closing: Closing::of(folder)?, _lock: lock })
+        Ok(Self { db, folder: folder.to_owned(), _close_guard: CloseGuard::of(folder)?, _lock: lock })
     }
 
     /// Returns a function that syncs sled's data file through a separate handle. sled's `flush` only writes back dirty
@@ -147,7 +147,7 @@ impl SledStore {
 /// - Its settings, while the data file is empty. They are written in two parts and not synced, so a power loss during
 ///   the first start can leave half of them, which sled refuses. No data was written then; if some was, the
 ///   `acknowledged` file detects the loss.
-fn clear(folder: &Path) -> Result<(), StorageError> {
+fn remove_stale_files(folder: &Path) -> Result<(), StorageError> {
     let path = folder.join("db");
     let bytes = match std::fs::metadata(&path) {
         Ok(metadata) => metadata.len(),

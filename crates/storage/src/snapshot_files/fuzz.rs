@@ -36,7 +36,7 @@ fn read(bytes: &[u8]) -> Option<(Vec<u8>, Vec<u8>)> {
 }
 
 #[test]
-fn snapshot_files() {
+fn fuzzed_snapshot_files_never_decode_to_more_bytes_than_the_input() {
     Target::new(env!("CARGO_MANIFEST_DIR"), "snapshot_files")
         .sample(snapshot(b"meta", &[b"one", b"two"]))
         .sample(snapshot(b"", &[]))
@@ -47,9 +47,9 @@ fn snapshot_files() {
         .dense(|elements| snapshot(&vec![7; elements], &[]))
         .dense(|elements| snapshot(b"", &[&vec![7; elements.min(CHUNK_BYTES)][..]]))
         .dense(|_| {
-            let mut lie = format::head(INDEX, b"");
-            lie[18..22].copy_from_slice(&(1_u32 << 20).to_le_bytes());
-            lie
+            let mut oversized = format::head(INDEX, b"");
+            oversized[18..22].copy_from_slice(&(1_u32 << 20).to_le_bytes());
+            oversized
         })
         .run(read, |bytes, (meta, content)| {
             let rest = meta.len() + content.len();

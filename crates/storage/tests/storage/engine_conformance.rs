@@ -13,7 +13,7 @@ use antfarm_storage::{
 use bytes::Bytes;
 
 /// A test timeout, far longer than any disk operation takes.
-const PATIENCE: Duration = Duration::from_mins(1);
+const TEST_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Generates one test per check, each with a new engine from `make`.
 macro_rules! conformance {
@@ -50,22 +50,22 @@ macro_rules! for_each_engine {
 for_each_engine! {
     a_new_log_is_empty,
     records_are_readable_when_append_returns,
-    a_read_stops_at_its_end_and_at_what_is_there,
-    a_read_gives_one_record_however_large_then_as_many_as_fit,
-    a_log_may_begin_anywhere_but_only_once,
-    records_that_do_not_follow_are_refused_and_change_nothing,
+    a_read_is_limited_to_the_requested_range_and_the_log_bounds,
+    a_read_respects_the_byte_limit_but_returns_at_least_one_record,
+    only_the_first_append_may_start_at_any_index,
+    out_of_order_records_are_refused_and_change_nothing,
     oversized_records_votes_and_facts_are_refused_and_change_nothing,
     truncation_keeps_up_to_and_including_its_index,
-    truncation_of_everything_keeps_the_beginning,
-    truncated_places_take_new_records,
+    truncating_all_records_keeps_the_start_index,
+    new_records_can_be_appended_at_truncated_indices,
     a_purge_removes_up_to_and_including_its_index,
-    a_purge_beyond_the_end_moves_the_beginning,
-    a_purge_before_the_beginning_does_nothing,
-    the_vote_and_facts_are_replaced,
-    callbacks_come_once_each_and_in_order,
-    log_bytes_follow_every_change,
-    large_and_empty_payloads_come_back_whole,
-    a_long_log_is_read_back_in_pieces,
+    a_purge_beyond_the_last_record_advances_the_start_index,
+    a_purge_before_the_start_index_does_nothing,
+    saving_a_vote_or_fact_replaces_the_previous_value,
+    durability_callbacks_run_exactly_once_and_in_order,
+    log_bytes_reflects_appends_purges_and_truncations,
+    large_and_empty_payloads_are_read_back_unchanged,
+    a_log_larger_than_the_cache_is_read_back_in_batches,
 }
 
 fn a_new_log_is_empty(engine: &dyn LogEngine) {
@@ -79,11 +79,11 @@ fn records_are_readable_when_append_returns(engine: &dyn LogEngine) {
     engine.append(records(0..3), done);
     assert_eq!(engine.bounds(), Bounds { first: 0, last: Some(2) });
     assert_eq!(engine.read(0, 3, usize::MAX).unwrap(), records(0..3));
-    durable.recv_timeout(PATIENCE).unwrap().unwrap();
+    durable.recv_timeout(TEST_TIMEOUT).unwrap().unwrap();
     assert_eq!(engine.read(1, 2, usize::MAX).unwrap(), records(1..2));
 }
 
-fn a_read_stops_at_its_end_and_at_what_is_there(engine: &dyn LogEngine) {
+fn a_read_is_limited_to_the_requested_range_and_the_log_bounds(engine: &dyn LogEngine) {
     append(engine, records(0..10));
     purge(engine, 2);
     assert_eq!(engine.read(0, 6, usize::MAX).unwrap(), records(3..6));
@@ -94,13 +94,13 @@ fn a_read_stops_at_its_end_and_at_what_is_there(engine: &dyn LogEngine) {
     assert_eq!(engine.read(0, 2, usize::MAX).unwrap(), []);
 }
 
-fn a_read_gives_one_record_however_large_then_as_many_as_fit(engine: &dyn LogEngine) {
+fn a_read_respects_the_byte_limit_but_returns_at_least_one_record(engine: &dyn LogEngine) {
     append(engine, (0..6).map(|index| record(index, &[7; 100])).collect());
     let count = |max_bytes| engine.read(1, 6, max_bytes).unwrap().len();
     assert_eq!([count(0), count(99), count(100), count(199), count(200), count(1000)], [1, 1, 1, 1, 2, 5]);
 }
 
-fn a_log_may_begin_anywhere_but_only_once(engine: &dyn LogEngine) {
+fn only_the_first_append_may_start_at_any_index(engine: &dyn LogEngine) {
     append(engine, records(5..7));
     assert_eq!(engine.bounds(), Bounds { first: 5, last: Some(6) });
     truncate(engine, None);
@@ -109,7 +109,7 @@ fn a_log_may_begin_anywhere_but_only_once(engine: &dyn LogEngine) {
     append(engine, records(5..6));
 }
 
-fn records_that_do_not_follow_are_refused_and_change_nothing(engine: &dyn LogEngine) {
+fn out_of_order_records_are_refused_and_change_nothing(engine: &dyn LogEngine) {
     append(engine, records(0..3));
     assert!(matches!(refused(engine, records(2..4)), StorageError::OutOfOrder { expected: 3, found: 2 }));
     assert!(matches!(refused(engine, records(4..5)), StorageError::OutOfOrder { expected: 3, found: 4 }));
@@ -139,7 +139,7 @@ fn truncation_keeps_up_to_and_including_its_index(engine: &dyn LogEngine) {
     assert_eq!(engine.read(5, 20, usize::MAX).unwrap(), records(5..7));
 }
 
-fn truncation_of_everything_keeps_the_beginning(engine: &dyn LogEngine) {
+fn truncating_all_records_keeps_the_start_index(engine: &dyn LogEngine) {
     append(engine, records(0..10));
     purge(engine, 3);
     truncate(engine, Some(1));
@@ -149,7 +149,7 @@ fn truncation_of_everything_keeps_the_beginning(engine: &dyn LogEngine) {
     assert_eq!(engine.bounds(), Bounds { first: 4, last: None });
 }
 
-fn truncated_places_take_new_records(engine: &dyn LogEngine) {
+fn new_records_can_be_appended_at_truncated_indices(engine: &dyn LogEngine) {
     let long = vec![9; 10_000];
     append(engine, (0..10).map(|index| record(index, &long)).collect());
     let (first, truncated) = callback();
@@ -157,8 +157,8 @@ fn truncated_places_take_new_records(engine: &dyn LogEngine) {
     engine.truncate_after(Some(6), first);
     engine.append(vec![record(7, b"new")], second);
     assert_eq!(engine.read(7, 20, usize::MAX).unwrap(), [record(7, b"new")]);
-    truncated.recv_timeout(PATIENCE).unwrap().unwrap();
-    appended.recv_timeout(PATIENCE).unwrap().unwrap();
+    truncated.recv_timeout(TEST_TIMEOUT).unwrap().unwrap();
+    appended.recv_timeout(TEST_TIMEOUT).unwrap().unwrap();
     assert_eq!(engine.read(6, 20, usize::MAX).unwrap(), [record(6, &long), record(7, b"new")]);
 }
 
@@ -172,7 +172,7 @@ fn a_purge_removes_up_to_and_including_its_index(engine: &dyn LogEngine) {
     assert_eq!(engine.read(0, 20, usize::MAX).unwrap(), records(10..12));
 }
 
-fn a_purge_beyond_the_end_moves_the_beginning(engine: &dyn LogEngine) {
+fn a_purge_beyond_the_last_record_advances_the_start_index(engine: &dyn LogEngine) {
     append(engine, records(0..3));
     purge(engine, 99);
     assert_eq!(engine.bounds(), Bounds { first: 100, last: None });
@@ -181,26 +181,26 @@ fn a_purge_beyond_the_end_moves_the_beginning(engine: &dyn LogEngine) {
     assert_eq!(engine.bounds(), Bounds { first: 100, last: Some(101) });
 }
 
-fn a_purge_before_the_beginning_does_nothing(engine: &dyn LogEngine) {
+fn a_purge_before_the_start_index_does_nothing(engine: &dyn LogEngine) {
     append(engine, records(5..8));
     purge(engine, 5);
     purge(engine, 2);
     assert_eq!(engine.bounds(), Bounds { first: 6, last: Some(7) });
 }
 
-fn the_vote_and_facts_are_replaced(engine: &dyn LogEngine) {
+fn saving_a_vote_or_fact_replaces_the_previous_value(engine: &dyn LogEngine) {
     for value in [b"one".to_vec(), Vec::new(), b"two".to_vec()] {
         let (done, durable) = callback();
         engine.save_vote(value.clone(), done);
         assert_eq!(engine.vote(), Some(value.clone()));
-        durable.recv_timeout(PATIENCE).unwrap().unwrap();
+        durable.recv_timeout(TEST_TIMEOUT).unwrap().unwrap();
         wait(|done| engine.save_fact(Fact::PeerDisk(3), value.clone(), done)).unwrap();
         assert_eq!(engine.fact(Fact::PeerDisk(3)), Some(value));
     }
     assert_eq!((engine.fact(Fact::PeerDisk(4)), engine.fact(Fact::Identity)), (None, None));
 }
 
-fn callbacks_come_once_each_and_in_order(engine: &dyn LogEngine) {
+fn durability_callbacks_run_exactly_once_and_in_order(engine: &dyn LogEngine) {
     let (sender, receiver) = channel();
     let numbered = |number: u64| -> OnDurable {
         let sender = sender.clone();
@@ -215,13 +215,13 @@ fn callbacks_come_once_each_and_in_order(engine: &dyn LogEngine) {
         engine.purge_to(step, numbered(number + 4));
     }
     for number in 0..1000 {
-        assert_eq!(receiver.recv_timeout(PATIENCE).unwrap(), (number, true));
+        assert_eq!(receiver.recv_timeout(TEST_TIMEOUT).unwrap(), (number, true));
     }
     drop(sender);
-    assert!(receiver.recv_timeout(PATIENCE).is_err(), "each callback runs once");
+    assert!(receiver.recv_timeout(TEST_TIMEOUT).is_err(), "each callback runs once");
 }
 
-fn log_bytes_follow_every_change(engine: &dyn LogEngine) {
+fn log_bytes_reflects_appends_purges_and_truncations(engine: &dyn LogEngine) {
     append(engine, (0..10).map(|index| record(index, &[1; 10])).collect());
     assert_eq!(engine.log_bytes(), 100);
     purge(engine, 2);
@@ -234,14 +234,14 @@ fn log_bytes_follow_every_change(engine: &dyn LogEngine) {
     assert_eq!(engine.log_bytes(), 0);
 }
 
-fn large_and_empty_payloads_come_back_whole(engine: &dyn LogEngine) {
+fn large_and_empty_payloads_are_read_back_unchanged(engine: &dyn LogEngine) {
     let sizes = [0, 1, 4095, 4096, 4097, 8192, 1 << 20, 3, 0];
     let written: Vec<_> = (0..).zip(sizes).map(|(index, size)| record(index, &pattern(index, size))).collect();
     append(engine, written.clone());
     assert_eq!(engine.read(0, 99, usize::MAX).unwrap(), written);
 }
 
-fn a_long_log_is_read_back_in_pieces(engine: &dyn LogEngine) {
+fn a_log_larger_than_the_cache_is_read_back_in_batches(engine: &dyn LogEngine) {
     // Append more than an engine caches in memory, so that some reads go to the disk.
     for step in 0..90 {
         append(engine, vec![record(step, &pattern(step, 1 << 20))]);
@@ -280,7 +280,7 @@ fn callback() -> (OnDurable, Receiver<Result<(), StorageError>>) {
 fn wait(change: impl FnOnce(OnDurable)) -> Result<(), StorageError> {
     let (done, durable) = callback();
     change(done);
-    durable.recv_timeout(PATIENCE).expect("the engine answers")
+    durable.recv_timeout(TEST_TIMEOUT).expect("the engine answers")
 }
 
 fn append(engine: &dyn LogEngine, records: Vec<Record>) {

@@ -17,14 +17,14 @@ const FOLDER: &str = "ANTFARM_STORAGE_TEST_FOLDER";
 const ROUNDS: u64 = 6;
 
 #[test]
-fn what_sled_acknowledged_survives_kill_9() {
-    check("what_sled_acknowledged_survives_kill_9", |folder| SledEngine::open(folder).unwrap());
+fn records_acknowledged_by_the_sled_engine_survive_kill_9() {
+    check("records_acknowledged_by_the_sled_engine_survive_kill_9", |folder| SledEngine::open(folder).unwrap());
 }
 
 #[test]
-fn what_segments_acknowledged_survives_kill_9() {
+fn records_acknowledged_by_the_segment_engine_survive_kill_9() {
     let open = |folder: &Path| SegmentEngine::open(Arc::new(SystemDisk), folder).unwrap();
-    check("what_segments_acknowledged_survives_kill_9", open);
+    check("records_acknowledged_by_the_segment_engine_survive_kill_9", open);
 }
 
 fn check(test: &str, open: impl Fn(&Path) -> QueuedEngine) {

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::{Contents, FOLDER, append, contents, copy, open, put, seasoned, segments, write};
+use super::{Contents, FOLDER, append, contents, copy, log_with_history, open, put, segments, write};
 use crate::disk::{Disk, MemoryDisk};
 use crate::engine::LogEngine;
 use crate::error::{Damage, Item, StorageError};
@@ -21,7 +21,7 @@ fn damage(disk: &MemoryDisk) -> Damage {
 
 /// Flips single bits throughout every segment. Returns three counts: flips that were detected, flips that were
 /// harmless, and flips that silently lost data.
-fn change_bits(disk: &MemoryDisk) -> (u32, u32, u32) {
+fn flip_bits(disk: &MemoryDisk) -> (u32, u32, u32) {
     let whole = whole(disk);
     let (mut refused, mut harmless, mut lost) = (0, 0, 0);
     for path in segments(disk) {
@@ -45,21 +45,21 @@ fn change_bits(disk: &MemoryDisk) -> (u32, u32, u32) {
 
 #[test]
 fn a_flipped_bit_is_either_detected_or_harmless() {
-    let (refused, harmless, lost) = change_bits(&seasoned());
+    let (refused, harmless, lost) = flip_bits(&log_with_history());
     assert!(refused > 1000 && harmless > 100, "{refused} refused, {harmless} harmless");
     assert_eq!(lost, 0);
 }
 
 #[test]
 fn with_a_stale_acknowledged_file_only_damage_to_the_last_write_is_mistaken_for_a_torn_tail() {
-    let disk = seasoned();
-    let note = Path::new(FOLDER).join("acknowledged");
-    let newest = disk.read(&note).unwrap();
+    let disk = log_with_history();
+    let acknowledged_path = Path::new(FOLDER).join("acknowledged");
+    let newest = disk.read(&acknowledged_path).unwrap();
     let engine = open(&disk).unwrap();
     let before = contents(&engine);
     append(&engine, before.bounds.next()..before.bounds.next() + 1).unwrap();
     drop(engine);
-    put(&disk, &note, &newest);
+    put(&disk, &acknowledged_path, &newest);
     let last = segments(&disk).pop().unwrap();
     let bytes = disk.read(&last).unwrap();
     let whole = whole(&disk);
@@ -85,7 +85,7 @@ fn with_a_stale_acknowledged_file_only_damage_to_the_last_write_is_mistaken_for_
 
 #[test]
 fn the_damage_error_names_the_file_the_position_and_the_remedy() {
-    let disk = seasoned();
+    let disk = log_with_history();
     let path = segments(&disk).remove(0);
     let mut bytes = disk.read(&path).unwrap();
     bytes[560] ^= 1;
@@ -124,9 +124,9 @@ fn a_missing_first_middle_or_last_segment_is_detected() {
 
 #[test]
 fn a_segment_under_another_segments_name_is_refused() {
-    let all = segments(&seasoned());
+    let all = segments(&log_with_history());
     for (number, path) in all.iter().enumerate() {
-        let disk = seasoned();
+        let disk = log_with_history();
         let other = disk.read(&all[(number + 1) % all.len()]).unwrap();
         put(&disk, path, &other);
         assert_eq!(damage(&disk), Damage::Checksum { item: Item::SegmentHead });
@@ -151,12 +151,12 @@ fn a_segment_from_a_log_with_a_different_history_is_refused() {
     assert_eq!(bytes[1024..1024 + 24], stale[1024..1024 + 24], "the second group begins here");
     bytes[1024..].copy_from_slice(&stale[1024..]);
     put(&one, &path, &bytes);
-    put(&one, &Path::new(FOLDER).join("acknowledged"), &fresh_note());
+    put(&one, &Path::new(FOLDER).join("acknowledged"), &initial_acknowledged_file());
     assert_eq!(damage(&one), Damage::Checksum { item: Item::Group(1024) });
 }
 
 /// The content of the `acknowledged` file of a new log.
-fn fresh_note() -> Vec<u8> {
+fn initial_acknowledged_file() -> Vec<u8> {
     let disk = MemoryDisk::new();
     drop(open(&disk).unwrap());
     disk.read(&Path::new(FOLDER).join("acknowledged")).unwrap()
@@ -164,7 +164,7 @@ fn fresh_note() -> Vec<u8> {
 
 #[test]
 fn a_newer_format_version_is_refused_and_not_mistaken_for_a_torn_write() {
-    let disk = seasoned();
+    let disk = log_with_history();
     let path = segments(&disk).pop().unwrap();
     let mut bytes = disk.read(&path).unwrap();
     let mut head = SegmentHead::decode(&bytes).unwrap().encode();
@@ -173,16 +173,16 @@ fn a_newer_format_version_is_refused_and_not_mistaken_for_a_torn_write() {
     head[24..28].copy_from_slice(&crc.to_le_bytes());
     bytes[..head.len()].copy_from_slice(&head);
     put(&disk, &path, &bytes);
-    put(&disk, &Path::new(FOLDER).join("acknowledged"), &fresh_note());
+    put(&disk, &Path::new(FOLDER).join("acknowledged"), &initial_acknowledged_file());
     assert_eq!(damage(&disk), Damage::Version { item: Item::SegmentHead, found: 9, known: 1 });
 }
 
 #[test]
 fn a_missing_or_damaged_acknowledged_file_is_refused() {
-    let disk = seasoned();
-    let note = Path::new(FOLDER).join("acknowledged");
-    put(&disk, &note, &[1; 16]);
+    let disk = log_with_history();
+    let acknowledged_path = Path::new(FOLDER).join("acknowledged");
+    put(&disk, &acknowledged_path, &[1; 16]);
     assert_eq!(damage(&disk), Damage::Checksum { item: Item::Bookkeeping });
-    disk.remove(&note).unwrap();
+    disk.remove(&acknowledged_path).unwrap();
     assert_eq!(damage(&disk), Damage::Malformed { item: Item::Bookkeeping });
 }

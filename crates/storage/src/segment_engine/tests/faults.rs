@@ -22,25 +22,25 @@ fn failing(disk: &MemoryDisk, at: usize, errno: i32) -> (Arc<HookedDisk>, Arc<At
 }
 
 /// Appends, votes and purges over several segments until an error. Returns the last acknowledged index and the error.
-fn work(disk: Arc<dyn Disk>) -> (Option<u64>, Option<StorageError>) {
+fn run_workload(disk: Arc<dyn Disk>) -> (Option<u64>, Option<StorageError>) {
     let mut acknowledged = None;
-    let work = |acknowledged: &mut Option<u64>| {
+    let run_workload = |acknowledged: &mut Option<u64>| {
         let engine = open_on(disk)?;
         for step in 0..12_u64 {
             let next = engine.bounds().next();
-            append(&engine, next..next + 3).inspect_err(|_| ended(&engine))?;
+            append(&engine, next..next + 3).inspect_err(|_| assert_stopped(&engine))?;
             *acknowledged = Some(next + 2);
             write(&engine, |engine, done| engine.save_vote(step.to_le_bytes().to_vec(), done))?;
             write(&engine, |engine, done| engine.purge_to(next.saturating_sub(6), done))?;
         }
         Ok(())
     };
-    let error = work(&mut acknowledged).err();
+    let error = run_workload(&mut acknowledged).err();
     (acknowledged, error)
 }
 
 /// Asserts that a failed engine rejects all further reads and writes.
-fn ended(engine: &crate::QueuedEngine) {
+fn assert_stopped(engine: &crate::QueuedEngine) {
     for _ in 0..2 {
         assert!(matches!(append(engine, 0..1), Err(StorageError::Failed { .. })));
         let vote = write(engine, |engine, done| engine.save_vote(vec![], done));
@@ -55,7 +55,7 @@ fn a_failure_of_any_disk_operation_loses_no_acknowledged_record() {
     const ENOSPC: i32 = 28;
     let whole = MemoryDisk::new();
     let (disk, count) = failing(&whole, usize::MAX, 0);
-    assert!(work(disk).1.is_none());
+    assert!(run_workload(disk).1.is_none());
     assert!(segments(&whole).len() > 1, "the work fills several segments");
     let operations = count.load(Ordering::Relaxed);
     assert!(operations > 100, "{operations}");
@@ -63,7 +63,7 @@ fn a_failure_of_any_disk_operation_loses_no_acknowledged_record() {
         for (errno, power_cut) in [(EIO, false), (EIO, true), (ENOSPC, false), (ENOSPC, true)] {
             let disk = MemoryDisk::new();
             let (failing, count) = failing(&disk, at, errno);
-            let (acknowledged, error) = work(failing);
+            let (acknowledged, error) = run_workload(failing);
             if let Some(error) = error {
                 assert!(error.to_string().contains("failed"), "{error}");
             }
@@ -85,12 +85,12 @@ fn a_disk_full_error_names_the_file() {
     let memory = MemoryDisk::new();
     drop(open(&memory).unwrap());
     let disk = HookedDisk::new(Arc::new(memory.clone()), |operation, path| {
-        let is_note = path.ends_with("acknowledged");
-        if operation == "writing" && !is_note { Err(io::Error::from_raw_os_error(28)) } else { Ok(()) }
+        let is_acknowledged_file = path.ends_with("acknowledged");
+        if operation == "writing" && !is_acknowledged_file { Err(io::Error::from_raw_os_error(28)) } else { Ok(()) }
     });
     let engine = open_on(Arc::new(disk)).unwrap();
     let error = append(&engine, 0..1).unwrap_err();
     let path = Path::new(FOLDER).join("00000000000000000000.segment");
     assert!(error.to_string().starts_with(&format!("writing {} failed", path.display())), "{error}");
-    ended(&engine);
+    assert_stopped(&engine);
 }

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use super::{Contents, append, contents, copy, open, put, seasoned, segments, write};
+use super::{Contents, append, contents, copy, log_with_history, open, put, segments, write};
 use crate::disk::{Disk, MemoryDisk};
 use crate::engine::LogEngine;
 use crate::segment_engine::format::SECTOR;
@@ -21,7 +21,7 @@ struct Torn {
 
 /// Builds a log and performs its last write, either to an existing segment or to a new one.
 fn torn(new_segment: bool) -> Torn {
-    let disk = seasoned();
+    let disk = log_with_history();
     let mut engine = open(&disk).unwrap();
     if !new_segment {
         let next = engine.bounds().next();

@@ -99,18 +99,18 @@ fn acknowledged_writes_that_sled_lost_are_detected() {
 #[test]
 fn a_missing_or_damaged_acknowledged_file_is_refused() {
     let folder = written();
-    let note = folder.path().join("acknowledged");
-    std::fs::write(&note, [1; 16]).unwrap();
+    let acknowledged_path = folder.path().join("acknowledged");
+    std::fs::write(&acknowledged_path, [1; 16]).unwrap();
     assert_eq!(refusal(&folder), Damage::Checksum { item: Item::Bookkeeping });
-    std::fs::write(&note, []).unwrap();
+    std::fs::write(&acknowledged_path, []).unwrap();
     assert_eq!(refusal(&folder), Damage::Malformed { item: Item::Bookkeeping });
-    std::fs::remove_file(&note).unwrap();
+    std::fs::remove_file(&acknowledged_path).unwrap();
     assert_eq!(refusal(&folder), Damage::Malformed { item: Item::Bookkeeping });
 }
 
 #[test]
 fn corruption_of_the_sled_data_file_is_either_detected_or_harmless() {
-    let original = seasoned();
+    let original = log_with_history();
     let whole = contents(original.path()).unwrap();
     let bytes = std::fs::read(original.path().join("db")).unwrap();
     let (mut refused, mut harmless) = (0, 0);
@@ -164,7 +164,7 @@ fn copy_of(original: &TempDir) -> TempDir {
 }
 
 /// A log with a history of appends, purges and votes, so that sled's file has live, dead and rewritten pages.
-fn seasoned() -> TempDir {
+fn log_with_history() -> TempDir {
     let folder = folder();
     let engine = open(&folder);
     for index in 0..120_u8 {

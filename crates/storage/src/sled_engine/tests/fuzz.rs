@@ -9,18 +9,18 @@ use crate::sled_engine::value::{self, PieceHead};
 const FOLDER: &str = env!("CARGO_MANIFEST_DIR");
 
 /// Rewrites the input as a stored vote with a valid version and checksum.
-fn mend(bytes: &mut Vec<u8>) {
+fn repair_checksums(bytes: &mut Vec<u8>) {
     let content = bytes.split_off(bytes.len().min(5));
     *bytes = value::encode(value::VOTE_KEY, &content);
 }
 
 #[test]
-fn values_and_keys() {
+fn fuzzed_values_and_keys_are_rejected_or_round_trip() {
     let head = PieceHead::of(b"a record");
     Target::new(FOLDER, "values_and_keys")
         .sample(value::encode(value::VOTE_KEY, &head.with(b"a record")))
         .sample(value::encode(value::VOTE_KEY, b""))
-        .repaired_by(mend)
+        .repaired_by(repair_checksums)
         .run(
             |bytes| {
                 let _ = (value::piece_of(bytes), value::fact_of(bytes));
@@ -35,7 +35,7 @@ fn values_and_keys() {
 }
 
 #[test]
-fn numbers_of_acknowledged_writes() {
+fn fuzzed_numbers_of_acknowledged_writes_are_rejected_or_round_trip() {
     Target::new(FOLDER, "numbers_of_acknowledged_writes")
         .sample(acknowledged::encode(4_711))
         .run(|bytes| acknowledged::decode(bytes).ok(), |bytes, number| assert_eq!(acknowledged::encode(number), bytes));

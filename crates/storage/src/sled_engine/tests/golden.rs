@@ -6,7 +6,7 @@ use expect_test::expect;
 
 use super::{folder, open, record, wait};
 use crate::engine::{Fact, LogEngine};
-use crate::sled_engine::store::Closing;
+use crate::sled_engine::store::CloseGuard;
 
 #[test]
 fn keys_and_values_keep_their_golden_bytes() {
@@ -19,7 +19,7 @@ fn keys_and_values_keep_their_golden_bytes() {
     }
     drop(engine);
 
-    let _closing = Closing::of(folder.path()).unwrap();
+    let _close_guard = CloseGuard::of(folder.path()).unwrap();
     let db = sled::Config::new().path(folder.path()).flush_every_ms(None).open().unwrap();
     let mut stored = String::new();
     for entry in db.iter() {

@@ -46,7 +46,7 @@ const BACKOFF_REFUSED: Duration = Duration::from_secs(1);
 
 /// A handle to the outgoing connection to one peer for one purpose. Cheap to clone.
 #[derive(Clone)]
-pub(super) struct Lane {
+pub(super) struct OutboundConnection {
     calls: mpsc::Sender<Call>,
     address: Arc<str>,
 }
@@ -56,15 +56,16 @@ struct Call {
     answer: oneshot::Sender<Result<Response, CallError>>,
 }
 
-impl Lane {
+impl OutboundConnection {
     /// Starts the connection's task, which connects at the first request.
     pub(super) fn open(context: Arc<Context>, member: MemberId, address: &str, purpose: Purpose) -> Self {
         let (calls, queue) = mpsc::channel(MAX_QUEUED);
         let address: Arc<str> = address.into();
         let tasks = context.tasks.clone();
-        let wait = Backoff::default();
+        let backoff = Backoff::default();
         tasks.spawn(
-            LaneTask { context, member, address: address.clone(), purpose, queue, wait, has_warned: false }.run(),
+            ConnectionTask { context, member, address: address.clone(), purpose, queue, backoff, has_warned: false }
+                .run(),
         );
         Self { calls, address }
     }
@@ -87,13 +88,13 @@ impl Lane {
     }
 }
 
-struct LaneTask {
+struct ConnectionTask {
     context: Arc<Context>,
     member: MemberId,
     address: Arc<str>,
     purpose: Purpose,
     queue: mpsc::Receiver<Call>,
-    wait: Backoff,
+    backoff: Backoff,
     /// Whether a failed request was logged since the last response.
     has_warned: bool,
 }
@@ -131,8 +132,8 @@ struct Backoff {
     seen_at: Option<Duration>,
 }
 
-impl LaneTask {
-    /// Runs until the last `Lane` handle is dropped.
+impl ConnectionTask {
+    /// Runs until the last `OutboundConnection` handle is dropped.
     async fn run(mut self) {
         while let Some(call) = self.queue.recv().await {
             if call.answer.is_closed() {
@@ -149,9 +150,9 @@ impl LaneTask {
     }
 
     async fn connect(&mut self) -> Result<Connection, String> {
-        if let Some((until, reason)) = &self.wait.until
+        if let Some((until, reason)) = &self.backoff.until
             && Instant::now() < *until
-            && self.context.timing.seen_at(self.member) == self.wait.seen_at
+            && self.context.timing.seen_at(self.member) == self.backoff.seen_at
         {
             return Err(reason.clone());
         }
@@ -160,10 +161,10 @@ impl LaneTask {
         let within = CONNECT_TIMEOUT + 4 * timing.round_trip(self.member) + 2 * timing.latency().sync;
         let error = match timeout(within, self.attempt()).await {
             Ok(Ok(connection)) => {
-                if self.wait.failures > 0 {
+                if self.backoff.failures > 0 {
                     tracing::info!(member = %self.member, address = %self.address, "connected to a peer");
                 }
-                self.wait = Backoff::default();
+                self.backoff = Backoff::default();
                 return Ok(connection);
             }
             Ok(Err(error)) => error,
@@ -171,8 +172,8 @@ impl LaneTask {
         };
         let reason = error.to_string();
         let wait = self.on_failure(error);
-        self.wait.seen_at = self.context.timing.seen_at(self.member);
-        self.wait.until = Some((Instant::now() + wait + self.context.env.jitter(wait), reason.clone()));
+        self.backoff.seen_at = self.context.timing.seen_at(self.member);
+        self.backoff.until = Some((Instant::now() + wait + self.context.env.jitter(wait), reason.clone()));
         Err(reason)
     }
 
@@ -182,14 +183,14 @@ impl LaneTask {
 
     /// Returns the backoff after a failed connection attempt. Logs only the first failure of a series.
     fn on_failure(&mut self, error: HandshakeError) -> Duration {
-        let first = self.wait.failures == 0;
-        self.wait.failures = self.wait.failures.saturating_add(1);
+        let first = self.backoff.failures == 0;
+        self.backoff.failures = self.backoff.failures.saturating_add(1);
         if first {
             tracing::warn!(member = %self.member, address = %self.address, %error, "no connection to a peer");
         }
         match error {
             HandshakeError::Io(_) => {
-                let doubled = MIN_BACKOFF * 2_u32.saturating_pow(self.wait.failures - 1).min(1 << 10);
+                let doubled = MIN_BACKOFF * 2_u32.saturating_pow(self.backoff.failures - 1).min(1 << 10);
                 doubled.min(MAX_BACKOFF)
             }
             HandshakeError::Refused(_) => BACKOFF_REFUSED,
@@ -240,7 +241,7 @@ impl LaneTask {
                 unanswered.push_back(InFlight { bytes: u32::try_from(body.len()).unwrap_or(u32::MAX), answer });
             }
             let unreported = unanswered.front().filter(|_| !reports_progress).map_or(0, |request| request.bytes);
-            let patience = STALLED_AFTER + TIME_PER_BYTE * unreported;
+            let max_stall = STALLED_AFTER + TIME_PER_BYTE * unreported;
             tokio::select! {
                 biased;
                 written = write_rest(&mut writer, &mut outgoing), if is_writing => {
@@ -257,8 +258,8 @@ impl LaneTask {
                         self.has_warned = false;
                     }
                 }
-                () = sleep_until(progressed_at + patience), if !unanswered.is_empty() && !planted(Bug::NoDeadline) => {
-                    return Err(Closed::Stalled(patience));
+                () = sleep_until(progressed_at + max_stall), if !unanswered.is_empty() && !planted(Bug::NoDeadline) => {
+                    return Err(Closed::Stalled(max_stall));
                 }
                 call = self.queue.recv(), if !is_writing && unanswered.len() < MAX_IN_FLIGHT => match call {
                     Some(call) => next = Some(call),
@@ -342,7 +343,7 @@ mod tests {
         let (streams, mut accepted) = mpsc::unbounded_channel();
         let net = Net::new(ToPeer(streams));
         let (own, peer) = (context(1, net.clone()), context(2, net));
-        let lane = Lane::open(own, MemberId(2), "peer", Purpose::Snapshot);
+        let outbound = OutboundConnection::open(own, MemberId(2), "peer", Purpose::Snapshot);
         let vote = Vote::new_committed(7, 1).into();
         let end = Request::SnapshotEnd(SnapshotEndV1 { vote, bytes: 0, crc: 0 });
         let mut serve = async |installing: u32| {
@@ -362,14 +363,14 @@ mod tests {
             }
             connection.reader.next().await.expect_err("the connection ends");
         };
-        let (answer, ()) = tokio::join!(lane.call(&end), serve(0));
+        let (answer, ()) = tokio::join!(outbound.call(&end), serve(0));
         assert_eq!(answer, Err(CallError::Broken));
-        let asked = async {
-            let answer = lane.call(&end).await;
-            drop(lane);
+        let second_call = async {
+            let answer = outbound.call(&end).await;
+            drop(outbound);
             answer
         };
-        let (answer, ()) = tokio::join!(asked, serve(20));
+        let (answer, ()) = tokio::join!(second_call, serve(20));
         assert_eq!(answer, Ok(Response::Installed { vote }));
     }
 }

@@ -3,51 +3,51 @@
 use std::io;
 use std::sync::mpsc::{Receiver, Sender, channel};
 
-use super::{Home, PATIENCE, callback, for_each_home, record, records, wait};
+use super::{Fixture, TEST_TIMEOUT, callback, for_each_fixture, record, records, wait};
 use crate::QueuedEngine;
 use crate::engine::{Bounds, LogEngine};
 use crate::error::StorageError;
 use crate::queued_engine::RECENT_BYTES;
 
-for_each_home! {
+for_each_fixture! {
     nothing_is_acknowledged_before_the_sync_returned,
-    an_append_of_nothing_is_durable_with_what_was_queued_before_it,
-    changes_that_wait_share_a_sync,
-    a_failed_sync_ends_the_engine_for_ever,
-    records_that_left_memory_are_read_from_the_disk_while_the_log_changes,
+    an_empty_append_is_acknowledged_only_after_earlier_changes_are_durable,
+    changes_queued_during_a_sync_share_the_next_sync,
+    a_failed_sync_fails_all_queued_and_later_operations,
+    evicted_records_are_read_from_disk_during_concurrent_appends_and_purges,
 }
 
-fn nothing_is_acknowledged_before_the_sync_returned(home: &impl Home) {
-    let (engine, sync) = open_with_controlled_sync(home);
+fn nothing_is_acknowledged_before_the_sync_returned(fixture: &impl Fixture) {
+    let (engine, sync) = open_with_controlled_sync(fixture);
     let (done, answer) = callback();
     engine.append(records(0..3), done);
-    sync.begun.recv_timeout(PATIENCE).unwrap();
+    sync.begun.recv_timeout(TEST_TIMEOUT).unwrap();
     assert_eq!(engine.read(0, 3, usize::MAX).unwrap(), records(0..3), "readable before it is durable");
     let (later_done, later) = callback();
     engine.save_vote(b"vote".to_vec(), later_done);
     assert!(answer.try_recv().is_err());
     sync.answer.send(Ok(())).unwrap();
-    answer.recv_timeout(PATIENCE).unwrap().unwrap();
-    sync.begun.recv_timeout(PATIENCE).unwrap();
+    answer.recv_timeout(TEST_TIMEOUT).unwrap().unwrap();
+    sync.begun.recv_timeout(TEST_TIMEOUT).unwrap();
     assert!(later.try_recv().is_err(), "another group needs another sync");
     sync.answer.send(Ok(())).unwrap();
-    later.recv_timeout(PATIENCE).unwrap().unwrap();
+    later.recv_timeout(TEST_TIMEOUT).unwrap().unwrap();
 }
 
-fn an_append_of_nothing_is_durable_with_what_was_queued_before_it(home: &impl Home) {
-    let (engine, sync) = open_with_controlled_sync(home);
+fn an_empty_append_is_acknowledged_only_after_earlier_changes_are_durable(fixture: &impl Fixture) {
+    let (engine, sync) = open_with_controlled_sync(fixture);
     engine.append(records(0..3), callback().0);
-    sync.begun.recv_timeout(PATIENCE).unwrap();
+    sync.begun.recv_timeout(TEST_TIMEOUT).unwrap();
     let (done, answer) = callback();
     engine.append(Vec::new(), done);
     assert!(answer.try_recv().is_err());
     (0..2).for_each(|_| sync.answer.send(Ok(())).unwrap());
-    answer.recv_timeout(PATIENCE).unwrap().unwrap();
+    answer.recv_timeout(TEST_TIMEOUT).unwrap().unwrap();
     assert_eq!(engine.bounds(), Bounds { first: 0, last: Some(2) });
 }
 
-fn changes_that_wait_share_a_sync(home: &impl Home) {
-    let (engine, sync) = open_with_controlled_sync(home);
+fn changes_queued_during_a_sync_share_the_next_sync(fixture: &impl Fixture) {
+    let (engine, sync) = open_with_controlled_sync(fixture);
     let mut answers = Vec::new();
     let mut append = |index| {
         let (done, answer) = callback();
@@ -55,30 +55,30 @@ fn changes_that_wait_share_a_sync(home: &impl Home) {
         answers.push(answer);
     };
     append(0);
-    sync.begun.recv_timeout(PATIENCE).unwrap();
+    sync.begun.recv_timeout(TEST_TIMEOUT).unwrap();
     (1..50).for_each(&mut append);
     for _ in 0..2 {
         sync.answer.send(Ok(())).unwrap();
     }
     for answer in answers {
-        answer.recv_timeout(PATIENCE).unwrap().unwrap();
+        answer.recv_timeout(TEST_TIMEOUT).unwrap().unwrap();
     }
-    sync.begun.recv_timeout(PATIENCE).unwrap();
+    sync.begun.recv_timeout(TEST_TIMEOUT).unwrap();
     assert!(sync.begun.try_recv().is_err(), "50 appends took two syncs");
 }
 
-fn a_failed_sync_ends_the_engine_for_ever(home: &impl Home) {
-    let (engine, sync) = open_with_controlled_sync(home);
+fn a_failed_sync_fails_all_queued_and_later_operations(fixture: &impl Fixture) {
+    let (engine, sync) = open_with_controlled_sync(fixture);
     let (first_done, first) = callback();
     engine.append(records(0..1), first_done);
-    sync.begun.recv_timeout(PATIENCE).unwrap();
+    sync.begun.recv_timeout(TEST_TIMEOUT).unwrap();
     let (behind_done, behind) = callback();
     engine.append(records(1..2), behind_done);
     sync.answer.send(Err(io::Error::from_raw_os_error(5))).unwrap();
 
-    let error = first.recv_timeout(PATIENCE).unwrap().unwrap_err();
+    let error = first.recv_timeout(TEST_TIMEOUT).unwrap().unwrap_err();
     assert!(matches!(&error, StorageError::Io { operation: "syncing", .. }), "{error}");
-    assert!(behind.recv_timeout(PATIENCE).unwrap().is_err());
+    assert!(behind.recv_timeout(TEST_TIMEOUT).unwrap().is_err());
     assert!(matches!(wait(|done| engine.append(records(2..3), done)), Err(StorageError::Failed { .. })));
     assert!(matches!(wait(|done| engine.save_vote(vec![], done)), Err(StorageError::Failed { .. })));
     assert!(matches!(wait(|done| engine.truncate_after(None, done)), Err(StorageError::Failed { .. })));
@@ -86,8 +86,8 @@ fn a_failed_sync_ends_the_engine_for_ever(home: &impl Home) {
     assert!(sync.begun.try_recv().is_err(), "nothing is retried");
 }
 
-fn records_that_left_memory_are_read_from_the_disk_while_the_log_changes(home: &impl Home) {
-    let engine = home.open().unwrap();
+fn evicted_records_are_read_from_disk_during_concurrent_appends_and_purges(fixture: &impl Fixture) {
+    let engine = fixture.open().unwrap();
     let payload = |index: u64| record(index, &vec![index.to_le_bytes()[0]; 256 << 10]);
     let count = RECENT_BYTES as u64 / (256 << 10) * 2;
     std::thread::scope(|scope| {
@@ -115,10 +115,10 @@ struct ControlledSync {
     answer: Sender<io::Result<()>>,
 }
 
-fn open_with_controlled_sync(home: &impl Home) -> (QueuedEngine, ControlledSync) {
+fn open_with_controlled_sync(fixture: &impl Fixture) -> (QueuedEngine, ControlledSync) {
     let (started, begun) = channel();
     let (answer, answers) = channel::<io::Result<()>>();
-    let engine = home.open_hooked(move || {
+    let engine = fixture.open_hooked(move || {
         started.send(()).ok();
         answers.recv().unwrap_or(Ok(()))
     });

@@ -5,7 +5,7 @@ use std::time::Duration;
 use antfarm_model::MemberId;
 use antfarm_replication::Leadership;
 
-use crate::harness::{Cluster, PATIENCE, eventually};
+use crate::harness::{Cluster, TEST_TIMEOUT, eventually};
 
 /// A period without messages that spans many heartbeat intervals.
 const SILENT: Duration = Duration::from_secs(1);
@@ -13,7 +13,7 @@ const SILENT: Duration = Duration::from_secs(1);
 #[tokio::test(start_paused = true)]
 async fn only_the_leader_knows_when_a_quorum_last_answered() {
     let cluster = Cluster::running(3).await;
-    cluster.agree(cluster.commit().await).await;
+    cluster.assert_converges(cluster.commit().await).await;
     let (leader, _) = cluster.leader().await;
     for (id, replica) in &cluster.replicas {
         let acked = replica.quorum_acked();
@@ -28,7 +28,7 @@ async fn only_the_leader_knows_when_a_quorum_last_answered() {
 #[tokio::test(start_paused = true)]
 async fn a_follower_knows_how_long_the_leader_has_been_silent() {
     let mut cluster = Cluster::running(3).await;
-    cluster.agree(cluster.commit().await).await;
+    cluster.assert_converges(cluster.commit().await).await;
     let (leader, _) = cluster.leader().await;
     let followers: Vec<u64> = (1..=3).filter(|id| *id != leader).collect();
     let heard = cluster.replicas[&followers[0]].leader_heard();
@@ -52,15 +52,15 @@ async fn a_single_voter_always_has_a_fresh_quorum_acknowledgement() {
 #[tokio::test(start_paused = true)]
 async fn reading_the_wall_clocks_returns_none_for_an_unreachable_voter() {
     let mut cluster = Cluster::running(3).await;
-    cluster.agree(cluster.commit().await).await;
+    cluster.assert_converges(cluster.commit().await).await;
     let (leader, _) = cluster.leader().await;
     let silent = (1..=3).find(|id| *id != leader).expect("there are others");
-    let clocks = cluster.replicas[&leader].wall_clocks(PATIENCE).await;
+    let clocks = cluster.replicas[&leader].wall_clocks(TEST_TIMEOUT).await;
     assert_eq!(clocks.len(), 3);
     assert!(clocks.values().all(Option::is_some), "{clocks:?}");
     cluster.crash(silent).await;
     let clocks = eventually("the crashed one is silent", async || {
-        let clocks = cluster.replicas[&leader].wall_clocks(PATIENCE).await;
+        let clocks = cluster.replicas[&leader].wall_clocks(TEST_TIMEOUT).await;
         clocks[&MemberId(silent)].is_none().then_some(clocks)
     })
     .await;
@@ -80,7 +80,7 @@ async fn the_leadership_watch_reports_a_new_leader() {
             Leadership::Leading { .. } => true,
             Leadership::Following { leader } => leader.is_some_and(|leader| leader.0 != old),
         });
-        tokio::time::timeout(PATIENCE, changed).await.expect("it is told").expect("the replica runs");
+        tokio::time::timeout(TEST_TIMEOUT, changed).await.expect("it is told").expect("the replica runs");
     }
     cluster.shutdown().await;
 }

@@ -5,7 +5,7 @@ use crate::engine::Fact;
 
 /// One operation on the log, stored as one segment record. Existing kinds must never change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Content<'a> {
+pub(super) enum Operation<'a> {
     /// The first record of every segment: the log's start index, if it has one, and its next index. The vote and the
     /// facts follow it, so the segment needs no metadata from earlier ones.
     Resume { start: Option<u64>, next: u64 },
@@ -28,7 +28,7 @@ const PURGE: u8 = 4;
 const VOTE: u8 = 5;
 const FACT: u8 = 6;
 
-impl<'a> Content<'a> {
+impl<'a> Operation<'a> {
     /// Calls `put` with the kind byte and the parts of the encoded content.
     pub(super) fn encode<T>(&self, put: impl FnOnce(u8, &[&[u8]]) -> T) -> T {
         match self {

@@ -13,7 +13,7 @@ use anyhow::ensure;
 use serde_json::{Value, json};
 
 use crate::support::dev_cluster::Dev;
-use crate::support::given::SOON;
+use crate::support::fixtures::SHORT_TIMEOUT;
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the package stands in the workspace").to_owned()
@@ -26,7 +26,7 @@ fn example(file: &str) -> String {
 /// A cluster with the tools of the examples.
 fn dev() -> Dev {
     let dev = Dev::start_exclusive(&["--tools", &example("tools.toml")]);
-    wait_until("the tools of the examples", SOON, || {
+    wait_until("the tools of the examples", SHORT_TIMEOUT, || {
         ensure!(dev.running.stderr().contains("tools: "), "{}", dev.running.stderr());
         Ok(())
     });
@@ -42,12 +42,12 @@ fn result(dev: &Dev, graph: &str, node: &str) -> Value {
     dev.command(&["graph", "results", graph, node]).run().exits(0).json()
 }
 
-fn asked(dev: &Dev, node: &str) -> Finished {
+fn run_node_show(dev: &Dev, node: &str) -> Finished {
     dev.command(&["node", "show", node, "--json"]).run()
 }
 
 fn show(dev: &Dev, node: &str) -> Value {
-    asked(dev, node).exits(0).json()
+    run_node_show(dev, node).exits(0).json()
 }
 
 fn explained(dev: &Dev, node: &str) -> String {
@@ -107,7 +107,7 @@ fn a_failing_branch_skips_only_its_dependents() {
         let lines = fs::read_to_string(root().join(file)).expect("a page").lines().count();
         assert_eq!(result(&dev, "failing-branch", node), json!({"lines": lines}));
     }
-    let log = wait_until("the forager with the log to be connected", SOON, || {
+    let log = wait_until("the forager with the log to be connected", SHORT_TIMEOUT, || {
         let logs = dev.command(&["node", "logs", "failing-branch/missing"]).run();
         ensure!(logs.code == Some(0), "{}", logs.stderr);
         Ok(logs.stdout)
@@ -124,9 +124,9 @@ fn an_irrevocable_step_waits_for_an_operators_decision() {
     let text = text.replace("/tmp/antfarm-outbox", outbox.to_str().expect("UTF-8"));
     let graph = dev.scratch.write("irrevocable.yaml", &text);
     let _ = dev.command(&["submit", graph.to_str().expect("UTF-8")]).run().exits(0);
-    let send = wait_until("a step that needs a decision", SOON, || {
+    let send = wait_until("a step that needs a decision", SHORT_TIMEOUT, || {
         // Retry a failed request: other tests' deletions can stall the disk that all queens share.
-        let answer = asked(&dev, "irrevocable/send");
+        let answer = run_node_show(&dev, "irrevocable/send");
         ensure!(answer.code == Some(0), "{}", answer.stderr);
         let send = answer.json();
         ensure!(send["state"] == "needs_decision", "{send}");

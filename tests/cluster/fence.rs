@@ -2,7 +2,7 @@
 
 mod command;
 mod crash;
-mod given;
+mod fixtures;
 mod late_attempt;
 mod object_store;
 mod recipe;

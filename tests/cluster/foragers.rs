@@ -1,11 +1,11 @@
 //! Foragers and their keepers, through crashes, pauses and restarts.
 
 mod disconnect_grace;
+mod duplicate_name;
 mod forager_killed;
 mod forager_lost;
 mod forager_paused;
 mod forager_stopped;
-mod forager_twice;
 mod keeper_cancel;
 mod keeper_leases;
 mod keeper_restart;

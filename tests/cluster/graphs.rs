@@ -7,7 +7,7 @@ mod decisions;
 mod graph_retry;
 mod item_keys;
 pub(crate) mod limits;
-mod lingering;
+mod overlap;
 mod pause;
 mod scheduling;
 mod workflows;

@@ -2,8 +2,8 @@
 
 mod assignments;
 mod clients;
+mod fixtures;
 mod foragers;
-mod given;
 mod graphs;
 mod memory;
 mod references;

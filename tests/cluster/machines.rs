@@ -1,13 +1,13 @@
 //! Partition tests on simulated hosts that are set up exactly as `docs/deploy.md` describes.
 
 mod drills;
+mod fixtures;
 mod follower_cut_off;
 mod forager_cut_off;
 mod forager_cut_off_from_leader;
-mod given;
 mod guide;
 mod guide_followed;
 mod leader_cut_off;
-mod leader_deaf;
+mod leader_one_way;
 mod leader_reset;
 mod site;

@@ -3,8 +3,8 @@
 mod addresses;
 mod busy;
 mod capacity;
+mod delayed_write;
 mod follow;
-mod late_copy;
 mod leader_killed;
 mod leader_paused;
 mod leader_replaced;

@@ -1,6 +1,6 @@
 //! Fixtures that the other topics share, and the guarantees of `testkit`.
 
 pub(crate) mod dev_cluster;
-pub(crate) mod given;
+pub(crate) mod fixtures;
+pub(crate) mod forking_program;
 mod harness;
-pub(crate) mod hidden;

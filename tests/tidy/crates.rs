@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::repository::{Package, file, files, nothing_is_wrong, packages};
+use crate::repository::{Package, assert_no_violations, file, files, packages};
 use crate::scanner::production_code;
 
 /// The workspace crates that each crate may depend on, apart from its tests. There are no cycles.
@@ -96,10 +96,10 @@ const IMPURE_NAMES: [&str; 9] =
     ["Instant", "SystemTime", "std::fs", "std::net", "std::thread", "std::env", "HashMap", "HashSet", "println!"];
 
 /// Crates whose clocks, tasks and sockets a test must be able to replace.
-const UNDER_CONTROL: [&str; 4] = ["client", "forager", "queen", "replication"];
+const SIMULATED: [&str; 4] = ["client", "forager", "queen", "replication"];
 
-/// Names that the `UNDER_CONTROL` crates must not use, because `Env` and `Net` replace them.
-const UNCONTROLLED_NAMES: [&str; 6] = [
+/// Names that the `SIMULATED` crates must not use, because `Env` and `Net` replace them.
+const UNSIMULATED_NAMES: [&str; 6] = [
     "std::time::Instant",
     "SystemTime::now",
     "tokio::spawn",
@@ -114,44 +114,44 @@ fn crates_depend_only_on_their_allowed_workspace_crates() {
     let packages = packages();
     let names: BTreeSet<&str> = packages.iter().map(|package| package.name.as_str()).collect();
     assert_eq!(names, allowed.keys().copied().collect(), "the table above lists all crates");
-    let wrong = packages.iter().flat_map(|package| {
+    let violations = packages.iter().flat_map(|package| {
         let inner = package.own_dependencies().filter_map(|(name, _)| name.strip_prefix("antfarm-"));
         let forbidden = inner.filter(|name| !allowed[package.name.as_str()].contains(name));
         forbidden.map(|name| format!("{} depends on {name}", package.name)).collect::<Vec<_>>()
     });
-    nothing_is_wrong("a crate depends on one that it must not know", wrong);
+    assert_no_violations("a crate depends on one that it must not know", violations);
 }
 
 #[test]
 fn each_restricted_library_is_used_by_only_one_crate() {
-    let wrong = packages().into_iter().flat_map(|package| {
+    let violations = packages().into_iter().flat_map(|package| {
         let foreign =
             ONLY_IN.into_iter().filter(|(library, home)| package.name != *home && depends_on(&package, library));
         foreign
             .map(|(library, home)| format!("{} depends on {library}, which only {home} may", package.name))
             .collect::<Vec<_>>()
     });
-    nothing_is_wrong("a library is named outside the crate that hides it", wrong);
+    assert_no_violations("a library is named outside the crate that hides it", violations);
 }
 
 #[test]
 fn pure_crates_use_no_clock_socket_disk_or_logging() {
-    let mut wrong = Vec::new();
+    let mut violations = Vec::new();
     for package in packages().into_iter().filter(|package| PURE.contains(&package.name.as_str())) {
         let libraries = IMPURE_LIBRARIES.into_iter().filter(|library| depends_on(&package, library));
-        wrong.extend(libraries.map(|library| format!("{} depends on {library}", package.name)));
-        wrong.extend(named_in(&package, &IMPURE_NAMES));
+        violations.extend(libraries.map(|library| format!("{} depends on {library}", package.name)));
+        violations.extend(uses_of(&package, &IMPURE_NAMES));
     }
-    nothing_is_wrong("a pure crate names what is not pure", wrong);
+    assert_no_violations("a pure crate names what is not pure", violations);
 }
 
 #[test]
 fn simulated_crates_get_clocks_tasks_and_sockets_only_through_env_and_net() {
     let packages = packages();
-    let under_control = packages.iter().filter(|package| UNDER_CONTROL.contains(&package.name.as_str()));
-    nothing_is_wrong(
+    let simulated = packages.iter().filter(|package| SIMULATED.contains(&package.name.as_str()));
+    assert_no_violations(
         "a process reaches around `Env` and `Net`, so no test can replace what it gets",
-        under_control.flat_map(|package| named_in(package, &UNCONTROLLED_NAMES)),
+        simulated.flat_map(|package| uses_of(package, &UNSIMULATED_NAMES)),
     );
 }
 
@@ -160,17 +160,17 @@ fn only_the_queens_startup_code_imports_its_api_module() {
     let queen = packages().into_iter().find(|package| package.name == "queen").expect("it is in the workspace");
     let may_import = ["api/", "api.rs:", "queen.rs:"].map(|path| format!("crates/queen/src/{path}"));
     // The bare word also matches grouped imports, such as `crate::{api, events}`.
-    let mut wrong = named_in(&queen, &["api"]);
-    wrong.retain(|place| !may_import.iter().any(|path| place.starts_with(path)));
-    let in_root = wrong.extract_if(.., |place| place.starts_with("crates/queen/src/lib.rs:")).count();
+    let mut violations = uses_of(&queen, &["api"]);
+    violations.retain(|place| !may_import.iter().any(|path| place.starts_with(path)));
+    let in_root = violations.extract_if(.., |place| place.starts_with("crates/queen/src/lib.rs:")).count();
     assert_eq!(in_root, 1, "lib.rs declares the API module, and must not re-export from it");
-    nothing_is_wrong("only the startup code may use the API module", wrong);
+    assert_no_violations("only the startup code may use the API module", violations);
 }
 
 #[test]
 fn the_foragers_keeper_and_executor_do_not_import_each_other() {
     let both = ["keeper", "executor"];
-    let mut wrong = Vec::new();
+    let mut violations = Vec::new();
     for (module, forbidden) in [("keeper", &both[1..]), ("executor", &both[..1]), ("attempt", &both), ("config", &both)]
     {
         let root = file(&format!("crates/forager/src/{module}.rs"));
@@ -181,10 +181,10 @@ fn the_foragers_keeper_and_executor_do_not_import_each_other() {
                 code.contains(&format!("{name}::")) || (code.contains("use crate::") && contains_word(code, name))
             };
             let lines = production_code(file).filter(|(_, code)| forbidden.iter().any(|name| imports(code, name)));
-            wrong.extend(lines.map(|(number, code)| format!("{}:{number}: {code}", file.path)));
+            violations.extend(lines.map(|(number, code)| format!("{}:{number}: {code}", file.path)));
         }
     }
-    nothing_is_wrong("shared types belong in `attempt`, and code that needs both in `runner`", wrong);
+    assert_no_violations("shared types belong in `attempt`, and code that needs both in `runner`", violations);
 }
 
 #[test]
@@ -193,18 +193,21 @@ fn scheduler_modules_import_only_lower_layers() {
     let layers: Vec<&str> =
         root.text.lines().filter_map(|line| line.strip_prefix("//! | `")?.split('`').next()).collect();
     assert_eq!(layers.len(), root.text.matches("\nmod ").count(), "the table in lib.rs lists every module");
-    let mut wrong = Vec::new();
+    let mut violations = Vec::new();
     for file in files().iter().filter(|file| file.is_rust() && !file.path.ends_with("tests.rs")) {
         let module = file.path.strip_prefix("crates/scheduler/src/").and_then(|path| path.split(['/', '.']).next());
         let Some(own) = layers.iter().position(|layer| Some(*layer) == module) else { continue };
         for (number, code) in production_code(file) {
             let is_allowed = |path: &str| layers[..=own].iter().any(|layer| path.starts_with(layer));
             if !code.split("crate::").skip(1).all(is_allowed) {
-                wrong.push(format!("{}:{number}: {code}", file.path));
+                violations.push(format!("{}:{number}: {code}", file.path));
             }
         }
     }
-    nothing_is_wrong("name an item by the module that holds it, and move it down if a lower one needs it", wrong);
+    assert_no_violations(
+        "name an item by the module that holds it, and move it down if a lower one needs it",
+        violations,
+    );
 }
 
 #[test]
@@ -219,11 +222,11 @@ fn only_the_cli_and_chaos_crates_have_a_binary() {
 
 #[test]
 fn dependency_versions_are_set_only_in_the_workspace() {
-    let wrong = packages().into_iter().flat_map(|package| {
+    let violations = packages().into_iter().flat_map(|package| {
         let own = package.dependencies().filter(|(_, value)| value.get("workspace").is_none());
         own.map(|(name, _)| format!("{}: {name}", package.name)).collect::<Vec<_>>()
     });
-    nothing_is_wrong("write NAME.workspace = true", wrong);
+    assert_no_violations("write NAME.workspace = true", violations);
 }
 
 #[test]
@@ -231,7 +234,7 @@ fn every_crate_has_the_workspace_lints() {
     let without = packages().into_iter().filter(|package| {
         package.manifest.get("lints").and_then(|lints| lints.get("workspace")?.as_bool()) != Some(true)
     });
-    nothing_is_wrong("write [lints] workspace = true", without.map(|package| package.name));
+    assert_no_violations("write [lints] workspace = true", without.map(|package| package.name));
 }
 
 #[test]
@@ -240,31 +243,31 @@ fn every_dependency_is_used() {
     let declared = root["workspace"]["dependencies"].as_table().expect("it is a table");
     let packages = packages();
     let unused = declared.keys().filter(|name| !packages.iter().any(|package| depends_on(package, name)));
-    let mut wrong: Vec<String> = unused.map(|name| format!("no crate depends on {name}")).collect();
+    let mut violations: Vec<String> = unused.map(|name| format!("no crate depends on {name}")).collect();
     for package in &packages {
         let unnamed = package.dependencies().filter(|(name, _)| {
             let name = name.replace('-', "_");
             !package.sources().any(|file| file.code().any(|(_, code)| contains_word(code, &name)))
         });
-        wrong.extend(unnamed.map(|(name, _)| format!("{} depends on {name} and does not name it", package.name)));
+        violations.extend(unnamed.map(|(name, _)| format!("{} depends on {name} and does not name it", package.name)));
     }
-    nothing_is_wrong("a dependency has no use", wrong);
+    assert_no_violations("a dependency has no use", violations);
 }
 
 #[test]
 fn no_library_disables_unit_tests_or_doctests_that_it_has() {
-    let mut wrong = Vec::new();
+    let mut violations = Vec::new();
     for package in packages() {
         let disables = |kind| package.manifest.get("lib").and_then(|lib| lib.get(kind)?.as_bool()) == Some(false);
         for file in package.sources().filter(|file| file.path.contains("/src/")) {
             let mut opening_fences = file.text.lines().filter_map(|line| line.split_once(" ```")).step_by(2);
             let has_doctest = opening_fences.any(|(_, language)| ["", "rust", "no_run"].contains(&language));
             if (disables("doctest") && has_doctest) || (disables("test") && file.text.contains("#[cfg(test)]")) {
-                wrong.push(file.path.clone());
+                violations.push(file.path.clone());
             }
         }
     }
-    nothing_is_wrong("its tests are disabled under [lib] in Cargo.toml", wrong);
+    assert_no_violations("its tests are disabled under [lib] in Cargo.toml", violations);
 }
 
 fn depends_on(package: &Package, name: &str) -> bool {
@@ -272,7 +275,7 @@ fn depends_on(package: &Package, name: &str) -> bool {
 }
 
 /// The places where a crate's production code uses one of `names`.
-fn named_in(package: &Package, names: &[&str]) -> Vec<String> {
+fn uses_of(package: &Package, names: &[&str]) -> Vec<String> {
     let sources = package
         .sources()
         .filter(|file| file.path.starts_with(&format!("{}/src/", package.folder)) && !file.path.contains("tests"));

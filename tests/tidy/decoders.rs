@@ -5,13 +5,13 @@
 
 use std::collections::BTreeSet;
 
-use crate::repository::{File, file, files, nothing_is_wrong};
+use crate::repository::{File, assert_no_violations, file, files};
 use crate::scanner::production_code;
 
 const PAGE: &str = "crates/fuzzing/DESIGN.md";
 
 /// Keywords that mark a file as a decoder.
-const WORDS: [&str; 10] = [
+const KEYWORDS: [&str; 10] = [
     "antfarm_binary::decode",
     "serde_json::from_",
     "serde_json::Deserializer::from_",
@@ -54,7 +54,7 @@ fn is_fuzz(file: &File) -> bool {
 
 /// Whether a file's production code decodes anything.
 fn decodes(file: &File) -> bool {
-    production_code(file).any(|(_, code)| WORDS.iter().any(|word| code.contains(word)))
+    production_code(file).any(|(_, code)| KEYWORDS.iter().any(|word| code.contains(word)))
 }
 
 #[test]
@@ -66,32 +66,37 @@ fn every_decoder_is_listed_in_the_decoder_table() {
         is_source && !is_test && !NO_DECODERS.iter().any(|folder| file.path.starts_with(folder)) && decodes(file)
     });
     let missing = decoders.filter(|file| !listed.contains(file.path.trim_start_matches("crates/")));
-    nothing_is_wrong(&format!("a decoder has no row in {PAGE}"), missing.map(|file| file.path.clone()));
+    assert_no_violations(&format!("a decoder has no row in {PAGE}"), missing.map(|file| file.path.clone()));
 }
 
 #[test]
 fn every_file_and_fuzz_target_in_the_decoder_table_exists() {
-    let there: BTreeSet<&str> = files().iter().filter(|file| is_fuzz(file)).flat_map(targets).collect();
-    let mut wrong = Vec::new();
+    let existing: BTreeSet<&str> = files().iter().filter(|file| is_fuzz(file)).flat_map(targets).collect();
+    let mut violations = Vec::new();
     for (path, cell) in rows() {
         if !files().iter().any(|file| file.path.strip_prefix("crates/") == Some(path)) {
-            wrong.push(format!("{path} is not there"));
+            violations.push(format!("{path} is not there"));
         }
-        wrong.extend(quoted(cell).filter(|name| !there.contains(name)).map(|name| format!("{path}: no target {name}")));
+        violations.extend(
+            quoted(cell).filter(|name| !existing.contains(name)).map(|name| format!("{path}: no target {name}")),
+        );
         if quoted(cell).next().is_none() && !cell.starts_with("none: ") {
-            wrong.push(format!("{path} has neither a target nor a reason"));
+            violations.push(format!("{path} has neither a target nor a reason"));
         }
     }
-    nothing_is_wrong(&format!("a row of {PAGE} is not true"), wrong);
+    assert_no_violations(&format!("a row of {PAGE} is not true"), violations);
 }
 
 #[test]
 fn every_fuzz_target_is_listed_in_the_decoder_table() {
     let listed: BTreeSet<&str> = rows().into_iter().flat_map(|(_, cell)| quoted(cell)).collect();
-    let made = files().iter().filter(|file| is_fuzz(file)).flat_map(|file| {
+    let defined = files().iter().filter(|file| is_fuzz(file)).flat_map(|file| {
         let tests = file.text.split("#[test]\nfn ").skip(1);
         tests.filter_map(|test| Some((file.path.as_str(), test.split_once("()")?.0)))
     });
-    let missing = made.filter(|(_, name)| !listed.contains(name));
-    nothing_is_wrong(&format!("a target is missing in {PAGE}"), missing.map(|(path, name)| format!("{path}: {name}")));
+    let missing = defined.filter(|(_, name)| !listed.contains(name));
+    assert_no_violations(
+        &format!("a target is missing in {PAGE}"),
+        missing.map(|(path, name)| format!("{path}: {name}")),
+    );
 }

@@ -1,9 +1,9 @@
 //! Checks the documentation: required pages, links, and that CI runs the README's commands.
 
-use crate::repository::{file, files, nothing_is_wrong, root};
+use crate::repository::{assert_no_violations, file, files, root};
 
 /// Required pages and files.
-const EXPECTED: [&str; 23] = [
+const REQUIRED_FILES: [&str; 23] = [
     ".ci/run",
     "CHANGELOG.md",
     "Cargo.lock",
@@ -30,7 +30,7 @@ const EXPECTED: [&str; 23] = [
 ];
 
 /// The line limit of the architecture page, so that it can be read in one sitting.
-const MOST_LINES_OF_ARCHITECTURE: usize = 200;
+const MAX_ARCHITECTURE_LINES: usize = 200;
 
 /// The lines in a page's fenced blocks that start like a command.
 fn commands(page: &str) -> Vec<&'static str> {
@@ -48,8 +48,8 @@ fn commands(page: &str) -> Vec<&'static str> {
 
 #[test]
 fn every_required_page_exists() {
-    let missing = EXPECTED.iter().filter(|path| !root().join(path).is_file());
-    nothing_is_wrong("it is expected and missing", missing.map(ToString::to_string));
+    let missing = REQUIRED_FILES.iter().filter(|path| !root().join(path).is_file());
+    assert_no_violations("it is expected and missing", missing.map(ToString::to_string));
 }
 
 #[test]
@@ -73,13 +73,13 @@ fn ci_runs_the_test_command_of_the_readme() {
 #[test]
 fn the_architecture_page_is_short() {
     let lines = file("docs/ARCHITECTURE.md").text.lines().count();
-    assert!(lines <= MOST_LINES_OF_ARCHITECTURE, "it has {lines} lines, and {MOST_LINES_OF_ARCHITECTURE} are allowed");
+    assert!(lines <= MAX_ARCHITECTURE_LINES, "it has {lines} lines, and {MAX_ARCHITECTURE_LINES} are allowed");
 }
 
 #[test]
 fn links_between_pages_resolve() {
     let pages = files().iter().filter(|file| file.has_extension("md"));
-    let wrong = pages.flat_map(|page| {
+    let violations = pages.flat_map(|page| {
         let folder = root().join(&page.path);
         let folder = folder.parent().expect("a page stands in a folder").to_owned();
         let links = page.text.split("](").skip(1).filter_map(|rest| rest.split([')', '#', ' ']).next());
@@ -87,7 +87,7 @@ fn links_between_pages_resolve() {
         let broken = inner.filter(move |link| !folder.join(link).exists());
         broken.map(|link| format!("{}: {link}", page.path)).collect::<Vec<_>>()
     });
-    nothing_is_wrong("a link leads nowhere", wrong);
+    assert_no_violations("a link leads nowhere", violations);
 }
 
 /// The names under every `properties` key of a JSON schema.
@@ -111,6 +111,6 @@ fn the_reference_pages_document_every_field_of_a_graph_and_a_manifest() {
         assert!(fields.len() > 5, "{page}: {fields:?}");
         let is_named =
             |field: &String| [format!("`{field}"), format!("{field}:")].iter().any(|form| text.contains(form));
-        nothing_is_wrong(&format!("{page} lacks the field"), fields.into_iter().filter(|field| !is_named(field)));
+        assert_no_violations(&format!("{page} lacks the field"), fields.into_iter().filter(|field| !is_named(field)));
     }
 }

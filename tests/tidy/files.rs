@@ -1,12 +1,12 @@
 //! Rules for every source file.
 
-use crate::repository::{File, files, nothing_is_wrong};
+use crate::repository::{File, assert_no_violations, files};
 
 /// The most lines that a file may have.
-const MOST_LINES: usize = 500;
+const MAX_LINES: usize = 500;
 
 /// Files that may be longer, with their limits. A limit here may only decrease.
-const LONGER: [(&str, usize); 0] = [];
+const LINE_LIMIT_EXCEPTIONS: [(&str, usize); 0] = [];
 
 /// Markers of unfinished work. Each is split, so that this file does not match itself.
 const UNFINISHED: [&str; 5] = [
@@ -22,51 +22,52 @@ const MACHINE_PATHS: [&str; 3] = [concat!("/wo", "rk/"), concat!("/ro", "ot/"), 
 
 #[test]
 fn every_file_starts_with_a_module_comment() {
-    let wrong = files().iter().filter(|file| file.is_rust()).filter(|file| {
+    let violations = files().iter().filter(|file| file.is_rust()).filter(|file| {
         let first = file.text.lines().next().unwrap_or_default();
         !first.starts_with("//! ") || first.len() < "//! A few words.".len()
     });
-    nothing_is_wrong("a file begins with `//! ` and a sentence", wrong.map(|file| file.path.clone()));
+    assert_no_violations("a file begins with `//! ` and a sentence", violations.map(|file| file.path.clone()));
 }
 
 #[test]
 fn no_module_file_is_named_mod_rs() {
-    let wrong = files().iter().filter(|file| file.path.ends_with("/mod.rs"));
-    nothing_is_wrong("write name.rs beside name/", wrong.map(|file| file.path.clone()));
+    let violations = files().iter().filter(|file| file.path.ends_with("/mod.rs"));
+    assert_no_violations("write name.rs beside name/", violations.map(|file| file.path.clone()));
 }
 
 #[test]
 fn no_file_exceeds_the_line_limit() {
     let is_source =
         |file: &&File| file.is_rust() || (file.path.starts_with("dashboard/src/") && !file.path.ends_with(".d.ts"));
-    let wrong = files().iter().filter(is_source).filter_map(|file| {
+    let violations = files().iter().filter(is_source).filter_map(|file| {
         let lines = file.text.lines().count();
-        let allowed = LONGER.iter().find(|(path, _)| *path == file.path).map_or(MOST_LINES, |(_, lines)| *lines);
+        let allowed =
+            LINE_LIMIT_EXCEPTIONS.iter().find(|(path, _)| *path == file.path).map_or(MAX_LINES, |(_, lines)| *lines);
         (lines > allowed).then(|| format!("{} has {lines} lines, and {allowed} are allowed", file.path))
     });
-    nothing_is_wrong("divide it: one concept, one file", wrong);
+    assert_no_violations("divide it: one concept, one file", violations);
 }
 
 #[test]
 fn no_file_has_a_marker_of_unfinished_work() {
-    let wrong = files().iter().filter(|file| file.is_rust()).flat_map(|file| {
+    let violations = files().iter().filter(|file| file.is_rust()).flat_map(|file| {
         let lines = file.text.lines().enumerate();
         lines.filter_map(|(number, line)| {
             let mark = UNFINISHED.iter().find(|mark| line.contains(**mark))?;
             Some(format!("{}:{}: {mark}", file.path, number + 1))
         })
     });
-    nothing_is_wrong("finish it, or open an issue", wrong);
+    assert_no_violations("finish it, or open an issue", violations);
 }
 
 #[test]
 fn no_test_has_a_test_prefix_returns_early_or_sleeps() {
-    let mut wrong = Vec::new();
+    let mut violations = Vec::new();
     for file in files().iter().filter(|file| file.is_rust()) {
         let is_test_file = file.path.starts_with("tests/") || file.path.contains("/tests/");
         let mut in_test = false;
         for (number, code) in file.code() {
-            let mut report = |what: &str| wrong.push(format!("{}:{number}: {what}", file.path));
+            let mut report = |what: &str| violations.push(format!("{}:{number}: {what}", file.path));
             in_test = code.contains("test]") || code.contains("#[tokio::test") || (in_test && code != "}");
             if in_test && code.starts_with("    let ") && code.ends_with("else { return };") {
                 report("a test must not pass by returning early: fail, and mark it as ignored");
@@ -82,7 +83,7 @@ fn no_test_has_a_test_prefix_returns_early_or_sleeps() {
             }
         }
     }
-    nothing_is_wrong("a test is not as tests are here", wrong);
+    assert_no_violations("a test is not as tests are here", violations);
 }
 
 fn is_ignored_without_reason(code: &str) -> bool {
@@ -98,12 +99,12 @@ fn an_ignored_test_must_give_a_needs_or_long_reason() {
 
 #[test]
 fn no_file_has_a_machine_specific_path() {
-    let wrong = files().iter().flat_map(|file| {
+    let violations = files().iter().flat_map(|file| {
         let lines = file.text.lines().enumerate();
         lines.filter_map(|(number, line)| {
             let place = MACHINE_PATHS.iter().find(|place| line.contains(**place))?;
             Some(format!("{}:{}: {place}", file.path, number + 1))
         })
     });
-    nothing_is_wrong("name it relative to the repository", wrong);
+    assert_no_violations("name it relative to the repository", violations);
 }

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use crate::repository::{file, files, nothing_is_wrong};
+use crate::repository::{assert_no_violations, file, files};
 
 const PAGE: &str = "docs/incidents.md";
 
 /// The maximum number of rows that may give a reason instead of a test.
-const MOST_WITHOUT_A_TEST: usize = 10;
+const MAX_WITHOUT_A_TEST: usize = 10;
 
 /// The incident and the tests of each row.
 fn rows() -> Vec<(&'static str, &'static str)> {
@@ -20,13 +20,13 @@ fn rows() -> Vec<(&'static str, &'static str)> {
 }
 
 /// The tests that a row names, as pairs of a file and a function.
-fn tests(shown_by: &'static str) -> Vec<(&'static str, &'static str)> {
-    let quoted: Vec<&str> = shown_by.split('`').skip(1).step_by(2).collect();
+fn tests(cell: &'static str) -> Vec<(&'static str, &'static str)> {
+    let quoted: Vec<&str> = cell.split('`').skip(1).step_by(2).collect();
     quoted.chunks(2).map(|pair| (pair[0], pair.get(1).copied().unwrap_or_default())).collect()
 }
 
 /// Whether a file has a test of that name.
-fn is_there(path: &str, name: &str) -> bool {
+fn has_test(path: &str, name: &str) -> bool {
     let Some(file) = files().iter().find(|file| file.path == path) else { return false };
     let mut lines = file.text.lines().map(str::trim).peekable();
     while let Some(line) = lines.next() {
@@ -43,9 +43,9 @@ fn is_there(path: &str, name: &str) -> bool {
 
 #[test]
 fn every_test_in_the_table_of_incidents_exists() {
-    let named = rows().into_iter().flat_map(|(row, shown_by)| tests(shown_by).into_iter().map(move |test| (row, test)));
-    let missing = named.filter(|(_, (path, name))| !is_there(path, name));
-    nothing_is_wrong("a test is missing", missing.map(|(row, (path, name))| format!("{row}: {path} {name}")));
+    let named = rows().into_iter().flat_map(|(row, cell)| tests(cell).into_iter().map(move |test| (row, test)));
+    let missing = named.filter(|(_, (path, name))| !has_test(path, name));
+    assert_no_violations("a test is missing", missing.map(|(row, (path, name))| format!("{row}: {path} {name}")));
 }
 
 #[test]
@@ -53,8 +53,11 @@ fn every_incident_has_a_test_or_says_which_feature_it_would_need() {
     let rows = rows();
     let incidents: BTreeSet<&str> = rows.iter().map(|(incident, _)| *incident).collect();
     assert!(incidents.len() == rows.len() && rows.len() > 40, "{} rows, {} distinct", rows.len(), incidents.len());
-    let without: Vec<_> = rows.iter().filter(|(_, shown_by)| tests(shown_by).is_empty()).collect();
-    assert!(without.len() <= MOST_WITHOUT_A_TEST, "{without:?}");
-    let unsaid = without.iter().filter(|(_, shown_by)| !shown_by.contains("no test: "));
-    nothing_is_wrong("a row has neither a test nor a reason", unsaid.map(|(incident, _)| (*incident).to_owned()));
+    let without: Vec<_> = rows.iter().filter(|(_, cell)| tests(cell).is_empty()).collect();
+    assert!(without.len() <= MAX_WITHOUT_A_TEST, "{without:?}");
+    let unexplained = without.iter().filter(|(_, cell)| !cell.contains("no test: "));
+    assert_no_violations(
+        "a row has neither a test nor a reason",
+        unexplained.map(|(incident, _)| (*incident).to_owned()),
+    );
 }

@@ -100,9 +100,9 @@ pub(crate) fn packages() -> Vec<Package> {
 }
 
 /// Fails if there are violations, and lists one per line.
-pub(crate) fn nothing_is_wrong(rule: &str, wrong: impl IntoIterator<Item = String>) {
-    let wrong: Vec<String> = wrong.into_iter().collect();
-    assert!(wrong.is_empty(), "{rule}\n  {}", wrong.join("\n  "));
+pub(crate) fn assert_no_violations(rule: &str, violations: impl IntoIterator<Item = String>) {
+    let violations: Vec<String> = violations.into_iter().collect();
+    assert!(violations.is_empty(), "{rule}\n  {}", violations.join("\n  "));
 }
 
 fn collect(folder: &Path, files: &mut Vec<File>) {

@@ -5,10 +5,10 @@ use antfarm_model::{Timing, WallTime};
 use crate::Calendar;
 
 #[test]
-fn cron_expressions() {
+fn accepted_cron_expressions_have_a_next_time() {
     let read =
         |bytes: &[u8]| Calendar::new(&Timing::Cron(str::from_utf8(bytes).ok()?.into()), "Australia/Lord_Howe").ok();
-    antfarm_fuzzing::Target::new(env!("CARGO_MANIFEST_DIR"), "cron_expressions")
+    antfarm_fuzzing::Target::new(env!("CARGO_MANIFEST_DIR"), "accepted_cron_expressions_have_a_next_time")
         .sample("*/15 0-6,22 1,L jan-nov/2 mon-fri")
         .sample("5/20 30 2 15W * 5#2")
         .sample("@weekly")

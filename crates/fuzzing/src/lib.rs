@@ -8,15 +8,15 @@
 //! all targets.
 
 mod choices;
-mod fault;
+mod failure;
 mod measure;
+mod minimize;
 mod mutation;
 #[path = "../../testkit/src/random.rs"]
 #[allow(dead_code, unreachable_pub, unfulfilled_lint_expectations, reason = "testkit exports this file")]
 mod random;
 mod run;
-mod session;
-mod smallest;
+mod settings;
 mod target;
 
 pub use target::Target;

@@ -17,33 +17,33 @@ thread_local! {
 pub(crate) fn peak_bytes<T>(call: impl FnOnce() -> T) -> (Result<T, String>, usize) {
     install_hook(); // installing allocates, which must not count towards the first measured call
     let mut result = None;
-    let counted = allocation_counter::measure(|| result = Some(caught(call)));
+    let counted = allocation_counter::measure(|| result = Some(catch_panic(call)));
     let result = result.expect("the call was made");
     (result, usize::try_from(counted.bytes_max).unwrap_or(usize::MAX))
 }
 
 /// Runs `call`, and returns its result or its panic message.
-pub(crate) fn caught<T>(call: impl FnOnce() -> T) -> Result<T, String> {
+pub(crate) fn catch_panic<T>(call: impl FnOnce() -> T) -> Result<T, String> {
     install_hook();
     QUIET.set(true);
     let result = catch_unwind(AssertUnwindSafe(call));
     QUIET.set(false);
-    result.map_err(|payload| said(payload.as_ref()))
+    result.map_err(|payload| panic_message(payload.as_ref()))
 }
 
 fn install_hook() {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {
-        let usual = take_hook();
+        let default_hook = take_hook();
         set_hook(Box::new(move |panic| {
             if !QUIET.get() {
-                usual(panic);
+                default_hook(panic);
             }
         }));
     });
 }
 
-fn said(payload: &(dyn Any + Send)) -> String {
+fn panic_message(payload: &(dyn Any + Send)) -> String {
     let text = payload.downcast_ref::<String>().map(String::as_str);
     text.or_else(|| payload.downcast_ref::<&str>().copied()).unwrap_or("it said nothing").to_owned()
 }

@@ -6,7 +6,7 @@ use crate::random::Random;
 pub(crate) const MAX_INPUT_BYTES: usize = 64 << 10;
 
 /// Boundary values of integer types.
-const EDGES: [u64; 16] = [
+const BOUNDARY_VALUES: [u64; 16] = [
     0,
     1,
     2,
@@ -26,7 +26,7 @@ const EDGES: [u64; 16] = [
 ];
 
 /// Decimal numbers that overflow common types or have an unusual form.
-const DIGITS: [&str; 12] = [
+const UNUSUAL_DECIMALS: [&str; 12] = [
     "0",
     "-1",
     "-0",
@@ -46,14 +46,14 @@ pub(crate) fn mutated(random: &mut Random, pool: &[Vec<u8>], tokens: &[&str]) ->
     let mut bytes = pool[random.index(pool.len())].clone();
     let mut more = true;
     while more {
-        damage(random, &mut bytes, pool, tokens);
+        mutate_once(random, &mut bytes, pool, tokens);
         bytes.truncate(MAX_INPUT_BYTES);
         more = random.once_in(2);
     }
     bytes
 }
 
-fn damage(random: &mut Random, bytes: &mut Vec<u8>, pool: &[Vec<u8>], tokens: &[&str]) {
+fn mutate_once(random: &mut Random, bytes: &mut Vec<u8>, pool: &[Vec<u8>], tokens: &[&str]) {
     let length = bytes.len();
     match random.index(14) {
         0 if length > 0 => bytes[random.index(length)] ^= 1 << random.index(8),
@@ -79,8 +79,8 @@ fn damage(random: &mut Random, bytes: &mut Vec<u8>, pool: &[Vec<u8>], tokens: &[
             let piece = bytes[random.range(length)].to_vec();
             insert(random, bytes, &piece);
         }
-        10 => varying_number(random, bytes),
-        11 => digits(random, bytes),
+        10 => overwrite_varint(random, bytes),
+        11 => replace_digits(random, bytes),
         12 => {
             let range = random.range(length);
             bytes[range].reverse();
@@ -105,7 +105,7 @@ fn overwrite_number(random: &mut Random, bytes: &mut [u8]) {
         return;
     }
     let at = random.index(bytes.len() - width + 1);
-    let number = edge(random, bytes.len());
+    let number = boundary_value(random, bytes.len());
     if random.once_in(3) {
         bytes[at..at + width].copy_from_slice(&number.to_be_bytes()[8 - width..]);
     } else {
@@ -114,25 +114,25 @@ fn overwrite_number(random: &mut Random, bytes: &mut [u8]) {
 }
 
 /// Replaces one byte with a boundary value in bincode's varint encoding, which starts with a width marker.
-fn varying_number(random: &mut Random, bytes: &mut Vec<u8>) {
+fn overwrite_varint(random: &mut Random, bytes: &mut Vec<u8>) {
     let at = random.index(bytes.len() + 1);
-    let number = edge(random, bytes.len()).to_le_bytes();
+    let number = boundary_value(random, bytes.len()).to_le_bytes();
     let (mark, width) = random.one_of(&[(251, 2), (252, 4), (253, 8)]);
     let after = (at + 1).min(bytes.len());
     bytes.splice(at..after, std::iter::once(mark).chain(number.into_iter().take(width)));
 }
 
-fn edge(random: &mut Random, length: usize) -> u64 {
-    let near = [random.one_of(&EDGES), length as u64, 1 << random.index(40)];
+fn boundary_value(random: &mut Random, length: usize) -> u64 {
+    let near = [random.one_of(&BOUNDARY_VALUES), length as u64, 1 << random.index(40)];
     random.one_of(&near).wrapping_add(random.one_of(&[0, 0, 1, u64::MAX]))
 }
 
-/// Replaces a run of ASCII digits with one of `DIGITS`.
-fn digits(random: &mut Random, bytes: &mut Vec<u8>) {
+/// Replaces a run of ASCII digits with one of `UNUSUAL_DECIMALS`.
+fn replace_digits(random: &mut Random, bytes: &mut Vec<u8>) {
     let from = random.index(bytes.len());
     let Some(start) = bytes[from..].iter().position(u8::is_ascii_digit).map(|more| from + more) else { return };
     let end = start + bytes[start..].iter().take_while(|byte| byte.is_ascii_digit()).count();
-    bytes.splice(start..end, random.one_of(&DIGITS).bytes());
+    bytes.splice(start..end, random.one_of(&UNUSUAL_DECIMALS).bytes());
 }
 
 /// Repeats a random range: usually a few times, and sometimes up to the maximum input length.

@@ -3,13 +3,13 @@
 use std::path::{Path, PathBuf};
 
 use crate::run::Run;
-use crate::session::Session;
+use crate::settings::Settings;
 
 /// The memory that every decoder may use regardless of its input size, in bytes.
 pub(crate) const ALLOWANCE_BYTES: usize = 64 << 10;
 
 /// The default memory limit per byte of input.
-const USUAL_FACTOR: usize = 2;
+const DEFAULT_FACTOR: usize = 2;
 
 /// Builds a worst-case input with about the given number of elements.
 pub(crate) type Dense = Box<dyn Fn(usize) -> Vec<u8> + Send + Sync>;
@@ -22,7 +22,7 @@ pub struct Target {
     pub(crate) samples: Vec<Vec<u8>>,
     pub(crate) tokens: &'static [&'static str],
     pub(crate) factor: usize,
-    pub(crate) beside: usize,
+    pub(crate) extra_bytes: usize,
     pub(crate) dense: Vec<Dense>,
     pub(crate) repair: Option<fn(&mut Vec<u8>)>,
 }
@@ -35,8 +35,8 @@ impl Target {
             corpus: Path::new(crate_folder).join("tests/corpus").join(name),
             samples: Vec::new(),
             tokens: &[],
-            factor: USUAL_FACTOR,
-            beside: 0,
+            factor: DEFAULT_FACTOR,
+            extra_bytes: 0,
             dense: Vec::new(),
             repair: None,
         }
@@ -69,7 +69,7 @@ impl Target {
 
     /// Lets the decoder use `bytes` more regardless of its input size, for buffers that have their own limit.
     pub fn beside(mut self, bytes: usize) -> Self {
-        self.beside = bytes;
+        self.extra_bytes = bytes;
         self
     }
 
@@ -86,12 +86,12 @@ impl Target {
         self
     }
 
-    /// Fuzzes `decode`, which returns `None` for a refused input. `promises` checks the properties of each decoded
+    /// Fuzzes `decode`, which returns `None` for a refused input. `properties` checks the properties of each decoded
     /// value, and panics on a violation. Only the memory of `decode` is measured.
     ///
     /// # Panics
     /// If the decoder fails on any input. The message includes the minimized input.
-    pub fn run<T>(self, decode: impl Fn(&[u8]) -> Option<T> + Sync, promises: impl Fn(&[u8], T) + Sync) {
-        Run::of(self, Session::from_environment(), &decode, &promises).on_a_small_stack();
+    pub fn run<T>(self, decode: impl Fn(&[u8]) -> Option<T> + Sync, properties: impl Fn(&[u8], T) + Sync) {
+        Run::of(self, Settings::from_environment(), &decode, &properties).on_a_small_stack();
     }
 }

@@ -12,8 +12,8 @@
 mod bounds;
 mod compat;
 mod duplicates;
+mod errors;
 mod expansion;
-mod faults;
 mod fields;
 mod graph;
 mod json;
@@ -38,14 +38,14 @@ mod yaml_scalar;
 
 pub use bounds::{MAX_DEPTH, VALUES_PER_NODE, may_expand};
 pub use compat::{graph, graph_from_tree, graph_with, graph_with_id, parse_ndjson_graph};
-pub use faults::MAX_FAULTS;
+pub use errors::MAX_FAULTS;
 pub use graph::{MAX_RETRIES, expand, read_graph};
 pub use json_string::json_string;
 pub use manifest::{BackoffDocument, ManifestDocument, disconnect_grace};
 pub use options::{Format, ReadOptions};
 pub use read::parse;
 pub use schedule_file::{NextTime, ScheduleFile};
-pub use suggestion::ending as did_you_mean;
+pub use suggestion::did_you_mean;
 pub use tool_limits::{MAX_LIMIT, tool_limits};
 pub use tree::{Key, Position, Tree, Value};
 

@@ -7,13 +7,13 @@ use antfarm_fuzzing::Target;
 use crate::document::{self, Key, ManifestDocument, Tree, Value};
 use crate::{Fault, Graph, InstanceName, Limits, Manifest, Name, Span, WallTime, pointer};
 
-const FOLDER: &str = env!("CARGO_MANIFEST_DIR");
+const CRATE_DIR: &str = env!("CARGO_MANIFEST_DIR");
 
 /// Peak memory factor of a growing `Vec`: the old buffer plus a new one of twice the size.
-const GROWTH: usize = 3;
+const VEC_GROWTH: usize = 3;
 
 /// Memory for all reported errors, with their paths and messages.
-const FAULTS_BYTES: usize = document::MAX_FAULTS * (2 << 10);
+const ERRORS_BYTES: usize = document::MAX_FAULTS * (2 << 10);
 
 /// Memory for the tokens that the YAML parser buffers while it looks up to 1,024 characters ahead for a key's colon.
 const LOOK_AHEAD_BYTES: usize = 640 << 10;
@@ -28,7 +28,7 @@ const GRAPH: &str = r#"{"id": "g", "on_failure": "continue", "on_deadline": "ski
 
 const YAML: &str = "# a graph\nid: g\non_failure: continue\nnodes:\n  - id: fetch\n    tool: 'http'\n    args: {url: \"x\\u00e4\", n: [1, -2.5e3, true, ~]}\n    deadline: 2026-12-01T06:00:00Z\n  - id: fan\n    tool: cpu\n    array:\n      count: 4\n    args: |\n      some\n      text\n  - {id: end, tool: cpu, after: ['fan[3]', fetch]}\n";
 
-const SHARED: &str = "%YAML 1.2\n---\nid: g-{{ d }}\nparams: {d: 'a b', n: 2, m: [{$ref: x}]}\nx-t: &a {tool: !!str t, args: [{$param: m}, {$ref: {$literal: {$ref: y}}}]}\nnodes:\n  a: *a\n  b: {<<: [*a], after: a, array: {count: {$param: n}}}\n---\n";
+const YAML_WITH_ALIASES: &str = "%YAML 1.2\n---\nid: g-{{ d }}\nparams: {d: 'a b', n: 2, m: [{$ref: x}]}\nx-t: &a {tool: !!str t, args: [{$param: m}, {$ref: {$literal: {$ref: y}}}]}\nnodes:\n  a: *a\n  b: {<<: [*a], after: a, array: {count: {$param: n}}}\n---\n";
 
 const NDJSON: &str = "{\"id\": \"g\", \"defaults\": {\"retries\": 1}}\n\n{\"id\": \"a\", \"tool\": \"t\", \"array\": {\"count\": 3}}\r\n{\"id\": \"b\", \"tool\": \"t\", \"args\": {\"$ref\": \"a[2]#/x\"}, \"after\": [\"a\"]}\n";
 
@@ -89,7 +89,7 @@ const TOKENS: &[&str] = &[
 ];
 
 fn graph(bytes: &[u8]) -> Option<Graph> {
-    told(document::graph(bytes, &limits(bytes)))
+    format_and_discard_errors(document::graph(bytes, &limits(bytes)))
 }
 
 /// Uses small limits for input with aliases or parameters, whose expansion would otherwise exceed the memory bound.
@@ -99,86 +99,93 @@ fn limits(bytes: &[u8]) -> Limits {
 }
 
 /// Returns the value, or formats each error and returns `None`.
-fn told<T>(read: Result<T, Vec<Fault>>) -> Option<T> {
-    read.inspect_err(|faults| faults.iter().for_each(|fault| drop(fault.to_string()))).ok()
+fn format_and_discard_errors<T>(read: Result<T, Vec<Fault>>) -> Option<T> {
+    read.inspect_err(|errors| errors.iter().for_each(|error| drop(error.to_string()))).ok()
 }
 
 /// Asserts that a graph keeps its invariants, and round-trips through both JSON and YAML.
-fn is_sound(bytes: &[u8], graph: &Graph) {
+fn assert_round_trips(bytes: &[u8], graph: &Graph) {
     assert_eq!(graph.check_sound(), Ok(()));
     let json = graph.to_json();
     let again = |text: &str| document::graph(text.as_bytes(), &Limits::default());
     assert_eq!(again(&json).as_ref(), Ok(graph), "{json}");
     if let Ok(tree) = document::parse(bytes, &Limits::default()) {
-        let yaml = as_yaml::written(&tree);
+        let yaml = as_yaml::to_yaml(&tree);
         assert_eq!(again(&yaml).as_ref(), Ok(graph), "{yaml}");
     }
 }
 
-fn many(before: &str, element: &str, behind: &str, elements: usize) -> Vec<u8> {
+fn repeated(before: &str, element: &str, behind: &str, elements: usize) -> Vec<u8> {
     format!("{before}{}{behind}", element.repeat(elements)).into()
 }
 
 #[test]
-fn graphs_in_json() {
-    Target::new(FOLDER, "graphs_in_json")
+fn graphs_in_json_round_trip_or_are_refused() {
+    Target::new(CRATE_DIR, "graphs_in_json_round_trip_or_are_refused")
         .sample(GRAPH)
         .tokens(TOKENS)
-        .takes(GROWTH * size_of::<(Key<'_>, Tree<'_>)>() / 2)
-        .beside(FAULTS_BYTES + LOOK_AHEAD_BYTES)
-        .dense(|elements| many("[", "1,", "1]", elements))
-        .dense(|elements| many("{\"id\":\"g\",\"nodes\":{\"a\":{\"tool\":\"t\",\"args\":[", "1,", "1]}}}", elements))
-        .dense(|elements| many("{\"id\":\"g\",\"nodes\":[", "0,", "0]}", elements))
-        .dense(|elements| many("{\"id\":\"g\",\"nodes\":[", "{},", "0]}", elements))
-        .dense(|elements| many("{", "\"\":0,", "\"\":0}", elements))
+        .takes(VEC_GROWTH * size_of::<(Key<'_>, Tree<'_>)>() / 2)
+        .beside(ERRORS_BYTES + LOOK_AHEAD_BYTES)
+        .dense(|elements| repeated("[", "1,", "1]", elements))
+        .dense(|elements| {
+            repeated("{\"id\":\"g\",\"nodes\":{\"a\":{\"tool\":\"t\",\"args\":[", "1,", "1]}}}", elements)
+        })
+        .dense(|elements| repeated("{\"id\":\"g\",\"nodes\":[", "0,", "0]}", elements))
+        .dense(|elements| repeated("{\"id\":\"g\",\"nodes\":[", "{},", "0]}", elements))
+        .dense(|elements| repeated("{", "\"\":0,", "\"\":0}", elements))
         .dense(|elements| {
             let nodes: Vec<String> = (0..elements).map(|number| format!("\"{number:x}\":{{\"tool\":\"t\"}}")).collect();
-            many("{\"id\":\"g\",\"nodes\":{", &nodes.join(","), "}}", 1)
+            repeated("{\"id\":\"g\",\"nodes\":{", &nodes.join(","), "}}", 1)
         })
-        .run(graph, |bytes, graph| is_sound(bytes, &graph));
+        .run(graph, |bytes, graph| assert_round_trips(bytes, &graph));
 }
 
 #[test]
-fn graphs_in_yaml() {
-    Target::new(FOLDER, "graphs_in_yaml")
+fn graphs_in_yaml_round_trip_or_are_refused() {
+    Target::new(CRATE_DIR, "graphs_in_yaml_round_trip_or_are_refused")
         .sample(YAML)
-        .sample(SHARED)
-        .sample(as_yaml::written(&document::parse(GRAPH.as_bytes(), &Limits::default()).expect("it is JSON")))
+        .sample(YAML_WITH_ALIASES)
+        .sample(as_yaml::to_yaml(&document::parse(GRAPH.as_bytes(), &Limits::default()).expect("it is JSON")))
         .tokens(TOKENS)
-        .takes(GROWTH * size_of::<(Key<'_>, Tree<'_>)>() / 2)
-        .beside(FAULTS_BYTES + LOOK_AHEAD_BYTES)
-        .dense(|elements| many("a: [", "1,", "1]", elements))
-        .dense(|elements| many("{", "a,", "a}", elements))
-        .dense(|elements| many("{id: g, nodes: [", "a,", "a]}", elements))
-        .dense(|elements| many("", "- \n", "", elements))
-        .dense(|elements| many("a: ", "[", "", elements))
-        .dense(|elements| many("", "? \n", "", elements))
-        .dense(|elements| many("a: |\n", " x\n", "", elements))
-        .run(graph, |bytes, graph| is_sound(bytes, &graph));
+        .takes(VEC_GROWTH * size_of::<(Key<'_>, Tree<'_>)>() / 2)
+        .beside(ERRORS_BYTES + LOOK_AHEAD_BYTES)
+        .dense(|elements| repeated("a: [", "1,", "1]", elements))
+        .dense(|elements| repeated("{", "a,", "a}", elements))
+        .dense(|elements| repeated("{id: g, nodes: [", "a,", "a]}", elements))
+        .dense(|elements| repeated("", "- \n", "", elements))
+        .dense(|elements| repeated("a: ", "[", "", elements))
+        .dense(|elements| repeated("", "? \n", "", elements))
+        .dense(|elements| repeated("a: |\n", " x\n", "", elements))
+        .run(graph, |bytes, graph| assert_round_trips(bytes, &graph));
 }
 
 #[test]
-fn graphs_in_ndjson() {
-    Target::new(FOLDER, "graphs_in_ndjson")
+fn graphs_in_ndjson_round_trip_or_are_refused() {
+    Target::new(CRATE_DIR, "graphs_in_ndjson_round_trip_or_are_refused")
         .sample(NDJSON)
         .tokens(TOKENS)
-        .takes(GROWTH * size_of::<(Key<'_>, Tree<'_>)>() / 2)
-        .beside(FAULTS_BYTES + LOOK_AHEAD_BYTES)
-        .dense(|elements| many("{\"id\":\"g\"}\n", "0\n", "", elements))
-        .run(|bytes| told(document::parse_ndjson_graph(bytes, &Limits::default())), |_, graph| is_sound(b"", &graph));
+        .takes(VEC_GROWTH * size_of::<(Key<'_>, Tree<'_>)>() / 2)
+        .beside(ERRORS_BYTES + LOOK_AHEAD_BYTES)
+        .dense(|elements| repeated("{\"id\":\"g\"}\n", "0\n", "", elements))
+        .run(
+            |bytes| format_and_discard_errors(document::parse_ndjson_graph(bytes, &Limits::default())),
+            |_, graph| assert_round_trips(b"", &graph),
+        );
 }
 
 #[test]
-fn json_as_both_readers_read_it() {
-    Target::new(FOLDER, "json_as_both_readers_read_it")
+fn parsed_json_keeps_its_values_when_reread_as_yaml() {
+    Target::new(CRATE_DIR, "parsed_json_keeps_its_values_when_reread_as_yaml")
         .sample(GRAPH)
         .sample("[{\"\": [[], {}], \"a b\": \"\\ud83d\\ude00\\/\\u0000\"}, 1E400, -0, 12345678901234567890.10]")
         .tokens(TOKENS)
-        .takes(GROWTH * size_of::<(Key<'_>, Tree<'_>)>() / 2)
-        .beside(FAULTS_BYTES + LOOK_AHEAD_BYTES)
-        .dense(|elements| many("[", "0,", "0]", elements))
+        .takes(VEC_GROWTH * size_of::<(Key<'_>, Tree<'_>)>() / 2)
+        .beside(ERRORS_BYTES + LOOK_AHEAD_BYTES)
+        .dense(|elements| repeated("[", "0,", "0]", elements))
         .run(
-            |bytes| told(document::parse(bytes, &limits(bytes))).map(|tree| as_yaml::written(&tree)),
+            |bytes| {
+                format_and_discard_errors(document::parse(bytes, &limits(bytes))).map(|tree| as_yaml::to_yaml(&tree))
+            },
             |bytes, yaml| {
                 let tree = document::parse(bytes, &Limits::default()).expect("it was read");
                 let again = document::parse(yaml.as_bytes(), &Limits::default()).expect(&yaml);
@@ -203,17 +210,17 @@ fn values(tree: &Tree<'_>) -> String {
 }
 
 #[test]
-fn manifests() {
-    Target::new(FOLDER, "manifests")
+fn manifests_round_trip_or_are_refused() {
+    Target::new(CRATE_DIR, "manifests_round_trip_or_are_refused")
         .sample(r#"{"name": "t", "cost_class": "cpu", "effects": "pure", "timeout": "10m", "retries": 7, "backoff": {"initial": "1s", "factor_percent": 150, "max": "1m"}}"#)
         .sample(r#"{"name": "t", "cost_class": "model"}"#)
-        .takes(GROWTH + 1)
+        .takes(VEC_GROWTH + 1)
         .tokens(&["\"name\"", "\"effects\":", "\"guarded\"", "1ms", "3651d", ":", ",", "{", "}", "\u{200b}"])
-        .dense(|elements| many(r#"{"cost_class": "cpu", "name": "t", "timeout": ""#, "\u{200b}", "\"}", elements))
+        .dense(|elements| repeated(r#"{"cost_class": "cpu", "name": "t", "timeout": ""#, "\u{200b}", "\"}", elements))
         .run(
             |bytes| {
                 let document: ManifestDocument = serde_json::from_slice(bytes).ok()?;
-                told(Manifest::try_from(document))
+                format_and_discard_errors(Manifest::try_from(document))
             },
             |_, manifest| {
                 let json = serde_json::to_string(&ManifestDocument::from(&manifest)).expect("a document is JSON");
@@ -224,17 +231,17 @@ fn manifests() {
 }
 
 #[test]
-fn tool_limits() {
-    Target::new(FOLDER, "tool_limits")
+fn tool_limits_round_trip_or_are_refused() {
+    Target::new(CRATE_DIR, "tool_limits_round_trip_or_are_refused")
         .samples(["4\n5/s\n2", "1000000\n100 per minute\n1", "1\n1 / 1.5h\n1000000"])
         .tokens(&["/", " per ", "ms", "31d", "0", "4294967296", "\u{663}"])
-        .takes(GROWTH + 1)
-        .beside(FAULTS_BYTES)
-        .dense(|elements| many("1\n1/", "\u{200b}", "", elements))
+        .takes(VEC_GROWTH + 1)
+        .beside(ERRORS_BYTES)
+        .dense(|elements| repeated("1\n1/", "\u{200b}", "", elements))
         .run(
             |bytes| {
                 let mut lines = std::str::from_utf8(bytes).ok()?.lines();
-                told(document::tool_limits(lines.next(), lines.next(), lines.next()))
+                format_and_discard_errors(document::tool_limits(lines.next(), lines.next(), lines.next()))
             },
             |_, limits| {
                 let most = limits.max_concurrent.map(|most| most.to_string());
@@ -245,53 +252,59 @@ fn tool_limits() {
 }
 
 #[test]
-fn graphs_with_constraints() {
-    Target::new(FOLDER, "graphs_with_constraints")
+fn accepted_graphs_with_max_parallel_or_requires_pass_the_soundness_check() {
+    Target::new(CRATE_DIR, "accepted_graphs_with_max_parallel_or_requires_pass_the_soundness_check")
         .sample("id: g\nmax_parallel: 2\nnodes:\n  a: {tool: t, requires: {gpu: a100, cuda: '12'}}\n  b: {tool: t}\n")
         .tokens(TOKENS)
-        .takes(GROWTH * size_of::<(Key<'_>, Tree<'_>)>() / 2)
-        .beside(FAULTS_BYTES + LOOK_AHEAD_BYTES)
+        .takes(VEC_GROWTH * size_of::<(Key<'_>, Tree<'_>)>() / 2)
+        .beside(ERRORS_BYTES + LOOK_AHEAD_BYTES)
         .dense(|elements| {
             let node = |number| format!("\"{number:x}\":{{\"tool\":\"t\",\"requires\":{{\"a\":\"{number:x}\"}}}}");
-            many("{\"id\":\"g\",\"nodes\":{", &(0..elements).map(node).collect::<Vec<_>>().join(","), "}}", 1)
+            repeated("{\"id\":\"g\",\"nodes\":{", &(0..elements).map(node).collect::<Vec<_>>().join(","), "}}", 1)
         })
         .run(
-            |bytes| told(document::graph_with(bytes, &limits(bytes), &document::ReadOptions::default())),
+            |bytes| {
+                format_and_discard_errors(document::graph_with(
+                    bytes,
+                    &limits(bytes),
+                    &document::ReadOptions::default(),
+                ))
+            },
             |_, workflow| assert_eq!(workflow.check_sound(), Ok(())),
         );
 }
 
 #[test]
-fn pointer_indexes() {
+fn indexed_pointer_lookups_agree_with_a_scan() {
     let index = |bytes: &[u8]| {
         let (pointer, json) = std::str::from_utf8(bytes).ok()?.split_once('\n')?;
         Some((pointer.to_owned(), json.to_owned(), pointer::PointerIndex::new(json)?))
     };
     let long = "x".repeat(pointer::PointerIndex::SCAN_BYTES);
-    Target::new(FOLDER, "pointer_indexes")
+    Target::new(CRATE_DIR, "indexed_pointer_lookups_agree_with_a_scan")
         .sample(format!("/rows/1/a~1b\n{{\"rows\": [1e308, {{\"a/b\": \"\\ud83d\\ude00\", \"{long}\": null}}]}}"))
         .tokens(TOKENS)
-        .takes(16 * (GROWTH + 1)) // two brackets can need a table of 32 bytes
-        .dense(|elements| many("/1\n[", "0,", "0]", elements))
+        .takes(16 * (VEC_GROWTH + 1)) // two brackets can need a table of 32 bytes
+        .dense(|elements| repeated("/1\n[", "0,", "0]", elements))
         .run(index, |_, (pointer, json, index)| {
             assert_eq!(index.find(&json, &pointer), pointer::find(&json, &pointer));
         });
 }
 
 #[test]
-fn pointers() {
-    let divided = |bytes: &[u8]| {
+fn pointer_lookups_agree_with_serde_json() {
+    let look_up = |bytes: &[u8]| {
         let (pointer, json) = std::str::from_utf8(bytes).ok()?.split_once('\n')?;
         let found = pointer::find(json, pointer)?.to_owned();
         Some((pointer.to_owned(), json.to_owned(), found))
     };
-    Target::new(FOLDER, "pointers")
+    Target::new(CRATE_DIR, "pointer_lookups_agree_with_serde_json")
         .sample("/rows/1/a~1b\n{\"rows\": [10, {\"a/b\": {\"x\": 1.50}}]}")
         .sample("\n[1, {\"\": null}]")
         .tokens(TOKENS)
-        .takes(GROWTH + 1)
-        .dense(|elements| many("/a\n{\"a\":", "[", &"]".repeat(elements), elements))
-        .run(divided, |_, (pointer, json, found)| {
+        .takes(VEC_GROWTH + 1)
+        .dense(|elements| repeated("/a\n{\"a\":", "[", &"]".repeat(elements), elements))
+        .run(look_up, |_, (pointer, json, found)| {
             let Ok(value) = serde_json::from_str::<serde_json::Value>(&json) else { return };
             let found: serde_json::Value = serde_json::from_str(&found).expect("a part of JSON is JSON");
             assert_eq!(value.pointer(&pointer), Some(&found));
@@ -299,24 +312,24 @@ fn pointers() {
 }
 
 #[test]
-fn item_digests() {
+fn item_digests_ignore_surrounding_whitespace() {
     let digest = |bytes: &[u8]| std::str::from_utf8(bytes).ok().map(crate::item_digest);
-    Target::new(FOLDER, "item_digests")
+    Target::new(CRATE_DIR, "item_digests_ignore_surrounding_whitespace")
         .sample(r#"{"rows": [10, {"a/b": "\u00e4"}], "x": null}"#)
         .tokens(TOKENS)
         // Each two-byte element of the input needs a pointer and a length in a growing `Vec`.
-        .takes(8 * GROWTH)
-        .dense(|elements| many("[", "1,", "1]", elements))
+        .takes(8 * VEC_GROWTH)
+        .dense(|elements| repeated("[", "1,", "1]", elements))
         .run(digest, |bytes, found| assert_eq!(digest(&[b" ", bytes, b"\n"].concat()), Some(found)));
 }
 
 #[test]
-fn names_times_and_spans() {
+fn names_times_durations_and_sizes_round_trip_or_are_refused() {
     fn again<T: std::str::FromStr<Err: std::fmt::Display> + ToString + PartialEq>(text: &str) -> Option<bool> {
         let value: T = text.parse().inspect_err(|why: &T::Err| drop(why.to_string())).ok()?;
         Some(value.to_string().parse::<T>().is_ok_and(|again| again == value))
     }
-    Target::new(FOLDER, "names_times_and_spans")
+    Target::new(CRATE_DIR, "names_times_durations_and_sizes_round_trip_or_are_refused")
         .samples(["fan[3]", "a.b-c_D", "2026-12-01T06:00:00.123456789+01:00", "1970-01-01T00:00:00Z", "250ms", "3650d"])
         .samples(["1h 30m", "1.5d", "PT90M", "1.5 GiB", "2026-12-01 06:00 UTC", "Tue, 01 Dec 2026 06:00:00 +0100"])
         .tokens(&[
@@ -331,8 +344,8 @@ fn names_times_and_spans() {
             "z",
             "\u{663}",
         ])
-        .takes(GROWTH + 1)
-        .dense(|elements| many("", "\u{200b}", "", elements))
+        .takes(VEC_GROWTH + 1)
+        .dense(|elements| repeated("", "\u{200b}", "", elements))
         .run(
             |bytes| {
                 let text = std::str::from_utf8(bytes).ok()?;
@@ -354,19 +367,19 @@ fn names_times_and_spans() {
 }
 
 #[test]
-fn schedule_files() {
+fn accepted_schedule_files_rebuild_the_same_graph() {
     let time = crate::ScheduledTime::utc(WallTime(1_796_104_800_000));
     let read = |bytes: &[u8]| {
         let limits = limits(bytes);
-        let file = told(document::ScheduleFile::parse(bytes, &limits, document::Format::Detect))?;
-        told(file.check(&limits, &document::ReadOptions::default(), &|_, _| Ok(time)))
+        let file = format_and_discard_errors(document::ScheduleFile::parse(bytes, &limits, document::Format::Detect))?;
+        format_and_discard_errors(file.check(&limits, &document::ReadOptions::default(), &|_, _| Ok(time)))
     };
-    Target::new(FOLDER, "schedule_files")
+    Target::new(CRATE_DIR, "accepted_schedule_files_rebuild_the_same_graph")
         .sample(format!(r#"{{"id": "s", "every": "1h", "catch_up": "all", "graph": {GRAPH}}}"#))
         .sample("id: s\ncron: '0 2 * * *'\ntimezone: UTC\noverlap: queue\nparams: {n: [1]}\ngraph:\n  params: {n: []}\n  nodes: {a: {tool: t, args: [{$param: n}, '{{ scheduled_date }}']}}\n")
         .tokens(TOKENS)
         // The graph's tree is copied for the sample run.
-        .takes(2 * GROWTH * size_of::<(Key<'_>, Tree<'_>)>() / 2)
-        .beside(2 * FAULTS_BYTES + LOOK_AHEAD_BYTES)
+        .takes(2 * VEC_GROWTH * size_of::<(Key<'_>, Tree<'_>)>() / 2)
+        .beside(2 * ERRORS_BYTES + LOOK_AHEAD_BYTES)
         .run(read, |_, (schedule, workflow)| assert_eq!(schedule.workflow(time, &Limits::default()), Ok(workflow)));
 }

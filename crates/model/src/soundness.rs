@@ -41,7 +41,7 @@ impl GraphDefinition {
             if node.dependencies().any(|of| !self.has(of)) || !list_fits(node) || has_bad_labels {
                 return Err(Unsound::Dependency(no));
             }
-            if !places_exist(node) || !placeholders_fit(node) {
+            if !references_fit(node) || !placeholders_fit(node) {
                 return Err(Unsound::Reference(no));
             }
         }
@@ -79,7 +79,7 @@ impl GraphDefinition {
 }
 
 /// Whether the references are in order and each points to its own placeholder.
-fn places_exist(node: &NodeDefinition) -> bool {
+fn references_fit(node: &NodeDefinition) -> bool {
     let mut end = 0;
     node.args.references.iter().all(|reference| {
         let at = reference.at as usize;
@@ -117,9 +117,9 @@ mod tests {
         document::graph(text.as_bytes(), &Limits::default()).expect("a good graph")
     }
 
-    fn spoilt(spoil: impl FnOnce(&mut Vec<Node>)) -> Result<(), Unsound> {
+    fn check_after(change: impl FnOnce(&mut Vec<Node>)) -> Result<(), Unsound> {
         let mut graph = graph();
-        spoil(&mut graph.nodes);
+        change(&mut graph.nodes);
         graph.check_sound()
     }
 
@@ -131,13 +131,13 @@ mod tests {
     #[test]
     fn each_broken_graph_invariant_yields_its_own_error() {
         let of = |node, index| Dependency { node: NodeNo(node), index };
-        assert_eq!(spoilt(Vec::clear), Err(Unsound::Empty));
-        assert_eq!(spoilt(|nodes| nodes[0].array = Some(0)), Err(Unsound::Empty));
-        assert_eq!(spoilt(|nodes| nodes[0].array = Some(u32::MAX)), Err(Unsound::TooManyInstances));
-        assert_eq!(spoilt(|nodes| nodes[2].after = vec![of(9, None)]), Err(Unsound::Dependency(NodeNo(2))));
-        assert_eq!(spoilt(|nodes| nodes[2].after = vec![of(0, Some(2))]), Err(Unsound::Dependency(NodeNo(2))));
-        assert_eq!(spoilt(|nodes| nodes[1].args.references[1].at = 99), Err(Unsound::Reference(NodeNo(1))));
-        assert_eq!(spoilt(|nodes| nodes[1].args.references[1].at = 1), Err(Unsound::Reference(NodeNo(1))));
-        assert_eq!(spoilt(|nodes| nodes[0].after = vec![of(2, None)]), Err(Unsound::Cycle));
+        assert_eq!(check_after(Vec::clear), Err(Unsound::Empty));
+        assert_eq!(check_after(|nodes| nodes[0].array = Some(0)), Err(Unsound::Empty));
+        assert_eq!(check_after(|nodes| nodes[0].array = Some(u32::MAX)), Err(Unsound::TooManyInstances));
+        assert_eq!(check_after(|nodes| nodes[2].after = vec![of(9, None)]), Err(Unsound::Dependency(NodeNo(2))));
+        assert_eq!(check_after(|nodes| nodes[2].after = vec![of(0, Some(2))]), Err(Unsound::Dependency(NodeNo(2))));
+        assert_eq!(check_after(|nodes| nodes[1].args.references[1].at = 99), Err(Unsound::Reference(NodeNo(1))));
+        assert_eq!(check_after(|nodes| nodes[1].args.references[1].at = 1), Err(Unsound::Reference(NodeNo(1))));
+        assert_eq!(check_after(|nodes| nodes[0].after = vec![of(2, None)]), Err(Unsound::Cycle));
     }
 }

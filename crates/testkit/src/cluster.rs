@@ -7,9 +7,9 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use crate::ports::LATE_QUEEN;
+use crate::ports::JOINING_QUEEN;
 use crate::processes::raise_open_file_limit;
-use crate::wait::PAUSE;
+use crate::wait::POLL_INTERVAL;
 use crate::{
     Answer, Command, Daemon, Finished, Http, Ledger, Ports, Scratch, Turn, binary, keeper_of, kill, print_log_tails,
     resume, seed, sentries_of, wait_until,
@@ -85,15 +85,15 @@ impl Forager {
 
 impl Drop for Forager {
     fn drop(&mut self) {
-        self.daemon.end();
+        self.daemon.kill_if_running();
         keeper_of(&self.data).into_iter().for_each(kill);
         // Resume sentries that the test paused, so that they kill their programs and exit.
         sentries_of(&self.data).into_iter().for_each(resume);
-        for _ in 0..EXIT_TIMEOUT.as_millis() / PAUSE.as_millis() {
+        for _ in 0..EXIT_TIMEOUT.as_millis() / POLL_INTERVAL.as_millis() {
             if sentries_of(&self.data).is_empty() {
                 break;
             }
-            std::thread::sleep(PAUSE);
+            std::thread::sleep(POLL_INTERVAL);
         }
     }
 }
@@ -248,7 +248,7 @@ impl Cluster {
 
     /// Prepares, but neither starts nor adds, a fourth queen that is configured to join the cluster.
     pub fn late_queen(&self) -> Queen {
-        let (id, name) = (LATE_QUEEN, format!("queen-{LATE_QUEEN}"));
+        let (id, name) = (JOINING_QUEEN, format!("queen-{JOINING_QUEEN}"));
         let join = self.queens.iter().map(|queen| self.ports.raft(queen.id));
         let config = config::late_queen(id, join, &self.queen_settings, &self.ports, self.scratch.folder());
         let path = self.scratch.write(&format!("{name}.toml"), &config);
@@ -335,7 +335,7 @@ impl Cluster {
             if unavailable.is_none() || Instant::now() >= deadline {
                 return unavailable.context("no queen answers");
             }
-            std::thread::sleep(PAUSE);
+            std::thread::sleep(POLL_INTERVAL);
         }
     }
 

@@ -153,7 +153,7 @@ impl Running {
                 let (shown, out, err) = (self.shown.clone(), self.stdout(), self.stderr());
                 panic!("`antfarm {shown}` did not exit in time; ANTFARM_SEED={}\n{out}\n{err}", seed());
             }
-            std::thread::sleep(wait::PAUSE);
+            std::thread::sleep(wait::POLL_INTERVAL);
         };
         let took = begun.elapsed();
         let (shown, stdout, stderr) = (self.shown.clone(), self.stdout(), self.stderr());

@@ -116,7 +116,7 @@ impl Daemon {
     }
 
     /// Kills the process, if there is one.
-    pub(crate) fn end(&self) {
+    pub(crate) fn kill_if_running(&self) {
         let _ = self.process.kill(); // it may have exited already
     }
 

@@ -61,7 +61,7 @@ impl Hosts {
     ///
     /// Panics if hosts cannot be created; see [`Hosts::available`].
     pub fn new(names: &[&str]) -> Self {
-        leftovers::sweep();
+        leftovers::remove_orphans();
         Self::build(names).unwrap_or_else(|why| panic!("cannot create hosts: {why:#}"))
     }
 

@@ -26,7 +26,7 @@ const TIMEOUT: Duration = Duration::from_mins(1);
 pub(crate) const MAX_QUEENS: u16 = 3;
 
 /// The id of a queen that is added later. A block has ports for one such queen.
-pub(crate) const LATE_QUEEN: u16 = MAX_QUEENS + 1;
+pub(crate) const JOINING_QUEEN: u16 = MAX_QUEENS + 1;
 
 /// Ports for up to four queens, laid out as for `antfarm dev --base-port`. They are reserved until this is dropped.
 #[derive(Debug)]
@@ -44,7 +44,7 @@ impl Ports {
             let base = FIRST + STRIDE * u16::try_from(block)?;
             let lock = Lock::try_take(&format!("ports-{base}")).context("another test has the block")?;
             let ports = Self { base, _lock: lock };
-            for queen in 1..=LATE_QUEEN {
+            for queen in 1..=JOINING_QUEEN {
                 check_free(ports.http(queen))?;
                 check_free(ports.raft(queen))?;
             }

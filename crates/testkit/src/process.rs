@@ -26,14 +26,14 @@ pub struct Process {
     role: &'static str,
     config: PathBuf,
     /// The number of times that the process was started.
-    lives: AtomicU32,
+    start_count: AtomicU32,
     child: Mutex<Option<Child>>,
 }
 
 impl Process {
     /// Describes a process without starting it. `role` is `queen` or `forager`.
     pub fn new(name: String, role: &'static str, config: PathBuf) -> Self {
-        Self { name, role, config, lives: AtomicU32::new(0), child: Mutex::new(None) }
+        Self { name, role, config, start_count: AtomicU32::new(0), child: Mutex::new(None) }
     }
 
     /// The process's name, such as `queen-1` or `forager-2`.
@@ -48,7 +48,7 @@ impl Process {
 
     /// The number of the current life: 1 after the first start, and 0 before it.
     pub fn life(&self) -> u32 {
-        self.lives.load(Ordering::Acquire)
+        self.start_count.load(Ordering::Acquire)
     }
 
     /// The path of the log file for one life.
@@ -75,7 +75,7 @@ impl Process {
         let started = command.spawn().with_context(|| format!("cannot start {}", self.name))?;
         let pid = started.id().cast_signed();
         *child = Some(started);
-        self.lives.fetch_add(1, Ordering::Release);
+        self.start_count.fetch_add(1, Ordering::Release);
         Ok(pid)
     }
 

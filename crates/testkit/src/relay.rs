@@ -9,7 +9,7 @@ use std::thread::{self, JoinHandle};
 use crate::Http;
 
 /// The size of the copy buffer.
-const PIECE_BYTES: usize = 16 << 10;
+const BUFFER_BYTES: usize = 16 << 10;
 
 /// The end of an HTTP request line.
 const VERSION: &[u8] = b" HTTP/1.1\r\n";
@@ -19,12 +19,12 @@ const VERSION: &[u8] = b" HTTP/1.1\r\n";
 pub struct Relay {
     address: SocketAddr,
     traffic: Arc<Traffic>,
-    accepts: Option<JoinHandle<()>>,
+    accept_thread: Option<JoinHandle<()>>,
 }
 
 #[derive(Debug, Default)]
 struct Traffic {
-    asked: Mutex<Vec<String>>,
+    requests: Mutex<Vec<String>>,
     /// The number of open event streams.
     streams: Mutex<usize>,
     connections: Mutex<Vec<TcpStream>>,
@@ -37,11 +37,11 @@ impl Relay {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("loopback has a free port");
         let address = listener.local_addr().expect("it is bound");
         let traffic = Arc::<Traffic>::default();
-        let accepts = thread::spawn({
+        let accept_thread = thread::spawn({
             let traffic = traffic.clone();
             move || accept(&listener, queen.address(), &traffic)
         });
-        Self { address, traffic, accepts: Some(accepts) }
+        Self { address, traffic, accept_thread: Some(accept_thread) }
     }
 
     /// `http://host:port`.
@@ -51,7 +51,7 @@ impl Relay {
 
     /// The requests so far, each in the form `GET /v1/graphs/nightly`.
     pub fn asked(&self) -> Vec<String> {
-        lock(&self.traffic.asked).clone()
+        lock(&self.traffic.requests).clone()
     }
 
     /// Whether an event stream is open through the relay.
@@ -64,8 +64,8 @@ impl Drop for Relay {
     fn drop(&mut self) {
         self.traffic.is_closed.store(true, Ordering::SeqCst);
         let _ = TcpStream::connect(self.address); // wakes the thread that is blocked in `accept`
-        if let Some(accepts) = self.accepts.take() {
-            let _ = accepts.join(); // any panic has already been printed
+        if let Some(accept_thread) = self.accept_thread.take() {
+            let _ = accept_thread.join(); // any panic has already been printed
         }
         for connection in lock(&self.traffic.connections).drain(..) {
             let _ = connection.shutdown(Shutdown::Both); // it may be closed already
@@ -82,13 +82,13 @@ fn accept(listener: &TcpListener, queen: SocketAddr, traffic: &Arc<Traffic>) {
         let (Ok(client), Ok(queen)) = (client, TcpStream::connect(queen)) else { continue };
         let copy = |stream: &TcpStream| stream.try_clone().expect("a socket can be opened twice");
         lock(&traffic.connections).extend([copy(&client), copy(&queen)]);
-        let (far_client, far_queen, traffic) = (copy(&client), copy(&queen), traffic.clone());
+        let (client_copy, queen_copy, traffic) = (copy(&client), copy(&queen), traffic.clone());
         let wants_events = Arc::<AtomicBool>::default();
         thread::spawn({
             let (traffic, wants_events) = (traffic.clone(), wants_events.clone());
             move || record_requests(client, queen, &traffic, &wants_events)
         });
-        thread::spawn(move || record_streams(far_queen, far_client, &traffic, &wants_events));
+        thread::spawn(move || record_streams(queen_copy, client_copy, &traffic, &wants_events));
     }
 }
 
@@ -98,9 +98,9 @@ fn record_requests(from: TcpStream, to: TcpStream, traffic: &Traffic, wants_even
         for byte in bytes {
             line.push(*byte);
             if line.ends_with(VERSION) {
-                let asked = String::from_utf8_lossy(&line[..line.len() - VERSION.len()]).into_owned();
-                wants_events.store(asked.contains("/v1/events"), Ordering::SeqCst);
-                lock(&traffic.asked).push(asked);
+                let request = String::from_utf8_lossy(&line[..line.len() - VERSION.len()]).into_owned();
+                wants_events.store(request.contains("/v1/events"), Ordering::SeqCst);
+                lock(&traffic.requests).push(request);
             }
             if *byte == b'\n' {
                 line.clear();
@@ -122,12 +122,12 @@ fn record_streams(from: TcpStream, to: TcpStream, traffic: &Traffic, wants_event
     }
 }
 
-/// Copies bytes and passes them to `note` until either stream ends, then closes both.
-fn copy_stream(mut from: TcpStream, mut to: TcpStream, mut note: impl FnMut(&[u8])) {
-    let mut piece = [0; PIECE_BYTES];
-    while let Ok(length @ 1..) = from.read(&mut piece) {
-        note(&piece[..length]);
-        if to.write_all(&piece[..length]).is_err() {
+/// Copies bytes and passes them to `observe` until either stream ends, then closes both.
+fn copy_stream(mut from: TcpStream, mut to: TcpStream, mut observe: impl FnMut(&[u8])) {
+    let mut buffer = [0; BUFFER_BYTES];
+    while let Ok(length @ 1..) = from.read(&mut buffer) {
+        observe(&buffer[..length]);
+        if to.write_all(&buffer[..length]).is_err() {
             break;
         }
     }

@@ -5,19 +5,19 @@ use std::time::{Duration, Instant};
 use crate::seed;
 
 /// The minimum interval between two polls.
-pub(crate) const PAUSE: Duration = Duration::from_millis(10);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Long waits poll less often, to leave the CPU to the processes under test.
-const MAX_PAUSE: Duration = Duration::from_millis(50);
+const MAX_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Polls `look` until it returns `Ok`, and returns the value.
+/// Polls `check` until it returns `Ok`, and returns the value.
 ///
 /// Panics after `within`, with a message that contains `what`, the last error and the seed.
-pub fn wait_until<T>(what: &str, within: Duration, mut look: impl FnMut() -> anyhow::Result<T>) -> T {
+pub fn wait_until<T>(what: &str, within: Duration, mut check: impl FnMut() -> anyhow::Result<T>) -> T {
     let began = Instant::now();
     let deadline = began + within;
     loop {
-        match look() {
+        match check() {
             Ok(found) => return found,
             Err(last) if Instant::now() >= deadline => {
                 panic!(
@@ -25,7 +25,7 @@ pub fn wait_until<T>(what: &str, within: Duration, mut look: impl FnMut() -> any
                     seed()
                 );
             }
-            Err(_) => std::thread::sleep((began.elapsed() / 20).clamp(PAUSE, MAX_PAUSE)),
+            Err(_) => std::thread::sleep((began.elapsed() / 20).clamp(POLL_INTERVAL, MAX_POLL_INTERVAL)),
         }
     }
 }

@@ -7,7 +7,7 @@ use antfarm_testkit::{Command, Http, Ports, Scratch, is_alive, processes_in, sen
 use anyhow::{Context, ensure};
 
 use crate::support::dev_cluster::Dev;
-use crate::support::given::SOON;
+use crate::support::fixtures::SHORT_TIMEOUT;
 
 fn example(file: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples").join(file)
@@ -16,7 +16,7 @@ fn example(file: &str) -> PathBuf {
 #[test]
 fn a_dev_directory_keeps_the_storage_engine_that_it_was_created_with() {
     let dev = Dev::start(&["--engine", "sled"]);
-    let pids = dev.is_up();
+    let pids = dev.wait_until_ready();
     let engine = || {
         std::fs::read_to_string(dev.scratch.path("queen-2/queen.toml"))
             .expect("it exists")
@@ -24,13 +24,13 @@ fn a_dev_directory_keeps_the_storage_engine_that_it_was_created_with() {
     };
     assert!(engine());
     dev.running.interrupt();
-    dev.is_gone(&pids);
+    dev.wait_until_exited(&pids);
     let (base, folder) = (dev.ports.base().to_string(), dev.folder());
     let again = |more: &[&str]| dev.command(&[&["dev", "--base-port", &base, "--dir", &folder], more].concat());
     let refused = again(&["--engine", "segments"]).run().exits(2);
     assert!(refused.stderr.contains("the other storage engine"), "{}", refused.stderr);
     let _running = again(&[]).start();
-    antfarm_testkit::wait_until("the same cluster", crate::support::given::SOON, || {
+    antfarm_testkit::wait_until("the same cluster", crate::support::fixtures::SHORT_TIMEOUT, || {
         dev.command(&["cluster", "status"])
             .run()
             .code
@@ -45,12 +45,12 @@ fn the_shipped_example_runs_to_success_and_leaves_no_process_behind() {
     let (tools, graph) = (example("tools.toml"), example("wordcount.yaml"));
     let (tools, graph) = (tools.to_str().expect("UTF-8"), graph.to_str().expect("UTF-8"));
     let dev = Dev::start_exclusive(&["--tools", tools, "--exec", graph]);
-    let children = dev.is_up();
+    let children = dev.wait_until_ready();
     let Dev { running, scratch, .. } = dev;
     let finished = running.finish().exits(0);
-    let said = format!("{}{}", finished.stdout, finished.stderr);
-    assert!(said.contains("wordcount succeeded"), "{said}");
-    assert!(said.contains(r#""agrees":true"#), "the shards add up to the whole\n{said}");
+    let output = format!("{}{}", finished.stdout, finished.stderr);
+    assert!(output.contains("wordcount succeeded"), "{output}");
+    assert!(output.contains(r#""agrees":true"#), "the shards add up to the whole\n{output}");
     assert!(children.iter().all(|pid| !is_alive(*pid)), "a child outlived it");
     assert_eq!(processes_in(scratch.folder()), Vec::<i32>::new());
 }
@@ -58,7 +58,7 @@ fn the_shipped_example_runs_to_success_and_leaves_no_process_behind() {
 #[test]
 fn dev_runs_daemons_as_direct_children_whose_command_lines_show_their_role() {
     let dev = Dev::start(&[]);
-    dev.is_up();
+    dev.wait_until_ready();
     let lines: Vec<String> = dev.children().into_iter().map(|(_, line)| line).collect();
     assert_eq!(lines.iter().filter(|line| line.starts_with("antfarm queen run")).count(), 3, "{lines:?}");
     assert_eq!(lines.iter().filter(|line| line.starts_with("antfarm forager run")).count(), 3, "{lines:?}");
@@ -67,38 +67,38 @@ fn dev_runs_daemons_as_direct_children_whose_command_lines_show_their_role() {
 #[test]
 fn dev_reports_and_restarts_a_killed_daemon() {
     let dev = Dev::start(&[]);
-    let children = dev.is_up();
+    let children = dev.wait_until_ready();
     let killed =
         dev.children().into_iter().find(|(_, line)| line.starts_with("antfarm queen run")).expect("a queen runs").0;
     antfarm_testkit::kill(killed);
-    wait_until("another child in its place", SOON, || {
+    wait_until("another child in its place", SHORT_TIMEOUT, || {
         let pids: Vec<i32> = dev.children().into_iter().map(|(pid, _)| pid).collect();
         let new = pids.iter().find(|pid| !children.contains(pid)).copied().context("no new child")?;
         ensure!(pids.len() == 6, "there are {}", pids.len());
         Ok(new)
     });
-    let said = format!("{}{}", dev.running.stdout(), dev.running.stderr());
-    assert!(said.contains(&format!("(pid {killed}) was killed by signal 9")), "{said}");
+    let output = format!("{}{}", dev.running.stdout(), dev.running.stderr());
+    assert!(output.contains(&format!("(pid {killed}) was killed by signal 9")), "{output}");
 }
 
 #[test]
 fn ctrl_c_stops_dev_and_all_its_daemons() {
     let dev = Dev::start(&[]);
-    let children = dev.is_up();
+    let children = dev.wait_until_ready();
     dev.running.interrupt();
-    wait_until("the end of it", SOON, || {
+    wait_until("the end of it", SHORT_TIMEOUT, || {
         ensure!(!is_alive(dev.running.pid()), "it runs");
         Ok(())
     });
-    dev.is_gone(&children);
+    dev.wait_until_exited(&children);
 }
 
 #[test]
 fn no_daemon_outlives_a_killed_dev_process() {
     let mut dev = Dev::start(&[]);
-    let children = dev.is_up();
+    let children = dev.wait_until_ready();
     dev.running.kill();
-    dev.is_gone(&children);
+    dev.wait_until_exited(&children);
 }
 
 #[test]
@@ -108,15 +108,15 @@ fn no_program_outlives_a_killed_dev_even_if_its_forager_is_gone() {
     let tools = files.write("tools.toml", tools);
     let graph = files.write("graph.yaml", "id: long\nnodes:\n  a: {tool: sleeper}\n");
     let mut dev = Dev::start_exclusive(&["--no-restart", "--tools", tools.to_str().expect("UTF-8")]);
-    let children = dev.is_up();
+    let children = dev.wait_until_ready();
     let server = Http::at(dev.ports.http(1)).url();
-    wait_until("the graph to be taken", SOON, || {
+    wait_until("the graph to be taken", SHORT_TIMEOUT, || {
         let submit = ["submit", graph.to_str().expect("UTF-8")];
         let submitted = Command::antfarm(submit).env("ANTFARM_SERVER", &server).run();
         ensure!(submitted.code == Some(0), "{}", submitted.stderr);
         Ok(())
     });
-    let name = wait_until("the program to run", SOON, || {
+    let name = wait_until("the program to run", SHORT_TIMEOUT, || {
         let names = ["forager-1", "forager-2", "forager-3"];
         let runs = |name: &&str| !sentries_of(&dev.scratch.path(name).join("data")).is_empty();
         names.into_iter().find(runs).context("no forager has a program")
@@ -124,13 +124,13 @@ fn no_program_outlives_a_killed_dev_even_if_its_forager_is_gone() {
     let its_config = format!("{name}/forager.toml");
     let (forager, _) = dev.children().into_iter().find(|(_, line)| line.contains(&its_config)).expect("it runs");
     antfarm_testkit::kill(forager);
-    wait_until("the end of the forager", SOON, || {
+    wait_until("the end of the forager", SHORT_TIMEOUT, || {
         ensure!(!is_alive(forager), "it runs");
         Ok(())
     });
     assert!(!sentries_of(&dev.scratch.path(name).join("data")).is_empty(), "the program goes on without it");
     dev.running.kill();
-    dev.is_gone(&children);
+    dev.wait_until_exited(&children);
 }
 
 #[test]
@@ -153,9 +153,9 @@ fn a_port_in_use_is_reported_with_a_remedy() {
 #[test]
 fn reusing_a_dev_directory_with_another_base_port_fails_and_names_the_original_port() {
     let dev = Dev::start(&[]);
-    let children = dev.is_up();
+    let children = dev.wait_until_ready();
     dev.running.interrupt();
-    dev.is_gone(&children);
+    dev.wait_until_exited(&children);
     let (base, dir) = (dev.ports.base(), dev.folder());
     let other = (base + 10).to_string();
     let refused = Command::antfarm(["dev", "--dir", &dir, "--base-port", &other]).run().exits(2);

@@ -4,11 +4,11 @@ use antfarm_testkit::{Cluster, Finished, Running, wait_until};
 use anyhow::{Context, ensure};
 use serde_json::{Value, json};
 
-use crate::support::given::GRAPH_WITHIN;
+use crate::support::fixtures::GRAPH_TIMEOUT;
 
 /// Settings that enable drills. With them, load causes no elections, and a fault of 8 s outlasts a failover with a
 /// split vote.
-const ENABLED: &str = r#"
+const DRILL_SETTINGS: &str = r#"
 drills.enabled = true
 lease.ttl = "18s"
 raft.election_timeout_min = "750ms"
@@ -16,16 +16,17 @@ raft.election_timeout_max = "1500ms"
 "#;
 
 /// A script that runs until its file is removed, and records each start.
-const HOLD: &str = r#"file=$(tr -d '"'); echo start >> "$file"; while [ -e "$file" ]; do sleep 0.2; done; echo null"#;
+const WAITING_SCRIPT: &str =
+    r#"file=$(tr -d '"'); echo start >> "$file"; while [ -e "$file" ]; do sleep 0.2; done; echo null"#;
 
 /// A cluster that allows faults, with a user's guarded program running.
 fn busy_cluster() -> Cluster {
-    let cluster = Cluster::spec().foragers(1).script("hold", HOLD).queen_settings(ENABLED).start();
+    let cluster = Cluster::spec().foragers(1).script("hold", WAITING_SCRIPT).queen_settings(DRILL_SETTINGS).start();
     cluster.put_tool("hold", r#"{"cost_class": "io", "effects": "guarded"}"#);
     let file = cluster.scratch().path("held");
     cluster.submit(&json!({"id": "user", "nodes": {"only": {"tool": "hold", "args": file}}}));
-    wait_until("the user's program", GRAPH_WITHIN, || Ok(std::fs::metadata(&file)?));
-    wait_until_fit(&cluster); // the followers may not know of the forager yet
+    wait_until("the user's program", GRAPH_TIMEOUT, || Ok(std::fs::metadata(&file)?));
+    wait_until_healthy(&cluster); // the followers may not know of the forager yet
     cluster
 }
 
@@ -47,7 +48,7 @@ fn statuses(cluster: &Cluster) -> Vec<Value> {
 }
 
 fn wait_for_fault(cluster: &Cluster) {
-    wait_until("a fault", GRAPH_WITHIN, || {
+    wait_until("a fault", GRAPH_TIMEOUT, || {
         statuses(cluster).into_iter().find(|status| status["fault"]["active"] == true).context("none is active")
     });
 }
@@ -61,8 +62,8 @@ fn drill_events(cluster: &Cluster) -> Vec<String> {
         .collect()
 }
 
-fn wait_until_fit(cluster: &Cluster) {
-    wait_until("a healthy cluster without canaries", GRAPH_WITHIN, || {
+fn wait_until_healthy(cluster: &Cluster) {
+    wait_until("a healthy cluster without canaries", GRAPH_TIMEOUT, || {
         let finished = drill(cluster, &["--all", "--dry-run"]).finish();
         ensure!(finished.code == Some(0), "{}", finished.stderr);
         Ok(())
@@ -72,7 +73,7 @@ fn wait_until_fit(cluster: &Cluster) {
 /// Waits until the cluster is healthy enough for the next drill, and checks that only the user's work remains and that
 /// it started once.
 fn assert_untouched(cluster: &Cluster) {
-    wait_until_fit(cluster);
+    wait_until_healthy(cluster);
     for list in ["graphs", "foragers", "tools"] {
         let answer = cluster.get(&format!("/v1/{list}")).expect("a queen responds");
         assert!(answer.status == 200 && !answer.body.contains("drill-"), "{}", answer.body);
@@ -98,7 +99,7 @@ fn a_drill_is_refused_without_confirmation_permission_or_a_healthy_cluster() {
 fn a_drill_is_refused_during_an_alarm() {
     let cluster = Cluster::spec().foragers(1).start();
     cluster.submit(&json!({"id": "stuck", "nodes": {"only": {"tool": "noop", "pin": "nobody"}}}));
-    wait_until("the alarm", GRAPH_WITHIN, || {
+    wait_until("the alarm", GRAPH_TIMEOUT, || {
         ensure!(statuses(&cluster).iter().any(|status| status["alarms"][0]["name"] == "work_unassigned"), "not yet");
         Ok(())
     });
@@ -142,7 +143,7 @@ fn a_concurrent_drill_is_refused_and_ctrl_c_undoes_the_running_drills_fault() {
 fn a_drill_aborts_when_a_queen_fails_that_it_did_not_target() {
     let cluster = busy_cluster();
     let running = drill(&cluster, &["lose-forager", "--yes"]);
-    wait_until("the loss of a canary forager", GRAPH_WITHIN, || {
+    wait_until("the loss of a canary forager", GRAPH_TIMEOUT, || {
         let foragers = cluster.get("/v1/foragers")?.ok()?;
         let is_dead_canary = |one: &Value| one["name"] != "forager-1" && one["state"] == "suspect";
         ensure!(foragers["foragers"].as_array().context("a list")?.iter().any(is_dead_canary), "none is suspect");
@@ -160,7 +161,7 @@ fn a_drill_aborts_when_a_queen_fails_that_it_did_not_target() {
 fn a_drill_of_short_trials_aborts_when_a_forager_stops_sending_heartbeats() {
     let cluster = busy_cluster();
     let running = drill(&cluster, &["transfer", "--trials", "1000", "--yes"]);
-    wait_until("a trial", GRAPH_WITHIN, || {
+    wait_until("a trial", GRAPH_TIMEOUT, || {
         running.stderr().contains("transfer 1/").then_some(()).context("none ended")
     });
     cluster.forager(1).pause();
@@ -175,7 +176,7 @@ fn a_drill_that_expired_while_its_command_was_stopped_reports_no_false_violation
     let running = drill(&cluster, &["lose-follower", "--trials", "100", "--yes"]);
     wait_for_fault(&cluster);
     antfarm_testkit::pause(running.pid());
-    wait_until("the removal of the canary graphs", GRAPH_WITHIN, || {
+    wait_until("the removal of the canary graphs", GRAPH_TIMEOUT, || {
         ensure!(!cluster.get("/v1/graphs")?.ok()?.to_string().contains("drill-"), "some exist");
         Ok(())
     });
@@ -218,7 +219,7 @@ fn the_manual_drill_measures_a_failover_that_the_operator_causes() {
     let cluster = busy_cluster();
     let running = drill(&cluster, &["manual", "--yes"]);
     let prompt = |text: &str| {
-        wait_until(text, GRAPH_WITHIN, || running.stderr().contains(text).then_some(()).context("not yet"));
+        wait_until(text, GRAPH_TIMEOUT, || running.stderr().contains(text).then_some(()).context("not yet"));
     };
     prompt("Cause a fault now");
     let leader = cluster.leader();
@@ -239,7 +240,7 @@ fn killing_a_drill_still_resumes_the_paused_leader_and_removes_the_canaries() {
     let cluster = busy_cluster();
     let leader = cluster.leader();
     let mut running = drill(&cluster, &["pause-leader", "--yes"]);
-    wait_until("the pause", GRAPH_WITHIN, || {
+    wait_until("the pause", GRAPH_TIMEOUT, || {
         let status = std::fs::read_to_string(format!("/proc/{}/status", leader.pid()))?;
         ensure!(status.contains("(stopped)"), "it runs");
         Ok(())

@@ -3,7 +3,7 @@
 use antfarm_testkit::{Cluster, Events};
 use serde_json::{Value, json};
 
-use crate::support::given::{GRAPH_WITHIN, array};
+use crate::support::fixtures::{GRAPH_TIMEOUT, array};
 
 fn ended(event: &Value) -> bool {
     event["finished"] == true
@@ -14,7 +14,7 @@ fn a_reader_resumes_its_stream_on_another_queen() {
     let cluster = Cluster::start();
     let start = cluster.leader().status().expect("it answers")["applied_index"].as_u64().expect("a log index");
     cluster.submit(&array("watched", "sleep", 50, &json!({"ms": 5})));
-    cluster.wait_for_success("watched", GRAPH_WITHIN);
+    cluster.wait_for_success("watched", GRAPH_TIMEOUT);
     let of = |id: u16, after: u64| {
         let events = Events::of_graph_after(cluster.queen(id).http(), "watched", after);
         events.expect("the stream opens")
@@ -38,7 +38,7 @@ fn the_events_command_prints_one_json_document_per_line() {
     let cluster = Cluster::start();
     let start = cluster.leader().status().expect("it answers")["applied_index"].to_string();
     cluster.submit(&array("printed", "noop", 10, &json!({})));
-    cluster.wait_for_success("printed", GRAPH_WITHIN);
+    cluster.wait_for_success("printed", GRAPH_TIMEOUT);
     cluster.agrees();
     let printed = cluster.antfarm(&["events", "--since", &start, "--graph", "printed", "--json"]).exits(0);
     let events: Vec<Value> =

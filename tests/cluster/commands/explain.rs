@@ -4,11 +4,11 @@ use antfarm_testkit::{Cluster, wait_until};
 use anyhow::ensure;
 use serde_json::json;
 
-use crate::support::given::{GRAPH_WITHIN, SOON, array};
+use crate::support::fixtures::{GRAPH_TIMEOUT, SHORT_TIMEOUT, array};
 
 /// The explanation of a node, once it has this reason.
-pub(crate) fn explained(cluster: &Cluster, node: &str, reason: &str) -> String {
-    wait_until(&format!("{node} to be explained as {reason}"), SOON, || {
+pub(crate) fn wait_for_explanation(cluster: &Cluster, node: &str, reason: &str) -> String {
+    wait_until(&format!("{node} to be explained as {reason}"), SHORT_TIMEOUT, || {
         let explained = cluster.antfarm(&["node", "explain", node, "--json"]).exits(0).json();
         ensure!(explained["reason"] == reason, "{explained}");
         Ok(explained["explanation"].to_string())
@@ -31,13 +31,13 @@ fn explain_names_what_a_node_waits_for() {
         "lonely": {"tool": "nowhere"},
         "pinned": {"tool": "rare", "pin": "forager-9"},
     }}));
-    explained(&cluster, "waiting/long", "runs");
-    assert!(explained(&cluster, "waiting/next", "waits_for").contains("long"));
-    explained(&cluster, "waiting/later", "not_before");
-    assert!(explained(&cluster, "waiting/lonely", "no_forager_with_tool").contains("nowhere"));
-    assert!(explained(&cluster, "waiting/pinned", "pin_not_met").contains("forager-9"));
+    wait_for_explanation(&cluster, "waiting/long", "runs");
+    assert!(wait_for_explanation(&cluster, "waiting/next", "waits_for").contains("long"));
+    wait_for_explanation(&cluster, "waiting/later", "not_before");
+    assert!(wait_for_explanation(&cluster, "waiting/lonely", "no_forager_with_tool").contains("nowhere"));
+    assert!(wait_for_explanation(&cluster, "waiting/pinned", "pin_not_met").contains("forager-9"));
     cluster.submit(&array("crowd", "sleep", 3, &json!({"ms": 0})));
-    explained(&cluster, "crowd/each", "no_free_slot");
+    wait_for_explanation(&cluster, "crowd/each", "no_free_slot");
 }
 
 #[test]
@@ -56,7 +56,7 @@ fn without_foragers_a_graph_explains_its_wait_and_runs_once_a_forager_starts() {
     let cluster = Cluster::spec().foragers(1).start();
     cluster.forager(1).stop();
     cluster.submit(&array("patient", "noop", 10, &json!({})));
-    explained(&cluster, "patient/each", "no_forager_with_tool");
+    wait_for_explanation(&cluster, "patient/each", "no_forager_with_tool");
     cluster.forager(1).start();
-    cluster.wait_for_success("patient", GRAPH_WITHIN);
+    cluster.wait_for_success("patient", GRAPH_TIMEOUT);
 }

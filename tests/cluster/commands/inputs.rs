@@ -11,7 +11,7 @@ fn run_on(command: &[&str], name: &str, text: &str) -> Finished {
 }
 
 #[track_caller]
-fn prints(finished: &Finished, expected: &str) {
+fn assert_prints(finished: &Finished, expected: &str) {
     let output = format!("{}{}", finished.stdout, finished.stderr);
     assert!(output.contains(expected), "{expected:?} is not in:\n{output}");
 }
@@ -27,10 +27,10 @@ fn malformed_json_is_reported_with_its_position() {
     for (args, expected) in cases {
         let text = format!(r#"{{"id": "g", "nodes": {{"a": {{"tool": "echo", "args":{args}}}}}}}"#);
         for name in ["graph.json", "graph"] {
-            prints(&run_on(&["check"], name, &text).exits(4), expected);
+            assert_prints(&run_on(&["check"], name, &text).exits(4), expected);
         }
     }
-    prints(&run_on(&["check"], "graph.json", "id: g").exits(4), "if this is YAML, name the file .yaml");
+    assert_prints(&run_on(&["check"], "graph.json", "id: g").exits(4), "if this is YAML, name the file .yaml");
 }
 
 #[test]
@@ -48,8 +48,8 @@ fn an_ambiguous_value_in_a_graph_is_reported_with_its_line() {
     for (field, expected) in cases {
         let text = format!("id: g\nnodes:\n  fetch: {{tool: echo}}\n  load:\n    tool: echo\n    {field}\n");
         let checked = run_on(&["check"], "graph.yaml", &text).exits(4);
-        prints(&checked, &format!("graph.yaml:{}:", text.lines().count()));
-        prints(&checked, expected);
+        assert_prints(&checked, &format!("graph.yaml:{}:", text.lines().count()));
+        assert_prints(&checked, expected);
     }
 }
 
@@ -61,7 +61,7 @@ fn a_queens_configuration_accepts_common_units_and_reports_errors_with_line_numb
     let text = format!("{QUEEN}id = 7\nlimits.graph_bytes = '10 MB'\nretention.finished = '1.5 days'\n");
     let printed = run_on(&["config", "print", "queen", "--config"], "queen.toml", &text).exits(0);
     for expected in ["\"10000000B\"", "\"36h\"", "\"/ants/q\""] {
-        prints(&printed, expected);
+        assert_prints(&printed, expected);
     }
     let cases = [
         ("id = '7'", "line 4: id must be a number"),
@@ -75,7 +75,10 @@ fn a_queens_configuration_accepts_common_units_and_reports_errors_with_line_numb
         ("id = 7\n[lease]\nttk = '20s'", "line 6: lease: unknown field `ttk`"),
     ];
     for (rest, expected) in cases {
-        prints(&run_on(&["config", "check", "queen"], "queen.toml", &format!("{QUEEN}{rest}")).exits(2), expected);
+        assert_prints(
+            &run_on(&["config", "check", "queen"], "queen.toml", &format!("{QUEEN}{rest}")).exits(2),
+            expected,
+        );
     }
 }
 
@@ -88,15 +91,15 @@ fn a_foragers_configuration_expands_home_paths_and_warns_about_missing_programs(
     let printed =
         run(&print, "data_dir = '~/w'\ntools.a.command = ['~/bin/a']\ntools.b = {command = ['./b'], cwd = '~/work'}")
             .exits(0);
-    prints(&printed, "\"/ants/w\"");
-    prints(&printed, "\"/ants/bin/a\"");
-    prints(&printed, "\"/ants/work\"");
-    prints(&run(&check, "data_dir = '~ant/w'").exits(2), "line 3: data_dir: ~ant/w: only ~/ is expanded");
+    assert_prints(&printed, "\"/ants/w\"");
+    assert_prints(&printed, "\"/ants/bin/a\"");
+    assert_prints(&printed, "\"/ants/work\"");
+    assert_prints(&run(&check, "data_dir = '~ant/w'").exits(2), "line 3: data_dir: ~ant/w: only ~/ is expanded");
     let warned = run(&check, "data_dir = 'w'\n[tools.a]\ncommand = ['sort -u']").exits(0);
-    prints(&warned, "warning: line 5: tools.a.command: no program is named \"sort -u\"");
-    prints(&warned, r#"["sort", "-u"]"#);
+    assert_prints(&warned, "warning: line 5: tools.a.command: no program is named \"sort -u\"");
+    assert_prints(&warned, r#"["sort", "-u"]"#);
     let overridden = ["config", "check", "forager", "--set", "slots=2"];
-    prints(&run(&overridden, "\n\ndata_dir = 'w'\nkill_grace = 5").exits(2), "at line 6,");
+    assert_prints(&run(&overridden, "\n\ndata_dir = 'w'\nkill_grace = 5").exits(2), "at line 6,");
 }
 
 #[test]
@@ -111,11 +114,11 @@ fn durations_in_tools_files_and_flags_need_a_unit() {
     let _ = check("'1 hour 30 min'").exits(0);
     for timeout in ["45", "'45'"] {
         let refused = check(timeout).exits(2);
-        prints(&refused, "line 3");
-        prints(&refused, "needs a unit");
+        assert_prints(&refused, "line 3");
+        assert_prints(&refused, "needs a unit");
     }
     let _ = Command::antfarm(["version", "--timeout", "1m30s"]).run().exits(0);
-    prints(&Command::antfarm(["version", "--timeout", "45"]).run().exits(2), "needs a unit, such as 45s");
+    assert_prints(&Command::antfarm(["version", "--timeout", "45"]).run().exits(2), "needs a unit, such as 45s");
 }
 
 const GRAPH: &str = "%YAML 1.2
@@ -152,9 +155,9 @@ fn resubmitting_the_same_parameters_creates_no_new_graph_unless_unique_is_set() 
     let (one, other) = (unique(), unique());
     assert!(one != other && one.starts_with("report-x-2"), "{one}, {other}");
 
-    prints(&submit(&[]).exits(4), "params.date: is required");
-    prints(&submit(&["--param", "date=x", "--param", "copy=1"]).exits(4), "no parameter is named \"copy\"");
-    prints(&submit(&["--param", "date=x", "--param", "date=y"]).exits(2), "given twice");
+    assert_prints(&submit(&[]).exits(4), "params.date: is required");
+    assert_prints(&submit(&["--param", "date=x", "--param", "copy=1"]).exits(4), "no parameter is named \"copy\"");
+    assert_prints(&submit(&["--param", "date=x", "--param", "date=y"]).exits(2), "given twice");
     let _ = Command::antfarm(["check", "-", "--param", "date=x"]).stdin(GRAPH).run().exits(0);
 }
 

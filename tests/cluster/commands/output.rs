@@ -5,7 +5,7 @@ use std::path::Path;
 use antfarm_testkit::{Cluster, Command, Finished, binary};
 use serde_json::json;
 
-use crate::support::given::{SOON, single};
+use crate::support::fixtures::{SHORT_TIMEOUT, single};
 
 /// Runs `antfarm` with its standard output on a pipe whose read end is closed.
 fn into_closed_pipe(cluster: &Cluster, arguments: &str) -> Finished {
@@ -23,7 +23,7 @@ fn a_closed_pipe_changes_neither_the_work_nor_the_exit_status() {
     cluster.scratch().write("failing", "{id: failing, nodes: {only: {tool: fail, retries: 0}}}");
     cluster.scratch().write("invalid", "{id: invalid, nodes: 1}");
     let _ = into_closed_pipe(&cluster, "submit a b").exits(0);
-    cluster.wait_for_success("b", SOON);
+    cluster.wait_for_success("b", SHORT_TIMEOUT);
     for (arguments, status) in [("submit --wait a failing", 1), ("graph wait failing", 1), ("check invalid", 4)] {
         let _ = into_closed_pipe(&cluster, arguments).exits(status);
     }

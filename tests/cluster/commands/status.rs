@@ -4,11 +4,11 @@ use antfarm_testkit::{Cluster, wait_until};
 use anyhow::ensure;
 use serde_json::{Value, json};
 
-use crate::support::given::{GRAPH_WITHIN, SOON, array, single};
+use crate::support::fixtures::{GRAPH_TIMEOUT, SHORT_TIMEOUT, array, single};
 
 /// Waits until `cluster status --all` succeeds: a queen that answers late counts as unreachable.
 fn complete_status(cluster: &Cluster) -> Value {
-    wait_until("all queens to be reachable", SOON, || {
+    wait_until("all queens to be reachable", SHORT_TIMEOUT, || {
         let status = cluster.antfarm(&["cluster", "status", "--all", "--json"]);
         ensure!(status.code == Some(0), "{}", status.stderr);
         Ok(status.json())
@@ -19,7 +19,7 @@ fn complete_status(cluster: &Cluster) -> Value {
 fn all_replicas_converge_to_the_same_state() {
     let cluster = Cluster::start();
     cluster.submit(&array("some", "echo", 100, &json!({"a": 1})));
-    cluster.wait_for_success("some", GRAPH_WITHIN);
+    cluster.wait_for_success("some", GRAPH_TIMEOUT);
     cluster.agrees();
     let status = complete_status(&cluster);
     let members = status["members"].as_array().expect("a list");
@@ -41,7 +41,7 @@ fn a_queen_reports_liveness_and_readiness() {
     for follower in followers {
         follower.kill();
     }
-    wait_until("a queen without peers to say that it is not ready", SOON, || {
+    wait_until("a queen without peers to say that it is not ready", SHORT_TIMEOUT, || {
         let answer = leader.http().get("/readyz")?;
         ensure!(answer.status == 503, "{}", answer.body);
         Ok(())
@@ -58,7 +58,7 @@ fn cluster_status_all_fails_until_every_queen_is_ready() {
     let _ = cluster.antfarm(&["cluster", "status"]).exits(0);
 
     let missing = format!("not all members are ready: queen {} is unreachable", away.id());
-    wait_until("only that queen to be missing", SOON, || {
+    wait_until("only that queen to be missing", SHORT_TIMEOUT, || {
         let status = cluster.antfarm(&["cluster", "status", "--all"]).exits(3);
         ensure!(status.stderr.contains(&missing), "{}", status.stderr);
         Ok(())
@@ -71,7 +71,7 @@ fn cluster_status_all_fails_until_every_queen_is_ready() {
 fn the_leaders_metrics_count_assignments_results_and_syncs() {
     let cluster = Cluster::start();
     cluster.submit(&array("counted", "noop", 40, &json!({})));
-    cluster.wait_for_success("counted", GRAPH_WITHIN);
+    cluster.wait_for_success("counted", GRAPH_TIMEOUT);
     let leader = cluster.leader();
     for (name, least) in [
         ("antfarm_is_leader", 1.0),
@@ -87,7 +87,7 @@ fn the_leaders_metrics_count_assignments_results_and_syncs() {
         ("antfarm_fsync_bytes_total", 100.0),
     ] {
         // A result is counted after it becomes visible.
-        wait_until(name, SOON, || {
+        wait_until(name, SHORT_TIMEOUT, || {
             let value = leader.metric(name)?;
             ensure!(value >= least, "it is {value}");
             Ok(())
@@ -108,7 +108,7 @@ fn foragers_are_listed_and_can_be_drained() {
     };
     assert_eq!((drains("forager-1"), drains("forager-2")), (Some(true), Some(false)), "{listed}");
     cluster.submit(&single("elsewhere", "echo", &json!(1)));
-    cluster.wait_for_success("elsewhere", GRAPH_WITHIN);
+    cluster.wait_for_success("elsewhere", GRAPH_TIMEOUT);
     let attempts = cluster.get("/v1/graphs/elsewhere/nodes/only/attempts").and_then(|answer| answer.ok());
     assert_eq!(attempts.expect("it ran")["attempts"][0]["forager"], "forager-2");
     let _ = cluster.antfarm(&["forager", "undrain", "forager-1"]).exits(0);

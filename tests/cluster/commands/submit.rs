@@ -3,7 +3,7 @@
 use antfarm_testkit::Cluster;
 use serde_json::json;
 
-use crate::support::given::single;
+use crate::support::fixtures::single;
 
 #[test]
 fn a_graph_submitted_twice_exists_once() {

@@ -8,7 +8,7 @@ use anyhow::ensure;
 use serde_json::json;
 
 use crate::support::dev_cluster::Dev;
-use crate::support::given::SOON;
+use crate::support::fixtures::SHORT_TIMEOUT;
 
 #[test]
 #[ignore = "needs sqlite3"]
@@ -18,7 +18,7 @@ fn retrying_the_fixed_etl_example_does_not_load_the_rows_again() {
         fs::copy(example.join(name), copy.path(name)).expect("the file can be copied");
     }
     let dev = Dev::start_exclusive(&["--tools", copy.path("tools.toml").to_str().expect("UTF-8")]);
-    wait_until("the example's tools", SOON, || {
+    wait_until("the example's tools", SHORT_TIMEOUT, || {
         ensure!(dev.running.stderr().contains("tools: "), "{}", dev.running.stderr());
         Ok(())
     });

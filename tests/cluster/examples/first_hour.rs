@@ -9,13 +9,13 @@ use antfarm_testkit::{Command, Ports, Running, Scratch, Turn, wait_until};
 use anyhow::ensure;
 
 use crate::support::dev_cluster::servers;
-use crate::support::given::SOON;
+use crate::support::fixtures::SHORT_TIMEOUT;
 
 /// The time limit for the whole page.
-const WITHIN: Duration = Duration::from_mins(4);
+const PAGE_TIMEOUT: Duration = Duration::from_mins(4);
 
 /// A wildcard in the page's expected output.
-const ANY: char = '…';
+const WILDCARD: char = '…';
 
 /// The kind of a fenced block.
 enum Block {
@@ -42,7 +42,7 @@ impl Reader {
     }
 
     /// Runs a command line, and checks its output against the page.
-    fn types(&mut self, line: &str, expected: &[&str]) {
+    fn run_line(&mut self, line: &str, expected: &[&str]) {
         if line == "^C" {
             let dev = self.dev.take().expect("the first terminal is busy");
             dev.interrupt();
@@ -55,32 +55,32 @@ impl Reader {
         if words[0] == "dev" {
             assert!(self.dev.is_none(), "the first terminal is busy");
             let words = words.into_iter().chain(["--base-port", &base]);
-            let dev = Command::antfarm(words).in_folder(self.scratch.folder()).within(WITHIN).start();
-            wait_until(&format!("what the page says of {line}"), SOON, || {
-                agrees(expected, &format!("{}{}", dev.stdout(), dev.stderr()))
+            let dev = Command::antfarm(words).in_folder(self.scratch.folder()).within(PAGE_TIMEOUT).start();
+            wait_until(&format!("what the page says of {line}"), SHORT_TIMEOUT, || {
+                check_output(expected, &format!("{}{}", dev.stdout(), dev.stderr()))
             });
             self.dev = Some(dev);
             return;
         }
         let command = Command::antfarm(&words).in_folder(self.scratch.folder());
-        let ended = command.env("ANTFARM_SERVER", &servers).within(WITHIN).run();
+        let ended = command.env("ANTFARM_SERVER", &servers).within(PAGE_TIMEOUT).run();
         let printed = format!("{}{}", ended.stdout, ended.stderr);
         assert_ne!(ended.code, Some(2), "{line}\n{printed}");
-        agrees(expected, &printed).unwrap_or_else(|error| panic!("{line}\n{error:#}"));
+        check_output(expected, &printed).unwrap_or_else(|error| panic!("{line}\n{error:#}"));
     }
 }
 
 /// Whether all expected lines are among those that were printed, in their order.
-fn agrees(expected: &[&str], printed: &str) -> anyhow::Result<()> {
+fn check_output(expected: &[&str], printed: &str) -> anyhow::Result<()> {
     let mut lines = printed.lines();
     for line in expected {
-        ensure!(lines.any(|printed| is_like(line, printed)), "{line:?} is not among (the rest of)\n{printed}");
+        ensure!(lines.any(|printed| matches_pattern(line, printed)), "{line:?} is not among (the rest of)\n{printed}");
     }
     Ok(())
 }
 
-fn is_like(expected: &str, printed: &str) -> bool {
-    let mut pieces = expected.split(ANY);
+fn matches_pattern(expected: &str, printed: &str) -> bool {
+    let mut pieces = expected.split(WILDCARD);
     let first = pieces.next().unwrap_or_default();
     let Some(mut rest) = printed.strip_prefix(first) else { return false };
     let mut last = None;
@@ -131,7 +131,7 @@ fn the_first_hour_tutorial_works_as_written() {
                 let mut rest = lines.as_slice();
                 while let [line, behind @ ..] = rest {
                     let printed = behind.iter().position(is_typed).unwrap_or(behind.len());
-                    reader.types(line, &behind[..printed]);
+                    reader.run_line(line, &behind[..printed]);
                     typed += 1;
                     rest = &behind[printed..];
                 }
@@ -143,9 +143,9 @@ fn the_first_hour_tutorial_works_as_written() {
 
 #[test]
 fn an_ellipsis_in_expected_output_matches_any_text() {
-    assert!(is_like("queen-… leads, in term …", "queen-2 leads, in term 3"));
-    assert!(is_like("…poem…", "cat: poem.txt"));
-    assert!(!is_like("queen-… leads", "queen-2 leads, in term 3"));
-    assert!(!is_like("a", "ab"));
-    assert!(agrees(&["b", "a"], "a\nb\n").is_err(), "another order");
+    assert!(matches_pattern("queen-… leads, in term …", "queen-2 leads, in term 3"));
+    assert!(matches_pattern("…poem…", "cat: poem.txt"));
+    assert!(!matches_pattern("queen-… leads", "queen-2 leads, in term 3"));
+    assert!(!matches_pattern("a", "ab"));
+    assert!(check_output(&["b", "a"], "a\nb\n").is_err(), "another order");
 }

@@ -7,7 +7,7 @@ use anyhow::{Context, ensure};
 use serde_json::json;
 
 use crate::support::dev_cluster::Dev;
-use crate::support::given::SOON;
+use crate::support::fixtures::SHORT_TIMEOUT;
 
 fn file(name: &str) -> String {
     format!("{}/../examples/http-batch/{name}", env!("CARGO_MANIFEST_DIR"))
@@ -18,7 +18,7 @@ fn file(name: &str) -> String {
 fn the_http_batch_example_fetches_orders_and_reports_a_failure_without_leaking_the_token() {
     let dev = Dev::start_exclusive(&["--foragers", "1", "--tools", &file("tools.toml")]);
     let server = Command::with_binary(Path::new("python3"), [&file("server.py"), "0"]).start();
-    let api = wait_until("the server and the tools", SOON, || {
+    let api = wait_until("the server and the tools", SHORT_TIMEOUT, || {
         ensure!(dev.running.stderr().contains("tools: "), "{}", dev.running.stderr());
         let printed = server.stdout();
         let url = printed.strip_prefix("listening on ").and_then(|url| url.strip_suffix('\n'));

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use crate::support::dev_cluster::Dev;
-use crate::support::given::GRAPH_WITHIN;
+use crate::support::fixtures::GRAPH_TIMEOUT;
 
 const GRAPH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/map-reduce/graph.yaml");
 
@@ -18,7 +18,7 @@ fn the_map_reduce_example_sums_the_word_counts_of_matching_files() {
     let dir = format!("dir={}/texts", dev.folder());
     for (id, pattern, files, words) in [("some", "pattern=*.md", 3, 5), ("none", "pattern=*.csv", 0, 0)] {
         let submit = dev.command(&["submit", "--wait", "--id", id, "--param", &dir, "--param", pattern, GRAPH]);
-        let _ = submit.within(GRAPH_WITHIN).run().exits(0);
+        let _ = submit.within(GRAPH_TIMEOUT).run().exits(0);
         let total = dev.command(&["graph", "results", id, "total"]).run().exits(0).json();
         assert_eq!(total, json!({"files": files, "words": words}));
     }

@@ -6,10 +6,10 @@ use antfarm_testkit::{Command, Random, Scratch, child_processes, is_alive, kill,
 use anyhow::{Context, ensure};
 use serde_json::json;
 
-use crate::fence::given::{Fences, KEY, text};
+use crate::fence::fixtures::{Fences, KEY, text};
 
 /// The time limit for anything that needs only a few system calls.
-const SOON: Duration = Duration::from_secs(20);
+const SHORT_TIMEOUT: Duration = Duration::from_secs(20);
 
 #[test]
 fn higher_and_equal_fences_pass_and_lower_ones_exit_with_76() {
@@ -114,11 +114,11 @@ fn a_command_with_a_stale_fence_is_refused_without_waiting_for_a_running_newer_o
     let fences = Fences::new();
     let ran = text(fences.scratch.path("ran"));
     let newer = fences.command(9, &[], &["sh", "-c", "echo runs; exec sleep 613"]).start();
-    wait_until("the newer command to run", SOON, || {
+    wait_until("the newer command to run", SHORT_TIMEOUT, || {
         ensure!(newer.stdout() == "runs\n", "it does not");
         Ok(())
     });
-    let stale = fences.command(8, &["--wait", "10m"], &["touch", &ran]).within(SOON).run().exits(76);
+    let stale = fences.command(8, &["--wait", "10m"], &["touch", &ran]).within(SHORT_TIMEOUT).run().exits(76);
     assert!(stale.stderr.contains('9'), "{}", stale.stderr);
     let busy = fences.command(10, &["--wait", "50ms"], &["touch", &ran]).run().exits(75);
     assert!(busy.stderr.contains("50ms") && busy.stderr.contains(KEY), "{}", busy.stderr);
@@ -133,7 +133,7 @@ fn the_lock_is_held_until_the_commands_descendants_exit() {
     // The script changes to the test's directory, because cleanup kills every process that works there.
     let script = r#"cd "$1"; sleep 613 & echo runs; wait"#;
     let mut command = fences.command(5, &[], &["sh", "-c", script, "effect", &fences.dir()]).start();
-    let child = wait_until("the command's child to run", SOON, || {
+    let child = wait_until("the command's child to run", SHORT_TIMEOUT, || {
         ensure!(command.stdout() == "runs\n", "it does not");
         child_processes(command.pid()).pop().context("it has none")
     });

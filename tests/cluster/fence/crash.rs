@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use antfarm_testkit::Random;
 
-use crate::fence::given::{Fences, text};
+use crate::fence::fixtures::{Fences, text};
 
 const ROUNDS: u64 = 60;
 

@@ -12,11 +12,11 @@ use antfarm_testkit::{Cluster, Scratch, binary, wait_until};
 use anyhow::{Context, ensure};
 use serde_json::{Value, json};
 
-use crate::fence::given::text;
+use crate::fence::fixtures::text;
 use crate::fence::recipe::recipe;
 
 /// The time limit for every wait, with slack for a loaded machine.
-const WITHIN: Duration = Duration::from_mins(2);
+const TIMEOUT: Duration = Duration::from_mins(2);
 
 /// A short lease, for tests that wait for it to expire.
 const SHORT_LEASE_MS: u64 = 2_000;
@@ -36,7 +36,7 @@ impl Publishing {
         let scratch = Scratch::new();
         let programs = scratch.path("programs");
         std::fs::create_dir(&programs).expect("it can be made");
-        slow_program(&scratch, &programs.join("antfarm"));
+        write_blocking_wrapper(&scratch, &programs.join("antfarm"));
         let preamble = format!(
             "PATH='{}':$PATH REPORTS='{}'\nexport PATH REPORTS\n",
             programs.display(),
@@ -57,11 +57,11 @@ impl Publishing {
     }
 
     /// Waits until this many attempts have reached the fence check, and returns the newest one's fence.
-    fn standing(&self, attempts: usize) -> String {
-        wait_until(&format!("{attempts} attempts before the fence"), WITHIN, || {
-            let standing = self.lines("standing");
-            ensure!(standing.len() == attempts, "these are: {standing:?}");
-            Ok(standing[attempts - 1].clone())
+    fn wait_at_fence(&self, attempts: usize) -> String {
+        wait_until(&format!("{attempts} attempts before the fence"), TIMEOUT, || {
+            let blocked = self.lines("standing");
+            ensure!(blocked.len() == attempts, "these are: {blocked:?}");
+            Ok(blocked[attempts - 1].clone())
         })
     }
 
@@ -71,8 +71,8 @@ impl Publishing {
     }
 
     /// Waits for `count` fence checks, and returns `FENCE STATUS` for each.
-    fn answers(&self, count: usize) -> Vec<String> {
-        wait_until(&format!("{count} answers of the fence"), WITHIN, || {
+    fn wait_for_checks(&self, count: usize) -> Vec<String> {
+        wait_until(&format!("{count} answers of the fence"), TIMEOUT, || {
             let answers = self.lines("answers");
             ensure!(answers.len() == count, "these came: {answers:?}");
             Ok(answers)
@@ -86,8 +86,8 @@ impl Publishing {
         Ok(found.with_context(|| format!("no attempt {fence} among {attempts:?}"))?.clone())
     }
 
-    fn forager_is(&self, name: &str, wanted: &str) {
-        wait_until(&format!("{name} to be {wanted}"), WITHIN, || {
+    fn wait_for_forager_state(&self, name: &str, wanted: &str) {
+        wait_until(&format!("{name} to be {wanted}"), TIMEOUT, || {
             let forager = self.cluster.get(&format!("/v1/foragers/{name}"))?.ok()?;
             ensure!(forager["state"] == wanted, "it is {}", forager["state"]);
             Ok(())
@@ -95,7 +95,7 @@ impl Publishing {
     }
 
     /// Pauses the forager of an attempt, and returns its name.
-    fn stop_the_forager_of(&self, fence: &str) -> String {
+    fn pause_forager_of(&self, fence: &str) -> String {
         let attempt = self.attempt(fence).expect("it is open");
         let name = attempt["forager"].as_str().expect("it has a forager").to_owned();
         self.cluster.forager_named(&name).pause();
@@ -108,7 +108,7 @@ impl Publishing {
 }
 
 /// Writes a wrapper that blocks before and after it runs the real `antfarm`. Also creates the fence directory.
-fn slow_program(scratch: &Scratch, path: &Path) {
+fn write_blocking_wrapper(scratch: &Scratch, path: &Path) {
     let here = scratch.folder().display();
     let real = binary().display();
     let script = format!(
@@ -131,36 +131,36 @@ fn slow_program(scratch: &Scratch, path: &Path) {
 #[test]
 fn an_attempt_that_outlived_its_lease_is_refused_and_changes_nothing() {
     let publishing = Publishing::start(SHORT_LEASE_MS);
-    let late = publishing.standing(1);
-    let forager = publishing.stop_the_forager_of(&late);
-    let newer = publishing.standing(2);
-    publishing.forager_is(&forager, "lost");
+    let late = publishing.wait_at_fence(1);
+    let forager = publishing.pause_forager_of(&late);
+    let newer = publishing.wait_at_fence(2);
+    publishing.wait_for_forager_state(&forager, "lost");
     publishing.release("before", &newer);
     publishing.release("behind", &newer);
-    publishing.cluster.wait_for_success("news", WITHIN);
+    publishing.cluster.wait_for_success("news", TIMEOUT);
     assert_eq!(publishing.published(), "\"LATE NEWS\"");
 
     publishing.release("before", &late);
     publishing.release("behind", &late);
-    assert_eq!(publishing.answers(2), [format!("{newer} 0"), format!("{late} 76")]);
+    assert_eq!(publishing.wait_for_checks(2), [format!("{newer} 0"), format!("{late} 76")]);
     let left = |fence: &str| publishing.scratch.path(&format!(".next.{fence}")).exists();
     assert_eq!((left(&newer), left(&late)), (false, true), "what the late attempt made was never moved");
     publishing.cluster.forager_named(&forager).resume();
-    publishing.forager_is(&forager, "ready");
+    publishing.wait_for_forager_state(&forager, "ready");
 }
 
 #[test]
 fn a_superseded_attempt_that_the_fence_refuses_is_shown_as_fenced() {
     let publishing = Publishing::start(LONG_LEASE_MS);
-    let late = publishing.standing(1);
-    let forager = publishing.stop_the_forager_of(&late);
-    let newer = publishing.standing(2);
+    let late = publishing.wait_at_fence(1);
+    let forager = publishing.pause_forager_of(&late);
+    let newer = publishing.wait_at_fence(2);
     publishing.release("before", &newer);
-    publishing.answers(1);
+    publishing.wait_for_checks(1);
     publishing.cluster.forager_named(&forager).resume();
     publishing.release("before", &late);
     publishing.release("behind", &late);
-    let closed = wait_until("the late attempt to be closed", WITHIN, || {
+    let closed = wait_until("the late attempt to be closed", TIMEOUT, || {
         let attempt = publishing.attempt(&late)?;
         ensure!(attempt["state"] == "failed", "it is {attempt}");
         Ok(attempt)
@@ -169,6 +169,6 @@ fn a_superseded_attempt_that_the_fence_refuses_is_shown_as_fenced() {
     let message = closed["message"].as_str().expect("a failure has a message");
     assert!(message.contains("refused by the fence") && message.contains(&newer), "{message}");
     publishing.release("behind", &newer);
-    publishing.cluster.wait_for_success("news", WITHIN);
+    publishing.cluster.wait_for_success("news", TIMEOUT);
     assert_eq!(publishing.published(), "\"LATE NEWS\"");
 }

@@ -7,8 +7,8 @@ use std::time::Duration;
 use antfarm_testkit::{Ports, Random, Scratch, wait_until};
 use anyhow::ensure;
 
-use crate::fence::given::text;
-use crate::fence::recipe::{bounded, program, recipe};
+use crate::fence::fixtures::text;
+use crate::fence::recipe::{program, recipe, with_time_limit};
 use crate::fence::store::Store;
 
 const POINTER: &str = "/reports/daily";
@@ -35,13 +35,13 @@ impl Publisher {
     /// Publishes a text that contains `fence`, and returns the exit status and standard error.
     fn publish(&self, url: &str, fence: u64) -> (Option<i32>, String) {
         let file = self.scratch.write(&format!("report-{fence}"), &format!("report of {fence}"));
-        let mut command = bounded("sh".as_ref());
+        let mut command = with_time_limit("sh".as_ref());
         command.arg(&self.script).arg(url).arg(file).env("STORE_CONFIG", &self.config);
         let output = command.env("ANTFARM_FENCE", fence.to_string()).output().expect("there is a shell");
         (output.status.code(), String::from_utf8_lossy(&output.stderr).into_owned())
     }
 
-    fn ends_with(&self, url: &str, fence: u64, code: i32) {
+    fn assert_exit_status(&self, url: &str, fence: u64, code: i32) {
         let (found, message) = self.publish(url, fence);
         assert_eq!(found, Some(code), "{fence}: {message}");
     }
@@ -54,7 +54,7 @@ fn a_lower_fence_publishes_nothing_and_an_equal_fence_may_publish_again() {
     let store = Store::start();
     let url = store.url(POINTER);
     for (fence, code, pointer) in [(5, 0, "5"), (5, 0, "5"), (9, 0, "9"), (8, 76, "9"), (9, 0, "9"), (10, 0, "10")] {
-        publisher.ends_with(&url, fence, code);
+        publisher.assert_exit_status(&url, fence, code);
         let objects = store.objects();
         assert_eq!(objects.text(POINTER).as_deref(), Some(pointer), "after {fence}");
         assert_eq!(objects.text(&format!("{POINTER}.{pointer}")), Some(format!("report of {pointer}")));
@@ -68,8 +68,8 @@ fn a_publisher_rereads_the_pointer_if_another_write_precedes_its_conditional_wri
     let store = Store::start();
     store.objects().put(POINTER, b"3");
     for (other, fence, code, pointer) in [("4", 5, 0, "5"), ("7", 6, 76, "7"), ("8", 8, 0, "8")] {
-        store.objects().overtaken = Some((POINTER.to_owned(), other.to_owned()));
-        publisher.ends_with(&store.url(POINTER), fence, code);
+        store.objects().competing_write = Some((POINTER.to_owned(), other.to_owned()));
+        publisher.assert_exit_status(&store.url(POINTER), fence, code);
         assert_eq!(store.objects().text(POINTER).as_deref(), Some(pointer));
     }
     assert_eq!(store.objects().refused, 3, "each was overtaken");
@@ -80,8 +80,8 @@ fn a_publisher_rereads_the_pointer_if_another_write_precedes_its_conditional_wri
 fn a_publisher_that_loses_the_race_to_create_the_pointer_rereads_it() {
     let publisher = Publisher::new("");
     let store = Store::start();
-    store.objects().overtaken = Some((POINTER.to_owned(), "7".to_owned()));
-    publisher.ends_with(&store.url(POINTER), 6, 76);
+    store.objects().competing_write = Some((POINTER.to_owned(), "7".to_owned()));
+    publisher.assert_exit_status(&store.url(POINTER), 6, 76);
     assert_eq!(store.objects().refused, 1);
 }
 
@@ -90,11 +90,11 @@ fn a_publisher_that_loses_the_race_to_create_the_pointer_rereads_it() {
 fn a_retry_after_a_lost_response_succeeds() {
     let publisher = Publisher::new("");
     let store = Store::start();
-    store.objects().answer_lost = Some(POINTER.to_owned());
-    publisher.ends_with(&store.url(POINTER), 5, 75);
+    store.objects().drop_response_for = Some(POINTER.to_owned());
+    publisher.assert_exit_status(&store.url(POINTER), 5, 75);
     assert_eq!(store.objects().text(POINTER).as_deref(), Some("5"), "the write was taken");
-    publisher.ends_with(&store.url(POINTER), 5, 0);
-    publisher.ends_with(&store.url(POINTER), 4, 76);
+    publisher.assert_exit_status(&store.url(POINTER), 5, 0);
+    publisher.assert_exit_status(&store.url(POINTER), 4, 76);
 }
 
 #[test]
@@ -104,7 +104,7 @@ fn publishing_fails_and_changes_nothing_if_the_pointer_object_holds_no_fence() {
     let store = Store::start();
     for foreign in ["", "five", "-5", "<html></html>"] {
         store.objects().put(POINTER, foreign.as_bytes());
-        publisher.ends_with(&store.url(POINTER), 5, 1);
+        publisher.assert_exit_status(&store.url(POINTER), 5, 1);
         assert_eq!(store.objects().text(POINTER).as_deref(), Some(foreign));
     }
 }
@@ -167,7 +167,7 @@ impl Moto {
 
     /// Sends a request, and returns the response with its headers.
     fn curl(&self, path: &str, arguments: &[&str]) -> String {
-        let mut command = bounded("curl".as_ref());
+        let mut command = with_time_limit("curl".as_ref());
         command.args(["--silent", "--include", "--config"]).arg(self.scratch.path("curl-config"));
         command.args(arguments).arg(format!("{}{path}", self.url));
         let output = command.output().expect("there is curl");
@@ -189,7 +189,7 @@ fn the_object_store_recipe_works_against_the_moto_s3_server() {
     let moto = Moto::start();
     let url = format!("{}{POINTER}", moto.url);
     for (fence, code, pointer) in [(5, 0, "5"), (5, 0, "5"), (9, 0, "9"), (8, 76, "9"), (9, 0, "9"), (10, 0, "10")] {
-        publisher.ends_with(&url, fence, code);
+        publisher.assert_exit_status(&url, fence, code);
         let found = moto.curl(POINTER, &[]);
         assert!(found.ends_with(&format!("\r\n\r\n{pointer}")), "after {fence}: {found}");
         let found = moto.curl(&format!("{POINTER}.{pointer}"), &[]);

@@ -22,7 +22,7 @@ pub(crate) fn program(name: &str) -> PathBuf {
 }
 
 /// A command that runs `program` with a time limit of one minute.
-pub(crate) fn bounded(program: &Path) -> Command {
+pub(crate) fn with_time_limit(program: &Path) -> Command {
     let mut command = Command::new("timeout");
     command.args(["--kill-after=1", "60"]).arg(program);
     command

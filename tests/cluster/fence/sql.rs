@@ -6,7 +6,7 @@ use std::process::Stdio;
 
 use antfarm_testkit::{Random, Scratch};
 
-use crate::fence::recipe::{bounded, program, recipe};
+use crate::fence::recipe::{program, recipe, with_time_limit};
 
 /// How long a statement waits for another process's lock.
 const BUSY_MS: u32 = 30_000;
@@ -44,7 +44,7 @@ impl Database {
 }
 
 fn session(sqlite: &Path, file: &Path, text: &str) -> Vec<String> {
-    let mut command = bounded(sqlite);
+    let mut command = with_time_limit(sqlite);
     command.args(["-batch", "-bail"]).arg(file).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().expect("it can be run");
     let input = format!(".timeout {BUSY_MS}\n.parameter init\n{text}\n");

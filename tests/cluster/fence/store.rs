@@ -10,7 +10,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 /// A client that sends nothing for this long is disconnected.
-const READ_WITHIN: Duration = Duration::from_secs(30);
+const READ_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A store on a free loopback port. It stops on drop.
 pub(crate) struct Store {
@@ -22,7 +22,7 @@ pub(crate) struct Store {
 #[derive(Default)]
 struct Shared {
     objects: Mutex<Objects>,
-    ends: AtomicBool,
+    is_stopping: AtomicBool,
 }
 
 #[derive(Default)]
@@ -33,9 +33,9 @@ pub(crate) struct Objects {
     /// How many writes were refused.
     pub(crate) refused: usize,
     /// A competing write, which is applied right after the next read of its path.
-    pub(crate) overtaken: Option<(String, String)>,
+    pub(crate) competing_write: Option<(String, String)>,
     /// The next write to this path is applied, but its response is dropped.
-    pub(crate) answer_lost: Option<String>,
+    pub(crate) drop_response_for: Option<String>,
 }
 
 struct Request {
@@ -53,7 +53,7 @@ impl Store {
         let of_thread = Arc::clone(&shared);
         let listening = std::thread::spawn(move || {
             for stream in listener.incoming() {
-                if of_thread.ends.load(Ordering::Relaxed) {
+                if of_thread.is_stopping.load(Ordering::Relaxed) {
                     return;
                 }
                 let shared = Arc::clone(&of_thread);
@@ -75,7 +75,7 @@ impl Store {
 
 impl Drop for Store {
     fn drop(&mut self) {
-        self.shared.ends.store(true, Ordering::Relaxed);
+        self.shared.is_stopping.store(true, Ordering::Relaxed);
         let _ = TcpStream::connect(self.address); // wakes the accept loop
         let _ = self.listening.take().map(JoinHandle::join);
     }
@@ -92,10 +92,10 @@ impl Objects {
     }
 
     /// Handles a request, and returns the response's status and body.
-    fn answer(&mut self, request: &Request) -> (&'static str, Option<Vec<u8>>) {
+    fn respond(&mut self, request: &Request) -> (&'static str, Option<Vec<u8>>) {
         let current = self.by_path.get(&request.path).cloned();
         if request.method == "GET" {
-            if let Some((path, body)) = self.overtaken.take_if(|(path, _)| *path == request.path) {
+            if let Some((path, body)) = self.competing_write.take_if(|(path, _)| *path == request.path) {
                 self.put(&path, body.as_bytes());
             }
             return current.map_or(("404 Not Found", None), |body| ("200 OK", Some(body)));
@@ -124,12 +124,12 @@ fn etag(body: &[u8]) -> String {
 }
 
 fn serve(stream: TcpStream, shared: &Shared) {
-    stream.set_read_timeout(Some(READ_WITHIN)).expect("it is not zero");
+    stream.set_read_timeout(Some(READ_TIMEOUT)).expect("it is not zero");
     let mut reader = BufReader::new(stream);
     let Some(request) = read(&mut reader) else { return };
     let mut objects = shared.objects.lock().expect("nobody panicked");
-    let (status, object) = objects.answer(&request);
-    let is_lost = request.method == "PUT" && objects.answer_lost.take_if(|path| *path == request.path).is_some();
+    let (status, object) = objects.respond(&request);
+    let is_lost = request.method == "PUT" && objects.drop_response_for.take_if(|path| *path == request.path).is_some();
     drop(objects);
     if is_lost {
         return;

@@ -4,13 +4,13 @@ use std::time::{Duration, Instant};
 
 use antfarm_testkit::{Cluster, pause, resume, wait_until};
 
-use crate::support::given::SOON;
-use crate::support::hidden::{none_runs, processes, sentry, submit, with_hidden};
+use crate::support::fixtures::SHORT_TIMEOUT;
+use crate::support::forking_program::{ensure_all_exited, processes, sentry, submit, with_forking_program};
 
 const LEASE: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Clone, Copy, PartialEq)]
-enum Guard {
+enum Supervisor {
     Forager,
     Keeper,
     Sentry,
@@ -19,15 +19,15 @@ enum Guard {
 #[test]
 fn each_supervising_process_alone_kills_a_program_after_its_disconnect_grace() {
     std::thread::scope(|scope| {
-        for guard in [Guard::Forager, Guard::Keeper, Guard::Sentry] {
-            scope.spawn(move || check(guard));
+        for supervisor in [Supervisor::Forager, Supervisor::Keeper, Supervisor::Sentry] {
+            scope.spawn(move || check(supervisor));
         }
     });
 }
 
-fn check(awake: Guard) {
+fn check(enforcer: Supervisor) {
     let settings = format!("[lease]\nttl = \"{}s\"\nheartbeat = \"200ms\"\n", LEASE.as_secs());
-    let cluster = with_hidden(Cluster::spec().foragers(1).queen_settings(&settings));
+    let cluster = with_forking_program(Cluster::spec().foragers(1).queen_settings(&settings));
     cluster.put_tool("guarded", r#"{"cost_class": "io", "disconnect_grace": "6s"}"#);
     let submitted_at = Instant::now();
     submit(&cluster, "guarded");
@@ -35,23 +35,23 @@ fn check(awake: Guard) {
     // The next forager process learns the grace from the keeper.
     let forager = cluster.forager(1);
     let incarnation = || anyhow::Ok(cluster.get("/v1/foragers/forager-1")?.ok()?["incarnation"].as_u64());
-    let former = wait_until("the incarnation", SOON, incarnation);
+    let former = wait_until("the incarnation", SHORT_TIMEOUT, incarnation);
     forager.kill_and_restart();
-    wait_until("the takeover", SOON, || {
+    wait_until("the takeover", SHORT_TIMEOUT, || {
         anyhow::ensure!(incarnation()? > former);
         Ok(())
     });
 
-    let guards = [
-        (Guard::Forager, forager.pid()),
-        (Guard::Keeper, forager.keeper()),
-        (Guard::Sentry, sentry(&cluster, pids[0])),
+    let supervisors = [
+        (Supervisor::Forager, forager.pid()),
+        (Supervisor::Keeper, forager.keeper()),
+        (Supervisor::Sentry, sentry(&cluster, pids[0])),
     ];
-    let others = || guards.iter().filter(|(guard, _)| *guard != awake).map(|(_, pid)| *pid);
+    let others = || supervisors.iter().filter(|(supervisor, _)| *supervisor != enforcer).map(|(_, pid)| *pid);
     cluster.queens().iter().for_each(|queen| queen.kill());
     others().for_each(pause);
-    wait_until("the end of the grace", 3 * LEASE + SOON, || none_runs(&pids));
-    assert!(submitted_at.elapsed() > 2 * LEASE, "{awake:?} ignored the grace");
+    wait_until("the end of the grace", 3 * LEASE + SHORT_TIMEOUT, || ensure_all_exited(&pids));
+    assert!(submitted_at.elapsed() > 2 * LEASE, "{enforcer:?} ignored the grace");
     others().filter(|pid| antfarm_testkit::is_alive(*pid)).for_each(resume);
 }
 
@@ -62,7 +62,7 @@ fn disconnect_grace_is_omitted_from_responses_to_old_clients() {
     assert!(cluster.antfarm(&["--json", "tool", "show", "long"]).stdout.contains("disconnect_grace"));
     // Like the 0.1.0 client, testkit does not identify itself.
     for path in ["/v1/tools", "/v1/tools/long"] {
-        let tools = wait_until("the tools", SOON, || cluster.get(path)?.ok()).to_string();
+        let tools = wait_until("the tools", SHORT_TIMEOUT, || cluster.get(path)?.ok()).to_string();
         assert!(tools.contains("\"long\"") && !tools.contains("disconnect_grace"), "{tools}");
     }
 }

@@ -3,7 +3,7 @@
 use antfarm_testkit::{Cluster, wait_until};
 use anyhow::ensure;
 
-use crate::support::given::{GRAPH_WITHIN, append, array};
+use crate::support::fixtures::{GRAPH_TIMEOUT, append, array};
 
 /// The lease is short, because the test waits for it to expire.
 const LEASE_MS: u64 = 2_000;
@@ -20,7 +20,7 @@ const PAUSES: usize = 3;
 const MAX_ROUNDS: usize = 20;
 
 fn wait_for_state(cluster: &Cluster, forager: &str, state: &str) {
-    wait_until(&format!("{forager} to be {state}"), GRAPH_WITHIN, || {
+    wait_until(&format!("{forager} to be {state}"), GRAPH_TIMEOUT, || {
         let record = cluster.get(&format!("/v1/foragers/{forager}"))?.ok()?;
         ensure!(record["state"] == state, "{record}");
         Ok(())
@@ -46,7 +46,7 @@ fn an_attempt_with_a_lower_fence_never_starts_after_one_with_a_higher_fence() {
         paused.pause();
         cluster.submit(&array(&graph, "append", NODES, &append(&ledger, 20)));
         wait_for_state(&cluster, paused.name(), "lost");
-        cluster.wait_for_success(&graph, GRAPH_WITHIN);
+        cluster.wait_for_success(&graph, GRAPH_TIMEOUT);
         paused.resume();
         wait_for_state(&cluster, paused.name(), "ready");
         was_assigned_to(&cluster, &graph, paused.name())

@@ -3,14 +3,14 @@
 use antfarm_testkit::{Cluster, wait_until};
 use anyhow::ensure;
 
-use crate::support::given::SOON;
+use crate::support::fixtures::SHORT_TIMEOUT;
 
 #[test]
 fn a_stopped_forager_has_no_free_slots_and_can_be_filtered_from_the_list_and_removed() {
     let cluster = Cluster::spec().foragers(1).start();
     cluster.agrees();
     assert!(cluster.forager(1).stop().success());
-    wait_until("the goodbye", SOON, || {
+    wait_until("the goodbye", SHORT_TIMEOUT, || {
         let forager = cluster.get("/v1/foragers/forager-1")?.ok()?;
         ensure!(forager["state"] == "stopped" && forager["free_slots"] == 0, "{forager}");
         Ok(())

@@ -3,19 +3,19 @@
 use antfarm_testkit::{Cluster, Forager, wait_until};
 use anyhow::ensure;
 
-use crate::support::given::SOON;
-use crate::support::hidden::{all_run, go, processes, starts, submit, with_hidden};
+use crate::support::fixtures::SHORT_TIMEOUT;
+use crate::support::forking_program::{all_alive, processes, release_programs, starts, submit, with_forking_program};
 
-fn survives(leave: impl Fn(&Forager)) {
-    let cluster = with_hidden(Cluster::spec().foragers(1));
+fn assert_program_survives(stop_forager: impl Fn(&Forager)) {
+    let cluster = with_forking_program(Cluster::spec().foragers(1));
     submit(&cluster, "guarded");
     let pids = processes(&cluster, "guarded");
     let keeper = cluster.forager(1).keeper();
     for _ in 0..2 {
-        leave(cluster.forager(1));
-        assert!(all_run(&pids), "it runs without its forager");
+        stop_forager(cluster.forager(1));
+        assert!(all_alive(&pids), "it runs without its forager");
         cluster.forager(1).start();
-        wait_until("the forager to be back with its work", SOON, || {
+        wait_until("the forager to be back with its work", SHORT_TIMEOUT, || {
             let forager = cluster.get("/v1/foragers/forager-1")?.ok()?;
             ensure!(
                 forager["state"] == "ready" && forager["attempts"].as_array().map(Vec::len) == Some(1),
@@ -26,10 +26,10 @@ fn survives(leave: impl Fn(&Forager)) {
             Ok(())
         });
     }
-    assert!(all_run(&pids));
+    assert!(all_alive(&pids));
     assert_eq!(cluster.forager(1).keeper(), keeper);
-    go(&cluster);
-    cluster.wait_for_success("guarded", SOON);
+    release_programs(&cluster);
+    cluster.wait_for_success("guarded", SHORT_TIMEOUT);
     assert_eq!(starts(&cluster, "guarded"), 1);
     let shown = cluster.antfarm(&["node", "show", "guarded/only", "--json"]).exits(0).json();
     assert_eq!(shown["result"], "done", "{shown}");
@@ -39,12 +39,12 @@ fn survives(leave: impl Fn(&Forager)) {
 
 #[test]
 fn a_guarded_program_survives_a_forager_restart_after_sighup() {
-    survives(|forager| assert!(forager.hang_up().success()));
+    assert_program_survives(|forager| assert!(forager.hang_up().success()));
 }
 
 #[test]
 fn a_guarded_program_survives_a_forager_restart_after_sigkill() {
-    survives(|forager| forager.kill());
+    assert_program_survives(|forager| forager.kill());
 }
 
 #[test]

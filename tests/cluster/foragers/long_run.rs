@@ -5,7 +5,7 @@ use std::time::Duration;
 use antfarm_testkit::{Cluster, wait_until};
 use anyhow::ensure;
 
-use crate::support::given::{GRAPH_WITHIN, append, now_ms, reaches, single};
+use crate::support::fixtures::{GRAPH_TIMEOUT, append, now_ms, single, wait_for_lines};
 
 /// The assignment timeout, as short as a loaded machine allows.
 const ASSIGN_TIMEOUT_MS: u64 = 400;
@@ -21,10 +21,10 @@ fn an_attempt_lasting_fifty_assignment_timeouts_runs_once_through_three_failover
     let cluster = Cluster::spec().default_timeouts().queen_settings(&settings).start();
     let ledger = cluster.ledger();
     cluster.submit(&single("long", "append", &append(&ledger, RUN_MS)));
-    reaches(&ledger, 1);
+    wait_for_lines(&ledger, 1);
     let begun = now_ms();
     for failover in 1..=FAILOVERS {
-        wait_until("the next failover", GRAPH_WITHIN, || {
+        wait_until("the next failover", GRAPH_TIMEOUT, || {
             ensure!(now_ms() >= begun + failover * RUN_MS / (2 * FAILOVERS), "it is not time");
             Ok(())
         });
@@ -34,7 +34,7 @@ fn an_attempt_lasting_fifty_assignment_timeouts_runs_once_through_three_failover
         leader.start();
     }
     assert_eq!(ledger.len(), 1, "it runs");
-    cluster.wait_for_success("long", Duration::from_millis(RUN_MS) + GRAPH_WITHIN);
+    cluster.wait_for_success("long", Duration::from_millis(RUN_MS) + GRAPH_TIMEOUT);
     ledger.each_node_started_exactly_once("long", ["only"]);
     let attempts =
         cluster.get("/v1/graphs/long/nodes/only/attempts").and_then(|answer| answer.ok()).expect("it answers");

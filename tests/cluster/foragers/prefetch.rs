@@ -4,10 +4,10 @@ use antfarm_testkit::{Cluster, wait_until};
 use anyhow::ensure;
 use serde_json::{Value, json};
 
-use crate::support::given::GRAPH_WITHIN;
+use crate::support::fixtures::GRAPH_TIMEOUT;
 
 fn wait_for_forager(cluster: &Cluster, what: &str, holds: impl Fn(&Value) -> bool) {
-    wait_until(what, GRAPH_WITHIN, || {
+    wait_until(what, GRAPH_TIMEOUT, || {
         let forager = cluster.get("/v1/foragers/forager-1")?.ok()?;
         ensure!(holds(&forager), "{forager}");
         Ok(())
@@ -27,7 +27,7 @@ fn short_tasks_are_prefetched_even_after_a_failover_and_long_tasks_are_not() {
         json!({"tool": "sleep", "args": {"ms": 600_000}, "array": {"count": 9}, "deadline": "2100-01-01T00:00:00Z"});
     cluster.submit(&json!({"id": "long", "nodes": {"each": long}}));
     wait_for_forager(&cluster, "the end of the prefetch", |forager| forager["prefetch"] == 0);
-    wait_until("two long tasks", GRAPH_WITHIN, || {
+    wait_until("two long tasks", GRAPH_TIMEOUT, || {
         let nodes = &cluster.graph("long")?["nodes"];
         assert!(nodes["ready"].as_u64() >= Some(7), "{nodes}");
         ensure!(nodes["running"] == 2, "{nodes}");
@@ -46,7 +46,7 @@ fn an_urgent_irrevocable_task_runs_once_while_millions_of_short_tasks_are_queued
         cluster.submit(&json!({"id": "flood", "nodes": {"each": flood}}));
         wait_for_forager(&cluster, "a prefetch", |forager| forager["prefetch"].as_u64() > Some(0));
         cluster.submit(&json!({"id": "urgent", "nodes": {"pay": {"tool": "pay", "deadline": "2100-01-01T00:00:00Z"}}}));
-        cluster.wait_for_success("urgent", GRAPH_WITHIN);
+        cluster.wait_for_success("urgent", GRAPH_TIMEOUT);
         let attempts = cluster.get("/v1/graphs/urgent/nodes/pay/attempts").and_then(|answer| answer.ok());
         assert_eq!(attempts.expect("the leader responds")["attempts"].as_array().map(Vec::len), Some(1), "{settings}");
     }

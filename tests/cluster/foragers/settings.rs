@@ -3,7 +3,7 @@
 use antfarm_testkit::Cluster;
 use serde_json::json;
 
-use crate::support::given::SOON;
+use crate::support::fixtures::SHORT_TIMEOUT;
 
 #[test]
 fn foragers_honor_a_raised_result_limit_even_if_an_assignment_exceeds_the_frame_limit() {
@@ -17,5 +17,5 @@ fn foragers_honor_a_raised_result_limit_even_if_an_assignment_exceeds_the_frame_
         "all": {"tool": "large", "args": {"$ref": "each"}},
     });
     cluster.submit(&json!({"id": "g", "nodes": nodes}));
-    cluster.wait_for_success("g", SOON);
+    cluster.wait_for_success("g", SHORT_TIMEOUT);
 }

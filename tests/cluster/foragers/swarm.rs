@@ -1,6 +1,6 @@
 //! Five hundred foragers survive twenty leader kills, and none of their attempts is reassigned.
 
-mod flock;
+mod pool;
 mod session;
 mod stub;
 
@@ -10,8 +10,8 @@ use antfarm_testkit::{Cluster, wait_until};
 use anyhow::{Context, ensure};
 use serde_json::{Value, json};
 
-use crate::support::given::GRAPH_WITHIN;
-use flock::Flock;
+use crate::support::fixtures::GRAPH_TIMEOUT;
+use pool::StubPool;
 
 /// Foragers with a running attempt. Half of the attempts are guarded and half are pure.
 const BUSY: usize = 500;
@@ -29,9 +29,9 @@ const LEASE: &str = "[lease]\nheartbeat = \"30s\"\nttl = \"2m\"\n";
 const TOOLS: [(&str, &str); 2] = [("hold-guarded", "guarded"), ("hold-pure", "pure")];
 
 /// Waits until a leader with an epoch above `epoch` has adopted every forager.
-fn all_are_adopted_after(flock: &Flock, epoch: u64) {
-    wait_until("all foragers to have a new leader", GRAPH_WITHIN, || {
-        let adopted = flock.adopted_after(epoch);
+fn wait_for_adoption_after(pool: &StubPool, epoch: u64) {
+    wait_until("all foragers to have a new leader", GRAPH_TIMEOUT, || {
+        let adopted = pool.adopted_after(epoch);
         ensure!(adopted == BUSY + IDLE, "{adopted} have");
         Ok(())
     });
@@ -39,7 +39,7 @@ fn all_are_adopted_after(flock: &Flock, epoch: u64) {
 
 /// Waits until a queen leads in an epoch above `epoch`.
 fn leader_after(cluster: &Cluster, epoch: u64) -> u64 {
-    wait_until("a leader in a higher epoch", GRAPH_WITHIN, || {
+    wait_until("a leader in a higher epoch", GRAPH_TIMEOUT, || {
         let epochs = cluster.queens().iter().filter(|queen| queen.leads()).map(antfarm_testkit::Queen::epoch);
         epochs.max().filter(|now| *now > epoch).context("there is none")
     })
@@ -63,12 +63,12 @@ fn five_hundred_foragers_survive_twenty_leader_kills_without_a_reassignment() {
     }
     let addresses: Vec<String> =
         cluster.queens().iter().map(|queen| queen.http().url().replace("http://", "")).collect();
-    let flock = Flock::start(BUSY + IDLE, &addresses, &TOOLS.map(|(tool, _)| tool));
-    all_are_adopted_after(&flock, 0);
+    let pool = StubPool::start(BUSY + IDLE, &addresses, &TOOLS.map(|(tool, _)| tool));
+    wait_for_adoption_after(&pool, 0);
     let node = |tool| json!({"tool": tool, "array": {"count": BUSY / 2}});
     cluster.submit(&json!({"id": "held", "nodes": {"guarded": node(TOOLS[0].0), "pure": node(TOOLS[1].0)}}));
-    wait_until("all of it to run", GRAPH_WITHIN, || {
-        let starts = flock.starts();
+    wait_until("all of it to run", GRAPH_TIMEOUT, || {
+        let starts = pool.starts();
         ensure!(starts.len() == BUSY, "{} run", starts.len());
         Ok(())
     });
@@ -83,16 +83,16 @@ fn five_hundred_foragers_survive_twenty_leader_kills_without_a_reassignment() {
         let next = leader_after(&cluster, epoch);
         // Every other leader is killed while foragers are still reconnecting to it.
         if kill % 2 == 0 {
-            all_are_adopted_after(&flock, epoch);
+            wait_for_adoption_after(&pool, epoch);
             times.push(killed.elapsed().as_millis());
         }
         epoch = next;
     }
-    all_are_adopted_after(&flock, epoch - 1);
+    wait_for_adoption_after(&pool, epoch - 1);
     times.sort_unstable();
     println!("from a kill until all have presented themselves to the next leader, in ms: {times:?}");
 
-    wait_until("all of it to be known as running", GRAPH_WITHIN, || {
+    wait_until("all of it to be known as running", GRAPH_TIMEOUT, || {
         let attempts = attempts(&cluster)?;
         ensure!(attempts.len() == BUSY, "{} are", attempts.len());
         assert!(attempts.iter().all(|attempts| *attempts == 1), "some were given out again: {attempts:?}");
@@ -104,10 +104,10 @@ fn five_hundred_foragers_survive_twenty_leader_kills_without_a_reassignment() {
             metrics.lines().find(|line| line.starts_with("antfarm_reissues_total{") && !line.ends_with(" 0"));
         assert_eq!(reissues, None);
     }
-    flock.finish();
-    cluster.wait_for_success("held", GRAPH_WITHIN);
-    assert!(flock.starts().values().all(|starts| *starts == 1), "{:?}", flock.starts());
-    assert_eq!(flock.mishaps(), Vec::<String>::new());
+    pool.finish();
+    cluster.wait_for_success("held", GRAPH_TIMEOUT);
+    assert!(pool.starts().values().all(|starts| *starts == 1), "{:?}", pool.starts());
+    assert_eq!(pool.violations(), Vec::<String>::new());
     cluster.agrees();
     println!("in all it took {:.1?}", begun.elapsed());
 }

@@ -3,18 +3,18 @@
 use antfarm_testkit::{Cluster, wait_until};
 use anyhow::ensure;
 
-use crate::support::given::{SOON, append, array, reaches};
+use crate::support::fixtures::{SHORT_TIMEOUT, append, array, wait_for_lines};
 
 #[test]
 fn cancelling_stops_running_nodes_and_starts_no_others() {
     let cluster = Cluster::spec().foragers(1).slots(2).start();
     let ledger = cluster.ledger();
     cluster.submit(&array("long", "append", 10, &append(&ledger, 60_000)));
-    reaches(&ledger, 2);
+    wait_for_lines(&ledger, 2);
     let _ = cluster.antfarm(&["graph", "cancel", "long"]).exits(0);
     let waited = cluster.antfarm(&["graph", "wait", "long"]).exits(1);
     assert!(waited.stdout.contains("cancelled"), "{}", waited.stdout);
-    wait_until("every attempt to be closed", SOON, || {
+    wait_until("every attempt to be closed", SHORT_TIMEOUT, || {
         let status = cluster.leader().status()?;
         ensure!(status["open_attempts"] == 0, "{status}");
         Ok(())

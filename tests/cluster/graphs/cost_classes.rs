@@ -3,13 +3,13 @@
 use antfarm_testkit::{Cluster, Events};
 use serde_json::{Value, json};
 
-use crate::support::given::{SOON, array};
+use crate::support::fixtures::{SHORT_TIMEOUT, array};
 
-const FEW: usize = 100;
+const SMALL_GRAPH_NODES: usize = 100;
 
 /// How many assignments the large graph may be ahead by. These were in flight when the small graph was submitted, so
 /// the forager's slots and prefetch bound them.
-const AHEAD: usize = 16;
+const MAX_LEAD: usize = 16;
 
 /// A cluster with a fixed prefetch. An automatic prefetch grows with the machine's speed, and returns attempts when the
 /// machine stalls.
@@ -25,18 +25,18 @@ fn cluster(prefetch: u32) -> Cluster {
 fn a_hundred_model_nodes_get_every_second_assignment_among_a_hundred_thousand_io_instances() {
     let cluster = cluster(8);
     cluster.submit(&array("flood", "sleep", 100_000, &json!({"ms": 0})));
-    get_every_second_assignment(&cluster, &array("few", "think", FEW, &json!({})));
+    assert_assignments_alternate(&cluster, &array("few", "think", SMALL_GRAPH_NODES, &json!({})));
 }
 
 #[test]
 fn a_hundred_io_nodes_get_every_second_assignment_among_a_hundred_thousand_model_instances() {
     let cluster = cluster(0);
     cluster.submit(&array("flood", "think", 100_000, &json!({})));
-    get_every_second_assignment(&cluster, &array("few", "sleep", FEW, &json!({"ms": 0})));
+    assert_assignments_alternate(&cluster, &array("few", "sleep", SMALL_GRAPH_NODES, &json!({"ms": 0})));
 }
 
 /// Submits the small graph, checks that assignments alternate until it ends, and cancels the large graph.
-fn get_every_second_assignment(cluster: &Cluster, few: &Value) {
+fn assert_assignments_alternate(cluster: &Cluster, few: &Value) {
     let leader = cluster.leader().http();
     let now = leader.get("/v1/cluster").and_then(|answer| answer.ok()).expect("it answers");
     let now = now["applied_index"].as_u64().expect("a log index");
@@ -53,16 +53,16 @@ fn get_every_second_assignment(cluster: &Cluster, few: &Value) {
             let count = event["count"].as_u64().map_or(1, |count| usize::try_from(count).expect("a small number"));
             *(if event["graph"] == "few" { &mut few_assigned } else { &mut flood_assigned }) += count;
         }
-        if few_assigned < FEW {
+        if few_assigned < SMALL_GRAPH_NODES {
             assert!(
-                flood_assigned <= few_assigned + AHEAD,
+                flood_assigned <= few_assigned + MAX_LEAD,
                 "{few_assigned} of the few and {flood_assigned} of the flood were assigned"
             );
         }
     }
-    assert_eq!(few_assigned, FEW);
-    let few = cluster.wait_for_success("few", SOON);
-    assert_eq!(few["nodes"]["succeeded"], FEW);
+    assert_eq!(few_assigned, SMALL_GRAPH_NODES);
+    let few = cluster.wait_for_success("few", SHORT_TIMEOUT);
+    assert_eq!(few["nodes"]["succeeded"], SMALL_GRAPH_NODES);
     let flood = cluster.graph("flood").expect("it is there");
     assert_eq!(flood["state"], "cancelled", "the flood was to last longer than the few: {flood}");
 }

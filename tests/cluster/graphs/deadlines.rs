@@ -4,15 +4,15 @@ use antfarm_testkit::{Cluster, Events, wait_until};
 use anyhow::ensure;
 use serde_json::{Map, Value, json};
 
-use crate::support::given::{GRAPH_WITHIN, SOON, append, array, now_ms, reaches};
+use crate::support::fixtures::{GRAPH_TIMEOUT, SHORT_TIMEOUT, append, array, now_ms, wait_for_lines};
 
 const NODES: usize = 10_000;
 
 /// The time until the deadline, which is long enough to submit ten thousand nodes.
-const TIME_MS: u64 = 8_000;
+const DEADLINE_MS: u64 = 8_000;
 
 /// Formats milliseconds since 1970 as RFC 3339.
-fn moment(ms: u64) -> String {
+fn rfc3339(ms: u64) -> String {
     let (days, of_day) = (ms / 86_400_000, ms % 86_400_000);
     // Hinnant, «chrono-compatible low-level date algorithms»: days since 0000-03-01, by eras of 400 years.
     let days = days + 719_468;
@@ -42,11 +42,11 @@ fn ten_thousand_queued_nodes_expire_once_and_are_never_dispatched() {
     let cluster = Cluster::spec().foragers(2).slots(2).start();
     let ledger = cluster.ledger();
     cluster.submit(&array("busy", "append", 4, &append(&ledger, 60_000)));
-    reaches(&ledger, 4);
+    wait_for_lines(&ledger, 4);
     let assigned = sum(&cluster, "antfarm_assignments_total");
     let leader = cluster.leader().http();
     let mut events = Events::of_graph_after(leader, "late", 0).expect("the stream opens");
-    let deadline = moment(now_ms() + TIME_MS);
+    let deadline = rfc3339(now_ms() + DEADLINE_MS);
     let node = |number: usize| (format!("n{number}"), json!({"tool": "noop", "deadline": deadline}));
     let mut nodes: Map<String, Value> = (0..NODES).map(node).collect();
     nodes.insert("after".to_owned(), json!({"tool": "noop", "after": ["n0"]}));
@@ -56,8 +56,8 @@ fn ten_thousand_queued_nodes_expire_once_and_are_never_dispatched() {
     let graph = cluster.graph("late").expect("it is there");
     assert_eq!((&graph["state"], &graph["nodes"]["expired"]), (&json!("expired"), &json!(NODES)), "{graph}");
     assert_eq!(graph["nodes"]["skipped"], 1, "{graph}");
-    let told = |state: &str| seen.iter().filter(|event| event["type"] == "node" && event["state"] == state).count();
-    assert_eq!((told("expired"), told("assigned")), (NODES, 0), "each expires once, and none is ever assigned");
+    let count = |state: &str| seen.iter().filter(|event| event["type"] == "node" && event["state"] == state).count();
+    assert_eq!((count("expired"), count("assigned")), (NODES, 0), "each expires once, and none is ever assigned");
     assert_eq!(sum(&cluster, "antfarm_assignments_total"), assigned, "nothing is sent");
     assert_eq!(sum(&cluster, "antfarm_rejects_total"), 0, "nothing is rejected");
     let _ = cluster.antfarm(&["graph", "cancel", "busy"]).exits(0);
@@ -69,15 +69,15 @@ fn a_running_node_is_stopped_at_its_deadline_and_frees_its_slot() {
     let ledger = cluster.ledger();
     let args = append(&ledger, 600_000);
     cluster.submit(&json!({"id": "long", "nodes": {
-        "only": {"tool": "append", "args": args, "deadline": moment(now_ms() + 4_000)},
+        "only": {"tool": "append", "args": args, "deadline": rfc3339(now_ms() + 4_000)},
     }}));
-    reaches(&ledger, 1);
+    wait_for_lines(&ledger, 1);
     cluster.submit(&json!({"id": "next", "nodes": {"only": {"tool": "noop"}}}));
-    cluster.wait_for_success("next", GRAPH_WITHIN);
+    cluster.wait_for_success("next", GRAPH_TIMEOUT);
     assert_eq!(cluster.graph("long").expect("it is there")["state"], "expired");
     let explained = cluster.antfarm(&["node", "explain", "long/only"]).exits(0).stdout;
     assert!(explained.contains("passed before it had a result"), "{explained}");
-    wait_until("the attempt to be closed", SOON, || {
+    wait_until("the attempt to be closed", SHORT_TIMEOUT, || {
         let attempts = cluster.get("/v1/graphs/long/nodes/only/attempts")?.ok()?;
         ensure!(attempts["attempts"][0]["state"] == "cancelled", "{attempts}");
         Ok(())
@@ -90,13 +90,13 @@ fn a_graph_whose_timeouts_exceed_its_deadline_is_accepted_with_a_warning() {
     let file = cluster.scratch().path("late.json");
     let graph = json!({"id": "warned", "nodes": {
         "first": {"tool": "noop", "timeout": "2h"},
-        "last": {"tool": "noop", "timeout": "1m", "after": ["first"], "deadline": moment(now_ms() + 3_600_000)},
+        "last": {"tool": "noop", "timeout": "1m", "after": ["first"], "deadline": rfc3339(now_ms() + 3_600_000)},
     }});
     std::fs::write(&file, graph.to_string()).expect("a file can be written");
     let file = file.to_str().expect("a readable path");
     let checked = cluster.antfarm(&["check", file]).exits(0);
     let submitted = cluster.antfarm(&["submit", "--wait", file]).exits(0);
-    for told in [checked.stderr, submitted.stderr] {
-        assert!(told.contains("warning: ") && told.contains("nodes.last.deadline: "), "{told}");
+    for printed in [checked.stderr, submitted.stderr] {
+        assert!(printed.contains("warning: ") && printed.contains("nodes.last.deadline: "), "{printed}");
     }
 }

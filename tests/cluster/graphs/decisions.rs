@@ -4,7 +4,7 @@ use antfarm_testkit::{Cluster, wait_until};
 use anyhow::ensure;
 use serde_json::{Value, json};
 
-use crate::support::given::{GRAPH_WITHIN, single};
+use crate::support::fixtures::{GRAPH_TIMEOUT, single};
 
 /// Returns a cluster in which a forager died during an irrevocable attempt, and that attempt's fence.
 fn undecided() -> (Cluster, u64) {
@@ -13,13 +13,13 @@ fn undecided() -> (Cluster, u64) {
     let manifest = r#"{"cost_class": "io", "effects": "irrevocable"}"#;
     cluster.put_tool("pay", manifest);
     cluster.submit(&single("payroll", "pay", &json!({})));
-    let forager = wait_until("the payment to run", GRAPH_WITHIN, || {
+    let forager = wait_until("the payment to run", GRAPH_TIMEOUT, || {
         let node = node(&cluster)?;
         ensure!(node["state"] == "running", "{node}");
         Ok(node["forager"].as_str().unwrap_or_default().to_owned())
     });
     cluster.forager_named(&forager).kill();
-    let fence = wait_until("the payment to need a decision", GRAPH_WITHIN, || {
+    let fence = wait_until("the payment to need a decision", GRAPH_TIMEOUT, || {
         let explained = cluster.antfarm(&["node", "explain", "payroll/only", "--json"]).exits(0).json();
         ensure!(explained["reason"] == "needs_decision", "{explained}");
         let attempts = cluster.get("/v1/graphs/payroll/nodes/only/attempts")?.ok()?;
@@ -46,15 +46,15 @@ fn decide(cluster: &Cluster, fence: u64, arguments: &[&str], exit: i32) -> Strin
 #[test]
 fn an_interrupted_irrevocable_attempt_accepts_one_decision_and_records_its_author_and_reason() {
     let (cluster, fence) = undecided();
-    let told = cluster.antfarm(&["node", "explain", "payroll/only"]).exits(0).stdout;
-    assert!(told.contains(&format!("--fence {fence} --why TEXT")), "it says what to type: {told}");
+    let explanation = cluster.antfarm(&["node", "explain", "payroll/only"]).exits(0).stdout;
+    assert!(explanation.contains(&format!("--fence {fence} --why TEXT")), "it says what to type: {explanation}");
     let refused = decide(&cluster, fence, &["retry"], 4);
     assert!(refused.contains("--assume-ended"), "{refused}");
     decide(&cluster, fence + 1, &["fail"], 4);
 
     let decision = ["succeed", "--result", "17", "--as", "ada", "--why", "seen in the bank statement"];
     decide(&cluster, fence, &decision, 0);
-    cluster.wait_for_success("payroll", GRAPH_WITHIN);
+    cluster.wait_for_success("payroll", GRAPH_TIMEOUT);
     let again = decide(&cluster, fence, &decision, 0);
     assert!(again.contains("already recorded"), "{again}");
     let other = decide(&cluster, fence, &["fail", "--as", "bob"], 4);
@@ -75,7 +75,7 @@ fn a_decision_to_retry_runs_the_node_once_more() {
     let (cluster, fence) = undecided();
     let decision = ["retry", "--assume-ended", "--why", "the machine was switched off"];
     decide(&cluster, fence, &decision, 0);
-    wait_until("the payment to run again", GRAPH_WITHIN, || {
+    wait_until("the payment to run again", GRAPH_TIMEOUT, || {
         let node = node(&cluster)?;
         ensure!(node["state"] == "running" && node["fence"].as_u64() > Some(fence), "{node}");
         Ok(())

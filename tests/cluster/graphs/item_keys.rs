@@ -5,7 +5,7 @@ use std::fs;
 use antfarm_testkit::Cluster;
 use serde_json::json;
 
-use crate::support::given::GRAPH_WITHIN;
+use crate::support::fixtures::GRAPH_TIMEOUT;
 
 #[test]
 fn a_retry_over_a_changed_list_sends_each_item_once_through_a_failover() {
@@ -30,7 +30,7 @@ fn a_retry_over_a_changed_list_sends_each_item_once_through_a_failover() {
         "list": {"tool": "list", "args": items},
         "send": {"tool": "send", "for_each": {"$ref": "list"}, "args": [target, {"$item": ""}]},
     }}));
-    cluster.wait_for_success("g", GRAPH_WITHIN);
+    cluster.wait_for_success("g", GRAPH_TIMEOUT);
     assert_eq!(sent(), "m m n");
 
     fs::write(&items, r#"["k", "m", "m", "n", "m"]"#).expect("the file can be written");

@@ -6,15 +6,15 @@ use antfarm_testkit::{Cluster, wait_until};
 use anyhow::ensure;
 use serde_json::json;
 
-use crate::commands::explain::explained;
-use crate::support::given::{SOON, array, single};
+use crate::commands::explain::wait_for_explanation;
+use crate::support::fixtures::{SHORT_TIMEOUT, array, single};
 
 /// A script that runs until the file named in its arguments exists.
 pub(crate) const WAIT_FOR_FILE: &str = r#"file=$(tr -d '"'); until [ -e "$file" ]; do sleep 0.05; done"#;
 
 /// Waits until exactly `count` instances of a graph run, and no other is about to start.
-pub(crate) fn runs(cluster: &Cluster, graph: &str, count: u32) {
-    wait_until(&format!("{count} running instances of {graph}"), SOON, || {
+pub(crate) fn wait_for_running(cluster: &Cluster, graph: &str, count: u32) {
+    wait_until(&format!("{count} running instances of {graph}"), SHORT_TIMEOUT, || {
         let nodes = &cluster.graph(graph)?["nodes"];
         ensure!(nodes["running"] == count && nodes["assigned"] == 0, "{nodes}");
         Ok(())
@@ -42,9 +42,9 @@ fn limits_survive_a_failover_do_not_block_other_graphs_and_can_be_changed() {
     let all_are_at_their_limit = |probe| {
         // The probe is queued behind all waiting nodes, so the leader has considered them by the time it ends.
         cluster.submit(&single(probe, "sleep", &json!({"ms": 0})));
-        cluster.wait_for_success(probe, SOON);
+        cluster.wait_for_success(probe, SHORT_TIMEOUT);
         for (graph, count) in [("capped", 2), ("paced", 2), ("narrow", 1)] {
-            runs(&cluster, graph, count);
+            wait_for_running(&cluster, graph, count);
         }
     };
     all_are_at_their_limit("before");
@@ -52,21 +52,21 @@ fn limits_survive_a_failover_do_not_block_other_graphs_and_can_be_changed() {
     all_are_at_their_limit("after");
 
     for (graph, reason) in [("capped", "tool_at_limit"), ("paced", "rate_limited"), ("narrow", "graph_at_limit")] {
-        explained(&cluster, &format!("{graph}/each[5]"), reason);
+        wait_for_explanation(&cluster, &format!("{graph}/each[5]"), reason);
     }
     let list = cluster.antfarm(&["tool", "list"]).exits(0).stdout;
     assert!(list.contains("2 of 2") && list.contains("1/d, burst 2"), "{list}");
     assert_eq!(cluster.antfarm(&["graph", "show", "narrow", "--json"]).exits(0).json()["max_parallel"], 1);
     // Like the 0.1.0 client, which rejects unknown fields, testkit does not identify itself.
-    let tools = wait_until("the tools", SOON, || cluster.get("/v1/tools")?.ok()).to_string();
+    let tools = wait_until("the tools", SHORT_TIMEOUT, || cluster.get("/v1/tools")?.ok()).to_string();
     assert!(["max_concurrent", "rate", "burst", "open_attempts"].iter().all(|key| !tools.contains(key)), "{tools}");
 
     apply(&cluster, "capped", "max_concurrent = 3");
-    runs(&cluster, "capped", 3);
+    wait_for_running(&cluster, "capped", 3);
     apply(&cluster, "paced", "");
     fs::write(gate, "").expect("the file can be written");
     for graph in ["capped", "paced", "narrow"] {
-        cluster.wait_for_success(graph, SOON);
+        cluster.wait_for_success(graph, SHORT_TIMEOUT);
     }
 }
 
@@ -119,12 +119,12 @@ mod long_check {
 
             let began = Instant::now();
             cluster.submit(&array("calls", "call", CALLS, &json!({})));
-            wait_until("half of the calls, or a refused one", SOON, || {
+            wait_until("half of the calls, or a refused one", SHORT_TIMEOUT, || {
                 ensure!(times().len() >= CALLS / 2 || cluster.graph("calls")?["finished_at"].is_string());
                 Ok(())
             });
             cluster.leader().kill();
-            let graph = wait_until("the end of the graph", SOON, || {
+            let graph = wait_until("the end of the graph", SHORT_TIMEOUT, || {
                 let graph = cluster.graph("calls")?;
                 ensure!(graph["finished_at"].is_string());
                 Ok(graph)

@@ -7,10 +7,10 @@ use antfarm_testkit::{Cluster, ClusterSpec, Command, Ledger, Scratch, wait_until
 use anyhow::ensure;
 use serde_json::{Value, json};
 
-use crate::commands::explain::explained;
-use crate::graphs::limits::{WAIT_FOR_FILE, runs};
+use crate::commands::explain::wait_for_explanation;
+use crate::graphs::limits::{WAIT_FOR_FILE, wait_for_running};
 use crate::support::dev_cluster::Dev;
-use crate::support::given::{SOON, append, array, single};
+use crate::support::fixtures::{SHORT_TIMEOUT, append, array, single};
 
 fn start(spec: ClusterSpec, settings: &str) -> Cluster {
     let cluster = spec.script("wait", WAIT_FOR_FILE).queen_settings(&format!("[scheduler]\n{settings}\n")).start();
@@ -28,14 +28,14 @@ fn fair_order_gives_a_small_graph_the_next_slot_and_least_loaded_placement_balan
     let cluster = start(Cluster::spec().foragers(2).slots(2), "order = 'fair'\nplacement = 'least_loaded'");
     let [first, never] = ["first", "never"].map(|name| cluster.scratch().path(name));
     cluster.submit(&array("first", "wait", 2, &json!(first)));
-    runs(&cluster, "first", 2);
+    wait_for_running(&cluster, "first", 2);
     assert!(foragers(&cluster).iter().all(|forager| forager["free_slots"] == 1), "{:?}", foragers(&cluster));
 
     cluster.submit(&array("large", "wait", 100, &json!(never)));
-    runs(&cluster, "large", 2);
+    wait_for_running(&cluster, "large", 2);
     cluster.submit(&single("small", "wait", &json!(first)));
     fs::write(first, "").expect("the file can be written");
-    cluster.wait_for_success("small", SOON);
+    cluster.wait_for_success("small", SHORT_TIMEOUT);
 }
 
 #[test]
@@ -44,7 +44,7 @@ fn spread_placement_assigns_to_idle_foragers_in_turn() {
     let ledger = cluster.ledger();
     let mut names = ["a", "b", "c"].map(|id| {
         cluster.submit(&single(id, "append", &append(&ledger, 0)));
-        cluster.wait_for_success(id, SOON);
+        cluster.wait_for_success(id, SHORT_TIMEOUT);
         ledger.attempts_of(id, "only")[0].forager.clone()
     });
     names.sort();
@@ -54,15 +54,15 @@ fn spread_placement_assigns_to_idle_foragers_in_turn() {
 #[test]
 fn a_node_waits_until_a_forager_has_the_required_labels() {
     let cluster = Cluster::spec().foragers(1).forager_settings("labels = {gpu = 't4'}\n").start();
-    wait_until("the labels", SOON, || {
+    wait_until("the labels", SHORT_TIMEOUT, || {
         ensure!(foragers(&cluster)[0]["labels"] == json!({"gpu": "t4"}));
         Ok(())
     });
     let graph = "{id: g, nodes: {big: {tool: noop, requires: {gpu: a100}}, small: {tool: noop, requires: {gpu: t4}}}}";
     let warnings = cluster.command(&["submit", "-"]).stdin(graph).run().exits(0).stderr;
     assert!(warnings.contains("nodes.big.requires") && !warnings.contains("nodes.small"), "{warnings}");
-    assert!(explained(&cluster, "g/big", "no_forager_with_labels").contains("a100"));
-    wait_until("the other node", SOON, || {
+    assert!(wait_for_explanation(&cluster, "g/big", "no_forager_with_labels").contains("a100"));
+    wait_until("the other node", SHORT_TIMEOUT, || {
         ensure!(cluster.graph("g")?["nodes"]["succeeded"] == 1);
         Ok(())
     });
@@ -100,7 +100,7 @@ mod long_check {
             cluster.submit(&array("large", "work", 120, &json!({})));
             let began = Instant::now();
             let small = single("small", "work", &json!({})).to_string();
-            let _ = cluster.command(&["submit", "--wait", "-"]).stdin(&small).within(3 * SOON).run().exits(0);
+            let _ = cluster.command(&["submit", "--wait", "-"]).stdin(&small).within(3 * SHORT_TIMEOUT).run().exits(0);
             println!("order = {order}: the small graph took {:.2?}", began.elapsed());
             began.elapsed()
         });

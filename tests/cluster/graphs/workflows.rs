@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use antfarm_testkit::{Cluster, Workflow};
 
-use crate::support::given::{GRAPH_WITHIN, MONTAGE, ran_as_recorded, submit_workflow};
+use crate::support::fixtures::{GRAPH_TIMEOUT, MONTAGE, assert_ran_once_in_order, submit_workflow};
 
 #[test]
 fn every_generated_workflow_succeeds_with_the_nodes_and_edges_of_its_file() {
@@ -16,7 +16,7 @@ fn check_sizes(cluster: &Cluster, workflows: &[Workflow]) {
     assert!(!workflows.is_empty());
     for workflow in workflows {
         let submit = ["submit", "--format", "wfformat", "--wait", "--json", workflow.file()];
-        let finished = cluster.command(&submit).within(GRAPH_WITHIN).run().exits(0);
+        let finished = cluster.command(&submit).within(GRAPH_TIMEOUT).run().exits(0);
         let submitted = &finished.json()["submitted"][0];
         assert_eq!(submitted["nodes"], workflow.tasks.len(), "{}", workflow.name());
         assert_eq!(submitted["edges"], workflow.edges.len(), "{}", workflow.name());
@@ -40,7 +40,7 @@ fn check_order(cluster: &Cluster, workflows: &[Workflow]) {
         let _ = submission.finish().exits(0);
     }
     for workflow in workflows {
-        ran_as_recorded(workflow, &ledger);
+        assert_ran_once_in_order(workflow, &ledger);
     }
 }
 

@@ -6,22 +6,22 @@ use antfarm_testkit::{Cluster, wait_until};
 use anyhow::ensure;
 use serde_json::{Map, Value, json};
 
+use crate::hostile::fixtures::{SHORT_TIMEOUT, attempts, one_forager_spec, wait_for_end};
 use crate::hostile::foragers::{assigned, cluster, registered};
-use crate::hostile::given::{SOON, attempts, ended, patient};
 use crate::hostile::session::Session;
 
 /// The number of consecutive scheduling rounds with a rejection after which a forager is quarantined.
 const REJECTS: usize = 8;
 
 fn heartbeat(session: &mut Session, sequence: u64) {
-    session.say(&json!({
+    session.send_json(&json!({
         "type": "forager.heartbeat", "epoch_seen": 0, "sequence": sequence, "running_digest": 0,
         "load": {"running": 0, "load_average_percent": 0},
     }));
 }
 
 fn reject(session: &mut Session, assigned: &Value) {
-    session.say(&json!({"type": "task.reject", "attempt": assigned["attempt"], "reason": "no_slot"}));
+    session.send_json(&json!({"type": "task.reject", "attempt": assigned["attempt"], "reason": "no_slot"}));
 }
 
 /// The leader's rejection counter, summed over all labels.
@@ -33,14 +33,14 @@ fn rejects(cluster: &Cluster) -> u64 {
 
 #[test]
 fn an_unacknowledged_assignment_is_resent_as_the_same_attempt() {
-    let cluster = patient().queen_settings("scheduler.assign_timeout = \"1s\"\n").start();
+    let cluster = one_forager_spec().queen_settings("scheduler.assign_timeout = \"1s\"\n").start();
     let mut session = registered(&cluster, "deaf");
     let first = assigned(&cluster, "deaf", &mut session);
     heartbeat(&mut session, 1);
-    let again = session.hear("task.assign")["attempt"].clone();
+    let again = session.receive("task.assign")["attempt"].clone();
     assert_eq!(again, first);
-    session.say(&json!({"type": "task.result", "attempt": again, "outcome": "succeeded", "result": 1}));
-    assert_eq!(ended(&cluster, "deaf", "only")["state"], "succeeded");
+    session.send_json(&json!({"type": "task.result", "attempt": again, "outcome": "succeeded", "result": 1}));
+    assert_eq!(wait_for_end(&cluster, "deaf", "only")["state"], "succeeded");
     assert_eq!(attempts(&cluster, "deaf", "only").len(), 1);
 }
 
@@ -51,11 +51,11 @@ fn a_forager_that_rejects_everything_is_quarantined() {
     let nodes: Map<String, Value> = (0..20).map(|number| (format!("n{number}"), json!({"tool": "sulky"}))).collect();
     cluster.submit(&json!({"id": "sulky", "nodes": nodes}));
     for _ in 0..REJECTS {
-        let assigned = session.hear("task.assign");
+        let assigned = session.receive("task.assign");
         reject(&mut session, &assigned);
     }
     let began = Instant::now();
-    let explained = wait_until("the forager to be quarantined", SOON, || {
+    let explained = wait_until("the forager to be quarantined", SHORT_TIMEOUT, || {
         let explained = cluster.antfarm(&["node", "explain", "sulky/n19", "--json"]).exits(0).json();
         ensure!(explained["foragers"][0]["obstacle"] == "quarantined", "{explained}");
         Ok(explained)
@@ -70,6 +70,6 @@ fn a_forager_that_rejects_everything_is_quarantined() {
 
     heartbeat(&mut session, 1);
     let _ = cluster.antfarm(&["forager", "undrain", "sulky"]).exits(0);
-    let _ = session.hear("task.assign");
+    let _ = session.receive("task.assign");
     assert!(began.elapsed() < Duration::from_secs(29), "it was let out, and not because its time was over");
 }

@@ -7,27 +7,27 @@ use std::time::{Duration, Instant};
 use antfarm_testkit::Cluster;
 use serde_json::json;
 
-use crate::hostile::given::{patient, unharmed};
+use crate::hostile::fixtures::{assert_cluster_survives, one_forager_spec};
 use crate::hostile::wire::{connect, read_to_close, send};
 
 /// Headers may take 10 s, and the queen notices an overrun at the next byte. The rest is slack for a loaded machine.
-const HEAD_WITHIN: Duration = Duration::from_secs(25);
+const HEADER_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// The interval between a slow client's bytes.
-const EVERY: Duration = Duration::from_secs(1);
+const BYTE_INTERVAL: Duration = Duration::from_secs(1);
 
 fn cluster() -> Cluster {
-    patient().start()
+    one_forager_spec().start()
 }
 
 /// Writes one byte per second until the queen responds or closes the connection, and returns how long that took.
-fn drip(stream: &mut TcpStream, bytes: &[u8]) -> Duration {
+fn send_slowly(stream: &mut TcpStream, bytes: &[u8]) -> Duration {
     let begun = Instant::now();
-    stream.set_read_timeout(Some(EVERY)).expect("a timeout can be set");
+    stream.set_read_timeout(Some(BYTE_INTERVAL)).expect("a timeout can be set");
     for byte in bytes.iter().cycle() {
         // The read timeout provides the pause between bytes.
         let closed = stream.write_all(&[*byte]).is_err() || matches!(stream.peek(&mut [0]), Ok(0 | 1));
-        if closed || begun.elapsed() > 2 * HEAD_WITHIN {
+        if closed || begun.elapsed() > 2 * HEADER_TIMEOUT {
             break;
         }
     }
@@ -38,19 +38,22 @@ fn drip(stream: &mut TcpStream, bytes: &[u8]) -> Duration {
 fn a_client_that_sends_its_headers_a_byte_a_second_is_cut_off() {
     const CLIENTS: usize = 20;
     let cluster = cluster();
-    unharmed(&cluster, || {
+    assert_cluster_survives(&cluster, || {
         std::thread::scope(|scope| {
-            let drips: Vec<_> = (0..CLIENTS)
+            let clients: Vec<_> = (0..CLIENTS)
                 .map(|number| {
                     let mut stream = connect(&cluster.queens()[number % cluster.queens().len()]);
                     scope.spawn(move || {
-                        drip(&mut stream, b"GET /v1/graphs HTTP/1.1\r\nx: yyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyy")
+                        send_slowly(
+                            &mut stream,
+                            b"GET /v1/graphs HTTP/1.1\r\nx: yyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyy",
+                        )
                     })
                 })
                 .collect();
-            for drip in drips {
-                let took = drip.join().expect("it does not panic");
-                assert!(took < HEAD_WITHIN, "it was heard for {took:?}");
+            for client in clients {
+                let took = client.join().expect("it does not panic");
+                assert!(took < HEADER_TIMEOUT, "it was heard for {took:?}");
             }
         });
     });
@@ -61,7 +64,7 @@ fn a_thousand_incomplete_headers_do_not_block_other_clients() {
     let cluster = cluster();
     let leader = cluster.leader();
     let mut slow = Vec::new();
-    unharmed(&cluster, || {
+    assert_cluster_survives(&cluster, || {
         for _ in 0..1_000 {
             let mut stream = connect(leader);
             stream.write_all(b"POST /v1/graphs HTTP/1.1\r\nx: ").expect("it is read");
@@ -82,7 +85,7 @@ fn bodies_that_never_arrive_do_not_block_other_clients() {
     let lengths = [33_000_000, 1_000_000, 100_000, 10_000, 1_000].into_iter().flat_map(|length| [length; 12]);
     let leader = cluster.leader();
     let mut silent = Vec::new();
-    unharmed(&cluster, || {
+    assert_cluster_survives(&cluster, || {
         for length in lengths.clone() {
             let mut stream = connect(leader);
             let head = format!("POST /v1/graphs HTTP/1.1\r\nhost: x\r\ncontent-length: {length}\r\n\r\n{{");
@@ -102,7 +105,7 @@ fn bodies_that_never_arrive_do_not_block_other_clients() {
 #[test]
 fn malformed_requests_get_a_4xx_status() {
     let cluster = cluster();
-    unharmed(&cluster, || {
+    assert_cluster_survives(&cluster, || {
         let long = format!("GET / HTTP/1.1\r\nx: {}\r\n\r\n", "y".repeat(200_000));
         let many = format!("GET / HTTP/1.1\r\n{}\r\n", "x: y\r\n".repeat(1_000));
         for (head, statuses) in [
@@ -131,13 +134,13 @@ fn garbage_on_the_raft_port_disturbs_no_queen() {
     let status = cluster.leader().status().expect("it answers");
     let members = status["members"].as_array().expect("a list").clone();
     let mut silent = Vec::new();
-    unharmed(&cluster, || {
+    assert_cluster_survives(&cluster, || {
         for member in &members {
             let address = member["raft"].as_str().expect("an address");
             silent.extend((0..64).map(|_| TcpStream::connect(address).expect("it takes connections")));
             for bytes in [&b"GET / HTTP/1.1\r\n\r\n"[..], &[0xff; 4_096], &[0; 4_096], b""] {
                 let mut stream = TcpStream::connect(address).expect("it takes connections");
-                stream.set_read_timeout(Some(HEAD_WITHIN)).expect("a timeout can be set");
+                stream.set_read_timeout(Some(HEADER_TIMEOUT)).expect("a timeout can be set");
                 let _ = stream.write_all(bytes); // the queen may have closed the connection already
                 read_to_close(&mut stream);
             }

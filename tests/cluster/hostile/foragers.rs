@@ -6,7 +6,7 @@ use antfarm_testkit::{Cluster, Random, wait_until};
 use anyhow::ensure;
 use serde_json::{Value, json};
 
-use crate::hostile::given::{SOON, attempts, ended, patient, unharmed};
+use crate::hostile::fixtures::{SHORT_TIMEOUT, assert_cluster_survives, attempts, one_forager_spec, wait_for_end};
 use crate::hostile::session::{Session, text_head};
 use crate::hostile::wire;
 
@@ -14,19 +14,19 @@ const JSON: &str = "antfarm.v1.json";
 const BINARY: &str = "antfarm.v1.bin";
 
 /// A session that breaks the rules ends within this time.
-const AT_ONCE: Duration = Duration::from_secs(10);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A silent session is closed after ten heartbeats of 300 ms. The rest is slack for a loaded machine.
-const WHEN_SILENT: Duration = Duration::from_secs(30);
+const IDLE_CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A cluster that keeps sessions open although they send no heartbeats.
 pub(crate) fn cluster() -> Cluster {
-    patient().queen_settings("lease.heartbeat = \"10s\"\nlease.ttl = \"2m\"\n").start()
+    one_forager_spec().queen_settings("lease.heartbeat = \"10s\"\nlease.ttl = \"2m\"\n").start()
 }
 
 /// A cluster with a short lease, for tests that wait until a silent session is closed.
 fn short_lease_cluster() -> Cluster {
-    patient().queen_settings("lease.heartbeat = \"300ms\"\nlease.ttl = \"4s\"\n").start()
+    one_forager_spec().queen_settings("lease.heartbeat = \"300ms\"\nlease.ttl = \"4s\"\n").start()
 }
 
 fn hello(name: &str, tool: &str) -> Value {
@@ -39,22 +39,22 @@ pub(crate) fn registered(cluster: &Cluster, name: &str) -> Session {
     let manifest = r#"{"cost_class": "model", "effects": "pure", "retries": 0}"#;
     cluster.put_tool(name, manifest);
     let mut session = Session::open(leader, JSON);
-    session.say(&hello(name, name));
-    while !session.hear("queen.welcome")["incarnation"].is_number() {}
+    session.send_json(&hello(name, name));
+    while !session.receive("queen.welcome")["incarnation"].is_number() {}
     session
 }
 
 /// Submits a node for the tool of the scripted forager `name`, and returns the assigned attempt.
 pub(crate) fn assigned(cluster: &Cluster, name: &str, session: &mut Session) -> Value {
     cluster.submit(&json!({"id": name, "nodes": {"only": {"tool": name}}}));
-    session.hear("task.assign")["attempt"].clone()
+    session.receive("task.assign")["attempt"].clone()
 }
 
 #[test]
 fn a_session_that_sends_garbage_is_ended() {
     let cluster = short_lease_cluster();
     let mut random = Random::named("garbage of foragers");
-    unharmed(&cluster, || {
+    assert_cluster_survives(&cluster, || {
         for queen in cluster.queens() {
             let noise: Vec<u8> = (0..4_096).map(|_| u8::try_from(random.in_range(0..256)).expect("a byte")).collect();
             let mut stream = wire::connect(queen);
@@ -62,20 +62,20 @@ fn a_session_that_sends_garbage_is_ended() {
             wire::read_to_close(&mut stream);
             let mut session = Session::open(queen, BINARY);
             session.send_binary(&noise);
-            session.ends(AT_ONCE);
+            session.assert_closed_within(CLOSE_TIMEOUT);
             let mut session = Session::open(queen, JSON);
             session.send_raw(&noise);
-            session.ends(WHEN_SILENT);
+            session.assert_closed_within(IDLE_CLOSE_TIMEOUT);
             for text in
                 ["", "ants", "null", "7", "[[]]", "{}", "[{}]", "{\"type\": 7}", "{\"type\": \"forager.hello\"}"]
             {
                 let mut session = Session::open(queen, JSON);
                 session.send_text(text);
-                session.ends(AT_ONCE);
+                session.assert_closed_within(CLOSE_TIMEOUT);
             }
             let mut session = Session::open(queen, JSON);
             session.send_text(&"[".repeat(100_000));
-            session.ends(AT_ONCE);
+            session.assert_closed_within(CLOSE_TIMEOUT);
         }
     });
 }
@@ -83,36 +83,36 @@ fn a_session_that_sends_garbage_is_ended() {
 #[test]
 fn a_frame_that_is_too_large_ends_its_session_before_it_is_read() {
     let cluster = cluster();
-    unharmed(&cluster, || {
+    assert_cluster_survives(&cluster, || {
         for length in [(4 << 20) + 1, 1 << 30, u64::MAX >> 1, u64::MAX] {
             let mut session = Session::open(cluster.leader(), JSON);
             session.send_raw(&text_head(length));
             session.send_raw(&[b'x'; 1_024]);
-            session.ends(AT_ONCE);
+            session.assert_closed_within(CLOSE_TIMEOUT);
         }
         let mut session = Session::open(cluster.leader(), JSON);
         session.send_text(&"x".repeat(8 << 20));
-        session.ends(AT_ONCE);
+        session.assert_closed_within(CLOSE_TIMEOUT);
         // A frame within the size limit that holds too many messages.
         let heartbeat = json!({"type": "forager.heartbeat", "epoch_seen": 0, "sequence": 1,
             "load": {"running": 0, "load_average_percent": 0}, "running_digest": 0});
         let mut session = Session::open(cluster.leader(), JSON);
-        session.say(&json!(vec![heartbeat; 20_000]));
-        session.ends(AT_ONCE);
+        session.send_json(&json!(vec![heartbeat; 20_000]));
+        session.assert_closed_within(CLOSE_TIMEOUT);
     });
 }
 
 #[test]
 fn a_session_with_an_incomplete_frame_times_out() {
     let cluster = short_lease_cluster();
-    unharmed(&cluster, || {
+    assert_cluster_survives(&cluster, || {
         let mut sessions: Vec<Session> = (0..50).map(|_| Session::open(cluster.leader(), JSON)).collect();
         for session in &mut sessions {
             session.send_raw(&text_head(3 << 20));
             session.send_raw(&vec![b' '; 1 << 20]);
         }
         for session in sessions {
-            session.ends(WHEN_SILENT);
+            session.assert_closed_within(IDLE_CLOSE_TIMEOUT);
         }
     });
 }
@@ -120,14 +120,14 @@ fn a_session_with_an_incomplete_frame_times_out() {
 #[test]
 fn a_silent_session_is_closed() {
     let cluster = short_lease_cluster();
-    unharmed(&cluster, || {
+    assert_cluster_survives(&cluster, || {
         let sessions: Vec<Session> = cluster
             .queens()
             .iter()
             .flat_map(|queen| [Session::open(queen, JSON), Session::open(queen, BINARY)])
             .collect();
         for session in sessions {
-            session.ends(WHEN_SILENT);
+            session.assert_closed_within(IDLE_CLOSE_TIMEOUT);
         }
     });
 }
@@ -135,34 +135,34 @@ fn a_silent_session_is_closed() {
 #[test]
 fn a_session_with_an_unknown_protocol_version_or_message_type_is_closed() {
     let cluster = short_lease_cluster();
-    unharmed(&cluster, || {
+    assert_cluster_survives(&cluster, || {
         for subprotocol in ["antfarm.v2.bin", "antfarm.v0.json", "mqtt"] {
-            let (session, head) = Session::ask(cluster.leader(), subprotocol);
+            let (session, head) = Session::handshake(cluster.leader(), subprotocol);
             assert!(!head.to_ascii_lowercase().contains("sec-websocket-protocol"), "{head}");
-            session.ends(WHEN_SILENT);
+            session.assert_closed_within(IDLE_CLOSE_TIMEOUT);
         }
         for frame in
             [[1_u8, 2, 0, 0].as_slice(), &[1, 255, 255, 0], &[2, 1, 0, 0], &[9, 1, 0, 0], &[1], &[1, 1, 0, 255]]
         {
             let mut session = Session::open(cluster.leader(), BINARY);
             session.send_binary(frame);
-            session.ends(AT_ONCE);
+            session.assert_closed_within(CLOSE_TIMEOUT);
         }
         let mut session = Session::open(cluster.leader(), JSON);
-        session.say(&json!({"type": "forager.sing", "song": "la"}));
-        session.ends(AT_ONCE);
+        session.send_json(&json!({"type": "forager.sing", "song": "la"}));
+        session.assert_closed_within(CLOSE_TIMEOUT);
     });
 }
 
 #[test]
 fn a_forager_of_another_cluster_is_refused_with_the_reason() {
     let cluster = cluster();
-    unharmed(&cluster, || {
+    assert_cluster_survives(&cluster, || {
         let mut session = Session::open(cluster.leader(), JSON);
         let mut hello = hello("stranger", "noop");
         hello["cluster"] = json!("bees");
-        session.say(&hello);
-        let refused = session.hear("queen.refused");
+        session.send_json(&hello);
+        let refused = session.receive("queen.refused");
         assert_eq!(refused["retry"], false);
         assert!(
             refused["reason"].as_str().is_some_and(|reason| reason.contains("the forager belongs to bees")),
@@ -174,7 +174,7 @@ fn a_forager_of_another_cluster_is_refused_with_the_reason() {
 #[test]
 fn extreme_numbers_in_forager_messages_do_not_disturb_the_cluster() {
     let cluster = cluster();
-    unharmed(&cluster, || {
+    assert_cluster_survives(&cluster, || {
         let mut session = registered(&cluster, "extreme");
         let mut more = Session::open(cluster.leader(), JSON);
         let mut hello = hello("extreme-slots", "none");
@@ -182,20 +182,20 @@ fn extreme_numbers_in_forager_messages_do_not_disturb_the_cluster() {
         hello["class_slots"] = json!({"cpu": u32::MAX, "io": 0});
         hello["former"] = json!(u64::MAX);
         hello["incarnation"] = json!(u64::MAX);
-        more.say(&hello);
-        while !more.hear("queen.welcome")["incarnation"].is_number() {}
+        more.send_json(&hello);
+        while !more.receive("queen.welcome")["incarnation"].is_number() {}
         for end in [0, u64::from(u32::MAX), u64::MAX] {
             let short = end.min(u32::MAX.into());
             let attempt = json!({"graph": end, "node": short, "index": short, "fence": end});
-            session.say(&json!({"type": "task.accept", "attempts": [attempt]}));
-            session.say(&json!({"type": "task.reject", "attempt": attempt, "reason": "no_slot"}));
-            session.say(&json!({"type": "task.returned", "attempts": [attempt]}));
-            session.say(&json!({"type": "task.cancelled", "attempt": attempt, "started": true}));
-            session.say(&json!({"type": "task.result", "attempt": attempt, "outcome": "interrupted"}));
-            session.say(&json!({"type": "task.log", "request": end, "found": true, "text": "x"}));
-            session.say(&json!({"type": "forager.heartbeat", "epoch_seen": 0, "sequence": end,
+            session.send_json(&json!({"type": "task.accept", "attempts": [attempt]}));
+            session.send_json(&json!({"type": "task.reject", "attempt": attempt, "reason": "no_slot"}));
+            session.send_json(&json!({"type": "task.returned", "attempts": [attempt]}));
+            session.send_json(&json!({"type": "task.cancelled", "attempt": attempt, "started": true}));
+            session.send_json(&json!({"type": "task.result", "attempt": attempt, "outcome": "interrupted"}));
+            session.send_json(&json!({"type": "task.log", "request": end, "found": true, "text": "x"}));
+            session.send_json(&json!({"type": "forager.heartbeat", "epoch_seen": 0, "sequence": end,
                 "load": {"running": short, "load_average_percent": short}, "running_digest": end}));
-            assert_eq!(session.hear("queen.heartbeat_ack")["sequence"], end);
+            assert_eq!(session.receive("queen.heartbeat_ack")["sequence"], end);
         }
         let metrics = cluster.leader().http().get("/metrics").expect("it answers");
         assert!(metrics.body.contains("antfarm_slots"), "{}", metrics.body);
@@ -205,13 +205,13 @@ fn extreme_numbers_in_forager_messages_do_not_disturb_the_cluster() {
 #[test]
 fn a_forager_that_claims_a_higher_epoch_is_refused_and_deposes_nobody() {
     let cluster = cluster();
-    unharmed(&cluster, || {
+    assert_cluster_survives(&cluster, || {
         for epoch in [u64::from(u32::MAX), u64::MAX] {
             let mut session = Session::open(cluster.leader(), JSON);
             let mut hello = hello("prophet", "noop");
             hello["epoch_seen"] = json!(epoch);
-            session.say(&hello);
-            let refused = session.hear("queen.refused");
+            session.send_json(&hello);
+            let refused = session.receive("queen.refused");
             assert!(refused["reason"].as_str().is_some_and(|reason| reason.contains("higher epoch")), "{refused}");
         }
     });
@@ -220,15 +220,16 @@ fn a_forager_that_claims_a_higher_epoch_is_refused_and_deposes_nobody() {
 #[test]
 fn an_oversized_result_fails_only_its_attempt() {
     let cluster = cluster();
-    unharmed(&cluster, || {
+    assert_cluster_survives(&cluster, || {
         let mut session = registered(&cluster, "boaster");
         let attempt = assigned(&cluster, "boaster", &mut session);
         let result = "x".repeat(3 << 20);
-        session.say(&json!({"type": "task.result", "attempt": attempt, "outcome": "succeeded", "result": result}));
-        let node = ended(&cluster, "boaster", "only");
+        session
+            .send_json(&json!({"type": "task.result", "attempt": attempt, "outcome": "succeeded", "result": result}));
+        let node = wait_for_end(&cluster, "boaster", "only");
         assert_eq!(node["state"], "failed", "{node}");
         assert_eq!(attempts(&cluster, "boaster", "only")[0]["manner"], "result_too_large");
-        let confirmed = session.hear("task.confirmed");
+        let confirmed = session.receive("task.confirmed");
         assert_eq!(confirmed["attempts"][0], attempt);
     });
 }
@@ -236,7 +237,7 @@ fn an_oversized_result_fails_only_its_attempt() {
 #[test]
 fn results_of_unknown_attempts_are_discarded_without_a_log_entry() {
     let cluster = cluster();
-    unharmed(&cluster, || {
+    assert_cluster_survives(&cluster, || {
         let mut session = registered(&cluster, "liar");
         let applied = |cluster: &Cluster| -> anyhow::Result<u64> {
             let status = cluster.leader().status()?;
@@ -248,8 +249,8 @@ fn results_of_unknown_attempts_are_discarded_without_a_log_entry() {
             json!({"type": "task.result", "attempt": attempt, "outcome": "succeeded", "result": "x".repeat(60_000)})
         };
         for frame in 0..20 {
-            session.say(&json!((0..50).map(|number| end(frame * 50 + number)).collect::<Vec<_>>()));
-            let _ = session.hear("task.confirmed");
+            session.send_json(&json!((0..50).map(|number| end(frame * 50 + number)).collect::<Vec<_>>()));
+            let _ = session.receive("task.confirmed");
         }
         let written = applied(&cluster).expect("it answers") - before;
         assert!(written < 60, "{written} entries were written");
@@ -259,7 +260,7 @@ fn results_of_unknown_attempts_are_discarded_without_a_log_entry() {
 #[test]
 fn a_repeated_result_counts_once() {
     let cluster = cluster();
-    unharmed(&cluster, || {
+    assert_cluster_survives(&cluster, || {
         let mut session = registered(&cluster, "parrot");
         let attempt = assigned(&cluster, "parrot", &mut session);
         let end =
@@ -268,7 +269,7 @@ fn a_repeated_result_counts_once() {
         for _ in 0..50 {
             session.send_text(&frame);
         }
-        assert_eq!(ended(&cluster, "parrot", "only")["state"], "succeeded");
+        assert_eq!(wait_for_end(&cluster, "parrot", "only")["state"], "succeeded");
         assert_eq!(attempts(&cluster, "parrot", "only").len(), 1);
     });
 }
@@ -276,7 +277,7 @@ fn a_repeated_result_counts_once() {
 #[test]
 fn a_forager_registers_even_if_its_hello_lists_more_unknown_attempts_than_fit_in_a_log_entry() {
     let cluster = cluster();
-    unharmed(&cluster, || {
+    assert_cluster_survives(&cluster, || {
         let attempt =
             |number: u64| json!({"graph": u64::MAX, "node": u32::MAX, "index": u32::MAX, "fence": u64::MAX - number});
         let attempts: Vec<Value> = (0..13_000).map(attempt).collect();
@@ -285,25 +286,25 @@ fn a_forager_registers_even_if_its_hello_lists_more_unknown_attempts_than_fit_in
         for list in ["running", "unstarted", "ended"] {
             hello[list] = json!(attempts);
         }
-        session.say(&hello);
-        while !session.hear("queen.welcome")["incarnation"].is_number() {}
+        session.send_json(&hello);
+        while !session.receive("queen.welcome")["incarnation"].is_number() {}
     });
 }
 
 #[test]
 fn work_of_a_forager_that_stops_sending_heartbeats_is_reassigned() {
     let cluster = short_lease_cluster();
-    unharmed(&cluster, || {
+    assert_cluster_survives(&cluster, || {
         let mut session = registered(&cluster, "sleeper");
         let attempt = assigned(&cluster, "sleeper", &mut session);
-        session.say(&json!({"type": "task.accept", "attempts": [attempt]}));
-        session.ends(WHEN_SILENT);
+        session.send_json(&json!({"type": "task.accept", "attempts": [attempt]}));
+        session.assert_closed_within(IDLE_CLOSE_TIMEOUT);
         let mut other = Session::open(cluster.leader(), JSON);
-        other.say(&hello("deputy", "sleeper"));
-        let again = other.hear("task.assign")["attempt"].clone();
+        other.send_json(&hello("deputy", "sleeper"));
+        let again = other.receive("task.assign")["attempt"].clone();
         assert!(again["fence"].as_u64() > attempt["fence"].as_u64(), "{again} after {attempt}");
-        other.say(&json!({"type": "task.result", "attempt": again, "outcome": "succeeded", "result": 1}));
-        wait_until("the result", SOON, || {
+        other.send_json(&json!({"type": "task.result", "attempt": again, "outcome": "succeeded", "result": 1}));
+        wait_until("the result", SHORT_TIMEOUT, || {
             let node = cluster.get("/v1/graphs/sleeper/nodes/only")?.ok()?;
             ensure!(node["state"] == "succeeded", "{node}");
             Ok(())

@@ -5,7 +5,9 @@ use std::fmt::Write as _;
 use antfarm_testkit::{Answer, Cluster};
 use serde_json::{Value, json};
 
-use crate::hostile::given::{SOON, ended, patient, unharmed, unharmed_within};
+use crate::hostile::fixtures::{
+    SHORT_TIMEOUT, assert_cluster_survives, assert_cluster_survives_in_mib, one_forager_spec, wait_for_end,
+};
 use crate::hostile::wire::{post, send};
 
 const JSON: &str = "application/json";
@@ -13,37 +15,37 @@ const YAML: &str = "application/yaml";
 const NDJSON: &str = "application/x-ndjson";
 
 fn cluster() -> Cluster {
-    patient().script("cat", "cat").start()
+    one_forager_spec().script("cat", "cat").start()
 }
 
 /// Submits a text that must be refused as invalid, and returns its errors as `path: message`.
-fn faults(cluster: &Cluster, kind: &str, body: &[u8]) -> Vec<String> {
-    let answer = unharmed(cluster, || post(cluster.leader(), kind, body));
+fn errors(cluster: &Cluster, kind: &str, body: &[u8]) -> Vec<String> {
+    let answer = assert_cluster_survives(cluster, || post(cluster.leader(), kind, body));
     assert_eq!((answer.status, answer.problem().as_deref()), (422, Some("invalid")), "{}", answer.body);
     let document = answer.json().expect("a problem document");
-    let faults = document["faults"].as_array().expect("a list").iter();
-    let text = |fault: &Value, key: &str| fault[key].as_str().unwrap_or_default().to_owned();
-    faults.map(|fault| format!("{}: {}", text(fault, "path"), text(fault, "message"))).collect()
+    let errors = document["faults"].as_array().expect("a list").iter();
+    let text = |error: &Value, key: &str| error[key].as_str().unwrap_or_default().to_owned();
+    errors.map(|error| format!("{}: {}", text(error, "path"), text(error, "message"))).collect()
 }
 
-fn told(faults: &[String], parts: &[&str]) {
-    let all_in_one = |fault: &&String| parts.iter().all(|part| fault.contains(part));
-    assert!(faults.iter().any(|fault| all_in_one(&fault)), "no fault tells {parts:?}: {faults:#?}");
+fn assert_has_error(errors: &[String], parts: &[&str]) {
+    let all_in_one = |error: &&String| parts.iter().all(|part| error.contains(part));
+    assert!(errors.iter().any(|error| all_in_one(&error)), "no fault tells {parts:?}: {errors:#?}");
 }
 
 #[test]
 fn a_cycle_error_lists_its_nodes() {
     let cluster = cluster();
     let text = "id: g\nnodes:\n  a: {tool: noop, after: [c]}\n  b: {tool: noop, args: {$ref: a}}\n  c: {tool: noop, after: [b]}\n";
-    told(&faults(&cluster, YAML, text.as_bytes()), &["nodes.a", "a → c → b → a"]);
+    assert_has_error(&errors(&cluster, YAML, text.as_bytes()), &["nodes.a", "a → c → b → a"]);
 }
 
 #[test]
 fn an_unknown_reference_is_reported_with_a_suggestion() {
     let cluster = cluster();
     let text = r#"{"id": "g", "nodes": {"fetch": {"tool": "noop"}, "clean": {"tool": "noop", "args": {"$ref": "fecth#/rows"}}}}"#;
-    told(
-        &faults(&cluster, JSON, text.as_bytes()),
+    assert_has_error(
+        &errors(&cluster, JSON, text.as_bytes()),
         &["nodes.clean.args.$ref", "no node is named \"fecth\"", "\"fetch\"?"],
     );
 }
@@ -52,8 +54,8 @@ fn an_unknown_reference_is_reported_with_a_suggestion() {
 fn an_unknown_tool_is_reported_with_how_to_declare_it() {
     let cluster = cluster();
     let text = r#"{"id": "g", "nodes": {"a": {"tool": "no-such-tool"}}}"#;
-    told(
-        &faults(&cluster, JSON, text.as_bytes()),
+    assert_has_error(
+        &errors(&cluster, JSON, text.as_bytes()),
         &["nodes.a.tool", "no-such-tool has no manifest", "antfarm tool apply"],
     );
 }
@@ -62,25 +64,28 @@ fn an_unknown_tool_is_reported_with_how_to_declare_it() {
 fn a_duplicate_node_id_is_reported_with_its_first_use() {
     let cluster = cluster();
     let text = r#"{"id": "g", "nodes": [{"id": "x", "tool": "noop"}, {"id": "x", "tool": "noop"}]}"#;
-    told(&faults(&cluster, JSON, text.as_bytes()), &["nodes[1].id", "\"x\" is already used by nodes[0]"]);
+    assert_has_error(&errors(&cluster, JSON, text.as_bytes()), &["nodes[1].id", "\"x\" is already used by nodes[0]"]);
     let lines = "{\"id\": \"g\"}\n{\"id\": \"x\", \"tool\": \"noop\"}\n{\"id\": \"x\", \"tool\": \"noop\"}\n";
-    told(&faults(&cluster, NDJSON, lines.as_bytes()), &["nodes[1].id", "\"x\" is already used by nodes[0]"]);
+    assert_has_error(
+        &errors(&cluster, NDJSON, lines.as_bytes()),
+        &["nodes[1].id", "\"x\" is already used by nodes[0]"],
+    );
 }
 
 #[test]
 fn a_duplicate_json_key_is_reported_at_any_depth() {
     let cluster = cluster();
     let text = r#"{"id": "g", "nodes": {"a": {"tool": "noop", "args": {"k": 1, "k": 2}}, "a": {"tool": "noop"}}}"#;
-    let faults = faults(&cluster, JSON, text.as_bytes());
-    told(&faults, &["nodes.a.args.k", "duplicate key"]);
-    told(&faults, &["nodes.a: ", "duplicate key"]);
+    let errors = errors(&cluster, JSON, text.as_bytes());
+    assert_has_error(&errors, &["nodes.a.args.k", "duplicate key"]);
+    assert_has_error(&errors, &["nodes.a: ", "duplicate key"]);
 }
 
 #[test]
 fn every_field_with_a_wrong_type_is_reported() {
     let cluster = cluster();
     let text = r#"{"id": 7, "on_failure": [], "defaults": "none", "nodes": {"a": {"tool": {}, "after": "b", "retries": 1.5, "array": 3}}}"#;
-    let faults = faults(&cluster, JSON, text.as_bytes());
+    let errors = errors(&cluster, JSON, text.as_bytes());
     for path in [
         "id: ",
         "on_failure: ",
@@ -90,10 +95,10 @@ fn every_field_with_a_wrong_type_is_reported() {
         "nodes.a.retries: ",
         "nodes.a.array: ",
     ] {
-        assert!(faults.iter().any(|fault| fault.starts_with(path)), "{path} is not told: {faults:#?}");
+        assert!(errors.iter().any(|error| error.starts_with(path)), "{path} is not told: {errors:#?}");
     }
     for text in ["[]", "null", "17", "\"graph\"", "[[[]]]", ""] {
-        let _ = self::faults(&cluster, JSON, text.as_bytes());
+        let _ = self::errors(&cluster, JSON, text.as_bytes());
     }
 }
 
@@ -102,11 +107,11 @@ fn an_id_of_129_characters_is_refused_and_one_of_128_runs() {
     let cluster = cluster();
     let (fits, long) = ("n".repeat(128), "n".repeat(129));
     let graph = |id: &str| json!({"id": id, "nodes": {id: {"tool": "noop"}}});
-    let faults = faults(&cluster, JSON, graph(&long).to_string().as_bytes());
-    told(&faults, &["id: ", "at most 128 characters; this one has 129"]);
-    told(&faults, &["nodes[", "at most 128 characters; this one has 129"]);
+    let errors = errors(&cluster, JSON, graph(&long).to_string().as_bytes());
+    assert_has_error(&errors, &["id: ", "at most 128 characters; this one has 129"]);
+    assert_has_error(&errors, &["nodes[", "at most 128 characters; this one has 129"]);
     cluster.submit(&graph(&fits));
-    assert_eq!(ended(&cluster, &fits, &fits)["state"], "succeeded");
+    assert_eq!(wait_for_end(&cluster, &fits, &fits)["state"], "succeeded");
 }
 
 #[test]
@@ -127,10 +132,10 @@ fn a_non_ascii_id_is_refused_with_the_offending_character() {
         "-g",
     ] {
         let graph = json!({"id": id, "nodes": {"a": {"tool": "noop"}}});
-        told(&faults(&cluster, JSON, graph.to_string().as_bytes()), &["id: a name"]);
+        assert_has_error(&errors(&cluster, JSON, graph.to_string().as_bytes()), &["id: a name"]);
         let graph = json!({"id": "g", "nodes": {id: {"tool": id}}});
         assert_eq!(
-            faults(&cluster, JSON, graph.to_string().as_bytes()).len(),
+            errors(&cluster, JSON, graph.to_string().as_bytes()).len(),
             3,
             "the id, the name of the tool, no such tool"
         );
@@ -145,14 +150,14 @@ fn a_graph_of_64_mib_is_refused_before_it_is_read() {
         assert_eq!((answer.status, answer.problem().as_deref()), (413, Some("too-large")), "{}", answer.body);
         assert!(answer.body.contains("at most 33554432 bytes"), "{}", answer.body);
     };
-    too_large(&unharmed(&cluster, || post(cluster.leader(), JSON, &large)));
-    too_large(&unharmed(&cluster, || post(cluster.followers()[0], JSON, &large)));
+    too_large(&assert_cluster_survives(&cluster, || post(cluster.leader(), JSON, &large)));
+    too_large(&assert_cluster_survives(&cluster, || post(cluster.followers()[0], JSON, &large)));
     // Without a `Content-Length`, the queen learns the size only while it reads the body.
     let head = b"POST /v1/graphs HTTP/1.1\r\nhost: x\r\nconnection: close\r\ntransfer-encoding: chunked\r\n\r\n";
     let mut chunk = format!("{:x}\r\n", large.len()).into_bytes();
     chunk.extend_from_slice(&large);
     chunk.extend_from_slice(b"\r\n0\r\n\r\n");
-    too_large(&unharmed(&cluster, || send(cluster.leader(), head, &chunk)));
+    too_large(&assert_cluster_survives(&cluster, || send(cluster.leader(), head, &chunk)));
     let nodes: Vec<Value> = (0..160).map(|_| json!({"tool": "echo", "args": "x".repeat(440_000)})).collect();
     let nodes: serde_json::Map<String, Value> = (0..).map(|number| format!("n{number}")).zip(nodes).collect();
     let file = cluster.scratch().write("large.json", &json!({"id": "large", "nodes": nodes}).to_string());
@@ -173,7 +178,7 @@ fn nodes(count: usize, tool: &str) -> String {
 fn more_than_a_million_nodes_are_refused() {
     let cluster = cluster();
     let lines = nodes(1_000_001, "noop");
-    told(&faults(&cluster, NDJSON, lines.as_bytes()), &["has 1000001 nodes; a graph has at most 1000000"]);
+    assert_has_error(&errors(&cluster, NDJSON, lines.as_bytes()), &["has 1000001 nodes; a graph has at most 1000000"]);
 }
 
 #[test]
@@ -181,9 +186,9 @@ fn invalid_utf_8_is_refused_with_its_position() {
     let cluster = cluster();
     for bytes in [&b"\xff"[..], b"\xc3", b"\xed\xa0\x80", b"\xf8\x88\x80\x80\x80"] {
         let body = [b"id: g\nnodes:\n  a: {tool: ", bytes, b"}\n"].concat();
-        let faults = faults(&cluster, YAML, &body);
-        told(&faults, &["not UTF-8", &format!("{:#04x}", bytes[0])]);
-        assert_eq!(faults.len(), 1);
+        let errors = errors(&cluster, YAML, &body);
+        assert_has_error(&errors, &["not UTF-8", &format!("{:#04x}", bytes[0])]);
+        assert_eq!(errors.len(), 1);
     }
 }
 
@@ -196,8 +201,8 @@ fn a_yaml_alias_expansion_bomb_is_refused() {
         let of = vec![format!("*a{}", level - 1); 9].join(", ");
         let _ = writeln!(text, "      a{level}: &a{level} [{of}]"); // cannot fail
     }
-    let faults = faults(&cluster, YAML, text.as_bytes());
-    told(&faults, &["expand to more than 500000 values"]);
+    let errors = errors(&cluster, YAML, text.as_bytes());
+    assert_has_error(&errors, &["expand to more than 500000 values"]);
 }
 
 #[test]
@@ -216,7 +221,7 @@ fn nesting_of_10_000_levels_is_refused() {
         (YAML, yaml(&"? ".repeat(10_000))),
         (NDJSON, format!("{{\"id\": \"g\"}}\n{{\"id\": \"a\", \"tool\": \"noop\", \"args\": {open}{close}}}\n")),
     ] {
-        told(&faults(&cluster, kind, text.as_bytes()), &["more than 64 deep"]);
+        assert_has_error(&errors(&cluster, kind, text.as_bytes()), &["more than 64 deep"]);
     }
 }
 
@@ -238,7 +243,7 @@ fn numbers_beyond_double_precision_pass_through_tools_unchanged() {
     for (id, kind, text) in [("exact-yaml", YAML, yaml), ("exact-json", JSON, json), ("exact-ndjson", NDJSON, lines)] {
         let answer = post(cluster.leader(), kind, text.as_bytes());
         assert_eq!(answer.status, 201, "{}", answer.body);
-        let _ = cluster.wait_for_success(id, SOON);
+        let _ = cluster.wait_for_success(id, SHORT_TIMEOUT);
         for node in ["echo", "cat"] {
             let result = cluster.get(&format!("/v1/graphs/{id}/nodes/{node}/result")).expect("it has a result");
             assert_eq!(result.body, NUMBERS, "{id}/{node}");
@@ -254,7 +259,7 @@ fn numbers_beyond_double_precision_pass_through_tools_unchanged() {
 fn an_array_with_zero_instances_is_refused() {
     let cluster = cluster();
     let text = r#"{"id": "g", "nodes": {"a": {"tool": "noop", "array": {"count": 0}}}}"#;
-    told(&faults(&cluster, JSON, text.as_bytes()), &["nodes.a.array.count", "from 1 to 10000000, not 0"]);
+    assert_has_error(&errors(&cluster, JSON, text.as_bytes()), &["nodes.a.array.count", "from 1 to 10000000, not 0"]);
 }
 
 #[test]
@@ -262,7 +267,7 @@ fn an_array_count_outside_the_allowed_range_is_refused() {
     let cluster = cluster();
     for count in ["4000000000", "4294967296", "99999999999999999999", "-1", "1e9", "10000001"] {
         let text = format!(r#"{{"id": "g", "nodes": {{"a": {{"tool": "noop", "array": {{"count": {count}}}}}}}}}"#);
-        told(&faults(&cluster, JSON, text.as_bytes()), &["nodes.a.array.count", "from 1 to 10000000, not"]);
+        assert_has_error(&errors(&cluster, JSON, text.as_bytes()), &["nodes.a.array.count", "from 1 to 10000000, not"]);
     }
 }
 
@@ -275,17 +280,17 @@ mod long_check {
         /// The memory bound for a million nodes. It covers the text, its parse tree, the graph, its log entries and its
         /// state, some of which coexist.
         const MILLION_NODES_MIB: u64 = 2_048;
-        let cluster = patient().exclusive().start();
+        let cluster = one_forager_spec().exclusive().start();
         let http = cluster.leader().http();
         // No forager has this tool, so these nodes do not delay other graphs.
         let manifest = r#"{"cost_class": "model", "effects": "pure"}"#;
         cluster.put_tool("rare", manifest);
         let lines = nodes(1_000_000, "rare");
-        unharmed_within(MILLION_NODES_MIB, &cluster, || {
+        assert_cluster_survives_in_mib(MILLION_NODES_MIB, &cluster, || {
             let answer = post(cluster.leader(), NDJSON, lines.as_bytes());
             assert_eq!(answer.status, 201, "{}", answer.body);
             // The scheduler's work budget makes these nodes ready over several log entries.
-            antfarm_testkit::wait_until("all nodes to be ready", crate::support::given::GRAPH_WITHIN, || {
+            antfarm_testkit::wait_until("all nodes to be ready", crate::support::fixtures::GRAPH_TIMEOUT, || {
                 let nodes = &cluster.graph("many")?["nodes"];
                 anyhow::ensure!(nodes["ready"] == 1_000_000, "{nodes}");
                 Ok(())
@@ -298,14 +303,14 @@ mod long_check {
     #[test]
     #[ignore = "long: parses twelve graphs of 8 MB"]
     fn concurrent_large_submissions_stay_within_the_memory_bound() {
-        const AT_ONCE: usize = 12;
+        const CLIENTS: usize = 12;
         let text =
             format!(r#"{{"id": "g", "nodes": {{"a": {{"tool": "noop", "args": [{}0]}}}}}}"#, "0,".repeat(4_000_000));
-        let cluster = patient().exclusive().start();
-        unharmed(&cluster, || {
+        let cluster = one_forager_spec().exclusive().start();
+        assert_cluster_survives(&cluster, || {
             std::thread::scope(|scope| {
                 let clients: Vec<_> =
-                    (0..AT_ONCE).map(|_| scope.spawn(|| post(cluster.leader(), JSON, text.as_bytes()))).collect();
+                    (0..CLIENTS).map(|_| scope.spawn(|| post(cluster.leader(), JSON, text.as_bytes()))).collect();
                 for client in clients {
                     let answer = client.join().expect("it does not panic");
                     let refused = [(422, Some("invalid")), (429, Some("overloaded"))];

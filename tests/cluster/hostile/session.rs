@@ -11,7 +11,7 @@ use serde_json::Value;
 use crate::hostile::wire;
 
 /// How long to wait for a message.
-const MESSAGE_WITHIN: Duration = Duration::from_secs(20);
+const MESSAGE_TIMEOUT: Duration = Duration::from_secs(20);
 
 const TEXT: u8 = 1;
 const BINARY: u8 = 2;
@@ -23,15 +23,15 @@ pub(crate) struct Session(TcpStream);
 impl Session {
     /// Opens a session with a subprotocol.
     pub(crate) fn open(queen: &Queen, subprotocol: &str) -> Self {
-        let (session, head) = Self::ask(queen, subprotocol);
+        let (session, head) = Self::handshake(queen, subprotocol);
         assert!(head.starts_with("HTTP/1.1 101"), "{head}");
         session
     }
 
     /// Requests a session with a subprotocol, and also returns the response headers.
-    pub(crate) fn ask(queen: &Queen, subprotocol: &str) -> (Self, String) {
+    pub(crate) fn handshake(queen: &Queen, subprotocol: &str) -> (Self, String) {
         let mut stream = wire::connect(queen);
-        stream.set_read_timeout(Some(MESSAGE_WITHIN)).expect("a timeout can be set");
+        stream.set_read_timeout(Some(MESSAGE_TIMEOUT)).expect("a timeout can be set");
         let request = format!(
             "GET /v1/forager HTTP/1.1\r\nhost: x\r\nconnection: upgrade\r\nupgrade: websocket\r\n\
              sec-websocket-version: 13\r\nsec-websocket-key: dGhlIHNhbXBsZSBub25jZQ==\r\n\
@@ -57,7 +57,7 @@ impl Session {
     }
 
     /// Sends a message as a text frame.
-    pub(crate) fn say(&mut self, message: &Value) {
+    pub(crate) fn send_json(&mut self, message: &Value) {
         self.send_text(&message.to_string());
     }
 
@@ -67,11 +67,11 @@ impl Session {
     }
 
     /// Reads messages until one has this type.
-    pub(crate) fn hear(&mut self, kind: &str) -> Value {
-        self.hear_one(kind).unwrap_or_else(|error| panic!("no {kind} came: {error:#}"))
+    pub(crate) fn receive(&mut self, kind: &str) -> Value {
+        self.try_receive(kind).unwrap_or_else(|error| panic!("no {kind} came: {error:#}"))
     }
 
-    fn hear_one(&mut self, kind: &str) -> anyhow::Result<Value> {
+    fn try_receive(&mut self, kind: &str) -> anyhow::Result<Value> {
         loop {
             let (opcode, payload) = self.read_frame()?;
             ensure!(opcode == TEXT, "a frame of kind {opcode} came");
@@ -84,7 +84,7 @@ impl Session {
     }
 
     /// Asserts that the queen closes the session within this time, and ignores its messages until then.
-    pub(crate) fn ends(mut self, within: Duration) {
+    pub(crate) fn assert_closed_within(mut self, within: Duration) {
         self.0.set_read_timeout(Some(within)).expect("a timeout can be set");
         loop {
             match self.read_frame() {

@@ -6,7 +6,7 @@ use std::time::Instant;
 use antfarm_testkit::{Cluster, is_alive, wait_until};
 use serde_json::{Value, json};
 
-use crate::hostile::given::{SOON, attempts, ended, patient, unharmed};
+use crate::hostile::fixtures::{SHORT_TIMEOUT, assert_cluster_survives, attempts, one_forager_spec, wait_for_end};
 
 /// The name and script of each tool.
 const SCRIPTS: &[(&str, &str)] = &[
@@ -23,7 +23,7 @@ const SCRIPTS: &[(&str, &str)] = &[
 ];
 
 fn cluster() -> Cluster {
-    let spec = patient().forager_settings("kill_grace = \"500ms\"\n");
+    let spec = one_forager_spec().forager_settings("kill_grace = \"500ms\"\n");
     let spec = SCRIPTS.iter().fold(spec, |spec, (name, script)| spec.script(name, script));
     let cluster = spec.program("not-executable", &["/etc/passwd"]).program("not-there", &["/no/such/program"]).start();
     let names = SCRIPTS.iter().map(|(name, _)| *name).chain(["not-executable", "not-there"]);
@@ -37,46 +37,46 @@ fn cluster() -> Cluster {
 
 /// Runs a tool once, checks that other work is unaffected, and returns its final node and attempt.
 fn run(cluster: &Cluster, tool: &str, args: &Value) -> (Value, Value) {
-    unharmed(cluster, || {
+    assert_cluster_survives(cluster, || {
         cluster.submit(&json!({"id": tool, "nodes": {"only": {"tool": tool, "args": args}}}));
-        let node = ended(cluster, tool, "only");
+        let node = wait_for_end(cluster, tool, "only");
         let attempts = attempts(cluster, tool, "only");
         assert_eq!(attempts.len(), 1, "{attempts:?}");
         (node, attempts[0].clone())
     })
 }
 
-/// Asserts that a tool fails with the kind `manner` and a message that contains `says`.
-fn fails(cluster: &Cluster, tool: &str, manner: &str, says: &str) {
+/// Asserts that a tool fails with the kind `manner` and a message that contains `expected`.
+fn assert_fails(cluster: &Cluster, tool: &str, manner: &str, expected: &str) {
     let (node, attempt) = run(cluster, tool, &json!({}));
     assert_eq!((&node["state"], &attempt["manner"]), (&json!("failed"), &json!(manner)), "{attempt}");
     let message = attempt["message"].as_str().unwrap_or_default();
-    assert!(message.contains(says), "{message}");
-    let told = cluster.antfarm(&["node", "explain", &format!("{tool}/only")]).exits(0);
-    assert!(told.stdout.contains(says), "{}", told.stdout);
+    assert!(message.contains(expected), "{message}");
+    let explanation = cluster.antfarm(&["node", "explain", &format!("{tool}/only")]).exits(0);
+    assert!(explanation.stdout.contains(expected), "{}", explanation.stdout);
 }
 
 /// Waits for a pid file, and returns the pid.
 fn pid_in(path: &std::path::Path) -> i32 {
-    wait_until("a process id", SOON, || Ok(fs::read_to_string(path)?.trim().parse()?))
+    wait_until("a process id", SHORT_TIMEOUT, || Ok(fs::read_to_string(path)?.trim().parse()?))
 }
 
 #[test]
 fn a_tool_that_prints_invalid_json_fails_and_the_error_quotes_its_output() {
     let cluster = cluster();
-    fails(&cluster, "no-json", "bad_result", "ants: 3");
+    assert_fails(&cluster, "no-json", "bad_result", "ants: 3");
 }
 
 #[test]
 fn a_tool_that_prints_invalid_utf_8_fails() {
     let cluster = cluster();
-    fails(&cluster, "no-text", "bad_result", "not UTF-8");
+    assert_fails(&cluster, "no-text", "bad_result", "not UTF-8");
 }
 
 #[test]
 fn a_tool_that_prints_10_mib_fails_and_the_error_names_the_size_limit() {
     let cluster = cluster();
-    fails(&cluster, "ten-mib", "result_too_large", "larger than 65536 bytes");
+    assert_fails(&cluster, "ten-mib", "result_too_large", "larger than 65536 bytes");
 }
 
 #[test]
@@ -95,7 +95,7 @@ fn a_tool_that_ignores_sigterm_is_killed_after_the_grace_period() {
     assert_eq!((&node["state"], &attempt["state"]), (&json!("failed"), &json!("timed_out")), "{attempt}");
     assert!(node["reason"].as_str().is_some_and(|reason| reason.contains("timeout of 2s")), "{node}");
     assert!(!is_alive(pid_in(&file)), "it lives");
-    assert!(begun.elapsed() < SOON, "it took {:?}", begun.elapsed());
+    assert!(begun.elapsed() < SHORT_TIMEOUT, "it took {:?}", begun.elapsed());
 }
 
 #[test]
@@ -126,7 +126,7 @@ fn a_tool_that_closes_its_standard_input_early_still_succeeds() {
 #[test]
 fn oversized_standard_error_is_truncated_but_its_end_is_kept() {
     let cluster = cluster();
-    fails(&cluster, "loud", "exit", "the-end");
+    assert_fails(&cluster, "loud", "exit", "the-end");
     let logs = cluster.antfarm(&["node", "logs", "loud/only"]).exits(0);
     let log = logs.stdout.trim_end();
     assert!(log.ends_with("ethe-end") && log.contains("bytes omitted]"));
@@ -136,17 +136,17 @@ fn oversized_standard_error_is_truncated_but_its_end_is_kept() {
 #[test]
 fn a_tool_killed_by_a_signal_fails_and_the_error_names_the_signal() {
     let cluster = cluster();
-    fails(&cluster, "self-killed", "signal", "ended by signal 11");
+    assert_fails(&cluster, "self-killed", "signal", "ended by signal 11");
 }
 
 #[test]
 fn a_tool_that_is_not_executable_fails_and_the_error_suggests_a_fix() {
     let cluster = cluster();
-    fails(&cluster, "not-executable", "not_started", "/etc/passwd is not executable: set its x permission");
+    assert_fails(&cluster, "not-executable", "not_started", "/etc/passwd is not executable: set its x permission");
 }
 
 #[test]
 fn a_tool_whose_program_is_missing_fails_and_the_error_names_the_path() {
     let cluster = cluster();
-    fails(&cluster, "not-there", "not_started", "/no/such/program does not exist");
+    assert_fails(&cluster, "not-there", "not_started", "/no/such/program does not exist");
 }

@@ -7,13 +7,13 @@ use std::time::Duration;
 use antfarm_testkit::{Answer, Queen};
 
 /// A queen responds or closes the connection within this time.
-pub(crate) const ANSWER_WITHIN: Duration = Duration::from_secs(90);
+pub(crate) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// A connection to the HTTP port of a queen.
 pub(crate) fn connect(queen: &Queen) -> TcpStream {
     let address = queen.http().url();
     let stream = TcpStream::connect(address.trim_start_matches("http://")).expect("a queen takes connections");
-    stream.set_read_timeout(Some(ANSWER_WITHIN)).expect("a timeout can be set");
+    stream.set_read_timeout(Some(RESPONSE_TIMEOUT)).expect("a timeout can be set");
     stream
 }
 
@@ -45,7 +45,7 @@ pub(crate) fn read_to_close(stream: &mut TcpStream) -> Vec<u8> {
     let mut bytes = Vec::new();
     match stream.read_to_end(&mut bytes) {
         Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => {
-            panic!("the connection was not closed within {ANSWER_WITHIN:?}; so far came {bytes:?}")
+            panic!("the connection was not closed within {RESPONSE_TIMEOUT:?}; so far came {bytes:?}")
         }
         Ok(_) | Err(_) => bytes,
     }

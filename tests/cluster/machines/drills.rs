@@ -6,7 +6,7 @@ use antfarm_testkit::wait_until;
 use anyhow::{Context, ensure};
 use serde_json::{Value, json};
 
-use crate::machines::site::{QUEENS, SOON, Site, WORKSTATION};
+use crate::machines::site::{QUEENS, SHORT_TIMEOUT, Site, WORKSTATION};
 
 /// The operator's host, which is the deployment guide's spare host.
 const OPERATOR: &str = "forager-3";
@@ -25,7 +25,7 @@ const FORAGERS: [&str; 2] = ["forager-1", "forager-2"];
 const ELECTION_TIMEOUTS: &str = "raft.election_timeout_min = \"300ms\"\nraft.election_timeout_max = \"600ms\"\n";
 
 /// The time for one trial of each drill.
-const ROUND: Duration = Duration::from_mins(3);
+const TRIAL_TIMEOUT: Duration = Duration::from_mins(3);
 
 /// Installs the binary on the operator's host, and starts a guarded program on each forager.
 fn start_work(site: &Site) {
@@ -44,18 +44,18 @@ fn start_work(site: &Site) {
     site.shell(WORKSTATION, "printf '[tools.hold]\\ncost_class = \"io\"\\ntimeout = \"3h\"' | antfarm tool apply -");
     let node = |forager| json!({"tool": "hold", "pin": forager});
     site.submit("queen-1", &json!({"id": "user", "nodes": {"one": node(FORAGERS[0]), "two": node(FORAGERS[1])}}));
-    wait_for(site, "the users' programs", SOON, "test -e /srv/one -a -e /srv/two");
+    wait_for(site, "the users' programs", SHORT_TIMEOUT, "test -e /srv/one -a -e /srv/two");
 }
 
 fn assert_work_was_undisturbed(site: &Site) {
     site.shell(OPERATOR, "touch /srv/release");
-    site.succeeds("queen-1", "user", SOON);
+    site.wait_for_success("queen-1", "user", SHORT_TIMEOUT);
     assert_eq!(site.shell(OPERATOR, "cat /srv/one /srv/two"), "one\ntwo\n", "each program started once");
     for list in ["graphs", "foragers", "tools"] {
         let listed = site.json("queen-1", &format!("/v1/{list}")).expect("it responds").to_string();
         assert!(!listed.contains("drill-"), "{listed}");
     }
-    site.agrees();
+    site.wait_for_convergence();
 }
 
 /// Waits until a shell condition holds on the operator's host.
@@ -80,7 +80,7 @@ fn start_drill(site: &Site, arguments: &str) {
 fn finish_drill(site: &Site, trials: u32) -> Value {
     // Starting a shell on another host is slow, so poll there.
     let is_done = "timeout 50 sh -c 'until [ -e /srv/report.done ]; do sleep 0.5; done'";
-    wait_for(site, "the end of the drill", ROUND * trials, is_done);
+    wait_for(site, "the end of the drill", TRIAL_TIMEOUT * trials, is_done);
     println!("{}", site.shell(OPERATOR, "cat /srv/progress"));
     let report: Value = serde_json::from_str(&site.shell(OPERATOR, "cat /srv/report.json")).expect("the drill started");
     assert!(report["passed"] == true && report["warnings"] == json!([]), "{report}");
@@ -99,11 +99,11 @@ fn finish_drill(site: &Site, trials: u32) -> Value {
 }
 
 /// The operator cuts the leader's host off, and reconnects it after the failover.
-fn pull_plugs(site: &Site, trials: u32) {
+fn run_manual_drill(site: &Site, trials: u32) {
     start_drill(site, &format!("manual --trials {trials}"));
     for trial in 1..=trials {
         let prompt =
-            |text| wait_for(site, text, ROUND, &format!("[ \"$(grep -c '{text}' /srv/progress)\" = {trial} ]"));
+            |text| wait_for(site, text, TRIAL_TIMEOUT, &format!("[ \"$(grep -c '{text}' /srv/progress)\" = {trial} ]"));
         prompt("Cause a fault");
         let (leader, followers) = site.leader_and_followers();
         site.hosts.isolate(leader);
@@ -118,7 +118,7 @@ fn every_drill_passes(site: &Site, trials: u32) {
     start_work(site);
     start_drill(site, &format!("--all --trials {trials}"));
     assert_eq!(finish_drill(site, trials)["drills"].as_array().map(Vec::len), Some(8));
-    pull_plugs(site, trials);
+    run_manual_drill(site, trials);
     assert_work_was_undisturbed(site);
 }
 
@@ -150,7 +150,7 @@ fn long_check_the_cluster_heals_after_the_drill_is_killed_during_each_fault() {
         };
         let (before, term) = (injected(), site.term("queen-1"));
         start_drill(&site, &format!("{name} --trials 100"));
-        wait_until(&format!("the fault of {name}"), ROUND, || {
+        wait_until(&format!("the fault of {name}"), TRIAL_TIMEOUT, || {
             let has_begun = match name {
                 "transfer" => site.term("queen-1") > term,
                 "lose-forager" => site.json("queen-1", "/v1/foragers")?.to_string().contains("suspect"),
@@ -163,7 +163,7 @@ fn long_check_the_cluster_heals_after_the_drill_is_killed_during_each_fault() {
         wait_for(
             &site,
             "a healthy cluster without canaries",
-            ROUND,
+            TRIAL_TIMEOUT,
             &format!("{DRILL} run --all --dry-run 2>/srv/progress"),
         );
         assert_eq!(site.json("queen-1", "/v1/drill").expect("it responds")["drill"]["state"], "expired");

@@ -3,8 +3,8 @@
 use antfarm_testkit::wait_until;
 use anyhow::ensure;
 
-use crate::machines::given::append;
-use crate::machines::site::{SOON, Site};
+use crate::machines::fixtures::append;
+use crate::machines::site::{SHORT_TIMEOUT, Site};
 
 /// The instance count of a graph that takes about six seconds on sixteen slots, five times the longest election
 /// timeout.
@@ -20,18 +20,18 @@ fn an_isolated_follower_rejoins_without_raising_the_term_and_catches_up() {
     let term = site.term(leader);
     site.hosts.isolate(follower);
     site.submit(other, &append("meanwhile", COUNT, EACH_MS, &path));
-    wait_until("the follower to miss its leader", SOON, || {
-        let answer = site.ask(follower, |http| http.get("/v1/graphs"))?;
+    wait_until("the follower to miss its leader", SHORT_TIMEOUT, || {
+        let answer = site.request(follower, |http| http.get("/v1/graphs"))?;
         ensure!(answer.status == 503, "it answers {}", answer.status);
         Ok(())
     });
-    site.succeeds(leader, "meanwhile", SOON);
+    site.wait_for_success(leader, "meanwhile", SHORT_TIMEOUT);
     ledger.each_node_started_exactly_once("meanwhile", ["each"]);
     assert!(site.hosts.dropped() > 0, "the cut did not bite");
     assert_eq!(site.term(follower), term, "it asks whether it could win before it raises its term");
 
     site.hosts.heal();
-    site.agrees();
+    site.wait_for_convergence();
     assert!(site.leads(leader).expect("it answers"), "{leader} still leads");
     assert_eq!([leader, follower, other].map(|queen| site.term(queen)), [term; 3]);
 }

@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 use antfarm_testkit::wait_until;
 use anyhow::{Context, ensure};
 
-use crate::machines::given::append;
-use crate::machines::site::{SOON, Site};
+use crate::machines::fixtures::append;
+use crate::machines::site::{SHORT_TIMEOUT, Site};
 
 const FORAGER: &str = "forager-2";
 
@@ -17,7 +17,7 @@ const LEASE_MS: u64 = 10_000;
 const HEARTBEAT_MS: u64 = 1_000;
 
 /// The time limit for all work that a partition delays.
-const AFTER_LEASE: Duration = Duration::from_millis(6 * LEASE_MS);
+const RECOVERY_TIMEOUT: Duration = Duration::from_millis(6 * LEASE_MS);
 
 /// A forager's state, as a queen reports it.
 fn state(site: &Site, name: &str) -> anyhow::Result<String> {
@@ -25,8 +25,8 @@ fn state(site: &Site, name: &str) -> anyhow::Result<String> {
     Ok(forager["state"].as_str().context("a state")?.to_owned())
 }
 
-fn stands(site: &Site, name: &str, wanted: &str) {
-    wait_until(&format!("{name} to be {wanted}"), AFTER_LEASE, || {
+fn wait_for_state(site: &Site, name: &str, wanted: &str) {
+    wait_until(&format!("{name} to be {wanted}"), RECOVERY_TIMEOUT, || {
         let state = state(site, name)?;
         ensure!(state == wanted, "it is {state}");
         Ok(())
@@ -37,7 +37,7 @@ fn stands(site: &Site, name: &str, wanted: &str) {
 fn fill(site: &Site, id: &str, ms: u64) {
     let (ledger, path) = site.ledger();
     site.submit("queen-1", &append(id, 16, ms, &path));
-    wait_until("all slots to be in use", SOON, || {
+    wait_until("all slots to be in use", SHORT_TIMEOUT, || {
         let started = ledger.attempts().keys().filter(|(graph, _, _)| graph == id).count();
         ensure!(started == 16, "{started} run");
         Ok(())
@@ -50,12 +50,12 @@ fn work_is_not_restarted_if_its_forager_reconnects_within_its_lease() {
     let site = Site::set_up();
     fill(&site, "short", 6_000);
     site.hosts.isolate(FORAGER);
-    stands(&site, FORAGER, "suspect");
+    wait_for_state(&site, FORAGER, "suspect");
     assert!(site.hosts.dropped() > 0, "the cut did not bite");
     site.hosts.heal();
-    site.succeeds("queen-1", "short", AFTER_LEASE);
+    site.wait_for_success("queen-1", "short", RECOVERY_TIMEOUT);
     site.ledger().0.each_node_started_exactly_once("short", ["each"]);
-    stands(&site, FORAGER, "ready");
+    wait_for_state(&site, FORAGER, "ready");
 }
 
 #[test]
@@ -65,8 +65,8 @@ fn guarded_work_is_killed_and_then_reassigned_if_a_partition_outlasts_the_lease(
     let ledger = site.ledger().0;
     fill(&site, "long", LEASE_MS + 4_000);
     site.hosts.isolate(FORAGER);
-    stands(&site, FORAGER, "lost");
-    site.succeeds("queen-1", "long", AFTER_LEASE);
+    wait_for_state(&site, FORAGER, "lost");
+    site.wait_for_success("queen-1", "long", RECOVERY_TIMEOUT);
     ledger.no_overlapping_attempts();
     let attempts = ledger.attempts();
     let lost = attempts.values().filter(|of| of[0].forager == FORAGER);
@@ -81,10 +81,10 @@ fn guarded_work_is_killed_and_then_reassigned_if_a_partition_outlasts_the_lease(
 
     site.hosts.heal();
     let healed_at = Instant::now();
-    stands(&site, FORAGER, "ready");
+    wait_for_state(&site, FORAGER, "ready");
     println!("{FORAGER} was ready {:.1?} after it was brought back", healed_at.elapsed());
     fill(&site, "afterwards", 100);
-    site.succeeds("queen-1", "afterwards", SOON);
+    site.wait_for_success("queen-1", "afterwards", SHORT_TIMEOUT);
     assert!(
         ledger.attempts().values().flatten().any(|attempt| attempt.forager == FORAGER && attempt.end_line.is_some())
     );

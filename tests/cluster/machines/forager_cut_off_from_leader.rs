@@ -4,8 +4,8 @@ use antfarm_testkit::wait_until;
 use anyhow::{Context, ensure};
 use serde_json::json;
 
-use crate::machines::site::{SOON, Site};
-use crate::support::given::{SLACK_MS, now_ms};
+use crate::machines::site::{SHORT_TIMEOUT, Site};
+use crate::support::fixtures::{SLACK_MS, now_ms};
 
 /// The default lease of the guide's cluster.
 const LEASE_MS: u64 = 10_000;
@@ -29,7 +29,7 @@ fn guarded_work_cut_off_from_the_leader_is_killed_and_reassigned_within_a_second
     );
     // The forager that registered first fills its slots, and that can be either forager. The other has room to take
     // over the work.
-    let full = wait_until("the nodes to run", SOON, || {
+    let full = wait_until("the nodes to run", SHORT_TIMEOUT, || {
         let attempts: Vec<_> = ledger.attempts().into_values().flatten().collect();
         ensure!(attempts.len() == 10, "{} run", attempts.len());
         let running_on = |name: &str| attempts.iter().filter(|attempt| attempt.forager == name).count();
@@ -39,7 +39,7 @@ fn guarded_work_cut_off_from_the_leader_is_killed_and_reassigned_within_a_second
     site.hosts.cut(leader, full);
     let cut_took = now_ms() - cut_at;
     let free_slots = 2 * SLOTS - 10;
-    let again = wait_until("another attempt at what it had", SOON, || {
+    let again = wait_until("another attempt at what it had", SHORT_TIMEOUT, || {
         let attempts = ledger.attempts();
         let again: Vec<_> = attempts.into_values().filter_map(|of| of.get(1).cloned()).collect();
         ensure!(again.len() >= free_slots, "{} were made", again.len());
@@ -59,6 +59,6 @@ fn guarded_work_cut_off_from_the_leader_is_killed_and_reassigned_within_a_second
     );
     assert!(site.hosts.dropped() > 0, "the cut did not bite");
     site.hosts.heal();
-    site.succeeds(leader, "g", 6 * SOON);
+    site.wait_for_success(leader, "g", 6 * SHORT_TIMEOUT);
     ledger.no_overlapping_attempts();
 }

@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 use antfarm_testkit::wait_until;
 use anyhow::ensure;
 
-use crate::machines::given::append;
-use crate::machines::site::{QUEENS, SOON, Site};
+use crate::machines::fixtures::append;
+use crate::machines::site::{QUEENS, SHORT_TIMEOUT, Site};
 
 /// How long connections are reset: many times the longest election timeout.
-const STANDS: Duration = Duration::from_secs(5);
+const RESET_DURATION: Duration = Duration::from_secs(5);
 
 const COUNT: usize = 60;
 const EACH_MS: u64 = 400;
@@ -25,21 +25,21 @@ fn resets_between_the_leader_and_one_follower_cause_no_election() {
     site.submit(leader, &append("begun", COUNT, EACH_MS, &path));
     site.hosts.reset(leader, other);
     let begun = Instant::now();
-    wait_until("the box to have stood long enough", 2 * STANDS, || {
+    wait_until("the box to have stood long enough", 2 * RESET_DURATION, || {
         ensure!((site.leader_among(&[leader]), site.term(third)) == (leader, term), "the leader is deposed");
-        ensure!(begun.elapsed() >= STANDS, "not yet");
+        ensure!(begun.elapsed() >= RESET_DURATION, "not yet");
         Ok(())
     });
     assert!(site.hosts.dropped() > 0, "the box did not bite");
     assert_eq!((site.leader_among(&QUEENS), site.term(leader)), (leader, term), "it leads all the time");
     site.hosts.heal();
-    site.agrees();
+    site.wait_for_convergence();
     assert_eq!(
         (site.leader_among(&QUEENS), site.term(other)),
         (leader, term),
         "who was behind the box disturbs nobody"
     );
-    site.succeeds(leader, "begun", SOON);
+    site.wait_for_success(leader, "begun", SHORT_TIMEOUT);
     ledger.each_node_started_exactly_once("begun", ["each"]);
 }
 
@@ -55,11 +55,11 @@ fn resetting_all_of_the_leaders_raft_connections_causes_one_election_and_loses_n
         site.hosts.reset(leader, other);
     }
     let next = site.leader_among(&others);
-    site.steps_down(leader);
+    site.wait_for_step_down(leader);
     assert!(site.hosts.dropped() > 0, "the box did not bite");
     site.hosts.heal();
-    site.agrees();
+    site.wait_for_convergence();
     assert_eq!((site.leader_among(&QUEENS), site.term(next)), (next, term + 1), "one election was enough");
-    site.succeeds(next, "begun", SOON);
+    site.wait_for_success(next, "begun", SHORT_TIMEOUT);
     ledger.each_node_started_exactly_once("begun", ["each"]);
 }

@@ -31,10 +31,10 @@ pub(crate) const QUEENS: [&str; 3] = ["queen-1", "queen-2", "queen-3"];
 const STEP_SECONDS: &str = "120";
 
 /// The time limit for anything that needs only a few messages.
-pub(crate) const SOON: Duration = Duration::from_secs(20);
+pub(crate) const SHORT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The sections of the deployment guide that set up a running cluster.
-const SET_UP: [&str; 2] = ["Configure", "Start"];
+const SETUP_SECTIONS: [&str; 2] = ["Configure", "Start"];
 
 /// Election timeouts longer than the defaults, so that only a network partition causes an election.
 const ELECTION_TIMEOUTS: &str = "raft.election_timeout_min = \"600ms\"\nraft.election_timeout_max = \"1200ms\"\n";
@@ -68,8 +68,8 @@ impl Site {
     /// Starts hosts and deploys a cluster as the guide describes, with `settings` added to each queen's configuration.
     pub(crate) fn set_up_with(settings: &str) -> Self {
         let site = Self::empty();
-        for section in SET_UP {
-            guide::steps().iter().filter(|step| step.section == section).for_each(|step| site.follow(step));
+        for section in SETUP_SECTIONS {
+            guide::steps().iter().filter(|step| step.section == section).for_each(|step| site.run_step(step));
             if section == "Configure" {
                 for queen in QUEENS {
                     site.prepend(&format!("{queen}/queen.toml"), settings);
@@ -77,7 +77,7 @@ impl Site {
                 site.allow_ledger();
             }
         }
-        wait_until("both foragers", SOON, || {
+        wait_until("both foragers", SHORT_TIMEOUT, || {
             let foragers = site.json("queen-1", "/v1/foragers")?;
             let ready = foragers["foragers"].as_array().context("a list")?.iter();
             let ready = ready.filter(|forager| forager["state"] == "ready").count();
@@ -88,7 +88,7 @@ impl Site {
     }
 
     /// Runs a step of the deployment guide on the workstation.
-    pub(crate) fn follow(&self, step: &Step) {
+    pub(crate) fn run_step(&self, step: &Step) {
         if step.is_definition() {
             let profile = std::fs::read_to_string(self.scratch.path("profile")).expect("it was created");
             self.scratch.write("profile", &(profile + &step.lines));

@@ -8,13 +8,13 @@ use antfarm_testkit::{Cluster, Command, Ports, Scratch, wait_until};
 use anyhow::ensure;
 use serde_json::{Value, json};
 
-use crate::support::given::{GRAPH_WITHIN, SOON, array};
+use crate::support::fixtures::{GRAPH_TIMEOUT, SHORT_TIMEOUT, array};
 
 /// The metric types and series that users rely on, recorded from a leader. None of them may disappear.
 const SERIES: &str = include_str!("monitoring/series.txt");
 
 /// Metrics that a healthy plaintext cluster may not export. The queen's unit tests cover the counters among them.
-const OCCASIONAL: [&str; 5] = [
+const OPTIONAL_METRICS: [&str; 5] = [
     "antfarm_certificate_expiry_seconds",
     "antfarm_elections_total",
     "antfarm_reissues_total",
@@ -40,8 +40,8 @@ fn metric_names(text: &str) -> BTreeSet<&str> {
 fn scrape() -> String {
     let cluster = Cluster::start();
     cluster.submit(&array("counted", "noop", 4, &json!({})));
-    cluster.wait_for_success("counted", GRAPH_WITHIN);
-    wait_until("the result to be counted and the disk to be measured", SOON, || {
+    cluster.wait_for_success("counted", GRAPH_TIMEOUT);
+    wait_until("the result to be counted and the disk to be measured", SHORT_TIMEOUT, || {
         let page = cluster.leader().http().get("/metrics")?.body;
         let late = ["antfarm_results_total", "antfarm_disk_free_bytes", "antfarm_state_limit_bytes"];
         ensure!(late.iter().all(|name| page.contains(name)), "{page}");
@@ -55,14 +55,14 @@ fn metric_series_are_stable_and_match_the_alert_rules_the_dashboard_and_the_docs
     let series =
         page.lines().map(|line| if line.starts_with('#') { line } else { line.split(' ').next().unwrap_or(line) });
     let series: BTreeSet<&str> = series.collect();
-    let is_occasional = |line: &str| OCCASIONAL.iter().any(|name| line.contains(name) && !page.contains(name));
-    let lost: Vec<_> = SERIES.lines().filter(|line| !series.contains(line) && !is_occasional(line)).collect();
+    let is_optional = |line: &str| OPTIONAL_METRICS.iter().any(|name| line.contains(name) && !page.contains(name));
+    let lost: Vec<_> = SERIES.lines().filter(|line| !series.contains(line) && !is_optional(line)).collect();
     assert!(lost.is_empty(), "{lost:?} are not in\n{page}");
     let buckets = |line: &&str| SERIES.contains(line.split_inclusive("_bucket{").next().unwrap_or(line));
     let added: Vec<_> = series.iter().copied().filter(|line| line.contains("_bucket{")).filter(buckets).collect();
     assert_eq!(added.len(), SERIES.matches("_bucket{").count(), "a histogram has new buckets");
 
-    let served: BTreeSet<&str> = metric_names(&page).into_iter().chain(OCCASIONAL).collect();
+    let served: BTreeSet<&str> = metric_names(&page).into_iter().chain(OPTIONAL_METRICS).collect();
     for path in ["deploy/monitoring/alerts.yml", "deploy/monitoring/dashboard.json", "docs/monitoring.md"] {
         let text = read(path);
         let named = metric_names(&text);
@@ -129,11 +129,11 @@ fn a_forager_passes_the_json_log_format_to_its_keeper() {
     scratch.write("forager.toml", &config);
     let arguments = ["forager", "run", "--config", "forager.toml", "--log-format", "json"];
     let forager = Command::antfarm(arguments).in_folder(scratch.folder()).env("RUST_LOG", "info").start();
-    wait_until("the forager to start", SOON, || {
+    wait_until("the forager to start", SHORT_TIMEOUT, || {
         ensure!(forager.stderr().contains("forager started"), "{}", forager.stderr());
         Ok(())
     });
-    let keeper = wait_until("the keeper to log", SOON, || {
+    let keeper = wait_until("the keeper to log", SHORT_TIMEOUT, || {
         let log = std::fs::read_to_string(scratch.path("data/keeper/log"))?;
         ensure!(log.ends_with('\n'), "{log}");
         Ok(log)

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use antfarm_testkit::{Command, Scratch, Turn, binary};
 
-use crate::support::given::GRAPH_WITHIN;
+use crate::support::fixtures::GRAPH_TIMEOUT;
 
 #[test]
 #[ignore = "needs root, iproute2 and dpkg-dev"]
@@ -14,7 +14,7 @@ fn a_host_installed_from_a_package_runs_a_graph() {
     let tests = Path::new(env!("CARGO_MANIFEST_DIR"));
     let arguments = [Path::new("--binary"), binary(), Path::new("--out"), scratch.folder()];
     let package = Command::with_binary(&tests.join("../deploy/package.sh"), arguments);
-    let _ = package.env("ANTFARM_PACKAGE_FAST", "1").within(GRAPH_WITHIN).run().exits(0);
+    let _ = package.env("ANTFARM_PACKAGE_FAST", "1").within(GRAPH_TIMEOUT).run().exits(0);
     let check = Command::with_binary(&tests.join("cluster/operations/packages/check.sh"), [scratch.folder()]);
-    let _ = check.within(GRAPH_WITHIN).run().exits(0);
+    let _ = check.within(GRAPH_TIMEOUT).run().exits(0);
 }

@@ -8,7 +8,7 @@ use antfarm_testkit::{
 use anyhow::{Context, ensure};
 use serde_json::json;
 
-use crate::support::given::{GRAPH_WITHIN, SOON, single};
+use crate::support::fixtures::{GRAPH_TIMEOUT, SHORT_TIMEOUT, single};
 
 /// A daemon in a PID namespace. Dropping it kills the namespace.
 struct Container {
@@ -22,15 +22,15 @@ impl Container {
         let (antfarm, config) = (binary().to_string_lossy(), format!("{role}.toml"));
         let arguments = ["--pid", "--kill-child", "--mount-proc", &antfarm, role, "run", "--config", &config];
         let unshare = Command::with_binary(Path::new("unshare"), arguments).in_folder(scratch.folder());
-        let unshare = unshare.within(GRAPH_WITHIN).start();
+        let unshare = unshare.within(GRAPH_TIMEOUT).start();
         let init = child_named(unshare.pid(), role);
         let container = Self { unshare, init };
-        container.logs(&format!("{role} started"), 1);
+        container.wait_for_log(&format!("{role} started"), 1);
         container
     }
 
-    fn logs(&self, text: &str, times: usize) {
-        wait_until(text, SOON, || {
+    fn wait_for_log(&self, text: &str, times: usize) {
+        wait_until(text, SHORT_TIMEOUT, || {
             let log = self.unshare.stderr();
             ensure!(log.matches(text).count() >= times, "{log}");
             Ok(())
@@ -43,7 +43,7 @@ impl Container {
 }
 
 fn child_named(parent: i32, word: &str) -> i32 {
-    wait_until(&format!("a child with {word:?} in its command line"), SOON, || {
+    wait_until(&format!("a child with {word:?} in its command line"), SHORT_TIMEOUT, || {
         let children = child_processes(parent);
         let found = children.iter().find(|(_, line)| line.split(' ').take(3).any(|one| one == word));
         found.map(|(pid, _)| *pid).with_context(|| format!("{children:?}"))
@@ -77,7 +77,7 @@ fn a_forager_as_pid_1_reloads_on_sighup_reaps_orphans_and_drains() {
         format!("name = 'f'\nqueens = {queens:?}\ndata_dir = 'data'\ntools.hold.command = ['sh', '-c', '{script}']");
     scratch.write("forager.toml", &config);
     let started = |times| {
-        wait_until("the program to start", SOON, || {
+        wait_until("the program to start", SHORT_TIMEOUT, || {
             let starts = std::fs::read(scratch.path("starts"))?.len();
             ensure!(starts == times, "it has started {starts} times");
             Ok(())
@@ -92,13 +92,13 @@ fn a_forager_as_pid_1_reloads_on_sighup_reaps_orphans_and_drains() {
     let keeper = child_named(child_named(container.init, "forager"), "keeper");
     let sentry = child_named(keeper, "sentry");
     container.signal("HUP");
-    container.logs("forager started", 2);
+    container.wait_for_log("forager started", 2);
     assert_eq!(child_named(container.init, "keeper"), keeper);
     assert!(is_alive(sentry));
     started(1);
 
     kill(keeper);
-    wait_until("the keeper and its orphaned sentry to be reaped", SOON, || {
+    wait_until("the keeper and its orphaned sentry to be reaped", SHORT_TIMEOUT, || {
         let states = [keeper, sentry].map(state);
         ensure!(states == [None, None], "{states:?}");
         Ok(())
@@ -112,9 +112,9 @@ fn a_forager_as_pid_1_reloads_on_sighup_reaps_orphans_and_drains() {
     started(3);
 
     container.signal("TERM");
-    container.logs("draining", 1);
+    container.wait_for_log("draining", 1);
     scratch.write("go", "");
     let _ = container.unshare.finish().exits(0);
-    cluster.wait_for_success("held", GRAPH_WITHIN);
+    cluster.wait_for_success("held", GRAPH_TIMEOUT);
     started(3);
 }

@@ -11,7 +11,7 @@ use anyhow::ensure;
 use serde_json::{Value, json};
 
 use crate::support::dev_cluster::Dev;
-use crate::support::given::{GRAPH_WITHIN, SOON, append, single};
+use crate::support::fixtures::{GRAPH_TIMEOUT, SHORT_TIMEOUT, append, single};
 
 const SHORT_LEASE: &str = "[lease]\nttl = \"3s\"\nheartbeat = \"200ms\"\n";
 const FIXTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../crates/replication/tests/fixtures/format-1.backup");
@@ -27,7 +27,7 @@ pub(crate) fn config(cluster: &Cluster, queen: &Queen) -> String {
 /// Runs an offline command with a queen's configuration.
 pub(crate) fn offline(cluster: &Cluster, queen: &Queen, arguments: &[&str]) -> Finished {
     let config = config(cluster, queen);
-    cluster.command(&[&["cluster"], arguments, &["--config", &config, "--json"]].concat()).within(GRAPH_WITHIN).run()
+    cluster.command(&[&["cluster"], arguments, &["--config", &config, "--json"]].concat()).within(GRAPH_TIMEOUT).run()
 }
 
 fn wipe(cluster: &Cluster, queen: &Queen) {
@@ -38,7 +38,7 @@ fn wipe(cluster: &Cluster, queen: &Queen) {
 fn run_graph(cluster: &Cluster, id: &str) -> (u64, u64) {
     let ledger = cluster.ledger();
     cluster.submit(&single(id, "append", &append(&ledger, 0)));
-    cluster.wait_for_success(id, GRAPH_WITHIN);
+    cluster.wait_for_success(id, GRAPH_TIMEOUT);
     let attempt = ledger.attempts_of(id, "only").pop().expect("it ran");
     (attempt.epoch, attempt.fence)
 }
@@ -85,7 +85,7 @@ fn restoring_a_backup_twice_raises_the_fences_each_time_and_keeps_the_foragers()
     let first = run_graph(&cluster, "first");
     assert!(first.0 > old.0 && first.1 > old.1, "{first:?} after {old:?}");
     assert_eq!(cluster.get("/v1/graphs/after").expect("it responds").status, 404);
-    wait_until("the old queen to be refused", SOON, || {
+    wait_until("the old queen to be refused", SHORT_TIMEOUT, || {
         ensure!(one.log().contains("log of another cluster"), "not yet");
         Ok(())
     });
@@ -107,7 +107,7 @@ fn restoring_a_backup_twice_raises_the_fences_each_time_and_keeps_the_foragers()
     let _ = cluster.antfarm(&["node", "decide", "payroll/pay", "retry", "--assume-ended", "--fence", &fence]).exits(0);
     cluster.scratch().write("open", "");
     let _ = cluster.antfarm(&["graph", "resume", "payroll"]).exits(0);
-    cluster.wait_for_success("payroll", GRAPH_WITHIN);
+    cluster.wait_for_success("payroll", GRAPH_TIMEOUT);
     assert!(cluster.antfarm(&["schedule", "show", "active"]).exits(0).stdout.contains("paused by restore"));
     assert!(cluster.antfarm(&["schedule", "resume", "--restored"]).exits(0).stderr.contains("held stays paused"));
     assert_eq!(
@@ -201,8 +201,8 @@ fn restoring_as_root_gives_the_files_to_the_owner_of_the_data_directory() {
 #[test]
 fn the_dev_command_can_start_a_cluster_from_a_backup() {
     let dev = Dev::start(&["--restore", FIXTURE]);
-    dev.is_up();
-    wait_until("the restored graph", SOON, || {
+    dev.wait_until_ready();
+    wait_until("the restored graph", SHORT_TIMEOUT, || {
         let shown = dev.command(&["graph", "show", "open", "--json"]).run();
         ensure!(shown.stdout.contains("paused"), "{}{}", shown.stdout, shown.stderr);
         Ok(())

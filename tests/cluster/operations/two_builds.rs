@@ -10,8 +10,10 @@ use anyhow::ensure;
 use serde_json::{Value, json};
 
 use crate::queens::schedule_failover::{start_ticking, stop_ticking};
-use crate::support::given::{GRAPH_WITHIN, SOON, append, single};
-use crate::support::hidden::{all_run, go, processes, starts, submit, with_hidden_ascii};
+use crate::support::fixtures::{GRAPH_TIMEOUT, SHORT_TIMEOUT, append, single};
+use crate::support::forking_program::{
+    all_alive, processes, release_programs, starts, submit, with_ascii_forking_program,
+};
 
 /// The load stops by itself after this many graphs.
 const MAX_WRITES: usize = 20_000;
@@ -89,7 +91,7 @@ fn adding_a_queen_with_another_clusters_log_is_refused_whatever_its_version() {
     cluster.scratch().write(&file, &config.replace("join", &alone));
     for build in [&V0_1_0.binary(), &V0_1_1.binary(), binary()] {
         foreign.start_with(build);
-        wait_until("the foreign queen to lead", SOON, || {
+        wait_until("the foreign queen to lead", SHORT_TIMEOUT, || {
             ensure!(foreign.leads());
             Ok(())
         });
@@ -102,8 +104,9 @@ fn adding_a_queen_with_another_clusters_log_is_refused_whatever_its_version() {
 fn upgrade_under_load(release: Release, engine: &str) {
     let (old, has_schedules) = (release.binary(), release.level >= 2);
     let storage = format!("[storage]\nengine = \"{engine}\"\nsnapshot_floor = \"1KiB\"\nentries_kept = 16\n");
-    let cluster =
-        with_hidden_ascii(Cluster::spec().binary(&old).foragers(2).default_timeouts().queen_settings(&storage));
+    let cluster = with_ascii_forking_program(
+        Cluster::spec().binary(&old).foragers(2).default_timeouts().queen_settings(&storage),
+    );
     submit(&cluster, "guarded");
     let program = processes(&cluster, "guarded");
     if has_schedules {
@@ -114,7 +117,7 @@ fn upgrade_under_load(release: Release, engine: &str) {
     for (round, build) in [binary(), &old, binary()].into_iter().enumerate() {
         for queen in cluster.queens() {
             if cluster.queens().iter().any(|other| other.binary() == old) {
-                test.upgrade_too_early();
+                test.assert_upgrade_changes_nothing();
             }
             test.under_load(|| test.replace(queen, build));
             cluster.agrees();
@@ -125,7 +128,7 @@ fn upgrade_under_load(release: Release, engine: &str) {
             forager.start_with(build);
             test.run_on(forager.name(), &format!("round-{round}"));
         }
-        assert!(all_run(&program));
+        assert!(all_alive(&program));
     }
 
     assert_eq!(levels(&cluster), [release.level; 3]);
@@ -133,15 +136,15 @@ fn upgrade_under_load(release: Release, engine: &str) {
     cluster.agrees();
     assert_eq!(levels(&cluster), [FeatureLevel::LATEST.0; 3]);
     test.run_on("forager-2", "raised");
-    test.under_load(|| test.roll_back_too_late(cluster.queen(1)));
+    test.under_load(|| test.assert_rollback_is_refused(cluster.queen(1)));
 
-    assert!(all_run(&program));
-    go(&cluster);
-    cluster.wait_for_success("guarded", SOON);
+    assert!(all_alive(&program));
+    release_programs(&cluster);
+    cluster.wait_for_success("guarded", SHORT_TIMEOUT);
     assert_eq!(starts(&cluster, "guarded"), 1);
     let acknowledged = test.acknowledged.into_inner();
     for number in 0..acknowledged {
-        cluster.wait_for_success(&format!("load-{number}"), SOON);
+        cluster.wait_for_success(&format!("load-{number}"), SHORT_TIMEOUT);
     }
     let scheduled = if has_schedules { stop_ticking(&cluster).len() } else { 0 };
     let attempts = cluster.ledger().attempts();
@@ -180,7 +183,7 @@ impl Upgrade<'_> {
             step();
             self.await_writes();
         });
-        self.cluster.wait_for_success(&format!("load-{}", self.count() - 1), GRAPH_WITHIN);
+        self.cluster.wait_for_success(&format!("load-{}", self.count() - 1), GRAPH_TIMEOUT);
     }
 
     fn count(&self) -> usize {
@@ -189,7 +192,7 @@ impl Upgrade<'_> {
 
     fn await_writes(&self) {
         let target = self.count() + WRITES_PER_STEP;
-        wait_until("more acknowledged submissions", GRAPH_WITHIN, || {
+        wait_until("more acknowledged submissions", GRAPH_TIMEOUT, || {
             ensure!(self.count() >= target, "{} of {target}", self.count());
             Ok(())
         });
@@ -200,13 +203,13 @@ impl Upgrade<'_> {
         assert!(queen.stop().success());
         self.await_writes();
         queen.start_with(build);
-        wait_until("the restarted queen to lead", GRAPH_WITHIN, || {
+        wait_until("the restarted queen to lead", GRAPH_TIMEOUT, || {
             queen.http().post("/v1/cluster/transfer", &json!({"to": queen.id()}).to_string())?.ok()
         });
     }
 
     /// Checks that `cluster upgrade` changes nothing while any queen runs the released binary.
-    fn upgrade_too_early(&self) {
+    fn assert_upgrade_changes_nothing(&self) {
         let upgrade = self.cluster.antfarm(&["cluster", "upgrade"]);
         if self.level > 1 && self.cluster.queens().iter().all(|queen| queen.binary() == self.old) {
             assert!(upgrade.exits(0).stdout.contains(&format!("already at feature level {}", self.level)));
@@ -218,10 +221,10 @@ impl Upgrade<'_> {
 
     /// Checks that once the cluster is at the latest feature level, the released binary exits with a clear message and
     /// leaves the data usable.
-    fn roll_back_too_late(&self, queen: &Queen) {
+    fn assert_rollback_is_refused(&self, queen: &Queen) {
         assert!(queen.stop().success());
         queen.start_with(self.old);
-        wait_until("the released binary to exit", SOON, || {
+        wait_until("the released binary to exit", SHORT_TIMEOUT, || {
             ensure!(!queen.runs());
             Ok(())
         });
@@ -235,6 +238,6 @@ impl Upgrade<'_> {
     fn run_on(&self, forager: &str, step: &str) {
         let id = format!("{step}-{forager}");
         self.cluster.submit(&json!({"id": id, "nodes": {"a": {"tool": "noop", "pin": forager}}}));
-        self.cluster.wait_for_success(&id, SOON);
+        self.cluster.wait_for_success(&id, SHORT_TIMEOUT);
     }
 }

@@ -4,7 +4,7 @@ use antfarm_testkit::{Cluster, wait_until};
 use anyhow::ensure;
 use serde_json::json;
 
-use crate::support::given::{SOON, single};
+use crate::support::fixtures::{SHORT_TIMEOUT, single};
 
 #[test]
 fn a_new_cluster_starts_at_the_latest_feature_level_and_its_status_shows_the_version() {
@@ -30,7 +30,7 @@ fn a_lost_forager_can_be_removed_and_can_register_again() {
     };
     each_tool_counts(" 1");
     cluster.forager(1).pause();
-    wait_until("the lease to expire", 3 * SOON, || {
+    wait_until("the lease to expire", 3 * SHORT_TIMEOUT, || {
         let forager = cluster.get("/v1/foragers/forager-1")?.ok()?;
         ensure!(forager["state"] == "lost", "{forager}");
         Ok(())
@@ -40,5 +40,5 @@ fn a_lost_forager_can_be_removed_and_can_register_again() {
     assert!(!cluster.antfarm(&["forager", "list"]).exits(0).stdout.contains("forager-1"));
     cluster.forager(1).resume();
     cluster.submit(&single("after", "noop", &json!({})));
-    cluster.wait_for_success("after", SOON);
+    cluster.wait_for_success("after", SHORT_TIMEOUT);
 }

@@ -10,7 +10,7 @@ use anyhow::ensure;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
-use crate::support::given::{GRAPH_WITHIN, SOON};
+use crate::support::fixtures::{GRAPH_TIMEOUT, SHORT_TIMEOUT};
 
 /// The engine and HTTP port of each queen.
 const QUEENS: [(&str, u16); 2] = [("segments", 7101), ("sled", 7102)];
@@ -21,7 +21,7 @@ const LOCK_PORT: u16 = 7100;
 #[test]
 fn data_written_by_0_1_0_opens_without_loss_on_both_storage_engines() {
     let fixture = Fixture::of_0_1_0();
-    let queens = fixture.open_whole();
+    let queens = fixture.open_and_verify();
     let refused = fixture.antfarm(&["forager", "remove", "forager-1"]).exits(4);
     assert!(refused.stderr.contains("`antfarm cluster upgrade`"), "{}", refused.stderr);
     let _queens = fixture.upgrade(queens);
@@ -31,7 +31,7 @@ fn data_written_by_0_1_0_opens_without_loss_on_both_storage_engines() {
 #[test]
 fn data_written_by_0_1_1_opens_without_loss_on_both_storage_engines() {
     let fixture = Fixture::of_0_1_1();
-    let _queens = fixture.upgrade(fixture.open_whole());
+    let _queens = fixture.upgrade(fixture.open_and_verify());
     let _forager = fixture.replay_journal();
     fixture.continue_level_2_work();
 }
@@ -91,7 +91,7 @@ impl Fixture {
 
     fn copy(version: &str, level: u16, host: &'static str) -> Self {
         let turn = Turn::take();
-        let lock = wait_until("the fixture's addresses", GRAPH_WITHIN, || Ok(TcpListener::bind((host, LOCK_PORT))?));
+        let lock = wait_until("the fixture's addresses", GRAPH_TIMEOUT, || Ok(TcpListener::bind((host, LOCK_PORT))?));
         let scratch = Scratch::new();
         copy(&Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("fixtures/{version}/cluster")), scratch.folder());
         let expected = std::fs::read(scratch.path("expected.json")).expect("it was copied");
@@ -100,7 +100,7 @@ impl Fixture {
     }
 
     /// Starts the queens, and checks that their state digest and API responses match those recorded from the release.
-    fn open_whole(&self) -> [Running; 2] {
+    fn open_and_verify(&self) -> [Running; 2] {
         // A queen that runs alone has no quorum, so it reports exactly the state that it read from disk.
         for (engine, port) in QUEENS {
             let _queen = self.start("queen", engine);
@@ -109,7 +109,7 @@ impl Fixture {
         let queens = self.start_queens();
         self.assert_responses(|_| true);
         for graph in self.submitted_graphs() {
-            let status = wait_until("a resubmission", SOON, || {
+            let status = wait_until("a resubmission", SHORT_TIMEOUT, || {
                 let answer = self.http(QUEENS[0].1).post("/v1/graphs", graph.get())?;
                 ensure!(answer.status < 500, "{}", answer.body);
                 Ok(answer.status)
@@ -140,7 +140,7 @@ impl Fixture {
         let queens = self.start_queens();
         self.assert_responses(|_| true);
         for (_, port) in QUEENS {
-            wait_until("the latest level after a restart", SOON, || {
+            wait_until("the latest level after a restart", SHORT_TIMEOUT, || {
                 ensure!(self.get_from(port, "/v1/cluster")["feature_level"] == latest);
                 Ok(())
             });
@@ -169,7 +169,7 @@ impl Fixture {
             assert_contains(result, &json!({"id": "each[1]", "result": self.expected["keys"][&graph]}));
 
             let _ = self.antfarm(&["schedule", "trigger", &format!("active-{place}")]).exits(0);
-            wait_until("the triggered run", SOON, || {
+            wait_until("the triggered run", SHORT_TIMEOUT, || {
                 let schedule = self.get(&format!("/v1/schedules/active-{place}"));
                 ensure!(schedule["totals"]["started"] == 2 && schedule["running"] == 0, "{schedule}");
                 Ok(())
@@ -216,7 +216,7 @@ impl Fixture {
     }
 
     fn get_from(&self, port: u16, path: &str) -> Value {
-        wait_until(&format!("GET {path}"), SOON, || self.http(port).get(path)?.ok())
+        wait_until(&format!("GET {path}"), SHORT_TIMEOUT, || self.http(port).get(path)?.ok())
     }
 }
 

@@ -3,7 +3,7 @@
 use antfarm_testkit::Cluster;
 use serde_json::json;
 
-use crate::support::given::GRAPH_WITHIN;
+use crate::support::fixtures::GRAPH_TIMEOUT;
 
 #[test]
 fn arguments_just_below_16_mib_reach_every_instance_and_larger_ones_fail_naming_the_limit() {
@@ -18,7 +18,7 @@ fn arguments_just_below_16_mib_reach_every_instance_and_larger_ones_fail_naming_
         "over": {"tool": "count", "args": copies(280)},
     });
     let graph = json!({"id": "g", "on_failure": "continue", "nodes": nodes}).to_string();
-    let summary = cluster.command(&["submit", "--wait", "-"]).stdin(&graph).within(GRAPH_WITHIN).run().exits(1).stdout;
+    let summary = cluster.command(&["submit", "--wait", "-"]).stdin(&graph).within(GRAPH_TIMEOUT).run().exits(1).stdout;
     assert!(summary.contains("over failed: the arguments exceed limits.args_bytes (16777216 bytes)"), "{summary}");
 
     let get =

@@ -4,7 +4,7 @@ use antfarm_testkit::{Cluster, Finished, kill, wait_until};
 use anyhow::ensure;
 use serde_json::json;
 
-use crate::support::given::{SOON, single};
+use crate::support::fixtures::{SHORT_TIMEOUT, single};
 
 const ONCE: &str = r#"{"cost_class": "cpu", "effects": "pure", "retries": 0}"#;
 
@@ -14,7 +14,7 @@ fn run(cluster: &Cluster, line: &str) -> Finished {
 
 /// Waits until the forager is connected and returns the log.
 fn log(cluster: &Cluster, arguments: &str) -> String {
-    wait_until("the log", SOON, || {
+    wait_until("the log", SHORT_TIMEOUT, || {
         let Finished { code, stdout, stderr, .. } = run(cluster, &format!("node logs {arguments}"));
         ensure!(code == Some(0), "{stderr}");
         Ok(stdout)
@@ -66,7 +66,7 @@ fn following_a_log_prints_every_byte_once_across_a_failover_a_reload_and_a_retry
     cluster.submit(&single("g", "t", &json!(cluster.scratch().folder())));
     let follower = cluster.command(&["node", "logs", "g/only", "--follow"]).start();
     let prints = |text: &str| {
-        wait_until(text, SOON, || {
+        wait_until(text, SHORT_TIMEOUT, || {
             ensure!(follower.stdout().ends_with(text) || follower.stderr().ends_with(text), "{}", follower.stderr());
             Ok(())
         });
@@ -89,7 +89,7 @@ fn following_a_log_prints_every_byte_once_across_a_failover_a_reload_and_a_retry
     assert!(log(&cluster, "g/only --attempt 1") == first);
     let attempts = run(&cluster, "node show g/only --json").json();
     let path = format!("/v1/graphs/g/nodes/only/attempts/{}/log", attempts["attempt_list"][0]["fence"]);
-    wait_until("the whole log in one response", SOON, || {
+    wait_until("the whole log in one response", SHORT_TIMEOUT, || {
         ensure!(cluster.get(&path)?.body == first);
         Ok(())
     });
@@ -116,7 +116,7 @@ fn the_log_of_an_attempt_survives_the_death_of_its_keeper() {
     cluster.put_tool("t", r#"{"cost_class": "io", "effects": "irrevocable"}"#);
     cluster.submit(&single("g", "t", &json!(null)));
     let forager = cluster.forager(1);
-    wait_until("a checkpoint", SOON, || {
+    wait_until("a checkpoint", SHORT_TIMEOUT, || {
         ensure!(
             std::fs::read_dir(forager.data().join("logs"))?
                 .flatten()
@@ -127,7 +127,7 @@ fn the_log_of_an_attempt_survives_the_death_of_its_keeper() {
     forager.kill();
     kill(forager.keeper());
     forager.start();
-    wait_until("the interruption", SOON, || {
+    wait_until("the interruption", SHORT_TIMEOUT, || {
         ensure!(run(&cluster, "node show g/only --json").json()["state"] == "needs_decision");
         Ok(())
     });

@@ -8,7 +8,7 @@ use antfarm_testkit::{Cluster, Command, Ports, Scratch, Turn, binary, wait_until
 use anyhow::ensure;
 use serde_json::json;
 
-use crate::support::given::{SOON, array};
+use crate::support::fixtures::{SHORT_TIMEOUT, array};
 
 /// Runs `count` instances of `script` under `antfarm dev`, after the shell commands `setup`. Returns the forager's log.
 fn run_graph(scratch: &Scratch, setup: &str, script: &str, count: usize) -> String {
@@ -49,7 +49,7 @@ fn read_only_working_directories_are_removed() {
 fn a_forager_that_cannot_reach_any_queen_logs_the_cause() {
     let cluster = Cluster::spec().foragers(1).start();
     let logs = |text: &str| {
-        wait_until(text, SOON, || {
+        wait_until(text, SHORT_TIMEOUT, || {
             ensure!(cluster.forager(1).log().contains(text), "it is not logged");
             Ok(())
         });

@@ -6,7 +6,7 @@ use antfarm_testkit::{Cluster, Command, Ports, Scratch, Turn, binary, wait_until
 use anyhow::ensure;
 use serde_json::{Value, json};
 
-use crate::support::given::{GRAPH_WITHIN, SOON, single};
+use crate::support::fixtures::{GRAPH_TIMEOUT, SHORT_TIMEOUT, single};
 
 /// Each tool has the default of two retries.
 const TOOLS: &str = r#"
@@ -45,7 +45,7 @@ fn show(cluster: &Cluster, node: &str) -> Value {
 }
 
 fn logs(cluster: &Cluster, node: &str, expected: &str) {
-    wait_until(&format!("the log of {node}"), SOON, || {
+    wait_until(&format!("the log of {node}"), SHORT_TIMEOUT, || {
         let logs = cluster.antfarm(&["node", "logs", node]);
         ensure!(logs.stdout == expected, "{logs:?}");
         Ok(())
@@ -105,7 +105,7 @@ fn masking_and_the_output_format_survive_a_restart_of_the_forager() {
     cluster.scratch().write("token", "rotated meanwhile");
     cluster.scratch().write("go", "");
     cluster.forager(1).start();
-    cluster.wait_for_success("g", SOON);
+    cluster.wait_for_success("g", SHORT_TIMEOUT);
     assert_eq!(show(&cluster, "g/only")["result"], "plain ***");
     assert!(!contains(cluster.scratch().folder(), SECRET), "the secret is in a journal or log");
 }
@@ -124,7 +124,7 @@ nodes:
     output: json
 "#;
     scratch.write("count.yaml", graph);
-    let run = |arguments: &[&str]| Command::antfarm(arguments).in_folder(scratch.folder()).within(GRAPH_WITHIN).run();
+    let run = |arguments: &[&str]| Command::antfarm(arguments).in_folder(scratch.folder()).within(GRAPH_TIMEOUT).run();
     let _ = run(&["check", "count.yaml"]).exits(0);
     let base = ports.base().to_string();
     let dev = ["dev", "--base-port", &base, "--queens", "1", "--foragers", "1", "--json", "--exec", "count.yaml"];
@@ -156,7 +156,7 @@ fn with_two_builds_new_tool_features_are_withheld_from_an_old_keeper_and_at_feat
     cluster.scratch().write("forager-1.toml", &format!("allow_shell = true\n{config}\n{simple}\n{TOOLS}"));
     cluster.forager(1).start_with(binary());
     cluster.submit(&single("simple", "old", &json!(7)));
-    cluster.wait_for_success("simple", SOON);
+    cluster.wait_for_success("simple", SHORT_TIMEOUT);
     let tools =
         cluster.get("/v1/foragers/forager-1").and_then(|answer| answer.ok()).expect("a forager")["tools"].to_string();
     assert!(!tools.contains("words") && !tools.contains("antfarm.shell"), "{tools}");

@@ -3,7 +3,7 @@
 use antfarm_testkit::Cluster;
 use serde_json::{Value, json};
 
-use crate::support::given::{GRAPH_WITHIN, single};
+use crate::support::fixtures::{GRAPH_TIMEOUT, single};
 
 /// Starts a cluster with these scripts as tools. A script is retried only if it requests a retry.
 fn cluster(scripts: &[(&str, &str)]) -> Cluster {
@@ -20,7 +20,7 @@ fn cluster(scripts: &[(&str, &str)]) -> Cluster {
 /// Runs one node to completion, and returns the node and its attempts.
 fn run(cluster: &Cluster, tool: &str, args: &Value) -> (Value, Vec<Value>) {
     cluster.submit(&single(tool, tool, args));
-    let waited = cluster.command(&["graph", "wait", tool]).within(GRAPH_WITHIN).run();
+    let waited = cluster.command(&["graph", "wait", tool]).within(GRAPH_TIMEOUT).run();
     assert!(matches!(waited.code, Some(0 | 1)), "{}", waited.stderr);
     let shown = cluster.antfarm(&["node", "show", &format!("{tool}/only"), "--json"]).exits(0).json();
     let attempts = shown["attempt_list"].as_array().expect("a list").clone();
@@ -109,7 +109,7 @@ fn a_timed_out_program_is_killed_with_its_descendants() {
     cluster.submit(
         &json!({"id": "hangs", "defaults": {"retries": 0, "timeout": "300ms"}, "nodes": {"only": {"tool": "hangs"}}}),
     );
-    let _ = cluster.command(&["graph", "wait", "hangs"]).within(GRAPH_WITHIN).run().exits(1);
+    let _ = cluster.command(&["graph", "wait", "hangs"]).within(GRAPH_TIMEOUT).run().exits(1);
     let shown = cluster.antfarm(&["node", "show", "hangs/only", "--json"]).exits(0).json();
     assert_eq!(shown["attempt_list"][0]["state"], "timed_out", "{shown}");
     let left: Vec<i32> = antfarm_testkit::processes_in(&cluster.scratch().path("forager-1"));

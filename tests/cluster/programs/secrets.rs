@@ -6,7 +6,7 @@ use antfarm_testkit::{Cluster, Command, Forager, Ports, Scratch, Turn, wait_unti
 use anyhow::ensure;
 use serde_json::{Value, json};
 
-use crate::support::given::{GRAPH_WITHIN, SOON, single};
+use crate::support::fixtures::{GRAPH_TIMEOUT, SHORT_TIMEOUT, single};
 
 const MANIFEST: &str = r#"{"cost_class": "io", "effects": "pure"}"#;
 
@@ -42,11 +42,11 @@ fn start_waiting(cluster: &Cluster, id: &str, tool: &str, file: &str) {
     let script = format!("touch {id}.runs; until [ -e {file} ]; do sleep 0.02; done; {PATH}");
     cluster.submit(&single(id, tool, &json!(script)));
     let marker = cluster.scratch().path(&format!("{id}.runs"));
-    wait_until("the program to run", SOON, || Ok(std::fs::metadata(&marker)?));
+    wait_until("the program to run", SHORT_TIMEOUT, || Ok(std::fs::metadata(&marker)?));
 }
 
 fn wait_for_masked_result(forager: &Forager) {
-    wait_until("the forager to have a masked result", SOON, || {
+    wait_until("the forager to have a masked result", SHORT_TIMEOUT, || {
         ensure!(forager.log().contains("masking replaced a secret in a result"));
         Ok(())
     });
@@ -131,7 +131,7 @@ fn the_masked_flag_and_on_masked_fail_survive_restarts_of_the_forager_and_the_qu
     assert!(forager.hang_up().success());
     forager.start();
     cluster.queens().iter().for_each(|queen| queen.start());
-    cluster.wait_for_success("lenient", SOON);
+    cluster.wait_for_success("lenient", SHORT_TIMEOUT);
     let _ = cluster.antfarm(&["graph", "wait", "strict"]).exits(1);
 
     cluster.agrees();
@@ -152,6 +152,6 @@ fn dev_exec_reports_masked_results_and_honors_the_on_masked_setting() {
     let base = ports.base().to_string();
     let dev =
         ["dev", "--base-port", &base, "--queens", "1", "--foragers", "1", "--tools", "tools.toml", "--exec", "g.json"];
-    let summary = Command::antfarm(dev).in_folder(scratch.folder()).within(GRAPH_WITHIN).run().exits(1).stdout;
+    let summary = Command::antfarm(dev).in_folder(scratch.folder()).within(GRAPH_TIMEOUT).run().exits(1).stdout;
     assert!(summary.contains(NOTICE) && summary.contains("other failed"), "{summary}");
 }

@@ -7,7 +7,7 @@ use anyhow::ensure;
 use serde_json::Value;
 
 use crate::operations::restore::{config, offline};
-use crate::support::given::{GRAPH_WITHIN, SOON, single};
+use crate::support::fixtures::{GRAPH_TIMEOUT, SHORT_TIMEOUT, single};
 
 /// The same port on another loopback address.
 fn moved(address: &str) -> String {
@@ -15,7 +15,7 @@ fn moved(address: &str) -> String {
 }
 
 fn start_moved(cluster: &Cluster, queen: &Queen) -> Running {
-    Command::antfarm(["queen", "run", "--config", &config(cluster, queen)]).within(GRAPH_WITHIN).start()
+    Command::antfarm(["queen", "run", "--config", &config(cluster, queen)]).within(GRAPH_TIMEOUT).start()
 }
 
 fn edit_config(cluster: &Cluster, queen: &Queen) {
@@ -26,7 +26,7 @@ fn edit_config(cluster: &Cluster, queen: &Queen) {
 /// Waits until all members are reachable and up to date, and returns the status.
 fn healthy(cluster: &Cluster) -> Value {
     let servers = format!("{},{}", cluster.servers(), moved(&cluster.servers()));
-    wait_until("a healthy cluster", SOON, || {
+    wait_until("a healthy cluster", SHORT_TIMEOUT, || {
         let status = cluster.antfarm(&["cluster", "status", "--all", "--json", "--server", &servers]);
         ensure!(status.code == Some(0), "{}", status.stderr);
         Ok(status.json())
@@ -70,7 +70,7 @@ fn queens_can_change_their_addresses_one_at_a_time_while_the_cluster_runs() {
     }
     let graph = cluster.scratch().write("graph.json", &single("g", "noop", &Value::Null).to_string());
     let submit = ["submit", "--wait", graph.to_str().expect("UTF-8"), "--server", &servers];
-    let _ = cluster.command(&submit).within(GRAPH_WITHIN).run().exits(0);
+    let _ = cluster.command(&submit).within(GRAPH_TIMEOUT).run().exits(0);
 }
 
 #[test]

@@ -12,7 +12,7 @@ use anyhow::ensure;
 use serde_json::{Map, Value, json};
 
 /// The time limit for the large graph to finish.
-const GRAPH_WITHIN: Duration = Duration::from_mins(2);
+const GRAPH_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// The number of nodes in the submission.
 const NODES: usize = 40_000;
@@ -21,7 +21,7 @@ const NODES: usize = 40_000;
 const CLIENTS: usize = 4;
 
 /// The most expensive client request: a linearizable read of a page of the longest list.
-const QUESTION: &str = "/v1/graphs/burst/nodes?limit=1000";
+const EXPENSIVE_READ: &str = "/v1/graphs/burst/nodes?limit=1000";
 
 fn burst() -> Value {
     let nodes: Map<String, Value> = (0..NODES).map(|node| (format!("n{node}"), json!({"tool": "noop"}))).collect();
@@ -42,7 +42,7 @@ mod long_check {
                 for _ in 0..CLIENTS {
                     scope.spawn(|| {
                         while !is_over.load(Ordering::Relaxed) {
-                            let answered = queen.http().get(QUESTION).is_ok();
+                            let answered = queen.http().get(EXPENSIVE_READ).is_ok();
                             answers.fetch_add(usize::from(answered), Ordering::Relaxed);
                         }
                     });
@@ -50,8 +50,8 @@ mod long_check {
             }
             let work = scope.spawn(|| {
                 cluster.submit(&burst());
-                cluster.wait_for_success("burst", GRAPH_WITHIN);
-                wait_until("a thousand answers", GRAPH_WITHIN, || {
+                cluster.wait_for_success("burst", GRAPH_TIMEOUT);
+                wait_until("a thousand answers", GRAPH_TIMEOUT, || {
                     ensure!(answers.load(Ordering::Relaxed) > 1_000, "there are {answers:?}");
                     Ok(())
                 });

@@ -8,7 +8,7 @@ use antfarm_testkit::{Cluster, wait_until};
 use anyhow::ensure;
 use serde_json::{Value, json};
 
-use crate::support::given::{SOON, array, single};
+use crate::support::fixtures::{SHORT_TIMEOUT, array, single};
 
 /// An environment variable that is set when a test is rerun in its own mount namespace.
 const UNSHARED: &str = "ANTFARM_TEST_UNSHARED";
@@ -21,7 +21,7 @@ fn the_state_quota_shrinks_when_a_memory_limit_is_set_on_a_running_queen() {
         run(Command::new("prlimit").arg(format!("--pid={}", queen.pid())).arg(format!("--data={}", 640 << 20)));
     }
     for queen in cluster.queens() {
-        wait_until("the quota to shrink", SOON, || {
+        wait_until("the quota to shrink", SHORT_TIMEOUT, || {
             let limit = queen.metric("antfarm_state_limit_bytes")?;
             ensure!(limit <= f64::from(128 << 20), "it is {limit}");
             Ok(())
@@ -59,7 +59,7 @@ fn survive_full_disks(engine: &str) {
 
     let graph = |number: usize| single(&format!("g{number}"), "echo", &json!("x".repeat(400 << 10)));
     let mut accepted = 0;
-    wait_until("a refusal and an alarm", 3 * SOON, || {
+    wait_until("a refusal and an alarm", 3 * SHORT_TIMEOUT, || {
         while submit(&cluster, &graph(accepted))? {
             accepted += 1;
         }
@@ -72,7 +72,7 @@ fn survive_full_disks(engine: &str) {
         let mut filler = File::create(data.join("filler")).expect("a file can be created");
         std::io::copy(&mut std::io::repeat(1), &mut filler).expect_err("the disk fills up");
     });
-    wait_until("the status to show the full disks", SOON, || {
+    wait_until("the status to show the full disks", SHORT_TIMEOUT, || {
         let status = cluster.antfarm(&["cluster", "status", "--all"]);
         ensure!(status.code == Some(3) && status.stderr.contains("storage.min_free"), "{}", status.stderr);
         ensure!(status.stdout.contains("low_disk"), "{}", status.stdout);
@@ -87,7 +87,7 @@ fn survive_full_disks(engine: &str) {
         let deleted = cluster.request(|http| http.delete(&path)).expect("a leader responds");
         assert!(matches!(deleted.status, 204 | 404), "{}", deleted.body);
     }
-    wait_until("room for a new graph, with the fillers in place", SOON, || {
+    wait_until("room for a new graph, with the fillers in place", SHORT_TIMEOUT, || {
         ensure!(submit(&cluster, &single("new", "noop", &json!({})))?, "{}", cluster.queen(1).status()?["alarms"]);
         Ok(())
     });

@@ -6,18 +6,18 @@ use antfarm_testkit::{Cluster, ClusterSpec, Events, Queen, Relay, Running, wait_
 use anyhow::{Context, ensure};
 use serde_json::{Value, json};
 
-use crate::support::given::{GRAPH_WITHIN, SOON, append, array, reaches, single};
+use crate::support::fixtures::{GRAPH_TIMEOUT, SHORT_TIMEOUT, append, array, single, wait_for_lines};
 
 /// A client switches to another queen after 3 s without data. The rest of this limit is slack for a loaded machine.
-const LEFT_WITHIN: Duration = Duration::from_secs(10);
+const SWITCH_LIMIT: Duration = Duration::from_secs(10);
 
 /// A cluster with few slots, so that graphs run slowly, and a relay in front of each queen.
-struct Watched {
+struct RelayedCluster {
     relays: Vec<Relay>,
     cluster: Cluster,
 }
 
-impl Watched {
+impl RelayedCluster {
     fn start() -> Self {
         Self::of(Cluster::spec())
     }
@@ -33,15 +33,15 @@ impl Watched {
     }
 
     /// Starts an `antfarm` command that reaches the queens through the relays.
-    fn begin(&self, arguments: &[&str]) -> Running {
+    fn start_command(&self, arguments: &[&str]) -> Running {
         let servers: Vec<String> = self.relays.iter().map(Relay::url).collect();
         let command = self.cluster.command(arguments).env("ANTFARM_SERVER", &servers.join(","));
-        command.within(GRAPH_WITHIN).start()
+        command.within(GRAPH_TIMEOUT).start()
     }
 
     /// Waits until a queen that is not in `others` is streaming events, and returns that queen.
-    fn streaming_but_from(&self, others: &[u16]) -> &Queen {
-        wait_until("a stream of events", SOON, || {
+    fn streaming_queen_except(&self, others: &[u16]) -> &Queen {
+        wait_until("a stream of events", SHORT_TIMEOUT, || {
             let queens = self.cluster.queens().iter().zip(&self.relays);
             let mut streaming = queens.filter(|(queen, relay)| relay.streams() && !others.contains(&queen.id()));
             streaming.next().map(|(queen, _)| queen).context("there is none")
@@ -49,27 +49,27 @@ impl Watched {
     }
 
     /// The requests that all queens have received.
-    fn asked(&self) -> Vec<String> {
+    fn requests(&self) -> Vec<String> {
         self.relays.iter().flat_map(Relay::asked).collect()
     }
 }
 
 #[test]
 fn submit_wait_survives_the_loss_of_the_queen_that_streams_its_events_and_of_the_leader() {
-    let watched = Watched::with_failovers();
-    let (cluster, ledger) = (&watched.cluster, watched.cluster.ledger());
+    let relayed = RelayedCluster::with_failovers();
+    let (cluster, ledger) = (&relayed.cluster, relayed.cluster.ledger());
     let graph = array("outlived", "append", 90, &append(&ledger, 700));
     let file = cluster.scratch().write("outlived.json", &graph.to_string());
-    let waiting = watched.begin(&["submit", "--wait", "--json", file.to_str().expect("UTF-8")]);
+    let waiting = relayed.start_command(&["submit", "--wait", "--json", file.to_str().expect("UTF-8")]);
 
-    let first = watched.streaming_but_from(&[]);
-    reaches(&ledger, 1);
+    let first = relayed.streaming_queen_except(&[]);
+    wait_for_lines(&ledger, 1);
     first.kill();
-    watched.streaming_but_from(&[first.id()]);
+    relayed.streaming_queen_except(&[first.id()]);
     first.start();
     let leader = cluster.leader();
     leader.kill();
-    let next = watched.streaming_but_from(&[leader.id()]);
+    let next = relayed.streaming_queen_except(&[leader.id()]);
     assert!(ledger.len() < 180, "the graph ended before the last stream began, from {}", next.name());
 
     let waited = waiting.finish().exits(0);
@@ -80,26 +80,26 @@ fn submit_wait_survives_the_loss_of_the_queen_that_streams_its_events_and_of_the
 
 #[test]
 fn each_state_change_is_printed_once_and_in_order_across_a_failover() {
-    let watched = Watched::with_failovers();
-    let (cluster, ledger) = (&watched.cluster, watched.cluster.ledger());
+    let relayed = RelayedCluster::with_failovers();
+    let (cluster, ledger) = (&relayed.cluster, relayed.cluster.ledger());
     let start = cluster.leader().status().expect("it answers")["applied_index"].as_u64().expect("a log index");
     cluster.submit(&array("followed", "append", 60, &append(&ledger, 700)));
-    let following = watched.begin(&["graph", "show", "followed", "--follow", "--json"]);
-    let first = watched.streaming_but_from(&[]);
-    reaches(&ledger, 20);
+    let following = relayed.start_command(&["graph", "show", "followed", "--follow", "--json"]);
+    let first = relayed.streaming_queen_except(&[]);
+    wait_for_lines(&ledger, 20);
     first.kill();
-    let second = watched.streaming_but_from(&[first.id()]);
+    let second = relayed.streaming_queen_except(&[first.id()]);
     assert!(ledger.len() < 120, "the graph ended before another stream began");
     let followed = following.finish().exits(0);
 
     let lines = followed.stdout.lines().map(|line| serde_json::from_str(line).expect("a document"));
     let lines: Vec<Value> = lines.collect();
     let [begin, events @ .., end] = lines.as_slice() else { panic!("{}", followed.stdout) };
-    let all = wait_until("a stream", SOON, || Events::of_graph_after(second.http(), "followed", start));
+    let all = wait_until("a stream", SHORT_TIMEOUT, || Events::of_graph_after(second.http(), "followed", start));
     let all = all_until_ended(all);
     assert!(events.len() <= all.len() && events == &all[all.len() - events.len()..], "{events:#?}\n\n{all:#?}");
     assert_eq!(
-        counted_on(&begin["nodes"], events),
+        apply_events(&begin["nodes"], events),
         end["nodes"],
         "no change is missing between the look and the stream"
     );
@@ -111,7 +111,7 @@ fn all_until_ended(mut events: Events) -> Vec<Value> {
 }
 
 /// Applies `events` to the instance counts by state in `nodes`.
-fn counted_on(nodes: &Value, events: &[Value]) -> Value {
+fn apply_events(nodes: &Value, events: &[Value]) -> Value {
     let mut nodes = nodes.clone();
     for event in events.iter().filter(|event| event["type"] == "node") {
         let count = event["count"].as_i64().unwrap_or(1);
@@ -125,17 +125,17 @@ fn counted_on(nodes: &Value, events: &[Value]) -> Value {
 
 #[test]
 fn the_client_switches_queens_when_its_event_stream_stalls() {
-    let watched = Watched::with_failovers();
-    let (cluster, ledger) = (&watched.cluster, watched.cluster.ledger());
+    let relayed = RelayedCluster::with_failovers();
+    let (cluster, ledger) = (&relayed.cluster, relayed.cluster.ledger());
     cluster.submit(&single("patient", "append", &append(&ledger, 10_000)));
-    let waiting = watched.begin(&["graph", "wait", "patient"]);
-    let still = watched.streaming_but_from(&[]);
-    reaches(&ledger, 1);
+    let waiting = relayed.start_command(&["graph", "wait", "patient"]);
+    let stalled = relayed.streaming_queen_except(&[]);
+    wait_for_lines(&ledger, 1);
     let began = Instant::now();
-    still.pause();
-    let next = watched.streaming_but_from(&[still.id()]);
-    println!("{} was left for {} after {:?}", still.name(), next.name(), began.elapsed());
-    assert!(began.elapsed() < LEFT_WITHIN, "{:?}", began.elapsed());
+    stalled.pause();
+    let next = relayed.streaming_queen_except(&[stalled.id()]);
+    println!("{} was left for {} after {:?}", stalled.name(), next.name(), began.elapsed());
+    assert!(began.elapsed() < SWITCH_LIMIT, "{:?}", began.elapsed());
     let waited = waiting.finish().exits(0);
     assert!(waited.stdout.contains("patient succeeded"), "{}", waited.stdout);
 }
@@ -146,33 +146,33 @@ fn a_queen_without_a_quorum_closes_its_event_streams() {
     let (leader, followers) = cluster.leader_and_followers();
     let (alone, other) = (followers[0], followers[1]);
     let start = alone.status().expect("it answers")["applied_index"].as_u64().expect("a log index");
-    let mut events = wait_until("a stream", SOON, || Events::after(alone.http(), start));
+    let mut events = wait_until("a stream", SHORT_TIMEOUT, || Events::after(alone.http(), start));
     let began = Instant::now();
     leader.pause();
     other.pause();
     let ended = events.read_until(|_| false).expect_err("nothing ends the reading but the end of the stream");
     assert!(format!("{ended:#}").contains("the event stream ended"), "{ended:#}");
     println!("the stream ended after {:?}", began.elapsed());
-    assert!(began.elapsed() < LEFT_WITHIN, "{:?}", began.elapsed());
+    assert!(began.elapsed() < SWITCH_LIMIT, "{:?}", began.elapsed());
     let refused = Events::after(alone.http(), start).expect_err("another one would hear of nothing either");
     assert!(format!("{refused:#}").contains("503"), "{refused:#}");
     leader.resume();
     other.resume();
-    wait_until("a stream to begin again", SOON, || Events::after(alone.http(), start));
+    wait_until("a stream to begin again", SHORT_TIMEOUT, || Events::after(alone.http(), start));
 }
 
 #[test]
 fn a_waiting_client_does_not_poll() {
-    let watched = Watched::start();
-    let (cluster, ledger) = (&watched.cluster, watched.cluster.ledger());
+    let relayed = RelayedCluster::start();
+    let (cluster, ledger) = (&relayed.cluster, relayed.cluster.ledger());
     cluster.submit(&single("quiet", "append", &append(&ledger, 7_000)));
-    let waiting = watched.begin(&["graph", "wait", "quiet"]);
-    watched.streaming_but_from(&[]);
-    reaches(&ledger, 1);
-    let before = watched.asked();
+    let waiting = relayed.start_command(&["graph", "wait", "quiet"]);
+    relayed.streaming_queen_except(&[]);
+    wait_for_lines(&ledger, 1);
+    let before = relayed.requests();
     let waited = waiting.finish().exits(0);
     assert!(waited.took > Duration::from_secs(3), "it took {:?}", waited.took);
-    let after = watched.asked();
+    let after = relayed.requests();
     println!("{before:?}, then {}", after.len() - before.len());
     // Allow for the final read, and for one stream that reconnected because the machine was busy.
     assert!(after.len() <= before.len() + 2, "{before:?}\n{after:?}");
@@ -180,23 +180,26 @@ fn a_waiting_client_does_not_poll() {
 
 #[test]
 fn waiting_for_a_finished_graph_returns_without_opening_an_event_stream() {
-    let watched = Watched::start();
-    let cluster = &watched.cluster;
+    let relayed = RelayedCluster::start();
+    let cluster = &relayed.cluster;
     cluster.submit(&single("well", "noop", &json!({})));
-    cluster.wait_for_success("well", GRAPH_WITHIN);
+    cluster.wait_for_success("well", GRAPH_TIMEOUT);
     let badly = json!({"id": "badly", "defaults": {"retries": 0}, "nodes": {"only": {"tool": "fail"}}});
     cluster.submit(&badly);
-    wait_until("the end of a graph", SOON, || {
+    wait_until("the end of a graph", SHORT_TIMEOUT, || {
         ensure!(cluster.graph("badly")?["state"] == "failed", "it goes on");
         Ok(())
     });
-    let _ = watched.begin(&["graph", "wait", "well"]).finish().exits(0);
-    let _ = watched.begin(&["graph", "wait", "well", "badly"]).finish().exits(1);
-    let shown = watched.begin(&["graph", "show", "well", "--follow", "--json"]).finish().exits(0);
+    let _ = relayed.start_command(&["graph", "wait", "well"]).finish().exits(0);
+    let _ = relayed.start_command(&["graph", "wait", "well", "badly"]).finish().exits(1);
+    let shown = relayed.start_command(&["graph", "show", "well", "--follow", "--json"]).finish().exits(0);
     assert_eq!(shown.json()["state"], "succeeded");
-    let asked = watched.asked();
+    let requests = relayed.requests();
     // A client also asks the next queen if the first is slow, so the number of requests varies.
-    assert!(asked.len() >= 4 && asked.iter().all(|asked| asked.starts_with("GET /v1/graphs/")), "{asked:?}");
+    assert!(
+        requests.len() >= 4 && requests.iter().all(|request| request.starts_with("GET /v1/graphs/")),
+        "{requests:?}"
+    );
 }
 
 #[test]

@@ -3,7 +3,9 @@
 use antfarm_testkit::{Cluster, Ledger, Random, Workflow, wait_until};
 use anyhow::ensure;
 
-use crate::support::given::{GRAPH_WITHIN, MONTAGE, append, now_ms, ran_as_recorded, reaches, single, submit_workflow};
+use crate::support::fixtures::{
+    GRAPH_TIMEOUT, MONTAGE, append, assert_ran_once_in_order, now_ms, single, submit_workflow, wait_for_lines,
+};
 
 /// How many times the leader is killed while a graph runs.
 const KILLS: usize = 10;
@@ -34,7 +36,7 @@ fn kills_during_one_graph(random: &mut Random, wanted: usize) -> usize {
     let last_line = 2 * workflow.tasks.len();
     let mut kills = Vec::new();
     for moment in random.several_in_range(wanted, 1..last_line * 3 / 4) {
-        reaches(&ledger, moment);
+        wait_for_lines(&ledger, moment);
         let leader = cluster.leader();
         let kill = (leader.epoch(), now_ms());
         leader.kill();
@@ -50,7 +52,7 @@ fn kills_during_one_graph(random: &mut Random, wanted: usize) -> usize {
         leader.start();
     }
     let _ = submission.finish().exits(0);
-    ran_as_recorded(&workflow, &ledger);
+    assert_ran_once_in_order(&workflow, &ledger);
     cluster.agrees();
     print_failovers(&ledger, &kills);
     kills.len()
@@ -74,7 +76,7 @@ fn resubmitting_a_graph_after_a_failover_does_not_create_a_second_graph() {
     leader.kill();
     let answer = cluster.request(|http| http.post("/v1/graphs", &graph.to_string())).expect("it answers");
     assert_eq!(answer.status, 200, "{}", answer.body);
-    cluster.wait_for_success("once", GRAPH_WITHIN);
+    cluster.wait_for_success("once", GRAPH_TIMEOUT);
     cluster.ledger().each_node_started_exactly_once("once", ["only"]);
 }
 
@@ -84,7 +86,7 @@ fn restarting_the_leader_raises_the_epoch() {
     let leader = cluster.leader();
     let epoch = leader.epoch();
     leader.kill_and_restart();
-    wait_until("a leader in a higher epoch", GRAPH_WITHIN, || {
+    wait_until("a leader in a higher epoch", GRAPH_TIMEOUT, || {
         let now = cluster.leader().epoch();
         ensure!(now > epoch, "the epoch is {now}");
         Ok(())

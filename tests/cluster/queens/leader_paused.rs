@@ -5,7 +5,9 @@ use std::time::{Duration, Instant};
 use antfarm_testkit::{Cluster, Random, Workflow, wait_until};
 use anyhow::ensure;
 
-use crate::support::given::{MONTAGE, SOON, now_ms, ran_as_recorded, reaches, submit_workflow};
+use crate::support::fixtures::{
+    MONTAGE, SHORT_TIMEOUT, assert_ran_once_in_order, now_ms, submit_workflow, wait_for_lines,
+};
 
 /// Far longer than an election takes, and shorter than a lease.
 const PAUSE: Duration = Duration::from_secs(5);
@@ -18,7 +20,7 @@ fn in_flight_work_of_a_paused_leader_has_no_effect() {
     let ledger = cluster.ledger();
     let submission = submit_workflow(&cluster, &workflow, &ledger, 100);
     let moment = random.in_range(1..2 * workflow.tasks.len() / 3);
-    reaches(&ledger, moment);
+    wait_for_lines(&ledger, moment);
     let paused = cluster.leader();
     let epoch = paused.epoch();
     let begun = Instant::now();
@@ -26,19 +28,19 @@ fn in_flight_work_of_a_paused_leader_has_no_effect() {
     let next = cluster.leader_other_than(paused);
     println!("another queen leads after {:?}", begun.elapsed());
     assert!(next.epoch() > epoch);
-    reaches(&ledger, ledger.len() + 100);
+    wait_for_lines(&ledger, ledger.len() + 100);
     wait_until("the end of the pause", 2 * PAUSE, || {
         ensure!(begun.elapsed() >= PAUSE, "it is not over");
         Ok(())
     });
     paused.resume();
     let resumed_at = now_ms();
-    wait_until("the paused queen to follow", SOON, || {
+    wait_until("the paused queen to follow", SHORT_TIMEOUT, || {
         ensure!(!paused.leads(), "it still thinks that it leads");
         Ok(())
     });
     let _ = submission.finish().exits(0);
-    ran_as_recorded(&workflow, &ledger);
+    assert_ran_once_in_order(&workflow, &ledger);
     ledger.nothing_started_in_epoch_after(epoch, resumed_at);
     cluster.agrees();
 }

@@ -7,25 +7,25 @@ use antfarm_testkit::{Cluster, Random, wait_until};
 use anyhow::{Context, ensure};
 use serde_json::{Value, json};
 
-use crate::support::given::{GRAPH_WITHIN, SOON, append, now_ms};
+use crate::support::fixtures::{GRAPH_TIMEOUT, SHORT_TIMEOUT, append, now_ms};
 
 #[test]
 fn no_scheduled_run_is_missed_or_repeated_when_the_leader_is_killed_or_paused() {
-    survive("segments", 2);
+    check_failovers("segments", 2);
 }
 
 #[test]
 fn no_scheduled_run_is_missed_or_repeated_on_sled_when_the_leader_is_killed_or_paused() {
-    survive("sled", 2);
+    check_failovers("sled", 2);
 }
 
 #[test]
 #[ignore = "long: 100 failovers take several minutes"]
 fn long_check_no_scheduled_run_is_missed_or_repeated_through_100_leader_kills_and_pauses() {
-    survive("segments", 100);
+    check_failovers("segments", 100);
 }
 
-fn survive(engine: &str, failovers: usize) {
+fn check_failovers(engine: &str, failovers: usize) {
     let mut random = Random::named("schedule_failover");
     let settings = format!("[storage]\nengine = \"{engine}\"\n");
     let cluster = Cluster::spec().default_timeouts().queen_settings(&settings).start();
@@ -35,7 +35,7 @@ fn survive(engine: &str, failovers: usize) {
         // Half of the faults come within milliseconds of a due time, while the run's log entry is being replicated.
         let offset = random.in_range(if failover % 4 < 2 { 0..10 } else { 0..1_000 });
         let leader = cluster.leader();
-        reach(now_ms().next_multiple_of(1_000) + offset as u64);
+        wait_until_time(now_ms().next_multiple_of(1_000) + offset as u64);
         let is_kill = failover % 2 == 0;
         if is_kill {
             leader.kill();
@@ -48,7 +48,7 @@ fn survive(engine: &str, failovers: usize) {
         } else {
             leader.resume();
         }
-        catches_up(&cluster);
+        wait_for_catch_up(&cluster);
     }
     let expected = stop_ticking(&cluster);
     let ran: BTreeSet<String> = cluster.ledger().attempts().into_keys().map(|(graph, ..)| graph).collect();
@@ -73,7 +73,7 @@ pub(crate) fn stop_ticking(cluster: &Cluster) -> BTreeSet<String> {
     let expected: BTreeSet<String> = seconds.map(graph_id).collect();
 
     for id in &expected {
-        cluster.wait_for_success(id, GRAPH_WITHIN);
+        cluster.wait_for_success(id, GRAPH_TIMEOUT);
         cluster.ledger().each_node_started_exactly_once(id, ["only"]);
     }
     let totals = &show(cluster).expect("it exists")["totals"];
@@ -87,8 +87,8 @@ fn schedule(cluster: &Cluster, every: &str) -> String {
 }
 
 /// Blocks until the wall time `moment_ms`. `wait_until` is too coarse, so the last milliseconds are a busy wait.
-fn reach(moment_ms: u64) {
-    wait_until("the moment of the fault", SOON, || {
+fn wait_until_time(moment_ms: u64) {
+    wait_until("the moment of the fault", SHORT_TIMEOUT, || {
         ensure!(now_ms() + 50 >= moment_ms, "it is not time");
         Ok(())
     });
@@ -98,9 +98,9 @@ fn reach(moment_ms: u64) {
 }
 
 /// Waits until the schedule has created the graph for the current second.
-fn catches_up(cluster: &Cluster) {
+fn wait_for_catch_up(cluster: &Cluster) {
     let due = now_ms() / 1_000 * 1_000;
-    wait_until("the schedule to catch up", GRAPH_WITHIN, || {
+    wait_until("the schedule to catch up", GRAPH_TIMEOUT, || {
         let schedule = show(cluster)?;
         let last = schedule.get("last").filter(|last| !last.is_null()).context("nothing has run")?;
         ensure!(millis(&last["time"]) >= due, "the last run is {last}");

@@ -8,7 +8,7 @@ use anyhow::{Context, ensure};
 use serde_json::json;
 
 use crate::support::dev_cluster::Dev;
-use crate::support::given::{SOON, single};
+use crate::support::fixtures::{SHORT_TIMEOUT, single};
 
 const SUBMIT: &str = "POST /v1/graphs HTTP/1.1\r\ncontent-type: text/plain";
 const READ: &str = "GET /v1/graphs HTTP/1.1";
@@ -19,9 +19,9 @@ const UPGRADE: &str = "GET /v1/forager HTTP/1.1\r\nconnection: upgrade\r\nupgrad
 fn status(queen: SocketAddr, request: &str, headers: &str) -> u16 {
     let body = if request == SUBMIT { single("g", "noop", &json!(null)).to_string() } else { String::new() };
     let request = format!("{request}\r\n{headers}\r\ncontent-length: {}\r\n\r\n{body}", body.len());
-    wait_until("a response", SOON, || {
+    wait_until("a response", SHORT_TIMEOUT, || {
         let mut stream = TcpStream::connect(queen)?;
-        stream.set_read_timeout(Some(SOON))?;
+        stream.set_read_timeout(Some(SHORT_TIMEOUT))?;
         stream.write_all(request.as_bytes())?;
         let line = BufReader::new(stream).lines().next().context("no response")??;
         let status = line.split(' ').nth(1).context("no status")?.parse()?;

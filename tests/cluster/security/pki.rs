@@ -9,7 +9,7 @@ fn antfarm(scratch: &Scratch, line: &str) -> Finished {
     Command::antfarm(line.split(' ')).in_folder(scratch.folder()).run()
 }
 
-fn refuses(scratch: &Scratch, line: &str, status: i32, cause: &str) {
+fn assert_reports(scratch: &Scratch, line: &str, status: i32, cause: &str) {
     let stderr = antfarm(scratch, line).exits(status).stderr;
     assert!(stderr.contains(cause), "{line}: {stderr}");
 }
@@ -39,14 +39,19 @@ fn cluster_init_writes_valid_host_configurations_and_keeps_secret_files_private(
     let printed = antfarm(&scratch, "config print queen --config it's/10.0.0.2/queen.toml").exits(0).stdout;
     assert!(token.len() > 64 && ![printed, init.stdout, init.stderr].concat().contains(token));
 
-    refuses(&scratch, "cluster init --queen a --out it's", 2, "is not empty");
-    refuses(&scratch, "cluster init --queen a A --out new", 2, "twice");
-    refuses(&scratch, "cluster init --queen a:7101 --out new", 2, "without a scheme or port");
-    refuses(&scratch, "config check queen it's/10.0.0.2/queen.toml --set auth={}", 2, "auth.enabled is not set");
-    refuses(&scratch, "config check forager it's/f/forager.toml --set name=g", 2, "belongs to forager f");
+    assert_reports(&scratch, "cluster init --queen a --out it's", 2, "is not empty");
+    assert_reports(&scratch, "cluster init --queen a A --out new", 2, "twice");
+    assert_reports(&scratch, "cluster init --queen a:7101 --out new", 2, "without a scheme or port");
+    assert_reports(&scratch, "config check queen it's/10.0.0.2/queen.toml --set auth={}", 2, "auth.enabled is not set");
+    assert_reports(&scratch, "config check forager it's/f/forager.toml --set name=g", 2, "belongs to forager f");
     assert!(!scratch.path("new").exists());
     let moved = "--set initial_members=[{id=2,http='q:1',raft='q:2'}]";
-    refuses(&scratch, &format!("config check queen it's/10.0.0.2/queen.toml {moved}"), 0, "is not valid for q:1");
+    assert_reports(
+        &scratch,
+        &format!("config check queen it's/10.0.0.2/queen.toml {moved}"),
+        0,
+        "is not valid for q:1",
+    );
 }
 
 #[test]
@@ -56,10 +61,10 @@ fn pki_issue_adds_and_renews_host_certificates_under_an_external_ca() {
     let key = "--ca-key org/issuer-key.pem";
     let _ = antfarm(&scratch, &format!("cluster init --queen a b c --out c --ca-cert org/issuer.pem {key}")).exits(0);
     assert_eq!(read(&scratch, "c/a/queen/ca.pem"), read(&scratch, "org/ca.pem"));
-    refuses(&scratch, "pki issue --dir c --all", 2, "--ca-key");
-    refuses(&scratch, "pki issue --dir c --all --ca-key c/a/queen/key.pem", 2, "does not belong");
-    refuses(&scratch, &format!("pki issue --dir c --queen d --id 3 {key}"), 2, "try 4");
-    refuses(&scratch, "pki issue --dir . --all", 2, "holds no HOST/queen.toml");
+    assert_reports(&scratch, "pki issue --dir c --all", 2, "--ca-key");
+    assert_reports(&scratch, "pki issue --dir c --all --ca-key c/a/queen/key.pem", 2, "does not belong");
+    assert_reports(&scratch, &format!("pki issue --dir c --queen d --id 3 {key}"), 2, "try 4");
+    assert_reports(&scratch, "pki issue --dir . --all", 2, "holds no HOST/queen.toml");
 
     let before = ["c/a/queen.toml", "c/a/queen/cert.pem"].map(|file| read(&scratch, file));
     let added = antfarm(&scratch, &format!("pki issue --dir c --queen a d --forager f {key}")).exits(0);
@@ -69,8 +74,8 @@ fn pki_issue_adds_and_renews_host_certificates_under_an_external_ca() {
     assert!(read(&scratch, "c/b/queen.toml").contains(r#"join = ["a:7201", "c:7201", "d:7201"]"#));
 
     let _ = antfarm(&scratch, "pki rotate-ca --dir c").exits(0);
-    refuses(&scratch, "pki rotate-ca --dir c", 4, "in progress");
-    refuses(&scratch, "pki rotate-ca --dir c --finish", 4, "no certificate from the new CA");
+    assert_reports(&scratch, "pki rotate-ca --dir c", 4, "in progress");
+    assert_reports(&scratch, "pki rotate-ca --dir c --finish", 4, "no certificate from the new CA");
     for step in ["issue --all", "rotate-ca --finish"] {
         let _ = antfarm(&scratch, &format!("pki {step} --dir c")).exits(0);
     }

@@ -6,19 +6,21 @@ use antfarm_testkit::{Cluster, Command, Daemon, wait_until};
 use anyhow::ensure;
 use serde_json::json;
 
-use crate::support::given::{GRAPH_WITHIN, single};
+use crate::support::fixtures::{GRAPH_TIMEOUT, single};
 
 /// A script that logs its start, and runs until the test creates the file `end`.
-const HELD: &str = r#"d=$(tr -d '"'); echo started >> "$d/starts"; until [ -e "$d/end" ]; do sleep 0.2; done; echo 1"#;
+const WAITING_SCRIPT: &str =
+    r#"d=$(tr -d '"'); echo started >> "$d/starts"; until [ -e "$d/end" ]; do sleep 0.2; done; echo 1"#;
 
 #[test]
 fn a_running_program_survives_the_clusters_migration_to_tls() {
-    let cluster = Cluster::spec().foragers(1).queen_settings("lease.ttl = \"2m\"\n").script("held", HELD).start();
+    let cluster =
+        Cluster::spec().foragers(1).queen_settings("lease.ttl = \"2m\"\n").script("held", WAITING_SCRIPT).start();
     let scratch = cluster.scratch();
     cluster.put_tool("held", r#"{"cost_class": "io", "effects": "guarded", "retries": 0, "timeout": "10m"}"#);
     cluster.submit(&single("held", "held", &json!(scratch.folder())));
     let starts = || fs::read_to_string(scratch.path("starts"));
-    wait_until("the program to start", GRAPH_WITHIN, || Ok(starts()?));
+    wait_until("the program to start", GRAPH_TIMEOUT, || Ok(starts()?));
 
     let name = cluster.leader().status().expect("it responds")["cluster_id"].as_str().expect("a name").to_owned();
     let out = scratch.path("pki").to_str().expect("UTF-8").to_owned();
@@ -30,8 +32,8 @@ fn a_running_program_survives_the_clusters_migration_to_tls() {
     };
     let tls =
         |files: &str| format!("\n[tls]\nca = '{files}/ca.pem'\ncert = '{files}/cert.pem'\nkey = '{files}/key.pem'\n");
-    let is_whole = |command: &dyn Fn(&[&str]) -> Command| {
-        wait_until("all queens to be in step", GRAPH_WITHIN, || {
+    let wait_until_in_sync = |command: &dyn Fn(&[&str]) -> Command| {
+        wait_until("all queens to be in step", GRAPH_TIMEOUT, || {
             let status = command(&["cluster", "status", "--all"]).run();
             ensure!(status.code == Some(0), "{}{}", status.stdout, status.stderr);
             Ok(())
@@ -42,7 +44,7 @@ fn a_running_program_survives_the_clusters_migration_to_tls() {
         edit(queen, &|old| format!("{old}{}allow_plaintext = true\n", tls(&format!("pki/q{}/queen", queen.id()))));
         queen.stop();
         queen.start();
-        is_whole(&|arguments| cluster.command(arguments));
+        wait_until_in_sync(&|arguments| cluster.command(arguments));
     }
 
     let forager = cluster.forager(1);
@@ -62,7 +64,7 @@ fn a_running_program_survives_the_clusters_migration_to_tls() {
         edit(queen, &|old| old.replace("allow_plaintext = true\n", auth));
         queen.stop();
         queen.start();
-        is_whole(&secure);
+        wait_until_in_sync(&secure);
     }
 
     scratch.write("end", "");

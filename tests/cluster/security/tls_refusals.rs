@@ -10,7 +10,7 @@ use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 use tokio_tungstenite::tungstenite::{self, Message};
 
 use crate::support::dev_cluster::Dev;
-use crate::support::given::{GRAPH_WITHIN, single};
+use crate::support::fixtures::{GRAPH_TIMEOUT, single};
 
 /// A framed Raft hello from member 3 of cluster `x` to member 1.
 const RAFT_HELLO: &[u8] = b"\x10\x01\x00ANTFQUEN\x01\x01x\x03\x01\x07\x02";
@@ -24,13 +24,13 @@ fn network_of(dev: &Dev, host: &str, identity: &Identity) -> Net {
 }
 
 /// Sends bytes to queen 1's Raft port, and asserts that it closes the connection without a response.
-async fn raft_refuses(dev: &Dev, net: &Net, cause: &str) {
+async fn assert_raft_refuses(dev: &Dev, net: &Net, cause: &str) {
     let mut stream = net.connect(&dev.ports.raft(1).to_string()).await.expect("it connects");
     let length = u32::try_from(RAFT_HELLO.len()).expect("it is short");
     let frame = [&length.to_le_bytes()[..], &crc32c::crc32c(RAFT_HELLO).to_le_bytes(), RAFT_HELLO].concat();
     let _ = stream.write_all(&frame).await; // it may be closed already
     assert!(stream.read_u8().await.is_err(), "{cause}");
-    dev.logs("queen-1", cause, 1);
+    dev.wait_for_log("queen-1", cause, 1);
 }
 
 /// Opens a forager session at queen 1, sends a message, and returns the first response.
@@ -53,33 +53,33 @@ async fn certificates_grant_only_their_own_role(dev: &Dev) {
     let queen = network_of(dev, "queen-2", &Identity::Queen(2));
     let client = Trust::load(Some(&dev.scratch.path("ca.pem"))).expect("a CA").network(Net::new(TcpNetwork));
 
-    raft_refuses(dev, &forager, "its certificate belongs to forager extra, not to a queen").await;
-    raft_refuses(dev, &client, "it presented no certificate").await;
-    raft_refuses(dev, &queen, "it claims to be queen 3, but has the certificate of queen 2").await;
-    raft_refuses(dev, &Net::new(TcpNetwork), "this queen requires TLS").await;
+    assert_raft_refuses(dev, &forager, "its certificate belongs to forager extra, not to a queen").await;
+    assert_raft_refuses(dev, &client, "it presented no certificate").await;
+    assert_raft_refuses(dev, &queen, "it claims to be queen 3, but has the certificate of queen 2").await;
+    assert_raft_refuses(dev, &Net::new(TcpNetwork), "this queen requires TLS").await;
 
     for (net, cause) in [(&queen, "belongs to queen 2, not to a forager"), (&client, "a forager needs a certificate")] {
         let refused = session(dev, net, &hello("extra")).await;
         assert!(matches!(&refused, Err(tungstenite::Error::Http(response)) if response.status() == 403), "{refused:?}");
-        dev.logs("queen-1", cause, 1);
+        dev.wait_for_log("queen-1", cause, 1);
     }
     let goodbye = json!({"type": "forager.goodbye", "name": "forager-1", "process": 1, "ended": []});
     for (forged, times) in [hello("forager-1"), goodbye].iter().zip(1..) {
         assert_eq!(session(dev, &forager, forged).await.expect("the session opens"), None);
-        dev.logs("queen-1", "forager=forager-1 cause=\"its certificate belongs to forager extra", times);
+        dev.wait_for_log("queen-1", "forager=forager-1 cause=\"its certificate belongs to forager extra", times);
     }
     assert!(session(dev, &forager, &hello("extra")).await.expect("the session opens").is_some());
 
     let _ = dev.command(&["forager", "revoke", "forager-3"]).run().exits(0);
-    dev.logs("forager-3", "revoked", 1);
-    dev.logs("queen-1", "revoked", 1);
+    dev.wait_for_log("forager-3", "revoked", 1);
+    dev.wait_for_log("queen-1", "revoked", 1);
 }
 
 #[test]
 fn a_secure_cluster_refuses_plaintext_and_certificates_with_the_wrong_role_name_or_ca() {
     let dev = Dev::start_secure();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
-    let checks = async { tokio::time::timeout(GRAPH_WITHIN, certificates_grant_only_their_own_role(&dev)).await };
+    let checks = async { tokio::time::timeout(GRAPH_TIMEOUT, certificates_grant_only_their_own_role(&dev)).await };
     runtime.block_on(checks).expect("the queen responds");
 
     let plaintext = Http::at(dev.ports.http(1)).get("/v1/graphs").expect("it explains itself");
@@ -95,7 +95,7 @@ fn a_secure_cluster_refuses_plaintext_and_certificates_with_the_wrong_role_name_
     dev.scratch.write("other/f/forager/ca.pem", &roots.concat());
     let (config, data) = (format!("{out}/f/forager.toml"), format!("data_dir={out}/data"));
     let _stranger = Command::antfarm(["forager", "run", "--config", &config, "--set", &data]).start();
-    dev.logs("queen-1", "TLS: the certificate is not signed by a trusted CA", 1);
+    dev.wait_for_log("queen-1", "TLS: the certificate is not signed by a trusted CA", 1);
 
     for (id, directory, status) in [("inside", "ledgers", 0), ("outside", "queen-1", 1)] {
         let path = dev.scratch.path(directory).join("appended");

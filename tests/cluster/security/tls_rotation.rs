@@ -7,14 +7,14 @@ use anyhow::ensure;
 use serde_json::json;
 
 use crate::support::dev_cluster::Dev;
-use crate::support::given::{GRAPH_WITHIN, array};
+use crate::support::fixtures::{GRAPH_TIMEOUT, array};
 
 const DAEMONS: [&str; 6] = ["queen-1", "queen-2", "queen-3", "forager-1", "forager-2", "forager-3"];
 
 /// Stops the background load when dropped, even if the test fails.
-struct Done<'a>(&'a AtomicBool);
+struct StopOnDrop<'a>(&'a AtomicBool);
 
-impl Drop for Done<'_> {
+impl Drop for StopOnDrop<'_> {
     fn drop(&mut self) {
         self.0.store(true, Ordering::Relaxed);
     }
@@ -34,16 +34,16 @@ fn a_ca_rotation_fails_no_request_and_restarts_nothing() {
                 graphs.fetch_add(1, Ordering::Relaxed);
             }
         });
-        let _done = Done(&done);
+        let _done = StopOnDrop(&done);
         for step in [&["rotate-ca"][..], &["issue", "--all"], &["rotate-ca", "--finish"]] {
             let log = |daemon| std::fs::read_to_string(dev.scratch.path(daemon).join("log")).expect("a log");
             let reloads = DAEMONS.map(|daemon| log(daemon).matches("reloaded the TLS").count());
             let _ = dev.command(&[&["pki"], step, &["--dir", &folder]].concat()).run().exits(0);
             for (daemon, before) in DAEMONS.iter().zip(reloads) {
-                dev.logs(daemon, "reloaded the TLS", before + 1);
+                dev.wait_for_log(daemon, "reloaded the TLS", before + 1);
             }
             let before = graphs.load(Ordering::Relaxed);
-            wait_until("a whole graph after this step", GRAPH_WITHIN, || {
+            wait_until("a whole graph after this step", GRAPH_TIMEOUT, || {
                 ensure!(graphs.load(Ordering::Relaxed) > before + 1, "none has ended");
                 Ok(())
             });
@@ -58,7 +58,7 @@ fn a_ca_rotation_fails_no_request_and_restarts_nothing() {
     for (valid_for, is_raised) in [("10m", true), ("90d", false)] {
         let renew = ["pki", "issue", "--dir", &folder, "--forager", "forager-2", "--valid-for", valid_for];
         let _ = dev.command(&renew).run().exits(0);
-        wait_until("the alarm to follow the certificate", GRAPH_WITHIN, || {
+        wait_until("the alarm to follow the certificate", GRAPH_TIMEOUT, || {
             let status = dev.command(&["cluster", "status"]).run().stdout;
             ensure!(status.contains("the certificate of forager forager-2 expires") == is_raised, "{status}");
             Ok(())

@@ -7,7 +7,7 @@ use anyhow::ensure;
 use serde_json::Value;
 
 use crate::support::dev_cluster::Dev;
-use crate::support::given::GRAPH_WITHIN;
+use crate::support::fixtures::GRAPH_TIMEOUT;
 
 /// A tool that counts the environment variables whose value looks like a secret.
 const TOOLS: &str = r#"
@@ -20,7 +20,7 @@ effects = "pure"
 /// Runs a command, and asserts its exit status. Retries while the outcome is unknown, because the short election
 /// timeouts of `dev` can cause an election at any time.
 fn run(code: i32, command: impl Fn() -> Command) -> Finished {
-    let finished = wait_until("a leader's response", GRAPH_WITHIN, || {
+    let finished = wait_until("a leader's response", GRAPH_TIMEOUT, || {
         let finished = command().run();
         ensure!(finished.code != Some(3), "{}", finished.stderr);
         Ok(finished)
@@ -44,7 +44,7 @@ fn tokens_are_created_used_and_revoked_and_no_secret_leaks() {
     let scratch = Scratch::new();
     let tools = scratch.write("tools.toml", TOOLS);
     let dev = Dev::start_with_env(&["--secure", "--tools", tools.to_str().expect("UTF-8")], "ANTFARM_TOKEN", inherited);
-    wait_until("the tool to be declared", GRAPH_WITHIN, || {
+    wait_until("the tool to be declared", GRAPH_TIMEOUT, || {
         let shown = dev.command(&["tool", "show", "secrets"]).run();
         ensure!(shown.code == Some(0), "{}", shown.stderr);
         Ok(())

@@ -8,10 +8,10 @@ use antfarm_testkit::{
 };
 use anyhow::ensure;
 
-use crate::support::given::{GRAPH_WITHIN, SOON};
+use crate::support::fixtures::{GRAPH_TIMEOUT, SHORT_TIMEOUT};
 
 /// The time limit for a test's use of the cluster.
-const WITHIN: Duration = Duration::from_mins(4);
+const DEV_TIMEOUT: Duration = Duration::from_mins(4);
 
 /// A development cluster in a temporary folder. Dropping it kills its processes.
 pub(crate) struct Dev {
@@ -54,7 +54,7 @@ impl Dev {
         let scratch = Scratch::new();
         let base = ports.base().to_string();
         let always = ["dev", "--base-port", &base, "--dir", scratch.folder().to_str().expect("UTF-8")];
-        let command = Command::antfarm(always.iter().chain(arguments)).within(WITHIN);
+        let command = Command::antfarm(always.iter().chain(arguments)).within(DEV_TIMEOUT);
         let command = variables.iter().fold(command, |command, (name, value)| command.env(name, value));
         let logs = LogTails(scratch.folder().to_owned());
         Self { running: command.start(), _logs: logs, scratch, ports, _turn: turn }
@@ -77,7 +77,7 @@ impl Dev {
     /// `client.env`.
     pub(crate) fn start_secure() -> Self {
         let dev = Self::start(&["--secure"]);
-        wait_until("three ready foragers", GRAPH_WITHIN, || {
+        wait_until("three ready foragers", GRAPH_TIMEOUT, || {
             let listed = dev.command(&["forager", "list", "--json"]).run();
             ensure!(listed.code == Some(0), "{}", listed.stderr);
             let listed = listed.json();
@@ -89,8 +89,8 @@ impl Dev {
     }
 
     /// Waits until a daemon has logged `text` at least `times` times.
-    pub(crate) fn logs(&self, daemon: &str, text: &str, times: usize) {
-        wait_until(&format!("{daemon} to log {text:?}"), GRAPH_WITHIN, || {
+    pub(crate) fn wait_for_log(&self, daemon: &str, text: &str, times: usize) {
+        wait_until(&format!("{daemon} to log {text:?}"), GRAPH_TIMEOUT, || {
             let log = std::fs::read_to_string(self.scratch.path(daemon).join("log"))?;
             ensure!(log.matches(text).count() >= times, "it has not logged that {times} times");
             Ok(())
@@ -98,8 +98,8 @@ impl Dev {
     }
 
     /// Waits until all six children run and a queen is ready; returns their pids.
-    pub(crate) fn is_up(&self) -> Vec<i32> {
-        wait_until("a development cluster that is ready", SOON, || {
+    pub(crate) fn wait_until_ready(&self) -> Vec<i32> {
+        wait_until("a development cluster that is ready", SHORT_TIMEOUT, || {
             let children = self.children();
             // Between `fork` and `exec` a child has the command line of its parent.
             ensure!(
@@ -117,8 +117,8 @@ impl Dev {
     }
 
     /// Waits until all the cluster's processes have exited.
-    pub(crate) fn is_gone(&self, pids: &[i32]) {
-        wait_until("every child to end", SOON, || {
+    pub(crate) fn wait_until_exited(&self, pids: &[i32]) {
+        wait_until("every child to end", SHORT_TIMEOUT, || {
             let alive: Vec<i32> = pids.iter().copied().filter(|pid| is_alive(*pid)).collect();
             ensure!(alive.is_empty(), "{alive:?} run");
             let left = processes_in(self.scratch.folder());

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use antfarm_testkit::{Cluster, binary, wait_until};
 use anyhow::ensure;
 
-use crate::support::given::SOON;
+use crate::support::fixtures::SHORT_TIMEOUT;
 
 #[test]
 fn a_stall_longer_than_the_default_election_timeout_changes_no_leader() {
@@ -13,7 +13,7 @@ fn a_stall_longer_than_the_default_election_timeout_changes_no_leader() {
     let leader = cluster.leader();
     let (epoch, began) = (leader.epoch(), Instant::now());
     leader.pause();
-    wait_until("the end of the stall", SOON, || {
+    wait_until("the end of the stall", SHORT_TIMEOUT, || {
         ensure!(began.elapsed() > Duration::from_millis(800), "it goes on");
         Ok(())
     });

@@ -7,11 +7,11 @@ use super::*;
 fn outcome(
     target: Target,
     decode: impl Fn(&[u8]) -> Option<Vec<u8>> + Sync,
-    promises: impl Fn(&[u8], Vec<u8>) + Sync,
+    properties: impl Fn(&[u8], Vec<u8>) + Sync,
 ) -> Result<String, String> {
-    let session = Session { seed: 7, cases: 3_000, within: Duration::from_mins(1), trace: None };
-    let run = Run::of(target, session, &decode, &promises);
-    run.all().inspect_err(|failure| {
+    let settings = Settings { seed: 7, cases: 3_000, time_limit: Duration::from_mins(1), trace: None };
+    let run = Run::of(target, settings, &decode, &properties);
+    run.run_all_inputs().inspect_err(|failure| {
         let kept = failure.split_once("kept: ").and_then(|(_, rest)| rest.split_once(", for"));
         let _ = kept.map(|(path, _)| std::fs::remove_file(path));
     })
@@ -23,8 +23,11 @@ fn target() -> Target {
 
 #[test]
 fn a_decoder_that_copies_its_input_passes() {
-    let told = outcome(target(), |bytes| Some(bytes.to_vec()), |bytes, read| assert_eq!(bytes, read));
-    assert!(told.as_ref().is_ok_and(|line| line.starts_with("fuzzed nothing: 3003 inputs, 3003 accepted")), "{told:?}");
+    let result = outcome(target(), |bytes| Some(bytes.to_vec()), |bytes, read| assert_eq!(bytes, read));
+    assert!(
+        result.as_ref().is_ok_and(|line| line.starts_with("fuzzed nothing: 3003 inputs, 3003 accepted")),
+        "{result:?}"
+    );
 }
 
 #[test]
@@ -45,14 +48,14 @@ fn exceeding_the_memory_limit_fails_the_run() {
     let decode = |bytes: &[u8]| Some(vec![0; bytes.len() * 3]);
     let failure = outcome(target().dense(|elements| vec![b'x'; elements]), decode, |_, _| ());
     assert!(failure.is_err_and(|failure| failure.contains("at once")));
-    let told = outcome(target().dense(|elements| vec![b'x'; elements]).takes(3), decode, |_, _| ());
-    assert!(told.as_ref().is_ok_and(|line| line.contains("memory 2.8 times the input of 3 allowed")), "{told:?}");
+    let result = outcome(target().dense(|elements| vec![b'x'; elements]).takes(3), decode, |_, _| ());
+    assert!(result.as_ref().is_ok_and(|line| line.contains("memory 2.8 times the input of 3 allowed")), "{result:?}");
 }
 
 #[test]
 fn a_violated_property_fails_the_run() {
-    let promises = |bytes: &[u8], _| assert_ne!(bytes.len(), 7, "seven");
-    let failure = outcome(target(), |_| Some(Vec::new()), promises).expect_err("seven bytes come soon");
+    let properties = |bytes: &[u8], _| assert_ne!(bytes.len(), 7, "seven");
+    let failure = outcome(target(), |_| Some(Vec::new()), properties).expect_err("seven bytes come soon");
     assert!(failure.contains("does not keep a promise: ") && failure.contains("seven"), "{failure}");
 }
 

@@ -2,7 +2,7 @@
 
 use crate::{Fault, Limits};
 
-use super::{Position, Tree, Value, faults};
+use super::{Position, Tree, Value, errors};
 
 /// The maximum nesting depth of lists and maps.
 pub const MAX_DEPTH: usize = 64;
@@ -114,18 +114,18 @@ pub(super) fn too_deep(position: Position) -> Fault {
 pub(super) fn text<'a>(bytes: &'a [u8], limits: &Limits) -> Result<&'a str, Fault> {
     if bytes.len() as u64 > limits.graph_bytes {
         let (length, limit) = (bytes.len(), limits.graph_bytes);
-        return Err(faults::whole(format!("the document has {length} bytes; at most {limit} are accepted")));
+        return Err(errors::document_error(format!("the document has {length} bytes; at most {limit} are accepted")));
     }
     match std::str::from_utf8(bytes) {
         Ok(text) => Ok(text.strip_prefix('\u{feff}').unwrap_or(text)),
         Err(_) if bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff") => {
             Err(at((1, 1), "the document is not UTF-8 but UTF-16; save it as UTF-8".to_owned()))
         }
-        Err(fault) => {
-            let before = String::from_utf8_lossy(&bytes[..fault.valid_up_to()]);
+        Err(error) => {
+            let before = String::from_utf8_lossy(&bytes[..error.valid_up_to()]);
             let line = before.matches('\n').count() + 1;
             let column = before.rsplit('\n').next().map_or(0, |last| last.chars().count()) + 1;
-            let message = format!("the document is not UTF-8: invalid byte {:#04x}", bytes[fault.valid_up_to()]);
+            let message = format!("the document is not UTF-8: invalid byte {:#04x}", bytes[error.valid_up_to()]);
             Err(at(position(line, column), message))
         }
     }
@@ -133,7 +133,7 @@ pub(super) fn text<'a>(bytes: &'a [u8], limits: &Limits) -> Result<&'a str, Faul
 
 /// An error in the text itself, which has a position but no path.
 pub(super) fn at(position: Position, message: String) -> Fault {
-    Fault { position: Some(position), ..faults::whole(message) }
+    Fault { position: Some(position), ..errors::document_error(message) }
 }
 
 /// Converts a 1-based line and column. Both fit in a `u32` unless the limits allow a huge document.

@@ -2,7 +2,7 @@
 
 mod write;
 
-use super::faults::Faults;
+use super::errors::Errors;
 use super::graph::{compile, read_graph};
 use super::{Format, NextTime, ReadOptions, ScheduleFile, Tree, expansion};
 use crate::{Fault, Graph, Limits, Name, Schedule, Workflow};
@@ -30,11 +30,11 @@ pub fn parse_ndjson_graph(bytes: &[u8], limits: &Limits) -> Result<Graph, Vec<Fa
 /// Compiles and checks a graph that was parsed. Parameters have their defaults.
 pub fn graph_from_tree(tree: &Tree<'_>, limits: &Limits) -> Result<Graph, Vec<Fault>> {
     let options = ReadOptions::default();
-    let (mut tree, mut faults) = (tree.clone(), Faults::default());
-    if !expansion::apply(&mut tree, limits, &options, &mut faults) {
-        return Err(faults.finish());
+    let (mut tree, mut errors) = (tree.clone(), Errors::default());
+    if !expansion::apply(&mut tree, limits, &options, &mut errors) {
+        return Err(errors.finish());
     }
-    compile(&tree, limits, faults).map(Workflow::from).and_then(plain)
+    compile(&tree, limits, errors).map(Workflow::from).and_then(plain)
 }
 
 /// Refuses what a [`Graph`] cannot express, instead of dropping it.

@@ -2,16 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use super::faults::Faults;
+use super::errors::Errors;
 use super::path::Path;
 use super::quote::quote;
 use super::{Key, Tree};
 
 /// Maps up to this length are checked by comparing all pairs of keys.
-const SMALL: usize = 8;
+const MAX_PAIRWISE_KEYS: usize = 8;
 
 /// Removes and reports each entry whose key occurs earlier in the map.
-pub(super) fn remove<'a>(entries: &mut Vec<(Key<'a>, Tree<'a>)>, path: &Path<'_>, faults: &mut Faults) {
+pub(super) fn remove<'a>(entries: &mut Vec<(Key<'a>, Tree<'a>)>, path: &Path<'_>, errors: &mut Errors) {
     let first_of = find(entries);
     if first_of.is_empty() {
         return;
@@ -19,7 +19,7 @@ pub(super) fn remove<'a>(entries: &mut Vec<(Key<'a>, Tree<'a>)>, path: &Path<'_>
     for (&index, &first) in &first_of {
         let key = &entries[index].0;
         let (line, column) = entries[first].0.position;
-        faults.add(&Path::Key(path, &key.text), key.position, || {
+        errors.add(&Path::Key(path, &key.text), key.position, || {
             format!("duplicate key {}; first defined at {line}:{column}", quote(&key.text))
         });
     }
@@ -33,9 +33,9 @@ pub(super) fn remove<'a>(entries: &mut Vec<(Key<'a>, Tree<'a>)>, path: &Path<'_>
 /// The positions of duplicates, each with the position of the first entry of that key.
 fn find(entries: &[(Key<'_>, Tree<'_>)]) -> BTreeMap<usize, usize> {
     let text = |index: usize| &*entries[index].0.text;
-    let rising = || (1..entries.len()).all(|index| text(index - 1) < text(index));
-    let apart = || (1..entries.len()).all(|index| (0..index).all(|other| text(index) != text(other)));
-    if if entries.len() <= SMALL { apart() } else { rising() } {
+    let is_sorted = || (1..entries.len()).all(|index| text(index - 1) < text(index));
+    let all_distinct = || (1..entries.len()).all(|index| (0..index).all(|other| text(index) != text(other)));
+    if if entries.len() <= MAX_PAIRWISE_KEYS { all_distinct() } else { is_sorted() } {
         return BTreeMap::new();
     }
     let mut order: Vec<usize> = (0..entries.len()).collect();

@@ -10,7 +10,7 @@ use sha2::{Digest, Sha256};
 use crate::{Limits, Name};
 
 use super::bounds::Bounds;
-use super::faults::Faults;
+use super::errors::Errors;
 use super::graph::run::is_code_variable;
 use super::params::Params;
 use super::path::Path;
@@ -24,10 +24,10 @@ const PARAM_KEY: &str = "$param";
 const FIXED_FIELDS: [&str; 4] = ["id", "tool", "run", "pin"];
 
 /// Expands a graph's tree in place. Returns whether that succeeded; if not, the tree is not worth compiling.
-pub(super) fn apply<'a>(tree: &mut Tree<'a>, limits: &Limits, options: &'a ReadOptions, faults: &mut Faults) -> bool {
+pub(super) fn apply<'a>(tree: &mut Tree<'a>, limits: &Limits, options: &'a ReadOptions, errors: &mut Errors) -> bool {
     let position = tree.position;
     let Value::Map(entries) = &mut tree.value else { return true };
-    let faults_before = faults.count();
+    let errors_before = errors.count();
     entries.retain(|(key, _)| !key.text.starts_with("x-") && key.text != "$schema");
     if let Some(id) = &options.id {
         entries.retain(|(key, _)| key.text != "id");
@@ -36,8 +36,8 @@ pub(super) fn apply<'a>(tree: &mut Tree<'a>, limits: &Limits, options: &'a ReadO
     }
     let declared = entries.iter().position(|(key, _)| key.text == "params").map(|index| entries.remove(index).1);
     let has_params = declared.is_some();
-    let params = Params::read(declared, &options.params, limits, faults);
-    let mut expander = Expander { params: &params, bounds: Some(Bounds::new(limits)), faults };
+    let params = Params::read(declared, &options.params, limits, errors);
+    let mut expander = Expander { params: &params, bounds: Some(Bounds::new(limits)), errors };
     for (key, value) in entries {
         let path = Path::Key(&Path::Root, &key.text);
         match &*key.text {
@@ -47,14 +47,14 @@ pub(super) fn apply<'a>(tree: &mut Tree<'a>, limits: &Limits, options: &'a ReadO
             _ => {}
         }
     }
-    faults.count() == faults_before
+    errors.count() == errors_before
 }
 
 struct Expander<'e, 'a> {
     params: &'e Params<'a>,
     /// The remaining expansion budget. It becomes `None` when exceeded, so that the error is reported only once.
     bounds: Option<Bounds>,
-    faults: &'e mut Faults,
+    errors: &'e mut Errors,
 }
 
 impl<'a> Expander<'_, 'a> {
@@ -69,7 +69,7 @@ impl<'a> Expander<'_, 'a> {
             let has_run = has_key(node, "run");
             for_each_child(node, path, |field, value, path| match field {
                 Some("run") if matches!(&value.value, Value::String(text) if self.params.first_in(text).is_some()) => {
-                    self.faults.add(path, value.position, || {
+                    self.errors.add(path, value.position, || {
                         "a parameter is never inserted into a command; pass it in args and read it as \"$NAME\""
                             .to_owned()
                     });
@@ -90,7 +90,7 @@ impl<'a> Expander<'_, 'a> {
         for_each_child(labels, path, |_, value, path| {
             if matches!(&value.value, Value::String(text) if self.params.first_in(text).is_some()) {
                 let message = "a parameter cannot set requires; parameters are only data";
-                self.faults.add(path, value.position, || message.to_owned());
+                self.errors.add(path, value.position, || message.to_owned());
             }
             self.refuse_param(value, path, "requires");
         });
@@ -121,7 +121,7 @@ impl<'a> Expander<'_, 'a> {
         for_each_child(tree, path, |key, value, path| match key {
             Some(key) if literal::SPECIAL_KEYS.contains(&key) => drop(self.refuse_param(value, path, key)),
             Some(key) if key.starts_with("$param:") && value.value == Value::Null => {
-                self.faults.add(path, value.position, || "a space is missing after \"$param:\"".to_owned());
+                self.errors.add(path, value.position, || "a space is missing after \"$param:\"".to_owned());
             }
             _ => self.value(value, path, depth + 1),
         });
@@ -132,17 +132,17 @@ impl<'a> Expander<'_, 'a> {
         let position = tree.position;
         let Value::Map(entries) = &tree.value else { return };
         let [(_, name)] = entries.as_slice() else {
-            return self.faults.add(path, position, || format!("{PARAM_KEY} must be the only key in its map"));
+            return self.errors.add(path, position, || format!("{PARAM_KEY} must be the only key in its map"));
         };
         let place = Place { tree: name, path: &Path::Key(path, PARAM_KEY) };
-        let name = place.text(self.faults);
-        let param = name.and_then(|name| self.params.find(name, place.path, place.tree.position, self.faults));
+        let name = place.text(self.errors);
+        let param = name.and_then(|name| self.params.find(name, place.path, place.tree.position, self.errors));
         let (Some(param), Some(bounds)) = (param, &mut self.bounds) else { return };
         match bounds.count_copy(param.extent, depth, position) {
             Ok(()) => tree.value = param.tree.value.clone(),
-            Err(fault) => {
+            Err(error) => {
                 self.bounds = None;
-                self.faults.add(path, position, || fault.message);
+                self.errors.add(path, position, || error.message);
             }
         }
     }
@@ -153,15 +153,15 @@ impl<'a> Expander<'_, 'a> {
         let (mut filled, mut done) = (String::new(), 0);
         while let Some((range, param)) = self.params.first_in(&text[done..]) {
             let (Some(param), Some(bounds)) = (param, &mut self.bounds) else { return };
-            if let Err(fault) = bounds.count_copy(param.extent, 1, position) {
+            if let Err(error) = bounds.count_copy(param.extent, 1, position) {
                 self.bounds = None;
-                return self.faults.add(path, position, || fault.message);
+                return self.errors.add(path, position, || error.message);
             }
             filled.push_str(&text[done..done + range.start]);
             match &param.tree.value {
                 Value::String(value) => filled.push_str(value),
                 Value::Number(_) | Value::Bool(_) => param.tree.write_json(&mut filled),
-                value @ (Value::Null | Value::List(_) | Value::Map(_)) => self.faults.add(path, position, || {
+                value @ (Value::Null | Value::List(_) | Value::Map(_)) => self.errors.add(path, position, || {
                     format!("{} cannot be part of a string; write {{$param: NAME}} for the whole value", value.kind())
                 }),
             }
@@ -176,7 +176,7 @@ impl<'a> Expander<'_, 'a> {
     fn refuse_param(&mut self, tree: &Tree<'_>, path: &Path<'_>, what: &str) -> bool {
         let is_param = is_param(tree);
         if is_param {
-            self.faults
+            self.errors
                 .add(path, tree.position, || format!("a parameter cannot set {what:.64}; parameters are only data"));
         }
         is_param
@@ -186,7 +186,7 @@ impl<'a> Expander<'_, 'a> {
         let position = tree.position;
         let Value::String(id) = &mut tree.value else {
             if has_params && is_param(tree) {
-                self.faults.add(path, position, || "write a parameter in an id as in etl-{{ date }}".to_owned());
+                self.errors.add(path, position, || "write a parameter in an id as in etl-{{ date }}".to_owned());
             }
             return;
         };
@@ -206,10 +206,10 @@ impl<'a> Expander<'_, 'a> {
             let Some((name, after)) = after.split_once("}}").filter(|_| id.len() <= Name::MAX_LENGTH) else { break };
             id.push_str(before);
             rest = after;
-            match self.params.find(name.trim(), path, position, self.faults).map(|param| &param.tree.value) {
+            match self.params.find(name.trim(), path, position, self.errors).map(|param| &param.tree.value) {
                 Some(Value::String(text) | Value::Number(text)) => push_part(&mut id, text),
                 Some(Value::Bool(value)) => push_part(&mut id, &value.to_string()),
-                Some(value @ (Value::Null | Value::List(_) | Value::Map(_))) => self.faults.add(path, position, || {
+                Some(value @ (Value::Null | Value::List(_) | Value::Map(_))) => self.errors.add(path, position, || {
                     format!("the parameter {} is {}, which cannot be part of an id", quote(name.trim()), value.kind())
                 }),
                 None => {}

@@ -1,6 +1,6 @@
 //! Reads a map as a fixed set of named fields, and reports unknown and missing ones.
 
-use super::faults::Faults;
+use super::errors::Errors;
 use super::path::Path;
 use super::place::Place;
 use super::quote::quote;
@@ -27,13 +27,13 @@ pub(super) struct Fields<'t, 'p> {
 
 impl<'t, 'p> Fields<'t, 'p> {
     /// Reads a map, and reports each key that is not in `known`.
-    pub(super) fn read(place: Place<'t, 'p>, known: &[&str], faults: &mut Faults) -> Option<Self> {
+    pub(super) fn read(place: Place<'t, 'p>, known: &[&str], errors: &mut Errors) -> Option<Self> {
         let Value::Map(entries) = &place.tree.value else {
-            place.wrong_type(faults, &format!("a map with {}", known.join(", ")));
+            place.wrong_type(errors, &format!("a map with {}", known.join(", ")));
             return None;
         };
         for (key, _) in entries.iter().filter(|(key, _)| !known.contains(&&*key.text)) {
-            faults.add(&Path::Key(place.path, &key.text), key.position, || {
+            errors.add(&Path::Key(place.path, &key.text), key.position, || {
                 if let Some((field, _)) = key.text.split_once(':').filter(|(field, _)| known.contains(field)) {
                     return format!("a space is missing after \"{field}:\"");
                 }
@@ -41,7 +41,7 @@ impl<'t, 'p> Fields<'t, 'p> {
                 if let Some((_, field)) = SYNONYMS.iter().find(is_meant) {
                     return format!("unknown field {}; did you mean \"{field}\"?", quote(&key.text));
                 }
-                let suggestion = suggestion::ending(&key.text, known.iter().copied());
+                let suggestion = suggestion::did_you_mean(&key.text, known.iter().copied());
                 let ending =
                     if suggestion.is_empty() { format!("; known fields: {}", known.join(", ")) } else { suggestion };
                 format!("unknown field {}{ending}", quote(&key.text))
@@ -54,23 +54,23 @@ impl<'t, 'p> Fields<'t, 'p> {
     pub(super) fn optional<T>(
         &self,
         field: &str,
-        faults: &mut Faults,
-        read: impl FnOnce(Place<'t, '_>, &mut Faults) -> Option<T>,
+        errors: &mut Errors,
+        read: impl FnOnce(Place<'t, '_>, &mut Errors) -> Option<T>,
     ) -> Option<T> {
         let (_, tree) = self.entries.iter().find(|(key, _)| key.text == field)?;
-        read(Place { tree, path: &Path::Key(self.place.path, field) }, faults)
+        read(Place { tree, path: &Path::Key(self.place.path, field) }, errors)
     }
 
     /// Reads a required field.
     pub(super) fn required<T>(
         &self,
         field: &str,
-        faults: &mut Faults,
-        read: impl FnOnce(Place<'t, '_>, &mut Faults) -> Option<T>,
+        errors: &mut Errors,
+        read: impl FnOnce(Place<'t, '_>, &mut Errors) -> Option<T>,
     ) -> Option<T> {
         if !self.entries.iter().any(|(key, _)| key.text == field) {
-            self.place.fault(faults, || format!("is missing the required field {field}"));
+            self.place.report(errors, || format!("is missing the required field {field}"));
         }
-        self.optional(field, faults, read)
+        self.optional(field, errors, read)
     }
 }

@@ -13,7 +13,7 @@ mod reference;
 mod requires;
 pub(super) mod run;
 
-use super::faults::Faults;
+use super::errors::Errors;
 use super::fields::Fields;
 use super::path::Path;
 use super::place::{Place, parsed};
@@ -28,25 +28,25 @@ pub const MAX_RETRIES: u32 = 1_000;
 /// Reads a graph: parses, expands, compiles and checks it. It does not check that the tools exist.
 #[doc(hidden)]
 pub fn read_graph(bytes: &[u8], limits: &Limits, options: &ReadOptions) -> Result<GraphDefinition, Vec<Fault>> {
-    let (tree, faults) = expanded(bytes, limits, options)?;
-    compile(&tree, limits, faults)
+    let (tree, errors) = expanded(bytes, limits, options)?;
+    compile(&tree, limits, errors)
 }
 
 /// The tree that [`graph_with`](super::graph_with) compiles, with aliases, parameters and the id resolved. As JSON, it is the same graph
 /// without any options.
 pub fn expand<'a>(bytes: &'a [u8], limits: &Limits, options: &'a ReadOptions) -> Result<Tree<'a>, Vec<Fault>> {
-    let (tree, faults) = expanded(bytes, limits, options)?;
-    if faults.is_empty() { Ok(tree) } else { Err(faults.finish()) }
+    let (tree, errors) = expanded(bytes, limits, options)?;
+    if errors.is_empty() { Ok(tree) } else { Err(errors.finish()) }
 }
 
 /// The expanded tree, with the errors that do not prevent compiling it.
-fn expanded<'a>(bytes: &'a [u8], limits: &Limits, options: &'a ReadOptions) -> Result<(Tree<'a>, Faults), Vec<Fault>> {
-    let read::Reading { mut tree, mut faults, is_sound } =
-        read::read(bytes, limits, options.format).map_err(|fault| vec![fault])?;
-    if is_sound && expansion::apply(&mut tree, limits, options, &mut faults) {
-        Ok((tree, faults))
+fn expanded<'a>(bytes: &'a [u8], limits: &Limits, options: &'a ReadOptions) -> Result<(Tree<'a>, Errors), Vec<Fault>> {
+    let read::Parsed { mut tree, mut errors, is_faithful } =
+        read::read(bytes, limits, options.format).map_err(|error| vec![error])?;
+    if is_faithful && expansion::apply(&mut tree, limits, options, &mut errors) {
+        Ok((tree, errors))
     } else {
-        Err(faults.finish())
+        Err(errors.finish())
     }
 }
 
@@ -59,21 +59,21 @@ const ON_DEADLINE: [(&str, OnDeadline); 3] = [
     ("continue", OnDeadline::Continue),
 ];
 
-pub(super) fn compile(tree: &Tree<'_>, limits: &Limits, mut faults: Faults) -> Result<GraphDefinition, Vec<Fault>> {
+pub(super) fn compile(tree: &Tree<'_>, limits: &Limits, mut errors: Errors) -> Result<GraphDefinition, Vec<Fault>> {
     let place = Place { tree, path: &Path::Root };
-    let Some(fields) = Fields::read(place, &FIELDS, &mut faults) else { return Err(faults.finish()) };
-    let id = fields.required("id", &mut faults, parsed::<Name>);
-    let on_failure = fields.optional("on_failure", &mut faults, |place, faults| place.one_of(&ON_FAILURE, faults));
-    let on_deadline = fields.optional("on_deadline", &mut faults, |place, faults| place.one_of(&ON_DEADLINE, faults));
+    let Some(fields) = Fields::read(place, &FIELDS, &mut errors) else { return Err(errors.finish()) };
+    let id = fields.required("id", &mut errors, parsed::<Name>);
+    let on_failure = fields.optional("on_failure", &mut errors, |place, errors| place.one_of(&ON_FAILURE, errors));
+    let on_deadline = fields.optional("on_deadline", &mut errors, |place, errors| place.one_of(&ON_DEADLINE, errors));
     let max_parallel =
-        fields.optional("max_parallel", &mut faults, |place, faults| place.whole_number(1..=MAX_LIMIT, faults));
-    let defaults = fields.optional("defaults", &mut faults, Defaults::read).unwrap_or_default();
-    let nodes = fields.required("nodes", &mut faults, |place, faults| {
-        let declared = Declarations::read(place, limits, faults)?;
-        let mut nodes = Compiler::new(&declared, defaults, limits, faults).nodes()?;
-        cycles::check(&nodes, &declared, faults);
+        fields.optional("max_parallel", &mut errors, |place, errors| place.whole_number(1..=MAX_LIMIT, errors));
+    let defaults = fields.optional("defaults", &mut errors, Defaults::read).unwrap_or_default();
+    let nodes = fields.required("nodes", &mut errors, |place, errors| {
+        let declared = Declarations::read(place, limits, errors)?;
+        let mut nodes = Compiler::new(&declared, defaults, limits, errors).nodes()?;
+        cycles::check(&nodes, &declared, errors);
         if let Err(added) = control::attach_finalizers(&mut nodes, limits) {
-            place.fault(faults, || {
+            place.report(errors, || {
                 let most = limits.nodes;
                 format!("the nodes with when and no after would have {added} dependencies, more than {most}; add after")
             });
@@ -81,11 +81,11 @@ pub(super) fn compile(tree: &Tree<'_>, limits: &Limits, mut faults: Faults) -> R
         Some(nodes)
     });
     match (id, nodes) {
-        (Some(id), Some(nodes)) if faults.is_empty() => {
+        (Some(id), Some(nodes)) if errors.is_empty() => {
             let (on_failure, on_deadline) = (on_failure.unwrap_or_default(), on_deadline.unwrap_or_default());
             Ok(GraphDefinition { id, on_failure, on_deadline, max_parallel, nodes })
         }
-        _ => Err(faults.finish()),
+        _ => Err(errors.finish()),
     }
 }
 
@@ -97,26 +97,26 @@ struct Defaults {
 }
 
 impl Defaults {
-    fn read(place: Place<'_, '_>, faults: &mut Faults) -> Option<Self> {
-        let fields = Fields::read(place, &["timeout", "retries"], faults)?;
+    fn read(place: Place<'_, '_>, errors: &mut Errors) -> Option<Self> {
+        let fields = Fields::read(place, &["timeout", "retries"], errors)?;
         Some(Self {
-            timeout: fields.optional("timeout", faults, timeout),
-            retries: fields.optional("retries", faults, retries),
+            timeout: fields.optional("timeout", errors, timeout),
+            retries: fields.optional("retries", errors, retries),
         })
     }
 }
 
 /// Reads a timeout, which must be greater than zero.
-fn timeout(place: Place<'_, '_>, faults: &mut Faults) -> Option<Span> {
-    let span = parsed::<Span>(place, faults)?;
+fn timeout(place: Place<'_, '_>, errors: &mut Errors) -> Option<Span> {
+    let span = parsed::<Span>(place, errors)?;
     if span.0 == 0 {
-        place.fault(faults, || "must be greater than zero; omit it to use the tool's timeout".to_owned());
+        place.report(errors, || "must be greater than zero; omit it to use the tool's timeout".to_owned());
         return None;
     }
     Some(span)
 }
 
 /// Reads a retry count.
-fn retries(place: Place<'_, '_>, faults: &mut Faults) -> Option<u32> {
-    place.whole_number(0..=MAX_RETRIES, faults)
+fn retries(place: Place<'_, '_>, errors: &mut Errors) -> Option<u32> {
+    place.whole_number(0..=MAX_RETRIES, errors)
 }

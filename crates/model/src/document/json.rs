@@ -3,9 +3,9 @@
 use std::borrow::Cow;
 
 use super::bounds::{self, Bounds};
-use super::faults::Faults;
+use super::errors::Errors;
 use super::path::Path;
-use super::read::{Reading, Stop};
+use super::read::{ParseError, Parsed};
 use super::{Key, Position, Tree, Value, duplicates, json_string};
 
 /// Which extensions to RFC 8259 are accepted.
@@ -18,12 +18,20 @@ pub(super) enum Dialect {
 }
 
 /// Reads a text that is one JSON value.
-pub(super) fn read(text: &str, mut bounds: Bounds, dialect: Dialect) -> Result<Reading<'_>, Stop> {
-    let mut faults = Faults::default();
-    let reader =
-        Reader { text, at: 0, line: 1, line_start: 0, wide: 0, dialect, bounds: &mut bounds, faults: &mut faults };
+pub(super) fn read(text: &str, mut bounds: Bounds, dialect: Dialect) -> Result<Parsed<'_>, ParseError> {
+    let mut errors = Errors::default();
+    let reader = Reader {
+        text,
+        at: 0,
+        line: 1,
+        line_start: 0,
+        continuation_bytes: 0,
+        dialect,
+        bounds: &mut bounds,
+        errors: &mut errors,
+    };
     let tree = reader.whole(&Path::Root, 0)?;
-    Ok(Reading { tree, faults, is_sound: true })
+    Ok(Parsed { tree, errors, is_faithful: true })
 }
 
 /// Reads one JSON value that is part of a larger document: at `path`, `depth` levels deep, on line `line`.
@@ -33,9 +41,10 @@ pub(super) fn read_value<'a>(
     depth: usize,
     line: usize,
     bounds: &mut Bounds,
-    faults: &mut Faults,
-) -> Result<Tree<'a>, Stop> {
-    Reader { text, at: 0, line, line_start: 0, wide: 0, dialect: Dialect::Strict, bounds, faults }.whole(path, depth)
+    errors: &mut Errors,
+) -> Result<Tree<'a>, ParseError> {
+    Reader { text, at: 0, line, line_start: 0, continuation_bytes: 0, dialect: Dialect::Strict, bounds, errors }
+        .whole(path, depth)
 }
 
 struct Reader<'a, 'r> {
@@ -44,23 +53,23 @@ struct Reader<'a, 'r> {
     line: usize,
     line_start: usize,
     /// UTF-8 continuation bytes so far in this line, which do not count as columns.
-    wide: usize,
+    continuation_bytes: usize,
     dialect: Dialect,
     bounds: &'r mut Bounds,
-    faults: &'r mut Faults,
+    errors: &'r mut Errors,
 }
 
 impl<'a> Reader<'a, '_> {
-    fn whole(mut self, path: &Path<'_>, depth: usize) -> Result<Tree<'a>, Stop> {
+    fn whole(mut self, path: &Path<'_>, depth: usize) -> Result<Tree<'a>, ParseError> {
         let tree = self.value(path, depth)?;
         self.skip_space();
         if self.at < self.text.len() { Err(self.unexpected("the end of the document")) } else { Ok(tree) }
     }
 
-    fn value(&mut self, path: &Path<'_>, depth: usize) -> Result<Tree<'a>, Stop> {
+    fn value(&mut self, path: &Path<'_>, depth: usize) -> Result<Tree<'a>, ParseError> {
         self.skip_space();
         let position = self.position();
-        self.bounds.count(depth, position).map_err(Stop::Bound)?;
+        self.bounds.count(depth, position).map_err(ParseError::Limit)?;
         let value = match self.next() {
             Some(b'{') => self.map(path, depth)?,
             Some(b'[') => self.list(path, depth)?,
@@ -74,7 +83,7 @@ impl<'a> Reader<'a, '_> {
         Ok(Tree { value, position })
     }
 
-    fn map(&mut self, path: &Path<'_>, depth: usize) -> Result<Value<'a>, Stop> {
+    fn map(&mut self, path: &Path<'_>, depth: usize) -> Result<Value<'a>, ParseError> {
         self.at += 1;
         let mut entries = Vec::new();
         self.skip_space();
@@ -105,11 +114,11 @@ impl<'a> Reader<'a, '_> {
                 break;
             }
         }
-        duplicates::remove(&mut entries, path, self.faults);
+        duplicates::remove(&mut entries, path, self.errors);
         Ok(Value::Map(entries))
     }
 
-    fn list(&mut self, path: &Path<'_>, depth: usize) -> Result<Value<'a>, Stop> {
+    fn list(&mut self, path: &Path<'_>, depth: usize) -> Result<Value<'a>, ParseError> {
         self.at += 1;
         let mut items = Vec::new();
         self.skip_space();
@@ -136,26 +145,26 @@ impl<'a> Reader<'a, '_> {
         self.dialect == Dialect::Tolerant && self.take(bracket)
     }
 
-    fn string(&mut self) -> Result<Cow<'a, str>, Stop> {
-        let (string, end) = json_string::read(self.text, self.at).map_err(|wrong| {
-            self.advance(wrong.at);
-            self.syntax(wrong.message)
+    fn string(&mut self) -> Result<Cow<'a, str>, ParseError> {
+        let (string, end) = json_string::read(self.text, self.at).map_err(|error| {
+            self.advance(error.at);
+            self.syntax(error.message)
         })?;
         self.advance(end);
         Ok(string)
     }
 
-    fn number(&mut self) -> Result<&'a str, Stop> {
+    fn number(&mut self) -> Result<&'a str, ParseError> {
         let start = self.at;
         let read = json_string::number(self.text, start);
-        self.at = *read.as_ref().unwrap_or_else(|wrong| &wrong.at);
+        self.at = *read.as_ref().unwrap_or_else(|error| &error.at);
         match read {
             Ok(end) => Ok(&self.text[start..end]),
-            Err(wrong) => Err(self.syntax(wrong.message)),
+            Err(error) => Err(self.syntax(error.message)),
         }
     }
 
-    fn word(&mut self, word: &str, value: Value<'a>) -> Result<Value<'a>, Stop> {
+    fn word(&mut self, word: &str, value: Value<'a>) -> Result<Value<'a>, ParseError> {
         if !self.text[self.at..].starts_with(word) {
             return Err(self.unexpected("a value"));
         }
@@ -181,7 +190,7 @@ impl<'a> Reader<'a, '_> {
                     self.at += 1;
                     self.line += 1;
                     self.line_start = self.at;
-                    self.wide = 0;
+                    self.continuation_bytes = 0;
                 }
                 b'#' if self.dialect == Dialect::Tolerant && self.text[..self.at].ends_with([' ', '\t', '\n']) => {
                     let length = self.text[self.at..].find(['\n', '\r']).unwrap_or(self.text.len() - self.at);
@@ -195,15 +204,15 @@ impl<'a> Reader<'a, '_> {
     /// Advances to `end` within the current line, and keeps the column in characters.
     fn advance(&mut self, end: usize) {
         let passed = &self.text.as_bytes()[self.at..end];
-        self.wide += passed.iter().filter(|byte| *byte & 0xC0 == 0x80).count();
+        self.continuation_bytes += passed.iter().filter(|byte| *byte & 0xC0 == 0x80).count();
         self.at = end;
     }
 
     fn position(&self) -> Position {
-        bounds::position(self.line, self.at - self.line_start - self.wide + 1)
+        bounds::position(self.line, self.at - self.line_start - self.continuation_bytes + 1)
     }
 
-    fn unexpected(&self, expected: &str) -> Stop {
+    fn unexpected(&self, expected: &str) -> ParseError {
         match self.text[self.at..].chars().next() {
             Some(found @ ('/' | '#')) => {
                 self.syntax(&format!("expected {expected}, found {found:?}; JSON has no comments"))
@@ -213,7 +222,7 @@ impl<'a> Reader<'a, '_> {
         }
     }
 
-    fn syntax(&self, message: &str) -> Stop {
-        Stop::Syntax(bounds::at(self.position(), format!("invalid JSON: {message}")))
+    fn syntax(&self, message: &str) -> ParseError {
+        ParseError::Syntax(bounds::at(self.position(), format!("invalid JSON: {message}")))
     }
 }

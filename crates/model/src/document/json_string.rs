@@ -4,13 +4,13 @@ use std::borrow::Cow;
 use std::fmt::Write as _;
 
 /// The offset and the cause of a syntax error.
-pub(super) struct Wrong {
+pub(super) struct SyntaxError {
     pub(super) at: usize,
     pub(super) message: &'static str,
 }
 
 /// Reads the string whose opening quote is at `start`. Returns its text and the offset after the closing quote.
-pub(super) fn read(text: &str, start: usize) -> Result<(Cow<'_, str>, usize), Wrong> {
+pub(super) fn read(text: &str, start: usize) -> Result<(Cow<'_, str>, usize), SyntaxError> {
     let begin = start + 1;
     let mut end = plain_end(text, begin)?;
     if text.as_bytes()[end] == b'"' {
@@ -29,14 +29,14 @@ pub(super) fn read(text: &str, start: usize) -> Result<(Cow<'_, str>, usize), Wr
 }
 
 /// The offset of the next quote or backslash.
-fn plain_end(text: &str, begin: usize) -> Result<usize, Wrong> {
+fn plain_end(text: &str, begin: usize) -> Result<usize, SyntaxError> {
     let special = |byte: &u8| matches!(byte, b'"' | b'\\' | 0..0x20);
     let Some(length) = text.as_bytes()[begin..].iter().position(special) else {
-        return Err(Wrong { at: text.len(), message: "the document ends inside a string" });
+        return Err(SyntaxError { at: text.len(), message: "the document ends inside a string" });
     };
     let at = begin + length;
     if text.as_bytes()[at] < 0x20 {
-        return Err(Wrong {
+        return Err(SyntaxError {
             at,
             message: "a control character in a string must be escaped, such as a line break as \\n",
         });
@@ -45,7 +45,7 @@ fn plain_end(text: &str, begin: usize) -> Result<usize, Wrong> {
 }
 
 /// Reads the escape whose backslash is at `at`. Returns its character and its end offset.
-fn escape(text: &str, at: usize) -> Result<(char, usize), Wrong> {
+fn escape(text: &str, at: usize) -> Result<(char, usize), SyntaxError> {
     let character = match text.as_bytes().get(at + 1) {
         Some(byte @ (b'"' | b'\\' | b'/')) => char::from(*byte),
         Some(b'b') => '\u{8}',
@@ -55,7 +55,7 @@ fn escape(text: &str, at: usize) -> Result<(char, usize), Wrong> {
         Some(b't') => '\t',
         Some(b'u') => return unicode(text, at),
         _ => {
-            return Err(Wrong {
+            return Err(SyntaxError {
                 at,
                 message: "an escape is one of \\\" \\\\ \\/ \\b \\f \\n \\r \\t and \\u with four hex digits",
             });
@@ -65,32 +65,35 @@ fn escape(text: &str, at: usize) -> Result<(char, usize), Wrong> {
 }
 
 /// Reads `\uXXXX`, or two of them that form a surrogate pair.
-fn unicode(text: &str, at: usize) -> Result<(char, usize), Wrong> {
+fn unicode(text: &str, at: usize) -> Result<(char, usize), SyntaxError> {
     let unit = |at: usize| {
         let digits = text.get(at..at + 6).and_then(|escape| escape.strip_prefix("\\u"))?;
         let is_hex = digits.bytes().all(|byte| byte.is_ascii_hexdigit());
         u32::from_str_radix(digits, 16).ok().filter(|_| is_hex)
     };
-    let first = unit(at).ok_or(Wrong { at, message: "\\u is followed by four hex digits" })?;
+    let first = unit(at).ok_or(SyntaxError { at, message: "\\u is followed by four hex digits" })?;
     if let Some(character) = char::from_u32(first) {
         return Ok((character, at + 6));
     }
     let second = unit(at + 6).filter(|second| first < 0xDC00 && (0xDC00..0xE000).contains(second));
     let pair = second.and_then(|second| char::from_u32(0x10000 + ((first - 0xD800) << 10) + (second - 0xDC00)));
-    pair.map(|character| (character, at + 12)).ok_or(Wrong { at, message: "unpaired surrogate in a string" })
+    pair.map(|character| (character, at + 12)).ok_or(SyntaxError { at, message: "unpaired surrogate in a string" })
 }
 
 /// The end offset of the number that begins at `start`.
-pub(super) fn number(text: &str, start: usize) -> Result<usize, Wrong> {
+pub(super) fn number(text: &str, start: usize) -> Result<usize, SyntaxError> {
     let bytes = text.as_bytes();
     let digits = |from: usize| match bytes[from..].iter().take_while(|byte| byte.is_ascii_digit()).count() {
-        0 => Err(Wrong { at: from, message: "a digit is missing in a number" }),
+        0 => Err(SyntaxError { at: from, message: "a digit is missing in a number" }),
         count => Ok(from + count),
     };
     let whole = start + usize::from(bytes[start] == b'-');
     let mut end = digits(whole)?;
     if bytes[whole] == b'0' && end > whole + 1 {
-        return Err(Wrong { at: whole, message: "a number has no leading zeros; leave them out, or make it a string" });
+        return Err(SyntaxError {
+            at: whole,
+            message: "a number has no leading zeros; leave them out, or make it a string",
+        });
     }
     if bytes.get(end) == Some(&b'.') {
         end = digits(end + 1)?;

@@ -86,30 +86,32 @@ impl TryFrom<ManifestDocument> for Manifest {
     type Error = Vec<Fault>;
 
     fn try_from(document: ManifestDocument) -> Result<Self, Vec<Fault>> {
-        let mut faults = Vec::new();
-        let name = checked("name", Name::new(&document.name), &mut faults);
-        let timeout = checked("timeout", span(&document.timeout), &mut faults);
-        let initial = checked("backoff.initial", span(&document.backoff.initial), &mut faults);
-        let max = checked("backoff.max", span(&document.backoff.max), &mut faults);
+        let mut errors = Vec::new();
+        let name = checked("name", Name::new(&document.name), &mut errors);
+        let timeout = checked("timeout", span(&document.timeout), &mut errors);
+        let initial = checked("backoff.initial", span(&document.backoff.initial), &mut errors);
+        let max = checked("backoff.max", span(&document.backoff.max), &mut errors);
         if document.retries > MAX_RETRIES {
-            faults.push(fault("retries", format!("must be at most {MAX_RETRIES}, not {}", document.retries)));
+            errors.push(field_error("retries", format!("must be at most {MAX_RETRIES}, not {}", document.retries)));
         }
         let factor_percent = document.backoff.factor_percent;
         if !FACTORS_PERCENT.contains(&factor_percent) {
             let (least, most) = (FACTORS_PERCENT.start(), FACTORS_PERCENT.end());
-            faults
-                .push(fault("backoff.factor_percent", format!("must be from {least} to {most}, not {factor_percent}")));
+            errors.push(field_error(
+                "backoff.factor_percent",
+                format!("must be from {least} to {most}, not {factor_percent}"),
+            ));
         }
         if let (Some(initial), Some(max)) = (initial, max)
             && initial > max
         {
-            faults.push(fault(
+            errors.push(field_error(
                 "backoff.initial",
                 format!("must not be longer than backoff.max; {initial} is longer than {max}"),
             ));
         }
         match (name, timeout, initial, max) {
-            (Some(name), Some(timeout), Some(initial), Some(max)) if faults.is_empty() => Ok(Self {
+            (Some(name), Some(timeout), Some(initial), Some(max)) if errors.is_empty() => Ok(Self {
                 name,
                 cost_class: document.cost_class,
                 effects: document.effects,
@@ -117,7 +119,7 @@ impl TryFrom<ManifestDocument> for Manifest {
                 retries: document.retries,
                 backoff: Backoff { initial, factor_percent, max },
             }),
-            _ => Err(faults),
+            _ => Err(errors),
         }
     }
 }
@@ -127,7 +129,7 @@ const MAX_GRACE: Span = Span::from_secs(24 * 3_600);
 
 /// Validates `disconnect_grace` for a tool of this effect class. Zero is the same as no grace.
 pub fn disconnect_grace(text: Option<&str>, effects: EffectClass) -> Result<Option<Span>, Fault> {
-    let invalid = |message| Err(fault("disconnect_grace", message));
+    let invalid = |message| Err(field_error("disconnect_grace", message));
     match text.map(str::parse::<Span>) {
         None | Some(Ok(Span(0))) => Ok(None),
         Some(Err(error)) => invalid(error.to_string()),
@@ -141,22 +143,22 @@ pub fn disconnect_grace(text: Option<&str>, effects: EffectClass) -> Result<Opti
 
 /// Why a text is not a valid timeout or wait.
 #[derive(Debug, thiserror::Error)]
-enum WrongSpan {
+enum SpanError {
     #[error(transparent)]
     Invalid(#[from] InvalidSpan),
     #[error("must be greater than zero")]
     Zero,
 }
 
-fn span(text: &str) -> Result<Span, WrongSpan> {
+fn span(text: &str) -> Result<Span, SpanError> {
     let span: Span = text.parse()?;
-    if span.0 == 0 { Err(WrongSpan::Zero) } else { Ok(span) }
+    if span.0 == 0 { Err(SpanError::Zero) } else { Ok(span) }
 }
 
-fn checked<T, E: std::fmt::Display>(path: &str, value: Result<T, E>, faults: &mut Vec<Fault>) -> Option<T> {
-    value.map_err(|why| faults.push(fault(path, why.to_string()))).ok()
+fn checked<T, E: std::fmt::Display>(path: &str, value: Result<T, E>, errors: &mut Vec<Fault>) -> Option<T> {
+    value.map_err(|why| errors.push(field_error(path, why.to_string()))).ok()
 }
 
-fn fault(path: &str, message: String) -> Fault {
+fn field_error(path: &str, message: String) -> Fault {
     Fault { path: path.to_owned(), position: None, message }
 }

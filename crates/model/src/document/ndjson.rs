@@ -5,16 +5,16 @@ use std::borrow::Cow;
 use crate::{Fault, Limits};
 
 use super::bounds::{self, Bounds};
-use super::faults::Faults;
+use super::errors::Errors;
 use super::path::Path;
-use super::read::{Reading, Stop};
+use super::read::{ParseError, Parsed};
 use super::{Key, Tree, Value, json};
 
 /// Reads the lines into the tree that the equivalent JSON document would have. Blank lines are ignored.
-pub(super) fn read<'a>(bytes: &'a [u8], limits: &Limits) -> Result<Reading<'a>, Fault> {
+pub(super) fn read<'a>(bytes: &'a [u8], limits: &Limits) -> Result<Parsed<'a>, Fault> {
     let text = bounds::text(bytes, limits)?;
     let mut lines = text.split('\n').zip(1..).filter(|(line, _)| !line.trim_ascii().is_empty());
-    let mut reader = Reader { bounds: Bounds::new(limits), faults: Faults::default(), is_sound: true };
+    let mut reader = Reader { bounds: Bounds::new(limits), errors: Errors::default(), is_faithful: true };
     let Some((first, line)) = lines.next() else {
         return Err(bounds::at(
             (1, 1),
@@ -33,10 +33,10 @@ pub(super) fn read<'a>(bytes: &'a [u8], limits: &Limits) -> Result<Reading<'a>, 
         None => Vec::new(),
     };
     if let Some((key, _)) = entries.iter().find(|(key, _)| key.text == "nodes") {
-        reader.faults.add(&Path::Key(&Path::Root, "nodes"), key.position, || {
+        reader.errors.add(&Path::Key(&Path::Root, "nodes"), key.position, || {
             "the first line must not have nodes; put each node on its own line, with its id".to_owned()
         });
-        reader.is_sound = false;
+        reader.is_faithful = false;
     }
     let path = Path::Key(&Path::Root, "nodes");
     let mut nodes = Vec::new();
@@ -47,13 +47,13 @@ pub(super) fn read<'a>(bytes: &'a [u8], limits: &Limits) -> Result<Reading<'a>, 
     let key = Key { text: Cow::Borrowed("nodes"), position };
     entries.push((key, Tree { value: Value::List(nodes), position }));
     let tree = Tree { value: Value::Map(entries), position: (1, 1) };
-    Ok(Reading { tree, faults: reader.faults, is_sound: reader.is_sound })
+    Ok(Parsed { tree, errors: reader.errors, is_faithful: reader.is_faithful })
 }
 
 struct Reader {
     bounds: Bounds,
-    faults: Faults,
-    is_sound: bool,
+    errors: Errors,
+    is_faithful: bool,
 }
 
 impl Reader {
@@ -65,12 +65,12 @@ impl Reader {
         path: &Path<'_>,
         depth: usize,
     ) -> Result<Option<Tree<'a>>, Fault> {
-        match json::read_value(text, path, depth, line, &mut self.bounds, &mut self.faults) {
+        match json::read_value(text, path, depth, line, &mut self.bounds, &mut self.errors) {
             Ok(tree) => Ok(Some(tree)),
-            Err(Stop::Bound(fault)) => Err(fault),
-            Err(Stop::Syntax(fault)) => {
-                self.is_sound = false;
-                self.faults.add(&Path::Root, fault.position.unwrap_or((1, 1)), || fault.message);
+            Err(ParseError::Limit(error)) => Err(error),
+            Err(ParseError::Syntax(error)) => {
+                self.is_faithful = false;
+                self.errors.add(&Path::Root, error.position.unwrap_or((1, 1)), || error.message);
                 Ok(None)
             }
         }

@@ -7,11 +7,11 @@ use std::ops::Range;
 use crate::Limits;
 
 use super::bounds::{Bounds, Extent};
-use super::faults::Faults;
+use super::errors::Errors;
 use super::path::Path;
 use super::place::Place;
 use super::quote::quote;
-use super::read::Stop;
+use super::read::ParseError;
 use super::{Position, Tree, Value, json, literal, suggestion};
 
 const PATH: Path<'static> = Path::Key(&Path::Root, "params");
@@ -58,7 +58,7 @@ impl<'a> Params<'a> {
         declared: Option<Tree<'a>>,
         given: &'a BTreeMap<String, String>,
         limits: &Limits,
-        faults: &mut Faults,
+        errors: &mut Errors,
     ) -> Self {
         let mut params = Self::default();
         let position = declared.as_ref().map_or((1, 1), |tree| tree.position);
@@ -67,20 +67,20 @@ impl<'a> Params<'a> {
                 for (key, tree) in entries {
                     let path = Path::Key(&PATH, &key.text);
                     if !is_name(&key.text) {
-                        faults.add(&path, key.position, || {
+                        errors.add(&path, key.position, || {
                             "a parameter's name consists of A-Z, a-z, 0-9, '_' and '-'".to_owned()
                         });
                     }
                     let tree = Tree { position: key.position, ..tree };
-                    let param = value(&key.text, tree, given.get(&*key.text), limits, faults).map(Param::new);
+                    let param = value(&key.text, tree, given.get(&*key.text), limits, errors).map(Param::new);
                     params.0.insert(key.text, param);
                 }
             }
-            Some(tree) => Place { tree: &tree, path: &PATH }.wrong_type(faults, "a map from name to default value"),
+            Some(tree) => Place { tree: &tree, path: &PATH }.wrong_type(errors, "a map from name to default value"),
             None => {}
         }
         for name in given.keys().filter(|name| !params.0.contains_key(name.as_str())) {
-            faults.add(&PATH, position, || format!("a value was given, but {}", params.unknown(name)));
+            errors.add(&PATH, position, || format!("a value was given, but {}", params.unknown(name)));
         }
         params
     }
@@ -91,11 +91,11 @@ impl<'a> Params<'a> {
         name: &str,
         path: &Path<'_>,
         position: Position,
-        faults: &mut Faults,
+        errors: &mut Errors,
     ) -> Option<&Param<'a>> {
         let param = self.0.get(name);
         if param.is_none() {
-            faults.add(path, position, || self.unknown(name));
+            errors.add(path, position, || self.unknown(name));
         }
         param?.as_ref()
     }
@@ -112,7 +112,7 @@ impl<'a> Params<'a> {
 
     fn unknown(&self, name: &str) -> String {
         let names: Vec<&str> = self.0.keys().take(MAX_LISTED).map(|name| &**name).collect();
-        let ending = match suggestion::ending(name, names.iter().copied()) {
+        let ending = match suggestion::did_you_mean(name, names.iter().copied()) {
             _ if names.is_empty() => "; the graph declares none under params".to_owned(),
             meant if meant.is_empty() => format!("; declared: {:.512}", names.join(", ")),
             meant => meant,
@@ -142,12 +142,12 @@ fn value<'a>(
     declaration: Tree<'a>,
     given: Option<&'a String>,
     limits: &Limits,
-    faults: &mut Faults,
+    errors: &mut Errors,
 ) -> Option<Tree<'a>> {
     let (path, position) = (Path::Key(&PATH, name), declaration.position);
     let (kind, is_required) = match &declaration.value {
         Value::Map(entries) if entries.len() == 1 && entries[0].0.text == REQUIRED_KEY => {
-            (Place { tree: &entries[0].1, path: &Path::Key(&path, REQUIRED_KEY) }.one_of(&TYPES, faults)?, true)
+            (Place { tree: &entries[0].1, path: &Path::Key(&path, REQUIRED_KEY) }.one_of(&TYPES, errors)?, true)
         }
         default @ (Value::Null
         | Value::Bool(_)
@@ -159,10 +159,10 @@ fn value<'a>(
     match given {
         Some(text) => {
             let read = kind.read(text, position, limits);
-            read.map_err(|why| faults.add(&path, position, || why)).ok()
+            read.map_err(|why| errors.add(&path, position, || why)).ok()
         }
         None if is_required => {
-            faults.add(&path, position, || {
+            errors.add(&path, position, || {
                 format!("{REQUIRED}; give one with --param {name:.64}=VALUE (HTTP: ?param.{name:.64}=VALUE)")
             });
             None
@@ -193,14 +193,14 @@ impl Type {
             Self::Map => r#"a map in JSON, such as {"a": 1}"#,
         };
         let wrong = format!("the given value must be {expected}, not {}", quote(text));
-        let read = json::read(text, Bounds::new(limits), json::Dialect::Strict).map_err(Stop::into_fault);
-        let read = read.and_then(|reading| reading.faults.finish().into_iter().next().map_or(Ok(reading.tree), Err));
+        let read = json::read(text, Bounds::new(limits), json::Dialect::Strict).map_err(ParseError::into_fault);
+        let read = read.and_then(|reading| reading.errors.finish().into_iter().next().map_or(Ok(reading.tree), Err));
         match read {
             Ok(mut tree) if Self::of(&tree.value) == Some(self) => {
                 move_to(&mut tree, position);
                 Ok(tree)
             }
-            Err(fault) if matches!(self, Self::List | Self::Map) => Err(format!("{wrong} ({fault})")),
+            Err(error) if matches!(self, Self::List | Self::Map) => Err(format!("{wrong} ({error})")),
             Ok(_) | Err(_) => Err(wrong),
         }
     }

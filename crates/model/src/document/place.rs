@@ -4,7 +4,7 @@ use std::fmt::Display;
 use std::ops::RangeInclusive;
 use std::str::FromStr;
 
-use super::faults::Faults;
+use super::errors::Errors;
 use super::path::Path;
 use super::quote::quote;
 use super::{Tree, Value, suggestion};
@@ -17,52 +17,54 @@ pub(super) struct Place<'t, 'p> {
 }
 
 impl<'t> Place<'t, '_> {
-    pub(super) fn fault(self, faults: &mut Faults, message: impl FnOnce() -> String) {
-        faults.add(self.path, self.tree.position, message);
+    pub(super) fn report(self, errors: &mut Errors, message: impl FnOnce() -> String) {
+        errors.add(self.path, self.tree.position, message);
     }
 
     /// Reads a string.
-    pub(super) fn text(self, faults: &mut Faults) -> Option<&'t str> {
+    pub(super) fn text(self, errors: &mut Errors) -> Option<&'t str> {
         match &self.tree.value {
             Value::String(text) => return Some(text),
             Value::Null => {
-                self.fault(faults, || "must be a string, not null; omit an optional field instead".to_owned());
+                self.report(errors, || "must be a string, not null; omit an optional field instead".to_owned());
             }
-            Value::Number(text) => self.fault(faults, || format!("must be a string; put it in quotes: \"{text:.64}\"")),
-            Value::Bool(_) | Value::List(_) | Value::Map(_) => self.wrong_type(faults, "a string"),
+            Value::Number(text) => {
+                self.report(errors, || format!("must be a string; put it in quotes: \"{text:.64}\""))
+            }
+            Value::Bool(_) | Value::List(_) | Value::Map(_) => self.wrong_type(errors, "a string"),
         }
         None
     }
 
     /// Reads an integer within `range`.
-    pub(super) fn whole_number(self, range: RangeInclusive<u32>, faults: &mut Faults) -> Option<u32> {
+    pub(super) fn whole_number(self, range: RangeInclusive<u32>, errors: &mut Errors) -> Option<u32> {
         let Value::Number(text) = &self.tree.value else {
-            self.wrong_type(faults, "a whole number");
+            self.wrong_type(errors, "a whole number");
             return None;
         };
         let number = text.parse().ok().filter(|number| range.contains(number));
         if number.is_none() {
             let (least, most) = (range.start(), range.end());
-            self.fault(faults, || format!("must be a whole number from {least} to {most}, not {text:.64}"));
+            self.report(errors, || format!("must be a whole number from {least} to {most}, not {text:.64}"));
         }
         number
     }
 
     /// Reads a string that must be one of `words`, and returns the matching value.
-    pub(super) fn one_of<T: Copy>(self, words: &[(&str, T)], faults: &mut Faults) -> Option<T> {
-        let text = self.text(faults)?;
+    pub(super) fn one_of<T: Copy>(self, words: &[(&str, T)], errors: &mut Errors) -> Option<T> {
+        let text = self.text(errors)?;
         let found = words.iter().find(|(word, _)| *word == text).map(|(_, value)| *value);
         if found.is_none() {
             let known = || words.iter().map(|(word, _)| *word);
             let list: Vec<_> = known().collect();
-            let suggestion = suggestion::ending(text, known());
-            self.fault(faults, || format!("must be one of {}, not {}{suggestion}", list.join(", "), quote(text)));
+            let suggestion = suggestion::did_you_mean(text, known());
+            self.report(errors, || format!("must be one of {}, not {}{suggestion}", list.join(", "), quote(text)));
         }
         found
     }
 
-    pub(super) fn wrong_type(self, faults: &mut Faults, expected: &str) {
-        self.fault(faults, || format!("must be {expected}, not {}", self.tree.value.kind()));
+    pub(super) fn wrong_type(self, errors: &mut Errors, expected: &str) {
+        self.report(errors, || format!("must be {expected}, not {}", self.tree.value.kind()));
     }
 }
 
@@ -70,18 +72,18 @@ impl<'t> Place<'t, '_> {
 const LONGEST_TEXT: usize = 256;
 
 /// Parses a string with `FromStr`.
-pub(super) fn parsed<T: FromStr<Err: Display>>(place: Place<'_, '_>, faults: &mut Faults) -> Option<T> {
+pub(super) fn parsed<T: FromStr<Err: Display>>(place: Place<'_, '_>, errors: &mut Errors) -> Option<T> {
     // Do not suggest quotes for a number that would be invalid as a string too, such as a duration without a unit.
     if let Value::Number(text) = &place.tree.value
         && let Err(why) = text.parse::<T>()
     {
-        place.fault(faults, || why.to_string());
+        place.report(errors, || why.to_string());
         return None;
     }
-    let text = place.text(faults)?;
+    let text = place.text(errors)?;
     if text.len() > LONGEST_TEXT {
-        place.fault(faults, || format!("must have at most {LONGEST_TEXT} bytes, not {}", text.len()));
+        place.report(errors, || format!("must have at most {LONGEST_TEXT} bytes, not {}", text.len()));
         return None;
     }
-    text.parse().map_err(|why: T::Err| place.fault(faults, || why.to_string())).ok()
+    text.parse().map_err(|why: T::Err| place.report(errors, || why.to_string())).ok()
 }

@@ -3,32 +3,32 @@
 use crate::{Fault, Limits};
 
 use super::bounds::{self, Bounds};
-use super::faults::Faults;
+use super::errors::Errors;
 use super::json::Dialect;
 use super::{Format, Tree, json, ndjson, yaml};
 
 /// A document that was read to its end.
-pub(super) struct Reading<'a> {
+pub(super) struct Parsed<'a> {
     /// The parsed tree. Of duplicate keys, it keeps the first.
     pub(super) tree: Tree<'a>,
     /// The errors in the text.
-    pub(super) faults: Faults,
+    pub(super) errors: Errors,
     /// Whether the tree faithfully represents the text, so that checking it yields meaningful errors.
-    pub(super) is_sound: bool,
+    pub(super) is_faithful: bool,
 }
 
 /// Why a document could not be read to its end.
-pub(super) enum Stop {
+pub(super) enum ParseError {
     /// The text has a syntax error.
     Syntax(Fault),
     /// The text is too large.
-    Bound(Fault),
+    Limit(Fault),
 }
 
-impl Stop {
+impl ParseError {
     pub(super) fn into_fault(self) -> Fault {
         match self {
-            Self::Syntax(fault) | Self::Bound(fault) => fault,
+            Self::Syntax(error) | Self::Limit(error) => error,
         }
     }
 }
@@ -38,11 +38,11 @@ impl Stop {
 /// JSON is RFC 8259. YAML is 1.2 with its core schema and merge keys: one document, and only numbers that JSON has too.
 /// Reports only errors in the text: syntax, duplicate keys and exceeded limits.
 pub fn parse<'a>(bytes: &'a [u8], limits: &Limits) -> Result<Tree<'a>, Vec<Fault>> {
-    let reading = read(bytes, limits, Format::Detect).map_err(|fault| vec![fault])?;
-    if reading.faults.is_empty() { Ok(reading.tree) } else { Err(reading.faults.finish()) }
+    let reading = read(bytes, limits, Format::Detect).map_err(|error| vec![error])?;
+    if reading.errors.is_empty() { Ok(reading.tree) } else { Err(reading.errors.finish()) }
 }
 
-pub(super) fn read<'a>(bytes: &'a [u8], limits: &Limits, format: Format) -> Result<Reading<'a>, Fault> {
+pub(super) fn read<'a>(bytes: &'a [u8], limits: &Limits, format: Format) -> Result<Parsed<'a>, Fault> {
     if format == Format::Ndjson {
         return ndjson::read(bytes, limits);
     }
@@ -51,30 +51,32 @@ pub(super) fn read<'a>(bytes: &'a [u8], limits: &Limits, format: Format) -> Resu
     let as_yaml = || yaml::read(text, Bounds::new(limits));
     let read = match format {
         Format::Json => as_json(Dialect::Strict),
-        Format::Detect if means_json(text) => as_json(Dialect::Tolerant),
+        Format::Detect if looks_like_json(text) => as_json(Dialect::Tolerant),
         // The JSON reader is faster, and accepts some JSON that the YAML parser does not, such as tabs and long keys.
         Format::Yaml | Format::Detect | Format::Ndjson if text.trim_ascii_start().starts_with(['{', '[']) => {
             return match as_json(Dialect::Strict) {
-                Err(Stop::Syntax(fault)) => as_yaml().map_err(|stop| match stop {
-                    Stop::Syntax(_) if means_json(text) => fault,
-                    Stop::Syntax(fault) | Stop::Bound(fault) => fault,
+                Err(ParseError::Syntax(error)) => as_yaml().map_err(|cause| match cause {
+                    ParseError::Syntax(_) if looks_like_json(text) => error,
+                    ParseError::Syntax(error) | ParseError::Limit(error) => error,
                 }),
-                read => read.map_err(Stop::into_fault),
+                read => read.map_err(ParseError::into_fault),
             };
         }
-        Format::Yaml | Format::Detect | Format::Ndjson => return as_yaml().map_err(Stop::into_fault),
+        Format::Yaml | Format::Detect | Format::Ndjson => return as_yaml().map_err(ParseError::into_fault),
     };
-    read.map_err(|stop| match stop {
-        Stop::Syntax(mut fault) if !means_json(text) && text.trim_ascii_start().starts_with(|c| c != '/') => {
-            fault.message.push_str("; if this is YAML, name the file .yaml or send it as application/yaml");
-            fault
+    read.map_err(|cause| match cause {
+        ParseError::Syntax(mut error)
+            if !looks_like_json(text) && text.trim_ascii_start().starts_with(|c| c != '/') =>
+        {
+            error.message.push_str("; if this is YAML, name the file .yaml or send it as application/yaml");
+            error
         }
-        Stop::Syntax(fault) | Stop::Bound(fault) => fault,
+        ParseError::Syntax(error) | ParseError::Limit(error) => error,
     })
 }
 
 /// Whether a text starts as JSON does: a bracket, then a quoted key, a number, another bracket or a `//` comment.
-fn means_json(text: &str) -> bool {
+fn looks_like_json(text: &str) -> bool {
     let inside = text.trim_ascii_start().strip_prefix(['{', '[']).map(str::trim_ascii_start);
     inside.is_some_and(|inside| inside.starts_with(|c: char| c.is_ascii_digit() || "\"{}[]/".contains(c)))
 }

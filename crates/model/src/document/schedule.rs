@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use super::faults::Faults;
+use super::errors::Errors;
 use super::{Format, Key, ReadOptions, Tree, Value, expansion, graph, read};
 use crate::{Fault, GraphDefinition, Limits, Name, Schedule, ScheduledTime};
 
@@ -10,11 +10,11 @@ impl Schedule {
     /// The graph of one run, with this id and with values for [`Self::TIME_PARAMS`].
     #[doc(hidden)]
     pub fn run_graph(&self, id: Name, time: ScheduledTime, limits: &Limits) -> Result<GraphDefinition, Vec<Fault>> {
-        let reading = read::read(self.graph.as_bytes(), limits, Format::Detect).map_err(|fault| vec![fault])?;
-        if !reading.is_sound {
-            return Err(reading.faults.finish());
+        let reading = read::read(self.graph.as_bytes(), limits, Format::Detect).map_err(|error| vec![error])?;
+        if !reading.is_faithful {
+            return Err(reading.errors.finish());
         }
-        compile_run(self, id, reading.tree, time, limits, reading.faults)
+        compile_run(self, id, reading.tree, time, limits, reading.errors)
     }
 }
 
@@ -25,7 +25,7 @@ pub(super) fn compile_run(
     tree: Tree<'_>,
     time: ScheduledTime,
     limits: &Limits,
-    mut faults: Faults,
+    mut errors: Errors,
 ) -> Result<GraphDefinition, Vec<Fault>> {
     let mut options = ReadOptions { id: Some(id), params: schedule.params.clone(), ..ReadOptions::default() };
     let mut tree = tree;
@@ -35,10 +35,10 @@ pub(super) fn compile_run(
             options.params.insert(name.to_owned(), value);
         }
     }
-    if !expansion::apply(&mut tree, limits, &options, &mut faults) {
-        return Err(faults.finish());
+    if !expansion::apply(&mut tree, limits, &options, &mut errors) {
+        return Err(errors.finish());
     }
-    graph::compile(&tree, limits, faults)
+    graph::compile(&tree, limits, errors)
 }
 
 /// Declares a required string parameter, unless the graph declares that name.

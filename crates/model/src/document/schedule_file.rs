@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::faults::Faults;
+use super::errors::Errors;
 use super::fields::Fields;
 use super::path::Path;
 use super::place::{Place, parsed};
@@ -24,7 +24,7 @@ impl<'a> ScheduleFile<'a> {
     /// Whether a document looks like a schedule rather than a graph. This does not validate it.
     pub fn is_schedule(bytes: &[u8], limits: &Limits, format: Format) -> bool {
         match read::read(bytes, limits, format) {
-            Ok(read::Reading { tree, .. }) => {
+            Ok(read::Parsed { tree, .. }) => {
                 let has = |key| field(&tree, key).is_some();
                 !has("nodes") && (has("cron") || has("every") || (has("graph") && has("id")))
             }
@@ -34,12 +34,12 @@ impl<'a> ScheduleFile<'a> {
 
     /// Parses JSON or YAML, without validating the schedule's fields.
     pub fn parse(bytes: &'a [u8], limits: &Limits, format: Format) -> Result<Self, Vec<Fault>> {
-        let mut tree = parse(bytes, limits, format).map_err(|mut faults| {
+        let mut tree = parse(bytes, limits, format).map_err(|mut errors| {
             let line = cron_line(bytes);
-            for fault in faults.iter_mut().filter(|fault| line.is_some() && fault.position.unzip().0 == line) {
-                fault.message.push_str("; in YAML, put a cron expression in quotes");
+            for error in errors.iter_mut().filter(|error| line.is_some() && error.position.unzip().0 == line) {
+                error.message.push_str("; in YAML, put a cron expression in quotes");
             }
-            faults
+            errors
         })?;
         if let Value::Map(entries) = &mut tree.value {
             entries.retain(|(key, _)| !key.text.starts_with("x-") && key.text != "$schema");
@@ -66,9 +66,9 @@ impl<'a> ScheduleFile<'a> {
     pub fn set_graph(&mut self, bytes: &'a [u8], limits: &Limits, format: Format) -> Result<(), Vec<Fault>> {
         let graph = parse(bytes, limits, format)?;
         if !matches!(graph.value, Value::Map(_)) {
-            let mut faults = Faults::default();
-            Place { tree: &graph, path: &Path::Root }.wrong_type(&mut faults, "a graph");
-            return Err(faults.finish());
+            let mut errors = Errors::default();
+            Place { tree: &graph, path: &Path::Root }.wrong_type(&mut errors, "a graph");
+            return Err(errors.finish());
         }
         if let Value::Map(entries) = &mut self.tree.value
             && let Some((_, value)) = entries.iter_mut().find(|(key, _)| key.text == "graph")
@@ -88,33 +88,33 @@ impl<'a> ScheduleFile<'a> {
         options: &ReadOptions,
         next_time: NextTime<'_>,
     ) -> Result<(Schedule, GraphDefinition), Vec<Fault>> {
-        let mut faults = Faults::default();
+        let mut errors = Errors::default();
         let place = Place { tree: &self.tree, path: &Path::Root };
         if field(&self.tree, "nodes").is_some() && self.graph().is_none() {
-            self.fault(
+            self.report(
                 "nodes",
-                &mut faults,
+                &mut errors,
                 "belongs to a graph; a schedule has id, cron or every, and graph".to_owned(),
             );
-            return Err(faults.finish());
+            return Err(errors.finish());
         }
-        let Some(fields) = Fields::read(place, &FIELDS, &mut faults) else { return Err(faults.finish()) };
-        let id = self.id(&fields, options.id.as_ref(), &mut faults);
-        let timing = self.timing(&fields, &mut faults);
-        let timezone = fields.optional("timezone", &mut faults, text).unwrap_or("UTC");
-        let overlap = fields.optional("overlap", &mut faults, |place, faults| place.one_of(&Overlap::NAMED, faults));
-        let catch_up = fields.optional("catch_up", &mut faults, |place, faults| place.one_of(&CatchUp::NAMED, faults));
-        let mut params = fields.optional("params", &mut faults, param_values).unwrap_or_default();
+        let Some(fields) = Fields::read(place, &FIELDS, &mut errors) else { return Err(errors.finish()) };
+        let id = self.id(&fields, options.id.as_ref(), &mut errors);
+        let timing = self.timing(&fields, &mut errors);
+        let timezone = fields.optional("timezone", &mut errors, text).unwrap_or("UTC");
+        let overlap = fields.optional("overlap", &mut errors, |place, errors| place.one_of(&Overlap::NAMED, errors));
+        let catch_up = fields.optional("catch_up", &mut errors, |place, errors| place.one_of(&CatchUp::NAMED, errors));
+        let mut params = fields.optional("params", &mut errors, param_values).unwrap_or_default();
         params.extend(options.params.clone());
         for name in Schedule::TIME_PARAMS.into_iter().filter(|name| params.remove(*name).is_some()) {
-            self.fault("params", &mut faults, format!("cannot set {name}, because each run sets it"));
+            self.report("params", &mut errors, format!("cannot set {name}, because each run sets it"));
         }
-        let graph = fields.required("graph", &mut faults, |place, faults| graph_text(place, &params, faults));
+        let graph = fields.required("graph", &mut errors, |place, errors| graph_text(place, &params, errors));
 
         // Substitute dummy values for invalid fields, so that the other fields can still be checked.
         let timing = timing.unwrap_or(Timing::Every(Span::from_secs(1)));
-        let time = next_time(&timing, timezone).map_err(|(name, message)| self.fault(name, &mut faults, message));
-        let (Some(graph), Some(tree)) = (graph, self.graph()) else { return Err(faults.finish()) };
+        let time = next_time(&timing, timezone).map_err(|(name, message)| self.report(name, &mut errors, message));
+        let (Some(graph), Some(tree)) = (graph, self.graph()) else { return Err(errors.finish()) };
         let schedule = Schedule {
             id: id.unwrap_or_else(|| Name::new("schedule").expect("a valid name")),
             timing,
@@ -125,11 +125,11 @@ impl<'a> ScheduleFile<'a> {
             params,
         };
         let time = time.unwrap_or(ScheduledTime::utc(crate::WallTime(0)));
-        let run = compile_run(&schedule, schedule.run_id(time.at), tree.clone(), time, limits, Faults::default());
+        let run = compile_run(&schedule, schedule.run_id(time.at), tree.clone(), time, limits, Errors::default());
         match run {
-            Ok(graph) if faults.is_empty() => Ok((schedule, graph)),
+            Ok(graph) if errors.is_empty() => Ok((schedule, graph)),
             run => {
-                Err(faults.finish().into_iter().chain(run.err().into_iter().flatten().map(Self::in_graph)).collect())
+                Err(errors.finish().into_iter().chain(run.err().into_iter().flatten().map(Self::in_graph)).collect())
             }
         }
     }
@@ -144,42 +144,46 @@ impl<'a> ScheduleFile<'a> {
         Fault { path: format!("graph{dot}{path}"), position, message }
     }
 
-    fn id(&self, fields: &Fields<'_, '_>, expected: Option<&Name>, faults: &mut Faults) -> Option<Name> {
+    fn id(&self, fields: &Fields<'_, '_>, expected: Option<&Name>, errors: &mut Errors) -> Option<Name> {
         let id = match expected {
-            Some(expected) => fields.optional("id", faults, parsed::<Name>).unwrap_or_else(|| expected.clone()),
-            None => fields.required("id", faults, parsed::<Name>)?,
+            Some(expected) => fields.optional("id", errors, parsed::<Name>).unwrap_or_else(|| expected.clone()),
+            None => fields.required("id", errors, parsed::<Name>)?,
         };
         if let Some(expected) = expected.filter(|expected| **expected != id) {
-            self.fault("id", faults, format!("must be {expected}, as in the URL, or omitted"));
+            self.report("id", errors, format!("must be {expected}, as in the URL, or omitted"));
         } else if id.as_str().len() > Schedule::MAX_ID_LENGTH {
             let most = Schedule::MAX_ID_LENGTH;
-            self.fault("id", faults, format!("must have at most {most} characters, because each run appends its time"));
+            self.report(
+                "id",
+                errors,
+                format!("must have at most {most} characters, because each run appends its time"),
+            );
         }
         Some(id)
     }
 
-    fn timing(&self, fields: &Fields<'_, '_>, faults: &mut Faults) -> Option<Timing> {
+    fn timing(&self, fields: &Fields<'_, '_>, errors: &mut Errors) -> Option<Timing> {
         match (field(&self.tree, "cron"), field(&self.tree, "every")) {
-            (Some(_), Some(_)) => self.fault("every", faults, "cannot be combined with cron".to_owned()),
-            (None, None) => faults.add(&Path::Root, self.tree.position, || {
+            (Some(_), Some(_)) => self.report("every", errors, "cannot be combined with cron".to_owned()),
+            (None, None) => errors.add(&Path::Root, self.tree.position, || {
                 "needs cron or every, such as cron: \"0 2 * * *\" or every: 15m".to_owned()
             }),
             _ => {}
         }
-        let words = fields.optional("cron", faults, text).map(|text| text.split_whitespace().collect::<Vec<_>>());
-        let every = fields.optional("every", faults, parsed::<Span>).map(Timing::Every);
+        let words = fields.optional("cron", errors, text).map(|text| text.split_whitespace().collect::<Vec<_>>());
+        let every = fields.optional("every", errors, parsed::<Span>).map(Timing::Every);
         words.map(|words| Timing::Cron(words.join(" ").into())).or(every)
     }
 
-    fn fault(&self, name: &str, faults: &mut Faults, message: String) {
+    fn report(&self, name: &str, errors: &mut Errors, message: String) {
         let position = field(&self.tree, name).unwrap_or(&self.tree).position;
-        faults.add(&Path::Key(&Path::Root, name), position, || message);
+        errors.add(&Path::Key(&Path::Root, name), position, || message);
     }
 }
 
 fn parse<'a>(bytes: &'a [u8], limits: &Limits, format: Format) -> Result<Tree<'a>, Vec<Fault>> {
-    let reading = read::read(bytes, limits, format).map_err(|fault| vec![fault])?;
-    if reading.faults.is_empty() { Ok(reading.tree) } else { Err(reading.faults.finish()) }
+    let reading = read::read(bytes, limits, format).map_err(|error| vec![error])?;
+    if reading.errors.is_empty() { Ok(reading.tree) } else { Err(reading.errors.finish()) }
 }
 
 fn field<'t, 'a>(tree: &'t Tree<'a>, name: &str) -> Option<&'t Tree<'a>> {
@@ -187,8 +191,8 @@ fn field<'t, 'a>(tree: &'t Tree<'a>, name: &str) -> Option<&'t Tree<'a>> {
     entries.iter().find(|(key, _)| key.text == name).map(|(_, value)| value)
 }
 
-fn text<'t>(place: Place<'t, '_>, faults: &mut Faults) -> Option<&'t str> {
-    place.text(faults)
+fn text<'t>(place: Place<'t, '_>, errors: &mut Errors) -> Option<&'t str> {
+    place.text(errors)
 }
 
 /// The number of the line that starts with `cron:`.
@@ -197,16 +201,16 @@ fn cron_line(bytes: &[u8]) -> Option<u32> {
 }
 
 /// Reads the schedule's `params`, converting each value to the text that `--param` would take.
-fn param_values(place: Place<'_, '_>, faults: &mut Faults) -> Option<BTreeMap<String, String>> {
+fn param_values(place: Place<'_, '_>, errors: &mut Errors) -> Option<BTreeMap<String, String>> {
     let Value::Map(entries) = &place.tree.value else {
-        place.wrong_type(faults, "a map from parameter name to value");
+        place.wrong_type(errors, "a map from parameter name to value");
         return None;
     };
     let values = entries.iter().map(|(key, tree)| {
         let mut text = String::new();
         match &tree.value {
             Value::String(value) => text.push_str(value),
-            Value::Null => faults.add(&Path::Key(place.path, &key.text), key.position, || "needs a value".to_owned()),
+            Value::Null => errors.add(&Path::Key(place.path, &key.text), key.position, || "needs a value".to_owned()),
             Value::Bool(_) | Value::Number(_) | Value::List(_) | Value::Map(_) => tree.write_json(&mut text),
         }
         (key.text.to_string(), text)
@@ -214,15 +218,15 @@ fn param_values(place: Place<'_, '_>, faults: &mut Faults) -> Option<BTreeMap<St
     Some(values.collect())
 }
 
-fn graph_text(place: Place<'_, '_>, params: &BTreeMap<String, String>, faults: &mut Faults) -> Option<String> {
+fn graph_text(place: Place<'_, '_>, params: &BTreeMap<String, String>, errors: &mut Errors) -> Option<String> {
     match &place.tree.value {
         Value::Map(_) => {}
         Value::String(_) => {
-            place.fault(faults, || "must be the graph itself; only the `antfarm` command reads a path".to_owned());
+            place.report(errors, || "must be the graph itself; only the `antfarm` command reads a path".to_owned());
             return None;
         }
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::List(_) => {
-            place.wrong_type(faults, "a graph or the path of a graph file");
+            place.wrong_type(errors, "a graph or the path of a graph file");
             return None;
         }
     }
@@ -231,7 +235,7 @@ fn graph_text(place: Place<'_, '_>, params: &BTreeMap<String, String>, faults: &
     let bytes = json.len() + params.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>();
     if bytes > Schedule::MAX_GRAPH_BYTES {
         let most = Schedule::MAX_GRAPH_BYTES;
-        place.fault(faults, || format!("has {bytes} bytes as JSON with its params; a schedule allows {most}"));
+        place.report(errors, || format!("has {bytes} bytes as JSON with its params; a schedule allows {most}"));
         return None;
     }
     Some(json)
@@ -290,7 +294,7 @@ mod tests {
             "id: a\ncron: */5 * * * *\ngraph: g.yaml",
             "id: a\nevery: 1h\ngraph: g.yaml",
         ];
-        let errors = texts.iter().flat_map(|text| read(text).expect_err(text)).map(|fault| fault.to_string());
+        let errors = texts.iter().flat_map(|text| read(text).expect_err(text)).map(|error| error.to_string());
         expect![[r#"
             3:8: every: cannot be combined with cron
             3:8: every: invalid duration "5": needs a unit, such as 5s or 5m

@@ -10,12 +10,12 @@ pub(super) fn nearest<'k>(word: &str, known: impl IntoIterator<Item = &'k str>) 
     }
     let near = |candidate: &&str| candidate.len() <= LONGEST_WORD;
     let distances = known.into_iter().filter(near).map(|candidate| (distance(word, candidate), candidate));
-    let (slips, nearest) = distances.min_by_key(|(slips, _)| *slips)?;
-    (slips <= word.len().div_ceil(3).min(word.len() / 2)).then_some(nearest)
+    let (edits, nearest) = distances.min_by_key(|(edits, _)| *edits)?;
+    (edits <= word.len().div_ceil(3).min(word.len() / 2)).then_some(nearest)
 }
 
 /// The suffix for a message about an unknown word: `; did you mean "x"?`, or empty if no known word is close.
-pub fn ending<'k>(word: &str, known: impl IntoIterator<Item = &'k str>) -> String {
+pub fn did_you_mean<'k>(word: &str, known: impl IntoIterator<Item = &'k str>) -> String {
     nearest(word, known).map_or_else(String::new, |known| format!("; did you mean {known:?}?"))
 }
 

@@ -23,8 +23,8 @@ pub fn tool_limits(
     rate: Option<&str>,
     burst: Option<&str>,
 ) -> Result<ToolLimits, Vec<Fault>> {
-    let mut faults = Vec::new();
-    let mut report = |path: &str, message| faults.push(Fault { path: path.to_owned(), position: None, message });
+    let mut errors = Vec::new();
+    let mut report = |path: &str, message| errors.push(Fault { path: path.to_owned(), position: None, message });
     if burst.is_some() && rate.is_none() {
         report("burst", "needs a rate, such as rate = \"5/s\"".to_owned());
     }
@@ -34,7 +34,7 @@ pub fn tool_limits(
     });
     let burst = burst.and_then(|text| count(text).map_err(|why| report("burst", why)).ok());
     let rate = rate.map(|(count, per)| Rate { count, per, burst: burst.unwrap_or(1) });
-    if faults.is_empty() { Ok(ToolLimits { max_concurrent, rate }) } else { Err(faults) }
+    if errors.is_empty() { Ok(ToolLimits { max_concurrent, rate }) } else { Err(errors) }
 }
 
 fn count(text: &str) -> Result<u32, String> {

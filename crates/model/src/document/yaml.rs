@@ -8,10 +8,10 @@ use granit_parser::{ErrorKind, Event, Options, Parser, ScalarStyle, ScanError, S
 use crate::Fault;
 
 use super::bounds::{self, Bounds, Extent, MAX_DEPTH};
-use super::faults::Faults;
+use super::errors::Errors;
 use super::path::Path;
 use super::quote::quote;
-use super::read::{Reading, Stop};
+use super::read::{ParseError, Parsed};
 use super::{Key, Position, Tree, Value, duplicates, yaml_merge, yaml_scalar};
 
 /// YAML's limit on the characters of a key that is not marked with `?`.
@@ -21,38 +21,50 @@ const LONGEST_SIMPLE_KEY: usize = 1024;
 const TAG_NAMESPACE: &str = "tag:yaml.org,2002:";
 
 /// Reads a text that is one YAML document. Empty documents before and after it are ignored.
-pub(super) fn read(text: &str, bounds: Bounds) -> Result<Reading<'_>, Stop> {
+pub(super) fn read(text: &str, bounds: Bounds) -> Result<Parsed<'_>, ParseError> {
     match read_with(text, bounds.clone(), options(true)) {
         // Retry leniently if a closing bracket is indented like its key, which is common but violates the
         // specification. The strict parser runs first, because it reports an unclosed bracket or quote as early as the
         // next line.
-        Err(Stop::Syntax(fault)) if is_at_closing_bracket(text, &fault) => read_with(text, bounds, options(false)),
-        Err(Stop::Syntax(mut fault)) => {
-            let lines = fault.position.map_or(0, |(line, _)| line as usize);
+        Err(ParseError::Syntax(error)) if is_at_closing_bracket(text, &error) => {
+            read_with(text, bounds, options(false))
+        }
+        Err(ParseError::Syntax(mut error)) => {
+            let lines = error.position.map_or(0, |(line, _)| line as usize);
             if let Some(index) = text.lines().take(lines).position(|line| line.contains('\u{a0}')) {
-                fault.message = format!("{}; line {} has a no-break space (U+00A0)", fault.message, index + 1);
+                error.message = format!("{}; line {} has a no-break space (U+00A0)", error.message, index + 1);
             }
-            Err(Stop::Syntax(fault))
+            Err(ParseError::Syntax(error))
         }
         read => read,
     }
 }
 
-fn is_at_closing_bracket(text: &str, fault: &Fault) -> bool {
-    let line = fault.position.and_then(|(line, _)| text.lines().nth(line.checked_sub(1)? as usize));
+fn is_at_closing_bracket(text: &str, error: &Fault) -> bool {
+    let line = error.position.and_then(|(line, _)| text.lines().nth(line.checked_sub(1)? as usize));
     line.is_some_and(|line| line.trim_start().starts_with([']', '}']))
 }
 
-fn read_with(text: &str, bounds: Bounds, options: Options) -> Result<Reading<'_>, Stop> {
+fn read_with(text: &str, bounds: Bounds, options: Options) -> Result<Parsed<'_>, ParseError> {
     let parser = Parser::new_from_str_with_options(text, options);
-    let mut reader =
-        Reader { parser, bounds, faults: Faults::default(), is_sound: true, anchors: BTreeMap::new(), is_1_1: false };
+    let mut reader = Reader {
+        parser,
+        bounds,
+        errors: Errors::default(),
+        is_faithful: true,
+        anchors: BTreeMap::new(),
+        is_1_1: false,
+    };
     let mut found: Option<Tree<'_>> = None;
     loop {
-        let (event, document) = reader.next_beyond(&[Event::StreamStart, Event::DocumentEnd])?;
+        let (event, document) = reader.next_skipping(&[Event::StreamStart, Event::DocumentEnd])?;
         let Event::DocumentStart(_, version) = event else {
-            let empty = || Stop::Syntax(bounds::at(start(&document), "the document is empty".to_owned()));
-            return Ok(Reading { tree: found.ok_or_else(empty)?, faults: reader.faults, is_sound: reader.is_sound });
+            let empty = || ParseError::Syntax(bounds::at(start(&document), "the document is empty".to_owned()));
+            return Ok(Parsed {
+                tree: found.ok_or_else(empty)?,
+                errors: reader.errors,
+                is_faithful: reader.is_faithful,
+            });
         };
         reader.is_1_1 = version.is_some_and(|version| (version.major, version.minor) < (1, 2));
         let (event, span) = reader.next()?;
@@ -60,7 +72,7 @@ fn read_with(text: &str, bounds: Bounds, options: Options) -> Result<Reading<'_>
             found = Some(reader.node(event, &span, &Path::Root, 0)?);
         } else if !matches!(&event, Event::Scalar(text, ScalarStyle::Plain, ..) if yaml_scalar::is_null(text)) {
             let message = "a second YAML document begins here; only one is accepted";
-            return Err(Stop::Syntax(bounds::at(start(&document), message.to_owned())));
+            return Err(ParseError::Syntax(bounds::at(start(&document), message.to_owned())));
         }
     }
 }
@@ -79,8 +91,8 @@ fn options(is_strict: bool) -> Options {
 struct Reader<'a> {
     parser: Parser<'a, StrInput<'a>>,
     bounds: Bounds,
-    faults: Faults,
-    is_sound: bool,
+    errors: Errors,
+    is_faithful: bool,
     /// The fully parsed values that have an anchor, keyed by the parser's anchor id.
     anchors: BTreeMap<usize, (Value<'a>, Extent)>,
     /// Whether the document declares `%YAML 1.1`.
@@ -89,9 +101,9 @@ struct Reader<'a> {
 
 impl<'a> Reader<'a> {
     #[expect(clippy::wildcard_enum_match_arm, reason = "the parser's events may grow; whatever else comes is no value")]
-    fn node(&mut self, event: Event<'a>, span: &Span, path: &Path<'_>, depth: usize) -> Result<Tree<'a>, Stop> {
+    fn node(&mut self, event: Event<'a>, span: &Span, path: &Path<'_>, depth: usize) -> Result<Tree<'a>, ParseError> {
         let position = start(span);
-        self.bounds.count(depth, position).map_err(Stop::Bound)?;
+        self.bounds.count(depth, position).map_err(ParseError::Limit)?;
         let anchor = event.anchor_id().filter(|id| *id > 0 && !event.is_alias());
         let tag = self.tag(&event, path, position);
         let value = match event {
@@ -116,7 +128,7 @@ impl<'a> Reader<'a> {
         let tree = Tree { value, position };
         if let Some(id) = anchor {
             let extent = Extent::of(&tree);
-            self.bounds.count_copy(extent, 0, position).map_err(Stop::Bound)?;
+            self.bounds.count_copy(extent, 0, position).map_err(ParseError::Limit)?;
             self.anchors.insert(id, (tree.value.clone(), extent));
         }
         Ok(tree)
@@ -133,12 +145,12 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn alias(&mut self, id: usize, path: &Path<'_>, depth: usize, position: Position) -> Result<Value<'a>, Stop> {
+    fn alias(&mut self, id: usize, path: &Path<'_>, depth: usize, position: Position) -> Result<Value<'a>, ParseError> {
         let Some((value, extent)) = self.anchors.get(&id) else {
             self.refuse(path, position, || "an alias cannot be used inside the value that it names".to_owned());
             return Ok(Value::Null);
         };
-        self.bounds.count_copy(*extent, depth, position).map_err(Stop::Bound)?;
+        self.bounds.count_copy(*extent, depth, position).map_err(ParseError::Limit)?;
         Ok(value.clone())
     }
 
@@ -166,7 +178,7 @@ impl<'a> Reader<'a> {
         found.copied()
     }
 
-    fn list(&mut self, path: &Path<'_>, depth: usize) -> Result<Value<'a>, Stop> {
+    fn list(&mut self, path: &Path<'_>, depth: usize) -> Result<Value<'a>, ParseError> {
         let mut items = Vec::new();
         loop {
             let (event, span) = self.next()?;
@@ -177,7 +189,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn map(&mut self, path: &Path<'_>, depth: usize) -> Result<Value<'a>, Stop> {
+    fn map(&mut self, path: &Path<'_>, depth: usize) -> Result<Value<'a>, ParseError> {
         let mut entries = Vec::new();
         let mut merge = None;
         loop {
@@ -205,10 +217,10 @@ impl<'a> Reader<'a> {
                 self.refuse(path, position, || "duplicate merge key; write <<: [*first, *second]".to_owned());
             }
         }
-        duplicates::remove(&mut entries, path, &mut self.faults);
+        duplicates::remove(&mut entries, path, &mut self.errors);
         if let Some((index, source)) = merge {
             let (index, position) = (index.min(entries.len()), source.position);
-            if yaml_merge::merge(&mut entries, index, source).is_none() && self.is_sound {
+            if yaml_merge::merge(&mut entries, index, source).is_none() && self.is_faithful {
                 self.refuse(path, position, || {
                     "a merge key (<<) needs a map or a list of maps; quote \"<<\" to use it as a key".to_owned()
                 });
@@ -218,7 +230,13 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads a key, which must be a string. Any other key is reported and replaced by a placeholder text.
-    fn key(&mut self, event: Event<'a>, span: &Span, path: &Path<'_>, depth: usize) -> Result<Cow<'a, str>, Stop> {
+    fn key(
+        &mut self,
+        event: Event<'a>,
+        span: &Span,
+        path: &Path<'_>,
+        depth: usize,
+    ) -> Result<Cow<'a, str>, ParseError> {
         let position = start(span);
         if let Event::Scalar(text, style, 0, None) = &event {
             let is_plain = *style == ScalarStyle::Plain;
@@ -240,19 +258,19 @@ impl<'a> Reader<'a> {
 
     /// Records an error after which the tree does not faithfully represent the text.
     fn refuse(&mut self, path: &Path<'_>, position: Position, message: impl FnOnce() -> String) {
-        self.is_sound = false;
-        self.faults.add(path, position, message);
+        self.is_faithful = false;
+        self.errors.add(path, position, message);
     }
 
-    fn next(&mut self) -> Result<(Event<'a>, Span), Stop> {
+    fn next(&mut self) -> Result<(Event<'a>, Span), ParseError> {
         match self.parser.next_event() {
             Some(Ok((event, span))) => Ok((event, span)),
-            Some(Err(fault)) => Err(stop(&fault)),
+            Some(Err(error)) => Err(scan_error(&error)),
             None => Ok((Event::StreamEnd, Span::default())),
         }
     }
 
-    fn next_beyond(&mut self, passed: &[Event<'a>]) -> Result<(Event<'a>, Span), Stop> {
+    fn next_skipping(&mut self, passed: &[Event<'a>]) -> Result<(Event<'a>, Span), ParseError> {
         loop {
             let (event, span) = self.next()?;
             if !passed.contains(&event) {
@@ -266,23 +284,23 @@ fn start(span: &Span) -> Position {
     bounds::position(span.start.line(), span.start.col() + 1)
 }
 
-fn stop(fault: &ScanError) -> Stop {
-    let position = bounds::position(fault.marker().line(), fault.marker().col() + 1);
-    if matches!(fault.kind(), ErrorKind::RecursionLimitExceeded) {
-        return Stop::Bound(bounds::too_deep(position));
+fn scan_error(error: &ScanError) -> ParseError {
+    let position = bounds::position(error.marker().line(), error.marker().col() + 1);
+    if matches!(error.kind(), ErrorKind::RecursionLimitExceeded) {
+        return ParseError::Limit(bounds::too_deep(position));
     }
     let lacks_separator =
-        matches!(fault.kind(), ErrorKind::ExpectedFlowMappingSeparator | ErrorKind::ExpectedFlowSequenceSeparator);
+        matches!(error.kind(), ErrorKind::ExpectedFlowMappingSeparator | ErrorKind::ExpectedFlowSequenceSeparator);
     let hint = if lacks_separator {
         "; a text with brackets, such as 'fan[3]', needs quotes here"
-    } else if fault.info().starts_with("invalid indentation") {
+    } else if error.info().starts_with("invalid indentation") {
         "; indent with spaces, aligned with the neighbouring lines, and close every brace, bracket and quote above"
     } else {
         ""
     };
-    Stop::Syntax(bounds::at(position, format!("invalid YAML: {}{hint}", fault.info())))
+    ParseError::Syntax(bounds::at(position, format!("invalid YAML: {}{hint}", error.info())))
 }
 
-fn unexpected(event: &Event<'_>, position: Position) -> Stop {
-    Stop::Syntax(bounds::at(position, format!("invalid YAML: a value is missing here ({event:?})")))
+fn unexpected(event: &Event<'_>, position: Position) -> ParseError {
+    ParseError::Syntax(bounds::at(position, format!("invalid YAML: a value is missing here ({event:?})")))
 }

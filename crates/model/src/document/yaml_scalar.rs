@@ -57,18 +57,18 @@ fn number(text: &str) -> Result<Option<String>, &'static str> {
         Some(rest) => ("-", rest),
         None => ("", text.strip_prefix('+').unwrap_or(text)),
     };
-    refuse_foreign(text, unsigned)?;
+    refuse_non_json_number(text, unsigned)?;
     let (whole, rest) = split_digits(unsigned);
     let (fraction, rest) = match rest.strip_prefix('.') {
         Some(rest) => split_digits(rest),
         None => ("", rest),
     };
     let has_point = unsigned[whole.len()..].starts_with('.');
-    let exponent_stands = rest.is_empty() || {
+    let has_valid_exponent = rest.is_empty() || {
         let digits = rest.strip_prefix(['e', 'E']).map(|digits| digits.strip_prefix(['+', '-']).unwrap_or(digits));
         digits.is_some_and(|digits| !digits.is_empty() && split_digits(digits).1.is_empty())
     };
-    if !exponent_stands || (whole.is_empty() && fraction.is_empty()) {
+    if !has_valid_exponent || (whole.is_empty() && fraction.is_empty()) {
         return Ok(None);
     }
     if whole.len() > 1 && whole.starts_with('0') {
@@ -83,7 +83,7 @@ fn number(text: &str) -> Result<Option<String>, &'static str> {
 }
 
 /// Rejects YAML numbers that JSON cannot represent.
-fn refuse_foreign(text: &str, unsigned: &str) -> Result<(), &'static str> {
+fn refuse_non_json_number(text: &str, unsigned: &str) -> Result<(), &'static str> {
     if matches!(unsigned, ".inf" | ".Inf" | ".INF") || matches!(text, ".nan" | ".NaN" | ".NAN") {
         return Err("JSON has no infinite numbers and no NaN; quote it to make it a string");
     }

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use crate::document::{Tree, Value};
 
 /// The tree as a YAML document.
-pub(super) fn written(tree: &Tree<'_>) -> String {
+pub(super) fn to_yaml(tree: &Tree<'_>) -> String {
     let mut yaml = String::new();
     write(&mut yaml, tree, 0);
     yaml

@@ -64,7 +64,7 @@ fn any_graph() -> impl Strategy<Value = String> {
     })
 }
 
-fn same_graph(text: &str) -> Graph {
+fn accept_round_trip(text: &str) -> Graph {
     let graph = accept(text);
     assert_eq!(accept(&graph.to_json()), graph);
     graph
@@ -104,8 +104,8 @@ proptest! {
 
     #[test]
     fn a_graph_round_trips_through_json(text in any_graph()) {
-        let graph = same_graph(&text);
-        prop_assert_eq!(graph.digest(), same_graph(&graph.to_json()).digest());
+        let graph = accept_round_trip(&text);
+        prop_assert_eq!(graph.digest(), accept_round_trip(&graph.to_json()).digest());
     }
 
     #[test]

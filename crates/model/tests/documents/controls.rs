@@ -9,7 +9,7 @@ use crate::{accept, check, lines};
 fn workflow(nodes: &str) -> Workflow {
     let text = format!("{{id: g, nodes: {{{nodes}}}}}");
     let read = document::graph_with(text.as_bytes(), &Limits::default(), &ReadOptions::default());
-    let workflow = read.unwrap_or_else(|faults| panic!("{}", lines(&faults)));
+    let workflow = read.unwrap_or_else(|errors| panic!("{}", lines(&errors)));
     assert_eq!(workflow.check_sound(), Ok(()));
     workflow
 }

@@ -8,7 +8,7 @@ use super::{json, lines};
 
 fn read(text: &str, format: Format) -> String {
     document::expand(text.as_bytes(), &Limits::default(), &ReadOptions::new(format))
-        .map_or_else(|faults| lines(&faults), |tree| json(&tree))
+        .map_or_else(|errors| lines(&errors), |tree| json(&tree))
 }
 
 #[test]

@@ -149,7 +149,7 @@ fn numbers_in_arguments_keep_their_digits() {
 fn an_id_from_the_caller_overrides_the_documents_id() {
     let name = Name::new("mine").expect("a valid name");
     for text in ["nodes: {a: {tool: t}}", "id: theirs\nnodes: {a: {tool: t}}"] {
-        let graph = graph_with_id(text.as_bytes(), &Limits::default(), &name).map_err(|faults| super::lines(&faults));
+        let graph = graph_with_id(text.as_bytes(), &Limits::default(), &name).map_err(|errors| super::lines(&errors));
         assert_eq!(graph.map(|graph| graph.id.to_string()), Ok("mine".to_owned()));
     }
 }

@@ -93,25 +93,25 @@ fn nesting_depth_is_limited() {
     assert_eq!(json(&tree), deepest);
     for depth in [66, 10_000, 1_000_000] {
         let message = "lists and maps are nested more than 64 deep; flatten the document";
-        let told =
-            |text: &str| document::parse(text.as_bytes(), &Limits::default()).map_err(|faults| lines(&faults)).err();
-        assert_eq!(told(&nested(depth)), Some(format!("1:66: {message}")));
-        assert_eq!(told(&"{\"a\":".repeat(depth)), Some(format!("1:326: {message}")));
+        let error_text =
+            |text: &str| document::parse(text.as_bytes(), &Limits::default()).map_err(|errors| lines(&errors)).err();
+        assert_eq!(error_text(&nested(depth)), Some(format!("1:66: {message}")));
+        assert_eq!(error_text(&"{\"a\":".repeat(depth)), Some(format!("1:326: {message}")));
     }
 }
 
 #[test]
 fn documents_over_the_byte_or_value_limit_are_refused() {
     let limits = Limits { graph_bytes: 100, nodes: 2, ..Limits::default() };
-    let faults = |text: &str| document::parse(text.as_bytes(), &limits).map(|_| ()).map_err(|faults| lines(&faults));
-    assert_eq!(faults(&format!("[{}]", " ".repeat(98))), Ok(()));
+    let errors = |text: &str| document::parse(text.as_bytes(), &limits).map(|_| ()).map_err(|errors| lines(&errors));
+    assert_eq!(errors(&format!("[{}]", " ".repeat(98))), Ok(()));
     let expected = Err("the document has 101 bytes; at most 100 are accepted".to_owned());
-    assert_eq!(faults(&format!("[{}]", " ".repeat(99))), expected);
-    assert_eq!(faults("[1,2,3,4,5,6,7,8,9,10,11,12,13,14,15]"), Ok(()));
+    assert_eq!(errors(&format!("[{}]", " ".repeat(99))), expected);
+    assert_eq!(errors("[1,2,3,4,5,6,7,8,9,10,11,12,13,14,15]"), Ok(()));
     let expected = Err("1:38: the document has more than 16 values; split it".to_owned());
-    assert_eq!(faults("[1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16]"), expected);
+    assert_eq!(errors("[1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16]"), expected);
     let expected = Err("16:3: the document has more than 16 values; split it".to_owned());
-    assert_eq!(faults(&"- 1\n".repeat(20)), expected);
+    assert_eq!(errors(&"- 1\n".repeat(20)), expected);
 }
 
 #[test]

@@ -21,10 +21,10 @@ fn a_hundred_thousand_nodes_are_read_in_every_format() {
     }
     json.push_str("}}");
     let limits = Limits::default();
-    let from_json = document::graph(json.as_bytes(), &limits).map_err(|faults| lines(&faults));
+    let from_json = document::graph(json.as_bytes(), &limits).map_err(|errors| lines(&errors));
     assert_eq!(from_json.as_ref().map(|graph| graph.nodes.len()), Ok(100_000));
-    assert!(document::graph(yaml.as_bytes(), &limits).map_err(|faults| lines(&faults)) == from_json);
-    assert!(document::parse_ndjson_graph(ndjson.as_bytes(), &limits).map_err(|faults| lines(&faults)) == from_json);
+    assert!(document::graph(yaml.as_bytes(), &limits).map_err(|errors| lines(&errors)) == from_json);
+    assert!(document::parse_ndjson_graph(ndjson.as_bytes(), &limits).map_err(|errors| lines(&errors)) == from_json);
 }
 
 #[test]

@@ -10,11 +10,11 @@ use crate::{accept, lines};
 
 fn read(graph: &str, node: &str) -> Result<Workflow, String> {
     let text = format!("{{id: g, {graph} nodes: {{a: {{tool: t}}, b: {{tool: t, {node}}}}}}}");
-    document::graph_with(text.as_bytes(), &Limits::default(), &ReadOptions::default()).map_err(|faults| lines(&faults))
+    document::graph_with(text.as_bytes(), &Limits::default(), &ReadOptions::default()).map_err(|errors| lines(&errors))
 }
 
 fn rate(text: &str) -> String {
-    tool_limits(None, Some(text), None).map_or_else(|faults| lines(&faults), |read| read.rate.expect(text).to_string())
+    tool_limits(None, Some(text), None).map_or_else(|errors| lines(&errors), |read| read.rate.expect(text).to_string())
 }
 
 #[test]
@@ -113,7 +113,7 @@ fn invalid_max_parallel_and_requires_are_refused() {
 fn the_legacy_graph_reader_refuses_max_parallel_and_requires() {
     for text in ["{id: g, max_parallel: 1, nodes: {a: {tool: t}}}", "{id: g, nodes: {a: {tool: t, requires: {a: b}}}}"]
     {
-        let faults = document::graph(text.as_bytes(), &Limits::default()).expect_err(text);
-        assert!(lines(&faults).contains("graph_with"), "{faults:?}");
+        let errors = document::graph(text.as_bytes(), &Limits::default()).expect_err(text);
+        assert!(lines(&errors).contains("graph_with"), "{errors:?}");
     }
 }

@@ -4,7 +4,7 @@
 
 mod arbitrary;
 mod controls;
-mod faults;
+mod errors;
 mod formats;
 mod graphs;
 mod json;
@@ -24,14 +24,14 @@ use antfarm_model::{Fault, Graph, Limits};
 use expect_test::Expect;
 
 fn accept(text: &str) -> Graph {
-    document::graph(text.as_bytes(), &Limits::default()).unwrap_or_else(|faults| panic!("{}", lines(&faults)))
+    document::graph(text.as_bytes(), &Limits::default()).unwrap_or_else(|errors| panic!("{}", lines(&errors)))
 }
 
 /// Compares a graph's errors with `expected`.
 fn check(text: &str, expected: &Expect) {
     match document::graph(text.as_bytes(), &Limits::default()) {
         Ok(graph) => panic!("accepted: {graph:?}"),
-        Err(faults) => expected.assert_eq(&lines(&faults)),
+        Err(errors) => expected.assert_eq(&lines(&errors)),
     }
 }
 
@@ -39,12 +39,12 @@ fn check(text: &str, expected: &Expect) {
 fn check_tree(bytes: &[u8], expected: &Expect) {
     match document::parse(bytes, &Limits::default()) {
         Ok(tree) => expected.assert_eq(&json(&tree)),
-        Err(faults) => expected.assert_eq(&lines(&faults)),
+        Err(errors) => expected.assert_eq(&lines(&errors)),
     }
 }
 
-fn lines(faults: &[Fault]) -> String {
-    let lines: Vec<String> = faults.iter().map(ToString::to_string).collect();
+fn lines(errors: &[Fault]) -> String {
+    let lines: Vec<String> = errors.iter().map(ToString::to_string).collect();
     lines.join("\n")
 }
 

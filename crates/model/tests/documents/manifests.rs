@@ -7,8 +7,8 @@ use expect_test::{Expect, expect};
 use super::lines;
 
 fn read(json: &str) -> Result<Manifest, String> {
-    let document: ManifestDocument = serde_json::from_str(json).map_err(|fault| fault.to_string())?;
-    Manifest::try_from(document).map_err(|faults| lines(&faults))
+    let document: ManifestDocument = serde_json::from_str(json).map_err(|error| error.to_string())?;
+    Manifest::try_from(document).map_err(|errors| lines(&errors))
 }
 
 fn check(json: &str, expected: &Expect) {

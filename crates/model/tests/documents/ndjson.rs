@@ -8,14 +8,14 @@ use super::{accept, lines};
 fn check(text: &str, expected: &Expect) {
     match document::parse_ndjson_graph(text.as_bytes(), &Limits::default()) {
         Ok(graph) => expected.assert_eq(&graph.to_json()),
-        Err(faults) => expected.assert_eq(&lines(&faults)),
+        Err(errors) => expected.assert_eq(&lines(&errors)),
     }
 }
 
 #[test]
 fn an_ndjson_graph_equals_the_same_graph_in_yaml() {
     let text = "{\"id\": \"g\", \"defaults\": {\"retries\": 1}}\r\n\n{\"id\": \"b\", \"tool\": \"echo\", \"args\": {\"$ref\": \"a\"}}\r\n{\"id\": \"a\", \"tool\": \"noop\"}";
-    let graph = document::parse_ndjson_graph(text.as_bytes(), &Limits::default()).map_err(|faults| lines(&faults));
+    let graph = document::parse_ndjson_graph(text.as_bytes(), &Limits::default()).map_err(|errors| lines(&errors));
     let same = accept("id: g\nnodes:\n  b: {tool: echo, args: {$ref: a}, retries: 1}\n  a: {tool: noop, retries: 1}\n");
     assert_eq!(graph, Ok(same));
 }

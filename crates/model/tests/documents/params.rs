@@ -33,7 +33,7 @@ fn options(params: &[(&str, &str)]) -> ReadOptions {
 /// Reads a graph, and checks that the expanded document, which clients submit, is the same graph.
 fn read_with(text: &str, options: &ReadOptions) -> Result<Graph, String> {
     let graph =
-        document::graph_with(text.as_bytes(), &Limits::default(), options).map_err(|faults| lines(&faults))?.graph;
+        document::graph_with(text.as_bytes(), &Limits::default(), options).map_err(|errors| lines(&errors))?.graph;
     let tree = document::expand(text.as_bytes(), &Limits::default(), options).expect("it was just read");
     assert_eq!(accept(&json(&tree)), graph);
     Ok(graph)

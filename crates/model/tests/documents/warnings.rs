@@ -9,8 +9,8 @@ const NOW: WallTime = WallTime(1_893_456_000_000);
 fn check(nodes: &str, expected: &Expect) {
     let text = format!("id: g\nnodes:\n{nodes}");
     let graph = document::graph(text.as_bytes(), &Limits::default()).expect("a good graph");
-    let told: Vec<String> = graph.warnings(NOW).iter().map(ToString::to_string).collect();
-    expected.assert_eq(&told.join("\n"));
+    let messages: Vec<String> = graph.warnings(NOW).iter().map(ToString::to_string).collect();
+    expected.assert_eq(&messages.join("\n"));
 }
 
 #[test]

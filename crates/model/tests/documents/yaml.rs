@@ -220,9 +220,9 @@ fn syntax_errors_are_reported_with_their_position() {
 #[test]
 fn nesting_depth_is_limited() {
     let too_deep = |text: &str, place: &str| {
-        let faults = document::parse(text.as_bytes(), &Limits::default()).map(|_| ()).map_err(|faults| lines(&faults));
+        let errors = document::parse(text.as_bytes(), &Limits::default()).map(|_| ()).map_err(|errors| lines(&errors));
         let message = "lists and maps are nested more than 64 deep; flatten the document";
-        assert_eq!(faults, Err(format!("{place}: {message}")));
+        assert_eq!(errors, Err(format!("{place}: {message}")));
     };
     for depth in [100, 10_000, 100_000] {
         too_deep(&format!("a: {}", "[".repeat(depth)), "1:70");

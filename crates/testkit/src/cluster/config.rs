@@ -30,7 +30,7 @@ pub(super) fn queen(spec: &ClusterSpec, id: u16, ports: &Ports, folder: &Path) -
     let members = (1..=spec.queens)
         .map(|id| format!("{{ id = {id}, http = \"{}\", raft = \"{}\" }}", ports.http(id), ports.raft(id)));
     let members = format!("initial_members = [\n  {},\n]", members.collect::<Vec<_>>().join(",\n  "));
-    any_queen(id, &members, &spec.queen_settings, ports, folder)
+    queen_config(id, &members, &spec.queen_settings, ports, folder)
 }
 
 /// The configuration of a queen that joins the cluster through the Raft addresses in `join`.
@@ -42,10 +42,10 @@ pub(super) fn late_queen(
     folder: &Path,
 ) -> String {
     let join: Vec<String> = join.map(|address| format!("\"{address}\"")).collect();
-    any_queen(id, &format!("join = [{}]", join.join(", ")), settings, ports, folder)
+    queen_config(id, &format!("join = [{}]", join.join(", ")), settings, ports, folder)
 }
 
-fn any_queen(id: u16, members: &str, settings: &str, ports: &Ports, folder: &Path) -> String {
+fn queen_config(id: u16, members: &str, settings: &str, ports: &Ports, folder: &Path) -> String {
     format!(
         "id = {id}\ncluster_id = \"test-{}\"\ndata_dir = \"{}\"\nhttp = \"{}\"\nraft.address = \"{}\"\n{members}\n\n{settings}",
         ports.base(),

@@ -13,7 +13,7 @@ pub(super) fn prefix(pid: u32, number: u32) -> String {
 }
 
 /// Removes the networks whose owning test process has exited.
-pub(super) fn sweep() {
+pub(super) fn remove_orphans() {
     let Ok(entries) = fs::read_dir(FOLDER) else { return }; // no namespace was ever created
     let names = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
     for name in names.filter(|name| owner(name).is_some_and(|pid| !is_alive(pid))) {

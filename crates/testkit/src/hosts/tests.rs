@@ -6,10 +6,10 @@ use std::time::Duration;
 use super::*;
 use crate::wait_until;
 
-const SOON: Duration = Duration::from_secs(10);
+const SHORT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A timeout long enough for a packet between namespaces, and short enough to wait out for a dropped one.
-const A_MOMENT: Duration = Duration::from_millis(300);
+const PACKET_TIMEOUT: Duration = Duration::from_millis(300);
 
 const PORT: u16 = 7_101;
 
@@ -28,7 +28,7 @@ fn a_partition_blocks_connections_until_it_is_healed() {
     let hosts = pair();
     let right = (hosts.address("right"), PORT);
     let _listener = hosts.inside("right", || TcpListener::bind(right)).expect("it can listen");
-    let connect = || hosts.inside("left", || TcpStream::connect_timeout(&right.into(), A_MOMENT));
+    let connect = || hosts.inside("left", || TcpStream::connect_timeout(&right.into(), PACKET_TIMEOUT));
     connect().expect("they can reach each other");
     assert_eq!(hosts.dropped(), 0);
     hosts.cut("right", "left");
@@ -36,7 +36,7 @@ fn a_partition_blocks_connections_until_it_is_healed() {
     let dropped = hosts.dropped();
     assert!(dropped > 0, "nothing was dropped");
     hosts.heal();
-    wait_until("the connection", SOON, || Ok(connect()?));
+    wait_until("the connection", SHORT_TIMEOUT, || Ok(connect()?));
     assert!(hosts.dropped() >= dropped, "packets stay counted");
 }
 
@@ -47,7 +47,7 @@ fn a_one_way_partition_drops_packets_in_one_direction_only() {
     let bind = |name| hosts.inside(name, || UdpSocket::bind((hosts.address(name), PORT))).expect("it can listen");
     let (left, right) = (bind("left"), bind("right"));
     for socket in [&left, &right] {
-        socket.set_read_timeout(Some(A_MOMENT)).expect("it can be set");
+        socket.set_read_timeout(Some(PACKET_TIMEOUT)).expect("it can be set");
     }
     let arrives = |from: &UdpSocket, to: &UdpSocket| {
         from.send_to(b"x", to.local_addr().expect("it is bound")).expect("it can be sent");
@@ -65,12 +65,12 @@ fn a_reset_breaks_open_connections_and_refuses_new_ones() {
     let hosts = pair();
     let right = (hosts.address("right"), PORT).into();
     let listener = hosts.inside("right", || TcpListener::bind(right)).expect("it can listen");
-    let connect = || hosts.inside("left", || TcpStream::connect_timeout(&right, SOON));
+    let connect = || hosts.inside("left", || TcpStream::connect_timeout(&right, SHORT_TIMEOUT));
     let mut open = connect().expect("they can reach each other");
     let (_accepted, _) = listener.accept().expect("it listens");
     hosts.reset("left", "right");
     assert_eq!(connect().expect_err("it is refused").kind(), std::io::ErrorKind::ConnectionRefused);
-    wait_until("the open connection to break", SOON, || {
+    wait_until("the open connection to break", SHORT_TIMEOUT, || {
         ensure!(std::io::Write::write_all(&mut open, b"x").is_err(), "it takes more");
         Ok(())
     });
@@ -86,7 +86,7 @@ fn isolating_a_host_leaves_the_others_connected() {
     let _listeners = ["one", "two", "three"].map(listen);
     let reaches = |from: &str, to: &str| {
         let to = (hosts.address(to), PORT).into();
-        hosts.inside(from, || TcpStream::connect_timeout(&to, A_MOMENT)).is_ok()
+        hosts.inside(from, || TcpStream::connect_timeout(&to, PACKET_TIMEOUT)).is_ok()
     };
     assert!(reaches("one", "three") && reaches("three", "one"));
     assert!(!reaches("one", "two") && !reaches("two", "three"));
@@ -100,7 +100,7 @@ fn dropping_hosts_kills_their_processes_and_removes_their_namespaces() {
     let prefix = hosts.machine("left").namespace.name().trim_end_matches("host-left").to_owned();
     assert_eq!(names().iter().filter(|name| name.starts_with(&prefix)).count(), 3);
     // The child's pid is the program's own, not that of a wrapper.
-    wait_until("the program", SOON, || {
+    wait_until("the program", SHORT_TIMEOUT, || {
         let program = std::fs::read_to_string(format!("/proc/{}/comm", sleeper.id()))?;
         ensure!(program.trim() == "sleep", "it is {program}");
         Ok(())
@@ -122,7 +122,7 @@ fn only_the_namespaces_of_dead_processes_are_cleaned_up() {
     killed.kill().and_then(|()| killed.wait()).expect("it is a child");
     let _hosts = pair();
     // Another test may be removing the same namespaces right now.
-    wait_until("the sweep", SOON, || {
+    wait_until("the sweep", SHORT_TIMEOUT, || {
         ensure!(!names().contains(&left), "{} is left", left_behind.name());
         Ok(())
     });

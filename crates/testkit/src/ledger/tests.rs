@@ -8,9 +8,9 @@ use super::*;
 use crate::Scratch;
 
 /// A line of graph `g`: event, node, fence, epoch, time.
-type Written<'a> = (&'a str, &'a str, u64, u64, u64);
+type LedgerLine<'a> = (&'a str, &'a str, u64, u64, u64);
 
-const SOUND: [Written<'_>; 6] = [
+const VALID: [LedgerLine<'_>; 6] = [
     ("start", "a", 1, 1, 100),
     ("end", "a", 1, 1, 150),
     ("start", "b", 2, 1, 153),
@@ -21,31 +21,31 @@ const SOUND: [Written<'_>; 6] = [
 
 const EDGES: [(&str, &str); 2] = [("a", "b"), ("a", "c")];
 
-fn with_ledger<T>(lines: &[Written<'_>], look: impl FnOnce(&Ledger) -> T) -> T {
+fn with_ledger<T>(lines: &[LedgerLine<'_>], inspect: impl FnOnce(&Ledger) -> T) -> T {
     let scratch = Scratch::new();
     let lines = lines.iter().map(|(event, node, fence, epoch, at)| {
         json!({"event": event, "graph": "g", "node": node, "index": 0, "attempt": 1, "fence": fence, "epoch": epoch, "forager": "f", "at": at})
             .to_string()
     });
     let text = lines.map(|line| line + "\n").collect::<Vec<_>>().concat();
-    look(&Ledger::at(&scratch.write("ledger", &text)))
+    inspect(&Ledger::at(&scratch.write("ledger", &text)))
 }
 
 /// The panic message of `check` on a ledger with these lines.
-fn panic_message(lines: &[Written<'_>], check: impl FnOnce(&Ledger)) -> String {
+fn panic_message(lines: &[LedgerLine<'_>], check: impl FnOnce(&Ledger)) -> String {
     let panic_message =
         catch_unwind(AssertUnwindSafe(|| with_ledger(lines, check))).expect_err("the check finds the fault");
     panic_message.downcast::<String>().map_or_else(|_| "no text".to_owned(), |text| *text)
 }
 
-fn once(ledger: &Ledger) {
+fn check_started_once(ledger: &Ledger) {
     ledger.each_node_started_exactly_once("g", ["a", "b", "c"]);
 }
 
 #[test]
 fn a_valid_ledger_passes_every_check() {
-    with_ledger(&SOUND, |ledger| {
-        once(ledger);
+    with_ledger(&VALID, |ledger| {
+        check_started_once(ledger);
         ledger.no_overlapping_attempts();
         ledger.children_after_parents("g", EDGES);
         ledger.nothing_started_in_epoch_after(1, 153);
@@ -57,17 +57,17 @@ fn a_valid_ledger_passes_every_check() {
 
 #[test]
 fn a_second_start_is_found() {
-    let twice = [&SOUND[..], &[("start", "b", 9, 2, 300), ("end", "b", 9, 2, 310)]].concat();
-    assert!(panic_message(&twice, once).contains("g/b[0] was started 2 times"));
-    assert!(panic_message(&[&SOUND[..], &SOUND[2..3]].concat(), once).contains("line 6 of the ledger"));
+    let twice = [&VALID[..], &[("start", "b", 9, 2, 300), ("end", "b", 9, 2, 310)]].concat();
+    assert!(panic_message(&twice, check_started_once).contains("g/b[0] was started 2 times"));
+    assert!(panic_message(&[&VALID[..], &VALID[2..3]].concat(), check_started_once).contains("line 6 of the ledger"));
 }
 
 #[test]
 fn a_missing_end_a_missing_node_and_an_unexpected_node_are_detected() {
-    assert!(panic_message(&SOUND[..5], once).contains("g/b[0] never ended"));
-    assert!(panic_message(&SOUND[..2], once).contains("never started [\"b\", \"c\"]"));
-    let foreign = [&SOUND[..], &[("start", "x", 7, 1, 1), ("end", "x", 7, 1, 2)]].concat();
-    assert!(panic_message(&foreign, once).contains("not of the graph [\"x\"]"));
+    assert!(panic_message(&VALID[..5], check_started_once).contains("g/b[0] never ended"));
+    assert!(panic_message(&VALID[..2], check_started_once).contains("never started [\"b\", \"c\"]"));
+    let foreign = [&VALID[..], &[("start", "x", 7, 1, 1), ("end", "x", 7, 1, 2)]].concat();
+    assert!(panic_message(&foreign, check_started_once).contains("not of the graph [\"x\"]"));
 }
 
 #[test]
@@ -80,7 +80,7 @@ fn overlapping_attempts_and_decreasing_fences_are_detected() {
 
 #[test]
 fn a_child_that_starts_before_its_parent_ends_is_detected() {
-    let early = [SOUND[0], SOUND[2], SOUND[1], SOUND[3], SOUND[4], SOUND[5]];
+    let early = [VALID[0], VALID[2], VALID[1], VALID[3], VALID[4], VALID[5]];
     assert!(
         panic_message(&early, |ledger| ledger.children_after_parents("g", EDGES)).contains("b began at line Some(1)")
     );
@@ -89,6 +89,6 @@ fn a_child_that_starts_before_its_parent_ends_is_detected() {
 #[test]
 fn an_attempt_that_starts_after_its_epoch_has_ended_is_detected() {
     assert!(
-        panic_message(&SOUND, |ledger| ledger.nothing_started_in_epoch_after(1, 152)).contains("started in epoch 1")
+        panic_message(&VALID, |ledger| ledger.nothing_started_in_epoch_after(1, 152)).contains("started in epoch 1")
     );
 }

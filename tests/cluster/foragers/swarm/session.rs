@@ -13,22 +13,22 @@ use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest as _;
 use tokio_tungstenite::tungstenite::http::HeaderValue;
 
-use super::flock::Order;
-use super::stub::{Stub, Talk};
+use super::pool::Phase;
+use super::stub::{SessionState, Stub};
 
 /// The queens' default heartbeat interval.
 const HEARTBEAT: Duration = Duration::from_secs(1);
 
 /// The wait between connection attempts.
-const PAUSE: Duration = Duration::from_millis(100);
+const RECONNECT_DELAY: Duration = Duration::from_millis(100);
 
 /// Keeps a session until the test is over.
-pub(super) async fn keep(stub: Rc<Stub>, address: String, mut orders: watch::Receiver<Order>) {
-    while *orders.borrow_and_update() != Order::Go {
+pub(super) async fn keep_connected(stub: Rc<Stub>, address: String, mut phases: watch::Receiver<Phase>) {
+    while *phases.borrow_and_update() != Phase::Exit {
         if let Some(socket) = connect(&address).await {
-            let _ = converse(&stub, socket, &mut orders).await; // reconnect however the session ended
+            let _ = exchange_messages(&stub, socket, &mut phases).await; // reconnect however the session ended
         }
-        sleep(PAUSE).await;
+        sleep(RECONNECT_DELAY).await;
     }
 }
 
@@ -40,36 +40,36 @@ async fn connect(address: &str) -> Option<WebSocketStream<TcpStream>> {
 }
 
 /// Exchanges messages until the session ends. Returns `None` if the connection closes or fails.
-async fn converse(
+async fn exchange_messages(
     stub: &Stub,
     mut socket: WebSocketStream<TcpStream>,
-    orders: &mut watch::Receiver<Order>,
+    phases: &mut watch::Receiver<Phase>,
 ) -> Option<()> {
-    let mut talk = Talk::default();
-    if *orders.borrow() == Order::Finish {
-        stub.finish(&talk); // the order to finish came while this session was down
+    let mut session = SessionState::default();
+    if *phases.borrow() == Phase::Finish {
+        stub.finish(&session); // the order to finish came while this session was down
     }
     let mut beat = interval(HEARTBEAT);
     beat.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    say(&mut socket, vec![stub.hello()]).await?;
+    send_frame(&mut socket, vec![stub.hello()]).await?;
     loop {
-        let answers = tokio::select! {
+        let replies = tokio::select! {
             message = socket.next() => match message?.ok()? {
-                Message::Text(text) => stub.hear(&mut talk, &parse(&text)?),
+                Message::Text(text) => stub.handle_frame(&mut session, &parse(&text)?),
                 Message::Close(_) => return None,
                 Message::Binary(_) | Message::Ping(_) | Message::Pong(_) | Message::Frame(_) => Vec::new(),
             },
-            _ = beat.tick() => vec![stub.heartbeat(&mut talk)],
-            changed = orders.changed() => {
+            _ = beat.tick() => vec![stub.heartbeat(&mut session)],
+            changed = phases.changed() => {
                 changed.ok()?;
-                match *orders.borrow_and_update() {
-                    Order::Go => return None,
-                    Order::Finish => stub.finish(&talk),
-                    Order::Hold => Vec::new(),
+                match *phases.borrow_and_update() {
+                    Phase::Exit => return None,
+                    Phase::Finish => stub.finish(&session),
+                    Phase::Hold => Vec::new(),
                 }
             }
         };
-        say(&mut socket, answers).await?;
+        send_frame(&mut socket, replies).await?;
     }
 }
 
@@ -79,7 +79,7 @@ fn parse(text: &str) -> Option<Vec<Value>> {
     Some(if let Value::Array(messages) = frame { messages } else { vec![frame] })
 }
 
-async fn say(socket: &mut WebSocketStream<TcpStream>, messages: Vec<Value>) -> Option<()> {
+async fn send_frame(socket: &mut WebSocketStream<TcpStream>, messages: Vec<Value>) -> Option<()> {
     if messages.is_empty() {
         return Some(());
     }

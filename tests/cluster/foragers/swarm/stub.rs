@@ -6,16 +6,16 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use super::flock::Notes;
+use super::pool::SharedObservations;
 
 /// The state of one session.
 #[derive(Debug, Default)]
-pub(super) struct Talk {
+pub(super) struct SessionState {
     sequence: u64,
     /// The sequence numbers and send times of unacknowledged heartbeats.
-    beats: VecDeque<(u64, Instant)>,
+    pending_heartbeats: VecDeque<(u64, Instant)>,
     /// The epoch for which the stub last sent a hello in this session.
-    presented: Option<u64>,
+    hello_epoch: Option<u64>,
     /// Whether the queen is a leader that has adopted the stub.
     leads: bool,
 }
@@ -23,9 +23,9 @@ pub(super) struct Talk {
 /// One forager.
 #[derive(Debug)]
 pub(super) struct Stub {
-    which: usize,
+    id: usize,
     tools: Vec<String>,
-    notes: Notes,
+    observations: SharedObservations,
     state: RefCell<State>,
 }
 
@@ -42,37 +42,37 @@ struct State {
 }
 
 impl Stub {
-    pub(super) fn new(which: usize, tools: &[String], notes: Notes) -> Self {
-        Self { which, tools: tools.to_vec(), notes, state: RefCell::default() }
+    pub(super) fn new(id: usize, tools: &[String], observations: SharedObservations) -> Self {
+        Self { id, tools: tools.to_vec(), observations, state: RefCell::default() }
     }
 
     pub(super) fn hello(&self) -> Value {
         let state = self.state.borrow();
         let running: Vec<Value> = state.running.keys().map(|attempt| read(attempt)).collect();
         json!({
-            "type": "forager.hello", "name": format!("stub-{}", self.which), "process": self.which,
+            "type": "forager.hello", "name": format!("stub-{}", self.id), "process": self.id,
             "incarnation": state.incarnation, "epoch_seen": state.epoch_seen, "slots": 1, "tools": self.tools,
             "running": running, "ended": state.ended,
         })
     }
 
-    pub(super) fn heartbeat(&self, talk: &mut Talk) -> Value {
-        talk.sequence += 1;
-        talk.beats.push_back((talk.sequence, Instant::now()));
-        self.watch_lease();
+    pub(super) fn heartbeat(&self, session: &mut SessionState) -> Value {
+        session.sequence += 1;
+        session.pending_heartbeats.push_back((session.sequence, Instant::now()));
+        self.check_lease();
         let state = self.state.borrow();
         json!({
-            "type": "forager.heartbeat", "epoch_seen": state.epoch_seen, "sequence": talk.sequence,
+            "type": "forager.heartbeat", "epoch_seen": state.epoch_seen, "sequence": session.sequence,
             "load": {"running": state.running.len(), "load_average_percent": 0}, "running_digest": 0,
         })
     }
 
     /// Handles the messages of a frame, and returns the replies.
-    pub(super) fn hear(&self, talk: &mut Talk, messages: &[Value]) -> Vec<Value> {
-        messages.iter().flat_map(|message| self.hear_one(talk, message)).collect()
+    pub(super) fn handle_frame(&self, session: &mut SessionState, messages: &[Value]) -> Vec<Value> {
+        messages.iter().flat_map(|message| self.handle_message(session, message)).collect()
     }
 
-    fn hear_one(&self, talk: &mut Talk, message: &Value) -> Vec<Value> {
+    fn handle_message(&self, session: &mut SessionState, message: &Value) -> Vec<Value> {
         if let Some(epoch) = message["epoch"].as_u64() {
             let mut state = self.state.borrow_mut();
             if epoch < state.epoch_seen {
@@ -83,13 +83,13 @@ impl Stub {
         let incarnation = self.state.borrow().incarnation;
         let addressee = message["incarnation"].as_u64();
         match message["type"].as_str().unwrap_or_default() {
-            "queen.welcome" => self.welcome(talk, message),
+            "queen.welcome" => self.welcome(session, message),
             "queen.heartbeat_ack" => {
-                self.take_lease(talk, message);
+                self.renew_lease(session, message);
                 Vec::new()
             }
             "task.assign" | "task.cancel" if addressee != incarnation => {
-                self.mishap(&format!("addressed to another incarnation than {incarnation:?}: {message}"));
+                self.record_violation(&format!("addressed to another incarnation than {incarnation:?}: {message}"));
                 Vec::new()
             }
             "task.assign" => self.assign(message),
@@ -99,44 +99,44 @@ impl Stub {
                 Vec::new()
             }
             _ => {
-                self.mishap(&message.to_string());
+                self.record_violation(&message.to_string());
                 Vec::new()
             }
         }
     }
 
-    fn welcome(&self, talk: &mut Talk, message: &Value) -> Vec<Value> {
+    fn welcome(&self, session: &mut SessionState, message: &Value) -> Vec<Value> {
         let Some(epoch) = message["epoch"].as_u64() else {
-            talk.leads = false;
+            session.leads = false;
             return Vec::new();
         };
-        let mut answers = Vec::new();
+        let mut replies = Vec::new();
         let registered = message["incarnation"].as_u64();
         if let Some(incarnation) = registered {
-            talk.leads = true;
+            session.leads = true;
             self.state.borrow_mut().incarnation = Some(incarnation);
-            self.notes.lock().adopted.insert(self.which, epoch);
+            self.observations.lock().adopted.insert(self.id, epoch);
         }
-        if registered.is_none() || talk.presented != Some(epoch) {
-            talk.presented = Some(epoch);
-            answers.push(self.hello());
-            answers.extend(self.reports());
+        if registered.is_none() || session.hello_epoch != Some(epoch) {
+            session.hello_epoch = Some(epoch);
+            replies.push(self.hello());
+            replies.extend(self.reports());
         }
         if registered.is_some() {
-            answers.push(self.heartbeat(talk));
+            replies.push(self.heartbeat(session));
             if self.state.borrow().finishes {
-                answers.extend(self.end_all()); // there was no leader when the order to finish came
+                replies.extend(self.end_all()); // there was no leader when the order to finish came
             }
         }
-        answers
+        replies
     }
 
-    fn take_lease(&self, talk: &mut Talk, message: &Value) {
+    fn renew_lease(&self, session: &mut SessionState, message: &Value) {
         let sequence = message["sequence"].as_u64().unwrap_or_default();
-        while talk.beats.front().is_some_and(|(earlier, _)| *earlier < sequence) {
-            talk.beats.pop_front();
+        while session.pending_heartbeats.front().is_some_and(|(earlier, _)| *earlier < sequence) {
+            session.pending_heartbeats.pop_front();
         }
-        let Some((_, sent_at)) = talk.beats.pop_front_if(|(sent, _)| *sent == sequence) else { return };
+        let Some((_, sent_at)) = session.pending_heartbeats.pop_front_if(|(sent, _)| *sent == sequence) else { return };
         if let Some(lease) = message["lease_ms"].as_u64() {
             let until = Some(sent_at + Duration::from_millis(lease));
             let mut state = self.state.borrow_mut();
@@ -153,7 +153,7 @@ impl Stub {
         let guarded = message["effects"] == "guarded";
         if state.running.insert(attempt.to_string(), guarded).is_none() {
             let instance = format!("{}/{}/{}", attempt["graph"], attempt["node"], attempt["index"]);
-            *self.notes.lock().starts.entry(instance).or_default() += 1;
+            *self.observations.lock().starts.entry(instance).or_default() += 1;
         }
         let accept = json!({"type": "task.accept", "attempts": [attempt]});
         let finishes = state.finishes;
@@ -163,9 +163,9 @@ impl Stub {
     }
 
     /// Starts finishing attempts. Returns the results to send, if this session is with the leader.
-    pub(super) fn finish(&self, talk: &Talk) -> Vec<Value> {
+    pub(super) fn finish(&self, session: &SessionState) -> Vec<Value> {
         self.state.borrow_mut().finishes = true;
-        if talk.leads { self.end_all() } else { Vec::new() }
+        if session.leads { self.end_all() } else { Vec::new() }
     }
 
     fn end_all(&self) -> Vec<Value> {
@@ -180,16 +180,16 @@ impl Stub {
     }
 
     /// Records a violation if the lease expired during a guarded attempt, which a real forager would have killed.
-    fn watch_lease(&self) {
+    fn check_lease(&self) {
         let state = self.state.borrow();
         let is_over = state.lease_until.is_some_and(|until| until < Instant::now());
         if is_over && state.running.values().any(|guarded| *guarded) {
-            self.mishap("its lease is over");
+            self.record_violation("its lease is over");
         }
     }
 
-    fn mishap(&self, what: &str) {
-        self.notes.lock().mishaps.push(format!("stub-{}: {what}", self.which));
+    fn record_violation(&self, what: &str) {
+        self.observations.lock().violations.push(format!("stub-{}: {what}", self.id));
     }
 }
 

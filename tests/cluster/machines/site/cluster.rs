@@ -7,33 +7,33 @@ use anyhow::{Context, ensure};
 use serde_json::Value;
 
 use super::https::Https;
-use super::{QUEENS, SOON, Site};
+use super::{QUEENS, SHORT_TIMEOUT, Site};
 
 impl Site {
     /// Sends a request to a queen's HTTP API from that queen's host.
-    pub(crate) fn ask(
+    pub(crate) fn request(
         &self,
         queen: &str,
-        ask: impl Fn(&Https) -> anyhow::Result<Answer> + Sync,
+        send: impl Fn(&Https) -> anyhow::Result<Answer> + Sync,
     ) -> anyhow::Result<Answer> {
         let http = Https::of(&self.scratch.path("workstation/colony"))?;
-        self.hosts.inside(queen, || ask(&http))
+        self.hosts.inside(queen, || send(&http))
     }
 
     /// The JSON response to a GET request, which must succeed.
     pub(crate) fn json(&self, queen: &str, path: &str) -> anyhow::Result<Value> {
-        self.ask(queen, |http| http.get(path))?.ok()
+        self.request(queen, |http| http.get(path))?.ok()
     }
 
     /// Whether a queen reports that it is the leader.
     pub(crate) fn leads(&self, queen: &str) -> anyhow::Result<bool> {
-        let metrics = self.ask(queen, |http| http.get("/metrics"))?.body;
+        let metrics = self.request(queen, |http| http.get("/metrics"))?.body;
         Ok(metrics.lines().any(|line| line == "antfarm_is_leader 1"))
     }
 
     /// Waits until a queen reports that it is not the leader.
-    pub(crate) fn steps_down(&self, queen: &str) {
-        wait_until(&format!("{queen} to step down"), SOON, || {
+    pub(crate) fn wait_for_step_down(&self, queen: &str) {
+        wait_until(&format!("{queen} to step down"), SHORT_TIMEOUT, || {
             ensure!(!self.leads(queen)?, "it is the leader");
             Ok(())
         });
@@ -41,7 +41,7 @@ impl Site {
 
     /// Waits until one of these queens leads.
     pub(crate) fn leader_among(&self, queens: &[&'static str]) -> &'static str {
-        wait_until(&format!("one of {queens:?} to lead"), SOON, || {
+        wait_until(&format!("one of {queens:?} to lead"), SHORT_TIMEOUT, || {
             let leads = queens.iter().copied().find(|queen| self.leads(queen).unwrap_or_default());
             leads.context("none of them does")
         })
@@ -62,13 +62,13 @@ impl Site {
 
     /// Submits a graph to a queen, and asserts that it was accepted.
     pub(crate) fn submit(&self, queen: &str, graph: &Value) {
-        wait_until("the graph to be accepted", SOON, || {
-            self.ask(queen, |http| http.post("/v1/graphs", &graph.to_string()))?.ok()
+        wait_until("the graph to be accepted", SHORT_TIMEOUT, || {
+            self.request(queen, |http| http.post("/v1/graphs", &graph.to_string()))?.ok()
         });
     }
 
     /// Waits until `queen` reports that a graph has succeeded.
-    pub(crate) fn succeeds(&self, queen: &str, graph: &str, within: Duration) {
+    pub(crate) fn wait_for_success(&self, queen: &str, graph: &str, within: Duration) {
         let graph = wait_until(&format!("the end of graph {graph}"), within, || {
             let graph = self.json(queen, &format!("/v1/graphs/{graph}"))?;
             ensure!(!graph["finished_at"].is_null(), "it is {graph}");
@@ -78,8 +78,8 @@ impl Site {
     }
 
     /// Asserts that all queens converge: equal digests at equal applied indexes.
-    pub(crate) fn agrees(&self) {
-        wait_until("equal digests of all queens", SOON, || {
+    pub(crate) fn wait_for_convergence(&self) {
+        wait_until("equal digests of all queens", SHORT_TIMEOUT, || {
             let position = |queen| {
                 let status = self.json(queen, "/v1/cluster?consistency=stale")?;
                 anyhow::Ok((status["applied_index"].clone(), status["state_digest"].clone()))

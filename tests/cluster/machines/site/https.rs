@@ -13,7 +13,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 /// The queen's HTTP address, as seen from inside its host's network namespace.
 const ADDRESS: &str = "127.0.0.1:7101";
 
-const RESPONSE_WITHIN: Duration = Duration::from_secs(30);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(crate) struct Https {
     net: Net,
@@ -51,7 +51,7 @@ impl Https {
             stream.read_to_string(&mut response).await.map(|_| response)
         };
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let response = runtime.block_on(async { tokio::time::timeout(RESPONSE_WITHIN, exchange).await })??;
+        let response = runtime.block_on(async { tokio::time::timeout(RESPONSE_TIMEOUT, exchange).await })??;
         let (head, body) = response.split_once("\r\n\r\n").context("the response has no head")?;
         let status = head.split(' ').nth(1).context("the response has no status")?.parse()?;
         let headers = head.lines().filter_map(|line| line.split_once(": "));

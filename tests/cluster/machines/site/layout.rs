@@ -10,13 +10,13 @@ use antfarm_testkit::{Hosts, Scratch, binary};
 use super::{HOSTS, WORKSTATION};
 
 /// A host's private directories. The rest of the file system is this machine's, with an overlay on `/usr`.
-pub(super) const OWN_FOLDERS: [&str; 5] = ["etc", "usr/local/bin", "var/lib", "var/log", "var/tmp"];
+pub(super) const PRIVATE_FOLDERS: [&str; 5] = ["etc", "usr/local/bin", "var/lib", "var/log", "var/tmp"];
 
 /// The directory that all hosts share, like a network file system. It holds the ledger.
 pub(super) const SHARED_FOLDER: &str = "srv";
 
 /// The entries of `/etc` that are copied to each host.
-const OF_ETC: [&str; 5] = ["passwd", "group", "login.defs", "nsswitch.conf", "alternatives"];
+const ETC_ENTRIES: [&str; 5] = ["passwd", "group", "login.defs", "nsswitch.conf", "alternatives"];
 
 /// Creates the directories of all hosts and the workstation, and the stand-in programs.
 pub(super) fn lay_out(scratch: &Scratch, hosts: &Hosts) {
@@ -30,7 +30,7 @@ pub(super) fn lay_out(scratch: &Scratch, hosts: &Hosts) {
     };
     for host in HOSTS {
         let root = scratch.path(&hosts.address(host).to_string());
-        for own in OWN_FOLDERS {
+        for own in PRIVATE_FOLDERS {
             folder(&root.join(own));
         }
         symlink(&root, scratch.path(host)).expect("a link can be made");
@@ -39,9 +39,9 @@ pub(super) fn lay_out(scratch: &Scratch, hosts: &Hosts) {
         folder(&etc.join("systemd/system"));
         folder(&etc.join("profile.d"));
         std::fs::write(etc.join("profile"), include_str!("profile")).expect("a temporary folder can be written");
-        let of_etc = OF_ETC.map(|name| format!("/etc/{name}"));
+        let entries = ETC_ENTRIES.map(|name| format!("/etc/{name}"));
         let mut copy = Command::new("cp");
-        copy.args(["--archive", "--dereference"]).args(of_etc).arg(&etc).stderr(Stdio::null());
+        copy.args(["--archive", "--dereference"]).args(entries).arg(&etc).stderr(Stdio::null());
         copy.status().expect("cp can be run"); // not every system has all of them
         program(&root.join("usr/local/bin/systemctl"), include_str!("systemctl.sh"));
     }

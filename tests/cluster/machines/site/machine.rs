@@ -5,11 +5,11 @@ use std::process::{Child, Stdio};
 
 use antfarm_testkit::{Hosts, Scratch, child_processes};
 
-use super::layout::OWN_FOLDERS;
+use super::layout::PRIVATE_FOLDERS;
 
 /// A running host. The host stops when its init process exits.
 pub(super) struct Machine {
-    first: Child,
+    init: Child,
 }
 
 impl Machine {
@@ -19,21 +19,21 @@ impl Machine {
         let mut command = hosts.command(name, "unshare");
         command.args(["--mount", "--uts", "--pid", "--fork", "--kill-child", "--mount-proc", "sh", "-eu", "-c"]);
         command.args([include_str!("boot.sh"), "boot", name]).arg(scratch.folder());
-        command.arg(scratch.path(&hosts.address(name).to_string())).args(OWN_FOLDERS);
-        let mut first = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("unshare can be run");
+        command.arg(scratch.path(&hosts.address(name).to_string())).args(PRIVATE_FOLDERS);
+        let mut init = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("unshare can be run");
         let mut up = String::new();
-        let output = first.stdout.take().expect("it is a pipe");
+        let output = init.stdout.take().expect("it is a pipe");
         BufReader::new(output).read_line(&mut up).expect("a pipe can be read");
         assert_eq!(up, "up\n", "{name} does not come up; what it said stands above");
-        let (pid, _) = child_processes(first.id().cast_signed()).swap_remove(0);
+        let (pid, _) = child_processes(init.id().cast_signed()).swap_remove(0);
         scratch.write(&format!("{name}/pid"), &pid.to_string());
-        Self { first }
+        Self { init }
     }
 }
 
 impl Drop for Machine {
     fn drop(&mut self) {
-        let _ = self.first.kill(); // killing init ends every process on the host
-        let _ = self.first.wait();
+        let _ = self.init.kill(); // killing init ends every process on the host
+        let _ = self.init.wait();
     }
 }

@@ -8,7 +8,7 @@ use anyhow::ensure;
 use serde_json::{Value, json};
 
 use super::{SHORT_LEASE, config, get, offline, path};
-use crate::support::given::{GRAPH_WITHIN, SOON};
+use crate::support::fixtures::{GRAPH_TIMEOUT, SHORT_TIMEOUT};
 
 /// A script whose input is `"DIR/NAME"`. It appends to `DIR/NAME.began`, waits for `DIR/NAME.go`, appends to
 /// `DIR/NAME.ended` and prints 7.
@@ -41,7 +41,7 @@ fn count(cluster: &Cluster, file: &str) -> usize {
 }
 
 fn await_count(cluster: &Cluster, file: &str, lines: usize) {
-    wait_until(file, SOON, || {
+    wait_until(file, SHORT_TIMEOUT, || {
         ensure!(count(cluster, file) >= lines, "it has fewer than {lines} lines");
         Ok(())
     });
@@ -63,7 +63,7 @@ fn restore(cluster: &Cluster, options: &[&str]) -> Value {
 }
 
 fn await_review(cluster: &Cluster, is_ready: impl Fn(&Value) -> bool) -> Value {
-    wait_until("the review", SOON, || {
+    wait_until("the review", SHORT_TIMEOUT, || {
         let review = cluster.get("/v1/cluster/restore")?.ok()?;
         ensure!(is_ready(&review), "{review:#}");
         Ok(review)
@@ -72,7 +72,7 @@ fn await_review(cluster: &Cluster, is_ready: impl Fn(&Value) -> bool) -> Value {
 
 /// Waits until every queen reports these numbers of paused graphs and undecided instances.
 fn await_metrics(cluster: &Cluster, expected: [f64; 2]) {
-    wait_until("the metrics", SOON, || {
+    wait_until("the metrics", SHORT_TIMEOUT, || {
         for queen in cluster.queens() {
             let found =
                 ["paused_graphs", "undecided_instances"].map(|it| queen.metric(&format!("antfarm_restore_{it}")).ok());
@@ -123,7 +123,7 @@ fn a_report_for_one_item_does_not_decide_a_for_each_whose_list_is_not_in_the_bac
     assert_eq!(rows(&review["undecided"], &["reported"]), ["unknown"; 3]);
     assert_eq!(decide_all(&cluster, &["succeed", "g/pay[0]", "--reported", "unknown"]), ["g pay[0]"]);
     assert_eq!(decide_all(&cluster, &["retry", "g/pay", "--reported", "unknown", "--assume-ended"]).len(), 2);
-    cluster.wait_for_success("g", GRAPH_WITHIN);
+    cluster.wait_for_success("g", GRAPH_TIMEOUT);
     assert_eq!(["ann.ended", "bob.ended", "cy.ended"].map(|file| count(&cluster, file)), [1, 1, 1]);
 }
 
@@ -136,7 +136,7 @@ fn after_a_restore_reported_attempts_are_matched_to_for_each_items_by_their_argu
     let pay = json!({"tool": "pay", "for_each": {"$ref": "list"}, "args": {"$item": ""}});
     cluster.submit(&json!({"id": "g", "nodes": {"list": step(&cluster, "list", "items", &[]), "pay": pay}}));
     let await_state = |node: &str, state: &str| {
-        wait_until(state, SOON, || {
+        wait_until(state, SHORT_TIMEOUT, || {
             ensure!(cluster.get(&format!("/v1/graphs/g/nodes/{node}"))?.ok()?["state"] == state, "{node} differs");
             Ok(())
         });
@@ -193,7 +193,7 @@ fn results_lost_by_a_restore_are_reported_by_a_restarted_forager_and_decided_in_
     let _ = cluster.antfarm(&["graph", "pause", "held"]).exits(0);
     back_up(&cluster);
     allow(&cluster, &["paid", "paid-pay"]);
-    cluster.wait_for_success("paid", GRAPH_WITHIN);
+    cluster.wait_for_success("paid", GRAPH_TIMEOUT);
     present.kill_and_restart();
     fs::remove_file(path(&cluster, "paid.go")).expect("it exists");
     restore(&cluster, &[]);
@@ -220,7 +220,7 @@ fn results_lost_by_a_restore_are_reported_by_a_restarted_forager_and_decided_in_
     assert_eq!(get(&cluster, "/v1/graphs/paid/nodes/last")["state"], "waiting", "its dependency `a` runs again");
     allow(&cluster, &["paid", "unpaid", "unpaid-pay"]);
     for id in ["paid", "unpaid"] {
-        cluster.wait_for_success(id, GRAPH_WITHIN);
+        cluster.wait_for_success(id, GRAPH_TIMEOUT);
         assert_eq!(count(&cluster, &format!("{id}-pay.began")), 1);
         assert_eq!(get(&cluster, &format!("/v1/graphs/{id}/nodes/last/result")), 7);
     }
@@ -240,7 +240,7 @@ fn waiving_a_deadline_that_passed_during_a_restore_pause_starts_no_undo_step() {
         assert!(cluster.antfarm(&["graph", "resume", graphs]).exits(4).stderr.contains("--deadlines waive"));
     }
     let _ = cluster.antfarm(&["graph", "resume", "--restored", "--deadlines", "waive"]).exits(0);
-    cluster.wait_for_success("g", GRAPH_WITHIN);
+    cluster.wait_for_success("g", GRAPH_TIMEOUT);
     assert_eq!(count(&cluster, "undo.began"), 0);
 }
 
@@ -256,14 +256,14 @@ fn restore_prints_the_assumed_lease_ttl_which_a_forager_or_the_operator_can_corr
     back_up(&cluster);
     set_ttl("ttl = \"3s\"", "ttl = \"10m\"");
     cluster.queens().iter().for_each(|queen| queen.kill_and_restart());
-    wait_until("the longer lease", GRAPH_WITHIN, || {
+    wait_until("the longer lease", GRAPH_TIMEOUT, || {
         let settings = &cluster.get("/v1/cluster")?.ok()?["settings"];
         ensure!(settings["lease.ttl"] == "10m", "{settings}");
         Ok(())
     });
     allow(&cluster, &["lock"]);
     cluster.submit(&json!({"id": "before", "nodes": {"n": step(&cluster, "lock", "lock", &[])}}));
-    cluster.wait_for_success("before", GRAPH_WITHIN);
+    cluster.wait_for_success("before", GRAPH_TIMEOUT);
     set_ttl("ttl = \"10m\"", "ttl = \"3s\"");
 
     assert_eq!(restore(&cluster, &[])["previous_lease"], "3s");

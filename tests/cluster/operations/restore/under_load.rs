@@ -11,7 +11,7 @@ use anyhow::ensure;
 use serde_json::{Map, Value, json};
 
 use super::{get, offline, path, run_graph, wipe};
-use crate::support::given::{GRAPH_WITHIN, append, single};
+use crate::support::fixtures::{GRAPH_TIMEOUT, append, single};
 
 const GRAPHS: usize = 10;
 
@@ -33,7 +33,7 @@ fn large_cluster() -> (Cluster, usize) {
         let document =
             json!({"id": format!("large-{graph}"), "nodes": (0..nodes / GRAPHS).map(node).collect::<Map<_, _>>()});
         let file = cluster.scratch().write("large.json", &document.to_string()).display().to_string();
-        let _ = cluster.command(&["submit", &file, "--timeout", "60s"]).within(GRAPH_WITHIN).run().exits(0);
+        let _ = cluster.command(&["submit", &file, "--timeout", "60s"]).within(GRAPH_TIMEOUT).run().exits(0);
     }
     (cluster, nodes / GRAPHS * GRAPHS)
 }
@@ -82,7 +82,7 @@ impl Load {
     fn await_more(&self, more: usize) {
         let count = || self.writes.lock().expect("no panic").len();
         let goal = count() + more;
-        wait_until("more acknowledged writes", GRAPH_WITHIN, || {
+        wait_until("more acknowledged writes", GRAPH_TIMEOUT, || {
             ensure!(count() >= goal, "{} of {goal}", count());
             Ok(())
         });
@@ -124,7 +124,7 @@ fn long_check_backup_and_restore_succeed_under_load() {
         load.await_more(1_000);
         let began = Instant::now();
         let saved =
-            timed("backup", || cluster.command(&["cluster", "backup", &file, "--json"]).within(GRAPH_WITHIN).run());
+            timed("backup", || cluster.command(&["cluster", "backup", &file, "--json"]).within(GRAPH_TIMEOUT).run());
         let backup = began..Instant::now();
         println!("size: {} bytes for {nodes} open nodes", saved.exits(0).json()["bytes"]);
         load.await_more(200);

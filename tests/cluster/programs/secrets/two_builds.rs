@@ -25,7 +25,7 @@ fn start_forager(cluster: &Cluster, is_old: bool) {
 
 /// Waits for a graph's first attempt to succeed with a masked result, and returns whether it is flagged as masked.
 fn is_flagged(cluster: &Cluster, id: &str) -> bool {
-    cluster.wait_for_success(id, SOON);
+    cluster.wait_for_success(id, SHORT_TIMEOUT);
     let node = show(cluster, &format!("{id}/only"));
     assert!(node["attempts"] == 1 && node["result"] == "/srv/***/day.csv", "{node}");
     node["attempt_list"][0]["manner"] == "masked"

@@ -1,38 +1,38 @@
 //! Compiles a node's arguments to canonical JSON and records the offsets of their references.
 
-use crate::document::faults::Faults;
+use crate::document::errors::Errors;
 use crate::document::path::Path;
 use crate::document::place::Place;
 use crate::document::quote::quote;
 use crate::document::{Key, Tree, Value, json_string, literal};
 use crate::{Args, Placeholder, Reference, Variable, pointer};
 
-use super::reference::Reader;
+use super::reference::Resolver;
 
 const REFERENCE_KEY: &str = "$ref";
 
 /// A special key such as `$item`, the variable that it denotes, and whether the current node may use that variable.
-pub(super) type Special = (&'static str, Variable, bool);
+pub(super) type SpecialKey = (&'static str, Variable, bool);
 
 /// Writes the arguments of one node.
 pub(super) struct ArgsCompiler<'c, 't, 'p> {
     json: String,
     references: Vec<Reference>,
     placeholders: Vec<Placeholder>,
-    specials: &'c [Special],
-    reader: Reader<'c, 't, 'p>,
-    faults: &'c mut Faults,
+    specials: &'c [SpecialKey],
+    resolver: Resolver<'c, 't, 'p>,
+    errors: &'c mut Errors,
 }
 
 impl<'c, 't, 'p> ArgsCompiler<'c, 't, 'p> {
     pub(super) fn compile(
         place: Place<'_, '_>,
-        reader: Reader<'c, 't, 'p>,
-        specials: &'c [Special],
-        faults: &'c mut Faults,
+        resolver: Resolver<'c, 't, 'p>,
+        specials: &'c [SpecialKey],
+        errors: &'c mut Errors,
     ) -> (Args, Vec<Placeholder>) {
         let mut compiler =
-            Self { json: String::new(), references: Vec::new(), placeholders: Vec::new(), specials, reader, faults };
+            Self { json: String::new(), references: Vec::new(), placeholders: Vec::new(), specials, resolver, errors };
         compiler.value(place);
         (Args { json: compiler.json.into(), references: compiler.references }, compiler.placeholders)
     }
@@ -80,7 +80,7 @@ impl<'c, 't, 'p> ArgsCompiler<'c, 't, 'p> {
             if let Some((name, _)) = key.text.split_once(':').filter(|_| tree.value == Value::Null)
                 && self.specials.iter().any(|(special, ..)| *special == name)
             {
-                self.faults.add(path, key.position, || format!("a space is missing after \"{name}:\""));
+                self.errors.add(path, key.position, || format!("a space is missing after \"{name}:\""));
             }
             json_string::write(&mut self.json, &key.text);
             self.json.push(':');
@@ -92,27 +92,27 @@ impl<'c, 't, 'p> ArgsCompiler<'c, 't, 'p> {
     /// Writes the `null` that stands for `{"$item": "…"}` or `{"$failures": "…"}`.
     fn placeholder(
         &mut self,
-        (name, variable, exists): Special,
+        (name, variable, exists): SpecialKey,
         entries: &[(Key<'_>, Tree<'_>)],
         place: Place<'_, '_>,
     ) {
         let at = u32::try_from(self.json.len()).unwrap_or(u32::MAX);
         self.json.push_str(Reference::PLACEHOLDER);
         let [(_, tree)] = entries else {
-            return place.fault(self.faults, || format!("a map with {name} must have no other key"));
+            return place.report(self.errors, || format!("a map with {name} must have no other key"));
         };
         let target = Place { tree, path: &Path::Key(place.path, name) };
         match &tree.value {
-            _ if !exists => target.fault(self.faults, || match variable {
+            _ if !exists => target.report(self.errors, || match variable {
                 Variable::Item => format!("{name} needs for_each in the same node"),
                 Variable::Failures => format!("{name} needs when: failure or when: always in the same node"),
             }),
             Value::String(text) => match pointer::check(text) {
                 Ok(()) => self.placeholders.push(Placeholder { at, variable, pointer: text.as_ref().into() }),
-                Err(why) => target.fault(self.faults, || format!("{}: {why}", quote(text))),
+                Err(why) => target.report(self.errors, || format!("{}: {why}", quote(text))),
             },
             Value::Null | Value::Bool(_) | Value::Number(_) | Value::List(_) | Value::Map(_) => {
-                target.wrong_type(self.faults, "\"\" for the whole value, or a JSON pointer such as /name");
+                target.wrong_type(self.errors, "\"\" for the whole value, or a JSON pointer such as /name");
             }
         }
     }
@@ -122,7 +122,7 @@ impl<'c, 't, 'p> ArgsCompiler<'c, 't, 'p> {
         let at = self.json.len();
         self.json.push_str(Reference::PLACEHOLDER);
         if keys > 1 {
-            place.fault(self.faults, || {
+            place.report(self.errors, || {
                 format!(
                     "a reference must have no key other than {REFERENCE_KEY}; move the others out of it; {}",
                     literal::HINT
@@ -131,15 +131,15 @@ impl<'c, 't, 'p> ArgsCompiler<'c, 't, 'p> {
         }
         let path = Path::Key(place.path, REFERENCE_KEY);
         let target = Place { tree: target, path: &path };
-        let Some(text) = target.text(self.faults) else { return };
+        let Some(text) = target.text(self.errors) else { return };
         // A `$ref` to a fragment or URL is probably JSON Schema or OpenAPI data, so the error explains how to escape
         // it.
         if text.starts_with('#') || text.split('#').next().is_some_and(|name| name.contains(['/', ':'])) {
-            return target.fault(self.faults, || {
+            return target.report(self.errors, || {
                 format!("{} is not a reference such as fetch#/rows; {}", quote(text), literal::HINT)
             });
         }
-        let Some((of, pointer)) = self.reader.reference(target, text, self.faults) else { return };
+        let Some((of, pointer)) = self.resolver.reference(target, text, self.errors) else { return };
         // Saturating is safe: a node with more than 4 GiB of arguments is refused as too large anyway.
         let at = u32::try_from(at).unwrap_or(u32::MAX);
         self.references.push(Reference { at, of, pointer });

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::args::ArgsCompiler;
-use super::reference::Reader;
-use crate::document::faults::Faults;
+use super::reference::Resolver;
+use crate::document::errors::Errors;
 use crate::document::path::Path;
 use crate::document::place::{Place, parsed};
 use crate::document::quote::quote;
@@ -23,14 +23,14 @@ pub(super) enum Moment {
 }
 
 impl Moment {
-    pub(super) fn read(place: Place<'_, '_>, faults: &mut Faults) -> Option<Self> {
+    pub(super) fn read(place: Place<'_, '_>, errors: &mut Errors) -> Option<Self> {
         const EXPECTED: &str = "a time such as 2026-12-01T06:00:00Z, or a duration such as 2h";
         let (Value::String(text) | Value::Number(text)) = &place.tree.value else {
-            place.wrong_type(faults, EXPECTED);
+            place.wrong_type(errors, EXPECTED);
             return None;
         };
         if text.contains(':') && text.trim().chars().all(|c| c.is_ascii_digit() || matches!(c, ':' | '.')) {
-            place.fault(faults, || format!("{} could be a time of day or a duration; write {EXPECTED}", quote(text)));
+            place.report(errors, || format!("{} could be a time of day or a duration; write {EXPECTED}", quote(text)));
             return None;
         }
         if let Ok(moment) = text.parse().map(Self::At).or_else(|_| text.parse().map(Self::After)) {
@@ -39,10 +39,10 @@ impl Moment {
         // The text is neither a time nor a duration. Report the parse error for whichever it resembles.
         match text.trim_start().split_once(|c: char| !c.is_ascii_digit()) {
             Some(("", _)) if !text.contains(':') => {
-                place.fault(faults, || format!("must be {EXPECTED}, not {}", quote(text)));
+                place.report(errors, || format!("must be {EXPECTED}, not {}", quote(text)));
             }
-            _ if text.contains(['-', '/', ':']) => drop(parsed::<WallTime>(place, faults)),
-            _ => drop(parsed::<Span>(place, faults)),
+            _ if text.contains(['-', '/', ':']) => drop(parsed::<WallTime>(place, errors)),
+            _ => drop(parsed::<Span>(place, errors)),
         }
         None
     }
@@ -57,44 +57,44 @@ impl Moment {
     }
 
     /// Reads `not_before`, which must be earlier than the deadline.
-    pub(super) fn read_before(place: Place<'_, '_>, deadline: Option<Self>, faults: &mut Faults) -> Option<Self> {
-        let start = Self::read(place, faults)?;
+    pub(super) fn read_before(place: Place<'_, '_>, deadline: Option<Self>, errors: &mut Errors) -> Option<Self> {
+        let start = Self::read(place, errors)?;
         let too_late = match (start, deadline) {
             (Self::At(start), Some(Self::At(deadline))) if start >= deadline => deadline.to_string(),
             (Self::After(start), Some(Self::After(deadline))) if start >= deadline => deadline.to_string(),
             _ => return Some(start),
         };
-        place.fault(faults, || format!("is not before the deadline, {too_late}, so the node could never run"));
+        place.report(errors, || format!("is not before the deadline, {too_late}, so the node could never run"));
         None
     }
 }
 
-pub(super) fn for_each(place: Place<'_, '_>, reader: Reader<'_, '_, '_>, faults: &mut Faults) -> Option<ForEach> {
+pub(super) fn for_each(place: Place<'_, '_>, resolver: Resolver<'_, '_, '_>, errors: &mut Errors) -> Option<ForEach> {
     match &place.tree.value {
         Value::List(trees) => {
             let item = |(index, tree)| {
                 let place = Place { tree, path: &Path::Index(place.path, index) };
-                let (item, _) = ArgsCompiler::compile(place, reader, &[], faults);
+                let (item, _) = ArgsCompiler::compile(place, resolver, &[], errors);
                 if !item.references.is_empty() {
-                    place.fault(faults, || "an item of a literal list cannot contain $ref; put it in args".to_owned());
+                    place.report(errors, || "an item of a literal list cannot contain $ref; put it in args".to_owned());
                 }
                 item.json
             };
             let items: Vec<Arc<str>> = trees.iter().enumerate().map(item).collect();
             let bytes: usize = items.iter().map(|item| item.len() + 1).sum();
             if bytes > MAX_LIST_BYTES {
-                place.fault(faults, || format!("has {bytes} bytes; a literal list has at most {MAX_LIST_BYTES}"));
+                place.report(errors, || format!("has {bytes} bytes; a literal list has at most {MAX_LIST_BYTES}"));
             }
             Some(ForEach::List(items))
         }
         Value::Map(entries)
             if entries.iter().any(|(key, _)| key.text == "$ref") && literal::content(place.tree).is_none() =>
         {
-            let reference = ArgsCompiler::compile(place, reader, &[], faults).0.references.pop()?;
+            let reference = ArgsCompiler::compile(place, resolver, &[], errors).0.references.pop()?;
             Some(ForEach::Result { of: reference.of, pointer: reference.pointer.unwrap_or_default() })
         }
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Map(_) => {
-            place.wrong_type(faults, "a list, or a reference to one such as {$ref: files}");
+            place.wrong_type(errors, "a list, or a reference to one such as {$ref: files}");
             None
         }
     }

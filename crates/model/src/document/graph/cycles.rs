@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use super::declared::Declarations;
-use crate::document::faults::Faults;
+use crate::document::errors::Errors;
 use crate::document::quote::quote;
 use crate::{Name, NodeDefinition};
 
@@ -11,11 +11,11 @@ use crate::{Name, NodeDefinition};
 const NAMED_NODES: usize = 10;
 
 /// Reports an error for every strongly connected component of more than one node.
-pub(super) fn check(nodes: &[NodeDefinition], declared: &Declarations<'_, '_>, faults: &mut Faults) {
+pub(super) fn check(nodes: &[NodeDefinition], declared: &Declarations<'_, '_>, errors: &mut Errors) {
     for component in components(nodes) {
         let position = declared.nodes[component[0]].position;
         declared.with_path(component[0], |path| {
-            faults.add(path, position, || describe(&cycle(nodes, &component), declared));
+            errors.add(path, position, || describe(&cycle(nodes, &component), declared));
         });
     }
 }
@@ -28,11 +28,11 @@ fn dependencies(node: &NodeDefinition) -> impl Iterator<Item = usize> {
 
 /// A node that the search has reached.
 #[derive(Clone, Copy)]
-struct Reached {
+struct Visited {
     /// Tarjan's low-link: the earliest visited node that is known to be reachable from this one.
     low: usize,
     /// Whether the node is still on Tarjan's stack, with no component assigned yet.
-    is_open: bool,
+    on_stack: bool,
 }
 
 /// The strongly connected components of more than one node, each in submission order.
@@ -40,15 +40,15 @@ struct Reached {
 /// Uses Tarjan's algorithm ("Depth-first search and linear graph algorithms", 1972) with an explicit stack.
 fn components(nodes: &[NodeDefinition]) -> Vec<Vec<usize>> {
     let mut found = Vec::new();
-    let mut reached: Vec<Option<Reached>> = vec![None; nodes.len()];
+    let mut visited: Vec<Option<Visited>> = vec![None; nodes.len()];
     let mut arrivals = 0;
     let mut open = Vec::new();
     let mut path = Vec::new();
     for root in 0..nodes.len() {
-        let mut next = reached[root].is_none().then_some(root);
+        let mut next = visited[root].is_none().then_some(root);
         loop {
             if let Some(node) = next.take() {
-                reached[node] = Some(Reached { low: arrivals, is_open: true });
+                visited[node] = Some(Visited { low: arrivals, on_stack: true });
                 open.push(node);
                 path.push((node, arrivals, dependencies(&nodes[node])));
                 arrivals += 1;
@@ -56,23 +56,23 @@ fn components(nodes: &[NodeDefinition]) -> Vec<Vec<usize>> {
             let Some((node, arrival, rest)) = path.last_mut() else { break };
             let (node, arrival) = (*node, *arrival);
             if let Some(dependency) = rest.next() {
-                match reached[dependency] {
+                match visited[dependency] {
                     None => next = Some(dependency),
-                    Some(other) if other.is_open => lower(&mut reached[node], other.low),
+                    Some(other) if other.on_stack => lower(&mut visited[node], other.low),
                     Some(_) => {}
                 }
                 continue;
             }
             path.pop();
-            let low = reached[node].map_or(arrival, |this| this.low);
+            let low = visited[node].map_or(arrival, |this| this.low);
             if let Some((parent, ..)) = path.last() {
-                lower(&mut reached[*parent], low);
+                lower(&mut visited[*parent], low);
             }
             if low == arrival {
                 let begin = open.iter().rposition(|other| *other == node).expect("an open node is in the list");
                 let mut component = open.split_off(begin);
                 for node in &component {
-                    reached[*node] = Some(Reached { low, is_open: false });
+                    visited[*node] = Some(Visited { low, on_stack: false });
                 }
                 if component.len() > 1 {
                     component.sort_unstable();
@@ -84,9 +84,9 @@ fn components(nodes: &[NodeDefinition]) -> Vec<Vec<usize>> {
     found
 }
 
-fn lower(reached: &mut Option<Reached>, low: usize) {
-    if let Some(reached) = reached {
-        reached.low = reached.low.min(low);
+fn lower(visited: &mut Option<Visited>, low: usize) {
+    if let Some(visited) = visited {
+        visited.low = visited.low.min(low);
     }
 }
 

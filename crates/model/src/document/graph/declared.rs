@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::document::faults::Faults;
+use crate::document::errors::Errors;
 use crate::document::path::Path;
 use crate::document::place::Place;
 use crate::document::{Position, Tree, Value, suggestion};
@@ -34,7 +34,7 @@ pub(super) enum Size {
     /// An array of this many instances.
     Array(u32),
     /// An array whose count is invalid.
-    Unclear,
+    Invalid,
     /// The node has `for_each` with a reference, or with an empty list.
     Dynamic,
 }
@@ -50,23 +50,23 @@ pub(super) struct Declarations<'t, 'p> {
 
 impl<'t, 'p> Declarations<'t, 'p> {
     /// Reads `nodes`: a map from name to node, or a list of nodes with `id`.
-    pub(super) fn read(place: Place<'t, 'p>, limits: &Limits, faults: &mut Faults) -> Option<Self> {
+    pub(super) fn read(place: Place<'t, 'p>, limits: &Limits, errors: &mut Errors) -> Option<Self> {
         let (count, is_list) = match &place.tree.value {
             Value::Map(entries) => (entries.len(), false),
             Value::List(items) => (items.len(), true),
             Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {
-                place.wrong_type(faults, "a map from name to node, or a list of nodes with id");
+                place.wrong_type(errors, "a map from name to node, or a list of nodes with id");
                 return None;
             }
         };
         let limit = limits.nodes;
         if count == 0 {
-            place.fault(faults, || "a graph has at least one node".to_owned());
+            place.report(errors, || "a graph has at least one node".to_owned());
         }
         if count > limit as usize {
             let message =
                 || format!("has {count} nodes; a graph has at most {limit}. Use array nodes, or split the graph");
-            place.fault(faults, message);
+            place.report(errors, message);
             return None;
         }
         let mut declared =
@@ -74,17 +74,17 @@ impl<'t, 'p> Declarations<'t, 'p> {
         match &place.tree.value {
             Value::Map(entries) => {
                 for (key, tree) in entries {
-                    declared.add(Some(&key.text), key.position, tree, limits, faults);
+                    declared.add(Some(&key.text), key.position, tree, limits, errors);
                 }
             }
             Value::List(items) => {
                 for tree in items {
-                    declared.add_item(tree, limits, faults);
+                    declared.add_item(tree, limits, errors);
                 }
             }
             Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
         }
-        declared.check_instances(place, limits, faults);
+        declared.check_instances(place, limits, errors);
         Some(declared)
     }
 
@@ -118,25 +118,25 @@ impl<'t, 'p> Declarations<'t, 'p> {
     /// The "did you mean" suffix for an error about an unknown name. May be empty.
     pub(super) fn suggestion(&self, name: &str) -> String {
         let few = self.nodes.len() <= SUGGESTION_NODES;
-        if few { suggestion::ending(name, self.by_name.keys().copied()) } else { String::new() }
+        if few { suggestion::did_you_mean(name, self.by_name.keys().copied()) } else { String::new() }
     }
 
-    fn add_item(&mut self, tree: &'t Tree<'t>, limits: &Limits, faults: &mut Faults) {
+    fn add_item(&mut self, tree: &'t Tree<'t>, limits: &Limits, errors: &mut Errors) {
         let path = Path::Index(self.path, self.nodes.len());
         let id = match &tree.value {
             Value::Map(entries) => entries.iter().find(|(key, _)| key.text == "id"),
             // No error here: compiling the node later reports that it is not a map.
             Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::List(_) => {
-                return self.add(None, tree.position, tree, limits, faults);
+                return self.add(None, tree.position, tree, limits, errors);
             }
         };
         if let Some((_, id)) = id {
             let path = Path::Key(&path, "id");
-            let text = Place { tree: id, path: &path }.text(faults);
-            self.add(text, id.position, tree, limits, faults);
+            let text = Place { tree: id, path: &path }.text(errors);
+            self.add(text, id.position, tree, limits, errors);
         } else {
-            faults.add(&path, tree.position, || "has no id, which is required for a node in a list".to_owned());
-            self.add(None, tree.position, tree, limits, faults);
+            errors.add(&path, tree.position, || "has no id, which is required for a node in a list".to_owned());
+            self.add(None, tree.position, tree, limits, errors);
         }
     }
 
@@ -147,18 +147,18 @@ impl<'t, 'p> Declarations<'t, 'p> {
         position: Position,
         tree: &'t Tree<'t>,
         limits: &Limits,
-        faults: &mut Faults,
+        errors: &mut Errors,
     ) {
         let number = self.nodes.len();
         self.nodes.push(Declared { name, position, tree, size: Size::Plain });
-        self.nodes[number].size = self.with_path(number, |path| size(Place { tree, path }, limits, faults));
+        self.nodes[number].size = self.with_path(number, |path| size(Place { tree, path }, limits, errors));
         let Some(name) = name else { return };
         let node = self.number(number);
         let earlier = self.by_name.get(name).copied();
         match earlier {
             Some(earlier) => self.with_path(number, |path| {
                 let message = || format!("the id {} is already used by nodes[{earlier}]", quote(name));
-                faults.add(&Path::Key(path, "id"), position, message);
+                errors.add(&Path::Key(path, "id"), position, message);
             }),
             None => {
                 self.by_name.insert(name, node);
@@ -166,37 +166,37 @@ impl<'t, 'p> Declarations<'t, 'p> {
         }
     }
 
-    fn check_instances(&self, place: Place<'_, '_>, limits: &Limits, faults: &mut Faults) {
+    fn check_instances(&self, place: Place<'_, '_>, limits: &Limits, errors: &mut Errors) {
         let count = |node: &Declared<'_>| match node.size {
             Size::Array(count) => u64::from(count),
-            Size::Plain | Size::Unclear | Size::Dynamic => 1,
+            Size::Plain | Size::Invalid | Size::Dynamic => 1,
         };
         let (sum, limit) = (self.nodes.iter().map(count).sum::<u64>(), limits.instances());
         if sum > limit {
-            place.fault(faults, || format!("have {sum} instances in all; a graph has at most {limit}"));
+            place.report(errors, || format!("have {sum} instances in all; a graph has at most {limit}"));
         }
     }
 }
 
 /// Reads `array` of a node, or the length of its `for_each`.
-fn size(node: Place<'_, '_>, limits: &Limits, faults: &mut Faults) -> Size {
+fn size(node: Place<'_, '_>, limits: &Limits, errors: &mut Errors) -> Size {
     let Value::Map(entries) = &node.tree.value else { return Size::Plain };
     let field = |name| entries.iter().find(|(key, _)| key.text == name).map(|(_, tree)| tree);
     let tree = match (field("array"), field("for_each").map(|list| &list.value)) {
         (None, None) => return Size::Plain,
         (None, Some(Value::List(items))) if !items.is_empty() => {
-            return u32::try_from(items.len()).map_or(Size::Unclear, Size::Array);
+            return u32::try_from(items.len()).map_or(Size::Invalid, Size::Array);
         }
         (None, Some(_)) => return Size::Dynamic,
         (Some(_), Some(_)) => {
-            node.fault(faults, || "a node has either array or for_each, not both".to_owned());
-            return Size::Unclear;
+            node.report(errors, || "a node has either array or for_each, not both".to_owned());
+            return Size::Invalid;
         }
         (Some(tree), None) => tree,
     };
     let most = u32::try_from(limits.instances()).unwrap_or(u32::MAX);
     let path = Path::Key(node.path, "array");
-    let count = Fields::read(Place { tree, path: &path }, &["count"], faults)
-        .and_then(|fields| fields.required("count", faults, |place, faults| place.whole_number(1..=most, faults)));
-    count.map_or(Size::Unclear, Size::Array)
+    let count = Fields::read(Place { tree, path: &path }, &["count"], errors)
+        .and_then(|fields| fields.required("count", errors, |place, errors| place.whole_number(1..=most, errors)));
+    count.map_or(Size::Invalid, Size::Array)
 }

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use super::args::ArgsCompiler;
 use super::control::{self, Moment};
 use super::declared::{Declarations, Declared, Size};
-use super::reference::Reader;
+use super::reference::Resolver;
 use super::run::Run;
 use super::{Defaults, requires, retries, timeout};
 use crate::document::Value;
-use crate::document::faults::Faults;
+use crate::document::errors::Errors;
 use crate::document::fields::Fields;
 use crate::document::path::Path;
 use crate::document::place::{Place, parsed};
@@ -45,11 +45,11 @@ pub(super) struct Compiler<'c, 't, 'p> {
     declared: &'c Declarations<'t, 'p>,
     defaults: Defaults,
     node_bytes: usize,
-    faults: &'c mut Faults,
+    errors: &'c mut Errors,
     /// A cache of validated tool and forager names, which many nodes share.
     names: BTreeMap<&'t str, Name>,
     no_args: Arc<str>,
-    stand_in: Name,
+    dummy_name: Name,
     /// The distinct values of `requires`; many nodes share them.
     label_sets: BTreeSet<Arc<Labels>>,
     /// The variables that this graph can use. Without `for_each`, `$item` is plain data, as is `$failures` without
@@ -62,16 +62,16 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
         declared: &'c Declarations<'t, 'p>,
         defaults: Defaults,
         limits: &Limits,
-        faults: &'c mut Faults,
+        errors: &'c mut Errors,
     ) -> Self {
         Self {
             declared,
             defaults,
             node_bytes: limits.entry_bytes as usize / NODES_PER_ENTRY,
-            faults,
+            errors,
             names: BTreeMap::new(),
             no_args: "{}".into(),
-            stand_in: Name::new("stand-in").expect("a valid name"),
+            dummy_name: Name::new("stand-in").expect("a valid name"),
             label_sets: BTreeSet::new(),
             variables: [("for_each", ("$item", Variable::Item)), ("when", ("$failures", Variable::Failures))]
                 .into_iter()
@@ -84,18 +84,18 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
     pub(super) fn nodes(mut self) -> Option<Vec<NodeDefinition>> {
         let declared = self.declared;
         // An invalid node can be two bytes of text, far less than a `NodeDefinition`, so preallocate only for valid input.
-        let is_sound =
-            self.faults.is_empty() && declared.nodes.iter().all(|node| matches!(node.tree.value, Value::Map(_)));
-        let mut nodes = Vec::with_capacity(if is_sound { declared.nodes.len() } else { 0 });
+        let is_valid =
+            self.errors.is_empty() && declared.nodes.iter().all(|node| matches!(node.tree.value, Value::Map(_)));
+        let mut nodes = Vec::with_capacity(if is_valid { declared.nodes.len() } else { 0 });
         for number in 0..declared.nodes.len() {
             let node = declared.with_path(number, |path| self.node(number, path));
-            if self.faults.is_full() {
+            if self.errors.is_full() {
                 nodes = Vec::new();
             } else {
                 nodes.push(node);
             }
         }
-        (!self.faults.is_full()).then_some(nodes)
+        (!self.errors.is_full()).then_some(nodes)
     }
 
     fn node(&mut self, number: usize, path: &Path<'_>) -> NodeDefinition {
@@ -104,44 +104,45 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
         let mut node = self.without_fields(this, path);
         let place = Place { tree: this.tree, path };
         let known = if declared.is_list() { &FIELDS[..] } else { &FIELDS[1..] };
-        let faults = &mut *self.faults;
-        let Some(fields) = Fields::read(place, known, faults) else { return node };
-        let reader = Reader { declared, of: declared.number(number) };
+        let errors = &mut *self.errors;
+        let Some(fields) = Fields::read(place, known, errors) else { return node };
+        let resolver = Resolver { declared, of: declared.number(number) };
         let names = &mut self.names;
-        let run = Run::read(&fields, faults);
+        let run = Run::read(&fields, errors);
         if run.is_some() {
             node.tool = names.entry(SHELL_TOOL).or_insert_with(|| Manifest::shell().name).clone();
-        } else if let Some(tool) = fields.required("tool", faults, |place, faults| name(place, names, faults)) {
+        } else if let Some(tool) = fields.required("tool", errors, |place, errors| name(place, names, errors)) {
             node.tool = tool;
         }
-        node.pin = fields.optional("pin", faults, |place, faults| name(place, names, faults));
+        node.pin = fields.optional("pin", errors, |place, errors| name(place, names, errors));
         node.when =
-            fields.optional("when", faults, |place, faults| place.one_of(&When::NAMED, faults)).unwrap_or_default();
-        node.for_each =
-            fields.optional("for_each", faults, |place, faults| control::for_each(place, reader, faults)).map(Box::new);
+            fields.optional("when", errors, |place, errors| place.one_of(&When::NAMED, errors)).unwrap_or_default();
+        node.for_each = fields
+            .optional("for_each", errors, |place, errors| control::for_each(place, resolver, errors))
+            .map(Box::new);
         let mut has = |variable| match variable {
-            Variable::Item => fields.optional("for_each", faults, |_, _| Some(())).is_some(),
+            Variable::Item => fields.optional("for_each", errors, |_, _| Some(())).is_some(),
             Variable::Failures => node.when != When::Success,
         };
         let specials: Vec<_> = self.variables.iter().map(|&(name, variable)| (name, variable, has(variable))).collect();
         let args = fields
-            .optional("args", faults, |place, faults| Some(ArgsCompiler::compile(place, reader, &specials, faults)));
+            .optional("args", errors, |place, errors| Some(ArgsCompiler::compile(place, resolver, &specials, errors)));
         (node.args, node.placeholders) = args.unwrap_or((node.args, Vec::new()));
         if let Some(run) = run {
             run.wrap(&mut node.args, &mut node.placeholders);
         }
-        let after = fields.optional("after", faults, |place, faults| after(place, reader, faults));
+        let after = fields.optional("after", errors, |place, errors| after(place, resolver, errors));
         node.after = without_implied(after.unwrap_or_default(), &node.args.references);
         let list = node.for_each.as_ref().and_then(|list| list.source());
         node.after.extend(list.filter(|list| node.dependencies().all(|of| of != *list)));
-        let deadline = fields.optional("deadline", faults, Moment::read);
+        let deadline = fields.optional("deadline", errors, Moment::read);
         let not_before =
-            fields.optional("not_before", faults, |place, faults| Moment::read_before(place, deadline, faults));
+            fields.optional("not_before", errors, |place, errors| Moment::read_before(place, deadline, errors));
         (node.deadline, node.relative_deadline) = Moment::split(deadline);
         (node.not_before, node.relative_not_before) = Moment::split(not_before);
-        node.timeout = fields.optional("timeout", faults, timeout).or(node.timeout);
-        node.retries = fields.optional("retries", faults, retries).or(node.retries);
-        if let Some(labels) = fields.optional("requires", faults, requires::read) {
+        node.timeout = fields.optional("timeout", errors, timeout).or(node.timeout);
+        node.retries = fields.optional("retries", errors, retries).or(node.retries);
+        if let Some(labels) = fields.optional("requires", errors, requires::read) {
             let shared = self.label_sets.get(&labels).cloned().unwrap_or_else(|| Arc::new(labels));
             self.label_sets.insert(Arc::clone(&shared));
             node.requires = Some(shared);
@@ -158,26 +159,26 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
             retries: self.defaults.retries,
             array: match this.size {
                 Size::Array(count) => Some(count),
-                Size::Plain | Size::Unclear | Size::Dynamic => None,
+                Size::Plain | Size::Invalid | Size::Dynamic => None,
             },
-            ..NodeDefinition::new(self.id(this, path), self.stand_in.clone(), args)
+            ..NodeDefinition::new(self.id(this, path), self.dummy_name.clone(), args)
         }
     }
 
     fn id(&mut self, this: &Declared<'_>, path: &Path<'_>) -> Name {
-        let Some(name) = this.name else { return self.stand_in.clone() };
+        let Some(name) = this.name else { return self.dummy_name.clone() };
         Name::new(name).unwrap_or_else(|why| {
             let id = Path::Key(path, "id");
             let path = if self.declared.is_list() { &id } else { path };
-            self.faults.add(path, this.position, || why.to_string());
-            self.stand_in.clone()
+            self.errors.add(path, this.position, || why.to_string());
+            self.dummy_name.clone()
         })
     }
 
     fn check_size(&mut self, place: Place<'_, '_>, node: &NodeDefinition) {
         let (size, most) = (stored_bytes(node), self.node_bytes);
         if size > most {
-            place.fault(self.faults, || {
+            place.report(self.errors, || {
                 format!("takes about {size} bytes; a node takes at most {most}. Give large arguments by reference, use array nodes instead of many references")
             });
         }
@@ -185,28 +186,28 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
 }
 
 /// Reads a name of a tool or a forager.
-fn name<'t>(place: Place<'t, '_>, names: &mut BTreeMap<&'t str, Name>, faults: &mut Faults) -> Option<Name> {
-    let text = place.text(faults)?;
+fn name<'t>(place: Place<'t, '_>, names: &mut BTreeMap<&'t str, Name>, errors: &mut Errors) -> Option<Name> {
+    let text = place.text(errors)?;
     if let Some(name) = names.get(text) {
         return Some(name.clone());
     }
-    let name: Name = parsed(place, faults)?;
+    let name: Name = parsed(place, errors)?;
     names.insert(text, name.clone());
     Some(name)
 }
 
 /// Reads the name of a node or instance, or a list of them.
-fn after(place: Place<'_, '_>, reader: Reader<'_, '_, '_>, faults: &mut Faults) -> Option<Vec<Dependency>> {
+fn after(place: Place<'_, '_>, resolver: Resolver<'_, '_, '_>, errors: &mut Errors) -> Option<Vec<Dependency>> {
     if let Value::String(name) = &place.tree.value {
-        return Some(vec![reader.dependency(place, name, faults)?]);
+        return Some(vec![resolver.dependency(place, name, errors)?]);
     }
     let Value::List(items) = &place.tree.value else {
-        place.wrong_type(faults, "a list of names of nodes, such as [fetch]");
+        place.wrong_type(errors, "a list of names of nodes, such as [fetch]");
         return None;
     };
     let read = |(index, tree)| {
         let place = Place { tree, path: &Path::Index(place.path, index) };
-        reader.dependency(place, place.text(faults)?, faults)
+        resolver.dependency(place, place.text(errors)?, errors)
     };
     Some(items.iter().enumerate().filter_map(read).collect())
 }
@@ -216,8 +217,8 @@ fn without_implied(mut after: Vec<Dependency>, references: &[Reference]) -> Vec<
     if after.is_empty() {
         return after;
     }
-    let mut said: Vec<Dependency> = references.iter().map(|reference| reference.of).collect();
-    said.sort_unstable();
+    let mut implied: Vec<Dependency> = references.iter().map(|reference| reference.of).collect();
+    implied.sort_unstable();
     after.sort_unstable();
     after.dedup();
     // A dependency on a whole node sorts before those on its instances, and makes them redundant.
@@ -227,7 +228,7 @@ fn without_implied(mut after: Vec<Dependency>, references: &[Reference]) -> Vec<
         if one.index.is_none() {
             whole = Some(one.node);
         }
-        is_new && said.binary_search(one).is_err() && said.binary_search(&one.all()).is_err()
+        is_new && implied.binary_search(one).is_err() && implied.binary_search(&one.all()).is_err()
     });
     after
 }

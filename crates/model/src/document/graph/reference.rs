@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::document::faults::Faults;
+use crate::document::errors::Errors;
 use crate::document::place::Place;
 use crate::document::quote::quote;
 use crate::{Dependency, InstanceName, NodeNo, pointer};
@@ -11,54 +11,54 @@ use super::declared::{Declarations, Size};
 
 /// Resolves the names that one node uses.
 #[derive(Clone, Copy)]
-pub(super) struct Reader<'c, 't, 'p> {
+pub(super) struct Resolver<'c, 't, 'p> {
     pub(super) declared: &'c Declarations<'t, 'p>,
     /// The node whose dependencies are read.
     pub(super) of: NodeNo,
 }
 
-impl Reader<'_, '_, '_> {
+impl Resolver<'_, '_, '_> {
     /// Resolves the text of a reference: `fan`, `fan[3]`, `fan#/x`, `fan[3]#/x`.
     pub(super) fn reference(
         self,
         place: Place<'_, '_>,
         text: &str,
-        faults: &mut Faults,
+        errors: &mut Errors,
     ) -> Option<(Dependency, Option<Arc<str>>)> {
         let (name, pointer) = text.split_once('#').unwrap_or((text, ""));
-        let dependency = self.dependency(place, name, faults);
+        let dependency = self.dependency(place, name, errors);
         if let Err(why) = pointer::check(pointer) {
-            place.fault(faults, || format!("{}: {why}", quote(text)));
+            place.report(errors, || format!("{}: {why}", quote(text)));
             return None;
         }
         Some((dependency?, (!pointer.is_empty()).then(|| pointer.into())))
     }
 
     /// Resolves `fan` or `fan[3]`.
-    pub(super) fn dependency(self, place: Place<'_, '_>, text: &str, faults: &mut Faults) -> Option<Dependency> {
+    pub(super) fn dependency(self, place: Place<'_, '_>, text: &str, errors: &mut Errors) -> Option<Dependency> {
         // Most texts are exactly the name of a declared node, and need no parsing.
         let (node, index) = match self.declared.find(text) {
             Some(node) => (node, None),
-            None => self.parse(place, text, faults)?,
+            None => self.parse(place, text, errors)?,
         };
         if node == self.of {
-            place.fault(faults, || format!("{} is the node itself, which cannot wait for itself", quote(text)));
+            place.report(errors, || format!("{} is the node itself, which cannot wait for itself", quote(text)));
             return None;
         }
         match (index, self.declared.nodes[node.0 as usize].size) {
             (Some(_), Size::Plain) => {
-                place.fault(faults, || format!("{} is not an instance: the node is not an array", quote(text)));
+                place.report(errors, || format!("{} is not an instance: the node is not an array", quote(text)));
                 None
             }
             (Some(index), Size::Dynamic) => {
-                place.fault(faults, || {
+                place.report(errors, || {
                     let name = text.split('[').next().unwrap_or_default();
                     format!("{} may not exist, because the node has for_each; refer to {name}#/{index}", quote(text))
                 });
                 None
             }
             (Some(index), Size::Array(count)) if index >= count => {
-                place.fault(faults, || {
+                place.report(errors, || {
                     format!("{} is not an instance: the array's last index is {}", quote(text), count - 1)
                 });
                 None
@@ -67,11 +67,11 @@ impl Reader<'_, '_, '_> {
         }
     }
 
-    fn parse(self, place: Place<'_, '_>, text: &str, faults: &mut Faults) -> Option<(NodeNo, Option<u32>)> {
+    fn parse(self, place: Place<'_, '_>, text: &str, errors: &mut Errors) -> Option<(NodeNo, Option<u32>)> {
         let name: InstanceName = match text.parse() {
             Ok(name) => name,
             Err(why) => {
-                place.fault(faults, || format!("{} is not a valid node name: {why}", quote(text)));
+                place.report(errors, || format!("{} is not a valid node name: {why}", quote(text)));
                 return None;
             }
         };
@@ -84,7 +84,7 @@ impl Reader<'_, '_, '_> {
                     self.declared.suggestion(name.node.as_str())
                 )
             };
-            place.fault(faults, message);
+            place.report(errors, message);
         }
         Some((node?, name.index))
     }

@@ -1,6 +1,6 @@
 //! A node with `run` is a call of the shell tool, whose arguments hold the command and the node's own `args`.
 
-use crate::document::faults::Faults;
+use crate::document::errors::Errors;
 use crate::document::fields::Fields;
 use crate::document::path::Path;
 use crate::document::place::Place;
@@ -35,19 +35,19 @@ pub(super) struct Run<'t> {
 
 impl<'t> Run<'t> {
     /// Reads `run` and `output`, and checks that the node does not mix them with `tool`.
-    pub(super) fn read(fields: &Fields<'t, '_>, faults: &mut Faults) -> Option<Self> {
-        let Some(command) = fields.optional("run", faults, |place, faults| Some(command(place, faults))) else {
-            refuse(fields, "output", faults, "applies only to a node with run; a tool sets output next to its command");
-            fields.optional("tool", faults, |place, faults| {
+    pub(super) fn read(fields: &Fields<'t, '_>, errors: &mut Errors) -> Option<Self> {
+        let Some(command) = fields.optional("run", errors, |place, errors| Some(command(place, errors))) else {
+            refuse(fields, "output", errors, "applies only to a node with run; a tool sets output next to its command");
+            fields.optional("tool", errors, |place, errors| {
                 let is_shell = matches!(&place.tree.value, Value::String(name) if name == SHELL_TOOL);
                 is_shell
-                    .then(|| place.fault(faults, || format!("{SHELL_TOOL} is reserved; write run: COMMAND instead")))
+                    .then(|| place.report(errors, || format!("{SHELL_TOOL} is reserved; write run: COMMAND instead")))
             });
             return None;
         };
-        refuse(fields, "tool", faults, "a node has either tool or run, not both");
-        fields.optional("args", faults, check_variables);
-        let output = fields.optional("output", faults, |place, faults| place.one_of(&OutputFormat::NAMES, faults));
+        refuse(fields, "tool", errors, "a node has either tool or run, not both");
+        fields.optional("args", errors, check_variables);
+        let output = fields.optional("output", errors, |place, errors| place.one_of(&OutputFormat::NAMES, errors));
         Some(Self { command: command.unwrap_or_default(), output: output.unwrap_or(OutputFormat::Log) })
     }
 
@@ -82,14 +82,14 @@ pub(in crate::document) fn is_code_variable(name: &str) -> bool {
     CODE_VARIABLES.contains(&name) || name.starts_with("LD_")
 }
 
-fn refuse(fields: &Fields<'_, '_>, field: &str, faults: &mut Faults, message: &str) {
-    fields.optional(field, faults, |place, faults| {
-        place.fault(faults, || message.to_owned());
+fn refuse(fields: &Fields<'_, '_>, field: &str, errors: &mut Errors, message: &str) {
+    fields.optional(field, errors, |place, errors| {
+        place.report(errors, || message.to_owned());
         Some(())
     });
 }
 
-fn command<'t>(place: Place<'t, '_>, faults: &mut Faults) -> Option<&'t str> {
+fn command<'t>(place: Place<'t, '_>, errors: &mut Errors) -> Option<&'t str> {
     let problem = match &place.tree.value {
         Value::String(text) if text.trim().is_empty() => "must not be empty".to_owned(),
         Value::String(text) if text.contains('\0') => "must not contain a NUL character".to_owned(),
@@ -98,33 +98,33 @@ fn command<'t>(place: Place<'t, '_>, faults: &mut Faults) -> Option<&'t str> {
         }
         Value::Map(_) => "must be a literal string; pass values in args and read them as \"$NAME\"".to_owned(),
         Value::Bool(word) => format!("must be a string; put it in quotes: \"{word}\""),
-        Value::String(_) | Value::Null | Value::Number(_) | Value::List(_) => return place.text(faults),
+        Value::String(_) | Value::Null | Value::Number(_) | Value::List(_) => return place.text(errors),
     };
-    place.fault(faults, || problem);
+    place.report(errors, || problem);
     None
 }
 
 /// Checks a `run` node's variables. Their names must be literal, so that only the graph's author chooses which are set.
-fn check_variables(place: Place<'_, '_>, faults: &mut Faults) -> Option<()> {
+fn check_variables(place: Place<'_, '_>, errors: &mut Errors) -> Option<()> {
     let Value::Map(entries) = &place.tree.value else {
-        place.wrong_type(faults, "a map of environment variables in a node with run");
+        place.wrong_type(errors, "a map of environment variables in a node with run");
         return None;
     };
     for (key, tree) in entries {
         let (name, path) = (&*key.text, Path::Key(place.path, &key.text));
         if name.starts_with('$') {
-            faults.add(&path, key.position, || {
+            errors.add(&path, key.position, || {
                 format!("a node with run needs a variable name for each value, as in {{NAME: {{{name:.16}: ...}}}}")
             });
         } else if let Err(why) = check_variable_name(name) {
-            faults.add(&path, key.position, || why.to_string());
+            errors.add(&path, key.position, || why.to_string());
         } else if is_code_variable(name) && !matches!(tree.value, Value::String(_)) {
-            faults.add(&path, tree.position, || {
+            errors.add(&path, tree.position, || {
                 "must be a literal string, because this variable decides which code runs; use another name for data"
                     .to_owned()
             });
         } else if matches!(&tree.value, Value::String(text) if text.contains('\0')) {
-            faults.add(&path, tree.position, || "an environment variable cannot contain a NUL character".to_owned());
+            errors.add(&path, tree.position, || "an environment variable cannot contain a NUL character".to_owned());
         }
     }
     Some(())

@@ -12,12 +12,12 @@ const LONGEST_PATH_BYTES: usize = 512;
 
 /// Collects errors. Messages beyond [`MAX_FAULTS`] are never formatted.
 #[derive(Default)]
-pub(super) struct Faults {
+pub(super) struct Errors {
     kept: Vec<Fault>,
     more: usize,
 }
 
-impl Faults {
+impl Errors {
     pub(super) fn add(&mut self, path: &Path<'_>, position: Position, message: impl FnOnce() -> String) {
         if self.kept.len() < MAX_FAULTS {
             self.kept.push(Fault { path: shown(path), position: Some(position), message: message() });
@@ -41,7 +41,7 @@ impl Faults {
 
     /// Returns the errors in document order.
     pub(super) fn finish(mut self) -> Vec<Fault> {
-        self.kept.sort_by_key(|fault| fault.position);
+        self.kept.sort_by_key(|error| error.position);
         if self.more > 0 {
             let message = match self.more {
                 1 => "and 1 more error".to_owned(),
@@ -62,6 +62,6 @@ fn shown(path: &Path<'_>) -> String {
 }
 
 /// An error about the document as a whole.
-pub(super) fn whole(message: String) -> Fault {
+pub(super) fn document_error(message: String) -> Fault {
     Fault { path: String::new(), position: None, message }
 }

@@ -7,8 +7,8 @@ use antfarm_testkit::{Cluster, wait_until};
 use anyhow::{Context, ensure};
 use serde_json::{Value, json};
 
-use crate::graphs::limits::{WAIT_FOR_FILE, runs};
-use crate::support::given::{GRAPH_WITHIN, SOON, single};
+use crate::graphs::limits::{WAIT_FOR_FILE, wait_for_running};
+use crate::support::fixtures::{GRAPH_TIMEOUT, SHORT_TIMEOUT, single};
 
 const SHORT_LEASE: &str = "[lease]\nttl = \"2s\"\nheartbeat = \"200ms\"\n";
 
@@ -32,16 +32,16 @@ fn retrying_a_scheduled_run_is_refused_while_another_run_of_the_schedule_is_unfi
     let gate = cluster.scratch().path("gate");
     apply_schedule(&cluster, &json!({"tool": "job", "args": gate}));
     let (first, _) = trigger(&cluster);
-    runs(&cluster, &first, 1);
+    wait_for_running(&cluster, &first, 1);
     let (second, state) = trigger(&cluster);
     assert_eq!(state, "queued");
     let _ = cluster.antfarm(&["graph", "cancel", &first]).exits(0);
-    runs(&cluster, &second, 1);
+    wait_for_running(&cluster, &second, 1);
 
     let refused = cluster.antfarm(&["graph", "retry", &first]).exits(4).stderr;
     assert!(refused.contains(&format!("overlap, and {second} has not finished")), "{refused}");
     fs::write(gate, "").expect("the file can be written");
-    cluster.wait_for_success(&second, SOON);
+    cluster.wait_for_success(&second, SHORT_TIMEOUT);
     let _ = cluster.antfarm(&["graph", "retry", &first, "--wait"]).exits(0);
 }
 
@@ -53,15 +53,15 @@ fn a_lost_irrevocable_attempt_blocks_its_concurrency_limit_and_its_schedule_unti
     let gate = cluster.scratch().path("gate");
     apply_schedule(&cluster, &json!({"tool": "pay", "args": gate}));
     let (first, _) = trigger(&cluster);
-    runs(&cluster, &first, 1);
-    let node = wait_until("the node", SOON, || cluster.get(&format!("/v1/graphs/{first}/nodes/only"))?.ok());
+    wait_for_running(&cluster, &first, 1);
+    let node = wait_until("the node", SHORT_TIMEOUT, || cluster.get(&format!("/v1/graphs/{first}/nodes/only"))?.ok());
     let forager = node["forager"].as_str().expect("it runs");
     cluster.submit(&single("other", "pay", &json!(gate)));
     let (second, _) = trigger(&cluster);
     cluster.forager_named(forager).kill();
 
     let blocker = format!("{first}/only may still run on forager {forager} and needs a decision");
-    let fence = wait_until("the lost payment to be named", GRAPH_WITHIN, || {
+    let fence = wait_until("the lost payment to be named", GRAPH_TIMEOUT, || {
         let explained = cluster.antfarm(&["node", "explain", "other/only"]).exits(0).stdout;
         ensure!(explained.contains(&blocker), "{explained}");
         let fence = explained.split_whitespace().skip_while(|word| *word != "--fence").nth(1);
@@ -74,7 +74,7 @@ fn a_lost_irrevocable_attempt_blocks_its_concurrency_limit_and_its_schedule_unti
     fs::write(gate, "").expect("the file can be written");
     let path = format!("{first}/only");
     let _ = cluster.antfarm(&["node", "decide", &path, "fail", "--fence", &fence, "--why", "checked"]).exits(0);
-    cluster.wait_for_success("other", SOON);
-    runs(&cluster, &second, 0);
-    cluster.wait_for_success(&second, SOON);
+    cluster.wait_for_success("other", SHORT_TIMEOUT);
+    wait_for_running(&cluster, &second, 0);
+    cluster.wait_for_success(&second, SHORT_TIMEOUT);
 }

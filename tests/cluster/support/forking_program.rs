@@ -7,7 +7,7 @@ use antfarm_testkit::{Cluster, ClusterSpec, is_alive, sentries_of, wait_until};
 use anyhow::ensure;
 use serde_json::json;
 
-use crate::support::given::{SOON, single};
+use crate::support::fixtures::{SHORT_TIMEOUT, single};
 
 /// The script records its start and any surviving processes of earlier attempts. It starts one child in its process
 /// group and one that hides, records all three pids, and exits when the file `go` exists.
@@ -33,12 +33,12 @@ const PROCESSES: usize = 3;
 pub(crate) const EFFECTS: [&str; 3] = ["guarded", "pure", "irrevocable"];
 
 /// A cluster in which each forager has the three tools.
-pub(crate) fn with_hidden(spec: ClusterSpec) -> Cluster {
+pub(crate) fn with_forking_program(spec: ClusterSpec) -> Cluster {
     with_script(spec, SCRIPT)
 }
 
-/// Like `with_hidden`, but with ASCII process names: a 0.1.0 keeper cannot kill a process whose name is not UTF-8.
-pub(crate) fn with_hidden_ascii(spec: ClusterSpec) -> Cluster {
+/// Like `with_forking_program`, but with ASCII process names: a 0.1.0 keeper cannot kill a process whose name is not UTF-8.
+pub(crate) fn with_ascii_forking_program(spec: ClusterSpec) -> Cluster {
     with_script(spec, &SCRIPT.replace(r"\320", ""))
 }
 
@@ -58,7 +58,7 @@ pub(crate) fn submit(cluster: &Cluster, tool: &str) {
 
 /// Waits until a program has started all its processes, and returns their pids, its own first.
 pub(crate) fn processes(cluster: &Cluster, tool: &str) -> Vec<i32> {
-    wait_until(&format!("the processes of {tool}"), SOON, || {
+    wait_until(&format!("the processes of {tool}"), SHORT_TIMEOUT, || {
         let pids = lines(cluster, &format!("{tool}.pids"));
         ensure!(pids.len() == PROCESSES, "they are {pids:?}");
         let program = lines(cluster, &format!("{tool}.starts"));
@@ -79,13 +79,13 @@ pub(crate) fn starts(cluster: &Cluster, tool: &str) -> usize {
 }
 
 /// Creates the file `go`, which lets all programs exit.
-pub(crate) fn go(cluster: &Cluster) {
+pub(crate) fn release_programs(cluster: &Cluster) {
     cluster.scratch().write("go", "");
 }
 
 /// Asserts that no guarded or irrevocable attempt began while a process of an earlier attempt ran. Pure attempts may
 /// overlap.
-pub(crate) fn no_attempt_met_another(cluster: &Cluster) {
+pub(crate) fn assert_no_overlap(cluster: &Cluster) {
     for tool in EFFECTS.iter().filter(|tool| **tool != "pure") {
         assert_eq!(
             lines(cluster, &format!("{tool}.overlaps")),
@@ -95,11 +95,11 @@ pub(crate) fn no_attempt_met_another(cluster: &Cluster) {
     }
 }
 
-pub(crate) fn all_run(pids: &[i32]) -> bool {
+pub(crate) fn all_alive(pids: &[i32]) -> bool {
     pids.iter().all(|pid| is_alive(*pid))
 }
 
-pub(crate) fn none_runs(pids: &[i32]) -> anyhow::Result<()> {
+pub(crate) fn ensure_all_exited(pids: &[i32]) -> anyhow::Result<()> {
     let alive: Vec<i32> = pids.iter().copied().filter(|pid| is_alive(*pid)).collect();
     ensure!(alive.is_empty(), "{alive:?} run");
     Ok(())

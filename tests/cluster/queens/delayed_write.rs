@@ -5,7 +5,7 @@ use std::net::{TcpListener, TcpStream};
 
 use antfarm_testkit::Cluster;
 
-use crate::support::given::SOON;
+use crate::support::fixtures::SHORT_TIMEOUT;
 
 /// Reads one HTTP request, and rewrites it so that the connection closes after the response.
 fn read_request(stream: &TcpStream) -> String {
@@ -21,7 +21,7 @@ fn read_request(stream: &TcpStream) -> String {
 
 fn exchange(address: &str, request: &str) -> String {
     let mut stream = TcpStream::connect(address).expect("the queen listens");
-    stream.set_read_timeout(Some(SOON)).expect("it is not zero");
+    stream.set_read_timeout(Some(SHORT_TIMEOUT)).expect("it is not zero");
     stream.write_all(request.as_bytes()).expect("the queen reads");
     let mut response = String::new();
     stream.read_to_string(&mut response).expect("the queen responds");
@@ -40,7 +40,7 @@ fn a_delayed_copy_of_a_tool_apply_request_does_not_undo_a_later_apply() {
     };
     // On a slow machine the client may switch to the other queen before it writes, so retry until the relay gets the
     // write.
-    let held = antfarm_testkit::wait_until("a write to reach the relay", SOON, || {
+    let held = antfarm_testkit::wait_until("a write to reach the relay", SHORT_TIMEOUT, || {
         let listener = TcpListener::bind("127.0.0.1:0")?;
         let relay = listener.local_addr()?;
         std::thread::scope(|scope| {

@@ -4,30 +4,30 @@ use std::fmt;
 
 /// A failure of a decoder on one input.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Fault {
+pub(crate) enum Failure {
     /// The decoder panicked with this message.
     Panicked(String),
     /// The decoder's peak memory exceeded the limit for the input's size. Both fields are in bytes.
-    TookTooMuch { peak: usize, allowed: usize },
+    ExceededMemory { peak: usize, allowed: usize },
     /// The decoded value failed the target's property check with this message.
-    BrokeAPromise(String),
+    ViolatedProperty(String),
 }
 
-impl Fault {
+impl Failure {
     /// Whether both failures are of the same kind. A minimized input must keep the kind.
-    pub(crate) fn is_like(&self, other: &Self) -> bool {
+    pub(crate) fn is_same_kind(&self, other: &Self) -> bool {
         std::mem::discriminant(self) == std::mem::discriminant(other)
     }
 }
 
-impl fmt::Display for Fault {
+impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Panicked(said) => write!(f, "the decoder panicked: {said}"),
-            Self::TookTooMuch { peak, allowed } => {
+            Self::Panicked(message) => write!(f, "the decoder panicked: {message}"),
+            Self::ExceededMemory { peak, allowed } => {
                 write!(f, "the decoder held {peak} bytes at once, and its input accounts for {allowed}")
             }
-            Self::BrokeAPromise(said) => write!(f, "what was read does not keep a promise: {said}"),
+            Self::ViolatedProperty(message) => write!(f, "what was read does not keep a promise: {message}"),
         }
     }
 }

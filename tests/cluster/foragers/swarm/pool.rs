@@ -12,91 +12,97 @@ use super::stub::Stub;
 
 /// A command from the test to all stubs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Order {
+pub(super) enum Phase {
     /// Keep attempts running.
     Hold,
     /// Finish all attempts with a result.
     Finish,
     /// The test is over.
-    Go,
+    Exit,
 }
 
 /// The stubs' observations.
 #[derive(Debug, Default)]
-pub(super) struct Seen {
+pub(super) struct Observations {
     /// How often each instance was started, by graph, node and index.
     pub(super) starts: BTreeMap<String, u32>,
     /// The epoch of the leader that most recently adopted each stub.
     pub(super) adopted: BTreeMap<usize, u64>,
     /// Events that must never happen to a well-behaved forager.
-    pub(super) mishaps: Vec<String>,
+    pub(super) violations: Vec<String>,
 }
 
 /// The observations, shared between the stubs and the test.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Notes(Arc<Mutex<Seen>>);
+pub(super) struct SharedObservations(Arc<Mutex<Observations>>);
 
-impl Notes {
-    pub(super) fn lock(&self) -> MutexGuard<'_, Seen> {
+impl SharedObservations {
+    pub(super) fn lock(&self) -> MutexGuard<'_, Observations> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// The running stubs. Dropping this value stops them.
-pub(super) struct Flock {
-    order: watch::Sender<Order>,
-    notes: Notes,
+pub(super) struct StubPool {
+    phase: watch::Sender<Phase>,
+    observations: SharedObservations,
     thread: Option<JoinHandle<()>>,
 }
 
-impl Flock {
+impl StubPool {
     /// Starts `number` stubs, each with one slot, these tools, and a session to each address.
     pub(super) fn start(number: usize, addresses: &[String], tools: &[&str]) -> Self {
-        let order = watch::Sender::new(Order::Hold);
-        let notes = Notes::default();
+        let phase = watch::Sender::new(Phase::Hold);
+        let observations = SharedObservations::default();
         let (addresses, tools) = (addresses.to_vec(), tools.iter().map(ToString::to_string).collect::<Vec<_>>());
-        let (orders, seen) = (order.subscribe(), notes.clone());
-        let thread = std::thread::spawn(move || live(number, &addresses, &tools, &orders, &seen));
-        Self { order, notes, thread: Some(thread) }
+        let (phases, shared) = (phase.subscribe(), observations.clone());
+        let thread = std::thread::spawn(move || run_stubs(number, &addresses, &tools, &phases, &shared));
+        Self { phase, observations, thread: Some(thread) }
     }
 
     /// How often each instance was started.
     pub(super) fn starts(&self) -> BTreeMap<String, u32> {
-        self.notes.lock().starts.clone()
+        self.observations.lock().starts.clone()
     }
 
     /// How many stubs were adopted by a leader of a higher epoch.
     pub(super) fn adopted_after(&self, epoch: u64) -> usize {
-        self.notes.lock().adopted.values().filter(|adopted| **adopted > epoch).count()
+        self.observations.lock().adopted.values().filter(|adopted| **adopted > epoch).count()
     }
 
     /// The violations that the stubs have observed.
-    pub(super) fn mishaps(&self) -> Vec<String> {
-        self.notes.lock().mishaps.clone()
+    pub(super) fn violations(&self) -> Vec<String> {
+        self.observations.lock().violations.clone()
     }
 
     /// Makes the stubs finish all current and future attempts.
     pub(super) fn finish(&self) {
-        self.order.send_replace(Order::Finish);
+        self.phase.send_replace(Phase::Finish);
     }
 }
 
-impl Drop for Flock {
+impl Drop for StubPool {
     fn drop(&mut self) {
-        self.order.send_replace(Order::Go);
+        self.phase.send_replace(Phase::Exit);
         if let Some(thread) = self.thread.take() {
             let _ = thread.join(); // a panic shows in the observations
         }
     }
 }
 
-fn live(number: usize, addresses: &[String], tools: &[String], orders: &watch::Receiver<Order>, notes: &Notes) {
+fn run_stubs(
+    number: usize,
+    addresses: &[String],
+    tools: &[String],
+    phases: &watch::Receiver<Phase>,
+    observations: &SharedObservations,
+) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime can be made");
     let local = tokio::task::LocalSet::new();
-    for which in 0..number {
-        let stub = Rc::new(Stub::new(which, tools, notes.clone()));
+    for id in 0..number {
+        let stub = Rc::new(Stub::new(id, tools, observations.clone()));
         for address in addresses {
-            local.spawn_local(session::keep(Rc::clone(&stub), address.clone(), orders.clone()));
+            local.spawn_local(session::keep_connected(Rc::clone(&stub), address.clone(), phases.clone()));
         }
     }
     runtime.block_on(local);

@@ -273,23 +273,23 @@ fn a_long_chain_is_not_a_cycle() {
 #[test]
 fn errors_beyond_a_hundred_are_only_counted() {
     let nodes: Vec<String> = (0..1_000).map(|n| format!("  n{n}: {{tol: t}}")).collect();
-    let faults = document::graph(format!("id: g\nnodes:\n{}", nodes.join("\n")).as_bytes(), &Limits::default());
-    let faults = faults.expect_err("no node has a tool");
-    assert_eq!(faults.len(), document::MAX_FAULTS + 1);
+    let errors = document::graph(format!("id: g\nnodes:\n{}", nodes.join("\n")).as_bytes(), &Limits::default());
+    let errors = errors.expect_err("no node has a tool");
+    assert_eq!(errors.len(), document::MAX_FAULTS + 1);
     expect![[r#"
         52:8: nodes.n49: is missing the required field tool
         52:9: nodes.n49.tol: unknown field "tol"; did you mean "tool"?
         and 1900 more errors"#]]
-    .assert_eq(&lines(&faults[98..]));
+    .assert_eq(&lines(&errors[98..]));
 }
 
 #[test]
 fn a_graph_over_the_node_limit_is_refused() {
     let limits = Limits { nodes: 2, ..Limits::default() };
-    let faults = |text: &str| document::graph(text.as_bytes(), &limits).map(|_| ()).map_err(|faults| lines(&faults));
-    assert_eq!(faults("id: g\nnodes: {a: {tool: t}, b: {tool: t}}"), Ok(()));
+    let errors = |text: &str| document::graph(text.as_bytes(), &limits).map(|_| ()).map_err(|errors| lines(&errors));
+    assert_eq!(errors("id: g\nnodes: {a: {tool: t}, b: {tool: t}}"), Ok(()));
     expect!["2:8: nodes: has 3 nodes; a graph has at most 2. Use array nodes, or split the graph"]
-        .assert_eq(&faults("id: g\nnodes: {a: {tool: t}, b: {tool: t}, c: {tool: t}}").expect_err("three nodes"));
+        .assert_eq(&errors("id: g\nnodes: {a: {tool: t}, b: {tool: t}, c: {tool: t}}").expect_err("three nodes"));
 }
 
 #[test]
@@ -297,8 +297,8 @@ fn a_node_larger_than_half_a_raft_entry_is_refused() {
     let limits = Limits { entry_bytes: 2_000, ..Limits::default() };
     let graph = |length: usize| format!("id: g\nnodes: {{a: {{tool: t, args: {}}}}}", "x".repeat(length));
     assert!(document::graph(graph(900).as_bytes(), &limits).is_ok());
-    let faults = document::graph(graph(1_000).as_bytes(), &limits).expect_err("too large");
-    expect!["2:12: nodes.a: takes about 1068 bytes; a node takes at most 1000. Give large arguments by reference, use array nodes instead of many references"].assert_eq(&lines(&faults));
+    let errors = document::graph(graph(1_000).as_bytes(), &limits).expect_err("too large");
+    expect!["2:12: nodes.a: takes about 1068 bytes; a node takes at most 1000. Give large arguments by reference, use array nodes instead of many references"].assert_eq(&lines(&errors));
 }
 
 #[test]
@@ -309,8 +309,8 @@ fn errors_truncate_long_input() {
         "0".repeat(100_000)
     );
     let text = format!(r#"{{"id": "{long}", "{long}": 1, "on_failure": "{long}", "nodes": {{"{long}": {node}}}}}"#);
-    let faults = document::graph(text.as_bytes(), &Limits::default()).expect_err("nothing is right");
-    assert_eq!(faults.len(), 11);
-    let longest = faults.iter().map(|fault| fault.to_string().len()).max();
+    let errors = document::graph(text.as_bytes(), &Limits::default()).expect_err("nothing is right");
+    assert_eq!(errors.len(), 11);
+    let longest = errors.iter().map(|error| error.to_string().len()).max();
     assert!(longest < Some(1_000), "{longest:?}");
 }

@@ -10,10 +10,10 @@ use serde_json::{Value, json};
 pub(crate) const MONTAGE: &str = "montage";
 
 /// The time limit for a graph of a few thousand nodes, including any failovers.
-pub(crate) const GRAPH_WITHIN: Duration = Duration::from_mins(2);
+pub(crate) const GRAPH_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// The time limit for anything that needs only a few messages.
-pub(crate) const SOON: Duration = Duration::from_secs(20);
+pub(crate) const SHORT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// How far a loaded machine may shift a timed event. Exact bounds are tested on virtual clocks, in the queen and forager crates.
 pub(crate) const SLACK_MS: u64 = 1_000;
@@ -38,12 +38,12 @@ pub(crate) fn submit_workflow(cluster: &Cluster, workflow: &Workflow, ledger: &L
     let args = append(ledger, ms).to_string();
     let command =
         ["submit", "--format", "wfformat", "--tool", "append", "--args", &args, "--wait", "--json", workflow.file()];
-    cluster.command(&command).within(GRAPH_WITHIN).start()
+    cluster.command(&command).within(GRAPH_TIMEOUT).start()
 }
 
 /// Waits until a ledger has `lines` lines: two for each finished attempt, and one for each running attempt.
-pub(crate) fn reaches(ledger: &Ledger, lines: usize) {
-    wait_until(&format!("{lines} lines in the ledger"), GRAPH_WITHIN, || {
+pub(crate) fn wait_for_lines(ledger: &Ledger, lines: usize) {
+    wait_until(&format!("{lines} lines in the ledger"), GRAPH_TIMEOUT, || {
         let found = ledger.len();
         ensure!(found >= lines, "there are {found}");
         Ok(())
@@ -51,7 +51,7 @@ pub(crate) fn reaches(ledger: &Ledger, lines: usize) {
 }
 
 /// Asserts that every task of a workflow ran once, and none before its parents.
-pub(crate) fn ran_as_recorded(workflow: &Workflow, ledger: &Ledger) {
+pub(crate) fn assert_ran_once_in_order(workflow: &Workflow, ledger: &Ledger) {
     ledger.each_node_started_exactly_once(workflow.name(), workflow.nodes());
     ledger.children_after_parents(workflow.name(), workflow.links());
 }

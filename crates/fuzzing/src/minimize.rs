@@ -4,7 +4,7 @@
 const MAX_TRIALS: usize = 3_000;
 
 /// Removes ranges from `input`, large ones first, as long as the rest `still_fails`.
-pub(crate) fn smallest(input: &[u8], still_fails: impl Fn(&[u8]) -> bool) -> Vec<u8> {
+pub(crate) fn minimize(input: &[u8], still_fails: impl Fn(&[u8]) -> bool) -> Vec<u8> {
     let mut best = input.to_vec();
     let mut piece = best.len().div_ceil(2);
     let mut trials = 0;
@@ -38,7 +38,7 @@ mod tests {
     fn minimizing_keeps_only_the_bytes_that_cause_the_failure() {
         let input: Vec<u8> = (0..200).collect();
         let shows = |bytes: &[u8]| [7, 99, 150].iter().all(|wanted| bytes.contains(wanted));
-        assert_eq!(smallest(&input, shows), [7, 99, 150]);
-        assert_eq!(smallest(&input, |_| true), [0_u8; 0]);
+        assert_eq!(minimize(&input, shows), [7, 99, 150]);
+        assert_eq!(minimize(&input, |_| true), [0_u8; 0]);
     }
 }

@@ -4,14 +4,14 @@ use antfarm_testkit::{Cluster, wait_until};
 use anyhow::{Context, ensure};
 use serde_json::json;
 
-use crate::support::given::{GRAPH_WITHIN, SLACK_MS, SOON, now_ms, reaches};
+use crate::support::fixtures::{GRAPH_TIMEOUT, SHORT_TIMEOUT, SLACK_MS, now_ms, wait_for_lines};
 
 const LEASE_MS: u64 = 5_000;
 
 const NODES: usize = 60;
 
 /// How soon the waiting forager registers once the name is free. It retries at least every two seconds.
-const ASKED_WITHIN_MS: u64 = 2_500;
+const REGISTRATION_LIMIT_MS: u64 = 2_500;
 
 #[test]
 fn a_forager_with_a_duplicate_name_gets_work_only_after_the_original_foragers_lease_expires() {
@@ -26,18 +26,18 @@ fn a_forager_with_a_duplicate_name_gets_work_only_after_the_original_foragers_le
     let own = incarnation().expect("it is registered");
     let args = json!({"path": ledger.path(), "ms": 300, "guard": true});
     cluster.submit(&json!({"id": "g", "nodes": {"each": {"tool": "append", "array": {"count": NODES}, "args": args}}}));
-    reaches(&ledger, 1);
+    wait_for_lines(&ledger, 1);
     rival.start();
-    wait_until("the rival to be told why it waits", SOON, || {
+    wait_until("the rival to be told why it waits", SHORT_TIMEOUT, || {
         ensure!(rival.log().contains("wait until its lease expires"), "it was told nothing");
         Ok(())
     });
-    reaches(&ledger, NODES);
+    wait_for_lines(&ledger, NODES);
     assert_eq!(incarnation().expect("it is registered"), own, "the name did not change hands");
 
     let killed_at = now_ms();
     first.kill();
-    wait_until("the rival to have the name", GRAPH_WITHIN, || {
+    wait_until("the rival to have the name", GRAPH_TIMEOUT, || {
         let now = incarnation()?;
         ensure!(now > own, "it is {now}");
         Ok(())
@@ -45,16 +45,16 @@ fn a_forager_with_a_duplicate_name_gets_work_only_after_the_original_foragers_le
     let after = now_ms() - killed_at;
     println!("the rival had the name {after} ms after the kill, with a lease of {LEASE_MS} ms");
     assert!(
-        (LEASE_MS - SLACK_MS..LEASE_MS + 1_000 + ASKED_WITHIN_MS + SLACK_MS).contains(&after),
+        (LEASE_MS - SLACK_MS..LEASE_MS + 1_000 + REGISTRATION_LIMIT_MS + SLACK_MS).contains(&after),
         "it had it after {after} ms"
     );
     let rivals = incarnation().expect("it is registered");
     first.start();
-    wait_until("the first to be told why it waits", SOON, || {
+    wait_until("the first to be told why it waits", SHORT_TIMEOUT, || {
         ensure!(first.log().contains("wait until its lease expires"), "it was told nothing");
         Ok(())
     });
-    cluster.wait_for_success("g", GRAPH_WITHIN);
+    cluster.wait_for_success("g", GRAPH_TIMEOUT);
     assert_eq!(incarnation().expect("it is registered"), rivals, "the name did not change hands again");
     ledger.no_overlapping_attempts();
 }

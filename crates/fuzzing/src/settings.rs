@@ -7,32 +7,32 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 /// The default number of mutations per target.
-const CASES: usize = 1_000;
+const DEFAULT_CASES: usize = 1_000;
 
 /// The default time limit per target.
-const WITHIN: Duration = Duration::from_secs(1);
+const DEFAULT_TIME_LIMIT: Duration = Duration::from_secs(1);
 
 /// The seed and limits of a run.
 #[derive(Debug, Clone)]
-pub(crate) struct Session {
+pub(crate) struct Settings {
     /// The seed of all mutations: `ANTFARM_SEED`, or else a random number.
     pub(crate) seed: u64,
     /// The maximum number of mutations per target.
     pub(crate) cases: usize,
     /// The time limit per target. `ANTFARM_FUZZ_SECONDS` sets it, and also lifts the limit on mutations.
-    pub(crate) within: Duration,
+    pub(crate) time_limit: Duration,
     /// The file to which each input is written before it is decoded, to debug a decoder that crashes the process.
     /// `ANTFARM_FUZZ_TRACE` sets it.
     pub(crate) trace: Option<PathBuf>,
 }
 
-impl Session {
+impl Settings {
     pub(crate) fn from_environment() -> Self {
         let seconds = var("ANTFARM_FUZZ_SECONDS").ok().map(|text| text.parse().expect("a number of seconds"));
         Self {
             seed: seed(),
-            cases: if seconds.is_some() { usize::MAX } else { CASES },
-            within: seconds.map_or(WITHIN, Duration::from_secs),
+            cases: if seconds.is_some() { usize::MAX } else { DEFAULT_CASES },
+            time_limit: seconds.map_or(DEFAULT_TIME_LIMIT, Duration::from_secs),
             trace: var("ANTFARM_FUZZ_TRACE").ok().map(PathBuf::from),
         }
     }

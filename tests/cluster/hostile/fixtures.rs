@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use crate::hostile::memory::peak_mib;
 
 /// The time limit for a few nodes, with slack for a loaded machine.
-pub(crate) const SOON: Duration = Duration::from_mins(1);
+pub(crate) const SHORT_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The bound on a queen's peak memory under refused input. Parsing the largest document uses most of it.
 const QUEEN_MIB: u64 = 1_024;
@@ -20,18 +20,18 @@ const QUEEN_MIB: u64 = 1_024;
 const FORAGER_MIB: u64 = 256;
 
 /// A cluster with one forager, whose queens hold no election under load alone.
-pub(crate) fn patient() -> ClusterSpec {
+pub(crate) fn one_forager_spec() -> ClusterSpec {
     Cluster::spec().foragers(1)
 }
 
 /// Runs `attack`, and asserts that graphs submitted before and after it succeed, the leader and its term are unchanged,
 /// no process restarted, and memory stayed within bounds.
-pub(crate) fn unharmed<T>(cluster: &Cluster, attack: impl FnOnce() -> T) -> T {
-    unharmed_within(QUEEN_MIB, cluster, attack)
+pub(crate) fn assert_cluster_survives<T>(cluster: &Cluster, attack: impl FnOnce() -> T) -> T {
+    assert_cluster_survives_in_mib(QUEEN_MIB, cluster, attack)
 }
 
-/// Like `unharmed`, with `queen_mib` as the bound on a queen's memory.
-pub(crate) fn unharmed_within<T>(queen_mib: u64, cluster: &Cluster, attack: impl FnOnce() -> T) -> T {
+/// Like `assert_cluster_survives`, with `queen_mib` as the bound on a queen's memory.
+pub(crate) fn assert_cluster_survives_in_mib<T>(queen_mib: u64, cluster: &Cluster, attack: impl FnOnce() -> T) -> T {
     let leader = cluster.leader();
     let epoch = leader.epoch();
     let pids = pids(cluster);
@@ -39,16 +39,16 @@ pub(crate) fn unharmed_within<T>(queen_mib: u64, cluster: &Cluster, attack: impl
     let result = attack();
     let after = submit_well_behaved(cluster);
     for id in [before, after] {
-        let _ = cluster.wait_for_success(&id, SOON);
+        let _ = cluster.wait_for_success(&id, SHORT_TIMEOUT);
     }
     assert_eq!((cluster.leader().id(), cluster.leader().epoch()), (leader.id(), epoch), "the leader and its term");
     assert_eq!(self::pids(cluster), pids, "a process ended and another took its place");
-    has_not_grown(cluster, queen_mib);
+    assert_peak_memory(cluster, queen_mib);
     result
 }
 
 /// Asserts that the peak memory of every process is within its bound.
-fn has_not_grown(cluster: &Cluster, queen_mib: u64) {
+fn assert_peak_memory(cluster: &Cluster, queen_mib: u64) {
     let queens = cluster.queens().iter().map(|queen| (queen.name(), queen.pid(), queen_mib));
     let foragers = cluster.foragers().iter().map(|forager| (forager.name(), forager.pid(), FORAGER_MIB));
     for (name, pid, bound) in queens.chain(foragers) {
@@ -76,8 +76,8 @@ fn submit_well_behaved(cluster: &Cluster) -> String {
 }
 
 /// Waits until a node has ended, and returns it with its attempts.
-pub(crate) fn ended(cluster: &Cluster, graph: &str, node: &str) -> Value {
-    wait_until(&format!("the end of {graph}/{node}"), SOON, || {
+pub(crate) fn wait_for_end(cluster: &Cluster, graph: &str, node: &str) -> Value {
+    wait_until(&format!("the end of {graph}/{node}"), SHORT_TIMEOUT, || {
         let shown = cluster.get(&format!("/v1/graphs/{graph}/nodes/{node}"))?.ok()?;
         let state = shown["state"].as_str().unwrap_or_default();
         ensure!(!["waiting", "ready", "assigned", "running"].contains(&state), "it is {shown}");

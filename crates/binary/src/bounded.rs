@@ -13,7 +13,7 @@ use serde::de::{
 /// The cap on size hints: how many elements a collection may preallocate.
 const MAX_SIZE_HINT: usize = 16;
 
-/// A value that is deserialized through `Bounded`.
+/// A value that is deserialized with bounded preallocation, through the `Bounded` wrapper.
 pub(crate) struct Owned<T>(pub(crate) T);
 
 impl<'de, T: DeserializeOwned> Deserialize<'de> for Owned<T> {
@@ -41,7 +41,8 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for Bounded<D> {
     }
 
     forward! {
-        // The borrowing variants check that the input has the bytes before anything is allocated.
+        // `deserialize_str` and `deserialize_bytes` check that the input has the announced bytes before anything is
+        // allocated.
         deserialize_string as deserialize_str();
         deserialize_byte_buf as deserialize_bytes();
 

@@ -16,19 +16,19 @@ pub type Work = Box<dyn FnOnce() + Send + 'static>;
 
 /// The interface behind an [`Env`]. The real implementation is [`SystemEnvironment`](crate::SystemEnvironment).
 pub trait Environment: Send + Sync + 'static {
-    /// Time since an arbitrary origin, on a clock that never goes back and does not count suspension.
+    /// Time since an arbitrary origin, on a monotonic clock that stops while the machine is suspended.
     fn monotonic(&self) -> Duration;
 
-    /// Time since an arbitrary origin, on a clock that never goes back and counts suspension.
+    /// Time since an arbitrary origin, on a monotonic clock that keeps running while the machine is suspended.
     fn boot_time(&self) -> Duration;
 
-    /// Milliseconds since 1970, on a clock that may jump.
+    /// Wall-clock time in milliseconds since the Unix epoch. It is not monotonic.
     fn wall_ms(&self) -> u64;
 
     /// A random number, uniform over all `u64`.
     fn random(&self) -> u64;
 
-    /// Runs a task in the background until it ends or the process does.
+    /// Spawns a background task, which runs until it completes or the process exits.
     fn spawn(&self, task: Task);
 
     /// Runs work on a thread that may block. The default runs it inline, as a single-threaded simulation needs.
@@ -52,17 +52,17 @@ impl Env {
         Self(Arc::new(environment))
     }
 
-    /// Time since an arbitrary origin, on a clock that never goes back and does not count suspension.
+    /// Time since an arbitrary origin, on a monotonic clock that stops while the machine is suspended.
     pub fn monotonic(&self) -> Duration {
         self.0.monotonic()
     }
 
-    /// Time since an arbitrary origin, on a clock that never goes back and counts suspension.
+    /// Time since an arbitrary origin, on a monotonic clock that keeps running while the machine is suspended.
     pub fn boot_time(&self) -> Duration {
         self.0.boot_time()
     }
 
-    /// Milliseconds since 1970, on a clock that may jump.
+    /// Wall-clock time in milliseconds since the Unix epoch. It is not monotonic.
     pub fn wall_ms(&self) -> u64 {
         self.0.wall_ms()
     }
@@ -83,12 +83,13 @@ impl Env {
         Duration::from_nanos(self.random() % nanos)
     }
 
-    /// Runs a task in the background until it ends or the process does.
+    /// Spawns a background task, which runs until it completes or the process exits.
     pub fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
         self.0.spawn(Box::pin(task));
     }
 
-    /// Runs a future as a task of this environment, and waits for its value. Tasks that it spawns belong here too.
+    /// Runs a future as a task of this environment, and waits for its value. Tasks that the future spawns also run in
+    /// this environment.
     pub async fn within<T: Send + 'static>(&self, future: impl Future<Output = T> + Send + 'static) -> T {
         let (sender, receiver) = oneshot::channel();
         self.spawn(async move {

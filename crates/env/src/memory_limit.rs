@@ -23,13 +23,14 @@ fn lowest(read: ReadFile<'_>, data: Option<u64>, address_space: Option<u64>) -> 
     [physical, cgroup_limit(read), data, address_space].into_iter().flatten().min()
 }
 
-/// Reads a line such as `MemTotal: 1024 kB`.
+/// Parses a line such as `MemTotal: 1024 kB`, and returns its value in bytes.
 fn field_bytes(text: &str, name: &str) -> Option<u64> {
     let kib = text.lines().find_map(|line| line.strip_prefix(name))?.split_whitespace().next()?;
     kib.parse::<u64>().ok()?.checked_mul(1 << 10)
 }
 
-/// The limits of all ancestors apply. A container may see only its own group, as the root of the hierarchy.
+/// The lowest memory limit of this process's cgroup and of its ancestors. A container may see only its own cgroup, as
+/// the root of the hierarchy.
 fn cgroup_limit(read: ReadFile<'_>) -> Option<u64> {
     let limit_of = |line: &str| {
         let (controllers, group) = line.split_once(':')?.1.split_once(":/")?;

@@ -20,7 +20,8 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin + 'static> ByteStream for T {}
 /// A boxed [`ByteStream`].
 pub type Stream = Box<dyn ByteStream>;
 
-/// Authenticates an accepted connection. It has its own timeout, and logs why it refuses a peer.
+/// A future that authenticates an accepted connection. It has its own timeout, and logs the reason if it refuses the
+/// peer.
 pub type Handshake = Pending<'static, (Stream, Peer)>;
 
 /// The interface behind a [`Net`]. The real implementation is [`TcpNetwork`](crate::TcpNetwork).
@@ -37,7 +38,8 @@ pub trait Listener: Send + 'static {
     /// Waits for the next connection, and returns it with the peer's address.
     fn accept(&mut self) -> Pending<'_, (Stream, String)>;
 
-    /// Like [`Listener::accept`], but leaves any handshake to the caller, so that a slow peer delays no other.
+    /// Like [`Listener::accept`], but leaves any handshake to the caller, so that a slow peer does not block other
+    /// connections.
     fn accept_peer(&mut self) -> Pending<'_, Handshake> {
         let accepted = self.accept();
         Box::pin(async move {

@@ -57,18 +57,18 @@ impl Environment for SystemEnvironment {
 pub struct SystemClocks;
 
 impl SystemClocks {
-    /// As [`Environment::monotonic`].
+    /// Reads the system's monotonic clock; see [`Environment::monotonic`].
     pub fn monotonic() -> Duration {
         read(ClockId::Monotonic)
     }
 
-    /// As [`Environment::boot_time`].
+    /// Reads the system's boot-time clock; see [`Environment::boot_time`].
     pub fn boot_time() -> Duration {
         read(ClockId::Boottime)
     }
 }
 
-/// Reads a clock. A negative time is clamped to its origin.
+/// Reads a clock. A negative reading is clamped to zero seconds.
 fn read(clock: ClockId) -> Duration {
     let time = clock_gettime(clock);
     let seconds = u64::try_from(time.tv_sec).unwrap_or(0);

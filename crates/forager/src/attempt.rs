@@ -36,7 +36,7 @@ pub(crate) enum AttemptEvent {
     LiveLog { request: LogRequest, slice: Option<Slice> },
     /// The log store's reply to a log request.
     StoredLog { request: LogRequest, slice: Option<Slice> },
-    /// The attempt's log so far, which the forager stores in case the keeper dies.
+    /// A snapshot of a running attempt's log, which the forager stores in case the keeper dies.
     Checkpoint(Log),
 }
 
@@ -45,7 +45,7 @@ pub(crate) enum AttemptEvent {
 pub(crate) enum End {
     /// The attempt ended without being stopped.
     Finished(Outcome),
-    /// The attempt was stopped.
+    /// The forager stopped the attempt, after a cancellation, an expired lease or a shutdown request.
     Stopped {
         cause: StopCause,
         /// The outcome, if the program still exited with a status instead of being killed by a signal.

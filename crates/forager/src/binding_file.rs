@@ -10,7 +10,8 @@ use crate::cluster_identity::ClusterIdentity;
 
 const VERSION: u8 = 1;
 
-/// Stores the cluster that the forager is bound to. It is a separate file, so that Antfarm 0.1.0 can ignore it.
+/// Stores the identity of the cluster that the forager has joined (is bound to). It is a separate file, so that Antfarm
+/// 0.1.0 can ignore it.
 pub(crate) struct BindingFile {
     disk: Arc<dyn Disk>,
     path: PathBuf,

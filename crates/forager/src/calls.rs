@@ -48,7 +48,7 @@ mod tests {
     }
 
     #[test]
-    fn digest_is_independent_of_order_and_grouping() {
+    fn the_digest_of_tool_calls_is_the_same_in_any_order_and_after_merging() {
         let mut sum = calls([(1, 0, 2), (1, 0, 0)]);
         sum.add(calls([(2, 7, 0), (1, 0, 1)]));
         assert_eq!(sum, calls([(1, 0, 0), (1, 0, 1), (1, 0, 2), (2, 7, 0)]));

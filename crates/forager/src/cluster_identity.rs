@@ -7,23 +7,26 @@ use antfarm_protocol::headers;
 use serde::{Deserialize, Serialize};
 use tokio_tungstenite::tungstenite::http::HeaderMap;
 
-/// The known parts of a cluster's identity. Its stored fields are version 1 of the binding file's payload.
+/// A cluster's name and unique id, as far as they are known. The serialized fields are the payload of the binding file,
+/// version 1.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ClusterIdentity {
-    /// The cluster's name. `None` from a 0.1.0 queen.
+    /// The cluster's name. `None` if the queen runs version 0.1.0, which does not send it.
     pub(crate) name: Option<Name>,
-    /// The cluster's unique id. `None` at feature level 1, and from a queen that has not applied the id yet.
+    /// The cluster's unique id. `None` at feature level 1, or if the queen has not yet applied the log entry that sets
+    /// the id.
     pub(crate) uid: Option<Name>,
-    /// False if the cluster has accepted writes without a unique id.
+    /// Whether the cluster has had a unique id since bootstrap. False if it accepted writes before it got one, as an
+    /// upgraded cluster did.
     pub(crate) uid_from_bootstrap: bool,
-    /// For a restored cluster, the number that all its epochs and fences exceed. It is not stored, because each
-    /// handshake repeats it.
+    /// If the cluster was restored from a backup, the base above which all its epochs and fencing tokens lie. The base
+    /// is not stored, because each handshake repeats it.
     #[serde(skip)]
     pub(crate) restore_base: Option<u64>,
 }
 
 impl ClusterIdentity {
-    /// The identity of an unbound forager, which admits every cluster.
+    /// The identity that a forager uses before it has joined a cluster. It matches every cluster.
     pub(crate) const ANY: Self = Self { name: None, uid: None, uid_from_bootstrap: true, restore_base: None };
 
     pub(crate) fn from_headers(response: &HeaderMap) -> Self {
@@ -36,10 +39,11 @@ impl ClusterIdentity {
         }
     }
 
-    /// Whether a forager that is bound to this cluster may use a queen of `other`.
+    /// Whether a forager that has joined this cluster may use a queen that reports the identity `other`.
     pub(crate) fn admits(&self, other: &Self) -> bool {
         if self.uid.is_some() {
-            // A leader always knows the unique id, so refusing a queen that reports none delays no work.
+            // A queen that reports no unique id is refused too. That delays no work, because a leader always knows the
+            // id.
             return self.uid == other.uid;
         }
         let always_had_uid = other.uid.is_some() && other.uid_from_bootstrap;
@@ -65,7 +69,7 @@ impl ClusterIdentity {
         self.name.as_ref().zip(name).is_none_or(|(own, name)| own == name)
     }
 
-    /// Combines this identity with the one that an admitted queen reports.
+    /// Returns this identity updated with `other`, the identity that an accepted queen reports.
     pub(crate) fn merged(&self, other: &Self) -> Self {
         Self {
             name: other.name.clone().or_else(|| self.name.clone()),
@@ -110,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bound_forager_admits_its_cluster_across_upgrades_and_rollbacks_and_refuses_others() {
+    fn a_forager_accepts_the_cluster_it_joined_across_upgrades_and_rollbacks_and_refuses_others() {
         let (released, level_1, upgraded) = (cluster("", "", false), cluster("a", "", false), cluster("a", "1", false));
         let (starting, new) = (cluster("a", "", true), cluster("a", "2", true));
         let queens = [&released, &level_1, &upgraded, &starting, &new, &cluster("b", "", false)];

@@ -70,7 +70,8 @@ pub struct ForagerConfig {
     #[serde(default = "default_slots")]
     pub slots: u32,
     /// The number of attempts to queue beyond the slots; each starts as soon as a slot is free. This helps programs
-    /// shorter than a round trip to the leader. Longer ones are better left with the leader, for any forager to take.
+    /// that run for less than a round trip to the leader. Longer attempts should wait at the leader, which can assign
+    /// them to any forager.
     #[serde(default = "default_prefetch")]
     pub prefetch: u32,
     /// The maximum number of concurrent attempts per cost class.
@@ -158,7 +159,7 @@ pub enum ConfigError {
          first or raise the second"
     )]
     ClassSlots {
-        /// The class.
+        /// The cost class whose limit is too high.
         class: CostClass,
         /// The class's limit.
         limit: u32,
@@ -170,9 +171,9 @@ pub enum ConfigError {
     KillGrace {
         /// The configured value.
         found: Span,
-        /// The minimum.
+        /// The minimum allowed `kill_grace`.
         min: Span,
-        /// The maximum.
+        /// The maximum allowed `kill_grace`.
         max: Span,
     },
     /// A tool has no command.
@@ -187,9 +188,9 @@ pub enum ConfigError {
          directory: give an absolute path, or the name of a program in PATH"
     )]
     RelativeProgram {
-        /// The tool.
+        /// The tool's name.
         tool: Name,
-        /// The program.
+        /// The program's relative path.
         program: String,
     },
     /// There are too many tools.

@@ -9,7 +9,7 @@ use antfarm_storage::{Disk, DiskFile, StorageError, write_atomically};
 
 use crate::error::StartError;
 
-/// `[version u16][epoch u64][crc-32c u32]`, little endian.
+/// The size of the epoch file, whose layout is `[version u16][epoch u64][crc-32c u32]`, little endian.
 const BYTES: usize = 2 + 8 + 4;
 const VERSION: u16 = 1;
 
@@ -17,7 +17,7 @@ const VERSION: u16 = 1;
 pub(crate) struct EpochFile {
     disk: Arc<dyn Disk>,
     path: PathBuf,
-    /// The open file, once it exists.
+    /// The open epoch file. `None` until the first epoch is stored.
     file: Option<Box<dyn DiskFile>>,
     seen: Epoch,
 }
@@ -38,8 +38,8 @@ impl EpochFile {
         self.seen
     }
 
-    /// Stores a higher epoch durably. It is overwritten in place, within one sector, which a disk writes atomically.
-    /// Every failover waits for this write, and replacing the file would cost two more syncs.
+    /// Stores a higher epoch durably. The file is overwritten in place, within one sector, which a disk writes
+    /// atomically. Every failover waits for this write, and replacing the file would cost two more syncs.
     pub(crate) fn raise(&mut self, epoch: Epoch) -> Result<(), StorageError> {
         assert!(epoch > self.seen, "the epoch must increase");
         let kept = if planted(Bug::EpochInMemory) { Epoch(1) } else { epoch };

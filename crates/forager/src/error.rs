@@ -46,7 +46,7 @@ pub enum StartError {
     System {
         /// The operation that failed.
         what: &'static str,
-        /// The cause.
+        /// The underlying I/O error.
         source: std::io::Error,
     },
 }

@@ -1,7 +1,7 @@
-//! The event loop: the single task that owns all state of a forager, and routes each input to the part that handles it.
+//! The event loop: the single task that owns all state of a forager, and routes each input to its handler.
 //!
-//! Each iteration reads input, decides, writes the journal, and only then starts programs and sends messages. So a
-//! crash cannot invalidate anything that was started or sent, and one write covers all input of the iteration.
+//! Each iteration reads input, updates the state, writes the journal, and only then starts programs and sends messages.
+//! So everything that was started or sent is already journaled, and one write covers all input of the iteration.
 
 mod attempt_logs;
 mod attempts;
@@ -128,8 +128,8 @@ impl EventLoop {
         attempts.adjust_prefetch(cluster)?;
         cluster.send_due_heartbeats(attempts.table());
         attempts.commit(cluster.identity())?;
-        // An attempt that `launch` requeues may already have been reported as running in this iteration. A new hello
-        // corrects that report.
+        // A hello sent earlier in this iteration may have listed an attempt as running that `launch` then requeues. A
+        // new hello corrects that list.
         if attempts.launch() {
             cluster.send_hello_to_leader(attempts.table(), shutdown.is_draining());
         }
@@ -143,8 +143,8 @@ impl EventLoop {
         match event {
             Event::Opened { session, address, cluster, outgoing } => {
                 if self.cluster.admit(session, address, cluster, outgoing) {
-                    // Report the longest recent lease, so that a restored cluster knows how long its predecessor's
-                    // leases may last.
+                    // Report the longest recent lease, so that a restored cluster knows how long the leases granted
+                    // before the restore may last.
                     if let Some(longest) = self.attempts.longest_lease() {
                         self.cluster.sessions().reply(session, Extension::LongestLease(longest));
                     }
@@ -215,15 +215,15 @@ impl EventLoop {
             attempts.resend_prefetch_offer();
         }
         if welcome.incarnation.is_some() {
-            // The lease counts from when the hello was sent, which may predate this leader's election, so it may have
-            // expired already. An immediate heartbeat gets a new lease within a round trip.
+            // The lease in the welcome starts when the hello was sent, possibly before this leader's election, so it
+            // may have expired already. An immediate heartbeat obtains a new lease within a round trip.
             cluster.send_heartbeat(session, attempts.table());
         }
         Ok(())
     }
 
-    /// Handles a message above protocol level 1. An attempt's idempotency key and disconnect grace are the same under
-    /// every leader, so their epoch is not checked.
+    /// Handles a message that protocol level 2 or later added. Idempotency keys and disconnect graces are accepted
+    /// without an epoch check, because they are the same under every leader.
     fn handle_extension(&mut self, session: SessionNo, extension: &Extension) {
         let Self { cluster, attempts, logs, .. } = self;
         if let Extension::LogRead(LogRead { request, attempt, offset }) = *extension {

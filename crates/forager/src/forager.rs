@@ -68,7 +68,7 @@ impl Forager {
     }
 
     /// Like [`Forager::start`], with the result of [`ForagerConfig::parse_with_options`].
-    // Boxed to keep the forager's code in this crate: an `async fn` body is compiled in every crate that polls it.
+    // Boxed, so that the forager is compiled only here: an `async fn` body is compiled in every crate that polls it.
     #[inline(never)]
     pub fn start_with_options(
         env: Env,
@@ -181,7 +181,7 @@ impl Forager {
                 events: events_in,
                 attempt_events: attempt_events_in,
             };
-            // The handle may have been dropped.
+            // Sending fails only if the `ForagerHandle` was dropped, so that nobody waits for the result.
             let _ = ending.send(event_loop.run(inboxes, data_lock).await);
         });
         Ok(ForagerHandle { shutdown_requests, status, ended })

@@ -25,10 +25,10 @@ use crate::report::Report;
 /// How many ended irrevocable attempts are kept. The same limit applies separately to all other attempts.
 const MAX_ENDED: usize = 16_384;
 
-/// The file grows at least to this size before it is rewritten.
+/// The minimum size of the history file for a compaction.
 const COMPACT_AFTER_BYTES: u64 = 4 << 20;
 
-/// The most changes in one record of the file.
+/// The maximum number of changes in one record of the history file.
 const CHANGES_PER_RECORD: usize = 512;
 
 /// A change to the history. Each record in the file is a JSON list of changes. A version that cannot read a record
@@ -54,16 +54,17 @@ pub(crate) struct History {
     live_bytes: u64,
 }
 
-/// Ended attempts, oldest first.
+/// A bounded list of the most recently ended attempts, oldest first.
 #[derive(Default)]
 struct Window {
     ended: VecDeque<AttemptRef>,
-    /// The time from which the window is complete: every attempt that ended later is in it.
+    /// Every attempt that ended after this wall-clock time is still in the list.
     since: u64,
 }
 
 impl History {
-    /// Opens the file and brings it up to date with the journal, whose last registration was `incarnation`.
+    /// Opens the history file, and updates it from the journal's state. `incarnation` is the last registration in the
+    /// journal.
     pub(crate) fn open(
         disk: &Arc<dyn Disk>,
         path: &Path,
@@ -150,7 +151,8 @@ impl History {
     pub(crate) fn ended(&mut self, report: &Report, now: u64) {
         let attempt = report.attempt();
         let Some(past) = self.attempts.get(&(attempt.fence, attempt)) else { return };
-        // A masked result is not kept, because an operator's decision would store it without the masked flag.
+        // A result in which secrets were masked is not kept: an operator who accepts it after a restore would store it
+        // without the masked flag.
         let is_kept = |result: &&str| {
             past.effects == EffectClass::Irrevocable && !report.is_masked() && result.len() <= PastEnd::MAX_RESULT_BYTES
         };
@@ -160,7 +162,7 @@ impl History {
         self.record(change);
     }
 
-    /// Writes the changes since the last call.
+    /// Writes the buffered changes to the history file, and syncs or compacts the file if needed.
     pub(crate) fn commit(&mut self) -> Result<(), StorageError> {
         for changes in std::mem::take(&mut self.unwritten).chunks(CHANGES_PER_RECORD) {
             self.file.append(&encode(changes))?;
@@ -219,7 +221,8 @@ impl History {
         }
     }
 
-    /// Adds an ended attempt to its window, and drops the oldest one beyond the bound.
+    /// Adds an ended attempt to the bounded list for its effect class, and evicts the oldest attempt if the list is
+    /// full.
     fn retire(&mut self, attempt: AttemptRef, effects: EffectClass) {
         let window = if effects == EffectClass::Irrevocable { &mut self.irrevocable } else { &mut self.others };
         window.ended.push_back(attempt);
@@ -251,7 +254,7 @@ fn encode(changes: &[Change]) -> Vec<u8> {
     serde_json::to_vec(changes).expect("names and numbers serialize")
 }
 
-/// The outcome and the result; `None` if the attempt never ran.
+/// Extracts the outcome and the JSON result from a report. Returns `None` if the attempt never ran.
 fn outcome_of(report: &Report) -> Option<(PastOutcome, Option<&str>)> {
     if let ForagerMessage::Cancelled(Cancelled { started: true, .. }) = report.message() {
         return Some((PastOutcome::Cancelled, None));

@@ -28,7 +28,7 @@ pub(crate) struct Journal {
     file: JournalFile,
     /// Reports that are not in `buffer` yet, so that adjacent ones share a record.
     reports: Vec<Report>,
-    /// The number of reports in the whole batch.
+    /// The number of reports buffered since the last write, whether or not they are in `buffer` yet.
     batch_reports: usize,
     buffer: Vec<u8>,
     must_sync: bool,
@@ -64,14 +64,14 @@ impl Journal {
         self.append(record)
     }
 
-    /// Buffers an attempt's final report, like [`Journal::append`].
+    /// Buffers an attempt's final report. After the next commit it survives a process crash.
     pub(crate) fn append_report(&mut self, report: Report) -> Result<(), StorageError> {
         self.reports.push(report);
         self.batch_reports += 1;
         if self.batch_reports >= MAX_REPORTS { self.write() } else { Ok(()) }
     }
 
-    /// Buffers an attempt's final report, like [`Journal::append_synced`].
+    /// Buffers an attempt's final report that must also survive a power cut, so the next commit syncs.
     pub(crate) fn append_report_synced(&mut self, report: Report) -> Result<(), StorageError> {
         self.must_sync = true;
         self.append_report(report)

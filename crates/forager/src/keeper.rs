@@ -46,13 +46,13 @@ const KEEPER_DIR: &str = "keeper";
 /// The subdirectory of the data directory for the working directories of programs.
 pub(crate) const WORK_DIR: &str = "work";
 
-/// The number that identifies reusable sentries, set in their environment. It is derived from the data directory, so
-/// that a forager can find them after their keeper has died.
+/// Returns the identifying number (mark) that is set in the environment of reusable sentries. It is derived from the
+/// data directory, so that a forager can find those sentries after their keeper has died.
 pub(crate) fn reusable_sentry_mark(data: &Path) -> Result<u64, KeeperError> {
     match std::fs::metadata(data) {
         Ok(dir) => Ok(dir.ino().rotate_left(32) ^ dir.dev()),
-        // Without the directory, the sentries' mark cannot be derived. Programs are still found by their own marks and
-        // process groups.
+        // Without the data directory, the number that identifies its sentries cannot be derived. Programs are still
+        // found by their own environment variable and process group.
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(0),
         Err(source) => Err(KeeperError::Folder { folder: data.to_owned(), source }),
     }

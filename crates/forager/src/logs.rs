@@ -24,7 +24,7 @@ use crate::attempt::{AttemptEvent, AttemptEvents, Log, LogRequest, Slice};
 use files::Files;
 use unsaved::{Entry, Unsaved};
 
-/// The maximum number of pending disk reads. Further ones get no reply.
+/// The maximum number of pending log reads from disk. Further requests get no reply.
 const MAX_READS: usize = 64;
 
 /// The longest interval between checks for expired logs.
@@ -33,7 +33,7 @@ const EXPIRY_INTERVAL: Duration = Duration::from_mins(1);
 /// How long a stopping forager waits for its last logs to be written.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// A failing disk is logged at most this often.
+/// The minimum interval between warnings about failed log writes.
 const WARNING_INTERVAL: Duration = Duration::from_mins(1);
 
 /// The size and age limits of the log store.
@@ -46,11 +46,12 @@ pub(crate) struct Retention {
 /// The state of the attempt that a log belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Stage {
-    /// The attempt is still running. Its log is retained like a failure's, because it is needed only if the attempt is
-    /// interrupted.
+    /// The attempt is still running. Its log is retained like that of a failed attempt, because this snapshot is needed
+    /// only if the attempt is interrupted.
     Running,
     Succeeded,
-    /// The attempt ended without success. The keeper retains it until [`LogStore::take_releasable`] has returned it.
+    /// The attempt ended without success. The keeper retains the attempt and its log until
+    /// [`LogStore::take_releasable`] has listed the attempt.
     Failed,
 }
 
@@ -128,7 +129,7 @@ impl LogStore {
     }
 }
 
-/// Does all disk access, one operation at a time.
+/// The background task that does all disk access for the log store, one operation at a time.
 struct Worker {
     env: Env,
     shared: Arc<Shared>,
@@ -159,7 +160,8 @@ impl Worker {
             self.write().await;
             if let Some((attempt, request)) = read {
                 let slice = self.with_files(move |files, now| files.read(&attempt, request.offset, now)).await;
-                let _ = self.replies.try_send((attempt, AttemptEvent::StoredLog { request, slice })); // as in `read`
+                // If the channel is full, the queen's request times out.
+                let _ = self.replies.try_send((attempt, AttemptEvent::StoredLog { request, slice }));
             }
         }
         self.write().await;
@@ -189,7 +191,7 @@ impl Worker {
         }
     }
 
-    /// Runs `work` with the wall time, on a thread that may block.
+    /// Calls `work` with the log files and the wall-clock time, on a thread that may block.
     async fn with_files<T: Send + 'static>(&self, work: impl FnOnce(&mut Files, u64) -> T + Send + 'static) -> T {
         let (files, now_ms) = (Arc::clone(&self.files), self.env.wall_ms());
         self.env.blocking(move || work(&mut files.lock().unwrap_or_else(PoisonError::into_inner), now_ms)).await

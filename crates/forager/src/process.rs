@@ -1,6 +1,7 @@
 //! Finds, identifies and kills processes: groups, descendants, and those that a previous forager left running.
 //!
-//! A lookup has three results: found, gone, or an error. An error never counts as gone.
+//! A lookup has three results: running, exited, or an error. An error is never treated as proof that a process has
+//! exited.
 
 mod backoff;
 mod group;
@@ -28,8 +29,8 @@ pub(crate) use tree::{children, kill_descendants};
 /// The environment variable that identifies a sentry. Programs do not inherit it.
 pub const SENTRY_VARIABLE: &str = "ANTFARM_SENTRY";
 
-/// The prefix of `SENTRY_VARIABLE`'s value for a sentry that is reused for guarded attempts. A 0.1.0 forager cannot
-/// parse such a value, and so kills the sentry and its descendants when the lease ends.
+/// The prefix of `SENTRY_VARIABLE`'s value for a sentry that is reused for guarded attempts. A forager of version 0.1.0
+/// cannot parse such a value, and so kills the sentry and its descendants when the lease ends.
 pub(crate) const LEASE_PREFIX: &str = "lease-";
 
 /// The environment variable that identifies an attempt's processes, even those that left its process group.

@@ -11,8 +11,8 @@ use crate::keeper::{Connection, KeeperError, KeeperKind};
 use crate::process::Leftover;
 use crate::report::Report;
 
-/// Keeps in `journaled.open` the attempts that the keeper has, running or ended. Every other started attempt is
-/// journaled as interrupted, after its remaining processes have been killed.
+/// Removes from `journaled.open` every attempt that the keeper does not know. Each of those attempts is journaled as
+/// interrupted, after its remaining processes have been killed.
 pub(crate) async fn recover(
     journal: &mut Journal,
     journaled: &mut JournalState,
@@ -40,7 +40,7 @@ pub(crate) async fn recover(
     Ok(journal.commit()?)
 }
 
-/// The attempts that are running under the keeper, but are not open in the journal.
+/// The attempts that are running under the keeper, although the journal does not list them as running.
 pub(crate) fn unjournaled(journaled: &JournalState, found: Option<&Connection>) -> Vec<AttemptRef> {
     let running = found.iter().flat_map(|found| &found.inventory.attempts).filter(|entry| !entry.has_ended);
     running.map(|entry| entry.attempt).filter(|attempt| !journaled.open.contains_key(attempt)).collect()

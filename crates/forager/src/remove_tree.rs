@@ -101,7 +101,8 @@ impl Directory {
     }
 }
 
-/// Creates the parent of the working directories. Without a running keeper, its contents are stale and are removed.
+/// Creates the parent of the working directories. If no keeper is running, the existing working directories are stale
+/// and are removed.
 pub(crate) async fn prepare_work_dir(dir: &Path, has_keeper: bool) -> io::Result<()> {
     tokio::fs::create_dir_all(dir).await?;
     // A program may have changed the directory's mode. If this cannot undo that, creating a working directory reports

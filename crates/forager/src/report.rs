@@ -11,27 +11,27 @@ pub(crate) struct Report {
     attempt: AttemptRef,
     /// Boxed, so that it does not enlarge the other journal records.
     message: Box<ForagerMessage>,
-    /// Whether it is a success whose result was changed by masking.
+    /// Whether the attempt succeeded and masking a secret changed its result.
     masked: bool,
 }
 
 impl Report {
-    /// The attempt ran, with this outcome.
+    /// The report of an attempt that ran and ended with `outcome`.
     pub(crate) fn result(attempt: AttemptRef, outcome: Outcome) -> Self {
         Self { attempt, masked: false, message: Box::new(TaskResult { attempt, outcome }.into()) }
     }
 
-    /// The attempt was cancelled.
+    /// The report of a cancelled attempt. `started` is whether it had been launched.
     pub(crate) fn cancelled(attempt: AttemptRef, started: bool) -> Self {
         Self { attempt, masked: false, message: Box::new(Cancelled { attempt, started }.into()) }
     }
 
-    /// The forager refused the attempt.
+    /// The report of an attempt that the forager refuses to run.
     pub(crate) fn rejected(attempt: AttemptRef, reason: RejectReason) -> Self {
         Self { attempt, masked: false, message: Box::new(Reject { attempt, reason }.into()) }
     }
 
-    /// The forager returns the attempt without having started it.
+    /// The report of an attempt that the forager gives back to the leader without having started it.
     pub(crate) fn returned(attempt: AttemptRef) -> Self {
         Self { attempt, masked: false, message: Box::new(Returned { attempts: vec![attempt] }.into()) }
     }
@@ -75,8 +75,8 @@ impl Report {
         size_of::<Self>() + text
     }
 
-    /// Encodes reports for the journal as binary protocol frames, whose format is already stable and versioned, and
-    /// which merge consecutive instances with the same outcome.
+    /// Encodes reports for the journal as frames of the binary protocol. That format is already stable and versioned,
+    /// and merges consecutive instances with the same outcome.
     pub(crate) fn encode(reports: &[Self]) -> Vec<Vec<u8>> {
         let messages: Vec<ForagerMessage> = reports.iter().map(|report| report.message().clone()).collect();
         let frames = Codec::Binary.encode(&messages, LARGEST_FRAME_BYTES);

@@ -12,7 +12,7 @@ use crate::attempt::{AttemptEvent, AttemptEvents, End, Log, Stop, StopCause, fai
 use crate::executor::{self, Context, Job, Tool};
 use crate::keeper::KeeperClient;
 
-/// Connects the executor to the keeper.
+/// Starts attempts, and returns the handles that stop them.
 pub(crate) struct Runner {
     context: Arc<Context>,
     keeper: KeeperClient,
@@ -56,7 +56,7 @@ impl Runner {
         Run(Kind::BuiltIn(Some(stop)))
     }
 
-    /// The handle to a program that the keeper has.
+    /// Returns a handle to a program that already runs under the keeper.
     pub(crate) fn program(&self, attempt: AttemptRef) -> Run {
         Run(Kind::Program(attempt, self.keeper.clone()))
     }

@@ -18,7 +18,8 @@ pub(crate) use connector::{Connector, Context};
 pub(crate) use labels::labels_message;
 pub(crate) use socket::with_tls;
 
-/// The capacity of a session's send queue: four times what a hello and all reports need. A full queue ends the session.
+/// The capacity of a session's send queue: four times the number of messages in a hello with all unconfirmed reports. A
+/// full queue closes the session.
 pub(crate) const OUTGOING_MESSAGES: usize = 4 * MAX_MESSAGES;
 
 /// The capacity of a session's queue of extension messages. Most are replies to log reads, and a queen has at most this
@@ -28,7 +29,7 @@ const OUTGOING_EXTENSIONS: usize = 64;
 /// The queues from the event loop to a session. Dropping them ends the session.
 #[derive(Debug)]
 pub(crate) struct Outgoing {
-    /// Messages that are queued together become one frame.
+    /// The queue of protocol level 1 messages. Messages that are queued together are sent in one frame.
     pub(crate) messages: mpsc::Sender<Queued>,
     /// Extension messages, which are sent only while `messages` is empty.
     pub(crate) extensions: mpsc::Sender<Extension>,
@@ -43,7 +44,8 @@ pub(crate) struct Queued {
 }
 
 impl Queued {
-    /// For a masked result, the extension message that replaces it if the session's protocol level allows.
+    /// If the message is a result in which a secret was masked, returns the `task.masked_result` message that replaces
+    /// it at protocol level 3.
     fn as_extension(&self) -> Option<Extension> {
         let ForagerMessage::Result(TaskResult { attempt, outcome: Outcome::Succeeded { result } }) = &self.message
         else {
@@ -75,7 +77,7 @@ pub(crate) enum Event {
         /// The messages, in order.
         messages: Vec<QueenMessage>,
     },
-    /// A queen sent a message above protocol level 1.
+    /// A queen sent a message that protocol level 2 or later added.
     Extension { session: SessionNo, extension: Extension },
     /// A session has closed.
     Closed {

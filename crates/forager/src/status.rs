@@ -29,7 +29,7 @@ pub struct Status {
     pub calls: Calls,
     /// Whether the forager has stopped accepting work.
     pub draining: bool,
-    /// Queue lengths, in order: session events and attempt events at the start of the iteration, the longest send
-    /// queue to a queen, held attempts, and bytes of unconfirmed reports.
+    /// Queue lengths, in order: session events and attempt events at the start of the iteration, the longest send queue
+    /// to a queen, attempts that are running, queued or unconfirmed, and bytes of unconfirmed reports.
     pub queues: [QueueLength; 5],
 }

@@ -1,4 +1,4 @@
-//! The planted bugs, numbered as in the catalogue in `chaos/PLANTED.md`.
+//! The deliberate (planted) bugs for mutation testing, numbered as in the catalogue in `chaos/PLANTED.md`.
 
 use std::fmt;
 
@@ -162,7 +162,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bug_numbers_increase_and_identify_their_bugs() {
+    fn planted_bug_numbers_are_strictly_increasing_and_each_bug_is_found_by_its_number() {
         assert!(Bug::ALL.windows(2).all(|pair| pair[0].number() < pair[1].number()));
         assert!(Bug::ALL.into_iter().all(|bug| Bug::of_number(bug.number()) == Some(bug)));
         assert_eq!((Bug::SentBeforeCommit.to_string(), Bug::of_number(0)), ("M3".to_owned(), None));

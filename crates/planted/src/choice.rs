@@ -3,13 +3,13 @@
 #[cfg(not(planted_bugs))]
 use crate::Bug;
 
-/// Enables a bug for the rest of this process, and returns whether it could. A normal build always returns false.
+/// Would enable a bug for the rest of this process, but a normal build has no planted bugs, so this returns false.
 #[cfg(not(planted_bugs))]
 pub const fn plant(_: Bug) -> bool {
     false
 }
 
-/// Plants the bug whose number is in `ANTFARM_PLANTED_BUG`. Does nothing in a normal build.
+/// Enables the bug whose number is in `ANTFARM_PLANTED_BUG`. Does nothing in a normal build.
 #[cfg(not(planted_bugs))]
 pub const fn plant_from_environment() {}
 
@@ -58,7 +58,7 @@ mod chosen {
         true
     }
 
-    /// Plants the bug whose number is in `ANTFARM_PLANTED_BUG`, if that is set.
+    /// Enables the bug whose number is in `ANTFARM_PLANTED_BUG`, if that variable is set.
     pub fn plant_from_environment() {
         if let Ok(number) = std::env::var("ANTFARM_PLANTED_BUG") {
             plant(number.parse().ok().and_then(Bug::of_number).expect("ANTFARM_PLANTED_BUG is the number of a bug"));

@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 /// Identifies an attempt. Two ids match only if all fields are equal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct AttemptRef {
-    /// The graph.
+    /// The graph's number.
     pub graph: GraphNo,
-    /// The node.
+    /// The node's number within its graph.
     pub node: NodeNo,
     /// The instance's index, or 0 if the node is not an array.
     pub index: u32,

@@ -21,10 +21,11 @@ pub const LARGEST_LOG_BYTES: usize = 64 << 10;
 /// The maximum size of an attempt's arguments when they are sent in parts.
 pub const LARGEST_ARGS_BYTES: usize = 64 << 20;
 
-/// The frame size that senders aim for, so that a slow link shows progress to the receiver.
+/// The frame size that senders aim for, so that on a slow link the receiver regularly gets a complete frame.
 pub(crate) const SMALL_FRAME_BYTES: usize = 256 << 10;
 
-/// The time to send `bytes` at 4 Mbit/s, the slowest supported link less overhead. Callers add it to their timeouts.
+/// The time to send `bytes` at 4 Mbit/s, the usable rate of the slowest supported link. Callers add this time to their
+/// timeouts.
 pub const fn transfer_time(bytes: usize) -> std::time::Duration {
     std::time::Duration::from_micros(2 * bytes as u64)
 }

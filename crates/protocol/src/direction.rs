@@ -12,7 +12,7 @@ use crate::wire;
 use crate::wire::forager::ForagerMessageV1;
 use crate::wire::queen::QueenMessageV1;
 
-/// The message type of one direction. Only this crate implements it.
+/// A message type of one direction: forager to queen, or queen to forager. Only this crate implements it.
 pub trait Direction: Serialize + Sized {
     /// The first byte of a binary frame.
     #[doc(hidden)]
@@ -34,11 +34,13 @@ pub trait Direction: Serialize + Sized {
     #[doc(hidden)]
     fn of_json(name: &str, json: &str) -> Option<serde_json::Result<Self>>;
 
-    /// Encodes the leading messages that form one range. Returns the bytes and the number of messages.
+    /// Encodes the longest prefix of `messages` that differs only in consecutive instance indexes as one binary
+    /// message. Returns the bytes and the length of that prefix.
     #[doc(hidden)]
     fn to_binary(messages: &[Self]) -> (Vec<u8>, usize);
 
-    /// Decodes one range of at most `room` messages from the start of `bytes`. Returns the number of bytes consumed.
+    /// Decodes one binary message from the start of `bytes`, and appends the at most `room` messages that it expands
+    /// to. Returns the number of bytes consumed.
     #[doc(hidden)]
     fn of_binary(bytes: &[u8], room: usize, messages: &mut Vec<Self>) -> Result<usize, DecodeError>;
 }

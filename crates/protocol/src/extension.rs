@@ -1,4 +1,4 @@
-//! Protocol levels, and the messages that levels above 1 add. Each is one JSON text frame, under either subprotocol.
+//! The messages that protocol levels above 1 add. Each is one JSON text frame, under either WebSocket subprotocol.
 
 use antfarm_model::{Epoch, Labels, Name, ProtocolLevel, labels_fit};
 use serde::{Deserialize, Serialize};
@@ -14,46 +14,46 @@ use crate::json_text::JsonText;
 #[serde(tag = "type")]
 #[non_exhaustive]
 pub enum Extension {
-    /// From a leader.
+    /// A leader announces the cluster's limits.
     #[serde(rename = "queen.limits")]
     Limits(ClusterLimits),
-    /// From a leader.
+    /// A leader lets a guarded attempt outlive the lease.
     #[serde(rename = "task.grace")]
     Grace(Grace),
-    /// From a forager.
+    /// A forager announces its clean exit and gives up its lease.
     #[serde(rename = "forager.goodbye")]
     Goodbye(Goodbye),
-    /// From a leader.
+    /// A leader sends one part of large arguments.
     #[serde(rename = "queen.args")]
     ArgsPart(ArgsPart),
-    /// From a leader.
+    /// A leader announces that an assignment uses the arguments that were sent in parts.
     #[serde(rename = "task.args")]
     UseArgs(UseArgs),
-    /// From a queen.
+    /// A queen requests a chunk of an attempt's log.
     #[serde(rename = "task.log_read")]
     LogRead(LogRead),
-    /// From a forager.
+    /// A forager returns a chunk of an attempt's log.
     #[serde(rename = "task.log_chunk")]
     LogChunk(LogChunk),
-    /// From a forager.
+    /// A forager announces its labels.
     #[serde(rename = "forager.labels")]
     Labels(ForagerLabels),
-    /// From a forager.
+    /// A forager offers to queue attempts beyond its slots.
     #[serde(rename = "forager.prefetch")]
     Prefetch(Prefetch),
-    /// From a leader.
+    /// A leader sends idempotency keys ahead of their assignments.
     #[serde(rename = "task.keys")]
     Keys(AttemptKeys),
-    /// From a leader.
+    /// A leader requests a chunk of a forager's attempt history.
     #[serde(rename = "queen.history_read")]
     HistoryRead(HistoryRead),
-    /// From a forager.
+    /// A forager returns a chunk of its attempt history.
     #[serde(rename = "forager.history_chunk")]
     HistoryChunk(HistoryChunk),
-    /// From a forager.
+    /// A forager reports the longest lease that it was recently granted.
     #[serde(rename = "forager.lease")]
     LongestLease(LongestLease),
-    /// From a forager.
+    /// A forager reports a result in which a secret was masked.
     #[serde(rename = "task.masked_result")]
     MaskedResult(MaskedResult),
 }
@@ -61,13 +61,13 @@ pub enum Extension {
 /// Replaces the `task.result` of an attempt that succeeded, if masking changed its result.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MaskedResult {
-    /// The attempt.
+    /// The guarded attempt that may outlive the lease.
     pub attempt: AttemptRef,
     /// The result, after masking.
     pub result: JsonText,
 }
 
-/// The cluster's limits. Precedes a leader's first assignment.
+/// The cluster's limits, which a leader sends before its first assignment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterLimits {
     /// The leader's epoch.
@@ -80,7 +80,7 @@ pub struct ClusterLimits {
 /// attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Grace {
-    /// The attempt.
+    /// The attempt that the key belongs to.
     pub attempt: AttemptRef,
     /// How long the attempt may outlive the lease.
     pub grace_ms: u64,
@@ -90,24 +90,24 @@ pub struct Grace {
 /// each of its assignments, and never changes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AttemptKeys {
-    /// At most [`AttemptKeys::MAX_KEYS`].
+    /// The idempotency keys, at most [`AttemptKeys::MAX_KEYS`] of them.
     pub keys: Vec<AttemptKey>,
 }
 
 /// The idempotency key of one attempt.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AttemptKey {
-    /// The attempt.
+    /// The attempt that succeeded.
     pub attempt: AttemptRef,
-    /// At most [`AttemptKeys::MAX_KEY_BYTES`] of printable ASCII.
+    /// The idempotency key: at most [`AttemptKeys::MAX_KEY_BYTES`] bytes of printable ASCII.
     pub key: String,
 }
 
 impl AttemptKeys {
-    /// The most keys in one message.
+    /// The maximum number of keys in one message.
     pub const MAX_KEYS: usize = 512;
 
-    /// The length of the longest key.
+    /// The maximum length of a key, in bytes.
     pub const MAX_KEY_BYTES: usize = 512;
 
     fn is_valid(&self) -> bool {
@@ -121,21 +121,21 @@ impl AttemptKeys {
 pub struct Goodbye {
     /// The forager's name, as in its hellos.
     pub name: Name,
-    /// The forager's process number, as in its hellos.
+    /// The random number that identifies the forager process, as in its hellos.
     pub process: u64,
     /// Attempts that have ended, but whose results no leader has confirmed.
     pub ended: Vec<AttemptRef>,
 }
 
-/// The first message of a session, if the forager has labels.
+/// Announces a forager's labels. If the forager has any, this is the first message of each session.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ForagerLabels {
-    /// The labels, within [`labels_fit`].
+    /// The labels. Their number and size must satisfy [`labels_fit`].
     pub labels: Labels,
 }
 
-/// A forager's offer to queue attempts beyond its slots, sent if it has no configured prefetch. A later offer replaces
-/// it.
+/// A forager's offer to queue attempts beyond its slots, sent if its `prefetch` is automatic. Each offer replaces the
+/// previous offer.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Prefetch {
     /// The number of attempts, at most [`Prefetch::MAX_DEPTH`].
@@ -145,7 +145,7 @@ pub struct Prefetch {
 }
 
 impl Prefetch {
-    /// The largest depth.
+    /// The maximum number of attempts that a forager may offer to queue.
     pub const MAX_DEPTH: u32 = 1_024;
 }
 
@@ -155,16 +155,17 @@ impl Prefetch {
 pub struct ArgsPart {
     /// The byte offset of `text` in the arguments. A part at offset 0 replaces the session's stored arguments.
     pub offset: usize,
-    /// The length of the whole JSON text, at most [`LARGEST_ARGS_BYTES`]. 0 only frees the session's arguments.
+    /// The length of the whole JSON text, at most [`LARGEST_ARGS_BYTES`]. A length of 0 discards the session's stored
+    /// arguments.
     pub total: usize,
     /// This part's slice of the JSON text.
     pub text: String,
 }
 
-/// Tells the forager that the following assignment uses the session's stored arguments.
+/// Announces that the attempt's next assignment uses the arguments that the session has received in parts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UseArgs {
-    /// The attempt.
+    /// The attempt whose log is requested.
     pub attempt: AttemptRef,
 }
 
@@ -173,7 +174,7 @@ pub struct UseArgs {
 pub struct LogRead {
     /// The request id, repeated in the reply.
     pub request: u64,
-    /// The attempt.
+    /// The attempt whose assignment follows.
     pub attempt: AttemptRef,
     /// The byte offset to read from, counted from the start of the attempt's output.
     pub offset: u64,
@@ -199,7 +200,7 @@ pub struct LogChunk {
 }
 
 impl Extension {
-    /// The level that added this message.
+    /// The protocol level that introduced this message.
     pub const fn since(&self) -> ProtocolLevel {
         match self {
             Self::Limits(_)

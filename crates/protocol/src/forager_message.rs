@@ -46,7 +46,8 @@ pub enum ForagerMessage {
     Log(Log),
 }
 
-/// Shows that the forager is alive, and requests a lease. The lease starts when the heartbeat is sent.
+/// Shows that the forager is alive, and requests a lease. A granted lease starts at the time when the heartbeat was
+/// sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Heartbeat {
     /// The highest epoch that the forager has seen, or 0.

@@ -39,7 +39,7 @@ pub(crate) struct FrameBuilder {
     messages: usize,
 }
 
-/// The `[` or `,` before each JSON message. `END_BYTES` is the closing `]`.
+/// The size of the `[` or `,` before each JSON message. `END_BYTES` is the size of the closing `]`.
 const SEPARATOR_BYTES: usize = 1;
 const END_BYTES: usize = 1;
 
@@ -69,7 +69,8 @@ impl FrameBuilder {
         self.messages += count;
     }
 
-    /// The frame, unless it is empty. A single JSON message stands alone, without an array around it.
+    /// Finishes the frame, or returns `None` if it has no messages. A single JSON message is sent without an enclosing
+    /// array.
     pub(crate) fn close(mut self) -> Option<Frame> {
         if self.messages == 0 {
             return None;

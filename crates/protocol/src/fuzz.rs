@@ -7,7 +7,8 @@ use antfarm_model::ProtocolLevel;
 
 use crate::{Codec, Extension, ForagerMessage, JsonText, LARGEST_FRAME_BYTES, MAX_MESSAGES, Message, QueenMessage};
 
-/// The memory to which a few bytes of range-encoded messages can expand: a full frame of messages in a growing `Vec`.
+/// The memory that a few bytes of range-encoded messages can expand to: the maximum number of messages per frame, in a
+/// growing `Vec`.
 const fn ranges<M>() -> usize {
     GROWTH * MAX_MESSAGES * size_of::<M>()
 }

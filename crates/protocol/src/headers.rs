@@ -1,20 +1,24 @@
-//! Headers of the WebSocket handshake that identify a queen's cluster. Antfarm 0.1.0 neither sends nor reads them.
+//! Headers of the WebSocket handshake, which identify a queen's cluster and negotiate the protocol level. Antfarm 0.1.0
+//! neither sends nor reads them.
 
-/// Request: the forager binds itself to the cluster's unique id. If the cluster gets that id during the session, the
-/// queen closes the session, so that the next handshake delivers the id.
+/// Request header: the forager stores the cluster's unique id and refuses other clusters. If the cluster gets its id
+/// during the session, the queen closes the session, so that the next handshake delivers the id.
 pub const BINDS: &str = "antfarm-binds";
 
-/// Response: the cluster's name.
+/// Response header: the cluster's name.
 pub const CLUSTER_NAME: &str = "antfarm-cluster-name";
 
-/// Response: the cluster's unique id, if the queen knows one.
+/// Response header: the cluster's unique id, if the queen knows it.
 pub const CLUSTER_UID: &str = "antfarm-cluster-uid";
 
-/// Response: present unless the cluster accepted writes before it had a unique id, as happens in an upgraded cluster.
+/// Response header: present if the cluster has had a unique id since bootstrap, and absent if it accepted writes
+/// without one, as an upgraded cluster did.
 pub const UID_FROM_BOOTSTRAP: &str = "antfarm-uid-from-bootstrap";
 
-/// Response: present if the cluster was restored. All its epochs and fences lie above this decimal number.
+/// Response header: present if the cluster was restored from a backup. All its epochs and fencing tokens lie above this
+/// decimal number.
 pub const RESTORE_BASE: &str = "antfarm-restore-base";
 
-/// A forager offers its highest protocol level, and the queen returns the level of the session.
+/// Request and response header: the forager offers its highest protocol level, and the queen returns the level of the
+/// session.
 pub const LEVEL: &str = "antfarm-level";

@@ -16,7 +16,7 @@ pub struct HistoryRead {
     pub from: Fence,
     /// Only attempts with a lower fence are listed.
     pub before: Fence,
-    /// The last attempt of the previous chunk.
+    /// The pagination cursor: the last attempt of the previous chunk.
     pub after: Option<AttemptRef>,
 }
 
@@ -29,31 +29,31 @@ pub struct HistoryChunk {
     pub irrevocable_since: u64,
     /// The history has every attempt of the other effect classes that ended after this time.
     pub others_since: u64,
-    /// At most [`HistoryChunk::MAX_ATTEMPTS`].
+    /// The listed attempts, at most [`HistoryChunk::MAX_ATTEMPTS`] of them.
     pub attempts: Vec<PastAttempt>,
     /// Whether more attempts follow.
     pub more: bool,
 }
 
 impl HistoryChunk {
-    /// The most attempts in one chunk.
+    /// The maximum number of attempts in one chunk.
     pub const MAX_ATTEMPTS: usize = 512;
 }
 
 /// An attempt that a forager started.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PastAttempt {
-    /// The attempt.
+    /// The attempt's id.
     pub attempt: AttemptRef,
     /// The attempt's effect class.
     pub effects: EffectClass,
-    /// `None` if a forager process that kept no history started the attempt.
+    /// The attempt's start time and assignment. `None` if it was started by a forager version that kept no history.
     pub start: Option<PastStart>,
-    /// `None` while the attempt runs.
+    /// The attempt's end time and outcome. `None` while the attempt runs.
     pub end: Option<PastEnd>,
 }
 
-/// What an attempt's assignment contained.
+/// When an attempt started, and the details of its assignment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PastStart {
     /// When the attempt started, in milliseconds since 1970.
@@ -71,10 +71,10 @@ pub struct PastStart {
 }
 
 impl PastStart {
-    /// The most bytes of arguments that are kept.
+    /// The maximum number of bytes of an attempt's arguments that the history keeps.
     pub const MAX_ARGS_BYTES: usize = 256;
 
-    /// Identifies arguments of any size, in 32 hexadecimal digits.
+    /// Returns a digest of the arguments, as 32 hexadecimal digits.
     pub fn digest(args: &str) -> String {
         format!("{:032x}", u128::from_be_bytes(antfarm_model::item_digest(args)))
     }
@@ -93,11 +93,11 @@ pub struct PastEnd {
 }
 
 impl PastEnd {
-    /// The size of the largest result that is kept.
+    /// The maximum size of a result that the history keeps.
     pub const MAX_RESULT_BYTES: usize = 1_024;
 }
 
-/// The kinds of [`PastEnd`].
+/// The outcome of an attempt in a forager's history, as recorded in [`PastEnd`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum PastOutcome {
@@ -107,9 +107,11 @@ pub enum PastOutcome {
     Failed,
     /// A leader cancelled the attempt.
     Cancelled,
-    /// A signal ended the attempt, or its forager's process, lease or host ended.
+    /// A signal killed the program, or the attempt was stopped by a forager exit, an expired lease or a machine
+    /// failure.
     Interrupted,
-    /// A power cut lost the record of its end, or the program exited with status 0 and its result was refused.
+    /// The outcome is unknown: a power cut lost the record of the attempt's end, or the program exited with status 0
+    /// but its result was invalid or too large.
     Unknown,
 }
 

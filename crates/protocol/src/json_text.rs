@@ -27,17 +27,17 @@ impl JsonText {
         }
     }
 
-    /// `null`.
+    /// The JSON value `null`.
     pub fn null() -> Self {
         Self("null".into())
     }
 
-    /// The text.
+    /// Borrows the JSON text.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// The text, shared.
+    /// Returns the JSON text as a shared string, without copying it.
     pub fn into_text(self) -> Arc<str> {
         self.0
     }

@@ -11,7 +11,7 @@ use crate::json_text::JsonText;
 pub enum Outcome {
     /// The attempt produced a result.
     Succeeded {
-        /// The result.
+        /// The tool's result, as JSON.
         result: JsonText,
     },
     /// The attempt failed without being stopped.
@@ -21,7 +21,8 @@ pub enum Outcome {
         /// A description of the failure, such as the end of standard error.
         message: Arc<str>,
     },
-    /// The attempt stopped because its forager's process, lease or machine ended. How far it got is unknown.
+    /// The attempt was stopped by a forager exit, an expired lease or a machine failure. How much of its work was done
+    /// is unknown.
     Interrupted,
 }
 

@@ -51,7 +51,7 @@ pub struct Welcome {
     /// The leader's epoch. `None` from a follower.
     #[serde(default)]
     pub epoch: Option<Epoch>,
-    /// Whether this queen leads.
+    /// Whether this queen is the leader.
     pub leading: bool,
     /// The leader, as far as this queen knows.
     #[serde(default)]
@@ -73,9 +73,9 @@ pub struct Welcome {
 /// The HTTP address of a cluster member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberAddress {
-    /// The member.
+    /// The queen's member id.
     pub id: MemberId,
-    /// Its address, `host:port`.
+    /// The member's HTTP address, as `host:port`.
     pub http: Arc<str>,
 }
 
@@ -134,7 +134,8 @@ pub struct Confirmed {
     pub attempts: Vec<AttemptRef>,
 }
 
-/// Asks the forager to return unstarted attempts, because another forager could start them. Started ones continue.
+/// Asks the forager to return unstarted attempts, because another forager could start them. Attempts that have already
+/// started keep running.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Recall {
     /// The leader's epoch.
@@ -150,7 +151,7 @@ pub struct Recall {
 pub struct LogRequest {
     /// The request id, repeated in the reply.
     pub request: u64,
-    /// The attempt.
+    /// The attempt whose log is requested.
     pub attempt: AttemptRef,
 }
 
@@ -178,7 +179,7 @@ impl QueenMessage {
         }
     }
 
-    /// The epoch, if a leader sent it.
+    /// The message's epoch. Only messages from a leader have one.
     pub const fn epoch(&self) -> Option<Epoch> {
         match self {
             Self::Welcome(Welcome { epoch, .. }) | Self::HeartbeatAck(HeartbeatAck { epoch, .. }) => *epoch,
@@ -190,8 +191,8 @@ impl QueenMessage {
         }
     }
 
-    /// The incarnation that the message is addressed to, if any. A confirmation is valid for every incarnation, and a
-    /// welcome announces one, so neither has an addressee.
+    /// The forager incarnation that the message is addressed to, if any. A confirmation is valid for every incarnation,
+    /// and a welcome assigns the incarnation, so neither has an addressee.
     pub const fn addressee(&self) -> Option<Incarnation> {
         match self {
             Self::HeartbeatAck(HeartbeatAck { incarnation, .. }) => *incarnation,

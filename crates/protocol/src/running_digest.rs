@@ -17,7 +17,7 @@ impl RunningDigest {
         self.0 ^= fields.into_iter().fold(0, |state: u64, field| splitmix64(state.wrapping_add(field)));
     }
 
-    /// The digest as it is sent.
+    /// The digest's value, as sent in heartbeats.
     pub const fn value(self) -> u64 {
         self.0
     }

@@ -7,10 +7,10 @@ use serde_json::Value;
 use crate::attempt::{End, Exit, ExitReport, ExitRules, Log, SIGKILL, stack_trace};
 use crate::config::OnMasked;
 
-/// `EX_TEMPFAIL`: failed, and worth a retry.
+/// `EX_TEMPFAIL`: the exit status by which a program reports a temporary failure that is worth a retry.
 const EXIT_TEMPORARY: i32 = 75;
 
-/// The exit status by which a program reports that its target rejected the fencing token.
+/// The exit status by which a program reports that the external system it writes to rejected the fencing token.
 const EXIT_FENCED: i32 = 76;
 
 /// The status with which a shell reports that its child was killed by SIGKILL.
@@ -131,8 +131,8 @@ fn with_tail(summary: String, printed: &[u8]) -> String {
     if tail.is_empty() { summary } else { format!("{summary}: {tail}") }
 }
 
-/// Appends standard output to the log. A 0.1.0 queen shows only the last 64 KiB, so up to half of that is reserved for
-/// standard error.
+/// Appends standard output to the log. A queen of version 0.1.0 shows only the log's last 64 KiB, so up to half of that
+/// space is reserved for standard error.
 fn append_output(log: &mut Log, ended: &ExitReport) {
     if ended.output.is_empty() {
         return;

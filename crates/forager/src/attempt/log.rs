@@ -31,7 +31,7 @@ type Parts = (Vec<u8>, usize, u64);
 pub(crate) struct LogRequest {
     pub(crate) session: SessionNo,
     pub(crate) number: u64,
-    /// Where to start reading. `None` requests the end of the log, in a reply of protocol level 1.
+    /// The log offset to read from. `None` requests the end of the log, which is returned in a `task.log` message.
     pub(crate) offset: Option<u64>,
 }
 
@@ -63,7 +63,7 @@ impl Log {
         self.tail.shrink_to_fit();
     }
 
-    /// The number of bytes that were pushed.
+    /// The number of bytes that the program wrote, including those that were dropped.
     pub(crate) fn total(&self) -> u64 {
         self.omitted.saturating_add(self.kept_bytes() as u64)
     }
@@ -117,7 +117,8 @@ impl From<Log> for Parts {
     }
 }
 
-/// Returns the offset of the first kept byte from `offset` on, and the slice's position among the `kept` bytes.
+/// Locates a read at `offset`. Returns the log offset of the first retained byte at or after `offset`, and the range to
+/// copy from the `kept` bytes.
 fn locate(head: usize, omitted: u64, kept: usize, offset: Option<u64>) -> (u64, Range<usize>) {
     let gap = if omitted == 0 { 0 } else { head };
     let last = || omitted.saturating_add(kept.saturating_sub(LARGEST_LOG_BYTES).max(gap) as u64);

@@ -13,7 +13,7 @@ use crate::config::OnMasked;
 /// The number of SIGKILL, as it appears in [`Exit::Signal`].
 pub(crate) const SIGKILL: i32 = 9;
 
-/// A program to be run.
+/// The forager's request to the keeper to run a program.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Start {
     pub(crate) attempt: AttemptRef,
@@ -34,7 +34,7 @@ pub(crate) struct Start {
 /// The options that level 2 of the keeper protocol adds to a [`Start`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct StartOptions {
-    /// The working directory, instead of an empty one.
+    /// The program's working directory. If unset, the keeper provides an empty directory.
     pub(crate) cwd: Option<PathBuf>,
     /// The variables in [`Start::environment`] whose values are masked in everything that the program prints.
     pub(crate) secret_variables: Vec<String>,
@@ -59,9 +59,10 @@ pub(crate) struct ExitRules {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ExitReport {
     pub(crate) exit: Exit,
-    /// The cause, if the program was stopped.
+    /// Why the program was stopped, or `None` if it exited on its own.
     pub(crate) stopped: Option<StopCause>,
-    /// The program's standard output. If it exceeded the limit, this is only its end, or empty from a 0.1.0 keeper.
+    /// The program's standard output. If the output exceeded its limit, only the end is kept; a keeper of version 0.1.0
+    /// then keeps nothing.
     pub(crate) output: Vec<u8>,
     /// Whether standard output exceeded its limit.
     pub(crate) too_large: bool,

@@ -6,12 +6,12 @@ use serde::{Deserialize, Serialize};
 use super::fields;
 use crate::logs::Retention;
 
-/// Bounds of the attempt logs in a forager's data directory.
+/// The size and age limits of the attempt logs in a forager's data directory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 #[non_exhaustive]
 pub struct ForagerLogs {
-    /// The disk space of all logs together. With 0, recent logs are kept in memory only.
+    /// The maximum disk space of all logs together. If it is 0, recent logs are kept in memory only.
     pub max_bytes: Size,
     /// How long a log is kept after its attempt has ended.
     #[serde(with = "fields::span")]

@@ -1,4 +1,4 @@
-//! Keys of the configuration file that [`ForagerConfig`] cannot hold.
+//! The configuration keys that were added after [`ForagerConfig`] was released, and their parsing and printing.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -13,7 +13,8 @@ use super::{ConfigError, ForagerConfig, ForagerLogs, ProgramOptions};
 
 const KEYS: [&str; 5] = ["allow_shell", "shell_cwd", "append_dirs", "logs", "tls"];
 
-/// Further settings of a forager. Callers build `ForagerConfig` with literals, so new keys go here.
+/// The settings of a forager that are not in `ForagerConfig`. Callers build that type with struct literals, so a new
+/// field there would break them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 #[non_exhaustive]
@@ -21,7 +22,7 @@ pub struct ForagerOptions {
     /// Whether the forager runs the `run` commands of nodes.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub allow_shell: bool,
-    /// The working directory of those commands. Without it, each attempt gets an empty one.
+    /// The working directory of nodes' `run` commands. If unset, each attempt gets an empty directory.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shell_cwd: Option<PathBuf>,
     /// Whether the forager sizes its prefetch automatically when `prefetch` is 0. A configuration file turns this on by
@@ -35,14 +36,14 @@ pub struct ForagerOptions {
     /// anywhere if TLS is off.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub append_dirs: Option<Vec<PathBuf>>,
-    /// Bounds of the attempt logs on disk.
+    /// The size and age limits of the attempt logs on disk.
     #[serde(skip_serializing_if = "ForagerLogs::is_default")]
     pub logs: ForagerLogs,
-    /// Turns TLS on.
+    /// The `[tls]` section. TLS is enabled if it is present.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tls: Option<ForagerTls>,
-    /// The operator's token, which a drill's canary forager presents instead of a certificate. It is never stored in a
-    /// file.
+    /// The operator's token, with which a drill's temporary (canary) forager authenticates instead of a certificate.
+    /// The token is never stored in a file.
     #[serde(skip)]
     pub canary_token: Option<TokenSecret>,
 }
@@ -61,7 +62,7 @@ pub struct ForagerTls {
 }
 
 impl ForagerOptions {
-    /// Resolves relative paths against `directory`, which is that of the configuration file.
+    /// Resolves relative paths against `directory`, the directory of the configuration file.
     #[must_use]
     pub fn resolved_in(mut self, directory: &Path) -> Self {
         let files = self.tls.iter_mut().flat_map(|tls| [&mut tls.ca, &mut tls.cert, &mut tls.key]).flatten();
@@ -156,13 +157,15 @@ impl ForagerConfig {
         Ok(())
     }
 
-    /// One error for each key under `[tools]` that belongs elsewhere. Parsing reports them together.
+    /// Returns an error message for each key under `[tools]` that belongs elsewhere, so that all can be reported
+    /// together.
     #[doc(hidden)]
     pub fn misplaced_keys(text: &str) -> Vec<String> {
         text.parse().map(|table| misplaced_keys(&table)).unwrap_or_default()
     }
 
-    /// The TOML that [`ForagerConfig::parse_with_options`] reads. Fails if a path is not UTF-8.
+    /// Prints the configuration as TOML that [`ForagerConfig::parse_with_options`] can read. Fails if a path is not
+    /// UTF-8.
     pub fn print_with_options(&self, options: &ForagerOptions) -> Result<String, ConfigError> {
         let invalid = |error: toml::ser::Error| ConfigError::Toml(error.to_string());
         let keys = Table::try_from(options).map_err(invalid)?;
@@ -187,8 +190,8 @@ impl ForagerConfig {
     }
 }
 
-/// Explains each key under `[tools]` that belongs elsewhere. Such keys typically come from appending to the file, or
-/// from pasting in a tools file.
+/// Returns an error message for each key under `[tools]` that belongs elsewhere. Such keys typically come from
+/// appending to the file, or from pasting in a tools file.
 fn misplaced_keys(file: &Table) -> Vec<String> {
     const MANIFEST_KEYS: [&str; 9] = [
         "cost_class",
@@ -255,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn tool_options_round_trip() {
+    fn tool_options_round_trip_through_toml_and_missing_paths_are_reported() {
         let text = "allow_shell = true\nshell_cwd = 'jobs'\n[tools.plain]\ncommand = ['a']\n[tools.zip]\n\
                     command = ['gzip']\nargv = ['{{ file }}']\noutput = 'log'\ncwd = 'in'\nenv = { TZ = 'UTC' }\n\
                     secret_env = { KEY = 'key' }\non_masked = 'fail'\nno_retry_exit_codes = [2]";

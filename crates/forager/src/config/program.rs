@@ -14,8 +14,8 @@ use super::{Template, read_secret};
 #[serde(deny_unknown_fields, default)]
 #[expect(clippy::manual_non_exhaustive, reason = "serde reads the private field")]
 pub struct ProgramOptions {
-    /// A placeholder, so that the error for an unknown key also lists `command`. [`ToolProgram`](super::ToolProgram)
-    /// holds the value.
+    /// A dummy field that makes serde accept `command` and list it in the error for an unknown key.
+    /// [`ToolProgram`](super::ToolProgram) holds the value.
     #[serde(skip_serializing, deserialize_with = "ignore")]
     command: (),
     /// Arguments that follow `command`, filled from the node's `args`.
@@ -24,13 +24,13 @@ pub struct ProgramOptions {
     /// How standard output becomes the result.
     #[serde(skip_serializing_if = "is_default")]
     pub output: OutputFormat,
-    /// The working directory. Without it, each attempt gets an empty one.
+    /// The program's working directory. If unset, each attempt gets an empty directory.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cwd: Option<PathBuf>,
     /// Environment variables with their values.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub env: BTreeMap<String, String>,
-    /// Environment variables with the files that hold their values.
+    /// Secret environment variables, each with the path of the file that holds its value.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub secret_env: BTreeMap<String, PathBuf>,
     /// What happens if masking a `secret_env` value changes the result.
@@ -61,7 +61,7 @@ impl ProgramOptions {
     pub(super) const KEYS: [&str; 7] =
         ["argv", "output", "cwd", "env", "secret_env", "on_masked", "no_retry_exit_codes"];
 
-    /// Resolves relative paths against `directory`, which is that of the configuration file.
+    /// Resolves relative paths against `directory`, the directory of the configuration file.
     pub fn resolve(&mut self, directory: &Path) {
         for path in self.cwd.iter_mut().chain(self.secret_env.values_mut()) {
             let joined = directory.join(&path);
@@ -69,7 +69,7 @@ impl ProgramOptions {
         }
     }
 
-    /// The invalid values, each as `KEY: MESSAGE`.
+    /// Returns the validation errors, each as `KEY: MESSAGE`.
     pub fn errors(&self) -> Vec<String> {
         let mut errors = Vec::new();
         let names = self.env.keys().map(|name| ("env", name));

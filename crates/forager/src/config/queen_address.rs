@@ -20,7 +20,7 @@ pub struct InvalidQueenAddress(String);
 const MAX_BYTES: usize = 300;
 
 impl QueenAddress {
-    /// `host:port`.
+    /// The address as `host:port`.
     pub fn as_str(&self) -> &str {
         &self.0
     }

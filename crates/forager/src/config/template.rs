@@ -16,7 +16,7 @@ pub struct Template {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Form {
-    /// One argument, made of these parts.
+    /// A template that expands to one argument, by concatenating these parts.
     Single(Vec<Part>),
     /// `{{ files... }}`: one argument for each item of a list.
     Spread(Field),
@@ -28,12 +28,12 @@ pub(crate) enum Part {
     Value(Field),
 }
 
-/// A path into `args`.
+/// The path of a value in the node's `args`, as named by a placeholder.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Field {
     /// The path as written, such as `rows.0`.
     pub(crate) name: String,
-    /// The same path as a JSON pointer.
+    /// The path into `args` as a JSON pointer, such as `/rows/0`.
     pub(crate) pointer: String,
 }
 
@@ -50,7 +50,7 @@ pub enum InvalidTemplate {
          literal `{{{{`"
     )]
     Field(String),
-    /// `...` is used next to other text.
+    /// A placeholder with `...` is combined with other text in the same element.
     #[error("a placeholder with `...` becomes several arguments, so it must be the whole element")]
     Spread,
     /// The text has a NUL character.

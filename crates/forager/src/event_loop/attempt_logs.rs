@@ -38,8 +38,8 @@ impl AttemptLogs {
         }
     }
 
-    /// Lets the keeper discard the ended attempts whose logs it no longer has to retain. Their outcomes must already be
-    /// in the journal.
+    /// Lets the keeper discard ended attempts, except failed attempts whose logs are still being written. The outcomes
+    /// must already be in the journal.
     pub(super) fn release_ended(&mut self) {
         self.releasable.append(&mut self.store.take_releasable());
         if !self.releasable.is_empty() {

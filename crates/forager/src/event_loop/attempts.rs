@@ -1,4 +1,4 @@
-//! The life of an attempt on a forager: assignment, queueing, start, cancellation, report and confirmation.
+//! The lifecycle of an attempt on a forager: assignment, queueing, start, cancellation, report and confirmation.
 
 mod keys;
 mod lease;
@@ -33,7 +33,7 @@ pub(crate) use recorder::Recorder;
 /// How long the forager waits for killed attempts to exit after a write error.
 const KILL_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The attempts of a forager, with everything that decides when they start and stop.
+/// The attempts of a forager, and the slots, lease and prefetch state that decide when they start and stop.
 pub(crate) struct Attempts {
     env: Env,
     config: Arc<ForagerConfig>,
@@ -55,7 +55,7 @@ pub(crate) struct Attempts {
 }
 
 impl Attempts {
-    /// Continues with the attempts that the previous forager process left in `journaled`.
+    /// Restores the attempts that the previous forager process recorded in the journal (`journaled`).
     pub(crate) fn new(
         config: Arc<ForagerConfig>,
         auto_prefetch: bool,
@@ -196,7 +196,8 @@ impl Attempts {
         running < self.config.slots && self.config.class_slots.get(&class).is_none_or(|limit| of_class < *limit)
     }
 
-    /// Returns the outcome of a pure built-in tool that finishes instantly. It needs no start record and no task.
+    /// Returns the outcome if the tool is a pure built-in that finishes instantly. Such an attempt needs no start
+    /// record in the journal and no async task.
     fn instant_outcome(&self, assign: &Assign) -> Option<Outcome> {
         match self.tools.find(&assign.work.tool) {
             Some(Tool::BuiltIn(tool)) if assign.work.effects == EffectClass::Pure => {
@@ -230,7 +231,7 @@ impl Attempts {
         Ok(())
     }
 
-    /// Takes a slot and journals the start. The launch follows at the end of the iteration.
+    /// Reserves a slot for an attempt and journals its start. The tool is launched at the end of the iteration.
     fn start(&mut self, assign: Assign) -> Result<(), StorageError> {
         let mark = self.env.random();
         self.recorder.started(&assign, mark, self.env.wall_ms())?;
@@ -331,7 +332,7 @@ impl Attempts {
         unstarted.into_iter().try_for_each(|attempt| self.close_unstarted(Report::returned(attempt), cluster))
     }
 
-    /// Handles an attempt whose processes have all exited.
+    /// Journals and reports the outcome of an attempt whose processes have all exited.
     pub(super) fn ended(
         &mut self,
         attempt: AttemptRef,
@@ -346,7 +347,8 @@ impl Attempts {
         }
         let report = match end {
             End::Finished(outcome) => Report::result(attempt, outcome),
-            // For an irrevocable attempt, whether the effect took place matters more than why it was stopped.
+            // If a stopped irrevocable attempt still exited with a status, report that outcome: whether the effect took
+            // place matters more than why the attempt was stopped.
             End::Stopped { own: Some(outcome), .. } if running.effects == EffectClass::Irrevocable => {
                 Report::result(attempt, outcome)
             }
@@ -360,7 +362,8 @@ impl Attempts {
         self.close(report, running.effects, cluster)
     }
 
-    /// Closes an attempt that was never launched, whether it is queued, has a slot, or is unknown.
+    /// Journals and reports the end of an attempt that was never launched, whether it is queued, has a slot, or is
+    /// unknown.
     fn close_unstarted(&mut self, report: Report, cluster: &mut Cluster) -> Result<(), StorageError> {
         self.table.dequeue(&report.attempt());
         self.table.remove_running(&report.attempt());
@@ -391,15 +394,16 @@ impl Attempts {
         if removed.is_empty() { Ok(()) } else { self.recorder.append(&Record::Confirmed(removed)) }
     }
 
-    /// Applies a lease grant that counts from `sent_at`, and starts the attempts that were waiting for one.
+    /// Applies a lease that starts at `sent_at`, when the forager requested it, and starts the attempts that were
+    /// waiting for a lease.
     pub(super) fn renew_lease(
         &mut self,
         sent_at: Duration,
         lease_ms: u64,
         cluster: &Cluster,
     ) -> Result<(), StorageError> {
-        // A restored cluster assumes that its predecessor's guarded attempts end with their old lease, so do not renew
-        // the lease while any of them runs.
+        // A restored cluster assumes that guarded attempts assigned before the restore end with their old lease, so do
+        // not renew the lease while any of them runs.
         let is_old = |(attempt, running): (_, &Running)| running.is_guarded() && cluster.precedes_restore(attempt);
         if self.table.has_guarded() && self.table.running().any(is_old) {
             return Ok(());
@@ -418,7 +422,8 @@ impl Attempts {
         self.lease.stop_expired(&mut self.table, boot_time);
     }
 
-    /// Updates the automatic prefetch, and returns attempts that waited too long. Free slots must be filled first.
+    /// Updates the automatic prefetch depth, and gives attempts that waited too long for a slot back to the leader.
+    /// Call `fill_slots` first.
     pub(super) fn adjust_prefetch(&mut self, cluster: &mut Cluster) -> Result<(), StorageError> {
         let is_overdue = self.return_due_at().is_some_and(|due| due <= self.now);
         let Some(prefetcher) = &mut self.prefetcher else { return Ok(()) };

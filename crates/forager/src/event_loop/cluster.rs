@@ -30,7 +30,7 @@ pub(crate) use identity::Identity;
 /// The heartbeat interval until a queen has announced one.
 const INITIAL_HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The bounds to which an announced interval is clamped, in milliseconds.
+/// The bounds to which a queen's announced heartbeat interval is clamped, in milliseconds.
 const MIN_HEARTBEAT_MS: u64 = 10;
 const MAX_HEARTBEAT_MS: u64 = 10_000;
 
@@ -47,7 +47,7 @@ pub(crate) struct Cluster {
     /// When the last heartbeat was sent, on the monotonic clock.
     last_heartbeat_at: Duration,
     stale_messages: u64,
-    /// The highest epoch that an assignment came from.
+    /// The highest epoch in which an assignment was received.
     assignment_epoch: Epoch,
 }
 
@@ -245,8 +245,8 @@ impl Cluster {
         self.sessions.send(session, heartbeat.into());
     }
 
-    /// Makes every session send a goodbye message when it closes. The event loop must not run another iteration
-    /// afterwards.
+    /// Makes every session send a `forager.goodbye` message, which gives up the lease, when it closes. The event loop
+    /// must not run another iteration afterwards.
     pub(super) fn prepare_goodbye(&self, table: &AttemptTable) {
         assert_eq!(table.running_count(), 0, "a goodbye gives up the lease");
         let ended = table.ended().map(Report::attempt).collect();

@@ -18,7 +18,7 @@ use crate::session::{Context, Event, OUTGOING_MESSAGES, Outgoing, Queued, Sessio
 
 use connectors::Connectors;
 
-/// How many unanswered heartbeats a session remembers. Acknowledgements of older ones are ignored.
+/// How many unanswered heartbeats a session tracks. Acknowledgements of older heartbeats are ignored.
 const MAX_PENDING_HEARTBEATS: usize = 64;
 
 /// How long sessions may take to send their queued messages at shutdown.
@@ -38,12 +38,12 @@ struct Session {
     outbox: Vec<Queued>,
     /// The queen's id, known after its welcome.
     member: Option<MemberId>,
-    /// When the oldest hello that no leader has answered was sent, on the boot-time clock.
+    /// The send time of the oldest hello that no leader has answered, on the boot-time clock.
     hello_sent_at: Option<Duration>,
     /// The epoch in which the forager last sent its hello and reports on this session.
     state_sent_in: Option<Epoch>,
     sequence: u64,
-    /// When heartbeats were sent, on the boot-time clock.
+    /// The sequence number and send time of each unanswered heartbeat, on the boot-time clock.
     pending_heartbeats: VecDeque<(u64, Duration)>,
 }
 
@@ -167,7 +167,8 @@ impl Sessions {
         }
     }
 
-    /// Records that a leader answered a hello. Returns the send time of the oldest hello that this answer may refer to.
+    /// Records that a leader answered a hello. Returns the send time of the oldest unanswered hello, which is when the
+    /// granted lease starts.
     pub(super) fn hello_answered(&mut self, session: SessionNo) -> Option<Duration> {
         self.open.get_mut(&session)?.hello_sent_at.take()
     }

@@ -14,17 +14,17 @@ const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(5);
 /// A shutdown request from the forager's handle. Each variant overrides those listed before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum ShutdownRequest {
-    /// Finish running attempts, return the others, then exit.
+    /// Let running attempts finish, return unstarted attempts to the leader, then exit.
     Drain,
     /// Leave programs to the keeper, stop built-in tools, return unstarted attempts, then exit.
     HandOver,
-    /// Stop running attempts, return the others, then exit.
+    /// Stop running attempts, return unstarted attempts to the leader, then exit.
     Stop,
 }
 
 #[derive(Default)]
 pub(super) struct Shutdown {
-    /// The request in effect. `None` while the forager accepts work.
+    /// The shutdown request in effect. `None` while the forager accepts work.
     request: Option<ShutdownRequest>,
     /// When a drained forager stops waiting for confirmations, on the monotonic clock.
     give_up_at: Option<Duration>,

@@ -1,4 +1,4 @@
-//! The attempts that a forager holds: running, unstarted, ended.
+//! The table of a forager's attempts: running, queued, and ended but not yet confirmed.
 
 mod queue;
 
@@ -51,7 +51,8 @@ pub(super) struct Running {
     process: Option<ProcessMark>,
     run: Option<Run>,
     is_stopping: bool,
-    /// Whether a restored cluster cancelled this irrevocable attempt, and the forager let it finish anyway.
+    /// Whether a restored cluster cancelled this irrevocable attempt, and the forager ignored the cancellation. It
+    /// keeps the warning from repeating.
     pub(super) is_cancel_ignored: bool,
 }
 
@@ -180,7 +181,7 @@ impl AttemptTable {
         assert!(before.is_none(), "an attempt is started once");
     }
 
-    /// The attempt, if it is running.
+    /// Looks up a running attempt.
     pub(super) fn find(&self, attempt: &AttemptRef) -> Option<&Running> {
         self.running.get(attempt)
     }

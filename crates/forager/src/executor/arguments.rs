@@ -9,10 +9,11 @@ use serde_json::value::RawValue;
 
 use crate::config::{Field, Form, Part, Template};
 
-/// The most that `args` may add to a command line or an environment: half of Linux's usual limit for both together.
+/// The maximum number of bytes that `args` may add to a command line or an environment: half of Linux's usual limit for
+/// both together.
 const MAX_TOTAL_BYTES: usize = 1 << 20;
 
-/// What the kernel counts for each string besides its text: a NUL and a pointer.
+/// The bytes that the kernel counts for each argument or variable in addition to its text: a NUL and a pointer.
 const OVERHEAD_BYTES: usize = 9;
 
 /// Why `args` cannot be passed to a program. A retry would not help, because it would get the same `args`.
@@ -36,7 +37,7 @@ pub(crate) enum ArgumentError {
     NotShell,
 }
 
-/// The command-line arguments for `args`, which is valid JSON.
+/// Expands the `argv` templates with values from `json`, the node's `args`, which must be valid JSON.
 pub(super) fn fill(argv: &[Template], json: &str) -> Result<Vec<String>, ArgumentError> {
     let find =
         |field: &Field| pointer::find(json, &field.pointer).ok_or_else(|| ArgumentError::Missing(field.name.clone()));

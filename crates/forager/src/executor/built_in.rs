@@ -66,7 +66,7 @@ impl BuiltIn {
     }
 }
 
-/// Runs a tool to its end, or until it is stopped. Dropping the sender of `stop` counts as an interruption.
+/// Runs a built-in tool until it finishes or is stopped. Dropping the sender of `stop` interrupts the tool.
 pub(crate) async fn run(tool: BuiltIn, job: &Job, context: &Context, stop: oneshot::Receiver<StopCause>) -> End {
     let args = &job.assign.work.args;
     let work = async {

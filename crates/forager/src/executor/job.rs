@@ -14,7 +14,8 @@ use crate::attempt::ResultLimit;
 #[derive(Debug)]
 pub(crate) struct Job {
     pub(crate) assign: Arc<Assign>,
-    /// Identifies the attempt's processes. It is set in their environment and recorded in the journal.
+    /// A random number that identifies the attempt's processes. It is set in their environment and recorded in the
+    /// journal.
     pub(crate) mark: u64,
     /// The disconnect grace: how long the attempt may outlive the lease.
     pub(crate) grace: Span,

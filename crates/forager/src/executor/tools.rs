@@ -20,9 +20,9 @@ pub(crate) enum Tool {
 /// A tool that runs under the keeper.
 #[derive(Debug)]
 pub(crate) enum Program {
-    /// A `[tools.NAME]` table.
+    /// A program that a `[tools.NAME]` table of the configuration defines.
     Configured { command: Vec<String>, options: ProgramOptions },
-    /// The command of a node with `run`.
+    /// The shell that executes a node's `run` command.
     Shell { cwd: Option<PathBuf> },
 }
 
@@ -67,7 +67,7 @@ impl Tools {
         self.0.get(name)
     }
 
-    /// All names, sorted.
+    /// The names of all tools, sorted.
     pub(crate) fn names(&self) -> Vec<Name> {
         self.0.keys().cloned().collect()
     }

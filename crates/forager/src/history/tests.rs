@@ -1,4 +1,5 @@
-//! Tests that the attempt history survives restarts, stays bounded, and never claims to cover more time than it does.
+//! Tests that the attempt history survives restarts, stays bounded, and correctly reports the time since which it is
+//! complete.
 
 use antfarm_model::{CostClass, Epoch, GraphNo, Name, NodeNo};
 use antfarm_protocol::{JsonText, Work};

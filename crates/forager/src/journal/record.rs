@@ -23,19 +23,20 @@ pub(super) const MAX_REPORTS: usize = MAX_ATTEMPTS;
 pub(crate) enum Record {
     /// A leader assigned this process an incarnation, during this boot of the machine.
     Registered(Registration),
-    /// An attempt is about to start. Its processes carry `mark` in their environment, and the next forager process
-    /// needs the other fields to resume it.
+    /// An attempt is about to start. `mark` is the random number that identifies its processes through their
+    /// environment; the next forager process needs the other fields to resume the attempt.
     Started { attempt: AttemptRef, mark: u64, class: CostClass, effects: EffectClass },
     /// The attempt's program has started.
     Process { attempt: AttemptRef, process: ProcessMark },
-    /// Attempts have ended, or will never start.
+    /// The final reports of attempts that have ended or will never start.
     Ended(Vec<Report>),
     /// The leader has confirmed the reports of these attempts.
     Confirmed(Vec<AttemptRef>),
 }
 
-/// A marker that flags the results in the following `Ended` record as masked. Versions up to 0.1.1 never write this
-/// record and read it as a no-op, whereas a new variant would keep them from starting after a rollback.
+/// An empty `Confirmed` record, which flags the results in the following `Ended` record as masked. Versions up to 0.1.1
+/// never write this record and read it as a no-op, whereas a new variant would keep them from starting after a
+/// rollback.
 const MASKED: Record = Record::Confirmed(Vec::new());
 
 /// A stored attempt: its graph, node, index and fence.

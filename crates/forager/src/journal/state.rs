@@ -21,7 +21,7 @@ pub(crate) struct JournalState {
     pub(crate) reports: BTreeMap<AttemptRef, Report>,
 }
 
-/// The registration of a process.
+/// A forager process's registration with the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Registration {
     pub(crate) incarnation: Incarnation,
@@ -29,7 +29,7 @@ pub(crate) struct Registration {
     pub(crate) boot_id: Arc<str>,
 }
 
-/// An attempt that was started.
+/// An attempt whose start is in the journal, and whose outcome is not.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct OpenAttempt {
     /// A number that identifies the attempt's processes, and is set in their environment.

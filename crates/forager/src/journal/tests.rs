@@ -107,7 +107,7 @@ fn journal_with_a_newer_version_is_refused() {
 }
 
 #[test]
-fn records_keep_their_golden_bytes() {
+fn journal_records_match_their_golden_bytes() {
     let mut batch = Vec::new();
     for record in all() {
         record::encode(&record, &mut batch);

@@ -28,7 +28,7 @@ pub(super) fn listen(dir: &Path) -> io::Result<UnixListener> {
     }
 }
 
-/// A path through the directory's descriptor, because the full path may not fit in a socket address.
+/// The socket's path through `/proc/self/fd`, because the full path may not fit in a socket address.
 fn socket_path(dir: &File) -> PathBuf {
     format!("/proc/self/fd/{}/{SOCKET}", dir.as_raw_fd()).into()
 }

@@ -24,8 +24,8 @@ const READ_BYTES: usize = 64 << 10;
 pub(super) struct Channel<In> {
     incoming: mpsc::Receiver<In>,
     outgoing: mpsc::Sender<Vec<u8>>,
-    /// Frames that wait for room in `outgoing`. Their number is roughly bounded by the number of attempts, since
-    /// neither side resends.
+    /// Frames that wait for room in `outgoing`. The number of attempts roughly bounds their number, because neither the
+    /// forager nor the keeper resends messages.
     outbox: VecDeque<Vec<u8>>,
 }
 

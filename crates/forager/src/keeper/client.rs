@@ -25,11 +25,11 @@ use crate::process::{Leftover, ProcessMark};
 
 pub(crate) use connection::{Connection, find, start};
 
-/// The capacity of the request queue. An attempt queues at most one start, two stops and one `forget`, and no other
-/// attempt takes its place while those are pending.
+/// The capacity of the queue of requests to the keeper. Each attempt queues at most one start, two stops and one
+/// `forget`, and at most `MAX_ATTEMPTS` attempts have such requests pending.
 const COMMAND_CAPACITY: usize = 8 * MAX_ATTEMPTS;
 
-/// The maximum number of pending log requests. Further ones are answered without a log.
+/// The maximum number of pending log requests. Further requests are answered as if the keeper had no such log.
 const MAX_LOG_READS: usize = 64;
 
 /// The interval between pings while the keeper has programs.
@@ -165,7 +165,7 @@ struct Client {
     /// The pending log requests, by their number in the keeper protocol.
     log_reads: BTreeMap<u64, (AttemptRef, LogRequest)>,
     next_log_read: u64,
-    /// The beginning of a long log, held until the exit report that follows it arrives.
+    /// The beginning of a long log, buffered until the exit report with the rest of the log arrives.
     log_start: Log,
     pings: Interval,
     unanswered_pings: u32,
@@ -337,7 +337,7 @@ impl Client {
     }
 
     async fn emit(&mut self, attempt: AttemptRef, event: AttemptEvent) {
-        // The event loop may have exited.
+        // Sending fails only if the event loop has exited.
         let _ = self.context.events.send((attempt, event)).await;
     }
 
@@ -385,7 +385,8 @@ impl Client {
         if let Some(keeper) = connection.process().filter(|_| !guarded.is_empty()) {
             guarded::kill(keeper, &guarded).await;
         }
-        // Kill these programs only once. Their attempts still end when the keeper reports them or dies.
+        // Clear `guarded`, so that these programs are not killed again. Their attempts end when the keeper reports
+        // their exit or dies.
         self.programs.values_mut().filter(|program| is_due(program)).for_each(|program| program.guarded = false);
     }
 

@@ -18,7 +18,7 @@ const NAME: &str = "antfarm";
 /// sentry for `PROGRAM sentry DIR`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KeeperCommand {
-    /// The program.
+    /// The path of the executable that runs the keeper and its sentries.
     pub program: PathBuf,
     /// A process whose exit makes the keeper and its programs exit too.
     pub exit_with: Option<ProcessMark>,
@@ -44,21 +44,22 @@ impl KeeperCommand {
     }
 }
 
-/// Which attempts a sentry may run. This is set in the sentry's environment, so a forager can find attempts without the
-/// keeper.
+/// The tag in a sentry's environment that states which attempts the sentry may run. It lets a forager find the
+/// processes of attempts without the keeper.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum SentryMark {
-    /// Only the attempt with this mark.
+    /// The sentry runs only the attempt whose processes this number identifies.
     Attempt(u64),
-    /// The guarded attempts of this data directory that have no disconnect grace, and so all end with the lease.
+    /// The sentry runs guarded attempts without a disconnect grace, which all end with the lease. The number identifies
+    /// the data directory.
     Lease(u64),
-    /// The attempts of this data directory that are not guarded.
+    /// The sentry runs attempts that are not guarded. The number identifies the data directory.
     Unguarded(u64),
 }
 
-/// The command that starts a sentry. `mark` is set in its environment, so that a forager can find it without the
-/// keeper. `dir`, the working directory of its first attempt, is passed only to show an operator which forager the
-/// sentry belongs to.
+/// Builds the command that starts a sentry. The tag `mark` is set in the sentry's environment, so that a forager can
+/// find the sentry without the keeper. `dir`, the working directory of the first attempt, is passed only to show an
+/// operator which forager the sentry belongs to.
 pub(super) fn sentry(dir: &Path, mark: SentryMark) -> Command {
     let mark = match mark {
         SentryMark::Attempt(mark) | SentryMark::Unguarded(mark) => format!("{mark:016x}"),

@@ -15,13 +15,13 @@ pub(crate) struct Deadlines {
 }
 
 impl Deadlines {
-    /// No deadline.
+    /// Deadlines that never expire.
     pub(crate) const NEVER: Self = Self { stop_at: LATEST, kill_at: LATEST };
 
     /// Deadlines that have already passed.
     pub(crate) const PAST: Self = Self { stop_at: Duration::ZERO, kill_at: Duration::ZERO };
 
-    /// SIGTERM at `now`, and SIGKILL after `grace`.
+    /// Deadlines that send SIGTERM at `now`, and SIGKILL after `grace`.
     pub(crate) fn within(grace: Duration, now: Duration) -> Self {
         Self { stop_at: now, kill_at: now.saturating_add(grace).min(LATEST) }
     }
@@ -62,7 +62,8 @@ impl From<Deadlines> for (u64, u64) {
     }
 }
 
-/// The machine was suspended if the boot-time clock gained more than this on the monotonic clock.
+/// If the boot-time clock advances by this much more than the monotonic clock between two checks, the machine was
+/// suspended.
 const MAX_DRIFT: Duration = Duration::from_millis(50);
 
 /// Detects that the machine was suspended.
@@ -73,7 +74,7 @@ pub(crate) struct Suspension {
 }
 
 impl Suspension {
-    /// Starts from these clock readings, ignoring earlier suspensions.
+    /// Creates a detector with these clock readings as its baseline, so earlier suspensions are ignored.
     pub(crate) fn since(boot_time: Duration, monotonic: Duration) -> Self {
         Self { clock_offset: boot_time.saturating_sub(monotonic) }
     }
@@ -95,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn combining_deadlines_keeps_the_earlier_ones_and_next_in_counts_to_the_next_deadline() {
+    fn earliest_keeps_the_earlier_deadlines_and_next_in_returns_the_time_until_the_next_one() {
         let lease = Deadlines { stop_at: ms(800), kill_at: ms(1_000) };
         let stop = Deadlines::within(ms(500), ms(400));
         let both = lease.earliest(stop);

@@ -9,17 +9,17 @@ pub enum KeeperError {
     /// The keeper's directory cannot be created or used.
     #[error("cannot use the keeper's directory {}: {source}", folder.display())]
     Folder {
-        /// The directory.
+        /// The keeper's directory.
         folder: PathBuf,
-        /// The cause.
+        /// The underlying I/O error.
         source: io::Error,
     },
     /// The program cannot be started.
     #[error("cannot start the keeper ({} keeper): {source}", program.display())]
     Program {
-        /// The program.
+        /// The path of the keeper's executable.
         program: PathBuf,
-        /// The cause.
+        /// The underlying I/O error.
         source: io::Error,
     },
     /// The keeper exited before it accepted a connection.
@@ -37,7 +37,7 @@ pub enum KeeperError {
     /// Another keeper is using the directory.
     #[error("another keeper is using {}: stop the `antfarm keeper` process with that directory", folder.display())]
     Taken {
-        /// The directory.
+        /// The keeper's directory.
         folder: PathBuf,
     },
     /// A system call that the keeper needs failed.
@@ -45,7 +45,7 @@ pub enum KeeperError {
     Kernel {
         /// The operation that failed.
         what: &'static str,
-        /// The cause.
+        /// The underlying I/O error.
         source: io::Error,
     },
     /// The number of processes of earlier attempts that were sent SIGKILL but have not exited.

@@ -74,7 +74,7 @@ impl FrameBuffer {
         Ok(count > 0)
     }
 
-    /// The next whole frame, if there is one.
+    /// Decodes the next message, or returns `None` if no complete frame is buffered.
     pub(crate) fn next<T: DeserializeOwned>(&mut self) -> Result<Option<T>, FrameError> {
         let Some((length, rest)) = self.0.split_first_chunk::<LENGTH_BYTES>() else { return Ok(None) };
         let length = length_of(*length)?;

@@ -16,14 +16,14 @@ use crate::process::ProcessMark;
 /// Environment variables, which need not be UTF-8. A `CString` is decoded in one piece, not byte by byte.
 pub(crate) type Environment = Vec<(CString, CString)>;
 
-/// The environment variable in [`KeeperRequest::Attach`] by which a forager offers a protocol level. A 0.1.0 keeper
-/// tolerates an extra variable, but would close the connection on an unknown message.
+/// The environment variable in [`KeeperRequest::Attach`] by which a forager offers a keeper protocol level. A keeper of
+/// version 0.1.0 tolerates an extra variable, but would close the connection on an unknown message.
 pub(super) const LEVEL_VARIABLE: &CStr = c"ANTFARM_KEEPER_LEVEL";
 
-/// From a forager to its keeper.
+/// A request from a forager to its keeper.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum KeeperRequest {
-    /// The first message of a connection. This forager replaces any that was attached before.
+    /// The first message of a connection. The sender replaces any forager that was connected before.
     Attach {
         /// The base environment of programs, to which each attempt adds its own variables.
         environment: Environment,
@@ -53,24 +53,25 @@ pub(crate) enum KeeperRequest {
     },
     /// Requests a `Pong`.
     Ping,
-    /// Makes the keeper exit once no program is running, even if it holds unacknowledged results.
+    /// Makes the keeper exit once no program is running, even if it still stores unacknowledged results.
     Shutdown,
-    /// Like `Start`, for a guarded program that may outlive the lease. Needs level 2.
+    /// Starts a guarded program that may outlive the lease by `grace_ms`. Needs keeper protocol level 2.
     StartWithGrace { start: Start, grace_ms: u64 },
-    /// Like `Log`, from an offset. Needs level 2.
+    /// Requests part of a program's log, starting at `offset`. Needs keeper protocol level 2.
     ReadLog { request: u64, attempt: AttemptRef, offset: u64 },
-    /// Like `StartWithGrace`, for a program with options. Needs level 2.
+    /// Starts a program with a disconnect grace and non-default options. Needs keeper protocol level 2.
     StartWithOptions { start: Start, grace_ms: u64, options: StartOptions },
-    /// Like `StartWithOptions`, with [`StartOptions::on_masked`]. Needs level 3.
+    /// Starts a program with options, including [`StartOptions::on_masked`]. Needs keeper protocol level 3.
     StartWithMasking { start: Start, grace_ms: u64, options: StartOptions, on_masked: OnMasked },
 }
 
-/// From a keeper to the forager that is attached.
+/// A message from a keeper to the connected forager.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum KeeperEvent {
-    /// An attempt that the keeper holds. All of these precede [`KeeperEvent::Attached`].
+    /// Lists one of the keeper's attempts for a newly connected forager. All such events precede
+    /// [`KeeperEvent::Attached`].
     Holding(InventoryEntry),
-    /// Ends the list of held attempts.
+    /// Ends the list of attempts that the keeper sends to a newly connected forager.
     Attached {
         /// The last lease deadlines that the keeper received.
         lease: Deadlines,
@@ -81,7 +82,8 @@ pub(crate) enum KeeperEvent {
         /// The program's process, which leads a process group.
         program: ProcessMark,
     },
-    /// A program has ended, and none of the attempt's processes remains. The keeper retains this until `Forget`.
+    /// A program has ended, and none of the attempt's processes remains. The keeper retains this report until it
+    /// receives `Forget`.
     Ended {
         attempt: AttemptRef,
         /// The exit status and output.
@@ -96,23 +98,27 @@ pub(crate) enum KeeperEvent {
     },
     /// The answer to `Ping`.
     Pong,
-    /// The negotiated protocol level, sent before any other event. Needs level 2.
+    /// The negotiated protocol level, sent before any other event. Needs keeper protocol level 2.
     Level(KeeperLevel),
-    /// The disconnect grace of a held attempt, sent before `Attached`. Needs level 2.
+    /// The disconnect grace of one of the keeper's attempts, sent before `Attached`. Needs keeper protocol level 2.
     Grace { attempt: AttemptRef, grace_ms: u64 },
-    /// The answer to [`KeeperRequest::ReadLog`]; `None` if the attempt is not known. Needs level 2.
+    /// The answer to [`KeeperRequest::ReadLog`]. `slice` is `None` if the attempt is unknown. Needs keeper protocol
+    /// level 2.
     LogSlice { request: u64, slice: Option<Slice> },
-    /// The log of a running attempt. Needs level 2.
+    /// A periodic snapshot of a running attempt's log. Needs keeper protocol level 2.
     LogCheckpoint { attempt: AttemptRef, log: Log },
-    /// The part of a long log before [`ExitReport::log`]. Directly precedes its `Ended`. Needs level 2.
+    /// The part of a long log that precedes [`ExitReport::log`], sent directly before the attempt's `Ended` event.
+    /// Needs keeper protocol level 2.
     LogStart(Log),
-    /// The exit rules of a held attempt, sent before `Attached` unless they are the defaults. Needs level 2.
+    /// How to interpret the exit of one of the keeper's attempts, sent before `Attached` unless the rules are the
+    /// defaults. Needs keeper protocol level 2.
     Rules { attempt: AttemptRef, rules: ExitRules },
-    /// Like `Ended`, with [`ExitReport::masked`]. Needs level 3.
+    /// Replaces `Ended` if masking changed the program's output, and carries [`ExitReport::masked`]. Needs keeper
+    /// protocol level 3.
     EndedMasked { attempt: AttemptRef, ended: ExitReport, on_masked: OnMasked },
 }
 
-/// An attempt that a keeper has.
+/// A running or unacknowledged attempt, as the keeper lists it for a newly connected forager.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct InventoryEntry {
     pub(crate) attempt: AttemptRef,
@@ -126,7 +132,7 @@ pub(crate) struct InventoryEntry {
     pub(crate) has_ended: bool,
 }
 
-/// From a keeper to a sentry.
+/// A request from a keeper to a sentry.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum SentryRequest {
     /// Starts a program. This is the first message for each attempt.
@@ -139,16 +145,16 @@ pub(crate) enum SentryRequest {
         dir: PathBuf,
         /// The program's standard input.
         input: String,
-        /// Whether the attempt is guarded, so that a suspension of the machine stops it.
+        /// Whether the attempt is guarded. The sentry kills a guarded program if the machine was suspended.
         guarded: bool,
-        /// The initial deadlines.
+        /// When to send the program SIGTERM and SIGKILL, unless a later message changes that.
         deadlines: Deadlines,
     },
-    /// Updates the deadlines.
+    /// Updates the running program's SIGTERM and SIGKILL deadlines.
     Deadlines(Deadlines),
 }
 
-/// From a sentry to its keeper.
+/// A message from a sentry to its keeper.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum SentryEvent {
     /// The program has started.

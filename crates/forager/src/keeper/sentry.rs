@@ -28,11 +28,11 @@ use program::Program;
 use reap::Children;
 use timer::Timer;
 
-/// The longest interval between checks for a suspension and for exited orphans.
+/// The longest interval between checks for a machine suspension and for orphaned processes to reap.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
-/// The start of a program that exits within this time is not reported, because sending and handling that report costs
-/// as much as running a short program.
+/// The sentry waits this long before it reports a program's start, and skips the report if the program exits first.
+/// Sending and handling the report costs as much as running a short program.
 const START_REPORT_DELAY: Duration = Duration::from_millis(50);
 
 /// The longest duration that the timer is set to.
@@ -66,8 +66,8 @@ pub fn run_sentry() -> io::Result<()> {
     Ok(())
 }
 
-/// Supervises a started program until none of its processes remains. Returns its exit, and whether it was stopped. This
-/// must not fail.
+/// Supervises a started program until none of its processes remains. Returns the exit status, and whether the sentry
+/// stopped the program. It returns no error, because that would leave the program unsupervised.
 fn supervise(
     program: Pid,
     control: &mut Control,
@@ -82,15 +82,16 @@ fn supervise(
         .run()
 }
 
-/// Starts a new session, so that signals to the keeper's group miss this process, and becomes a child subreaper.
+/// Calls `setsid`, so that signals to the keeper's process group do not reach the sentry, and makes the sentry a child
+/// subreaper.
 fn become_subreaper() -> Result<(), String> {
-    // Fails only if this process already leads a group, as when it is started from a shell.
+    // `setsid` fails only if this process already leads a process group, as when it is started from a shell.
     let _ = setsid();
     set_child_subreaper(Some(getpid())).map_err(|error| format!("the sentry cannot become a child subreaper: {error}"))
 }
 
-/// Reads the next program, whether it is guarded, and its deadlines. Late deadline updates for the previous program are
-/// ignored.
+/// Reads the next start request, and returns the program, whether it is guarded, and its deadlines. Late deadline
+/// updates for the previous program are ignored.
 fn next(control: &mut Control, frames: &mut FrameBuffer) -> io::Result<Option<(Program, bool, Deadlines)>> {
     loop {
         match frames.next().map_err(io::Error::other)? {
@@ -109,7 +110,7 @@ fn send(control: &mut Control, event: &SentryEvent) -> io::Result<()> {
     control.write_all(&encode(event).map_err(io::Error::other)?)
 }
 
-/// The supervision of a running program.
+/// The sentry's state while it supervises a running program.
 struct Supervisor<'a> {
     control: &'a mut Control,
     frames: &'a mut FrameBuffer,

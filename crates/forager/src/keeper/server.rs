@@ -39,7 +39,7 @@ use orphans::Sentries;
 use supervisor::{Context, Report, supervise};
 use work_dirs::WorkDirs;
 
-/// The interval between checks for a suspension and for idleness.
+/// The interval between checks for a machine suspension and for the idle timeout.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A keeper exits after this long without a forager, a running program or an unacknowledged result.
@@ -56,7 +56,8 @@ pub async fn run_keeper(env: Env, data: PathBuf, exit_with: Option<ProcessMark>)
     run_boxed(env, data, exit_with).await
 }
 
-/// Keeps the keeper's code in this crate: the body of an `async fn` is compiled in every crate that polls it.
+/// Boxes the future, so that the keeper is compiled only in this crate: the body of an `async fn` is compiled in every
+/// crate that polls it.
 #[inline(never)]
 fn run_boxed(env: Env, data: PathBuf, exit_with: Option<ProcessMark>) -> BoxFuture<'static, Result<(), KeeperError>> {
     Box::pin(run(env, data, exit_with))
@@ -70,7 +71,7 @@ async fn run(env: Env, data: PathBuf, exit_with: Option<ProcessMark>) -> Result<
         Some(Some(parent)) => Some(parent),
         Some(None) => return Ok(()), // the `exit_with` process has already exited
     };
-    // Fails only if this process already leads a group, as when it is started from a shell.
+    // `setsid` fails only if this process already leads a process group, as when it is started from a shell.
     let _ = setsid();
     set_child_subreaper(Some(getpid()))
         .map_err(|source| KeeperError::Kernel { what: "adopt its orphaned descendants", source: source.into() })?;
@@ -112,9 +113,10 @@ async fn ended(parent: Option<PinnedProcess>) {
 
 /// How the keeper runs attempts.
 enum Backend {
-    /// As real programs, each in its own working directory. `mark` identifies the reusable sentries.
+    /// Runs real programs, each in its own working directory. `mark` is the number that identifies reusable sentries in
+    /// their environment.
     Programs { work_dirs: WorkDirs, mark: u64 },
-    /// As simulated programs.
+    /// Runs simulated programs, without the operating system.
     Simulated(Arc<dyn ProgramSimulator>),
 }
 

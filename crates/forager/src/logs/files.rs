@@ -19,7 +19,8 @@ use crate::attempt::{Log, Slice};
 /// File sizes are rounded up to blocks of this size, so the size limit also bounds the number of files.
 pub(super) const BLOCK_BYTES: u64 = 4 << 10;
 
-/// The disk space that logs leave free for the journal and for programs, or a sixteenth of the disk if that is less.
+/// The disk space that logs leave free for the journal and for programs. On a small disk, a sixteenth of its size is
+/// left instead.
 const MIN_FREE_BYTES: u64 = 256 << 20;
 
 pub(super) struct Files {
@@ -64,7 +65,7 @@ impl Files {
         Self { disk, dir, retention, is_prepared: false, index: BTreeMap::new(), successes, failures }
     }
 
-    /// Indexes the files of earlier processes. Other files are left alone.
+    /// Indexes the log files that earlier forager processes wrote. Files with other names are ignored.
     pub(super) fn load(&mut self) -> Result<(), StorageError> {
         if self.disk.exists(&self.dir)? {
             let mut names: Vec<_> =
@@ -89,8 +90,8 @@ impl Files {
         oldest_ms
     }
 
-    /// Reads a slice of a log. An unreadable file counts as missing, and a file truncated by a crash is returned as far
-    /// as it goes.
+    /// Reads a slice of a log. An unreadable file is treated as missing, and a file that a crash truncated yields the
+    /// bytes that remain.
     pub(super) fn read(&self, attempt: &AttemptRef, offset: Option<u64>, now_ms: u64) -> Option<Slice> {
         let name = self.index.get(attempt).filter(|name| name.saved_ms >= self.oldest_ms(now_ms))?;
         let read = self.disk.read(&self.path(name));
@@ -114,8 +115,9 @@ impl Files {
         Ok(())
     }
 
-    /// Evicts old logs to make room for a new one. A failure's log is evicted only for another failure. Failures get at
-    /// most three quarters of the budget, so that successes always have room too.
+    /// Evicts old logs to make room for a new log. Logs of failed attempts are evicted only by logs of other failed
+    /// attempts, and get at most three quarters of the disk budget, so that logs of successful attempts always have
+    /// room.
     fn make_room(&mut self, name: &FileName) -> Result<(), WriteError> {
         let space = self.disk.space(self.dir.parent().unwrap_or(&self.dir));
         let available = space.map_or(u64::MAX, |space| {
@@ -157,7 +159,8 @@ impl Files {
         class.bytes += name.cost();
     }
 
-    /// Deletes the oldest log of a failure, or of a success, for as long as `is_due` holds for that log's save time.
+    /// Deletes logs of failed or of successful attempts, oldest first, while `is_due` returns true for the oldest log's
+    /// save time.
     fn evict_while(&mut self, is_failure: bool, is_due: impl Fn(&Self, u64) -> bool) {
         while let Some((saved_ms, attempt)) = self.class(is_failure).by_age.first().copied()
             && is_due(self, saved_ms)

@@ -30,7 +30,7 @@ fn stored(files: &Files, now_ms: u64) -> Vec<u64> {
 }
 
 #[test]
-fn failure_logs_survive_eviction_by_successes_and_a_restart() {
+fn logs_of_failed_attempts_are_not_evicted_by_logs_of_successful_attempts_and_survive_a_restart() {
     let disk = MemoryDisk::new();
     let mut files = open(&disk, RETENTION);
     for fence in 0..100 {

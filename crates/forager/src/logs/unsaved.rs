@@ -1,4 +1,4 @@
-//! Logs that are not on disk: those that wait to be written, and those that could not be.
+//! The in-memory buffer of logs that are waiting to be written, or whose write has failed.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -29,7 +29,8 @@ pub(super) struct Unsaved {
 }
 
 impl Unsaved {
-    /// Adds a log. If the memory limit is reached, drops the oldest log of a success, or else the oldest log.
+    /// Adds a log. If the memory limit is reached, drops the oldest log of a successful attempt, or else the oldest log
+    /// of any attempt.
     pub(super) fn push(&mut self, entry: Entry) {
         if let Some(at) = self.entries.iter().position(|(earlier, _)| earlier.attempt == entry.attempt) {
             self.remove(at);

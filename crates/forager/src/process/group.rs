@@ -2,7 +2,7 @@
 
 use rustix::process::{Pid, Signal, kill_process_group};
 
-/// The group of a program and those of its descendants that stayed in it.
+/// A program's process group: the program, and the descendants that have not left the group.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Group(Pid);
 
@@ -24,7 +24,7 @@ impl Group {
     }
 
     fn signal(self, signal: Signal) {
-        // The later search for descendants finds any process that this misses.
+        // Errors are ignored, because a later scan for descendants finds any process that this signal misses.
         let _ = kill_process_group(self.0, signal);
     }
 }

@@ -13,7 +13,7 @@ use crate::process::tree::kill_descendants;
 /// The maximum number of kill rounds. Several are needed because processes can fork meanwhile and take time to exit.
 const MAX_ROUNDS: u32 = 40;
 
-/// For this many rounds, a sentry without descendants may exit by itself before it is killed.
+/// During this many kill rounds, a sentry without descendants is allowed to exit by itself before it is killed.
 const GRACE_ROUNDS: u32 = 10;
 
 /// Identifies the processes of an attempt that no keeper supervises.
@@ -25,8 +25,9 @@ pub(crate) struct Leftover {
     pub(crate) program: Option<ProcessMark>,
 }
 
-/// Kills every process of these attempts, and waits until they have exited. It spares unrelated processes: a group is
-/// killed only if its leader's start time matches, and any other process only if it or its sentry carries the mark.
+/// Kills every process of these attempts, and waits until they have exited. Unrelated processes are safe: a group is
+/// killed only if its leader's start time matches, and any other process only if it or its sentry has the attempt's
+/// identifying number in its environment.
 ///
 /// Returns the largest number of processes found in one round.
 pub(crate) async fn kill_leftovers(attempts: &[Leftover]) -> Result<usize, KeeperError> {
@@ -65,8 +66,8 @@ fn kill_group(leader: ProcessMark, ids: &[u32]) -> io::Result<usize> {
     Ok(members + 1)
 }
 
-/// Kills a process whose environment has one of `marks`. A pidfd pins it during the inspection, so its pid cannot be
-/// reused.
+/// Kills a process whose environment has one of the identifying numbers in `marks`. The signal is sent through a pidfd
+/// that was opened before the inspection, so it cannot reach another process that reuses the pid.
 ///
 /// A sentry is killed last, because its descendants are found through it. Only the sentry can be sure that no
 /// descendant remains, so at first it is just resumed in case it is paused; it then exits by itself, since its keeper

@@ -27,7 +27,7 @@ const MAX_SHOWN: usize = 64;
 pub struct InvalidProcessMark(String);
 
 impl ProcessMark {
-    /// Stands in for a start time that could not be read.
+    /// The value of `started_ticks` if the start time could not be read.
     pub(crate) const UNKNOWN_START: u64 = 0;
 
     /// Identifies the process with this pid. Returns `None` if it cannot be inspected, which does not prove that it is
@@ -58,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parse_error_truncates_the_invalid_text() {
+    fn the_error_for_an_invalid_process_mark_truncates_the_quoted_input() {
         let error = "\"".repeat(1 << 15).parse::<ProcessMark>().expect_err("it is none").to_string();
         assert!(error.len() < 256, "{} bytes", error.len());
     }

@@ -1,4 +1,4 @@
-//! Pins a process with a pidfd, so that a signal reaches the process that was inspected.
+//! Refers to a process by pidfd (pins it), so that a signal reaches the inspected process even if its pid is reused.
 
 use std::io;
 use std::os::fd::OwnedFd;
@@ -12,7 +12,7 @@ use tokio::io::unix::AsyncFd;
 use crate::process::proc_files::{listed_children, status};
 use crate::process::{Backoff, ProcessMark};
 
-/// A process pinned by a pidfd. Its pid cannot be reused until it has exited.
+/// A process that is referred to by a pidfd, so that signals cannot reach another process that reuses its pid.
 #[derive(Debug)]
 pub(crate) struct PinnedProcess {
     id: u32,
@@ -20,7 +20,8 @@ pub(crate) struct PinnedProcess {
 }
 
 impl PinnedProcess {
-    /// Pins the process that currently has this pid. Returns `None` if there is none or it has exited.
+    /// Opens a pidfd for the process that currently has this pid. Returns `None` if there is no such process or it has
+    /// exited.
     pub(crate) fn open(id: u32) -> io::Result<Option<Self>> {
         let Some(pid) = pid(id) else { return Ok(None) };
         match pidfd_open(pid, PidfdFlags::empty()) {
@@ -31,12 +32,13 @@ impl PinnedProcess {
         }
     }
 
-    /// Pins the process that `mark` identifies. Returns `None` if it has exited, and an error if the process that now
-    /// has its pid cannot be identified.
+    /// Opens a pidfd for the process with the pid and start time in `mark`. Returns `None` if that process has exited,
+    /// and an error if the process that now has the pid cannot be identified.
     pub(crate) fn marked(mark: ProcessMark) -> io::Result<Option<Self>> {
         let Some(pinned) = Self::open(mark.id)? else { return Ok(None) };
         match status(mark.id)?.filter(|_| mark.started_ticks != ProcessMark::UNKNOWN_START) {
-            // The status belongs to the pinned process only if that process is still running after the read.
+            // The status describes the pidfd's process only if that process is still running after the read; otherwise
+            // the pid may have been reused.
             _ if pinned.has_ended() => Ok(None),
             Some(status) => Ok((status.started_ticks == mark.started_ticks).then_some(pinned)),
             // The pid now belongs to another user's process.
@@ -122,7 +124,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn looking_up_a_process_with_an_unknown_start_time_is_an_error_and_not_an_exit() {
+    fn looking_up_a_live_process_with_an_unknown_start_time_returns_an_error_instead_of_none() {
         let own = ProcessMark::of(std::process::id()).expect("this process runs");
         let find = |started_ticks| PinnedProcess::marked(ProcessMark { started_ticks, ..own });
         assert!(matches!(find(own.started_ticks), Ok(Some(_))));

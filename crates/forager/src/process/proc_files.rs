@@ -1,4 +1,4 @@
-//! Reads `/proc`. Names and environments are arbitrary bytes.
+//! Reads process information from `/proc`, where process names and environments may be arbitrary bytes.
 
 use std::fs;
 use std::io;
@@ -7,7 +7,7 @@ use rustix::io::Errno;
 
 use crate::process::{LEASE_PREFIX, MARK_VARIABLE, SENTRY_VARIABLE};
 
-/// The identity of this boot of the machine.
+/// The kernel's boot id, which changes at each reboot.
 pub(crate) fn boot_id() -> io::Result<String> {
     Ok(fs::read_to_string("/proc/sys/kernel/random/boot_id")?.trim().to_owned())
 }
@@ -43,7 +43,8 @@ pub(super) struct ProcessStatus {
     pub(super) started_ticks: u64,
 }
 
-/// Returns `None` if the process is gone or hidden. [`listed_children`] and pidfds still reach a hidden one.
+/// Reads `/proc/ID/stat`. Returns `None` if the process has exited or `hidepid` hides it. [`listed_children`] and
+/// pidfds still reach a hidden process.
 pub(super) fn status(id: u32) -> io::Result<Option<ProcessStatus>> {
     let path = format!("/proc/{id}/stat");
     let stat = match none_if_exited(fs::read(&path)) {
@@ -74,7 +75,7 @@ pub(super) fn listed_children(parent: u32) -> io::Result<Vec<u32>> {
 
 /// The environment that a process started with. Empty if it is gone, belongs to another user or is not dumpable.
 fn environment(id: u32) -> io::Result<Vec<u8>> {
-    // A thread that has exited has no environment, and that can be the main thread.
+    // Try every thread, because an exited thread has no environment, and the main thread may be the one that exited.
     for thread in empty_if_denied(threads(id))? {
         let read = empty_if_denied(none_if_exited(fs::read(format!("/proc/{id}/task/{thread}/environ"))))?;
         if let Some(environment) = read.filter(|environment| !environment.is_empty()) {

@@ -10,7 +10,7 @@ use crate::keeper::KeeperError;
 use crate::process::children;
 use crate::process::proc_files::has_child_lists;
 
-/// Returns an error that names the missing requirement.
+/// Checks that pidfds work and that `/proc` shows descendants. The error names the missing requirement.
 pub(crate) fn check_requirements() -> Result<(), KeeperError> {
     // `NONBLOCK` was added in the minimum supported kernel, so this probes the version. SIGCONT has no effect on a
     // running process.

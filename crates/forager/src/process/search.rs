@@ -1,4 +1,4 @@
-//! Decides when repeated scans have shown that a set of processes is gone.
+//! Decides when repeated scans of `/proc` have shown that a set of processes has exited.
 
 use std::io;
 use std::time::Duration;
@@ -34,7 +34,8 @@ impl Search {
     }
 }
 
-/// Adds up counts. Consumes the whole iterator even after an error, so that one failure does not spare other processes.
+/// Adds up the counts of killed processes. Consumes the whole iterator even after an error, so that one failure does
+/// not prevent the remaining kills.
 pub(crate) fn sum_all(counts: impl IntoIterator<Item = io::Result<usize>>) -> io::Result<usize> {
     counts.into_iter().reduce(|sum, count| Ok(sum? + count?)).unwrap_or(Ok(0))
 }
@@ -48,7 +49,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failed_scan_never_counts_as_proof_that_processes_are_gone() {
+    fn a_failed_process_scan_resets_the_count_of_consecutive_empty_scans() {
         let mut search = Search::new();
         assert!([Ok(0), failed(), failed(), Ok(0)].iter().all(|count| search.record(count).is_some()));
         assert_eq!(search.record(&Ok(0)), None);

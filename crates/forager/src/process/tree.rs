@@ -6,11 +6,12 @@ use std::io;
 use crate::process::proc_files::{listed_children, processes, status};
 use crate::process::{PinnedProcess, sum_all};
 
-/// Kills the descendants of `root`, and returns how many were running. After an error it kills those that it can find.
+/// Kills the descendants of `root`, and returns how many were running. If the scan fails, it still kills the
+/// descendants that it found.
 ///
-/// Callers repeat this until it returns `Ok(0)`: processes can fork meanwhile, and one that `hidepid` hides is found
-/// only once it is a child of `root`, which a subreaper ensures.
-/// `root` must be this process, a child of it that nobody reaps meanwhile, or [`PinnedProcess`] by the caller.
+/// Callers repeat this until it returns `Ok(0)`: processes can fork meanwhile, and a process that `hidepid` hides is
+/// found only once it is a child of `root`, which a subreaper ensures. `root` must be this process, a child that nobody
+/// reaps meanwhile, or a process for which the caller has a [`PinnedProcess`].
 pub(crate) fn kill_descendants(root: u32) -> io::Result<usize> {
     let (parents, complete) = scan(root);
     let may_descend = |id: &&u32| {
@@ -46,9 +47,9 @@ fn scan(root: u32) -> (BTreeMap<u32, u32>, io::Result<()>) {
 
 /// Verifies that a process descends from `root`. A scan cannot prove that, because pids may have been reused since.
 ///
-/// This walks from child to parent, with both pinned by pidfds. A link is proven if the child still names the same
-/// parent after the parent is pinned, and both are still running afterwards. A process stays a descendant of a
-/// subreaper until the subreaper exits.
+/// This follows the parent links upward, with a pidfd for each process. A link is proven if the child still names the
+/// same parent after the parent's pidfd is opened, and both are still running afterwards. A process stays a descendant
+/// of a subreaper until the subreaper exits.
 fn descends(pinned: &PinnedProcess, root: u32) -> io::Result<bool> {
     let mut ancestor = None;
     loop {
@@ -104,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn descendants_are_killed_whatever_their_group_session_and_environment() {
+    fn descendants_are_killed_even_after_setsid_and_with_an_empty_environment() {
         // The shell is not a subreaper, so orphaned grandchildren would escape. The test uses only direct children.
         let tree = ProcessTree::of("setsid env -i sleep 600 & sleep 600 & wait", 2);
         while kill_descendants(tree.id()).expect("/proc is readable") > 0 {}

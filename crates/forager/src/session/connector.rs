@@ -26,7 +26,7 @@ const MAX_BACKOFF: Duration = Duration::from_secs(2);
 /// The timeout for opening a connection, including its handshake.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// If a connection attempt is still pending after these delays, another one starts in parallel.
+/// If a connection attempt is still pending after each of these delays, another attempt starts in parallel.
 const OVERLAP_AFTER: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(3)];
 
 /// The time limit for opening a replacement for a stalled connection. It is short, so that several tries fit into one
@@ -55,11 +55,11 @@ pub(crate) struct Context {
     pub(crate) retry_now: Notify,
     /// The highest protocol level to offer.
     pub(crate) level: ProtocolLevel,
-    /// The first message of every session, if the forager has labels.
+    /// The message with the forager's labels, which every session sends first. `None` if there are no labels.
     pub(crate) labels: Option<Extension>,
-    /// The last message of every session, once the forager has stopped cleanly.
+    /// The goodbye message, which every session sends last. It is set when the forager stops cleanly.
     pub(crate) goodbye: OnceLock<Goodbye>,
-    /// The connection results of all addresses.
+    /// Tracks connection failures across all addresses, to warn when no queen is reachable.
     pub(crate) reachability: Mutex<Reachability>,
 }
 
@@ -76,7 +76,7 @@ impl Context {
     }
 }
 
-/// Counts a session as open until dropped, which also happens when its task is cancelled.
+/// A guard that records a session as open until it is dropped, which also happens when the session's task is cancelled.
 struct OpenSession<'a> {
     context: &'a Context,
     opened_at: Duration,
@@ -91,7 +91,7 @@ impl<'a> OpenSession<'a> {
         Self { context, opened_at: context.env.monotonic(), was_stable: true }
     }
 
-    /// Returns whether the session lasted long enough to count as stable.
+    /// Ends the session, and returns whether it lasted at least `STABLE_AFTER`.
     fn close(mut self) -> bool {
         self.was_stable = self.context.env.monotonic().saturating_sub(self.opened_at) >= STABLE_AFTER;
         self.was_stable
@@ -150,15 +150,15 @@ async fn reconnect_forever(address: &QueenAddress, context: &Context) {
             Err(_) => context.report_failure(address, "the connection timed out".to_owned()),
         }
         let jitter = if planted(Bug::NoJitter) { backoff / 2 } else { context.env.jitter(backoff / 2) };
-        // An early retry does not reset the backoff.
+        // `retry_now` can cut this wait short, but does not reset the backoff.
         let _ = tokio::time::timeout(backoff / 2 + jitter, context.retry_now.notified()).await;
         backoff = (backoff * 2).min(MAX_BACKOFF);
     }
 }
 
-/// Connects, starting further tries in parallel while earlier ones are pending, and returns the first result. A queen
-/// that loses power during a handshake never answers, and waiting for the timeout could cost the lease. Earlier tries
-/// are not cancelled, because the link may only be slow.
+/// Connects, starting further attempts in parallel while earlier ones are pending, and returns the first result. A
+/// queen that loses power during a handshake never answers, and the lease could expire before the timeout does. Earlier
+/// attempts are not cancelled, because the link may only be slow.
 async fn connect_overlapping(address: &QueenAddress, context: &Context) -> Result<Connection, ConnectError> {
     let after = async |delay| {
         tokio::time::sleep(delay).await;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use antfarm_protocol::{ArgsPart, AttemptRef, JsonText, MAX_MESSAGES, QueenMessage};
 
-/// The arguments that one session holds.
+/// The large `args` that a session has received in parts, and the upcoming assignments that use them.
 #[derive(Default)]
 pub(super) struct LargeArguments {
     partial: String,
@@ -14,7 +14,7 @@ pub(super) struct LargeArguments {
     expected: BTreeMap<AttemptRef, usize>,
 }
 
-/// The queen broke the protocol.
+/// A queen's violation of the protocol for transferring large arguments.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum TransferError {
     #[error("a part of large arguments is out of order")]

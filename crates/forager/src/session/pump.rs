@@ -181,7 +181,7 @@ async fn send(
     CloseReason::ByEventLoop
 }
 
-/// Moves `queued` to `messages`, and returns their frames in the same order.
+/// Encodes the `queued` messages as frames, in order, and moves the messages to `messages`.
 fn encode(
     queued: &mut Vec<Queued>,
     messages: &mut Vec<ForagerMessage>,

@@ -8,7 +8,7 @@ const FIRST_WARNING_AFTER: Duration = Duration::from_secs(2);
 
 const WARNING_INTERVAL: Duration = Duration::from_secs(30);
 
-/// Connection results of all queens. Times are monotonic.
+/// Tracks open sessions and connection failures across all queens. Times are on the monotonic clock.
 #[derive(Debug, Default)]
 pub(crate) struct Reachability {
     sessions: usize,
@@ -20,13 +20,14 @@ pub(crate) struct Reachability {
 }
 
 impl Reachability {
-    /// Records a new session. Returns whether it is the first one after a warning.
+    /// Records a new session. Returns whether it is the first session since a warning that no queen is reachable.
     pub(super) fn opened(&mut self) -> bool {
         self.sessions += 1;
         std::mem::take(&mut self.has_warned)
     }
 
-    /// Records the end of a session. Only a session that was stable counts as the end of an outage.
+    /// Records the end of a session. A session that closed immediately (not `was_stable`) does not reset the warning
+    /// timer.
     pub(super) fn closed(&mut self, was_stable: bool) {
         self.sessions -= 1;
         if was_stable {
@@ -61,7 +62,7 @@ mod tests {
     }
 
     #[test]
-    fn warnings_are_rate_limited_and_stop_while_any_queen_is_connected() {
+    fn unreachable_queen_warnings_are_rate_limited_and_stop_while_any_queen_is_connected() {
         let mut reachability = Reachability::default();
         assert_eq!(warnings(&mut reachability, 0..40), [2, 32]);
         assert!(reachability.opened());

@@ -23,7 +23,7 @@ pub(super) type Socket = WebSocketStream<Stream>;
 /// The path of the queen's forager endpoint.
 const PATH: &str = "/v1/forager";
 
-/// Bytes that may wait in the socket beyond one whole frame.
+/// The capacity of the WebSocket's write buffer beyond one maximum-size frame.
 const WRITE_BUFFER_BYTES: usize = 128 << 10;
 
 /// The read size. It is small because each read first zeroes this many bytes, however few arrive.
@@ -43,7 +43,7 @@ pub(super) enum ConnectError {
     Refused(String),
 }
 
-/// A WebSocket, and what its handshake established.
+/// An open WebSocket, with the cluster identity and protocol level from its handshake.
 pub(super) struct Connection {
     pub(super) socket: Socket,
     pub(super) cluster: ClusterIdentity,

@@ -1,4 +1,4 @@
-//! Detects a connection that was dropped silently, without mistaking a slow one for it.
+//! Detects a connection that was dropped silently, without mistaking a slow connection for a dead one.
 //!
 //! Queens answer the first hello and every heartbeat. A connection has stalled if an answer is overdue and no byte
 //! arrives, after allowing for the time that unacknowledged data needs on a slow link.
@@ -15,11 +15,12 @@ use antfarm_protocol::{ForagerMessage, QueenMessage, transfer_time};
 use tokio::io::{AsyncRead, ReadBuf};
 use tokio::time::{Instant, sleep_until};
 
-/// An answer is overdue after the lease length divided by this.
+/// The timeout for a queen's answer is the lease length divided by this number.
 const LEASE_DIVISOR: u64 = 5;
 /// The answer timeout until a lease has been granted on this connection.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(2);
-/// The longest wait for the answer to the first hello. No lease is known by then, and it may be a short one.
+/// The timeout for the answer to the first hello. It is short, because the lease length is not known yet and may be
+/// short.
 const HELLO_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// The minimum answer timeout, which allows for a slow round trip however short the lease is.
 const MIN_TIMEOUT: Duration = Duration::from_millis(500);
@@ -34,10 +35,10 @@ pub(super) struct Watchdog(Arc<Mutex<Traffic>>);
 struct Traffic {
     read_at: Option<Instant>,
     writing_since: Option<Instant>,
-    /// When the first hello was sent, until a message arrives. No heartbeat is sent before that.
+    /// When the first hello was sent; `None` once any message has arrived. No heartbeat is sent before then.
     hello_sent_at: Option<Instant>,
     ignores_hellos: bool,
-    /// Unanswered heartbeats: sequence number, time sent, and `written` at that time.
+    /// Each unanswered heartbeat's sequence number, its send time, and the number of bytes written before it.
     pending: VecDeque<(u64, Instant, usize)>,
     written: usize,
     /// How many of the written bytes are known to have arrived.
@@ -68,8 +69,8 @@ impl Watchdog {
         traffic.written = traffic.written.wrapping_add(bytes);
     }
 
-    /// Stops timing hellos, for a replacement connection: a queen that is slow to answer twice is busy, and more
-    /// connections would not help it.
+    /// Disables the hello timeout on a replacement connection. A queen that answers slowly on two connections is busy,
+    /// and opening more would add to its load.
     pub(super) fn ignore_hellos(&self) {
         self.traffic().ignores_hellos = true;
     }

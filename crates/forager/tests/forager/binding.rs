@@ -1,4 +1,4 @@
-//! A forager serves the first cluster that it joins, and no other.
+//! Tests that a forager stays with the first cluster that it joins, and refuses all others.
 
 use antfarm_model::Epoch;
 use antfarm_protocol::headers::{CLUSTER_NAME, CLUSTER_UID};

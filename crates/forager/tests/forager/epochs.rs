@@ -54,7 +54,7 @@ async fn messages_from_a_lower_epoch_are_ignored_even_after_a_forager_restart() 
 }
 
 #[tokio::test]
-async fn running_work_survives_a_change_of_leaders() {
+async fn a_running_attempt_continues_without_a_restart_when_the_leader_changes() {
     let (fixture, mut one, mut two) = (Fixture::new(), Queen::new(1).await, Queen::new(2).await);
     let forager = start(fixture.config(&[&one, &two])).await;
     let (mut first, _) = one.lead(3).await;

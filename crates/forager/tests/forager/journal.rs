@@ -1,4 +1,5 @@
-//! What the journal guarantees after a crash: no second start, no lost report, and no false claim of "never started".
+//! Tests of the journal's guarantees after a crash: no attempt starts twice, no report is lost, and a started attempt
+//! is never reported as unstarted.
 
 use std::sync::Arc;
 
@@ -16,7 +17,7 @@ fn of_epoch_4(assign: Assign) -> Assign {
     Assign { epoch: Epoch(4), incarnation: Incarnation(4), ..assign }
 }
 
-/// The same machine after a reboot.
+/// Describes the test machine with a new boot id, as after a reboot.
 fn rebooted() -> Host {
     Host { boot_id: "another boot".into(), ..host() }
 }
@@ -58,7 +59,7 @@ async fn hello_after_a_power_cut_reports_the_reboot_and_omits_unsynced_attempts(
     let process = simulated_process();
     let forager = process.spawn(start_on(Arc::new(disk.clone()), config.clone())).await.expect("it starts");
     let (mut session, _) = queen.lead(3).await;
-    // Wait for the registration first: a start in the same iteration would be synced along with it.
+    // Wait for the registration first, because its sync would also make a start record from the same iteration durable.
     wait_for_status(&forager, |status| status.incarnation.is_some()).await;
     let mut unsynced = fixture.append(10, 600_000);
     Arc::make_mut(&mut unsynced.work).effects = EffectClass::Idempotent;
@@ -102,7 +103,7 @@ async fn ended_attempt_is_never_started_even_after_a_restart() {
     let mut session = queen.session().await;
     session.hello().await;
     session.lead(3, None).await;
-    // Without a lease, 10 and 11 are queued, so there is no slot for 12. Attempt 13 is never assigned.
+    // Without a lease, attempts 10 and 11 are queued, so there is no slot for attempt 12. Attempt 13 is never assigned.
     session.send([fixture.append(10, 0), fixture.append(11, 0), fixture.append(12, 0)]).await;
     assert_eq!(session.receive().await, Reject { attempt: attempt(12), reason: RejectReason::NoSlot }.into());
     session.send([cancel(11), cancel(13)]).await;

@@ -180,7 +180,7 @@ async fn attempt_queued_for_an_old_incarnation_does_not_start_under_the_new_leas
 }
 
 #[tokio::test]
-async fn a_lease_counts_from_when_its_heartbeat_was_sent() {
+async fn a_lease_starts_when_the_heartbeat_was_sent_so_a_late_acknowledgement_starts_no_attempt() {
     let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
     let forager = start(fixture.config(&[&queen])).await;
     let mut session = queen.session().await;
@@ -231,7 +231,7 @@ impl Environment for Suspendable {
 }
 
 #[tokio::test]
-async fn a_second_hello_corrects_the_first_if_the_lease_expires_just_before_a_launch() {
+async fn an_attempt_whose_lease_expires_just_before_launch_is_requeued_and_reported_as_unstarted() {
     let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
     let should_suspend = Arc::new(AtomicBool::new(false));
     let env = Env::new(Suspendable {

@@ -141,7 +141,8 @@ pub(crate) async fn start_at(host: Host, disk: Arc<dyn Disk>, config: ForagerCon
     timeout(TIMEOUT, started).await.expect("nobody uses its data folder")
 }
 
-/// A separate runtime that stands in for a process. Shutting it down drops its tasks without a graceful stop.
+/// Creates a separate tokio runtime that simulates a forager process. Shutting it down drops its tasks without a
+/// graceful stop.
 pub(crate) fn simulated_process() -> Runtime {
     Builder::new_multi_thread().worker_threads(1).enable_all().build().expect("a runtime")
 }
@@ -152,7 +153,7 @@ pub(crate) async fn kill(process: Runtime) {
     killed.await.expect("a runtime shuts down");
 }
 
-/// Waits until the forager's status satisfies `is`.
+/// Waits until the forager's status satisfies the predicate `is`.
 pub(crate) async fn wait_for_status(forager: &ForagerHandle, is: impl FnMut(&Status) -> bool) {
     let mut watch = forager.watch();
     let waited = timeout(TIMEOUT, watch.wait_for(is)).await;
@@ -302,7 +303,8 @@ impl Queen {
         false
     }
 
-    /// Accepts a forager and leads it in this epoch, with a lease of a minute. Returns the session and the hello.
+    /// Accepts a forager, acts as its leader in `epoch`, and grants it a one-minute lease. Returns the session and the
+    /// forager's hello.
     pub(crate) async fn lead(&mut self, epoch: u64) -> (Session, Hello) {
         let mut session = self.session().await;
         session.hello().await;
@@ -326,7 +328,8 @@ impl Session {
         }
     }
 
-    /// Announces leadership and returns the forager's hello. A new process gets the epoch as its incarnation.
+    /// Announces leadership, registers the forager, and returns its hello. An unregistered forager gets the epoch as
+    /// its incarnation number.
     pub(crate) async fn lead(&mut self, epoch: u64, lease_ms: Option<u64>) -> Hello {
         let leading = Welcome { epoch: Some(Epoch(epoch)), leading: true, ..self.welcome() };
         self.send([leading.clone()]).await;

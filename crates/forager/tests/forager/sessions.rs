@@ -22,7 +22,7 @@ async fn invalid_frame_closes_the_session_and_the_forager_reconnects() {
 }
 
 #[tokio::test]
-async fn refusal_closes_the_session_and_the_forager_retries() {
+async fn a_forager_that_a_queen_refuses_closes_the_session_and_reconnects() {
     let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
     let _forager = start(fixture.config(&[&queen])).await;
     let mut session = queen.session().await;
@@ -103,7 +103,7 @@ async fn two_addresses_of_one_queen_share_one_session() {
 /// After this many sessions that close at once, the reconnect delay is at least a second.
 const SHORT_SESSIONS: usize = 7;
 
-/// A reconnect within this time must have skipped the backoff delay.
+/// A reconnect that takes less than this must have skipped the backoff delay.
 const AT_ONCE: Duration = Duration::from_millis(900);
 
 #[tokio::test]

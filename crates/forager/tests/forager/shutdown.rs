@@ -1,4 +1,4 @@
-//! Drained and stopped foragers.
+//! Tests of draining, stopping and handing over a forager.
 
 use antfarm_protocol::{Accept, ForagerMessage, QueenMessage, Reject, RejectReason, Returned};
 
@@ -7,7 +7,7 @@ use crate::queen::{
 };
 
 #[tokio::test]
-async fn drained_forager_finishes_running_attempts_returns_the_rest_and_exits() {
+async fn a_drained_forager_finishes_running_attempts_returns_queued_attempts_and_exits() {
     let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
     let forager = start(fixture.config(&[&queen])).await;
     let mut session = queen.session().await;

@@ -8,13 +8,13 @@ use crate::attempt::AttemptRef;
 use crate::json_text::JsonText;
 use crate::outcome::{FailureKind, Outcome};
 
-/// How an attempt ended. The forager keeps it and resends it to every new leader until one confirms it.
+/// Reports how an attempt ended. The forager resends this message to every new leader until a leader confirms it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(into = "Flat", try_from = "Flat")]
 pub struct TaskResult {
-    /// The attempt.
+    /// The attempt that ended.
     pub attempt: AttemptRef,
-    /// How it ended.
+    /// The attempt's outcome.
     pub outcome: Outcome,
 }
 

@@ -35,7 +35,7 @@ pub struct Work {
     pub node_id: Name,
     /// Whether the node is an array, so that the tool receives the index.
     pub array: bool,
-    /// The tool.
+    /// The name of the tool to run.
     pub tool: Name,
     /// The effect class, which states whether the tool is safe to repeat.
     pub effects: EffectClass,
@@ -48,8 +48,8 @@ pub struct Work {
 }
 
 impl Assign {
-    /// The default key, `graph@submission-index/node[/index]`. It is the same for all attempts of an instance, and
-    /// differs between instances and submissions. An [`AttemptKey`](crate::AttemptKey) replaces it.
+    /// The default idempotency key, `graph@submission-index/node[/index]`. It is the same for all attempts of an
+    /// instance, and differs between instances and submissions. An [`AttemptKey`](crate::AttemptKey) replaces it.
     pub fn idempotency_key(&self) -> String {
         let Work { graph_id, node_id, array, .. } = &*self.work;
         let AttemptRef { graph, index, .. } = self.attempt;

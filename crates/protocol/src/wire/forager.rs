@@ -1,4 +1,4 @@
-//! The frozen binary forms of forager messages.
+//! The binary wire types of forager messages. Their encoding must not change.
 
 use std::sync::Arc;
 
@@ -99,7 +99,8 @@ impl From<&ForagerMessage> for ForagerMessageV1 {
 }
 
 impl ForagerMessageV1 {
-    /// Converts the leading messages that form one range, and also returns how many messages that was.
+    /// Merges the longest prefix of `messages` that differs only in consecutive instance indexes into one wire message.
+    /// Also returns the length of that prefix.
     pub(crate) fn from_leading_range(messages: &[ForagerMessage]) -> (Self, usize) {
         let follows = |one: &ForagerMessage, next: &ForagerMessage| match (one, next) {
             (ForagerMessage::Result(one), ForagerMessage::Result(next)) => one.is_followed_by(next),

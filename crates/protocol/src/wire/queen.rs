@@ -1,4 +1,4 @@
-//! The frozen binary forms of queen messages.
+//! The binary wire types of queen messages. Their encoding must not change.
 
 use std::sync::Arc;
 
@@ -57,7 +57,8 @@ pub(crate) struct AssignV1 {
 }
 
 impl QueenMessageV1 {
-    /// Converts the leading messages that form one range, and also returns how many messages that was.
+    /// Merges the longest prefix of `messages` that differs only in consecutive instance indexes into one wire message.
+    /// Also returns the length of that prefix.
     pub(crate) fn from_leading_range(messages: &[QueenMessage]) -> (Self, usize) {
         let follows = |one: &QueenMessage, next: &QueenMessage| match (one, next) {
             (QueenMessage::Assign(one), QueenMessage::Assign(next)) => one.is_followed_by(next),

@@ -1,4 +1,4 @@
-//! The frozen binary forms of values that several messages use.
+//! The binary wire types of values that several messages use. Their encoding must not change.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use crate::json_text::JsonText;
 use crate::outcome::{FailureKind, Outcome};
 use crate::queen_message::CancelReason;
 
-/// Defines the frozen wire form of a fieldless enum, with conversions in both directions.
+/// Defines the stable wire type of a fieldless enum, with conversions in both directions.
 macro_rules! wire_enum {
     ($name:ident = $wire_form:ident { $($variant:ident),* }) => {
         #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
@@ -59,10 +59,11 @@ impl From<AttemptV1> for AttemptRef {
     }
 }
 
-/// Attempts at consecutive indices of one node that were assigned together: the first attempt and the count.
+/// A range of attempts with consecutive instance indexes and the same node and fence: the first attempt and the count.
 pub(crate) type RangeV1 = (AttemptV1, u32);
 
-/// The number of leading messages that form one range, at least 1.
+/// The length of the longest prefix of `messages` in which each message `follows` the previous one. It is at least 1
+/// and at most `MAX_MESSAGES`.
 pub(crate) fn range_length<M>(messages: &[M], follows: impl Fn(&M, &M) -> bool) -> u32 {
     let pairs = messages.windows(2).take(MAX_MESSAGES - 1);
     pairs.take_while(|pair| follows(&pair[0], &pair[1])).map(|_| 1).sum::<u32>() + 1

@@ -91,7 +91,7 @@ fn a_frame_of_too_many_messages_is_refused() {
 }
 
 #[test]
-fn wrong_direction_version_and_type_have_distinct_errors() {
+fn a_frame_with_the_wrong_direction_version_or_message_type_gets_a_specific_error() {
     let frames = Codec::Binary.encode(&[cancelled(1)], LIMIT).expect("it is small");
     let error = Codec::Binary.decode::<QueenMessage>(frames[0].as_bytes(), LIMIT).expect_err("a forager sent it");
     assert_eq!(error, DecodeError::WrongKind { expected: 2, found: 1, from: "queen" });

@@ -17,8 +17,8 @@ fn examples(heading: &str) -> Vec<String> {
     blocks.map(|block| block.split("```").next().unwrap_or(block).to_owned()).collect()
 }
 
-/// Returns the golden lines (each example's binary frame and exact JSON), and the message types that the examples
-/// cover.
+/// Encodes the examples under `heading`. Returns the text for the golden file (each example's binary frame and exact
+/// JSON), and the message types that the examples cover.
 fn golden<M: Message + Debug + PartialEq>(heading: &str) -> (String, BTreeSet<String>) {
     let (mut lines, mut types) = (String::new(), BTreeSet::new());
     for example in examples(heading) {
@@ -75,7 +75,8 @@ fn corrupt_frames_never_cause_a_panic() {
     }
 }
 
-/// Truncates a frame at every position and corrupts each byte. Nothing may panic, and what decodes must encode again.
+/// Truncates a frame at every position and corrupts each byte. Decoding must not panic, and any decoded messages must
+/// be encodable.
 fn check_corruptions<M: Message + Debug + PartialEq>(codec: Codec, example: &str) {
     let messages: Vec<M> = Codec::Json.decode(example.as_bytes(), LARGEST_FRAME_BYTES).expect(example);
     let frames = codec.encode(&messages, LARGEST_FRAME_BYTES).expect("it is small");

@@ -1,4 +1,4 @@
-//! The forager protocol, through its public interface.
+//! Tests of the forager protocol through its public interface.
 
 mod bounds;
 mod examples;

@@ -51,7 +51,7 @@ fn bytes<M: antfarm_protocol::Message>(messages: &[M]) -> Vec<u8> {
     frame.as_bytes().to_vec()
 }
 
-/// Whether the messages are encoded as one range. Also asserts that they round-trip.
+/// Whether the messages are merged into a single binary message. Also asserts that they round-trip.
 fn is_one_range<M: antfarm_protocol::Message + Clone + PartialEq + std::fmt::Debug>(messages: &[M]) -> bool {
     let together = bytes(messages);
     assert_eq!(Codec::Binary.decode::<M>(&together, LIMIT).as_deref(), Ok(messages));
@@ -60,7 +60,7 @@ fn is_one_range<M: antfarm_protocol::Message + Clone + PartialEq + std::fmt::Deb
 }
 
 #[test]
-fn identical_messages_for_consecutive_instances_form_one_range() {
+fn identical_messages_for_consecutive_instances_are_encoded_as_one_range() {
     let orders: Vec<QueenMessage> = (5..900).map(|index| assign(index).into()).collect();
     assert!(is_one_range(&orders));
     let reports: Vec<ForagerMessage> = (5..900).map(|index| result(index, "[1, 2, 3]").into()).collect();
@@ -68,7 +68,7 @@ fn identical_messages_for_consecutive_instances_form_one_range() {
 }
 
 #[test]
-fn messages_that_differ_are_not_merged() {
+fn messages_are_not_merged_into_a_range_unless_only_their_consecutive_indexes_differ() {
     let others = [
         Assign { epoch: Epoch(4), ..assign(6) },
         Assign { incarnation: Incarnation(5), ..assign(6) },
@@ -88,11 +88,12 @@ fn messages_that_differ_are_not_merged() {
 }
 
 #[test]
-fn empty_oversized_or_overflowing_range_is_refused() {
+fn decoding_an_empty_oversized_or_overflowing_instance_range_fails() {
     let longest = results(MAX_MESSAGES);
     let whole = bytes(&longest);
     assert!(is_one_range(&longest));
-    // `[kind, version, version] [variant] [graph, node, index, fence] [252, count as u32] …`
+    // Find the range's count in the frame, whose layout is `[kind, version, version] [variant] [graph, node, index,
+    // fence] [251, count as u16] …`.
     let count = whole.windows(3).position(|window| window == [251, 0, 64]).expect("it holds the count 16,384") + 1;
     let with = |bytes: [u8; 2]| [&whole[..count], &bytes[..], &whole[count + 2..]].concat();
     let more = Codec::Binary.decode::<ForagerMessage>(&with([1, 64]), LIMIT).expect_err("one more than fits");

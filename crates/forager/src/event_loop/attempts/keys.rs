@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 
 use antfarm_protocol::{AttemptKey, AttemptRef, MAX_ATTEMPTS};
 
-/// The number of newest keys that are never dropped, because their assignments may still arrive.
+/// How many of the newest idempotency keys are always kept, because their assignments may still arrive.
 const RECENT_KEYS: usize = 2 * MAX_ATTEMPTS;
 
-/// When this many keys are stored, the older ones are dropped unless the forager has their attempts.
+/// When this many idempotency keys are stored, older keys are dropped unless their attempts are running or queued.
 const MAX_KEYS: usize = 2 * RECENT_KEYS;
 
 #[derive(Default)]
 pub(super) struct Keys {
-    /// Each key with the value of `received` at its arrival.
+    /// Each attempt's idempotency key, with its arrival number (the value of `received` when it arrived).
     all: BTreeMap<AttemptRef, (String, usize)>,
     received: usize,
 }
@@ -41,7 +41,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn old_idempotency_keys_are_dropped_unless_the_forager_has_their_attempts() {
+    fn old_idempotency_keys_are_dropped_unless_their_attempts_are_running_or_queued() {
         let attempt =
             |fence: usize| AttemptRef { graph: GraphNo(1), node: NodeNo(0), index: 0, fence: Fence(fence as u64) };
         let mut keys = Keys::default();

@@ -10,7 +10,8 @@ use crate::attempt::{Stop, StopCause};
 use crate::event_loop::table::AttemptTable;
 use crate::keeper::{Deadlines, Suspension};
 
-/// When this many disconnect graces are stored, those whose assignment never arrived are dropped.
+/// When this many disconnect grace periods are stored, the entries of attempts that are neither running nor queued are
+/// dropped.
 const MAX_GRACES: usize = 2 * MAX_ATTEMPTS;
 
 /// The time allowed for processes to exit after SIGKILL.
@@ -18,19 +19,20 @@ const KILL_MARGIN: Duration = Duration::from_millis(100);
 
 /// A lease, measured on the boot-time clock, which keeps running while the machine is suspended.
 pub(crate) struct Lease {
-    /// From this time on, no guarded attempt starts and the running ones are stopped.
+    /// The boot-clock time from which no guarded attempt starts, and running guarded attempts are stopped.
     stop_at: Duration,
     /// The time between SIGTERM and SIGKILL.
     kill_grace: Duration,
     /// For each unfinished attempt with a disconnect grace, how long it may outlive the lease.
     graces: BTreeMap<AttemptRef, Span>,
     suspension: Suspension,
-    /// The longest lease granted recently, and the time at which the latest grant of that epoch expires.
+    /// The longest lease granted recently, and its expiry time if counted from the latest grant of the same epoch.
     longest: Option<(LongestLease, Duration)>,
 }
 
 impl Lease {
-    /// Continues the lease that the keeper has from the previous process. [`Deadlines::PAST`] means that there is none.
+    /// Resumes the previous forager process's lease, whose deadlines the keeper retained. [`Deadlines::PAST`] means
+    /// that there is no lease.
     pub(crate) fn inherited(deadlines: Deadlines, graces: BTreeMap<AttemptRef, Span>, suspension: Suspension) -> Self {
         let Deadlines { stop_at, kill_at } = deadlines;
         Self { stop_at, kill_grace: kill_at.saturating_sub(stop_at), suspension, longest: None, graces }
@@ -41,7 +43,7 @@ impl Lease {
         Deadlines { stop_at: self.stop_at, kill_at: self.stop_at + self.kill_grace }
     }
 
-    /// Applies a grant of `length`, counted from `sent_at`. Guarded attempts are stopped early enough for all their
+    /// Applies a lease of `length` that starts at `sent_at`. Guarded attempts are stopped early enough for all their
     /// processes to be dead when the lease ends.
     pub(super) fn renew(&mut self, sent_at: Duration, length: Duration, kill_grace: Duration) {
         let grace = kill_grace.min(length / 4);
@@ -52,7 +54,8 @@ impl Lease {
         }
     }
 
-    /// Tracks the longest granted lease. A shorter grant from a later epoch replaces it only after it has expired.
+    /// Tracks the longest granted lease. A shorter lease from a later epoch replaces the record only after the longer
+    /// lease has expired.
     pub(super) fn record_grant(&mut self, sent_at: Duration, grant: LongestLease) {
         let longest = match self.longest {
             Some((old, _)) if old.epoch == grant.epoch && old.lease_ms > grant.lease_ms => old,
@@ -62,7 +65,7 @@ impl Lease {
         self.longest = Some((longest, sent_at + Duration::from_millis(longest.lease_ms)));
     }
 
-    /// Whether guarded attempts may run.
+    /// Whether the lease is still valid, so that guarded attempts may run.
     pub(super) fn holds(&self, boot_time: Duration) -> bool {
         boot_time < self.stop_at
     }
@@ -142,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn a_delayed_grant_neither_shortens_nor_extends_the_lease() {
+    fn an_older_lease_grant_that_arrives_late_does_not_change_the_lease_deadline() {
         let mut lease = inherited(Deadlines::PAST, ms(0), ms(0));
         lease.renew(ms(5_000), ms(1_000), ms(2_000));
         let stop_at = lease.stop_at;
@@ -162,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn a_shorter_lease_from_a_new_leader_replaces_the_longest_lease_only_after_that_expires() {
+    fn the_reported_longest_lease_shrinks_under_a_new_leader_only_after_the_longer_lease_expires() {
         let mut lease = inherited(Deadlines::PAST, ms(0), ms(0));
         let grants = [(0, 1, 900), (5_000, 1, 10), (5_500, 2, 100), (6_000, 2, 100), (6_010, 3, 200)];
         let longest = grants.map(|(at, epoch, lease_ms)| {

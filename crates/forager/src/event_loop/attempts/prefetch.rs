@@ -11,16 +11,17 @@ use antfarm_protocol::{AttemptRef, Prefetch};
 
 use crate::config::MAX_SLOTS;
 
-/// The length of a window, in multiples of the delay from a result to its confirmation. It is long enough for the depth
-/// to double in each window.
+/// The length of a measurement window, in multiples of the delay between reporting a result and its confirmation. It is
+/// long enough for the prefetch depth to double in each window.
 const WINDOW_LATENCIES: u32 = 4;
 const MIN_WINDOW: Duration = Duration::from_millis(50);
 const MAX_WINDOW: Duration = Duration::from_millis(500);
 
-/// An attempt that has waited this many windows for a slot is returned to the leader.
+/// An attempt that has waited this many measurement windows for a slot is returned to the leader.
 const WAIT_WINDOWS: u32 = 4;
 
-/// How long prefetching pauses after an attempt had to be returned, which shows that run times are hard to predict.
+/// How long prefetching pauses after a queued attempt was returned to the leader for waiting too long, which shows that
+/// run times are hard to predict.
 const PAUSE: Duration = Duration::from_secs(5);
 
 /// Adapts the prefetch depth, and the tools to prefetch, to recent run times. All times are on the monotonic clock.
@@ -30,17 +31,17 @@ pub(super) struct Prefetcher {
     /// The prefetch offer that was last sent to the current leader.
     sent: Option<Prefetch>,
     has_offered: bool,
-    /// The prefetch depth before the last window ended. Assignments based on that depth may still arrive.
+    /// The prefetch depth of the previous measurement window. Assignments based on that depth may still arrive.
     previous_depth: u32,
     window: Duration,
     window_start: Duration,
-    /// The number and total run time of each tool's attempts that ended in this window.
+    /// The count and total run time of each tool's attempts that ended in the current measurement window.
     runs: BTreeMap<Name, (u32, Duration)>,
-    /// How many attempts that ended in this window ran for less than a window.
+    /// The number of attempts that ended in the current measurement window and ran for at most one window length.
     short_runs: u32,
-    /// The result whose confirmation is being timed, and when it was reported.
+    /// The attempt that is sampled to measure the leader's confirmation latency, and when its result was reported.
     timed: Option<(AttemptRef, Duration)>,
-    /// The shortest delay from a result to its confirmation in this window.
+    /// The shortest delay between reporting a result and its confirmation in the current measurement window.
     latency: Option<Duration>,
     paused_until: Duration,
 }
@@ -86,7 +87,7 @@ impl Prefetcher {
         WAIT_WINDOWS * self.window
     }
 
-    /// When [`update`](Self::update) must run even if nothing happens.
+    /// The time at which [`update`](Self::update) must run even if no attempt ends.
     pub(super) fn due_at(&self) -> Option<Duration> {
         (self.accepted_depth() > 0).then_some(self.window_start + self.window)
     }
@@ -108,12 +109,13 @@ impl Prefetcher {
         }
     }
 
-    /// Withdraws the prefetch offer because an attempt has waited too long for a slot.
+    /// Disables prefetching for `PAUSE`, because an attempt has waited too long for a slot.
     pub(super) fn pause(&mut self, now: Duration) {
         (self.offer, self.previous_depth, self.paused_until) = (Prefetch::default(), 0, now + PAUSE);
     }
 
-    /// Raises the prefetch depth as soon as the current window justifies it, and lowers it only when the window ends.
+    /// Recomputes the prefetch depth from the number of short attempts in the current measurement window. The depth
+    /// rises immediately, but falls only when the window ends.
     pub(super) fn update(&mut self, now: Duration) {
         // Prefetching helps only if each slot finishes at least two attempts per window. Otherwise slots spend little
         // of their time waiting for the leader.

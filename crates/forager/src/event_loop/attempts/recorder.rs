@@ -1,4 +1,4 @@
-//! Writes what happens to attempts to the journal and the history, and decides which records must be synced.
+//! Records attempt events in the journal and the attempt history, and decides which records must be synced.
 
 use antfarm_model::EffectClass;
 use antfarm_protocol::{Assign, Work};
@@ -53,7 +53,7 @@ impl Recorder {
         Ok(())
     }
 
-    /// Journals a record that a power cut may lose.
+    /// Appends a journal record without requesting a sync, so a power cut may lose it.
     pub(super) fn append(&mut self, record: &Record) -> Result<(), StorageError> {
         self.journal.append(record)
     }

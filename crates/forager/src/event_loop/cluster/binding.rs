@@ -1,7 +1,8 @@
-//! Binds the forager to the first cluster whose leader it follows, and refuses sessions with any other.
+//! Binds the forager to the first cluster whose leader it follows, and refuses sessions with other clusters.
 //!
-//! Epochs, incarnations and attempt ids have meaning in one cluster only. A foreign epoch would fence the real leader.
-//! A restored cluster is the exception: it continues above the epochs of its predecessor, so the forager moves to it.
+//! Epochs, incarnations and attempt ids have meaning in one cluster only. A higher epoch from another cluster would
+//! make the forager reject its real leader. A restored cluster is the exception: its epochs lie above those of the
+//! original cluster, so the forager moves to it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -22,8 +23,8 @@ pub(super) struct Binding {
     file: BindingFile,
     /// When each refused address was last logged, in monotonic time.
     logged: BTreeMap<QueenAddress, (ClusterIdentity, Duration)>,
-    /// The number that all epochs and fences of the current cluster exceed if it was restored from a backup; otherwise
-    /// 0.
+    /// If the current cluster was restored from a backup, the base above which all its epochs and fencing tokens lie;
+    /// otherwise 0.
     restore_base: u64,
 }
 

@@ -6,7 +6,7 @@ use antfarm_model::Incarnation;
 
 use crate::journal::Registration;
 
-/// The identity of this process, and of the previous one whose journal it inherited.
+/// The identity of this forager process, and of the previous process whose journal it inherited.
 pub(crate) struct Identity {
     former: Option<Registration>,
     incarnation: Option<Incarnation>,
@@ -40,7 +40,7 @@ impl Identity {
         self.former.as_ref().is_some_and(|former| former.boot_id != self.boot_id)
     }
 
-    /// The latest registration, of this process or else of the previous one.
+    /// This process's registration or, if it has not registered yet, the previous process's.
     pub(crate) fn registration(&self) -> Option<Registration> {
         let own = |incarnation| Registration { incarnation, boot_id: Arc::clone(&self.boot_id) };
         self.incarnation.map(own).or_else(|| self.former.clone())

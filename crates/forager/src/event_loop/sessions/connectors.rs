@@ -17,7 +17,7 @@ pub(super) struct Connectors {
     context: Arc<Context>,
     configured: Vec<QueenAddress>,
     members: BTreeSet<QueenAddress>,
-    /// Unused addresses of queens that the forager already reaches at another address.
+    /// Addresses that are not connected to, because the forager already reaches the same queen at another address.
     aliases: BTreeMap<QueenAddress, MemberId>,
     open: BTreeMap<QueenAddress, Connector>,
 }
@@ -72,7 +72,7 @@ impl Connectors {
         self.context.retry_now.notify_waiters();
     }
 
-    /// Starts tasks for new addresses, and stops those of addresses that are not needed.
+    /// Starts a connection task for each new address, and stops the tasks of addresses that are no longer needed.
     fn reconcile(&mut self) {
         let wanted = self.configured.iter().chain(&self.members);
         let wanted = wanted.filter(|address| !self.aliases.contains_key(*address));

@@ -31,7 +31,7 @@ fn assign(fence: u64, effects: EffectClass) -> Assign {
 }
 
 #[test]
-fn slot_counts_the_guarded_count_and_the_digest_track_the_running_attempts() {
+fn adding_and_removing_attempts_updates_slot_counts_the_guarded_count_and_the_digest() {
     let mut table = AttemptTable::default();
     table.enqueue(assign(1, EffectClass::Guarded), Duration::ZERO);
     table.enqueue(assign(1, EffectClass::Guarded), Duration::ZERO);
@@ -75,7 +75,7 @@ fn the_attempt_table_is_bounded_by_attempt_count_and_by_report_bytes() {
 }
 
 #[test]
-fn only_recently_confirmed_attempts_are_remembered() {
+fn the_attempt_table_evicts_the_oldest_confirmed_attempt_beyond_its_limit() {
     let mut table = AttemptTable::default();
     for fence in 0..=MAX_RECENT as u64 {
         table.add_report(Report::returned(attempt(fence)));

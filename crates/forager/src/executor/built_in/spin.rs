@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use antfarm_env::Env;
 
-/// Iterations between clock checks. They take some tens of microseconds, so other tasks are not starved.
+/// The number of busy-loop iterations between clock checks and yields. They take some tens of microseconds, so other
+/// tasks are not starved.
 const ROUNDS: u64 = 20_000;
 
 /// Keeps the CPU busy for `length`, yielding regularly to other tasks.

@@ -94,7 +94,7 @@ async fn arguments_arrive_on_stdin_and_stdout_becomes_the_result() {
 }
 
 #[tokio::test]
-async fn program_gets_the_attempt_variables_and_an_empty_directory() {
+async fn a_program_gets_the_antfarm_environment_variables_and_an_empty_working_directory() {
     let script = r#"
         printf '["%s","%s","%s","%s","%s","%s","%s","%s","%s"]' "$ANTFARM_GRAPH" "$ANTFARM_NODE" "$ANTFARM_ATTEMPT" \
             "$ANTFARM_FENCE" "$ANTFARM_EPOCH" "$ANTFARM_IDEMPOTENCY_KEY" "$ANTFARM_DEADLINE_MS" "$ANTFARM_ARRAY_INDEX" "$1"

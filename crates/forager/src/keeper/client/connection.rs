@@ -46,7 +46,7 @@ pub(crate) struct Connection {
     pub(crate) inventory: Inventory,
 }
 
-/// What a keeper reports when a forager attaches.
+/// The state that a keeper reports when a forager connects (attaches) to it.
 #[derive(Debug)]
 pub(crate) struct Inventory {
     pub(crate) level: KeeperLevel,
@@ -110,7 +110,8 @@ impl Connection {
     }
 }
 
-/// Attaches to the running keeper of a data directory. Returns `None` if there is none. An unresponsive one is killed.
+/// Connects to the running keeper of a data directory. Returns `None` if no keeper is running. An unresponsive keeper
+/// is killed.
 ///
 /// The caller must hold the data directory's lock, so that no other forager starts a keeper meanwhile.
 pub(crate) async fn find(env: &Env, keeper_kind: &KeeperKind, data: &Path) -> Result<Option<Connection>, KeeperError> {
@@ -119,8 +120,8 @@ pub(crate) async fn find(env: &Env, keeper_kind: &KeeperKind, data: &Path) -> Re
     }
     let dir = data.join(KEEPER_DIR);
     create_private_dir(&dir)?;
-    // A closed connection does not prove that the keeper has exited: a live keeper also closes one, for example after a
-    // late attach message. Only a closed listening socket proves it.
+    // Retry while the socket accepts connections. A closed connection does not prove that the keeper has exited,
+    // because a live keeper also closes connections, for example if the attach message is late.
     let mut backoff = process::Backoff::new();
     for _ in 0..ATTACH_TRIES {
         let Some(stream) = connect(&dir).await? else { return Ok(None) };
@@ -201,7 +202,8 @@ fn open_log(log: &Path, dir: &Path) -> Result<File, KeeperError> {
     opened.map_err(|source| KeeperError::Folder { folder: dir.to_owned(), source })
 }
 
-/// Connects to the socket. `None` proves that no keeper is running, because the socket closes only when it exits.
+/// Connects to the keeper's socket. `None` proves that no keeper is running, because the socket closes only when the
+/// keeper exits.
 async fn connect(dir: &Path) -> Result<Option<UnixStream>, KeeperError> {
     match address::connect(dir).await {
         Ok(stream) => Ok(Some(stream)),

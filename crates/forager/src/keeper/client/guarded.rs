@@ -1,4 +1,5 @@
-//! The last line of defense: the forager kills guarded programs itself, in case both keeper and sentry are paused.
+//! Kills guarded programs from the forager when the lease has expired, in case both the keeper and the sentry are
+//! paused.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -8,16 +9,16 @@ use crate::process::{PinnedProcess, Search, children, kill_descendants, lease_se
 /// The maximum number of kill rounds. Processes that are stuck in the kernel are then left to the keeper.
 const MAX_ROUNDS: u32 = 40;
 
-/// Kills the programs under the sentries with these marks, those under sentries whose attempts end with the lease, and
-/// any of the keeper's descendants that have no sentry. The sentries themselves are left to the keeper. The lease must
-/// have ended.
+/// Kills the programs of the attempts whose identifying numbers are in `marks`, the programs under sentries that are
+/// shared by guarded attempts, and any of the keeper's descendants that have no sentry. The keeper kills the sentries
+/// themselves. The lease must have ended.
 pub(super) async fn kill(keeper: &PinnedProcess, marks: &BTreeSet<u64>) {
     let mut search = Search::new();
     let mut rounds = 0;
     while rounds < MAX_ROUNDS {
         let left =
             children(keeper.id()).and_then(|ids| sum_all(ids.into_iter().map(|id| kill_child(id, keeper, marks))));
-        // A failed round may have signalled nothing, so it does not count.
+        // A round whose scan failed may have killed nothing, so it does not count toward the limit.
         rounds += u32::from(left.is_ok());
         let Some(pause) = search.record(&left) else { return };
         tokio::time::sleep(pause).await;
@@ -25,7 +26,7 @@ pub(super) async fn kill(keeper: &PinnedProcess, marks: &BTreeSet<u64>) {
     tracing::error!("guarded programs were killed when the lease expired, but are stuck in the kernel");
 }
 
-/// Applies `kill` to one child of the keeper. Returns how many of the targeted processes were running.
+/// Kills the processes that `kill` selects at or below one child of the keeper. Returns how many of them were running.
 fn kill_child(child: u32, keeper: &PinnedProcess, marks: &BTreeSet<u64>) -> io::Result<usize> {
     let Some(pinned) = PinnedProcess::open(child)? else { return Ok(0) };
     if !pinned.is_child_of(keeper)? {

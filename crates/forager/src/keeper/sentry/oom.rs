@@ -4,7 +4,8 @@ use std::fs::{File, OpenOptions};
 use std::io::Read;
 use std::os::unix::fs::FileExt;
 
-/// The increase of a program's `oom_score_adj`, which counts it as if it also used half of the machine's memory.
+/// The amount added to a program's `oom_score_adj`. The OOM killer then treats the program as if it also used half of
+/// the machine's memory.
 const SCORE_INCREASE: i32 = 500;
 
 const MAX_SCORE: i32 = 1_000;
@@ -24,7 +25,8 @@ impl OomScore {
         Self(open())
     }
 
-    /// Raises the score while `spawn` runs, so that the program inherits it before it can allocate or fork.
+    /// Raises the sentry's OOM score while `spawn` runs, so that the program inherits the score before it can allocate
+    /// or fork.
     pub(super) fn raised<T>(&self, spawn: impl FnOnce() -> T) -> T {
         let Some((file, own)) = &self.0 else { return spawn() };
         let set = |score: i32| drop(file.write_at(score.to_string().as_bytes(), 0));

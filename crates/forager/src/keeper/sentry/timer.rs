@@ -27,7 +27,8 @@ impl Timer {
             tv_nsec: after.subsec_nanos().into(),
         };
         let value = Itimerspec { it_interval: zero, it_value };
-        // Fails only for invalid values. The periodic check would still catch the deadline.
+        // `timerfd_settime` fails only for invalid values. The sentry's periodic check would still enforce the
+        // deadline.
         let _ = timerfd_settime(&self.0, TimerfdTimerFlags::empty(), &value);
     }
 }

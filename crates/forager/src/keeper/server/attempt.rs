@@ -32,7 +32,7 @@ pub(super) struct Attempt {
 /// The deadlines of an attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct StopSchedule {
-    /// The deadlines from the lease. Only a guarded attempt has any.
+    /// The deadlines that the lease imposes. They never expire unless the attempt is guarded.
     lease: Deadlines,
     /// The deadlines from stop requests.
     stop: Deadlines,

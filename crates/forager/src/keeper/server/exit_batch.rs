@@ -1,20 +1,21 @@
 //! Batches the exit reports of attempts.
 //!
-//! An unbatched report costs a forager iteration, a Raft log entry and another iteration for the next assignment:
-//! several times the cost of a short program. So while other attempts are running, a report is delayed by a small
-//! fraction of its attempt's run time, in case they end soon.
+//! Each unbatched report costs an iteration of the forager's event loop, a Raft log entry and another iteration for the
+//! next assignment: several times the cost of a short program. So while other attempts are running, a report is delayed
+//! by a small fraction of its attempt's run time, in case those attempts end soon.
 
 use std::time::Duration;
 
 use antfarm_protocol::AttemptRef;
 
-/// A report is delayed by the attempt's run time divided by this.
+/// An exit report is delayed by at most the attempt's run time divided by this number.
 const RUN_TIME_DIVISOR: u32 = 8;
 
-/// The maximum delay.
+/// The maximum delay of an exit report.
 const MAX_DELAY: Duration = Duration::from_millis(20);
 
-/// The attempts whose exit reports have not been sent. The keeper server holds each of them.
+/// The attempts whose exit reports have not been sent yet. The reports themselves stay in the keeper server's attempt
+/// table.
 #[derive(Debug, Default)]
 pub(super) struct ExitBatch {
     attempts: Vec<AttemptRef>,

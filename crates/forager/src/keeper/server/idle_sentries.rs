@@ -25,8 +25,8 @@ impl IdleSentries {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Hands work to the most recently idle sentry with the same mark, so that surplus sentries time out. Returns the
-    /// work if no such sentry is idle.
+    /// Passes an attempt to the most recently idle sentry that may run it (same `SentryMark`), so that surplus sentries
+    /// time out. Returns the attempt if no such sentry is idle.
     pub(super) fn offer(&self, mut work: Work) -> Option<Work> {
         let mut idle_sentries = self.lock();
         while let Some(at) = idle_sentries.iter().rposition(|(mark, _)| *mark == work.1.mark) {
@@ -38,7 +38,7 @@ impl IdleSentries {
         Some(work)
     }
 
-    /// Waits for work for an idle sentry. Returns `None` after the idle timeout.
+    /// Adds a sentry to the idle pool, and waits for its next attempt. Returns `None` after the idle timeout.
     pub(super) async fn wait(&self, mark: SentryMark) -> Option<Work> {
         let (sender, receiver) = oneshot::channel();
         {

@@ -19,7 +19,7 @@ const ATTACH_TIMEOUT: Duration = Duration::from_secs(1);
 /// The delay after a failed `accept`, for example when descriptors run out.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// The connections that have sent an attach message.
+/// Yields forager connections once they have sent their first message, `Attach`.
 pub(super) struct Listener(mpsc::Receiver<(Channel<KeeperRequest>, Environment)>);
 
 impl Listener {
@@ -71,8 +71,8 @@ impl Listener {
     }
 }
 
-/// Checks the peer's user and waits for its attach message. Handling one connection at a time is enough, because there
-/// is only one forager and a dead one's connection closes at once.
+/// Checks that the peer runs as the same user, and waits for its attach message. Handling one connection at a time is
+/// enough, because there is only one forager and a dead forager's connection closes at once.
 async fn authenticate(env: &Env, stream: UnixStream) -> Option<(Channel<KeeperRequest>, Environment)> {
     let peer = stream.peer_cred().ok()?;
     if peer.uid() != geteuid().as_raw() {

@@ -1,4 +1,5 @@
-//! Sends log checkpoints, and the part of a log beyond the 64 KiB that protocol level 1 allows.
+//! Builds the keeper's log messages: periodic snapshots (checkpoints) of running logs, and the part of a final log that
+//! precedes its last 64 KiB.
 
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(2);
 /// Limits the write rate of checkpoints. Each rewrites the whole log, so larger logs are checkpointed less often.
 const CHECKPOINT_BYTES_PER_SECOND: usize = 32 << 10;
 
-/// The latest checkpoint of a log.
+/// Tracks the log size at the last snapshot sent to the forager, and when the next snapshot is allowed.
 pub(super) struct Checkpoint {
     total: u64,
     /// The earliest time for the next checkpoint, on the monotonic clock.
@@ -28,7 +29,7 @@ impl Checkpoint {
 }
 
 impl Attempt {
-    /// A checkpoint, if one is due and the log has grown.
+    /// Returns a snapshot of the log for the forager, if a snapshot is due and the log has grown.
     pub(super) fn take_checkpoint(&mut self, attempt: AttemptRef, now: Duration) -> Option<KeeperEvent> {
         let log = self.log.borrow();
         if !self.is_running() || now < self.checkpoint.next_at || log.total() == self.checkpoint.total {

@@ -61,7 +61,8 @@ pub(super) struct Context {
     pub(super) environment: Arc<Environment>,
     pub(super) sentries: Sentries,
     pub(super) idle_sentries: IdleSentries,
-    /// The mark for the sentry's environment. Only a sentry with the same mark may be reused.
+    /// The tag for the sentry's environment, which states which attempts it may run. Only a sentry with the same tag
+    /// may be reused.
     pub(super) mark: SentryMark,
     pub(super) reports: mpsc::Sender<(AttemptRef, Report)>,
     pub(super) log: watch::Sender<Log>,
@@ -147,7 +148,7 @@ async fn run(start: Start, context: Context, dir: &Path, sentry: Option<Sentry>)
             was_not_stopped && !sentry.has_partial_request && !matches!(context.mark, SentryMark::Attempt(_));
         let reusable =
             if is_reusable { Some(sentry) } else { shut_down(sentry, last.is_none(), &context.sentries).await };
-        // Reading the pipes may have finished already.
+        // Start the timeout for draining the pipes. Sending fails if they have already been read to the end.
         let _ = gone.send(());
         (last, reusable)
     };
@@ -273,7 +274,8 @@ async fn shut_down_idle(sentry: Option<Sentry>, sentries: &Sentries) {
     }
 }
 
-/// Waits for a sentry to exit, killing it if necessary. If it was lost, also kills the orphans that it left.
+/// Waits for a sentry to exit, killing it if necessary. If the sentry sent no final report (`is_lost`), also kills the
+/// orphans that it left.
 async fn shut_down(sentry: Sentry, is_lost: bool, sentries: &Sentries) -> Option<Sentry> {
     let Sentry { mut child, id, control, .. } = sentry;
     // Closing the connection makes the sentry exit.

@@ -85,7 +85,7 @@ fn idle_keeper_exits_only_after_the_idle_timeout() {
 }
 
 #[test]
-fn keeper_stays_alive_until_its_results_are_acknowledged() {
+fn the_keeper_does_not_exit_until_a_forager_acknowledges_its_results() {
     let (mut server, clocks) = server();
     server.handle_request(start(false));
     clocks.pass(100 * IDLE_TIMEOUT);
@@ -115,7 +115,7 @@ async fn a_keeper_with_an_attached_forager_exits_only_on_request_and_with_no_run
 }
 
 #[test]
-fn guarded_attempt_needs_a_lease_and_no_attempt_starts_twice() {
+fn the_keeper_starts_a_guarded_attempt_only_with_a_lease_and_never_starts_an_attempt_twice() {
     let (mut server, clocks) = server();
     server.handle_request(start(true));
     assert_eq!(ended(&server).and_then(|ended| ended.stopped), Some(StopCause::Interrupted));
@@ -131,7 +131,7 @@ fn guarded_attempt_needs_a_lease_and_no_attempt_starts_twice() {
 }
 
 #[test]
-fn suspension_revokes_the_lease_until_the_next_grant() {
+fn a_machine_suspension_revokes_the_keepers_lease_until_the_forager_sends_a_new_lease() {
     let (mut server, clocks) = server();
     server.handle_request(lease(&server, Duration::from_hours(1)));
     server.handle_request(start(true));

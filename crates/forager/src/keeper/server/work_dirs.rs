@@ -50,7 +50,7 @@ struct Fingerprint {
 }
 
 impl WorkDirs {
-    /// Creates a pool in `dir`. Existing entries are never used.
+    /// Creates a pool of working directories in `dir`. Directories that already exist there are never used.
     pub(super) fn new(dir: PathBuf) -> Self {
         Self(Arc::new(Inner { parent: dir, state: Mutex::default() }))
     }
@@ -59,7 +59,8 @@ impl WorkDirs {
         self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns an empty directory, which the caller must give back. The error is a message for the user.
+    /// Returns an empty working directory, which the caller must pass to `release` afterwards. The error is a message
+    /// for the user.
     pub(super) fn take(&self) -> Result<WorkDir, String> {
         let mut state = self.lock();
         if let Some(free) = state.free.pop() {

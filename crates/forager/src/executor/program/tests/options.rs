@@ -125,7 +125,7 @@ async fn a_masked_result_stays_valid_json_or_fails_the_attempt_if_on_masked_is_f
 }
 
 #[tokio::test]
-async fn external_sigkill_hints_at_memory_and_programs_get_a_higher_oom_score() {
+async fn a_failure_by_external_sigkill_suggests_out_of_memory_and_programs_get_a_higher_oom_score() {
     let dir = Script::new("");
     for script in ["kill -9 $$", "sh -c 'kill -9 $$'; exit $?"] {
         let (message, _) = run(&dir, "", script, "null").await;

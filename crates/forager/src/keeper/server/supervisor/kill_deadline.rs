@@ -13,11 +13,11 @@ use crate::process::{PinnedProcess, Search, kill_descendants};
 /// the deadline.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
-/// How long a resumed sentry may take to send its final report before it is killed.
+/// How long a sentry may take to send its final report after SIGCONT, before it is killed.
 const REPORT_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Waits for the kill deadline and kills the sentry's descendants. Then kills the sentry too, unless it reports first,
-/// which drops this future. The sentry is an unreaped child, so its pid cannot have been reused.
+/// Waits for the kill deadline and kills the sentry's descendants. Then kills the sentry too, unless its final report
+/// arrives first and the caller drops this future. The sentry is an unreaped child, so its pid cannot have been reused.
 pub(super) async fn enforce(sentry: u32, env: Env, mut deadlines: watch::Receiver<StopSchedule>) -> Infallible {
     loop {
         let left = deadlines.borrow_and_update().deadlines().kill_at.saturating_sub(env.boot_time());

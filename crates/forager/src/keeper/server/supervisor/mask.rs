@@ -62,11 +62,12 @@ impl Secrets {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum StreamEnd {
     Complete,
-    /// The program may have died halfway through a secret, so the beginning of one is masked too.
+    /// The program may have died while printing a secret, so a prefix of a secret at the end of the stream is masked
+    /// too.
     MaybeCut,
 }
 
-/// Masks one stream in linear time. It holds back only a suffix that may be the start of a secret.
+/// Masks secrets in one stream, in linear time. It buffers only a suffix that may be the start of a secret.
 pub(super) struct Masker<'a> {
     secrets: &'a Secrets,
     scanner: Scanner,

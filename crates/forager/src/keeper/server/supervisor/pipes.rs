@@ -1,4 +1,4 @@
-//! Captures what a program writes, with secrets masked before anything is kept.
+//! Captures a program's standard output and standard error, and masks secrets before anything is stored.
 
 use std::io;
 use std::os::fd::OwnedFd;
@@ -39,7 +39,8 @@ impl Pipes {
         Ok((Self { stdout: Some(stdout), stderr }, [out, err]))
     }
 
-    /// Reads to the end, also beyond the limits, so that a full pipe does not block the program.
+    /// Reads both pipes until they close, even after the size limits are reached, so that a full pipe does not block
+    /// the program.
     pub(super) async fn read(self, secrets: &Secrets, output: &mut Output<'_>, log: &watch::Sender<Log>) {
         let stdout = async {
             if let Some(stdout) = self.stdout {

@@ -2,12 +2,12 @@
 
 use std::collections::VecDeque;
 
-/// The longest suffix of the input so far that is a prefix of a pattern.
+/// A state of the automaton: the longest suffix of the input so far that is a prefix of a pattern.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) struct State(u32);
 
 impl State {
-    /// The empty prefix. As a link between nodes, it means that there is no link.
+    /// The root of the trie. In a `child` or `sibling` field, it means that there is no such node.
     pub(super) const START: Self = Self(0);
 }
 
@@ -53,7 +53,7 @@ impl Automaton {
         }
     }
 
-    /// The number of input bytes that the state stands for.
+    /// The length of the pattern prefix that the state has matched.
     pub(super) fn depth(&self, state: State) -> usize {
         self.node(state).depth as usize
     }

@@ -1,6 +1,6 @@
 //! Decodes one escape sequence.
 
-/// The longest sequence is a surrogate pair, such as `\ud83d\ude00`.
+/// The length of the longest escape sequence, a surrogate pair such as `\ud83d\ude00`.
 pub(super) const MAX_ESCAPE_BYTES: usize = 12;
 
 const ENTITIES: [(&[u8], u8); 5] =
@@ -57,7 +57,7 @@ fn backslash(rest: &[u8]) -> Decoded {
     }
 }
 
-/// Decodes what follows `\u`.
+/// Decodes the hexadecimal digits after `\u`, including the second escape of a UTF-16 surrogate pair.
 fn utf16(rest: &[u8]) -> Decoded {
     let high = rest.get(..4).and_then(|digits| number(digits, 16)).filter(|unit| (0xd800..0xdc00).contains(unit));
     let Some(high) = high else { return fixed(rest, 4, 16, character) };

@@ -26,7 +26,8 @@ pub(super) fn mask(text: &[u8], ranges: &[Range<usize>]) -> Option<Vec<u8>> {
     serde_json::from_str::<IgnoredAny>(document.trim_start_matches('\u{feff}').trim()).ok()?;
     let mut masked = Vec::with_capacity(text.len());
     let (mut at, mut in_string) = (0, false);
-    // The first range that ends after `at`, the number of ranges that were replaced, and whether a mask precedes `at`.
+    // `first` is the index of the first range that ends after `at`, `replaced` counts the masked ranges, and
+    // `follows_mask` is whether the unit before `at` was masked.
     let (mut first, mut replaced, mut follows_mask) = (0, 0, false);
     while at < text.len() {
         let (unit, length) = next_unit(&document[at..], in_string)?;

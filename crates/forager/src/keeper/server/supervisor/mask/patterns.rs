@@ -1,8 +1,9 @@
-//! The byte strings that stand for a secret once escapes are decoded.
+//! Generates the search patterns of a secret: its plain, quoted, Latin-1 and Base64 forms.
 
 use std::fmt::Write as _;
 
-/// Shorter lines of a multi-line secret, such as a lone brace, are not masked on their own.
+/// The shortest line of a multi-line secret that is masked on its own. Shorter lines, such as a lone brace, occur in
+/// ordinary output.
 const MIN_LINE_BYTES: usize = 8;
 
 /// The longest secret that is also searched for as a password in an HTTP header.
@@ -26,7 +27,8 @@ const BASE64: &[u8; 62] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz
 /// The last two characters of the standard and of the URL-safe alphabet.
 const BASE64_SYMBOLS: [[u8; 2]; 2] = [*b"+/", *b"-_"];
 
-/// All patterns of one secret. Their total length is linear in the secret's length.
+/// Returns all byte strings to search for in order to mask one secret. Their total length is linear in the secret's
+/// length.
 pub(super) fn of(value: &str) -> Vec<Vec<u8>> {
     let value = value.trim();
     let lines = value.lines().map(str::trim).filter(|line| line.len() >= MIN_LINE_BYTES);
@@ -79,7 +81,7 @@ fn base64(bytes: &[u8]) -> Vec<Vec<u8>> {
     let sextet = |bit: usize| ((byte(bit / 8) << 8 | byte(bit / 8 + 1)) >> (10 - bit % 8)) & 63;
     for symbols in BASE64_SYMBOLS {
         let character = |value: usize| BASE64.get(value).copied().unwrap_or_else(|| symbols[value - BASE64.len()]);
-        // These bits of the first byte share a character with the byte before it.
+        // `shared` is the number of bits of the first byte that share a Base64 character with the preceding byte.
         for shared in [0, 2, 4].into_iter().filter(|shared| *shared < bits) {
             let at_end: Vec<u8> = (shared..bits).step_by(6).map(sextet).map(character).collect();
             patterns.push(at_end[..(bits - shared) / 6].to_vec());

@@ -1,9 +1,9 @@
-//! Searches a stream for secrets, both as it is and under every nesting of escape schemes.
+//! Searches a stream for secrets, both in the raw bytes and under every nesting of escape schemes (`\`, `%`, `&`).
 //!
-//! Each scheme is decoded in a branch of its own, so a secret that contains `%41` is still found in JSON. A branch
-//! exists only from its first escape until no partial match remains; at other times it would equal its parent. Creating
-//! a branch copies only the partial matches read since the branches were last dropped, which keeps the total time
-//! linear.
+//! Each scheme is decoded by its own copy of the scanner, a branch, so a secret that contains `%41` is still found in
+//! JSON. A branch exists only from its first escape until no partial match remains; at other times it would equal its
+//! parent. Creating a branch copies only the partial matches read since the branches were last dropped, which keeps the
+//! total time linear.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -16,10 +16,12 @@ const MAX_NESTING: u8 = 3;
 /// The first byte of each scheme's escapes.
 const INTRODUCERS: [u8; 3] = *b"\\%&";
 
-/// Base64 encoders wrap their lines at 60, 64 or 76 characters.
+/// The minimum word length after which a line break may be Base64 line wrapping. Encoders wrap at 60, 64 or 76
+/// characters.
 const MIN_WRAPPED_LINE_BYTES: usize = 60;
 
-/// A shorter prefix of a secret at the end of a stream is not masked, because ordinary text can end with it.
+/// The shortest prefix of a secret that is masked at the end of a truncated stream. Ordinary text can end with a
+/// shorter prefix.
 const MIN_FRAGMENT_BYTES: usize = 8;
 
 /// A decoded byte, and the range of the stream that it came from.
@@ -105,7 +107,7 @@ impl Scanner {
         }
     }
 
-    /// The earliest stream position at which a match may start that later bytes could still complete.
+    /// The earliest stream position of a partial match that later bytes could still complete.
     pub(super) fn undecided_from(&self) -> Option<u64> {
         let escapes = self.branches.iter().filter_map(|branch| Some(branch.partial_escape.first()?.start));
         let nested = self.branches.iter().filter_map(|branch| branch.scanner.undecided_from());
@@ -151,7 +153,7 @@ impl Scanner {
         }
     }
 
-    /// A copy without the branches deeper than `nesting`.
+    /// Copies the scanner, omitting branches that decode more than `nesting` layers of encoding.
     fn copy(&self, nesting: u8) -> Self {
         let branches = self.branches.iter().filter(|_| nesting > 0).map(|branch| Branch {
             scheme: branch.scheme,

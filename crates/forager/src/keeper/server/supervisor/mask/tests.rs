@@ -1,4 +1,4 @@
-//! Examples of masking, and its properties under random secrets, encoders and reads.
+//! Tests of secret masking: fixed examples, and property tests with random secrets, encodings and read sizes.
 
 mod encoders;
 
@@ -40,13 +40,13 @@ fn random_text(rng: &mut Random, characters: Range<usize>) -> String {
     (0..rng.in_range(characters)).map(|_| pick(rng, &PARTS)).collect()
 }
 
-/// A secret that random text does not contain.
+/// Generates a secret that cannot occur in the output of `random_text`.
 fn random_secret(rng: &mut Random) -> String {
     format!("{}QRSTV{}", random_text(rng, 0..12), random_text(rng, 0..12)).trim().to_owned()
 }
 
 #[test]
-fn secrets_are_masked_wherever_reads_split_them() {
+fn a_secret_is_masked_even_if_it_is_split_across_reads() {
     let key = "-----BEGIN-----\nfirst+line\n}\nsecond+line";
     check(&[], "hunter2", "hunter2");
     check(&["hunter2"], "a hunter2 hunhunter2hunter2 hunter", "a *** hun****** hunter");
@@ -169,9 +169,9 @@ fn the_masker_returns_a_complete_line_without_buffering_any_of_it() {
     }
 }
 
-/// A search that restarted at each byte would take some 10^10 steps here.
+/// This also checks linear time: a search that restarted at each byte would take some 10^10 steps on this input.
 #[test]
-fn output_that_keeps_almost_matching_needs_bounded_memory() {
+fn the_masker_buffers_a_bounded_amount_when_output_repeats_a_long_prefix_of_a_secret() {
     let secret = format!("{}b", "a".repeat((64 << 10) - 1));
     let secrets = Secrets::new([&*secret].into_iter());
     for (unit, bytes_per_character) in [("a", 1), (r"a\u0061%61", 6), (r"\", 1), ("\r", 1)] {
@@ -206,7 +206,7 @@ fn masking_json_changes_only_strings_and_scalars() {
 }
 
 #[test]
-fn json_stays_valid_whichever_part_of_it_is_the_secret() {
+fn masked_json_stays_valid_when_any_substring_of_it_is_the_secret() {
     let mut rng = Random::named("json");
     for _ in 0..ROUNDS {
         let strings = [(); 2].map(|()| encoders::any_json(&random_text(&mut rng, 0..10), &mut rng));

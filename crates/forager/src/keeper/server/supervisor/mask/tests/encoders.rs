@@ -45,7 +45,7 @@ pub(super) fn pick<T: Copy>(rng: &mut Random, choices: &[T]) -> T {
     choices[rng.in_range(0..choices.len())]
 }
 
-/// Spells each character in one of the ways that RFC 8259 allows.
+/// Encodes each character in a randomly chosen form that JSON (RFC 8259) allows.
 pub(super) fn any_json(text: &str, rng: &mut Random) -> String {
     let spell = |character: char| match rng.in_range(0..4) {
         0 => utf16(character, rng.in_range(0..2) == 0),
@@ -55,7 +55,7 @@ pub(super) fn any_json(text: &str, rng: &mut Random) -> String {
     text.chars().map(spell).collect()
 }
 
-/// RFC 4648, with these last two characters in the alphabet.
+/// Encodes `data` as Base64 (RFC 4648), with `symbols` as the last two characters of the alphabet.
 pub(super) fn base64(data: &[u8], symbols: &str) -> String {
     let alphabet: Vec<char> = ('A'..='Z').chain('a'..='z').chain('0'..='9').chain(symbols.chars()).collect();
     let group = |group: &[u8]| {

@@ -61,7 +61,7 @@ pub enum Extension {
 /// Replaces the `task.result` of an attempt that succeeded, if masking changed its result.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MaskedResult {
-    /// The guarded attempt that may outlive the lease.
+    /// The attempt that succeeded.
     pub attempt: AttemptRef,
     /// The result, after masking.
     pub result: JsonText,
@@ -80,7 +80,7 @@ pub struct ClusterLimits {
 /// attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Grace {
-    /// The attempt that the key belongs to.
+    /// The guarded attempt that may outlive the lease.
     pub attempt: AttemptRef,
     /// How long the attempt may outlive the lease.
     pub grace_ms: u64,
@@ -97,7 +97,7 @@ pub struct AttemptKeys {
 /// The idempotency key of one attempt.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AttemptKey {
-    /// The attempt that succeeded.
+    /// The attempt that the key belongs to.
     pub attempt: AttemptRef,
     /// The idempotency key: at most [`AttemptKeys::MAX_KEY_BYTES`] bytes of printable ASCII.
     pub key: String,
@@ -165,7 +165,7 @@ pub struct ArgsPart {
 /// Announces that the attempt's next assignment uses the arguments that the session has received in parts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UseArgs {
-    /// The attempt whose log is requested.
+    /// The attempt whose assignment follows.
     pub attempt: AttemptRef,
 }
 
@@ -174,7 +174,7 @@ pub struct UseArgs {
 pub struct LogRead {
     /// The request id, repeated in the reply.
     pub request: u64,
-    /// The attempt whose assignment follows.
+    /// The attempt whose log is requested.
     pub attempt: AttemptRef,
     /// The byte offset to read from, counted from the start of the attempt's output.
     pub offset: u64,

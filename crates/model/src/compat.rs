@@ -1,14 +1,11 @@
 //! The graph types of releases 0.1.0 and 0.1.1, which are frozen, and their conversions to and from [`GraphDefinition`].
-//!
-//! Format version 2 and the digest list a graph's controls and constraints apart from its nodes, as [`Workflow`] does.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Args, Control, Dependency, Fault, GraphDefinition, Labels, Limits, Name, NodeDefinition, NodeNo, OnDeadline,
+    Args, Constraints, Control, Dependency, Fault, GraphDefinition, Limits, Name, NodeDefinition, NodeNo, OnDeadline,
     OnFailure, Schedule, ScheduledTime, Span, Unsound, WallTime,
 };
 
@@ -68,22 +65,6 @@ pub struct Workflow {
     pub constraints: Constraints,
 }
 
-/// How many of a graph's instances may run at once, and where.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Constraints {
-    /// The most attempts of the graph that are open at one time; at least 1.
-    pub max_parallel: Option<u32>,
-    /// The labels that a forager needs to run a node. None of the sets is empty.
-    pub requires: BTreeMap<NodeNo, Arc<Labels>>,
-}
-
-impl Constraints {
-    /// Whether nothing is constrained.
-    pub fn is_empty(&self) -> bool {
-        self.max_parallel.is_none() && self.requires.is_empty()
-    }
-}
-
 impl From<Graph> for Workflow {
     fn from(graph: Graph) -> Self {
         Self { graph, controls: BTreeMap::new(), constraints: Constraints::default() }
@@ -104,8 +85,10 @@ impl From<Graph> for GraphDefinition {
 
 impl From<GraphDefinition> for Workflow {
     fn from(graph: GraphDefinition) -> Self {
-        let (controls, constraints) = (graph.controls(), graph.constraints());
-        let GraphDefinition { id, on_failure, on_deadline, max_parallel: _, nodes } = graph;
+        let controls = graph.numbered().filter_map(|(no, node)| Some((no, node.control()?))).collect();
+        let requires = graph.numbered().filter_map(|(no, node)| Some((no, node.requires.clone()?))).collect();
+        let GraphDefinition { id, on_failure, on_deadline, max_parallel, nodes } = graph;
+        let constraints = Constraints { max_parallel, requires };
         // The pattern names every field, so that a new one cannot be dropped unnoticed.
         let nodes = nodes.into_iter().map(|node| {
             let NodeDefinition {
@@ -129,31 +112,6 @@ impl From<GraphDefinition> for Workflow {
             Node { id, tool, args, after, deadline, not_before, timeout, retries, pin, array }
         });
         Self { graph: Graph { id, on_failure, on_deadline, nodes: nodes.collect() }, controls, constraints }
-    }
-}
-
-impl GraphDefinition {
-    /// The controls of the nodes that have any.
-    pub fn controls(&self) -> BTreeMap<NodeNo, Control> {
-        (0..).map(NodeNo).zip(&self.nodes).filter_map(|(no, node)| Some((no, node.control()?))).collect()
-    }
-
-    /// The graph's `max_parallel`, and the labels of the nodes that require any.
-    pub fn constraints(&self) -> Constraints {
-        let requires = (0..).map(NodeNo).zip(&self.nodes).filter_map(|(no, node)| Some((no, node.requires.clone()?)));
-        Constraints { max_parallel: self.max_parallel, requires: requires.collect() }
-    }
-
-    /// Adds controls and constraints to a graph that has none. Fails if one is empty or names no node.
-    pub fn with(mut self, controls: BTreeMap<NodeNo, Control>, constraints: Constraints) -> Result<Self, Unsound> {
-        for (no, control) in controls {
-            let node = self.nodes.get_mut(no.0 as usize).filter(|_| control != Control::default());
-            node.ok_or(Unsound::Dependency(no))?.set_control(control);
-        }
-        for (no, labels) in constraints.requires {
-            self.nodes.get_mut(no.0 as usize).ok_or(Unsound::Dependency(no))?.requires = Some(labels);
-        }
-        Ok(Self { max_parallel: constraints.max_parallel, ..self })
     }
 }
 
@@ -183,7 +141,7 @@ impl Graph {
 impl Workflow {
     /// See [`GraphDefinition::digest`].
     pub fn digest(&self) -> [u8; 32] {
-        GraphDefinition::from(self.graph.clone()).digest_with(&self.controls, &self.constraints)
+        self.definition().map_or_else(|_| self.graph.digest(), |graph| graph.digest())
     }
 
     /// See [`GraphDefinition::check_sound`].

@@ -1,8 +1,9 @@
-//! When and how often a node runs: `for_each`, `when` and relative times.
+//! When, how often and where a node runs: the fields that format version 2 stores apart from the nodes.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::{Dependency, NodeDefinition, Span};
+use crate::{Dependency, GraphDefinition, Labels, NodeDefinition, NodeNo, Span, Unsound};
 
 /// The fields of a node that determine when and how often it runs. Few nodes have any, so they are stored apart.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -17,6 +18,22 @@ pub struct Control {
     pub deadline: Option<Span>,
     /// The earliest start, counted from the submission.
     pub not_before: Option<Span>,
+}
+
+/// How many of a graph's instances may run at once, and where.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Constraints {
+    /// The most attempts of the graph that are open at one time; at least 1.
+    pub max_parallel: Option<u32>,
+    /// The labels that a forager needs to run a node. None of the sets is empty.
+    pub requires: BTreeMap<NodeNo, Arc<Labels>>,
+}
+
+impl Constraints {
+    /// Whether nothing is constrained.
+    pub fn is_empty(&self) -> bool {
+        self.max_parallel.is_none() && self.requires.is_empty()
+    }
 }
 
 /// The condition under which a node runs.
@@ -83,22 +100,46 @@ impl ForEach {
 }
 
 impl NodeDefinition {
+    /// Whether any of the node's control fields differs from its default.
+    pub fn has_control(&self) -> bool {
+        let has_relative_time = self.relative_deadline.is_some() || self.relative_not_before.is_some();
+        self.when != When::Success || self.for_each.is_some() || !self.placeholders.is_empty() || has_relative_time
+    }
+
     /// A copy of the node's control fields; `None` if all have their defaults.
     pub fn control(&self) -> Option<Control> {
-        let control = Control {
+        self.has_control().then(|| Control {
             when: self.when,
             for_each: self.for_each.as_deref().cloned(),
             placeholders: self.placeholders.clone(),
             deadline: self.relative_deadline,
             not_before: self.relative_not_before,
-        };
-        (control != Control::default()).then_some(control)
+        })
     }
 
     /// Replaces the node's control fields.
     pub fn set_control(&mut self, Control { when, for_each, placeholders, deadline, not_before }: Control) {
         (self.when, self.for_each, self.placeholders) = (when, for_each.map(Box::new), placeholders);
         (self.relative_deadline, self.relative_not_before) = (deadline, not_before);
+    }
+}
+
+impl GraphDefinition {
+    /// The nodes with their numbers.
+    pub fn numbered(&self) -> impl Iterator<Item = (NodeNo, &NodeDefinition)> + Clone {
+        (0..).map(NodeNo).zip(&self.nodes)
+    }
+
+    /// Adds controls and constraints to a graph that has none. Fails if one is empty or names no node.
+    pub fn with(mut self, controls: BTreeMap<NodeNo, Control>, constraints: Constraints) -> Result<Self, Unsound> {
+        for (no, control) in controls {
+            let node = self.nodes.get_mut(no.0 as usize).filter(|_| control != Control::default());
+            node.ok_or(Unsound::Dependency(no))?.set_control(control);
+        }
+        for (no, labels) in constraints.requires {
+            self.nodes.get_mut(no.0 as usize).ok_or(Unsound::Dependency(no))?.requires = Some(labels);
+        }
+        Ok(Self { max_parallel: constraints.max_parallel, ..self })
     }
 }
 

@@ -1,13 +1,8 @@
 //! The digest that decides whether two submissions are the same graph.
 
-use std::collections::BTreeMap;
-
 use sha2::{Digest, Sha256};
 
-use crate::{
-    Constraints, Control, Dependency, ForEach, GraphDefinition, NodeDefinition, NodeNo, OnDeadline, OnFailure,
-    Placeholder, Variable,
-};
+use crate::{Dependency, ForEach, GraphDefinition, NodeDefinition, OnDeadline, OnFailure, Placeholder, Variable};
 
 impl GraphDefinition {
     /// SHA-256 of the compiled graph. Documents that differ only in format, whitespace or defaults have equal digests.
@@ -15,7 +10,25 @@ impl GraphDefinition {
     /// The encoding must not change: digests are stored and compared between versions. Every part is length-prefixed or
     /// has a fixed length, so no two graphs have the same encoding.
     pub fn digest(&self) -> [u8; 32] {
-        self.digest_with(&self.controls(), &self.constraints())
+        let inner = self.digest_with_controls();
+        let requires = self.numbered().filter_map(|(no, node)| Some((no, node.requires.as_ref()?)));
+        let count = requires.clone().count();
+        if self.max_parallel.is_none() && count == 0 {
+            return inner;
+        }
+        let mut form = Form(Sha256::new_with_prefix(b"antfarm graph 3\n"));
+        form.0.update(inner);
+        form.optional(self.max_parallel.map(u64::from), Form::number);
+        form.number(count as u64);
+        for (no, labels) in requires {
+            form.number(u64::from(no.0));
+            form.number(labels.len() as u64);
+            for (name, value) in labels.iter() {
+                form.text(name.as_str());
+                form.text(value);
+            }
+        }
+        form.0.finalize().into()
     }
 
     /// The digest of the fields that every release has. The full digest adds each newer field unless it has its default
@@ -40,36 +53,18 @@ impl GraphDefinition {
         form.0.finalize().into()
     }
 
-    pub(crate) fn digest_with(&self, controls: &BTreeMap<NodeNo, Control>, constraints: &Constraints) -> [u8; 32] {
-        let (Constraints { max_parallel, requires }, inner) = (constraints, self.digest_with_controls(controls));
-        if constraints.is_empty() {
-            return inner;
-        }
-        let mut form = Form(Sha256::new_with_prefix(b"antfarm graph 3\n"));
-        form.0.update(inner);
-        form.optional(max_parallel.map(u64::from), Form::number);
-        form.number(requires.len() as u64);
-        for (node, labels) in requires {
-            form.number(u64::from(node.0));
-            form.number(labels.len() as u64);
-            for (name, value) in labels.iter() {
-                form.text(name.as_str());
-                form.text(value);
-            }
-        }
-        form.0.finalize().into()
-    }
-
-    fn digest_with_controls(&self, controls: &BTreeMap<NodeNo, Control>) -> [u8; 32] {
-        if controls.is_empty() {
+    fn digest_with_controls(&self) -> [u8; 32] {
+        let controlled = self.numbered().filter(|(_, node)| node.has_control());
+        let count = controlled.clone().count();
+        if count == 0 {
             return self.plain_digest();
         }
         let mut form = Form(Sha256::new_with_prefix(b"antfarm graph 2\n"));
         form.0.update(self.plain_digest());
-        form.number(controls.len() as u64);
-        for (node, control) in controls {
-            form.number(u64::from(node.0));
-            form.control(control);
+        form.number(count as u64);
+        for (no, node) in controlled {
+            form.number(u64::from(no.0));
+            form.control(node);
         }
         form.0.finalize().into()
     }
@@ -118,10 +113,10 @@ impl Form {
         self.optional(array.map(u64::from), Self::number);
     }
 
-    fn control(&mut self, control: &Control) {
-        let Control { when, for_each, placeholders, deadline, not_before } = control;
+    fn control(&mut self, node: &NodeDefinition) {
+        let NodeDefinition { when, for_each, placeholders, relative_deadline, relative_not_before, .. } = node;
         self.text(when.as_str());
-        match for_each {
+        match for_each.as_deref() {
             None => self.number(0),
             Some(ForEach::List(items)) => {
                 self.number(1);
@@ -145,8 +140,8 @@ impl Form {
             });
             self.text(pointer);
         }
-        self.optional(deadline.map(|span| span.0), Self::number);
-        self.optional(not_before.map(|span| span.0), Self::number);
+        self.optional(relative_deadline.map(|span| span.0), Self::number);
+        self.optional(relative_not_before.map(|span| span.0), Self::number);
     }
 
     fn dependency(&mut self, dependency: Dependency) {

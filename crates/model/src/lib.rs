@@ -34,8 +34,8 @@ mod token;
 mod tool_limits;
 mod warnings;
 
-pub use compat::{Constraints, Graph, Node, Workflow};
-pub use control::{Control, ForEach, Placeholder, Variable, When};
+pub use compat::{Graph, Node, Workflow};
+pub use control::{Constraints, Control, ForEach, Placeholder, Variable, When};
 pub use drill_id::{DrillId, InvalidDrillId};
 pub use duration::InvalidSpan;
 pub use fault::Fault;

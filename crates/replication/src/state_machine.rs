@@ -104,7 +104,7 @@ impl StateMachine {
                 self.since_snapshot += bytes.len() as u64;
                 let began = self.env.monotonic();
                 // An entry that cannot be decoded is never skipped: the error stops this replica.
-                let entry = Entry::read(&bytes).map_err(invalid)?;
+                let entry = Entry::decode(&bytes).map_err(invalid)?;
                 entry.check_supported(self.supported).map_err(invalid)?;
                 let mut drafts = self.drafting.drafts_for(&entry).await;
                 let waited = self.env.monotonic().saturating_sub(began);

@@ -362,6 +362,13 @@ impl AttemptOutcome {
         }
     }
 
+    /// The kind and the message, if the attempt failed.
+    #[doc(hidden)]
+    pub const fn failure(&self) -> Option<(FailureKind, &Arc<str>)> {
+        let (Self::Failed { kind, message } | Self::FailedPermanently { kind, message }) = self else { return None };
+        Some((*kind, message))
+    }
+
     /// Whether the failure is permanent, or the program succeeded with unusable output.
     pub(crate) const fn forbids_retry(&self) -> bool {
         use FailureKind::{BadResult, ResultTooLarge};

@@ -1,7 +1,7 @@
 //! Keeps the commands and functions of releases 0.1.0 and 0.1.1 working.
 //!
 //! Format versions 1 and 2 have three commands that define a tool, and mark a permanent failure by a prefix in its
-//! message. These forms are upgraded when they are read or applied. A current command is stored in the oldest form that
+//! message. These forms are upgraded when they are applied. A current command is stored in the oldest form that
 //! can express it.
 
 #![expect(deprecated, reason = "this module converts the deprecated commands")]
@@ -12,11 +12,11 @@ use antfarm_model::{
     FeatureLevel, ForagerNo, Graph, Incarnation, PERMANENT_FAILURE, ProtocolLevel, ToolLimits, Workflow,
 };
 
-use crate::command::{AttemptOutcome, CodecError, Command, Entry, GraphSource, LeaseCommand, LimitedTool};
+use crate::command::{AttemptOutcome, Command, Entry, GraphSource, LeaseCommand, LimitedTool};
 use crate::machine::State;
 use crate::state::{AttemptHistory, Instance, Tool};
 pub use crate::state::{AttemptHistory as Story, Penalties as Standing, ToolQuarantine as ToolStanding};
-use crate::storage::{decode_entry, encode_graph};
+use crate::storage::encode_workflow;
 
 impl Instance {
     /// The former name of [`Instance::history_mut`].
@@ -77,7 +77,7 @@ impl AttemptOutcome {
 
     /// Whether the program succeeded with unusable output, or the forager marked the failure as permanent.
     pub fn is_permanent_failure(&self) -> bool {
-        self.upgraded().as_ref().unwrap_or(self).forbids_retry()
+        self.forbids_retry() || self.failure().is_some_and(|(_, message)| message.starts_with(PERMANENT_FAILURE))
     }
 }
 
@@ -90,27 +90,11 @@ impl GraphSource {
     /// Like [`encode`](Self::encode). If a node uses `for_each`, `when` or relative times, the bytes need feature level
     /// 2.
     pub fn encode_workflow(Workflow { graph, controls, constraints }: &Workflow) -> Vec<u8> {
-        encode_graph(&graph.clone().into(), controls, constraints)
+        encode_workflow(&graph.clone().into(), controls, constraints)
     }
 }
 
 impl Entry {
-    /// Reads what [`Entry::encode`] wrote, with each command in the form of the release that introduced it.
-    pub fn decode(bytes: &[u8]) -> Result<Self, CodecError> {
-        decode_entry(bytes)
-    }
-
-    pub(crate) fn upgraded(mut self) -> Self {
-        for command in &mut self.commands {
-            // Do not upgrade `PutLimitedTool` without limits: it needs a higher feature level than its current form,
-            // and `apply` must check that level.
-            if let Some(current) = command.upgraded().filter(|current| *current.downgraded() == *command) {
-                *command = current;
-            }
-        }
-        self
-    }
-
     pub(crate) fn downgraded(&self) -> Cow<'_, Self> {
         let mut entry = Cow::Borrowed(self);
         for (at, command) in self.commands.iter().enumerate() {

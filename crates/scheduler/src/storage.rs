@@ -4,5 +4,5 @@ mod codec;
 mod feature_level;
 mod snapshot;
 
-pub(crate) use codec::{decode_entry, decode_graph, encode_graph};
+pub(crate) use codec::{decode_graph, encode_workflow};
 pub use snapshot::{LoadError, Snapshot};

@@ -127,7 +127,7 @@ fn replay(state: &mut State, membership: &mut Membership, entry: RaftEntry) -> i
         EntryPayload::Blank | EntryPayload::Normal(_) if is_initial => {}
         EntryPayload::Blank => state.skip(position),
         EntryPayload::Normal(Payload(bytes)) => {
-            let entry = Entry::read(&bytes).map_err(invalid)?;
+            let entry = Entry::decode(&bytes).map_err(invalid)?;
             entry.check_supported(FeatureLevel::LATEST).map_err(invalid)?;
             state.apply(position, &entry);
         }

@@ -11,8 +11,8 @@ use crate::command::{AttemptOutcome, Command, Refusal};
 use crate::levels::Rule;
 use crate::machine::State;
 use crate::state::{
-    Attempt, AttemptId, Attempts, CancelReason, ClosedAttempt, Ending, FailureKind, ForagerRecord, InstanceState,
-    Instances, Reply,
+    Attempt, AttemptId, Attempts, CancelReason, ClosedAttempt, Ending, FailureKind, ForagerRecord, InstanceId,
+    InstanceState, Instances, Reply,
 };
 
 impl Step<'_> {
@@ -60,15 +60,20 @@ impl Step<'_> {
             self.close_without_end(id, forager, Ending::Interrupted);
             return open;
         }
-        let how = |attempt: &Attempt| ending_of(outcome, attempt.cancel);
+        let message = stored_message(outcome);
+        let how = |attempt: &Attempt| (ending_of(outcome, attempt.cancel), message.clone());
         let Some(attempt) = self.close(&attempts, forager, how) else { return false };
         self.record_end(id.instance, forager, outcome, &attempt);
         if self.instance(id.instance).is_some_and(|instance| instance.state.is_final()) {
             self.finish_graph(id.instance.graph);
         } else if outcome.result().is_some() {
             self.take_result(&attempts, forager, outcome);
-        } else {
-            self.follow(id, outcome, &attempt, irrevocable);
+        } else if let AttemptOutcome::Cancelled { started } = *outcome {
+            self.follow_cancellation(id, started, &attempt, irrevocable);
+        } else if let Some(message) = &message
+            && !self.is_attempted_elsewhere(id)
+        {
+            self.follow_failure(id.instance, outcome, message, irrevocable);
         }
         true
     }
@@ -97,48 +102,29 @@ impl Step<'_> {
         }
     }
 
-    /// Retries, fails or requeues an instance, or asks for a decision, after its attempt was closed without a result.
-    fn follow(&mut self, id: AttemptId, outcome: &AttemptOutcome, attempt: &Attempt, irrevocable: bool) {
-        let instance = id.instance;
-        match outcome {
-            AttemptOutcome::Failed { .. } | AttemptOutcome::FailedPermanently { .. }
-                if self.is_attempted_elsewhere(id) => {}
-            AttemptOutcome::Failed { kind, message } | AttemptOutcome::FailedPermanently { kind, message } => {
-                let why = reported(outcome, message);
-                if irrevocable && *kind == FailureKind::Signal {
-                    self.need_decision(instance, why); // killed, so the effect is unknown
-                } else {
-                    let retryable = !irrevocable || matches!(kind, FailureKind::Temporary | FailureKind::NotStarted);
-                    self.fail_attempt(instance, retryable && !self.is_permanent(outcome), why);
-                }
-            }
-            AttemptOutcome::Cancelled { started: false } if irrevocable && attempt.started_at.is_some() => {
-                self.need_decision(instance, Failure::CancelledAfterStart); // a start was reported
-            }
-            AttemptOutcome::Cancelled { started: false } => {
-                if !self.is_attempted_elsewhere(id) {
-                    self.requeue(instance);
-                }
-            }
-            AttemptOutcome::Cancelled { started: true } if irrevocable => {
-                let timed_out = attempt.cancel == Some(CancelReason::Timeout);
-                self.need_decision(
-                    instance,
-                    if timed_out { Failure::CancelledByTimeout } else { Failure::CancelledAfterStart },
-                );
-            }
-            AttemptOutcome::Cancelled { started: true } => {
-                if self.is_attempted_elsewhere(id) {
-                } else if attempt.cancel == Some(CancelReason::Timeout) {
-                    let timeout =
-                        self.shape(instance.graph).map(|shape| shape.timeout(instance.node)).unwrap_or_default();
-                    self.fail_attempt(instance, true, Failure::Timeout(timeout));
-                } else {
-                    self.requeue(instance);
-                }
-            }
-            AttemptOutcome::Succeeded { .. } | AttemptOutcome::SucceededMasked { .. } | AttemptOutcome::Interrupted => {
-            }
+    /// Retries or fails an instance whose attempt failed, or asks for a decision.
+    fn follow_failure(&mut self, id: InstanceId, outcome: &AttemptOutcome, message: &Arc<str>, irrevocable: bool) {
+        let kind = outcome.failure().map(|(kind, _)| kind);
+        if irrevocable && kind == Some(FailureKind::Signal) {
+            self.need_decision(id, Failure::Reported(message)); // killed, so the effect is unknown
+        } else {
+            let retryable = !irrevocable || matches!(kind, Some(FailureKind::Temporary | FailureKind::NotStarted));
+            self.fail_attempt(id, retryable && !self.is_permanent(outcome), Failure::Reported(message));
+        }
+    }
+
+    /// Requeues or times out an instance whose attempt was cancelled, or asks for a decision.
+    fn follow_cancellation(&mut self, id: AttemptId, started: bool, attempt: &Attempt, irrevocable: bool) {
+        let (instance, timed_out) = (id.instance, started && attempt.cancel == Some(CancelReason::Timeout));
+        if irrevocable && (started || attempt.started_at.is_some()) {
+            let why = if timed_out { Failure::CancelledByTimeout } else { Failure::CancelledAfterStart };
+            self.need_decision(instance, why);
+        } else if self.is_attempted_elsewhere(id) {
+        } else if timed_out {
+            let timeout = self.shape(instance.graph).map(|shape| shape.timeout(instance.node)).unwrap_or_default();
+            self.fail_attempt(instance, true, Failure::Timeout(timeout));
+        } else {
+            self.requeue(instance);
         }
     }
 
@@ -164,26 +150,16 @@ impl Step<'_> {
             || (planted(Bug::LateResultTaken) && !instance.state.is_final());
         let awaited = |last: &&mut ClosedAttempt| undecided && last.fence == id.fence && last.forager == forager;
         let Some(last) = instance.history_mut().closed.last_mut().filter(awaited) else { return false };
-        match outcome {
-            AttemptOutcome::Succeeded { .. } | AttemptOutcome::SucceededMasked { .. } => {
-                last.ending = ending_of(outcome, None).0;
-                self.take_result(&id.into(), forager, outcome);
-            }
-            AttemptOutcome::Failed { kind: FailureKind::Signal, .. }
-            | AttemptOutcome::FailedPermanently { kind: FailureKind::Signal, .. }
-            | AttemptOutcome::Interrupted => {
-                last.ending = Ending::Interrupted; // the program has stopped, but its effect is still unknown
-            }
-            AttemptOutcome::Failed { kind, message } | AttemptOutcome::FailedPermanently { kind, message } => {
-                (last.ending, last.message) = ending_of(outcome, None);
-                let retryable = matches!(kind, FailureKind::Temporary | FailureKind::NotStarted);
-                self.fail_attempt(id.instance, retryable && !self.is_permanent(outcome), reported(outcome, message));
-            }
-            AttemptOutcome::Cancelled { started: false } => {
-                last.ending = Ending::Cancelled;
-                self.requeue(id.instance);
-            }
-            AttemptOutcome::Cancelled { started: true } => last.ending = Ending::Cancelled,
+        last.ending = ending_of(outcome, None);
+        if last.ending == Ending::Failed(FailureKind::Signal) {
+            last.ending = Ending::Interrupted; // the program has stopped, but its effect is still unknown
+        } else if let Some(message) = stored_message(outcome) {
+            last.message = Some(Arc::clone(&message));
+            self.follow_failure(id.instance, outcome, &message, true);
+        } else if matches!(outcome, AttemptOutcome::Cancelled { started: false }) {
+            self.requeue(id.instance);
+        } else {
+            self.take_result(&id.into(), forager, outcome);
         }
         self.recount_unproven(&Instances::one(id.instance));
         true
@@ -201,16 +177,18 @@ impl Step<'_> {
         }
         if let Some(last) = self.instance_mut(id.instance).and_then(|instance| instance.history_mut().closed.last_mut())
         {
-            (last.fence, last.forager, last.ending) = (id.fence, forager, ending_of(outcome, None).0);
+            (last.fence, last.forager, last.ending) = (id.fence, forager, ending_of(outcome, None));
         }
         self.take_result(&id.into(), forager, outcome);
         true
     }
 }
 
-fn reported<'a>(outcome: &AttemptOutcome, message: &'a str) -> Failure<'a> {
-    let is_permanent = matches!(outcome, AttemptOutcome::FailedPermanently { .. });
-    if is_permanent { Failure::ReportedPermanent(message) } else { Failure::Reported(message) }
+/// The message of a failure as it is stored, with a prefix if the failure is permanent.
+fn stored_message(outcome: &AttemptOutcome) -> Option<Arc<str>> {
+    let (_, message) = outcome.failure()?;
+    let is_marked = matches!(outcome, AttemptOutcome::FailedPermanently { .. });
+    Some(if is_marked { format!("{PERMANENT_FAILURE}{message}").into() } else { Arc::clone(message) })
 }
 
 /// Turns an oversized result into a failure and truncates an oversized message. A correct forager sends neither.
@@ -230,16 +208,13 @@ fn bounded(outcome: &AttemptOutcome) -> AttemptOutcome {
     outcome
 }
 
-fn ending_of(outcome: &AttemptOutcome, cancel: Option<CancelReason>) -> (Ending, Option<Arc<str>>) {
+fn ending_of(outcome: &AttemptOutcome, cancel: Option<CancelReason>) -> Ending {
     match outcome {
-        AttemptOutcome::Succeeded { .. } => (Ending::Succeeded, None),
-        AttemptOutcome::SucceededMasked { .. } => (Ending::SucceededMasked, None),
-        AttemptOutcome::Failed { kind, message } => (Ending::Failed(*kind), Some(Arc::clone(message))),
-        AttemptOutcome::FailedPermanently { kind, message } => {
-            (Ending::Failed(*kind), Some(Failure::ReportedPermanent(message).text()))
-        }
-        AttemptOutcome::Cancelled { .. } if cancel == Some(CancelReason::Timeout) => (Ending::TimedOut, None),
-        AttemptOutcome::Cancelled { .. } => (Ending::Cancelled, None),
-        AttemptOutcome::Interrupted => (Ending::Interrupted, None),
+        AttemptOutcome::Succeeded { .. } => Ending::Succeeded,
+        AttemptOutcome::SucceededMasked { .. } => Ending::SucceededMasked,
+        AttemptOutcome::Failed { kind, .. } | AttemptOutcome::FailedPermanently { kind, .. } => Ending::Failed(*kind),
+        AttemptOutcome::Cancelled { .. } if cancel == Some(CancelReason::Timeout) => Ending::TimedOut,
+        AttemptOutcome::Cancelled { .. } => Ending::Cancelled,
+        AttemptOutcome::Interrupted => Ending::Interrupted,
     }
 }

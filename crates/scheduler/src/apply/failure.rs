@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{FeatureLevel, NodeNo, PERMANENT_FAILURE, RenderError, Span};
+use antfarm_model::{FeatureLevel, NodeNo, RenderError, Span};
 
 use crate::levels::Rule;
 use crate::state::Shape;
@@ -13,9 +13,7 @@ use crate::state::Shape;
 #[derive(Debug, Clone, Copy, thiserror::Error)]
 pub(super) enum Failure<'a> {
     #[error("{0}")]
-    Reported(&'a str),
-    #[error("{PERMANENT_FAILURE}{0}")]
-    ReportedPermanent(&'a str),
+    Reported(&'a Arc<str>),
     #[error("a result of {bytes} bytes, more than any may have")]
     ResultTooLarge { bytes: usize },
     #[error("it ran longer than its time-out of {0} and was cancelled")]
@@ -90,6 +88,6 @@ impl<'a> Failure<'a> {
 
     /// The message that is stored for this failure.
     pub(super) fn text(self) -> Arc<str> {
-        self.to_string().into()
+        if let Self::Reported(message) = self { Arc::clone(message) } else { self.to_string().into() }
     }
 }

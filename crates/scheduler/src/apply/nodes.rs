@@ -26,7 +26,7 @@ impl Step<'_> {
 
     /// Fails an instance permanently.
     pub(super) fn fail(&mut self, id: InstanceId, why: Failure<'_>) {
-        self.fail_equal(&Instances::one(id), self.stored_text(id, why));
+        self.fail_equal(&Instances::one(id), why.text());
     }
 
     /// Fails identical instances in bulk. Pass only one instance if a successor depends on individual instances of the
@@ -124,18 +124,10 @@ impl Step<'_> {
 
     /// Moves an instance to `needs_decision`, because it is unknown whether its attempt took effect.
     pub(super) fn need_decision(&mut self, id: InstanceId, why: Failure<'_>) {
-        let why = self.stored_text(id, why);
         if let Some(instance) = self.instance_mut(id) {
-            instance.history_mut().text = Some(why);
+            instance.history_mut().text = Some(why.text());
         }
         self.set(id, InstanceState::NeedsDecision, None);
-    }
-
-    /// The text to store for a failure. It shares the allocation of the last attempt's message if the two are equal.
-    fn stored_text(&self, id: InstanceId, why: Failure<'_>) -> Arc<str> {
-        let text = why.text();
-        let last = self.instance(id).and_then(|instance| instance.closed.last()?.message.as_ref());
-        last.filter(|last| **last == text).cloned().unwrap_or(text)
     }
 
     fn hold(&mut self, id: InstanceId, until: Elapsed) {

@@ -40,25 +40,15 @@ impl Step<'_> {
         let Some(tool) = self.shape(instance.graph).map(|shape| shape.tool(instance.node).tool) else { return };
         let open_for = self.elapsed().since(attempt.started_at.unwrap_or(attempt.assigned_at));
         // A permanent failure does not count against the forager, because it would happen on any forager.
-        let is_permanent = self.is_permanent(outcome);
-        let suspicious = self.change_forager(forager, |record| match outcome {
-            AttemptOutcome::Succeeded { .. } | AttemptOutcome::SucceededMasked { .. } => {
+        let may_be_local = !self.is_permanent(outcome)
+            && matches!(outcome.failure(), Some((FailureKind::Exit | FailureKind::NotStarted, _)));
+        let suspicious = self.change_forager(forager, |record| {
+            if outcome.result().is_some() {
                 record.standing.note_success();
-                false
-            }
-            AttemptOutcome::Failed { kind, .. } | AttemptOutcome::FailedPermanently { kind, .. }
-                if !is_permanent && matches!(kind, FailureKind::Exit | FailureKind::NotStarted) =>
-            {
+            } else {
                 record.standing.note_end();
-                record.tools.contains(&tool) && record.standing.note_failure(tool, instance, open_for)
             }
-            AttemptOutcome::Failed { .. }
-            | AttemptOutcome::FailedPermanently { .. }
-            | AttemptOutcome::Cancelled { .. }
-            | AttemptOutcome::Interrupted => {
-                record.standing.note_end();
-                false
-            }
+            may_be_local && record.tools.contains(&tool) && record.standing.note_failure(tool, instance, open_for)
         });
         if outcome.result().is_some() {
             self.clear_tool_quarantine(forager, tool);

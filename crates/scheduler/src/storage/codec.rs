@@ -33,7 +33,7 @@ use frozen::{Frozen, FrozenSlice};
 use v1::entry::{CommandV1, EntryV1};
 use v1::graph::GraphV1;
 use v1::snapshot::{InstanceV1, NodeProgressV1, RecordV1};
-use v2::workflow::{ConstraintsV2, ControlsV2, GateV2, WorkflowV2};
+use v2::workflow::{ConstraintsV2, ControlV2, ControlsV2, GateV2, WorkflowV2};
 use v2::{CommandV2, EntryV2, RecordV2};
 use v3::instance::InstanceV3;
 use v3::{EntryV3, RecordV3};
@@ -103,17 +103,21 @@ pub(crate) fn decode_entry(bytes: &[u8]) -> Result<Entry, CodecError> {
     }
 }
 
-/// Encodes a graph with its `controls` and `constraints`, which format version 2 stores after the nodes.
-pub(crate) fn encode_graph(
+/// Encodes a graph with the given `controls` and `constraints`, which format version 2 stores after the nodes.
+pub(crate) fn encode_workflow(
     graph: &GraphDefinition,
     controls: &BTreeMap<NodeNo, Control>,
     constraints: &Constraints,
 ) -> Vec<u8> {
+    encode_graph(graph, &Frozen::freeze(controls), constraints)
+}
+
+fn encode_graph(graph: &GraphDefinition, controls: &ControlsV2, constraints: &Constraints) -> Vec<u8> {
     let plain = GraphV1::borrowed(graph);
     if controls.is_empty() && constraints.is_empty() {
         encode(Kind::Graph, 1, &plain)
     } else {
-        encode(Kind::Graph, 2, &(plain, ControlsV2::freeze(controls), ConstraintsV2::freeze(constraints)))
+        encode(Kind::Graph, 2, &(plain, controls, ConstraintsV2::freeze(constraints)))
     }
 }
 
@@ -133,7 +137,9 @@ impl GraphSource {
     /// Encodes a graph for [`GraphSource::Inline`] or for an upload, in the oldest format that can express it.
     #[doc(hidden)]
     pub fn encode_graph(graph: &GraphDefinition) -> Vec<u8> {
-        encode_graph(graph, &graph.controls(), &graph.constraints())
+        let controls = graph.numbered().filter_map(|(no, node)| Some((no.0, ControlV2::of(node)?))).collect();
+        let requires = graph.numbered().filter_map(|(no, node)| Some((no, node.requires.clone()?))).collect();
+        encode_graph(graph, &controls, &Constraints { max_parallel: graph.max_parallel, requires })
     }
 
     /// The digest of the graph that `parts` encode, if they encode one.

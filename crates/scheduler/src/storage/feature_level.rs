@@ -45,10 +45,9 @@ impl Entry {
         codec::encode_entry(self)
     }
 
-    /// Reads what [`Entry::encode`] wrote, with each command in its current form.
-    #[doc(hidden)]
-    pub fn read(bytes: &[u8]) -> Result<Self, CodecError> {
-        codec::decode_entry(bytes).map(Self::upgraded)
+    /// Reads what [`Entry::encode`] wrote. Each command has the oldest form that expresses it.
+    pub fn decode(bytes: &[u8]) -> Result<Self, CodecError> {
+        codec::decode_entry(bytes)
     }
 }
 

@@ -16,7 +16,6 @@ fn assert_stored_alike(released: &Command, current: &Command) {
     let bytes = entry(released).encode();
     assert_eq!(entry(current).encode(), bytes);
     assert_eq!(current.feature_level(), released.feature_level());
-    assert_eq!(Entry::read(&bytes), Ok(entry(current)));
     assert_eq!(Entry::decode(&bytes), Ok(entry(released)));
 }
 

@@ -26,7 +26,7 @@ fn replay(fixture: &[u8], count: usize) {
             let position = Position { index: LogIndex(index), term };
             if let Some(bytes) = payload {
                 assert_eq!(Entry::decode(&bytes).expect("released formats are readable").encode(), bytes);
-                let entry = Entry::read(&bytes).expect("released formats are readable");
+                let entry = Entry::decode(&bytes).expect("released formats are readable");
                 assert_eq!(entry.encode(), bytes, "history {number}, entry {index}");
                 state.apply(position, &entry);
             } else {

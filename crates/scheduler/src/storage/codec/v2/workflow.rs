@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{Constraints, Control, ForEach, Placeholder, Variable, When};
+use antfarm_model::{Constraints, Control, ForEach, NodeDefinition, Placeholder, Variable, When};
 
 use super::limits::LabelsV2;
 use crate::command::Retry;
@@ -26,6 +26,19 @@ frozen! {
         placeholders: Vec<PlaceholderV2>,
         deadline: Option<u64>,
         not_before: Option<u64>,
+    }
+}
+
+impl ControlV2 {
+    /// The stored form of the node's control fields; `None` if all have their defaults.
+    pub(in crate::storage) fn of(node: &NodeDefinition) -> Option<Self> {
+        node.has_control().then(|| Self {
+            when: Frozen::freeze(&node.when),
+            for_each: node.for_each.as_deref().map(Frozen::freeze),
+            placeholders: Frozen::freeze(&node.placeholders),
+            deadline: Frozen::freeze(&node.relative_deadline),
+            not_before: Frozen::freeze(&node.relative_not_before),
+        })
     }
 }
 

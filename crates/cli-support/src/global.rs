@@ -1,6 +1,5 @@
 //! The options that every command accepts.
 
-use std::ffi::OsString;
 use std::path::PathBuf;
 
 use antfarm_client::ConnectOptions;
@@ -15,15 +14,15 @@ const HEADING: &str = "Global options";
 #[derive(Debug, Clone, Args)]
 pub struct Global {
     /// Queen addresses; one is enough, and more give redundancy
-    #[arg(long, global = true, help_heading = HEADING, env = "ANTFARM_SERVER", value_name = "URL[,URL…]", value_delimiter = ',')]
+    #[arg(long, global = true, help_heading = HEADING, env = ConnectOptions::SERVER_VARIABLE, value_name = "URL[,URL…]", value_delimiter = ',')]
     #[arg(default_value = ConnectOptions::DEFAULT_SERVERS)]
     pub server: Vec<String>,
     /// CA certificates (PEM) for https addresses [default: the system's]
-    #[arg(long, global = true, help_heading = HEADING, env = "ANTFARM_CA", value_name = "FILE")]
-    #[arg(value_parser = OsStringValueParser::new().try_map(ca_file))]
+    #[arg(long, global = true, help_heading = HEADING, env = ConnectOptions::CA_VARIABLE, value_name = "FILE")]
+    #[arg(value_parser = OsStringValueParser::new().try_map(ConnectOptions::ca_file))]
     pub ca: Option<PathBuf>,
     /// API token; prefer the variable, because other users can read a command line
-    #[arg(long, global = true, help_heading = HEADING, env = "ANTFARM_TOKEN", hide_env_values = true)]
+    #[arg(long, global = true, help_heading = HEADING, env = ConnectOptions::TOKEN_VARIABLE, hide_env_values = true)]
     pub token: Option<TokenSecret>,
     /// Write results as JSON: one document, or one per line for streams
     #[arg(long, global = true, help_heading = HEADING)]
@@ -34,9 +33,4 @@ pub struct Global {
     /// Give up if no leader responds within this time
     #[arg(long, global = true, help_heading = HEADING, value_name = "TIME", default_value = "10s")]
     pub timeout: Span,
-}
-
-/// Rejects an empty `--ca`. If it counted as unset, addresses without a scheme would send the token in plaintext.
-fn ca_file(path: OsString) -> Result<PathBuf, &'static str> {
-    if path.is_empty() { Err("it is empty; name a file, or unset ANTFARM_CA") } else { Ok(path.into()) }
 }

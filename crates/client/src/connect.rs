@@ -1,6 +1,7 @@
 //! Creates a client that uses the system's network, from URLs or from environment variables.
 
 use std::env::{self, VarError};
+use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -34,8 +35,8 @@ pub enum ConnectError {
     /// The CA certificates could not be loaded.
     #[error(transparent)]
     Ca(#[from] LoadError),
-    /// `ANTFARM_CA` is empty. It does not count as unset, because the token could then be sent in plaintext.
-    #[error("ANTFARM_CA is empty; name a file, or unset it")]
+    /// The path of the CA file is empty. It does not count as unset, because the token could then be sent in plaintext.
+    #[error("the path of the CA file is empty; name a file, or unset ANTFARM_CA")]
     EmptyCa,
     /// The environment variable with this name is not valid UTF-8.
     #[error("{0} is not valid UTF-8")]
@@ -57,6 +58,12 @@ impl Client {
 impl ConnectOptions {
     /// The queens of `antfarm dev`.
     pub const DEFAULT_SERVERS: &str = "http://127.0.0.1:7101,http://127.0.0.1:7102,http://127.0.0.1:7103";
+    /// The environment variable with the queen URLs, separated by commas.
+    pub const SERVER_VARIABLE: &str = "ANTFARM_SERVER";
+    /// The environment variable with the API token.
+    pub const TOKEN_VARIABLE: &str = "ANTFARM_TOKEN";
+    /// The environment variable with the path of the CA file.
+    pub const CA_VARIABLE: &str = "ANTFARM_CA";
 
     /// The default options for these queen URLs.
     pub fn new(servers: impl IntoIterator<Item = impl Into<String>>) -> Self {
@@ -68,12 +75,16 @@ impl ConnectOptions {
     ///
     /// Without `ANTFARM_SERVER`, the servers are [`Self::DEFAULT_SERVERS`].
     pub fn from_env() -> Result<Self, ConnectError> {
-        let ca = env::var_os("ANTFARM_CA");
-        if ca.as_ref().is_some_and(|path| path.is_empty()) {
-            return Err(ConnectError::EmptyCa);
-        }
-        let options = Self::new(variable("ANTFARM_SERVER")?.as_deref().unwrap_or(Self::DEFAULT_SERVERS).split(','));
-        Ok(Self { token: variable("ANTFARM_TOKEN")?.map(Into::into), ca: ca.map(Into::into), ..options })
+        let ca = env::var_os(Self::CA_VARIABLE).map(Self::ca_file).transpose()?;
+        let options =
+            Self::new(variable(Self::SERVER_VARIABLE)?.as_deref().unwrap_or(Self::DEFAULT_SERVERS).split(','));
+        Ok(Self { token: variable(Self::TOKEN_VARIABLE)?.map(Into::into), ca, ..options })
+    }
+
+    /// Parses the path of a CA file.
+    #[doc(hidden)]
+    pub fn ca_file(path: OsString) -> Result<PathBuf, ConnectError> {
+        if path.is_empty() { Err(ConnectError::EmptyCa) } else { Ok(path.into()) }
     }
 
     /// Creates the client. It opens its first connection with its first request.

@@ -19,7 +19,7 @@ impl KeeperLevel {
 
     /// The level to use with a forager that offered `offer`. A missing or invalid offer means level 1.
     pub(crate) fn negotiate(offer: Option<&str>) -> Self {
-        offer.and_then(|text| text.parse().ok()).map_or(Self::FIRST, |offer: u16| Self(offer.clamp(1, Self::LATEST.0)))
+        Self(ProtocolLevel(Self::LATEST.0).negotiate(offer).0)
     }
 
     pub(crate) fn is_outdated(self) -> bool {

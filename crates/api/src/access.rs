@@ -4,12 +4,12 @@ use antfarm_model::TokenRole;
 
 use crate::Operation;
 
-/// What a request must present.
+/// The credentials that a request must present.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Access {
     /// No credentials.
     Public,
-    /// A forager's client certificate, which the session checks.
+    /// A forager's client certificate, checked when its WebSocket is opened.
     Forager,
     /// A bearer token with at least this role.
     Token(TokenRole),

@@ -1,4 +1,4 @@
-//! The documents in the event stream.
+//! The JSON payloads of the event stream.
 
 use serde::{Deserialize, Serialize};
 
@@ -13,7 +13,7 @@ pub struct Event<'a> {
     /// What changed.
     #[serde(flatten, borrow)]
     pub change: Change<'a>,
-    /// The token whose request caused the change, if one did.
+    /// The name of the token whose request caused the change, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub by: Option<&'a str>,
 }
@@ -58,7 +58,7 @@ pub enum Change<'a> {
         /// The forager, if an attempt caused the change.
         #[serde(skip_serializing_if = "Option::is_none")]
         forager: Option<&'a str>,
-        /// The fence of that attempt.
+        /// The fencing token, if an attempt caused the change.
         #[serde(skip_serializing_if = "Option::is_none")]
         fence: Option<u64>,
     },
@@ -77,9 +77,9 @@ pub enum Change<'a> {
         /// The forager name, if it is still registered.
         #[serde(skip_serializing_if = "Option::is_none")]
         forager: Option<&'a str>,
-        /// The fence of the attempts.
+        /// The fencing token of the rejected attempts.
         fence: u64,
-        /// Why it rejected them.
+        /// Why the forager rejected the attempts.
         reason: RejectReason,
     },
     /// A forager registered or changed state.
@@ -103,7 +103,7 @@ pub enum Change<'a> {
     Drill {
         /// The drill id.
         drill: &'a str,
-        /// What it does.
+        /// A description of the drill's plan.
         plan: String,
         /// The new state.
         state: DrillState,
@@ -120,11 +120,11 @@ pub enum Change<'a> {
         /// The forager name.
         forager: &'a str,
     },
-    /// A token changed the membership, the leader or the feature level.
+    /// An authenticated request changed the membership, the leader or the feature level.
     Cluster {
-        /// What it did, such as `member_added`.
+        /// The kind of change, such as `member_added`.
         action: &'a str,
-        /// The member that it concerns.
+        /// The id of the affected member.
         #[serde(skip_serializing_if = "Option::is_none")]
         member: Option<u64>,
     },
@@ -139,9 +139,9 @@ pub enum Change<'a> {
     ScheduleRun {
         /// The schedule id.
         schedule: &'a str,
-        /// The time of the run, or the first of the range.
+        /// The time of the run, or of the first run in a skipped range.
         time: String,
-        /// The last time of the range.
+        /// The time of the last run in a skipped range.
         #[serde(skip_serializing_if = "Option::is_none")]
         last_time: Option<String>,
         /// The number of runs, unless there are too many to count.
@@ -154,7 +154,7 @@ pub enum Change<'a> {
         /// The id of the graph that was submitted.
         #[serde(skip_serializing_if = "Option::is_none")]
         graph: Option<&'a str>,
-        /// Why it was skipped or refused.
+        /// Why the run was skipped or refused.
         #[serde(skip_serializing_if = "Option::is_none")]
         reason: Option<String>,
     },

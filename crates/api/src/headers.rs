@@ -12,8 +12,9 @@ pub const LAST_EVENT_ID: &str = "last-event-id";
 /// On write requests: a [`RequestKey`](crate::RequestKey).
 pub const IDEMPOTENCY_KEY: &str = "idempotency-key";
 
-/// On the leader's responses, from feature level 3: the position for a new [`RequestKey`](crate::RequestKey).
+/// On the leader's responses, from feature level 3: the current log position, from which a client builds a new
+/// [`RequestKey`](crate::RequestKey).
 pub const POSITION: &str = "antfarm-position";
 
-/// On responses that replay the stored answer to an earlier copy of the request.
+/// On responses to a duplicate request, which replay the stored response to the original.
 pub const REPEATED: &str = "antfarm-repeated";

@@ -1,7 +1,7 @@
 //! The HTTP API, defined once for queens and clients: routes, requests, responses, events and problems.
 //!
-//! utoipa derives `openapi.json` from these types. It runs in this crate's tests, which keeps it out of release
-//! builds; they fail if that file or a table in `docs/api.md` is out of date. To regenerate both, run
+//! utoipa derives `openapi.json` from these types. It runs only in this crate's tests, so release builds do not include
+//! it. The tests fail if `openapi.json` or a table in `docs/api.md` is out of date. To regenerate both, run
 //! `UPDATE_EXPECT=1 cargo test -p antfarm-api`.
 
 mod access;

@@ -109,7 +109,7 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
         O::PauseSchedule | O::ResumeSchedule => op.json::<views::ScheduleView>(),
         O::TriggerSchedule => op.body::<crate::requests::TriggerRequest>().json::<views::TriggeredRun>(),
         O::BackfillSchedule => op.body::<crate::requests::BackfillRequest>().json::<views::Backfilled>(),
-        // Here an unknown state is not an error; it matches no forager.
+        // This route accepts any `state` string; an unknown one matches no forager.
         O::ListForagers => op.page_by_state::<String>().json::<views::ForagerDetailsPage>(),
         O::ShowForager => op.query::<CommonQuery>().json::<views::ForagerDetails>(),
         O::DrainForager | O::UndrainForager => op.json::<views::ForagerDetails>(),
@@ -130,7 +130,8 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
     };
 }
 
-/// Graph documents have their own parser in `antfarm-model` and no serde type, so this is only their outline.
+/// Declares the body of a graph submission. The schema is a handwritten outline, because graph documents have their own
+/// parser in `antfarm-model` and no serde type.
 fn graph_body<'a, 'b>(op: &'a mut Builder<'b>) -> &'a mut Builder<'b> {
     let graph = json!({
         "type": "object",
@@ -148,7 +149,7 @@ fn graph_body<'a, 'b>(op: &'a mut Builder<'b>) -> &'a mut Builder<'b> {
     op.body_as(JSON, &graph).body_as("application/yaml", &graph).body_as("application/x-ndjson", &lines)
 }
 
-/// An outline, like [`graph_body`].
+/// Declares the body of a schedule as a handwritten outline, like [`graph_body`].
 fn schedule_body<'a, 'b>(op: &'a mut Builder<'b>) -> &'a mut Builder<'b> {
     let schedule = json!({
         "type": "object",
@@ -168,7 +169,7 @@ fn schedule_body<'a, 'b>(op: &'a mut Builder<'b>) -> &'a mut Builder<'b> {
     op.body_as(JSON, &schedule).body_as("application/yaml", &schedule)
 }
 
-/// In a request, a manifest may omit its name and must not have unknown fields.
+/// The schema of a manifest in a request, where the name is optional and unknown fields are forbidden.
 fn manifest_body() -> Value {
     let mut schema = json!(<views::ToolDefinition as utoipa::PartialSchema>::schema());
     schema["required"].as_array_mut().expect("a manifest has required fields").retain(|field| field != "name");

@@ -4,9 +4,10 @@ use http::Method;
 
 macro_rules! operations {
     ($(#[doc = $summary:literal] $name:ident: $method:ident $path:literal,)+) => {
-        /// One method on one path.
+        /// An API route: one HTTP method on one path.
         ///
-        /// Later versions add variants. The enum is exhaustive so that each needs a handler and a schema to compile.
+        /// Later versions add variants. The enum is exhaustive, so a new variant does not compile without a handler and
+        /// a schema.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
         pub enum Operation {
             $(#[doc = $summary] $name,)+
@@ -84,7 +85,7 @@ operations! {
     PauseGraph: POST "/v1/graphs/{id}/pause",
     /// Resumes a paused graph.
     ResumeGraph: POST "/v1/graphs/{id}/resume",
-    /// Runs a finished graph again, keeping what succeeded.
+    /// Runs a finished graph again, keeping the results of the nodes that succeeded.
     RetryGraph: POST "/v1/graphs/{id}/retry",
     /// Returns a graph's nodes and edges.
     ShowStructure: GET "/v1/graphs/{id}/structure",
@@ -98,7 +99,7 @@ operations! {
     ListNodes: GET "/v1/graphs/{id}/nodes",
     /// Returns a node, or an instance such as `fan[3]`.
     ShowNode: GET "/v1/graphs/{id}/nodes/{node}",
-    /// Returns the result, a list for an array node; 409 if there is none.
+    /// Returns a node's result, or a list of results for an array node; 409 if there is no result.
     ShowResult: GET "/v1/graphs/{id}/nodes/{node}/result",
     /// Explains the state of an instance.
     ExplainNode: GET "/v1/graphs/{id}/nodes/{node}/explain",
@@ -106,7 +107,7 @@ operations! {
     ListAttempts: GET "/v1/graphs/{id}/nodes/{node}/attempts",
     /// Returns an attempt's log as text.
     ShowLog: GET "/v1/graphs/{id}/nodes/{node}/attempts/{fence}/log",
-    /// Returns up to 64 KiB of an attempt's log from an offset, for following it.
+    /// Returns up to 64 KiB of an attempt's log from an offset, so that a client can follow the log.
     ReadLog: GET "/v1/graphs/{id}/nodes/{node}/attempts/{fence}/log/chunk",
     /// Resolves an instance in `needs_decision`.
     DecideNode: POST "/v1/graphs/{id}/nodes/{node}/decide",
@@ -120,11 +121,11 @@ operations! {
     DeleteSchedule: DELETE "/v1/schedules/{id}",
     /// Stops scheduled runs and skips queued ones.
     PauseSchedule: POST "/v1/schedules/{id}/pause",
-    /// Resumes a paused schedule at its next time.
+    /// Resumes a paused schedule from its next scheduled time.
     ResumeSchedule: POST "/v1/schedules/{id}/resume",
     /// Runs a schedule's graph now.
     TriggerSchedule: POST "/v1/schedules/{id}/trigger",
-    /// Queues the past times in a range that have no graph.
+    /// Queues a run for each past scheduled time in a range that has no graph yet.
     BackfillSchedule: POST "/v1/schedules/{id}/backfill",
     /// Lists foragers in registration order.
     ListForagers: GET "/v1/foragers",
@@ -160,14 +161,14 @@ operations! {
     ShowDrill: GET "/v1/drill",
     /// Starts or renews a drill.
     PutDrill: PUT "/v1/drills/{id}",
-    /// Ends a drill, after which the leader removes its canaries.
+    /// Ends a drill, after which the leader removes the drill's canary graphs, foragers and tools.
     EndDrill: POST "/v1/drills/{id}/end",
     /// Injects an expiring fault into this queen; needs `drills.enabled`.
     InjectFault: POST "/v1/drills/{id}/fault",
-    /// Ends this queen's fault early.
+    /// Ends this queen's injected fault before it expires.
     HealFault: DELETE "/v1/drills/{id}/fault",
-    /// Returns the position for a new `Idempotency-Key`.
+    /// Returns the current log position, from which a client builds a new `Idempotency-Key`.
     ShowPosition: GET "/v1/cluster/position",
-    /// Returns what foragers ran between the backup and the latest restore, and what is left to decide.
+    /// Returns the attempts that ran between the backup and the latest restore, and the undecided instances.
     ShowRestore: GET "/v1/cluster/restore",
 }

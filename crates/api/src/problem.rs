@@ -23,12 +23,12 @@ pub struct Problem {
     #[serde(default)]
     #[cfg_attr(test, schema(required))]
     pub detail: String,
-    /// Every error in a submitted document.
+    /// The validation errors in a submitted document.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<Fault>,
 }
 
-/// An error in a submitted document.
+/// A validation error in a submitted document.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Fault {
@@ -109,8 +109,8 @@ impl ProblemType {
         self.row().1
     }
 
-    /// Whether this is the answer to every copy of a request with an `Idempotency-Key`. Any other problem only means that
-    /// one copy did not succeed.
+    /// Whether this problem is final for all retries of a request with the same `Idempotency-Key`. After any other
+    /// problem, a retry or a delayed duplicate may still succeed.
     pub const fn is_conclusive(self) -> bool {
         let depends_on_the_copy = matches!(self, Self::Unauthorized | Self::Forbidden | Self::RequestExpired);
         self.status() < 500 && !self.is_retryable() && !depends_on_the_copy
@@ -123,7 +123,7 @@ impl ProblemType {
 }
 
 impl Problem {
-    /// The detail of a `no-quorum` problem contains this if the queen had already forwarded the write.
+    /// The text that the `detail` of a `no-quorum` problem contains if the queen had already forwarded the write.
     pub const MAY_TAKE_EFFECT: &str = "may or may not take effect";
 
     /// The `Content-Type` of a problem document.

@@ -6,7 +6,7 @@ use crate::Operation;
 use crate::requests::DrillRequest;
 
 impl Operation {
-    /// The operation for a method and a path, which may have a query.
+    /// Finds the operation for a method and a path, ignoring any query string.
     pub fn of(method: &Method, target: &str) -> Option<Self> {
         let path = target.split_once('?').map_or(target, |(path, _)| path);
         Self::ALL.iter().copied().find(|operation| {
@@ -17,7 +17,7 @@ impl Operation {
         })
     }
 
-    /// Whether the cluster remembers the [`RequestKey`](crate::RequestKey) of this operation.
+    /// Whether the cluster deduplicates this operation by its [`RequestKey`](crate::RequestKey).
     ///
     /// True for every write except injecting and healing drill faults. Those affect only one queen, must work without a
     /// quorum, and are deduplicated by their fault number.
@@ -25,16 +25,16 @@ impl Operation {
         self.method() != Method::GET && !matches!(self, Self::InjectFault | Self::HealFault)
     }
 
-    /// Whether a second copy of this request is harmless, even if it arrives after later requests. Below feature
-    /// level 3, clients and queens resend only such requests.
+    /// Whether a duplicate of this request is harmless, even if it arrives after later requests. Below feature level 3,
+    /// clients and queens resend only such requests.
     #[expect(clippy::wildcard_enum_match_arm, reason = "a new change is unsafe to repeat until it is listed")]
     pub fn is_safe_to_repeat(self, body: &[u8]) -> bool {
         match self {
-            // These identify their target by a graph id, an attempt's fence, a token's hash or a drill id.
+            // These operations are deduplicated by a graph id, an attempt's fence, a token's hash or a drill id.
             Self::SubmitGraph | Self::DecideNode | Self::CreateToken | Self::EndDrill
-            // These are irreversible, so a late copy cannot overwrite a later change.
+            // These operations are irreversible, so a delayed duplicate cannot overwrite a later change.
             | Self::PutMember | Self::RemoveMember | Self::RevokeForager | Self::UpgradeCluster
-            // This changes no data, and a successful transfer often closes the connection before the response is sent.
+            // A transfer changes no data, and a successful one often closes the connection before the response is sent.
             | Self::TransferLeadership => true,
             Self::PutDrill => serde_json::from_slice(body).is_ok_and(|renewal: DrillRequest| renewal.plan.is_none()),
             _ => !self.takes_request_key(),

@@ -3,23 +3,24 @@
 use std::fmt;
 use std::str::FromStr;
 
-/// Identifies a write request, so that it takes effect at most once however often it arrives.
+/// An idempotency key: identifies a write request, so that it takes effect at most once however often it arrives.
 ///
-/// `antfarm.POSITION.TEXT` carries a position from `GET /v1/cluster/position`. The cluster refuses such a key once its
-/// record may have expired. Any other key is chosen by the caller, and the cluster stores it for a fixed time.
+/// A key of the form `antfarm.POSITION.TEXT` contains a log position from `GET /v1/cluster/position`. The cluster
+/// refuses such a key once the position is so old that the stored response may have expired. Any other key is chosen by
+/// the caller, and the cluster stores it for a fixed time.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RequestKey {
     text: String,
     position: Option<u64>,
 }
 
-/// Why text is not a [`RequestKey`].
+/// Why a string is not a valid [`RequestKey`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum InvalidRequestKey {
-    /// It is empty, too long or not printable ASCII.
+    /// The key is empty, too long or not printable ASCII.
     Characters,
-    /// It has the reserved prefix, but no position and text after it.
+    /// The key starts with `antfarm.`, but is not of the form `antfarm.POSITION.TEXT`.
     Reserved,
 }
 
@@ -29,12 +30,12 @@ impl RequestKey {
 
     const PREFIX: &str = "antfarm.";
 
-    /// A new key from a recent position and random bits.
+    /// Builds a key from a recent log position and 128 random bits.
     pub fn at(position: u64, [high, low]: [u64; 2]) -> Self {
         Self { text: format!("{}{position}.{high:016x}{low:016x}", Self::PREFIX), position: Some(position) }
     }
 
-    /// The position, or `None` for a key that the caller chose.
+    /// The log position in the key, or `None` for a key that the caller chose.
     pub fn position(&self) -> Option<u64> {
         self.position
     }

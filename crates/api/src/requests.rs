@@ -34,13 +34,14 @@ pub struct DecideRequest {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RetryRequest {
-    /// The graph's `run`. Once a later run has begun, the request changes nothing. Required with the other fields.
+    /// The number of the run to retry. If a later run has begun, the request changes nothing. Required if any other
+    /// field is set.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub run: Option<u32>,
-    /// A node that runs again with everything after it, even if it succeeded.
+    /// A node to run again together with all its successors, even if it succeeded.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub from: Option<String>,
-    /// Allow repeating irrevocable nodes that may have had their effect.
+    /// Allow repeating irrevocable nodes whose side effects may already have happened.
     #[serde(default)]
     pub repeat_irrevocable: bool,
 }
@@ -71,7 +72,7 @@ pub struct MemberRequest {
 pub struct TransferRequest {
     /// The new leader; by default the voter with the longest log.
     pub to: Option<u64>,
-    /// Without `to`: do nothing unless this member is the leader, which makes a retry safe.
+    /// Used without `to`: transfer only if this member is the current leader, which makes a retry safe.
     pub from: Option<u64>,
 }
 
@@ -80,12 +81,12 @@ pub struct TransferRequest {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct TokenRequest {
-    /// What the token may do.
+    /// The token's role.
     pub role: TokenRole,
     /// The SHA-256 hash of the secret's text, in hexadecimal.
     #[cfg_attr(test, schema(pattern = "^[0-9a-fA-F]{64}$"))]
     pub sha256: String,
-    /// The time until it expires, such as `30d`; by default it never does.
+    /// The token's lifetime, such as `30d`; by default the token never expires.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expires_in: Option<String>,
 }
@@ -95,12 +96,12 @@ pub struct TokenRequest {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct TriggerRequest {
-    /// A number that the client chooses. A retry with the same number starts no second run; one without it does.
+    /// A deduplication id that the client chooses. Requests with the same id start only one run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub request_id: Option<u64>,
 }
 
-/// Queues the past times of a schedule. A date or a time without an offset is in the schedule's time zone.
+/// Queues runs for a schedule's past times. A date or a time without an offset is in the schedule's time zone.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -111,7 +112,7 @@ pub struct BackfillRequest {
     /// The end of the range, inclusive. A date includes its whole day.
     #[cfg_attr(test, schema(example = "2026-12-07"))]
     pub to: String,
-    /// Only return the times.
+    /// Return the scheduled times in the range without queuing any run.
     #[serde(default)]
     pub dry_run: bool,
 }
@@ -121,7 +122,7 @@ pub struct BackfillRequest {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct DrillRequest {
-    /// What the drill does, in at most 256 bytes. Without it, the request only renews a running drill.
+    /// A description of the drill, at most 256 bytes. If it is omitted, the request only renews a running drill.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub plan: Option<String>,
 }
@@ -140,15 +141,15 @@ pub struct EndDrillRequest {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct FaultRequest {
-    /// The fault.
+    /// The kind of fault to inject.
     pub kind: FaultKind,
-    /// When it expires, from 1 to the queen's `max_fault_ms`.
+    /// The fault's duration in milliseconds, from 1 to the queen's `max_fault_ms`.
     pub duration_ms: u64,
-    /// The queen's `process`. Any other process refuses the request.
+    /// The `process` id from `GET /v1/drill`. The request is refused if the queen has restarted since.
     pub process: String,
-    /// The queen's `term`. After an election it refuses the request.
+    /// The `term` from `GET /v1/drill`. The request is refused if the term has changed since.
     pub term: u64,
-    /// One more than the `number` of the queen's latest fault, or 1.
+    /// The fault's sequence number: one more than the `number` of the queen's latest fault, or 1 for the first.
     pub number: u64,
 }
 
@@ -163,7 +164,7 @@ pub struct MoveMemberRequest {
     pub raft: String,
 }
 
-/// The parameter that is accepted beside those of every other query.
+/// The query parameter that is accepted in addition to a route's own.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 pub struct CommonQuery {
@@ -173,7 +174,7 @@ pub struct CommonQuery {
     pub consistency: Consistency,
 }
 
-/// The guarantee of a read.
+/// The consistency level of a read.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
@@ -216,14 +217,14 @@ impl Page {
     }
 }
 
-/// The parameters that the list of graphs accepts beside those of a [`Page`].
+/// The query parameters that the graph list accepts in addition to those of a [`Page`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 #[non_exhaustive]
 pub struct GraphFilter {
     /// Only graphs whose id contains this text, ignoring case.
     pub search: Option<String>,
-    /// Which graphs come first.
+    /// The sort order, by submission time.
     #[serde(default)]
     #[cfg_attr(test, param(inline))]
     pub order: Order,
@@ -260,9 +261,10 @@ pub struct GraphQuery {
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
 pub struct TimelineQuery {
-    /// The start; by default, and at the earliest, the submission.
+    /// The start of the time range. Defaults to the graph's submission time, which is also the minimum.
     pub from_ms: Option<u64>,
-    /// The end; by default, and at the latest, the completion or the current time.
+    /// The end of the time range. Defaults to the graph's completion time or the current time, which is also the
+    /// maximum.
     pub to_ms: Option<u64>,
 }
 
@@ -271,7 +273,8 @@ pub struct TimelineQuery {
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
 pub struct ResumeQuery {
-    /// Needed for a restored graph with conditional nodes if a deadline has passed during its pause.
+    /// Whether to waive or expire deadlines that passed during the pause. Required if a restored graph with conditional
+    /// nodes has such a deadline.
     #[cfg_attr(test, param(inline))]
     pub deadlines: Option<crate::Deadlines>,
 }
@@ -283,7 +286,7 @@ pub struct ResumeQuery {
 pub struct RestoreQuery {
     /// Only the graph with this id.
     pub graph: Option<String>,
-    /// Whether to ask the foragers for their records; true by default.
+    /// Whether to fetch the foragers' attempt histories; true by default.
     pub foragers: Option<bool>,
 }
 
@@ -318,7 +321,7 @@ pub struct ClusterQuery {
     pub scope: Scope,
 }
 
-/// What a status covers.
+/// The members that a status response covers.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
@@ -335,7 +338,7 @@ pub enum Scope {
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
 pub struct RemoveMemberQuery {
-    /// Remove it even if no quorum of the remaining voters is reachable.
+    /// Remove the member even if no quorum of the remaining voters is reachable.
     #[serde(default)]
     pub force: bool,
 }

@@ -59,7 +59,7 @@ string_enum! {
 }
 
 string_enum! {
-    /// What a token may do. Each role includes the ones before it.
+    /// A token's role. Each role includes the permissions of those listed before it.
     TokenRole {
         Read = "read",
         Submit = "submit",
@@ -86,7 +86,7 @@ string_enum! {
 }
 
 string_enum! {
-    /// The queue in which a tool's instances wait.
+    /// A tool's cost class, which selects the queue in which its instances wait.
     CostClass {
         Cpu = "cpu",
         Io = "io",
@@ -248,7 +248,7 @@ string_enum! {
 }
 
 string_enum! {
-    /// The schedules that a list contains.
+    /// Selects the active or the paused schedules in a list.
     ScheduleFilter {
         Active = "active",
         Paused = "paused",
@@ -256,8 +256,8 @@ string_enum! {
 }
 
 string_enum! {
-    /// What foragers reported about work from before a restore. `none` and `unknown` can also describe an instance: nobody
-    /// reported an attempt, or one may have run with an unknown outcome.
+    /// The outcome that foragers reported for work from before a restore. For an instance, `none` means that no forager
+    /// reported an attempt, and `unknown` that an attempt may have run with an unknown outcome.
     Reported {
         Succeeded = "succeeded",
         Failed = "failed",
@@ -270,7 +270,7 @@ string_enum! {
 }
 
 string_enum! {
-    /// Whether a forager reported its record of attempts. An older version reports only its running attempts.
+    /// Whether a forager reported its attempt history. Older versions report only their running attempts.
     RecordState {
         Reported = "reported",
         OnlyRunning = "only_running",
@@ -279,7 +279,7 @@ string_enum! {
 }
 
 string_enum! {
-    /// What becomes of the deadlines that passed while a restored graph was paused.
+    /// How to treat the deadlines that passed while a restored graph was paused.
     Deadlines {
         Waive = "waive",
         Expire = "expire",

@@ -4,8 +4,8 @@ use std::fmt;
 
 use serde::de::{Error, Visitor};
 
-/// New variants of a released enum go into an `added` block. They follow `Unrecognized`, which thus keeps its
-/// discriminant.
+/// Defines a string enum. Add new variants of a released enum in an `added` block, which places them after
+/// `Unrecognized` so that no existing discriminant changes.
 macro_rules! string_enum {
     (
         $(#[doc = $doc:literal])+ $name:ident { $($variant:ident = $text:expr,)+ }
@@ -87,7 +87,7 @@ macro_rules! string_enum {
 
 pub(crate) use string_enum;
 
-/// Looks a string up without allocating.
+/// A serde visitor that maps a string to an enum variant without allocating.
 pub(crate) struct NameVisitor<T>(pub(crate) fn(&str) -> T);
 
 impl<T> Visitor<'_> for NameVisitor<T> {

@@ -21,7 +21,7 @@ fn released_events_round_trip_byte_for_byte() {
 }
 
 #[test]
-fn events_may_have_unknown_types_states_and_fields() {
+fn events_with_unknown_types_states_or_fields_still_deserialize() {
     let change = |text| serde_json::from_str::<Event<'_>>(text).expect("an event").change;
     assert_eq!(change(r#"{"index":1,"type":"future","state":{"x":1}}"#), Change::Unrecognized);
     assert_eq!(
@@ -40,7 +40,7 @@ fn a_response_with_an_unknown_enum_value_keeps_the_original_string() {
 }
 
 #[test]
-fn a_manifest_in_a_response_may_have_unknown_fields() {
+fn unknown_manifest_fields_in_a_response_are_ignored() {
     let page = r#"{"tools":[{"name":"t","cost_class":"io","future":1,"backoff":{"max":"9s","future":1}}]}"#;
     let known = r#"{"name":"t","cost_class":"io","backoff":{"max":"9s"}}"#;
     let page: ToolPage = serde_json::from_str(page).expect("a page");

@@ -1,6 +1,6 @@
 //! The HTTP API that every queen serves to clients, dashboards and metrics scrapers.
 //!
-//! `antfarm-api` defines the routes and types. `resources/` has their handlers, and `http/` what all of them share.
+//! `antfarm-api` defines the routes and types. `resources/` has the handlers, and `http/` the server and middleware.
 //! Every error is a [`Problem`](http::problem::Problem), sent as a problem document.
 
 #[cfg(test)]
@@ -19,18 +19,18 @@ use crate::shared::Shared;
 
 pub(crate) use http::server::serve;
 
-/// Total size of the request bodies held in memory, in KiB. Beyond it, requests with bodies are refused.
+/// Maximum total size of the buffered request bodies, in KiB. Further requests with a body are refused.
 const MAX_BODIES_KIB: usize = 256 << 10;
 
-/// Larger bodies are parsed and hashed on a blocking thread.
+/// Bodies larger than this are parsed and hashed on a blocking thread.
 const MAX_INLINE_BYTES: usize = 256 << 10;
 
 /// Maximum number of large graphs parsed at the same time. Parsing takes about 40 bytes per value, and a document can
 /// have millions of values.
 const MAX_LARGE_GRAPHS: usize = 1;
 
-/// Maximum number of concurrent multi-part graph uploads. Until an upload is submitted, every queen holds it both as
-/// bytes and decoded.
+/// Maximum number of concurrent multi-part graph uploads. Until an upload is submitted, every queen stores both its
+/// bytes and the decoded graph.
 const MAX_UPLOADS: usize = 2;
 
 /// Maximum number of open event streams. Further ones are refused.
@@ -40,7 +40,7 @@ const MAX_EVENT_STREAMS: usize = 1_024;
 #[derive(Clone)]
 pub(crate) struct Api {
     parts: Arc<Parts>,
-    /// The token of the request that this clone handles.
+    /// The authenticated token of the request that this clone handles.
     caller: Option<authenticate::Caller>,
     deduplication: Option<once::Deduplication>,
 }

@@ -1,8 +1,8 @@
-//! Admission control: refuses submissions and holds assignments before any queen runs out of memory or disk.
+//! Admission control: refuses submissions and suspends assignments before any queen runs out of memory or disk.
 //!
-//! Every queen measures its resources (`sampler.rs`) and reports them to the others. All queens hold the same state, so
-//! the leader checks the size of its own copy against each report (`watermarks.rs`). Measurements are always slightly
-//! stale, so the leader adds the entries applied since then and the submissions in progress.
+//! Every queen measures its resources (`sampler.rs`) and reports them to the others. All queens store the same state,
+//! so the leader checks the size of its own copy against each report (`watermarks.rs`). Measurements are always
+//! slightly stale, so the leader adds the entries applied since then and the submissions in progress.
 
 pub(crate) mod sampler;
 pub(crate) mod watermarks;
@@ -24,13 +24,14 @@ pub(crate) const MEMORY_REMEDY: &str = "delete graphs with `antfarm graph delete
 /// Advice for an operator when disk space is short.
 pub(crate) const DISK_REMEDY: &str = "free space on that disk, or delete graphs with `antfarm graph delete`";
 
-/// Before a refusal, the state is measured again only if this multiple of the last measurement's duration has passed.
+/// The `pause_factor` for measuring the state again before a submission is refused.
 const REFUSAL_PAUSE_FACTOR: u32 = 4;
 
-/// Upper bound on the pause between measurements. A duration can be inflated by waiting for the CPU or for `apply`.
+/// Upper bound on the pause between measurements. The pause is a multiple of a measurement's duration, which waiting
+/// for the CPU or for `apply` can inflate.
 const MAX_PAUSE: Duration = Duration::from_secs(2);
 
-/// One queen's knowledge of the cluster's resources. Cheap to clone.
+/// Tracks the memory and disk of all members, and admits submissions. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Capacity {
     env: Env,
@@ -42,7 +43,7 @@ pub(crate) struct Capacity {
 struct Accounting {
     measured: Measurement,
     memory_bytes: Option<u64>,
-    /// Each member's resources, and the replica's `applied_bytes` when they were requested.
+    /// Each member's latest resource report, with this replica's `applied_bytes` at the time of the request.
     members: BTreeMap<MemberId, (Resources, u64)>,
     /// The capacity reserved for submissions in progress.
     reserved: Demand,
@@ -50,7 +51,7 @@ struct Accounting {
     expanded_bytes: u64,
 }
 
-/// A measurement of the state.
+/// One measurement of the state's size.
 #[derive(Debug, Clone, Copy, Default)]
 struct Measurement {
     state_bytes: u64,
@@ -61,7 +62,7 @@ struct Measurement {
     took: Duration,
 }
 
-/// A resource that one member lacks.
+/// A shortage of memory or disk space on one member.
 #[derive(Debug, Clone, Copy, thiserror::Error)]
 pub(crate) enum Shortage {
     #[error("the state needs {}, and limits.state_bytes is {} on queen {member}", format_size(*.needed), format_size(*.limit))]
@@ -108,7 +109,7 @@ impl Capacity {
         Ok(Reservation { capacity: self.clone(), demand })
     }
 
-    /// The shortage that puts assignments on hold, if there is one.
+    /// The shortage that currently suspends all assignments, if any.
     pub(crate) fn blocking_shortage(&self) -> Option<Shortage> {
         self.accounting().shortage(Pressure::HoldAssignments, Demand::default(), self.applied_bytes())
     }
@@ -128,12 +129,12 @@ impl Capacity {
         self.accounting().measured.state_bytes
     }
 
-    /// The last report of a member.
+    /// A member's most recently reported resources.
     pub(crate) fn resources(&self, member: MemberId) -> Resources {
         self.accounting().members.get(&member).map(|(resources, _)| *resources).unwrap_or_default()
     }
 
-    /// Records a report. `applied_bytes` must have been read before the report was requested.
+    /// Records a member's resource report. `applied_bytes` must have been read before the report was requested.
     pub(crate) fn report(&self, member: MemberId, resources: Resources, applied_bytes: u64) {
         self.accounting().members.insert(member, (resources, applied_bytes));
     }
@@ -147,7 +148,8 @@ impl Capacity {
         self.replica.compaction().usage().applied_bytes
     }
 
-    /// Measures the state if it may have changed, and `pause_factor` times the cost of the last measurement has passed.
+    /// Measures the state's size, unless the state is unchanged or the last measurement is too recent. Measurements are
+    /// at least `pause_factor` times the last one's duration apart, up to `MAX_PAUSE`.
     async fn measure(&self, pause_factor: u32) {
         let started_at = self.env.monotonic();
         let (last, growth_bytes) = {
@@ -177,7 +179,7 @@ impl Capacity {
 }
 
 impl Accounting {
-    /// The first resource whose pressure would reach `level` if `extra` were added.
+    /// Finds the first member whose memory or disk pressure would reach `level` if `extra` were added.
     fn shortage(&self, level: Pressure, extra: Demand, applied_bytes: u64) -> Option<Shortage> {
         let growth = (applied_bytes + self.expanded_bytes).saturating_sub(self.measured.growth_bytes);
         let state_bytes = self.measured.state_bytes + growth + extra.state_bytes;

@@ -1,4 +1,4 @@
-//! The ways to start a queen that earlier releases had.
+//! Older `Queen` start functions, kept for compatibility with earlier releases.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use antfarm_storage::{Disk, LogEngine};
 use crate::{Queen, QueenConfig, QueenHandle, QueenOptions, StartError};
 
 impl Queen {
-    /// Like [`Queen::start_with_options`], with the default options and the latest level.
+    /// Like [`Queen::start_with_options`], with the default options and the latest feature level.
     pub async fn start<R: AsyncRuntime>(
         env: Env,
         consensus: Env,

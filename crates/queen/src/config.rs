@@ -93,9 +93,9 @@ pub struct SchedulerConfig {
     /// How long an assignment may stay unacknowledged before the same attempt is sent again.
     #[serde(with = "text::span")]
     pub assign_timeout: Span,
-    /// Has only one value. [`QueenOptions::placement`] overrides it to select another policy.
+    /// The default placement policy. [`QueenOptions::placement`] overrides it to select any other policy.
     pub placement: Placement,
-    /// An instance fails as poison after this many foragers in a row are lost while holding it.
+    /// An instance fails as poison after its forager is lost this many times in a row.
     pub poison_limit: u32,
 }
 
@@ -148,7 +148,7 @@ pub struct StorageConfig {
     pub engine: EngineKind,
     /// Minimum amount of log written between two snapshots.
     pub snapshot_floor: Size,
-    /// Number of log entries retained after a snapshot, so that lagging followers can catch up without it.
+    /// Number of log entries retained after a snapshot, so that lagging followers can catch up from the log.
     pub entries_kept: u64,
 }
 

@@ -1,4 +1,4 @@
-//! Converts the scheduler's values to the API's.
+//! Converts scheduler values to API values.
 
 use std::fmt::Write as _;
 

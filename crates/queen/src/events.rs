@@ -21,7 +21,7 @@ pub(crate) use document::ResolvedEvent;
 pub(crate) use ring::Evicted;
 use ring::{Cursor, Ring};
 
-/// Number of events that are counted per acquisition of the state lock. One entry can have a million events.
+/// Number of events added to the metrics per acquisition of the state lock. One entry can have a million events.
 const EVENTS_PER_LOCK: usize = 1_024;
 
 /// A cheap handle to the events of one queen.
@@ -62,7 +62,7 @@ impl Events {
         *self.0.head.borrow()
     }
 
-    /// Returns a reader of the events after `index`, which may be ahead of this queen.
+    /// Returns a reader of the events after `index`. This queen need not have applied `index` yet.
     pub(crate) fn after(&self, index: LogIndex) -> Result<EventReader, Evicted> {
         let head = self.0.head.subscribe();
         let cursor = self.with_ring(|ring| ring.after(index))?;
@@ -182,7 +182,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn installing_a_snapshot_fails_readers_of_the_skipped_entries() {
+    async fn installing_a_snapshot_fails_event_readers_of_the_skipped_entries_as_evicted() {
         let events = Events::from(LogIndex(10));
         let mut reader = events.after(LogIndex(10)).expect("it is kept");
         let (read, ()) = tokio::join!(reader.next(), async { events.record_gap(LogIndex(50)) });

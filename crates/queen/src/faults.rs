@@ -1,4 +1,4 @@
-//! Faults that a queen injects into itself during a drill. Each one expires on this queen's own clock.
+//! Faults that a queen injects into itself during a drill. Each fault expires by this queen's own clock.
 
 mod gate;
 
@@ -66,7 +66,7 @@ impl Faults {
         }
     }
 
-    /// The network for Raft traffic, which `isolate` stalls.
+    /// Wraps the network for Raft traffic, so that an `isolate` fault can stall it.
     pub(crate) fn raft_network(&self, net: Net) -> Net {
         self.raft.wrap_network(net)
     }
@@ -80,7 +80,7 @@ impl Faults {
         self.lock().as_ref().map(|fault| self.view(fault))
     }
 
-    /// Schedules fault `number`. Returns `None` unless it is the next one and no other is active.
+    /// Schedules fault `number`. Returns `None` if the number is out of sequence or another fault is active.
     pub(crate) fn inject(
         &self,
         (drill, number): (DrillId, u64),
@@ -124,8 +124,8 @@ impl Faults {
         }
     }
 
-    /// Waits while `delay_canaries` is active, if the messages assign a canary. Only the drill's own foragers have its
-    /// tool, so no other session is delayed.
+    /// Waits while a `delay_canaries` fault is active, if `messages` assign one of the drill's own tasks. Only the
+    /// drill's foragers have the tool for those tasks, so no other session is delayed.
     pub(crate) async fn delay_canaries(&self, messages: &[QueenMessage]) {
         if !self.canaries.is_closed() {
             return;

@@ -1,7 +1,7 @@
-//! Recent leaders, drills and throughput.
+//! The history of recent leaders, drills and throughput.
 //!
-//! This is for display only, so it is neither replicated nor stored. A queen that restarts or reconnects copies it from
-//! the other members.
+//! The history is for display only, so it is neither replicated nor stored. A queen that restarts or reconnects copies
+//! it from the other members.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -20,11 +20,11 @@ const MAX_LEADERS: usize = 100;
 const MAX_DRILLS: usize = 20;
 const MAX_SAMPLES: usize = 300;
 
-/// The intervals between checks for a new leader: while there is one, and while there is none.
+/// Interval between checks for a new leader while a leader is known.
 const CHECK_WITH_LEADER: Duration = Duration::from_secs(1);
 const CHECK_WITHOUT_LEADER: Duration = Duration::from_millis(25);
 
-/// If a leader was not seen for longer than this, its next sighting starts a new record.
+/// If a leader is not observed for longer than this, the next observation starts a new record.
 const MAX_GAP_MS: u64 = 3_000;
 
 /// A cheap handle to the history of one queen.
@@ -107,7 +107,7 @@ pub(crate) async fn follow_leaders(shared: Shared) {
     loop {
         let status = shared.replica.status();
         let leader = shared.confirmed_leader(&status);
-        // The status can lag behind the leadership.
+        // `status` can lag behind the leadership channel, so record a leader only if both agree.
         let is_current = match *leadership.borrow_and_update() {
             Leadership::Leading { term } => leader == Some(status.member) && term == status.term,
             Leadership::Following { leader: followed } => leader.is_some() && leader == followed,
@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_latest_samples_are_kept() {
+    fn history_keeps_only_the_latest_300_samples() {
         let recorder = Recorder::default();
         (1..=1_000).for_each(|second| apply(&recorder, second, second * 1_000));
         let samples = recorder.current().samples;

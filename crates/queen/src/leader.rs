@@ -1,11 +1,11 @@
-//! Everything that only the leader does. One task owns all of this state.
+//! The work that only the leader does. One task owns all of the state below.
 //!
 //! ```text
 //!  task                       runs on every queen; starts and ends leaderships
 //!  ├── connections            open forager connections; they outlive a leadership
 //!  └── leadership             built when a quorum confirms this queen, dropped when it steps down
 //!      ├── context, clock     the epoch and the cluster's time; read by every part
-//!      ├── quorum_check       pauses the leadership while it is in doubt
+//!      ├── quorum_check       pauses the leadership until a quorum confirms it again
 //!      ├── planner            runs the scheduler's `decide`
 //!      ├── proposals          batches commands into log entries
 //!      ├── schedules          a task that fires schedules
@@ -17,12 +17,12 @@
 //!          ├── details        records each forager's protocol level, labels and prefetch offer
 //!          ├── outages        recognizes attempts that an outage interrupted
 //!          ├── results        reported starts and results that are not committed yet
-//!          ├── dispatch       what each forager holds; sends assignments and cancellations
+//!          ├── dispatch       tracks each forager's attempts; sends assignments and cancellations
 //!          └── outbox         messages that wait for the next dispatch
 //! ```
 //!
-//! Nothing here is stored. A new leader reads what foragers should run from the replicated state, and learns what they
-//! hold from their hellos.
+//! Nothing here is stored. A new leader reads from the replicated state which attempts foragers should run, and
+//! learns from their hellos which attempts they have.
 
 mod assign_latency;
 mod assignment;

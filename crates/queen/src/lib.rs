@@ -1,7 +1,7 @@
 //! A queen: the process that replicates the scheduler's state, and runs the scheduler while it leads.
 //!
-//! The caller passes [`Queen::start`] its whole environment: clocks, network, disk and log engine. The code below it
-//! uses no globals or signals, and neither reads the system clock nor calls `tokio::spawn`.
+//! The caller passes [`Queen::start`] its whole environment: clocks, network, disk and log engine. This crate uses no
+//! globals or signals, and neither reads the system clock nor calls `tokio::spawn`.
 
 mod alarms;
 mod api;

@@ -1,6 +1,7 @@
 //! The Prometheus metrics of one queen.
 //!
-//! Work is counted only on the leader, so a sum over all queens counts it once. `gauges.rs` reads the rest at each scrape.
+//! Only the leader counts assignments and results, so a sum over all queens counts each once. Counters are kept here;
+//! `gauges.rs` reads the other metrics at each scrape.
 
 mod gauges;
 pub(crate) mod label;
@@ -26,7 +27,8 @@ use crate::shared::Shared;
 /// The epoch before any election, in which no queen leads.
 const NOT_LEADING: Epoch = Epoch(0);
 
-/// Upper bounds in seconds. Stored series depend on them, so they never change.
+/// The upper bounds of the latency histograms' buckets, in seconds. Do not change them: stored time series depend on
+/// them.
 const LATENCY_BUCKETS: [f64; 14] =
     [0.000_25, 0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 10.0];
 
@@ -38,7 +40,7 @@ pub(crate) struct Metrics(Arc<Counters>);
 struct Counters {
     /// The epoch in which this queen is leader, or 0.
     leader_epoch: AtomicU64,
-    /// The sum of `assignments`.
+    /// The total of the `assignments` counters over all cost classes.
     assigned: AtomicU64,
     leader_changes: IntCounter,
     elections: IntCounterVec,
@@ -125,12 +127,13 @@ impl Metrics {
         self.0.leader_epoch.store(epoch.unwrap_or(NOT_LEADING).0, Ordering::Relaxed);
     }
 
-    /// Whether this queen is leader in `epoch`. Its replica may have voted for another before the leader task notices.
+    /// Whether this queen is leader in `epoch`. The epoch is compared because the replica can move to a later term
+    /// before the leader task notices.
     fn leads(&self, epoch: Epoch) -> bool {
         epoch != NOT_LEADING && self.0.leader_epoch.load(Ordering::Relaxed) == epoch.0
     }
 
-    /// Whether the leader task is running a leadership.
+    /// Whether the leader task is currently acting as leader.
     pub(crate) fn is_leading(&self) -> bool {
         self.0.leader_epoch.load(Ordering::Relaxed) != NOT_LEADING.0
     }
@@ -146,7 +149,7 @@ impl Metrics {
         self.0.assignments.with_label_values(&[class.as_str()]).inc_by(number);
     }
 
-    /// Counts instances that finished or reached `needs_decision`.
+    /// Counts instances that succeeded, failed, expired, were cancelled or reached `needs_decision`.
     pub(crate) fn ended(&self, state: InstanceState, number: u64) {
         self.0.results.with_label_values(&[state.as_str()]).inc_by(number);
     }
@@ -171,12 +174,12 @@ impl Metrics {
         self.0.rejects.with_label_values(&[label::reject(reason)]).inc_by(number);
     }
 
-    /// Counts an instance that was reissued after this attempt ended.
+    /// Counts an instance that was reassigned after its previous attempt ended with `ending`.
     pub(crate) fn reissued_after(&self, ending: Ending) {
         self.0.reissues.with_label_values(&[label::ending(ending)]).inc();
     }
 
-    /// Counts an instance that was reissued while its attempt on an unresponsive forager was still open.
+    /// Counts an instance that was reassigned while its attempt on an unresponsive forager was still open.
     pub(crate) fn reissued_from_suspect(&self) {
         self.0.reissues.with_label_values(&["suspect"]).inc();
     }

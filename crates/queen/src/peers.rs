@@ -46,7 +46,7 @@ impl Shared {
         (status.id == id.0).then_some(Report { status, skew_ms, skew_error_ms: middle.abs_diff(began) })
     }
 
-    /// Requests the history of another member. Version 0.1.0 has none.
+    /// Requests another member's history of leaders, drills and throughput. Version 0.1.0 has no such history.
     pub(crate) async fn request_history(&self, address: &str, time_limit: Duration) -> Option<History> {
         self.fetch_json(address, Operation::ShowHistory.path(), time_limit).await
     }
@@ -63,7 +63,7 @@ impl Shared {
         serde_json::from_slice(&body.ok()?.to_bytes()).ok()
     }
 
-    /// Sends a GET request to another member. `time_limit` is the timeout on a fast network.
+    /// Sends a GET request to another member. `time_limit` is extended by the measured network latency.
     pub(crate) async fn fetch(
         &self,
         address: &str,

@@ -9,7 +9,7 @@ use crate::sessions::queue_length;
 /// Capacity of the queue. Further requests are refused.
 const MAX_WAITING: usize = 4_096;
 
-/// Commands that a client waits for.
+/// A client's commands, with the channel on which it waits for their answers.
 pub(crate) struct Request {
     pub(crate) commands: Vec<Command>,
     pub(crate) reply_to: oneshot::Sender<Result<Answers, ProposeFailure>>,
@@ -27,7 +27,7 @@ pub(crate) enum ProposeFailure {
     /// The queue is full; nothing was proposed.
     #[error("too many queued requests")]
     Overloaded,
-    /// The commands may still commit.
+    /// Leadership was lost after the request was queued, so the commands may still commit.
     #[error("the outcome is unknown: leadership was lost before the request was applied")]
     OutcomeUnknown,
 }

@@ -35,7 +35,7 @@ const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 /// The subdirectory of the data directory that holds snapshots.
 const SNAPSHOTS: &str = "snapshots";
 
-/// With this much free space, a queen starts without removing anything.
+/// With less free disk space than this, `make_room` removes files before the queen starts.
 const MIN_FREE_BYTES_AT_START: u64 = 16 << 20;
 
 /// A replica of the control plane.
@@ -125,7 +125,7 @@ impl Queen {
     }
 }
 
-/// Starts the leader task and the HTTP server. The future is boxed so that their code is generated in this crate only:
+/// Starts the leader task and the HTTP server. The future is boxed so that its code is generated only in this crate:
 /// the body of an `async fn` is compiled in every crate that polls it.
 #[inline(never)]
 fn start_services(
@@ -231,7 +231,8 @@ impl QueenHandle {
         self.shared.replica.read(f)
     }
 
-    /// Proposes [`Command::SetWorkBudget`], and returns whether it was applied. For simulations; only a leader accepts it.
+    /// Proposes [`Command::SetWorkBudget`], and returns whether it was applied. Used by simulations. Fails on a
+    /// follower.
     pub fn set_work_budget(&self, units: u32) -> BoxFuture<'static, bool> {
         let queue = self.shared.proposal_queue.clone();
         Box::pin(async move {

@@ -1,7 +1,7 @@
 //! Forager sessions: one WebSocket each, on leaders and followers alike.
 //!
 //! The leader task receives from all sessions through one bounded channel, and replies through one bounded channel per
-//! session. Only lease renewals bypass it.
+//! session. Only lease renewals bypass the leader task.
 
 mod cluster_headers;
 mod permitted_name;
@@ -35,7 +35,7 @@ pub(crate) const MAX_QUEUED_EVENTS: usize = 4_096;
 /// Limit on the total size of the queued messages.
 const MAX_QUEUED_KIB: usize = 64 << 10;
 
-/// Most batches queued for one session. A session that exceeds this is closed.
+/// Maximum number of batches queued for one session. A session that exceeds this is closed.
 const MAX_UNSENT: usize = 1_024;
 
 /// How long a forager may take to reply to a log request.
@@ -48,7 +48,7 @@ const HISTORY_TIMEOUT: Duration = Duration::from_secs(2);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct SessionId(u64);
 
-/// An input of the leader task.
+/// An event that a forager session or an HTTP handler sends to the leader task.
 pub(crate) enum SessionEvent {
     /// A forager connected.
     Opened(SessionId, SessionSender, ProtocolLevel),
@@ -58,7 +58,7 @@ pub(crate) enum SessionEvent {
     Prefetch(SessionId, antfarm_protocol::Prefetch),
     /// The forager has stopped cleanly.
     Goodbye(SessionId, Goodbye),
-    /// Messages arrived. The permit holds their share of the size limit until they are handled.
+    /// The forager sent messages. The permit counts them against `MAX_QUEUED_KIB` until they are handled.
     Received(SessionId, Vec<ForagerMessage>, OwnedSemaphorePermit),
     /// The forager sent a result in which it masked a secret.
     MaskedResult(SessionId, MaskedResult, OwnedSemaphorePermit),
@@ -80,17 +80,17 @@ pub(crate) enum SessionEvent {
 #[derive(Debug)]
 pub(crate) enum ForagerHistory {
     Chunk(HistoryChunk),
-    /// Below protocol level 3, only the running attempts are known.
+    /// The running attempts of a forager below protocol level 3, which keeps no history.
     OnlyRunning(Vec<AttemptId>),
 }
 
-/// Messages for one session. The extensions are sent first.
+/// Outgoing messages for one session. `extensions` are sent before `messages`.
 #[derive(Debug, Default)]
 pub(crate) struct Batch {
     pub(crate) extensions: Vec<Extension>,
     pub(crate) messages: Vec<QueenMessage>,
-    /// A transfer of large arguments. It starts after `messages` and replaces any unfinished transfer; later batches
-    /// overtake it.
+    /// A transfer of large arguments. It starts after `messages` and replaces any unfinished transfer. Later batches do
+    /// not wait for it.
     pub(crate) transfer: Option<Arc<Transfer>>,
 }
 
@@ -111,7 +111,7 @@ impl SessionSender {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum ForagerLog {
     Chunk(LogChunk),
-    /// Protocol level 1 has no offsets, and returns the last 64 KiB if there is a log.
+    /// The last 64 KiB of the log, if there is one. Sent at protocol level 1, which has no offsets.
     Tail(Option<Arc<str>>),
 }
 
@@ -162,13 +162,13 @@ impl Sessions {
         tokio::time::timeout(HISTORY_TIMEOUT, history).await.ok()?.ok()
     }
 
-    /// Queues the messages of a frame of `bytes`, waiting for room. Returns false if the leader task has ended.
+    /// Queues the messages from a frame of size `bytes`, waiting for room. Returns false if the leader task has ended.
     async fn deliver(&self, id: SessionId, messages: Vec<ForagerMessage>, bytes: usize) -> bool {
-        let permit = self.reserve(bytes.max(size_of_val(messages.as_slice()))).await; // decoded ranges are larger
+        let permit = self.reserve(bytes.max(size_of_val(messages.as_slice()))).await; // decoding can grow a frame
         self.events.send(SessionEvent::Received(id, messages, permit)).await.is_ok()
     }
 
-    /// Waits until the queue has room for `bytes`.
+    /// Waits until the queue has room for `bytes`, and reserves that room.
     async fn reserve(&self, bytes: usize) -> OwnedSemaphorePermit {
         let kib = bytes.div_ceil(1 << 10).min(MAX_QUEUED_KIB);
         let permit = self.free_kib.clone().acquire_many_owned(u32::try_from(kib).unwrap_or(u32::MAX)).await;

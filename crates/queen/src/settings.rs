@@ -1,7 +1,7 @@
 //! Compares this queen's configuration file with the replicated settings.
 //!
-//! The settings change when the leader's file differs from them and a majority of the voters has the same values. One
-//! stale file therefore changes nothing, even on the leader.
+//! The replicated settings change only when the leader's file differs from them and a majority of the voters has the
+//! same values as the leader. One stale file therefore changes nothing, even on the leader.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -37,8 +37,8 @@ impl ClusterSettings {
         Self { configured, observed: Mutex::default() }
     }
 
-    /// The settings in force: the replicated ones, or this queen's own while there are none. Only replicated settings
-    /// can change the order and the placement.
+    /// The effective settings: the replicated ones, or this queen's own if none are replicated yet. `scheduler.order`
+    /// and `scheduler.placement` keep their defaults until they are replicated.
     pub(crate) fn current(&self) -> Settings {
         let (order, placement) = Default::default();
         self.observed().stored.unwrap_or(Settings { order, placement, ..self.configured })
@@ -51,37 +51,37 @@ impl ClusterSettings {
         order.into_iter().chain((placement != Placement::default()).then_some("scheduler.placement")).collect()
     }
 
-    /// Whether the state holds settings. At feature level 1 it does not.
+    /// Whether the replicated state has settings. It never does at feature level 1.
     pub(crate) fn is_replicated(&self) -> bool {
         self.observed().stored.is_some()
     }
 
-    /// The values in this queen's file.
+    /// The values in this queen's configuration file.
     pub(crate) fn configured(&self) -> Values {
         values(&self.configured)
     }
 
-    /// Copies the replicated settings, and returns the ones in force.
+    /// Updates the cached copy of the replicated settings, and returns the effective settings.
     pub(crate) fn refresh(&self, state: &State) -> Settings {
         self.observed().stored = state.settings();
         self.current()
     }
 
-    /// Records what each voter has in its file; `None` for a voter that did not respond.
+    /// Records whether a majority of voters is configured like this queen. A voter that did not respond is `None`.
     pub(crate) fn observe_voters<'a>(&self, voters: impl Iterator<Item = Option<&'a Values>>) {
         let own = self.configured();
         let margin: i32 = voters.map(|theirs| if theirs == Some(&own) { 1 } else { -1 }).sum();
         self.observed().has_majority = margin > 0;
     }
 
-    /// The settings that this queen should store if it is the leader of a cluster at `level`.
+    /// The settings that this queen should propose if it leads a cluster at feature level `level`.
     pub(crate) fn pending(&self, level: FeatureLevel) -> Option<Settings> {
         let Observed { stored, has_majority } = *self.observed();
         let is_due = stored.is_none_or(|stored| stored != self.configured && has_majority);
         (Rule::ReplicatedSettings.applies_at(level) && is_due).then_some(self.configured)
     }
 
-    /// One phrase for each value in this queen's file that differs from the replicated one.
+    /// Describes each value in this queen's configuration file that differs from the replicated value.
     pub(crate) fn differences(&self) -> Vec<String> {
         let stored = self.observed().stored;
         stored.map(|stored| differences(&self.configured(), &values(&stored))).unwrap_or_default()
@@ -92,7 +92,7 @@ impl ClusterSettings {
     }
 }
 
-/// One phrase for each key that has two different values.
+/// Describes each key whose value differs between `actual` and `expected`.
 pub(crate) fn differences(actual: &Values, expected: &Values) -> Vec<String> {
     let phrase = |(key, value)| {
         expected.get(key).filter(|other| *other != value).map(|other| format!("{key} is {value} instead of {other}"))

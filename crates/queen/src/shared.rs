@@ -28,13 +28,13 @@ pub(crate) struct Shared(Arc<Parts>);
 pub(crate) struct Parts {
     pub(crate) config: QueenConfig,
     pub(crate) options: QueenOptions,
-    /// Takes precedence over `config` for the values that are replicated.
+    /// The effective settings, which take precedence over `config` for the values that are replicated.
     pub(crate) settings: ClusterSettings,
     pub(crate) env: Env,
     /// The network, wrapped in TLS if `tls` is set.
     pub(crate) net: Net,
     pub(crate) tls: Option<Tls>,
-    /// Used here only for statistics. The replica does all the writing.
+    /// The Raft log, used here only for statistics. Only the replica writes to it.
     pub(crate) log: Arc<dyn LogEngine>,
     pub(crate) replica: Replica,
     pub(crate) proposal_queue: ProposalQueue,
@@ -45,12 +45,13 @@ pub(crate) struct Parts {
     pub(crate) history: Recorder,
     pub(crate) metrics: Metrics,
     pub(crate) sessions: Sessions,
-    /// The leader's view of forager liveness, and its time, as of the last tick. `None` on a follower.
+    /// The leader's forager liveness data and clock reading, as of the last tick. `None` on a follower.
     pub(crate) liveness: RwLock<Option<(Liveness, Now)>>,
 }
 
 impl Shared {
-    /// The commands that raise the feature level. They must share an entry, so that no cluster above level 1 lacks a unique id.
+    /// The commands that raise the feature level and set the cluster's unique id. They must share an entry, so that
+    /// every cluster above level 1 has such an id.
     pub(crate) fn commands_to_raise(&self, level: FeatureLevel) -> [Command; 2] {
         [Command::RaiseFeatureLevel { level }, Command::SetClusterUid([self.env.random(), self.env.random()])]
     }

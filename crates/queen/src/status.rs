@@ -1,4 +1,4 @@
-//! What this queen knows about the leader and its own replica, without sending a request.
+//! Status checks on the leader and the local replica that need no network request.
 
 use std::time::Duration;
 
@@ -9,11 +9,12 @@ use antfarm_replication::{Leadership, ReplicaStatus};
 use crate::convert::hex;
 use crate::shared::Shared;
 
-/// After this long without contact, a queen may be missing commits. Longer than an election in a healthy cluster.
+/// After this long without contact, a queen assumes that it is missing commits. This exceeds a normal election's
+/// duration.
 const MAX_SILENCE: Duration = Duration::from_secs(2);
 
 impl Shared {
-    /// The leader, if this queen has recently heard from it or leads a quorum.
+    /// The leader's id, if this queen has had recent contact with the leader or is itself a leader with a quorum.
     pub(crate) fn confirmed_leader(&self, status: &ReplicaStatus) -> Option<MemberId> {
         status.leader.filter(|leader| {
             if *leader == status.member { self.is_confirmed_leader() } else { self.is_receiving_commits() }
@@ -38,7 +39,7 @@ impl Shared {
         }
     }
 
-    /// Whether this queen leads, and a quorum has recently acknowledged that.
+    /// Whether this queen leads, and a quorum has recently acknowledged its leadership.
     pub(crate) fn is_confirmed_leader(&self) -> bool {
         self.may_commit() && self.replica.quorum_acked().is_some()
     }

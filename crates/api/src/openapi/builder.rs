@@ -25,7 +25,7 @@ impl Components {
     }
 }
 
-/// One operation under construction.
+/// Builds the OpenAPI object of one operation.
 pub(super) struct Builder<'a> {
     pub(super) components: &'a mut Components,
     parameters: Vec<Value>,
@@ -62,7 +62,7 @@ impl<'a> Builder<'a> {
         self
     }
 
-    /// The query of a submission, whose keys depend on the graph and so have no type.
+    /// Adds the query parameters of a submission by hand, because their names depend on the graph.
     pub(super) fn submit_query(&mut self) -> &mut Self {
         let name = json!({"type": "string", "pattern": "^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$"});
         self.parameters.extend([
@@ -81,7 +81,7 @@ impl<'a> Builder<'a> {
         self
     }
 
-    /// The parameters of a list that can be filtered by the state `T`.
+    /// Adds the paging parameters, with a `state` filter of type `T`.
     pub(super) fn page_by_state<T: PartialSchema>(&mut self) -> &mut Self {
         for parameter in &mut self.query::<Page>().parameters {
             if parameter["name"] == "state" {
@@ -93,13 +93,13 @@ impl<'a> Builder<'a> {
         self.query::<CommonQuery>()
     }
 
-    /// The parameters of a list whose items have no state.
+    /// Adds the paging parameters without a `state` filter.
     pub(super) fn page(&mut self) -> &mut Self {
         self.page_by_state::<String>().parameters.retain(|parameter| parameter["name"] != "state");
         self
     }
 
-    /// A JSON body, which may be omitted if it has no required field.
+    /// Declares a JSON body, which is optional if `T` has no required field.
     pub(super) fn body<T: ToSchema>(&mut self) -> &mut Self {
         let schema = self.components.add::<T>();
         self.body_as(JSON, &schema).object["requestBody"]["required"] =

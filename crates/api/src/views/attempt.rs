@@ -10,7 +10,7 @@ use crate::{AttemptState, Verdict};
 pub struct AttemptView {
     /// The fencing token.
     pub fence: u64,
-    /// The term of the leader that assigned it.
+    /// The epoch of the leader that assigned the attempt.
     pub epoch: u64,
     /// The forager name.
     pub forager: String,
@@ -21,9 +21,9 @@ pub struct AttemptView {
     pub manner: Option<String>,
     /// Assignment time (RFC 3339).
     pub assigned_at: String,
-    /// Time at which its start was recorded (RFC 3339).
+    /// Time at which the attempt's start was recorded (RFC 3339).
     pub started_at: Option<String>,
-    /// Time at which it was closed (RFC 3339).
+    /// Time at which the attempt was closed (RFC 3339).
     pub closed_at: Option<String>,
     /// Details of the outcome.
     pub message: Option<String>,
@@ -33,7 +33,7 @@ pub struct AttemptView {
 }
 
 impl AttemptView {
-    /// Whether it succeeded with a result in which masking replaced a secret.
+    /// Whether the attempt succeeded and a secret was masked in its result.
     pub fn is_masked(&self) -> bool {
         self.manner.as_deref() == Some("masked")
     }
@@ -81,7 +81,7 @@ pub struct AttemptPage {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct OlderView {
-    /// How they ended.
+    /// How the attempts ended.
     #[cfg_attr(test, schema(value_type = AttemptState))]
     pub state: String,
     /// The kind of failure or rejection, or `masked`.

@@ -11,13 +11,14 @@ use crate::Role;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ClusterStatus {
-    /// Members and progress.
+    /// The members and the replication progress.
     #[serde(flatten)]
     pub cluster: ClusterView,
-    /// The cluster's unique id; null at feature level 1. `cluster_id` is its name.
+    /// The cluster's unique id; null at feature level 1. The cluster's name is in `cluster_id`.
     #[serde(default)]
     pub cluster_uid: Option<String>,
-    /// All epochs and fences since the latest restore or recovery lie above this number; null if there was none.
+    /// The base of the latest restore or recovery: all later epochs and fences are greater. Null if the cluster was
+    /// never restored or recovered.
     #[serde(default)]
     pub restore_base: Option<u64>,
     /// The cluster's feature level.
@@ -40,13 +41,13 @@ pub struct ClusterStatus {
 pub struct MemberVersion {
     /// The member id.
     pub id: u64,
-    /// Its Antfarm version.
+    /// The member's Antfarm version.
     pub version: String,
-    /// The highest feature level that it supports.
+    /// The highest feature level that the member supports.
     pub max_feature_level: u16,
 }
 
-/// The members and progress of a cluster.
+/// The members and replication progress of a cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Cluster))]
 pub struct ClusterView {
@@ -58,11 +59,11 @@ pub struct ClusterView {
     pub term: u64,
     /// All members.
     pub members: Vec<MemberView>,
-    /// Last log index it knows to be committed.
+    /// The highest log index that this queen knows to be committed.
     pub commit_index: u64,
-    /// Last log index it applied.
+    /// The highest log index that this queen has applied.
     pub applied_index: u64,
-    /// Digest of its state at `applied_index`.
+    /// Digest of this queen's state at `applied_index`.
     pub state_digest: String,
     /// Ready instances per cost class.
     #[cfg_attr(test, schema(inline))]
@@ -80,21 +81,21 @@ pub struct MemberView {
     /// The Raft role.
     #[cfg_attr(test, schema(value_type = Role))]
     pub role: String,
-    /// Whether it votes.
+    /// Whether the member is a voter.
     pub voter: bool,
     /// Address for clients and foragers.
     pub http: String,
     /// Address for other queens.
     pub raft: String,
-    /// Its term, if reachable.
+    /// The member's Raft term; null if it is unreachable.
     pub term: Option<u64>,
-    /// Its last log index, if known.
+    /// The member's last log index, if known.
     pub last_log_index: Option<u64>,
-    /// Its last applied index, if reachable.
+    /// The member's last applied index; null if it is unreachable.
     pub applied_index: Option<u64>,
-    /// Whether it responded.
+    /// Whether the member responded to the status request.
     pub reachable: bool,
-    /// Milliseconds by which its wall clock is ahead of the responding queen's.
+    /// Milliseconds by which the member's wall clock is ahead of the responding queen's.
     pub clock_skew_ms: Option<i64>,
 }
 
@@ -115,35 +116,35 @@ pub struct LocalStatus {
     pub leader: Option<u64>,
     /// The current term.
     pub term: u64,
-    /// Last index in its log.
+    /// The last index in this queen's log.
     pub last_log_index: u64,
-    /// Last log index it knows to be committed.
+    /// The highest log index that this queen knows to be committed.
     pub commit_index: u64,
-    /// Last log index it applied.
+    /// The highest log index that this queen has applied.
     pub applied_index: u64,
-    /// Its wall clock, in milliseconds since the Unix epoch.
+    /// This queen's wall clock, in milliseconds since the Unix epoch.
     pub wall_ms: u64,
-    /// Its Antfarm version.
+    /// This queen's Antfarm version.
     #[serde(default = "first_version")]
     pub version: String,
-    /// The highest feature level that it supports.
+    /// The highest feature level that this queen supports.
     #[serde(default = "first_level")]
     pub max_feature_level: u16,
-    /// The alarms that it has raised itself.
+    /// The alarms that this queen has raised, excluding those of other members.
     #[serde(default)]
     pub alarms: Vec<Alarm>,
-    /// The cluster-wide settings in its configuration file, by key.
+    /// The cluster-wide settings in this queen's configuration file, by key.
     #[serde(default)]
     pub settings: BTreeMap<String, String>,
-    /// Its memory and disk.
+    /// This queen's memory and disk resources.
     #[serde(default)]
     pub resources: Resources,
-    /// Recent digests of its state, oldest first.
+    /// Recent digests of this queen's state, oldest first.
     #[serde(default)]
     pub checkpoints: Vec<Checkpoint>,
 }
 
-/// Only 0.1.0 omits its version and level.
+/// The default for a status without `version`, which only 0.1.0 omits.
 fn first_version() -> String {
     "0.1.0".to_owned()
 }
@@ -167,7 +168,7 @@ pub struct LeaderView {
 pub struct ChangedMember {
     /// The member id.
     pub id: u64,
-    /// Whether it votes.
+    /// Whether the member is a voter.
     pub voter: bool,
     /// Address for clients and foragers.
     pub http: String,
@@ -187,13 +188,13 @@ pub struct Transferred {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Upgraded {
-    /// The feature level now.
+    /// The feature level after this request.
     pub feature_level: u16,
-    /// The level before this request.
+    /// The feature level before this request.
     pub previous_feature_level: u16,
 }
 
-/// The position for a new `Idempotency-Key`.
+/// The log position from which a client builds a new `Idempotency-Key`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct PositionView {

@@ -1,4 +1,4 @@
-//! Responses that describe a whole graph in a bounded size, for drawing it.
+//! Size-bounded responses from which the dashboard draws a whole graph.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,7 +9,7 @@ use crate::{AttemptState, InstanceState};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Structure {
-    /// The graph's sequence number, which differs if its id was used again.
+    /// The graph's sequence number, which distinguishes graphs that reused the same id.
     pub number: u64,
     /// The number of nodes; an array counts as one.
     pub total_nodes: u64,
@@ -35,7 +35,7 @@ pub struct StructureNode {
     pub id: String,
     /// The tool name.
     pub tool: String,
-    /// The positions of the nodes that it depends on.
+    /// The node's dependencies, as indexes into the structure's `nodes`.
     pub needs: Vec<u32>,
 }
 
@@ -53,7 +53,7 @@ pub struct Progress {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct StateRange {
-    /// Their state. An array reports active states first, then failures, then success.
+    /// The state of the nodes. An array reports active states first, then failures, then success.
     pub state: InstanceState,
     /// The number of nodes.
     pub nodes: u32,
@@ -66,17 +66,18 @@ pub struct StateRange {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Timeline {
-    /// The start of the covered time.
+    /// The start of the time range.
     pub start_ms: u64,
-    /// Its end.
+    /// The end of the time range.
     pub end_ms: u64,
-    /// The number of retained attempts in that time.
+    /// The number of retained attempts in the time range.
     pub total_attempts: u64,
-    /// The number of foragers that had any.
+    /// The number of foragers with an attempt in the time range.
     pub total_foragers: u64,
-    /// Whether `attempts` omits the first attempts that succeeded or are open, because there are more than 3,000.
+    /// True if there are more than 3,000 attempts. `attempts` then omits each instance's first attempt if it succeeded
+    /// or is open.
     pub summarized: bool,
-    /// The 100 foragers with the most attempts, by name.
+    /// The 100 foragers with the most attempts, sorted by name.
     pub foragers: Vec<TimelineForager>,
     /// The epochs in which attempts were assigned, oldest first.
     pub epochs: Vec<TimelineEpoch>,
@@ -93,17 +94,18 @@ impl Timeline {
     pub const INTERVALS: usize = 120;
 }
 
-/// One forager's part in a graph.
+/// One forager's row in a graph's timeline.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct TimelineForager {
     /// The forager name.
     pub name: String,
-    /// The number of its retained attempts.
+    /// The number of the forager's retained attempts.
     pub total_attempts: u64,
-    /// Its attempts by assignment time.
+    /// The forager's attempts, sorted by assignment time.
     pub attempts: Vec<TimelineAttempt>,
-    /// If summarized: the mean number of its open attempts in each of 120 equal intervals.
+    /// The mean number of the forager's open attempts in each of 120 equal intervals; empty unless `summarized` is
+    /// true.
     pub load: Vec<f32>,
 }
 
@@ -113,15 +115,15 @@ pub struct TimelineForager {
 pub struct TimelineAttempt {
     /// The instance id.
     pub id: String,
-    /// 1 for the instance's first attempt.
+    /// The attempt's number within its instance, starting at 1.
     pub number: u32,
-    /// The epoch that assigned it.
+    /// The epoch of the leader that assigned the attempt.
     pub epoch: u64,
-    /// `open`, or how it ended.
+    /// `open`, or how the attempt ended.
     pub state: AttemptState,
-    /// When it was assigned.
+    /// When the attempt was assigned.
     pub assigned_ms: u64,
-    /// When it was closed.
+    /// When the attempt was closed; null while it is open.
     pub closed_ms: Option<u64>,
 }
 
@@ -131,6 +133,6 @@ pub struct TimelineAttempt {
 pub struct TimelineEpoch {
     /// The epoch.
     pub epoch: u64,
-    /// The time of its first assignment.
+    /// The time of the graph's first assignment in this epoch.
     pub first_assigned_ms: u64,
 }

@@ -5,31 +5,32 @@ use serde::{Deserialize, Serialize};
 use super::Alarm;
 use crate::{DrillState, FaultKind};
 
-/// What a drill needs to know about the responding queen.
+/// The responding queen's readiness for a drill.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct DrillStatus {
     /// The member id.
     pub member: u64,
-    /// Changes whenever the queen restarts.
+    /// A random id of the queen's process, which changes on every restart.
     pub process: String,
-    /// Whether its configuration allows faults.
+    /// Whether this queen's configuration allows fault injection.
     pub enabled: bool,
-    /// The leader, if this queen has recently heard from it or leads a quorum.
+    /// The leader's id, if this queen has had recent contact with the leader or is itself a leader with a quorum.
     pub leader: Option<u64>,
     /// The current term.
     pub term: u64,
-    /// Last log index it applied.
+    /// The highest log index that this queen has applied.
     pub applied_index: u64,
-    /// The alarms that it has raised itself.
+    /// The alarms that this queen has raised, excluding those of other members.
     pub alarms: Vec<Alarm>,
-    /// Up to 16 foragers that are neither lost nor stopped, and send no heartbeats to this queen.
+    /// Up to 16 foragers that send no heartbeats to this queen, although they are not lost, stopped or revoked.
     pub missing_foragers: Vec<String>,
-    /// The longest expected failover from a silent leader, from the election timeouts and the measured latency.
+    /// The longest expected failover after a leader becomes unresponsive, computed from the election timeouts and the
+    /// measured latency.
     pub failover_ms: u64,
-    /// The longest fault that it accepts, which is too short for a lease to expire.
+    /// The longest fault duration that this queen accepts. It is short enough that no lease expires.
     pub max_fault_ms: u64,
-    /// The latest fault of this process.
+    /// The latest fault injected into this process.
     pub fault: Option<FaultView>,
     /// The running drill, or the one that ended last.
     pub drill: Option<DrillView>,
@@ -41,11 +42,11 @@ pub struct DrillStatus {
 pub struct DrillView {
     /// The drill id.
     pub id: String,
-    /// What it does.
+    /// A description of the drill's plan.
     pub plan: String,
     /// The current state.
     pub state: DrillState,
-    /// Whether any of its graphs, foragers or tools exist.
+    /// Whether any of the drill's canary graphs, foragers or tools exist.
     pub has_canaries: bool,
 }
 
@@ -53,14 +54,14 @@ pub struct DrillView {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema), schema(as = InjectedFault))]
 pub struct FaultView {
-    /// Counts the faults of this process, from 1.
+    /// The fault's sequence number within this process, starting at 1.
     pub number: u64,
-    /// The fault.
+    /// The kind of fault.
     pub kind: FaultKind,
     /// Microseconds from the arrival of the request to the start of the fault.
     pub delay_us: u64,
-    /// Whether it has neither expired nor been healed.
+    /// Whether the fault has neither expired nor been healed.
     pub active: bool,
-    /// Whether `isolate` or `delay_canaries` has held back any traffic.
+    /// Whether an `isolate` or `delay_canaries` fault has stalled any traffic.
     pub held_traffic: bool,
 }

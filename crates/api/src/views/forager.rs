@@ -25,28 +25,28 @@ pub struct ForagerView {
     /// Slot limit per cost class; null if the class has none.
     #[cfg_attr(test, schema(inline))]
     pub class_slots: ByClass<Option<u32>>,
-    /// Attempts it accepts beyond its slots.
+    /// The number of attempts that the forager queues beyond its slots.
     #[serde(default)]
     pub prefetch: u32,
     /// Open attempts per cost class.
     #[cfg_attr(test, schema(inline))]
     pub open_attempts: ByClass<u64>,
-    /// The tools it can run.
+    /// The tools that the forager can run.
     pub tools: Vec<String>,
-    /// Whether it is draining.
+    /// Whether the forager is draining.
     pub draining: bool,
-    /// Consecutive scheduling rounds in which it rejected work.
+    /// The number of consecutive scheduling rounds in which the forager rejected work.
     pub rejects: u32,
-    /// Present while it is quarantined.
+    /// The forager's quarantine; omitted if there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub quarantine: Option<QuarantineView>,
     /// Tools quarantined on this forager.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tool_quarantines: Vec<ToolQuarantineView>,
-    /// Nodes it rejected that are in backoff.
+    /// The nodes that the forager rejected and that are still in backoff.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub backoffs: Vec<BackoffView>,
-    /// Milliseconds since its last message; only the leader reports this.
+    /// Milliseconds since the forager's last message; only the leader reports this.
     pub heard_ms_ago: Option<u64>,
     /// Open attempts; omitted in lists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -134,7 +134,7 @@ pub struct ToolQuarantineView {
     pub tool: String,
     /// Remaining milliseconds.
     pub left_ms: u64,
-    /// Consecutive quick failures.
+    /// The number of consecutive attempts of the tool that failed quickly on this forager.
     pub failures: u32,
 }
 
@@ -146,7 +146,7 @@ pub struct BackoffView {
     pub graph: String,
     /// The node id.
     pub node: String,
-    /// Milliseconds until it may be assigned to this forager again.
+    /// Milliseconds until the node may be assigned to this forager again.
     pub left_ms: u64,
 }
 
@@ -162,8 +162,8 @@ pub struct HeldView {
     pub index: u32,
     /// The fencing token.
     pub fence: u64,
-    /// Whether its start is recorded.
+    /// Whether the attempt's start has been recorded.
     pub started: bool,
-    /// Whether its cancellation was requested.
+    /// Whether the attempt's cancellation was requested.
     pub cancelled: bool,
 }

@@ -21,7 +21,7 @@ pub struct GraphView {
     pub nodes: CountsView,
     /// Sequence number among all submissions.
     pub number: u64,
-    /// Digest of the canonical form.
+    /// Digest of the graph's canonical form.
     pub digest: String,
     /// How a failed node affects the graph.
     #[cfg_attr(test, schema(value_type = OnFailure))]
@@ -61,13 +61,13 @@ pub struct GraphDetails {
     /// The graph.
     #[serde(flatten)]
     pub graph: GraphView,
-    /// The token that submitted it, if one did.
+    /// The name of the token that submitted the graph, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub submitted_by: Option<String>,
-    /// 1 for the first run, and one more for each retry.
+    /// The run number: 1 for the first run, plus one for each retry.
     #[serde(default = "first_run")]
     pub run: u32,
-    /// The most attempts that may be open at one time, if the graph has a limit.
+    /// The maximum number of concurrently open attempts, if the graph has a limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_parallel: Option<u32>,
 }
@@ -76,7 +76,7 @@ const fn first_run() -> u32 {
     1
 }
 
-/// All that is known about a graph as a whole. Later versions add fields.
+/// A graph's details and its masked results. Later versions add fields.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[non_exhaustive]
@@ -84,7 +84,7 @@ pub struct GraphReport {
     /// The graph with its submitter.
     #[serde(flatten)]
     pub details: GraphDetails,
-    /// The results that masking a secret has changed; omitted if there are none.
+    /// The instances in whose results a secret was masked; omitted if there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub masked_results: Option<MaskedResults>,
 }
@@ -101,7 +101,7 @@ impl From<GraphDetails> for GraphReport {
 pub struct MaskedResults {
     /// The number of instances.
     pub count: usize,
-    /// The ids of the first five.
+    /// The ids of the first five such instances.
     pub first: Vec<String>,
 }
 
@@ -114,7 +114,8 @@ pub struct RetriedGraph {
     pub graph: GraphView,
     /// The graph's current run.
     pub run: u32,
-    /// Whether this request started that run. If not, an earlier request did, or the graph has succeeded.
+    /// Whether this request started the current run. False if an earlier request started it, or if the graph has
+    /// succeeded.
     pub new: bool,
 }
 
@@ -197,7 +198,7 @@ pub struct TroubleView {
     /// The current state.
     #[cfg_attr(test, schema(value_type = InstanceState))]
     pub state: String,
-    /// Why it has no result.
+    /// Why the instance has no result.
     pub reason: Option<String>,
 }
 

@@ -30,13 +30,13 @@ impl Alarm {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Resources {
-    /// Its effective `limits.state_bytes`, if it has one.
+    /// The queen's effective `limits.state_bytes`, if it has a limit.
     pub state_limit_bytes: Option<u64>,
-    /// Free space on its data disk, including what a snapshot in progress has taken. Null if unknown.
+    /// Free space on the queen's data disk, plus the space used by a partly written snapshot. Null if unknown.
     pub disk_free_bytes: Option<u64>,
-    /// Its effective `storage.min_free`.
+    /// The queen's effective `storage.min_free`.
     pub min_free_bytes: u64,
-    /// The size of its latest snapshot.
+    /// The size of the queen's latest snapshot.
     pub snapshot_bytes: u64,
 }
 
@@ -44,7 +44,7 @@ pub struct Resources {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Checkpoint {
-    /// The last applied entry.
+    /// The log index of the last entry that the digest covers.
     pub index: u64,
     /// The digest in hexadecimal.
     pub digest: String,

@@ -18,15 +18,15 @@ pub struct LogChunkView {
     pub text: String,
     /// The `offset` for the next request.
     pub next_offset: u64,
-    /// Whether the next request would return more text at once.
+    /// Whether more text is already available at `next_offset`.
     pub more: bool,
-    /// With `missing` and `unreachable`: the cause as a sentence.
+    /// Why the log cannot be read, if `state` is `missing` or `unreachable`.
     pub detail: Option<String>,
 }
 
 impl LogChunkView {
-    /// Maximum number of chunks to read from one log. It covers everything that a forager retains, and ends the read of
-    /// a log that keeps growing.
+    /// Maximum number of chunks to read from one log. This is enough for all that a forager retains, and bounds the
+    /// read of a log that keeps growing.
     pub const MAX_PER_LOG: usize = 24;
 
     /// A chunk without text.

@@ -51,7 +51,7 @@ pub struct NodeView {
     pub retries: u32,
     /// The only forager that may run the node.
     pub pin: Option<String>,
-    /// Why it has no result.
+    /// Why the instance has no result.
     pub reason: Option<String>,
     /// The first 100 dependencies; omitted in lists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -59,7 +59,7 @@ pub struct NodeView {
     /// Total number of dependencies; omitted in lists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub needs_count: Option<usize>,
-    /// Arguments with references resolved, or null until they can be; omitted in lists.
+    /// Arguments with references resolved, or null while they cannot be resolved; omitted in lists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Value, required = false))]
     pub args: Option<JsonText>,
@@ -95,7 +95,7 @@ pub struct NodeDetails {
     /// The node.
     #[serde(flatten)]
     pub node: NodeView,
-    /// Where it may run.
+    /// The node's requirements for a forager.
     #[serde(flatten)]
     pub requirements: Requirements,
 }
@@ -133,11 +133,11 @@ pub struct ExplanationView {
     pub reason: String,
     /// The reason as a sentence.
     pub explanation: String,
-    /// What would change the state, if anything can.
+    /// The event or action that would change the instance's state, if any.
     pub change: Option<String>,
     /// Expiry time of an unfinished instance (RFC 3339).
     pub deadline: Option<String>,
-    /// The first candidate foragers, each with its obstacle.
+    /// The first few candidate foragers, each with the reason why it cannot take the instance.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub foragers: Vec<ObstacleView>,
 }
@@ -163,7 +163,7 @@ pub struct ObstacleView {
     /// The obstacle as a code.
     #[cfg_attr(test, schema(value_type = Obstacle))]
     pub obstacle: String,
-    /// Upper bound on its remaining duration in milliseconds, if known.
+    /// Upper bound on the obstacle's remaining duration in milliseconds, if known.
     pub left_ms: Option<u64>,
 }
 

@@ -5,7 +5,8 @@ use serde::{Deserialize, Serialize};
 use super::{Alarm, ByClass};
 use crate::{DrillState, Role, TokenRole};
 
-/// The cluster as the responding queen last saw it. Unlike the cluster status, it costs no request and no digest.
+/// The responding queen's cached view of the cluster. Unlike the cluster status, it needs no requests to other members
+/// and no state digest.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Overview {
@@ -13,7 +14,7 @@ pub struct Overview {
     pub cluster_id: String,
     /// The responding member.
     pub member: u64,
-    /// The leader, if this queen has recently heard from it or leads a quorum.
+    /// The leader's id, if this queen has had recent contact with the leader or is itself a leader with a quorum.
     pub leader: Option<u64>,
     /// The epoch of the last applied entry. Failed elections do not raise it.
     pub epoch: u64,
@@ -30,17 +31,17 @@ pub struct Overview {
     pub open_attempts: u64,
     /// Number of foragers that are ready.
     pub ready_foragers: u64,
-    /// Number of registered foragers that have not stopped cleanly.
+    /// Number of registered foragers that are neither stopped nor revoked.
     pub foragers: u64,
     /// The duration of a forager's lease.
     pub lease_ttl_ms: u64,
     /// The name of the request's token; null if authentication is off.
     pub token: Option<String>,
-    /// What the caller may do.
+    /// The caller's role; `operate` if authentication is off.
     pub role: TokenRole,
 }
 
-/// A member at its latest poll, which is about a second old.
+/// A member's status as of the latest poll, about a second ago.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct MemberOverview {
@@ -48,15 +49,15 @@ pub struct MemberOverview {
     pub id: u64,
     /// The Raft role.
     pub role: Role,
-    /// The base URL of its API.
+    /// The base URL of the member's API.
     pub url: String,
-    /// Whether it responded. If not, the other fields are null.
+    /// Whether the member responded. If not, `lag_entries`, `disk_free_bytes` and `version` are null.
     pub reachable: bool,
-    /// The number of committed entries that it had not applied.
+    /// The number of committed entries that the member had not applied.
     pub lag_entries: Option<u64>,
-    /// Free space on its data disk.
+    /// Free space on the member's data disk.
     pub disk_free_bytes: Option<u64>,
-    /// Its Antfarm version.
+    /// The member's Antfarm version.
     pub version: Option<String>,
 }
 
@@ -68,21 +69,21 @@ pub struct History {
     pub leaders: Vec<LeaderRecord>,
     /// The latest 20 drills.
     pub drills: Vec<DrillRecord>,
-    /// The latest 300 seconds in which the state changed.
+    /// One sample for each of the latest 300 seconds in which the state changed.
     pub samples: Vec<Sample>,
 }
 
-/// A time in which one leader had a quorum. If it lost and regained the quorum, its epoch has several.
+/// A period in which one leader had a quorum. An epoch has several records if its leader lost and regained the quorum.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct LeaderRecord {
-    /// Its epoch.
+    /// The leader's epoch.
     pub epoch: u64,
     /// The member that led.
     pub member: u64,
-    /// When a queen first saw it.
+    /// When any queen first observed this leader.
     pub since_ms: u64,
-    /// When a queen last saw it; they look once a second.
+    /// When any queen last observed this leader. Queens check once a second.
     pub until_ms: u64,
 }
 
@@ -92,23 +93,23 @@ pub struct LeaderRecord {
 pub struct DrillRecord {
     /// The drill id.
     pub id: String,
-    /// What it does.
+    /// A description of the drill's plan.
     pub plan: String,
     /// The current state.
     pub state: DrillState,
-    /// When it started, or when it ended if no queen remembers its start.
+    /// The drill's start time, or its end time if no queen has a record of the start.
     pub started_ms: u64,
-    /// When it ended.
+    /// The drill's end time; null while it runs.
     pub ended_ms: Option<u64>,
 }
 
-/// The work of one second.
+/// Throughput and queue lengths during one second.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Sample {
     /// The start of the second.
     pub at_ms: u64,
-    /// The last log entry that is counted.
+    /// The index of the last log entry that this sample includes.
     pub index: u64,
     /// Instances that succeeded.
     pub succeeded: u64,

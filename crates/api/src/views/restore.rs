@@ -9,42 +9,43 @@ use crate::{EffectClass, InstanceState, RecordState, Reported};
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct RestoreReview {
-    /// The time of the last write that survived (RFC 3339); null if version 0.1.1 made the restore.
+    /// The time of the last write in the restored state (RFC 3339); null if version 0.1.1 made the restore.
     pub backup_at: Option<String>,
     /// The longest lease that the old cluster is known or assumed to have granted, such as `10s`.
     pub previous_lease: Option<String>,
-    /// How long guarded and irrevocable work still waits for those leases, not counting disconnect graces.
+    /// How long guarded and irrevocable work must still wait for the old cluster's leases to expire, excluding any
+    /// `disconnect_grace`.
     pub lease_wait_ms: u64,
     /// The foragers in the backup, and those that have registered since.
     pub foragers: Vec<ForagerRecord>,
-    /// The attempts whose start or end the backup lacks: irrevocable ones first, then by fence.
+    /// The attempts whose start or end is missing from the backup, sorted by fence with irrevocable attempts first.
     pub attempts: Vec<LostAttempt>,
     /// The instances that have needed a decision since the restore.
     pub undecided: Vec<UndecidedInstance>,
     /// The graphs that have not been resumed since the restore.
     pub paused_graphs: Vec<RestoredGraph>,
-    /// Whether a list was cut at 50,000 items.
+    /// Whether any list was truncated to 50,000 items.
     pub truncated: bool,
 }
 
 impl RestoreReview {
-    /// The most attempts, undecided instances and graphs in one response.
+    /// Maximum length of each list of attempts, undecided instances or graphs.
     pub const MAX_ITEMS: usize = 50_000;
 }
 
-/// How far back a forager's record of attempts goes.
+/// The period that a forager's attempt history covers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ForagerRecord {
     /// The forager name.
     pub name: String,
-    /// Whether it reported its record.
+    /// Whether the forager reported its history.
     pub record: RecordState,
-    /// It has every irrevocable attempt that ended after this time (RFC 3339), by its own clock.
+    /// The history has every irrevocable attempt that ended after this time (RFC 3339, by the forager's clock).
     pub irrevocable_since: Option<String>,
-    /// The same for the other effect classes.
+    /// The history has every attempt of the other effect classes that ended after this time (RFC 3339).
     pub others_since: Option<String>,
-    /// Whether its record of irrevocable attempts reaches back to the backup.
+    /// Whether the history of irrevocable attempts reaches back to the time of the backup.
     pub covers_backup: bool,
 }
 
@@ -52,9 +53,9 @@ pub struct ForagerRecord {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct LostAttempt {
-    /// The graph id, or `#NUMBER` if neither the forager nor the state has it.
+    /// The graph id, or `#NUMBER` if the id is in neither the forager's history nor the state.
     pub graph: String,
-    /// The instance, such as `pay[3]`, or `#NUMBER[INDEX]`.
+    /// The instance id, such as `pay[3]`, or `#NUMBER[INDEX]` if the node id is unknown.
     pub node: String,
     /// The fencing token.
     pub fence: u64,
@@ -62,7 +63,7 @@ pub struct LostAttempt {
     pub forager: String,
     /// The effect class, if it is known.
     pub effects: Option<EffectClass>,
-    /// How it ended, or that it still runs.
+    /// How the attempt ended, or `running`.
     pub outcome: Reported,
     /// Start time (RFC 3339), if it is known.
     pub started_at: Option<String>,
@@ -72,7 +73,8 @@ pub struct LostAttempt {
     pub args: Option<String>,
     /// Whether the restored state has the graph.
     pub graph_known: bool,
-    /// The state of its instance; null if the graph is lost, or if its `for_each` list may have been another one.
+    /// The state of the attempt's instance; null if the restored state lacks the graph, or if the `for_each` list may
+    /// have changed.
     pub instance_state: Option<InstanceState>,
 }
 
@@ -84,26 +86,27 @@ pub struct UndecidedInstance {
     pub graph: String,
     /// The instance, such as `pay[3]`.
     pub node: String,
-    /// The fence that a decision must name.
+    /// The `fence` to send in a decision about this instance.
     pub fence: u64,
-    /// What the foragers reported about it.
+    /// The outcome that the foragers reported for this instance.
     pub reported: Reported,
-    /// The result of the reported success, if it has at most 1 KiB.
+    /// The result, if a forager reported a success and the result is at most 1 KiB.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Value, required = false))]
     pub result: Option<JsonText>,
-    /// Whether it stands for all items of a `for_each` list that has not been computed.
+    /// Whether this entry represents all items of a `for_each` list that has not been computed.
     pub list_unknown: bool,
 }
 
-/// A graph that is paused since a restore.
+/// A graph that has been paused since a restore.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct RestoredGraph {
     /// The graph id.
     pub id: String,
-    /// False if an operator has paused it too.
+    /// Whether only the restore paused the graph; false if an operator has paused it too.
     pub paused_by_restore: bool,
-    /// The first deadline that has passed during the pause (RFC 3339), if resuming needs `deadlines`.
+    /// The first deadline that passed during the pause (RFC 3339). If present, resuming requires the `deadlines`
+    /// parameter.
     pub passed_deadline: Option<String>,
 }

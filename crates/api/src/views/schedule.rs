@@ -14,35 +14,35 @@ pub struct ScheduleView {
     pub id: String,
     /// Whether scheduled runs are stopped.
     pub paused: bool,
-    /// Whether it is paused only because the cluster was restored or recovered.
+    /// Whether the schedule is paused only because the cluster was restored or recovered.
     pub paused_by_restore: bool,
-    /// The cron expression; null if it has `every`.
+    /// The cron expression; null if the schedule uses `every`.
     pub cron: Option<String>,
-    /// The interval, such as `15m`; null if it has `cron`.
+    /// The interval, such as `15m`; null if the schedule uses `cron`.
     pub every: Option<String>,
     /// The IANA time zone.
     pub timezone: String,
-    /// `skip`, `queue` or `allow`.
+    /// The policy for a run that is due while another is unfinished: `skip`, `queue` or `allow`.
     pub overlap: String,
-    /// `latest`, `all` or `none`.
+    /// Which missed times are run: `latest`, `all` or `none`.
     pub catch_up: String,
-    /// The next five times. They do not run while it is paused.
+    /// The next five scheduled times. No run starts at them while the schedule is paused.
     pub next: Vec<String>,
     /// Runs whose graph is unfinished.
     pub running: u64,
     /// Runs that wait to start.
     pub queued: u64,
-    /// Runs since it was created.
+    /// Run counts since the schedule was created.
     pub totals: RunTotalsView,
-    /// The most recent entry of its history.
+    /// The most recent entry of the schedule's history.
     pub last: Option<RunView>,
     /// Creation time (RFC 3339).
     pub created_at: String,
-    /// Time of the last change of its definition (RFC 3339).
+    /// Time of the last change to the schedule's definition (RFC 3339).
     pub updated_at: String,
 }
 
-/// The numbers of a schedule's runs.
+/// Counts of a schedule's runs by outcome.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema), schema(as = RunTotals))]
 pub struct RunTotalsView {
@@ -58,9 +58,9 @@ pub struct RunTotalsView {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Run))]
 pub struct RunView {
-    /// The scheduled time or the time of the trigger; the first one of a range.
+    /// The scheduled time or the time of the trigger. For a range of skipped runs, the first time.
     pub time: String,
-    /// The last time of a range; null for one run.
+    /// The last time of a range of skipped runs; null for a single run.
     pub until: Option<String>,
     /// The number of runs.
     pub count: u64,
@@ -68,16 +68,16 @@ pub struct RunView {
     pub count_is_exact: bool,
     /// `scheduled`, `backfill` or `manual`.
     pub kind: String,
-    /// `queued`, `skipped`, `refused`, `running`, or the state in which its graph finished. A repeated trigger returns
-    /// `unknown` if its run has left the history.
+    /// `queued`, `skipped`, `refused`, `running`, or the final state of the run's graph. A repeated trigger returns
+    /// `unknown` if its run is no longer in the history.
     pub state: String,
-    /// The id of its graph, unless it was skipped or refused.
+    /// The id of the run's graph; null if the run was skipped or refused.
     pub graph: Option<String>,
     /// If skipped: `overlap`, `queue_full`, `missed`, `paused` or `restored`. If refused: the error message.
     pub reason: Option<String>,
-    /// Submission time of its graph (RFC 3339).
+    /// Submission time of the run's graph (RFC 3339).
     pub started_at: Option<String>,
-    /// The time at which its graph finished (RFC 3339).
+    /// Completion time of the run's graph (RFC 3339).
     pub finished_at: Option<String>,
 }
 
@@ -85,10 +85,10 @@ pub struct RunView {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ScheduleDetails {
-    /// The summary.
+    /// The schedule without its graph and history.
     #[serde(flatten)]
     pub schedule: ScheduleView,
-    /// Values for the graph's parameters, as on a command line.
+    /// Values for the graph's parameters, as strings in command-line syntax.
     pub params: BTreeMap<String, String>,
     /// The graph document, with its parameters unresolved.
     #[cfg_attr(test, schema(value_type = Object))]
@@ -99,14 +99,14 @@ pub struct ScheduleDetails {
     pub tzdb: String,
 }
 
-/// A schedule with its graph, its history and what its next run waits for.
+/// A schedule with its graph, its history and the runs that block its next run.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ScheduleReport {
     /// The schedule.
     #[serde(flatten)]
     pub details: ScheduleDetails,
-    /// The first few runs that keep another from starting now. Left out if there are none, as with `overlap: allow`.
+    /// The first few runs that prevent a new run from starting. Omitted if there are none, as with `overlap: allow`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub blocked_by: Vec<BlockerView>,
 }
@@ -119,9 +119,9 @@ pub struct BlockerView {
     pub graph: String,
     /// The instance whose program may still run; null if the graph is merely unfinished.
     pub node: Option<String>,
-    /// The forager of that program, if it is known.
+    /// The forager on which the program may still run, if known.
     pub forager: Option<String>,
-    /// A sentence for people.
+    /// A human-readable description of the blocker.
     pub detail: String,
 }
 
@@ -129,24 +129,24 @@ pub struct BlockerView {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct SchedulePage {
-    /// The schedules by id.
+    /// The schedules on this page, sorted by id.
     pub schedules: Vec<ScheduleView>,
-    /// The `after` of the next page; null on the last one.
+    /// The `after` parameter for the next page; null on the last page.
     pub next: Option<String>,
 }
 
-/// A schedule that was applied.
+/// The response to creating or replacing a schedule.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct AppliedSchedule {
     /// The schedule.
     #[serde(flatten)]
     pub schedule: ScheduleView,
-    /// Whether it did not exist before.
+    /// Whether this request created the schedule.
     pub created: bool,
-    /// False if it already had this definition.
+    /// False if the schedule already had this definition.
     pub changed: bool,
-    /// Likely mistakes in the graph of its next run.
+    /// Likely mistakes in the graph of the schedule's next run.
     pub warnings: Vec<WarningView>,
 }
 
@@ -167,8 +167,8 @@ pub struct TriggeredRun {
 pub struct Backfilled {
     /// The schedule's past times in the range.
     pub times: Vec<String>,
-    /// How many of them this request queued; 0 in a dry run.
+    /// The number of runs that this request queued; 0 in a dry run.
     pub queued: u64,
-    /// How many of them already had a graph or were queued; 0 in a dry run.
+    /// The number of times that already had a graph or a queued run; 0 in a dry run.
     pub existing: u64,
 }

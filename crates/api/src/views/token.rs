@@ -10,19 +10,19 @@ use crate::{TokenRole, TokenState};
 pub struct TokenView {
     /// The token name.
     pub name: String,
-    /// What it may do.
+    /// The token's role.
     pub role: TokenRole,
-    /// Whether it is accepted.
+    /// Whether the token is active, expired or revoked.
     pub state: TokenState,
     /// Expiry time (RFC 3339); null if it never expires.
     pub expires_at: Option<String>,
     /// Creation time (RFC 3339); null for a bootstrap token.
     pub created_at: Option<String>,
-    /// The token that created it, if one did.
+    /// The name of the token that created this token, if any.
     pub created_by: Option<String>,
-    /// Revocation time (RFC 3339), if it is revoked.
+    /// Revocation time (RFC 3339); null unless the token is revoked.
     pub revoked_at: Option<String>,
-    /// The token that revoked it, if one did.
+    /// The name of the token that revoked this token, if any.
     pub revoked_by: Option<String>,
 }
 
@@ -30,7 +30,7 @@ pub struct TokenView {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct TokenList {
-    /// The tokens by name. Revoked ones can share a name with a later token.
+    /// The tokens, sorted by name. A revoked token can share its name with a later token.
     pub tokens: Vec<TokenView>,
 }
 
@@ -42,7 +42,7 @@ pub struct RevokedForager {
     pub name: String,
     /// Revocation time (RFC 3339).
     pub revoked_at: String,
-    /// The token that revoked it, if one did.
+    /// The name of the token that revoked the forager name, if any.
     pub revoked_by: Option<String>,
 }
 
@@ -50,6 +50,6 @@ pub struct RevokedForager {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct RevokedForagerList {
-    /// The revocations by name.
+    /// The revoked forager names, sorted by name.
     pub revoked: Vec<RevokedForager>,
 }

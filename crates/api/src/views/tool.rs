@@ -1,7 +1,8 @@
 //! Responses about tools.
 //!
-//! `ManifestDocument` is also a file format, so it rejects unknown fields. Responses are read through serde remote
-//! definitions that ignore them; the compiler checks that those list exactly the document's fields.
+//! `ManifestDocument` is also a file format, so it rejects unknown fields. Responses must tolerate them, so they are
+//! deserialized through serde remote definitions. The compiler checks that each remote definition lists exactly the
+//! document's fields.
 
 use antfarm_model::document::{BackoffDocument, ManifestDocument};
 use antfarm_model::{CostClass, EffectClass, Manifest, Span, ToolLimits};
@@ -25,34 +26,34 @@ pub struct ToolPage {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct ToolDefinition {
-    /// The fields of every level.
+    /// The fields that every feature level supports.
     #[serde(flatten, deserialize_with = "Tool::deserialize")]
     pub manifest: ManifestDocument,
-    /// By how much a guarded attempt may outlive its lease, such as `5m`.
+    /// How long a guarded attempt may keep running after its lease expires, such as `5m`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disconnect_grace: Option<String>,
-    /// The most attempts that are open at one time, in the whole cluster.
+    /// The maximum number of concurrently open attempts in the whole cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_concurrent: Option<u32>,
-    /// How often attempts start in the whole cluster, such as `5/s`.
+    /// The maximum rate of attempt starts in the whole cluster, such as `5/s`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rate: Option<String>,
-    /// How many attempts may start at once after a pause. `None` is 1.
+    /// How many attempts may start at once after an idle period. `None` means 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub burst: Option<u32>,
-    /// The attempts that are open now, if the tool has limits. It is ignored in a request.
+    /// The current number of open attempts, if the tool has limits. Ignored in a request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub open_attempts: Option<u32>,
 }
 
 impl ToolDefinition {
-    /// The document for a manifest and its disconnect grace.
+    /// Builds the definition of a tool without limits.
     pub fn new(manifest: &Manifest, disconnect_grace: Option<Span>) -> Self {
         let (manifest, disconnect_grace) = (manifest.into(), disconnect_grace.map(|grace| grace.to_string()));
         Self { manifest, disconnect_grace, max_concurrent: None, rate: None, burst: None, open_attempts: None }
     }
 
-    /// The same document with these limits.
+    /// Sets the concurrency and rate limits.
     #[must_use]
     pub fn with_limits(self, ToolLimits { max_concurrent, rate }: ToolLimits) -> Self {
         let burst = rate.map(|rate| rate.burst).filter(|burst| *burst > 1);
@@ -70,7 +71,7 @@ impl utoipa::PartialSchema for ToolDefinition {
         let number = || Object::builder().schema_type(Type::Integer);
         let limit = || number().minimum(Some(1)).maximum(Some(antfarm_model::document::MAX_LIMIT));
         let fields = [
-            ("disconnect_grace", text(), "By how much a guarded attempt may outlive its lease, such as `5m`."),
+            ("disconnect_grace", text(), "How long a guarded attempt may outlive its lease, such as `5m`."),
             ("max_concurrent", limit(), "Maximum number of open attempts in the cluster."),
             ("rate", text(), "How often attempts start in the cluster, such as `5/s`."),
             ("burst", limit(), "With `rate`: how many attempts may start at once after a pause; 1 by default."),
@@ -153,7 +154,7 @@ fn default_retries() -> u32 {
     Manifest::DEFAULT_RETRIES
 }
 
-/// utoipa reads the documented defaults from here.
+/// utoipa takes the default values in the OpenAPI schema from this implementation.
 #[cfg(test)]
 impl Default for RetryBackoff {
     fn default() -> Self {

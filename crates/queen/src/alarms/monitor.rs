@@ -16,10 +16,10 @@ use crate::shared::Shared;
 /// alarm.
 const TICK: Duration = Duration::from_millis(250);
 
-/// The ticks over which fsync times are averaged.
+/// The number of ticks over which fsync times are averaged.
 const SYNC_WINDOW: usize = 40;
 
-/// A new cluster replicates its settings within this time. Otherwise the cluster is assumed to be at feature level 1.
+/// If a cluster has had a leader but no replicated settings for this long, it is assumed to be at feature level 1.
 const REPLICATION_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
@@ -66,7 +66,7 @@ impl Monitor {
     fn observe_progress(&mut self, shared: &Shared, status: &ReplicaStatus) {
         let observed = &mut self.observed;
         observed.expected_delay = shared.config.raft.election_timeout_max.to_std() + shared.replica.latency().commit();
-        // Only the leader knows of entries that it cannot replicate, and whether a quorum responds.
+        // Use the leader's report too: only the leader knows of unreplicated entries and whether a quorum responds.
         let report = status.leader.and_then(|leader| observed.peers.get(&leader)?.report.as_ref());
         let theirs = report.map(|report| &report.status).filter(|theirs| theirs.term == status.term);
         let last = status.last_index.max(status.commit_index).0.max(theirs.map_or(0, |theirs| theirs.last_log_index));

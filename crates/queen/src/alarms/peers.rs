@@ -15,10 +15,10 @@ use crate::shared::Shared;
 const INTERVAL: Duration = Duration::from_secs(1);
 const TIMEOUT: Duration = Duration::from_secs(3);
 
-/// What this queen knows of another member.
+/// The results of polling another member.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Peer {
-    /// The peer's last response. Cleared once the peer counts as unreachable.
+    /// The peer's last response. Cleared after `UNREACHABLE_AFTER` without a response.
     pub(super) report: Option<Report>,
     /// The time spent on failed polls since the peer's last response.
     pub(super) silent_for: Duration,
@@ -61,7 +61,7 @@ async fn poll(shared: &Shared, id: MemberId, address: &str) {
         let (began, applied_bytes) = (shared.env.monotonic(), shared.capacity.applied_bytes());
         let committed = shared.replica.status().commit_index.0;
         let report = shared.request_report(id, address, TIMEOUT).await;
-        // Capped, so that a pause of this process does not count against the peer.
+        // Cap the duration, so that a pause of this process does not make the peer look unreachable.
         let took = shared.env.monotonic().saturating_sub(began).min(TIMEOUT);
         let mut peer = shared.alarms.alarm_state().peers.get(&id).cloned().unwrap_or_default();
         let now = shared.env.monotonic();

@@ -21,7 +21,7 @@ const SLOW_SYNC: Duration = Duration::from_millis(200);
 const MAX_SKEW_MS: u64 = 1_000;
 const EXPIRY_NOTICE_SECONDS: i64 = 30 * 86_400;
 
-/// Fewer syncs than this give no useful average.
+/// The minimum number of recent fsyncs for a meaningful average.
 const MIN_SYNCS: u32 = 3;
 
 /// Everything that the alarms depend on. The default is a healthy queen.
@@ -33,7 +33,7 @@ pub(super) struct Observations {
     pub(super) leaderless_for: Duration,
     /// Entries in this queen's log or the leader's that this queen has not applied.
     pub(super) pending_entries: u64,
-    /// For how long entries have been pending while none was applied.
+    /// How long entries have been pending without any being applied.
     pub(super) pending_for: Duration,
     pub(super) peers: BTreeMap<MemberId, Peer>,
     /// On the leader: the time since each member answered a Raft heartbeat.
@@ -48,7 +48,7 @@ pub(super) struct Observations {
     pub(super) resources: Resources,
     pub(super) state_bytes: u64,
     pub(super) setting_differences: Vec<String>,
-    /// The settings in this queen's file that need feature level 2, while the cluster is at level 1.
+    /// The settings in this queen's configuration file that are ignored because the cluster is at feature level 1.
     pub(super) inactive_settings: Vec<&'static str>,
     pub(super) work: WorkScan,
     /// The certificates of this queen, its CA and its foragers, each with a description.
@@ -138,7 +138,7 @@ fn quota(observed: &Observations) -> Option<Alarm> {
     Some(Alarm { critical, ..warning(AlarmName::Quota, Some(member), message) })
 }
 
-/// Whether a level of pressure is critical, and what it means for users.
+/// Whether a pressure level makes its alarm critical, and a description of the effect on users.
 fn effect(pressure: Pressure) -> Option<(bool, &'static str)> {
     match pressure {
         Pressure::Normal => None,
@@ -148,7 +148,7 @@ fn effect(pressure: Pressure) -> Option<(bool, &'static str)> {
     }
 }
 
-/// Compares each clock with the median, allowing for the error of both measurements.
+/// Raises an alarm for each member whose clock is too far from the median, allowing for measurement error.
 fn clock_skew(observed: &Observations) -> Vec<Alarm> {
     let reports = observed.peers.values().filter_map(|peer| peer.report.as_ref());
     let mut clocks: Vec<_> = reports.map(|report| (report.skew_ms, report.skew_error_ms, report.status.id)).collect();
@@ -183,7 +183,8 @@ fn settings_differ(observed: &Observations) -> Option<Alarm> {
     })
 }
 
-/// Blames this queen if its digest differs from a majority's. Otherwise blames the members whose digests differ.
+/// Raises the alarm for this queen if its digest differs from a majority's, and otherwise for each peer whose digest
+/// differs from this queen's.
 fn digests_differ(observed: &Observations) -> Vec<Alarm> {
     let alarm = |member: u64, other: u64, index: u64| {
         let message = format!(
@@ -213,7 +214,8 @@ fn log_regressed(observed: &Observations) -> Vec<Alarm> {
     observed.regressed.iter().map(alarm).collect()
 }
 
-/// Warns 30 days before expiry, or a third of the lifetime if that is less. Critical in the last tenth of that time.
+/// Warns 30 days before a certificate expires, or a third of its lifetime before if that is shorter. The alarm is
+/// critical in the last tenth of this notice period.
 fn certificate_expiring(observed: &Observations) -> Vec<Alarm> {
     let alarm = |(what, validity): &(String, Validity)| {
         let notice = EXPIRY_NOTICE_SECONDS.min((validity.not_after - validity.not_before) / 3);

@@ -1,4 +1,4 @@
-//! The alarm rules at their thresholds.
+//! Tests each alarm rule at its thresholds.
 
 use std::time::Duration;
 
@@ -9,7 +9,8 @@ use super::peers::Peer;
 use super::rules::{Observations, evaluate};
 use crate::peers::Report;
 
-/// The alarms of queen 1 of three, as `name member`, followed by `!` if critical.
+/// Applies `change` to the observations of a healthy queen 1 of three, and checks the resulting alarms. Each is written
+/// as `name member`, followed by `!` if critical.
 #[track_caller]
 fn check(change: impl FnOnce(&mut Observations), expected: &[&str]) {
     let peers = [2, 3].map(|id| (MemberId(id), Peer::default())).into();
@@ -30,7 +31,7 @@ fn secs(seconds: u64) -> Duration {
 }
 
 #[test]
-fn a_short_election_or_a_moving_backlog_raises_no_commit_stalled_alarm() {
+fn commit_stalled_is_raised_by_a_long_stall_but_not_by_a_short_election_or_a_draining_backlog() {
     check(|observed| (observed.leaderless_for, observed.pending_entries) = (secs(4), 10_000), &[]);
     check(|observed| (observed.leaderless_for, observed.expected_delay) = (secs(15), secs(10)), &[]);
     check(|observed| observed.leaderless_for = secs(5), &["commit_stalled 1!"]);
@@ -38,7 +39,7 @@ fn a_short_election_or_a_moving_backlog_raises_no_commit_stalled_alarm() {
 }
 
 #[test]
-fn a_peer_is_unreachable_if_its_http_or_raft_address_is_silent() {
+fn peer_unreachable_is_raised_if_the_http_or_raft_address_does_not_respond() {
     check(|observed| peer(observed, 2).silent_for = secs(4), &[]);
     check(|observed| peer(observed, 2).silent_for = secs(5), &["peer_unreachable 2!"]);
     check(|observed| observed.raft_silent_for = [(MemberId(3), secs(5))].into(), &["peer_unreachable 3!"]);
@@ -53,7 +54,7 @@ fn a_slow_disk_is_a_warning_and_a_hung_one_is_critical() {
 }
 
 #[test]
-fn skew_is_blamed_on_the_clock_that_disagrees_with_the_median() {
+fn clock_skew_is_raised_for_the_member_whose_clock_differs_from_the_median() {
     let clocks = |skews: [i64; 2], skew_error_ms| {
         move |observed: &mut Observations| {
             for (id, skew_ms) in (2..).zip(skews) {
@@ -69,7 +70,7 @@ fn skew_is_blamed_on_the_clock_that_disagrees_with_the_median() {
 }
 
 #[test]
-fn a_digest_mismatch_is_blamed_on_the_minority_of_members() {
+fn digests_differ_is_raised_for_the_member_that_disagrees_with_the_majority() {
     check(|observed| peer(observed, 3).differs_at = Some(7), &["digests_differ 3!"]);
     check(|observed| observed.peers.values_mut().for_each(|peer| peer.differs_at = Some(7)), &["digests_differ 1!"]);
 }

@@ -12,7 +12,7 @@ use crate::shared::Shared;
 
 const INTERVAL: Duration = Duration::from_secs(2);
 
-/// How many queues of each cost class are examined. Each takes O(foragers) under the state's lock.
+/// Maximum number of ready queues scanned per cost class. Each costs O(foragers) while the state lock is held.
 const MAX_QUEUES: usize = 32;
 
 /// The results of the leader's last scan. Empty on a follower.
@@ -33,7 +33,7 @@ pub(super) async fn run(shared: &Shared) {
         (applied, assignments) = (*shared.replica.applied().borrow(), shared.metrics.assignments());
         let own = shared.clone();
         // Scan on a blocking thread: the other alarms share this task, and must not wait for `apply` to release the
-        // state.
+        // state lock.
         let work = shared.env.blocking(move || {
             if applied == before.0 {
                 own.replica.checkpoints().take_while_idle();
@@ -71,7 +71,7 @@ fn scan(shared: &Shared, is_assigning: bool) -> WorkScan {
 }
 
 /// Whether an instance waits only for a busy forager or a limit, which is normal and raises no alarm. A free slot alone
-/// proves nothing, because even a busy forager has one between two attempts.
+/// does not indicate a problem, because even a busy forager briefly has one between two attempts.
 fn waits_for_turn(reason: &Reason, is_assigning: bool) -> bool {
     matches!(
         reason,

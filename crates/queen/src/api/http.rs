@@ -1,7 +1,7 @@
-//! HTTP plumbing that all routes share.
+//! The HTTP server and the middleware that all routes share.
 //!
-//! `server.rs` accepts connections, and `routes.rs` maps each route to its handler. On the way, a request passes
-//! `origin.rs`, `authorize.rs`, `leader.rs` (which may forward it) and `once.rs`.
+//! `server.rs` accepts connections, and `routes.rs` maps each route to its handler. A request passes through
+//! `origin.rs` (cross-origin checks), `authorize.rs`, `leader.rs` (forwarding) and `once.rs` (deduplication).
 
 pub(crate) mod authenticate;
 pub(crate) mod authorize;

@@ -20,7 +20,7 @@ const INSTANCE_BYTES: u64 = 272;
 /// The memory of one value in a document that is being parsed.
 const VALUE_BYTES: u64 = 40;
 
-/// How scarce a resource is. Each level includes those before it.
+/// How scarce a resource is. Each level also has the effects of the lower levels.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Pressure {
     Normal,
@@ -38,7 +38,7 @@ pub(crate) struct Demand {
 }
 
 impl Demand {
-    /// What a graph needs to run to its end, not counting results.
+    /// The memory and disk that a graph needs to run to completion, excluding results.
     pub(crate) fn of_graph(graph: &GraphDefinition, encoded_bytes: usize) -> Self {
         let nodes: u64 = graph.nodes.iter().map(|node| NODE_BYTES + INSTANCE_BYTES * u64::from(node.instances())).sum();
         Self { state_bytes: encoded_bytes as u64 + nodes, log_bytes: encoded_bytes as u64 }
@@ -59,8 +59,8 @@ fn spare(memory_bytes: u64) -> u64 {
     memory_bytes.saturating_sub(BASE_BYTES).max(memory_bytes / 4)
 }
 
-/// Whether parsing a document takes at most half the spare memory. The answer does not depend on the state, so a
-/// document that was accepted can always be submitted again.
+/// Whether parsing a document takes at most half the spare memory. The state's size is deliberately ignored, so that an
+/// accepted document can always be resubmitted.
 pub(super) fn can_parse(document: &[u8], memory_bytes: u64) -> bool {
     let fits = |values: usize| 4 * document.len() as u64 + VALUE_BYTES * values as u64 <= spare(memory_bytes) / 2;
     fits(document.len()) || fits(document.iter().filter(|byte| b",:[{\n".contains(byte)).count())
@@ -92,8 +92,8 @@ pub(crate) fn headroom(resources: &Resources, Demand { state_bytes, log_bytes }:
     Some(resources.disk_free_bytes?.saturating_sub(snapshots + LOG_AMPLIFICATION * log_bytes))
 }
 
-/// Whether taking a snapshot and purging the log would free significant space. The log is kept well below the headroom,
-/// because sled is slow to return space to the file system.
+/// Whether taking a snapshot and purging the log would free significant space. The threshold is well below the
+/// headroom, because sled is slow to return space to the file system.
 pub(super) fn should_compact(resources: &Resources, state_bytes: u64, stored_log_bytes: u64) -> bool {
     let Some(headroom) = headroom(resources, Demand { state_bytes, log_bytes: 0 }) else { return false };
     let reclaimable = stored_log_bytes + resources.snapshot_bytes.saturating_sub(state_bytes);
@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn a_growing_state_warns_then_refuses_submissions_then_holds_assignments() {
+    fn a_growing_state_first_warns_then_refuses_submissions_then_suspends_assignments() {
         let levels = [Normal, Warn, RefuseSubmissions, HoldAssignments];
         let memory = Resources { state_limit_bytes: Some(default_state_limit(528 * MIB)), ..Resources::default() };
         assert_eq!([80, 100, 125, 126].map(|mib| memory_pressure(&memory, state(mib))), levels);

@@ -1,4 +1,4 @@
-//! Keys of the configuration file that [`QueenConfig`] cannot hold.
+//! Configuration keys that were added after the fields of [`QueenConfig`] were frozen.
 
 use std::path::{Path, PathBuf};
 
@@ -11,7 +11,7 @@ use toml::{Table, Value};
 use super::settings::SETTINGS;
 use super::{QueenConfig, Size};
 
-/// Sections that hold only options. Version 0.1.0 rejects them, even if they are empty.
+/// TOML sections that contain only `QueenOptions` keys. Version 0.1.0 rejects these sections, even if they are empty.
 pub(super) const SECTIONS: [&str; 3] = ["tls", "auth", "drills"];
 
 /// Additional settings of a queen. New keys go here, because a new `QueenConfig` field would break callers' struct
@@ -23,19 +23,20 @@ pub(super) const SECTIONS: [&str; 3] = ["tls", "auth", "drills"];
 #[serde(deny_unknown_fields, default)]
 #[non_exhaustive]
 pub struct QueenOptions {
-    /// Names accepted in the `Host` header, besides IP addresses and the queen's own address. Empty accepts any.
+    /// Names accepted in the `Host` header, besides IP addresses and the queen's own address. An empty list accepts any
+    /// name.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub allowed_hosts: Vec<String>,
     /// Which ready instance of a cost class gets the next slot.
     #[serde(rename = "scheduler.order", skip_serializing_if = "is_default")]
     pub order: Order,
-    /// Which eligible forager gets an instance. This overrides `SchedulerConfig::placement`, which has only one value.
+    /// Which eligible forager gets an instance. This overrides `SchedulerConfig::placement`.
     #[serde(rename = "scheduler.placement", skip_serializing_if = "is_default")]
     pub placement: Placement,
     /// The size of the state above which submissions are refused. `None` derives it from the process's memory.
     #[serde(rename = "limits.state_bytes", skip_serializing_if = "Option::is_none")]
     pub state_bytes: Option<Size>,
-    /// The size limit of a node's arguments after references are resolved. `None` is 16 MiB.
+    /// The size limit of a node's arguments after references are resolved. `None` means 16 MiB.
     #[serde(rename = "limits.args_bytes", skip_serializing_if = "Option::is_none")]
     pub args_bytes: Option<Size>,
     /// The disk headroom below which submissions are refused. `None` derives it from the size of the disk.
@@ -44,7 +45,7 @@ pub struct QueenOptions {
     /// Whether drills may make this queen inject faults into itself.
     #[serde(rename = "drills.enabled", skip_serializing_if = "std::ops::Not::not")]
     pub drills_enabled: bool,
-    /// The PEM file of trusted CA certificates. The three files are set together, and turn TLS on.
+    /// The PEM file of trusted CA certificates. Setting `tls_ca`, `tls_cert` and `tls_key` together enables TLS.
     #[serde(rename = "tls.ca", skip_serializing_if = "Option::is_none")]
     pub tls_ca: Option<PathBuf>,
     /// The PEM file of this queen's certificate chain.
@@ -53,7 +54,7 @@ pub struct QueenOptions {
     /// The PEM file of this queen's private key.
     #[serde(rename = "tls.key", skip_serializing_if = "Option::is_none")]
     pub tls_key: Option<PathBuf>,
-    /// Whether plaintext connections work too, while a cluster moves to TLS.
+    /// Whether plaintext connections are also allowed, for migrating a cluster to TLS.
     #[serde(rename = "tls.allow_plaintext", skip_serializing_if = "std::ops::Not::not")]
     pub tls_allow_plaintext: bool,
     /// Whether API requests need a token.
@@ -69,7 +70,7 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 }
 
 impl QueenOptions {
-    /// Resolves relative paths of TLS files against `directory`, which is that of the configuration file.
+    /// Resolves relative TLS file paths against `directory`, the directory of the configuration file.
     #[must_use]
     pub fn resolved_in(mut self, directory: &Path) -> Self {
         for path in [&mut self.tls_ca, &mut self.tls_cert, &mut self.tls_key].into_iter().flatten() {
@@ -83,13 +84,13 @@ impl QueenOptions {
         Some(Files { ca: self.tls_ca.clone()?, cert: self.tls_cert.clone()?, key: self.tls_key.clone()? })
     }
 
-    /// Loads the queen's credentials, if TLS is on. [`Tls::network`] then reaches the other queens.
+    /// Loads the queen's credentials, if TLS is on. Use [`Tls::network`] to connect to other queens with them.
     pub fn start_tls(&self, env: &Env, config: &QueenConfig) -> Result<Option<Tls>, LoadError> {
         let (cluster, identity) = (Some(config.cluster_id.as_str()), Identity::Queen(config.id.0));
         self.tls_files().map(|files| Tls::start(env, files, cluster, &identity)).transpose()
     }
 
-    /// Removes the options from a parsed configuration file.
+    /// Removes the `QueenOptions` keys from a parsed configuration file, and deserializes them.
     pub(super) fn take(file: &mut Table) -> Result<Self, toml::de::Error> {
         let mut remove = |key: &str| match key.split_once('.') {
             Some((section, name)) => file.get_mut(section).and_then(Value::as_table_mut)?.remove(name),
@@ -97,7 +98,7 @@ impl QueenOptions {
         };
         let keys = SETTINGS.iter().filter(|setting| setting.is_option).map(|setting| setting.key);
         let mut options: Table = keys.filter_map(|key| Some((key.to_owned(), remove(key)?))).collect();
-        // Whatever is left in these sections is reported as an unknown key.
+        // Include any remaining keys of these sections, so that deserialization reports them as unknown.
         for section in SECTIONS {
             match file.remove(section) {
                 Some(Value::Table(rest)) => {
@@ -128,7 +129,7 @@ impl QueenOptions {
             (files == 0 && self.tls_allow_plaintext, "tls.allow_plaintext needs tls.ca, tls.cert and tls.key"),
             (files == 0 && self.auth_enabled, "auth.enabled needs TLS: set tls.ca, tls.cert and tls.key"),
             (hash.is_some() && !self.auth_enabled, "auth.bootstrap_token_sha256 needs auth.enabled = true"),
-            // The value is not shown, because it may be the token itself.
+            // Do not show the invalid value in the error, because it may be the token itself.
             (
                 hash.is_some_and(|hash| hash.parse::<TokenHash>().is_err()),
                 "auth.bootstrap_token_sha256 must be 64 hexadecimal digits",

@@ -41,7 +41,7 @@ impl QueenConfig {
     }
 }
 
-/// Expands the short form `raft = "ADDR"` into a table with that `address`. A TOML key cannot be both.
+/// Expands the shorthand `raft = "ADDR"` into a table with that `address`, so that other `raft` keys can be set.
 fn expand_raft_shorthand(table: &mut Table) {
     if let Some(raft @ Value::String(_)) = table.get_mut("raft") {
         let address = std::mem::replace(raft, Value::Table(Table::new()));

@@ -26,7 +26,7 @@ fn errors_with(overrides: &[(&str, &str)]) -> Vec<String> {
 }
 
 #[test]
-fn omitted_keys_get_their_defaults() {
+fn omitted_configuration_keys_get_their_defaults() {
     let config = parse(MINIMAL, &[]).expect("it is complete");
     assert_eq!(config.scheduler, SchedulerConfig::default());
     assert_eq!(config.policy(), Policy::default());
@@ -67,7 +67,7 @@ fn listen_addresses_default_to_the_entry_in_initial_members() {
 }
 
 #[test]
-fn overrides_set_values_of_every_type() {
+fn overrides_can_set_durations_sizes_numbers_and_paths() {
     let overrides = [
         ("raft.heartbeat", "20ms"),
         ("lease.ttl", "30s"),
@@ -118,7 +118,7 @@ fn every_configuration_key_has_a_row_in_the_settings_table() {
 }
 
 #[test]
-fn unknown_keys_are_refused() {
+fn unknown_configuration_keys_are_refused_by_name() {
     for key in ["colour", "raft.heart_beat", "limits.graphs", "scheduler.ticks"] {
         let errors = errors_with(&[(key, "1")]);
         let name = key.rsplit('.').next().expect("a key has a name");
@@ -160,7 +160,7 @@ fn initial_members_must_be_unique_and_match_this_queen() {
 }
 
 #[test]
-fn join_needs_addresses_of_other_queens_and_excludes_initial_members() {
+fn join_must_list_other_queens_and_cannot_be_combined_with_initial_members() {
     let from = MINIMAL.find("initial_members").expect("it has some");
     let text = format!("{}join = [\"127.0.0.1:7201\"]\n", &MINIMAL[..from]);
     let config = parse(&text, &[]).expect("it is complete");

@@ -4,7 +4,7 @@ use antfarm_scheduler::{Event, Instance, InstanceId, InstanceState, ScheduleEven
 
 use crate::metrics::Metrics;
 
-/// Counts events. `state` may already include later entries.
+/// Updates `metrics` from `events`. `state` may already include later entries.
 pub(super) fn count(state: &State, events: &[Event], metrics: &Metrics) {
     for event in events {
         if let Event::Rejected { number, reason, .. } = event {

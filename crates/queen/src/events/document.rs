@@ -13,7 +13,7 @@ pub(crate) struct ResolvedEvent {
     pub(crate) index: LogIndex,
     /// The id of the event's graph, if it has one.
     pub(crate) graph: Option<Name>,
-    /// The node, and whether it is an array.
+    /// The node id, and whether the node is an array.
     pub(super) node: Option<(Box<str>, bool)>,
     pub(super) forager: Option<Name>,
     pub(super) event: Event,
@@ -22,8 +22,8 @@ pub(crate) struct ResolvedEvent {
 }
 
 impl ResolvedEvent {
-    /// Resolves the event's names. Returns `None` for an event that only records the author, or if the same entry
-    /// removed the event's subject.
+    /// Resolves the event's names. Returns `None` for an `Event::Author`, or if the same log entry also removed the
+    /// event's graph or forager.
     pub(crate) fn new(subjects: &Subjects, index: LogIndex, event: &Event) -> Option<Self> {
         let graph = |graph| Some(&subjects.graph(graph)?.graph().id);
         let name = |forager| subjects.forager(forager).cloned();
@@ -69,7 +69,7 @@ impl ResolvedEvent {
 
     /// Builds the API's `Change`. `drill` is a buffer for a formatted drill id, which the result borrows.
     fn change<'a>(&'a self, drill: &'a mut String) -> Change<'a> {
-        // `new` resolved every name that the event's type requires.
+        // The empty defaults are never used, because `new` resolved every name that this type of event needs.
         let graph = self.graph.as_ref().map_or("", Name::as_str);
         let (node, is_array) = self.node.as_ref().map_or(("", false), |(node, is_array)| (node, *is_array));
         let forager = self.forager.as_ref().map(Name::as_str);

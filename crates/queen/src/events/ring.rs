@@ -14,7 +14,7 @@ const MAX_EVENTS: usize = 65_536;
 /// Maximum total size of the buffered events.
 const MAX_BYTES: usize = 16 << 20;
 
-/// A read stops at the first entry boundary after this many events.
+/// A read stops at the first log entry boundary after this many events.
 const READ_EVENTS: usize = 512;
 
 /// The requested events were evicted, or this queen never had them.
@@ -85,7 +85,8 @@ impl Ring {
         Ok(Cursor { next: self.first + passed as u64, after: index })
     }
 
-    /// Returns the next events, in whole entries, and advances the cursor. The list is empty if there are none yet.
+    /// Returns the next events, never splitting those of one log entry, and advances the cursor. The list is empty if
+    /// there are none yet.
     pub(super) fn read(&self, cursor: &mut Cursor) -> Result<Vec<Arc<ResolvedEvent>>, Evicted> {
         let skipped = cursor.next.checked_sub(self.first).and_then(|skipped| usize::try_from(skipped).ok());
         let skipped = skipped.ok_or(self.evicted())?;
@@ -187,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn a_gap_invalidates_existing_cursors() {
+    fn emptying_the_ring_after_a_gap_fails_existing_cursors_as_evicted() {
         let mut ring = Ring::new(LogIndex(0));
         let mut cursor = ring.after(LogIndex(0)).expect("it is kept");
         ring = ring.emptied(LogIndex(50));

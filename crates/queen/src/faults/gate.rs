@@ -1,4 +1,4 @@
-//! Stalls traffic without closing connections, as a network that drops every packet does.
+//! Stalls traffic without closing connections, like a network that drops every packet.
 
 use std::future::poll_fn;
 use std::io;
@@ -11,7 +11,7 @@ use antfarm_env::{Listener, Net, Network, Stream};
 use futures_util::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// Blocks traffic while it is closed. It starts open, and passing an open gate costs one atomic load.
+/// A switch that blocks traffic while it is closed. It starts open, and passing an open gate costs one atomic load.
 #[derive(Default)]
 pub(super) struct Gate {
     closed: AtomicBool,
@@ -45,7 +45,7 @@ impl Gate {
         poll_fn(|context| self.poll_open(context)).await;
     }
 
-    /// A network whose connections make no progress while the gate is closed.
+    /// Wraps `net` so that its connections make no progress while the gate is closed.
     pub(super) fn wrap_network(self: &Arc<Self>, net: Net) -> Net {
         Net::new(Gated { inner: net, gate: self.clone() })
     }

@@ -9,7 +9,7 @@ use antfarm_scheduler::{AttemptId, Event, InstanceId, InstanceState};
 
 use super::context::Context;
 
-/// Most instances tracked at once. Further ones are not measured.
+/// Maximum number of tracked instances. Further instances are not measured.
 const MAX_TRACKED: usize = 100_000;
 
 #[derive(Default)]
@@ -19,7 +19,7 @@ pub(super) struct AssignLatency {
 }
 
 impl AssignLatency {
-    /// Tracks instances that became ready, and forgets those that will never be sent.
+    /// Starts tracking instances that became ready, and stops tracking those that will never be assigned.
     pub(super) fn on_events(&mut self, events: &[Event], now: Duration) {
         for event in events {
             match event {

@@ -11,14 +11,14 @@ use super::convert;
 /// Bytes of arguments that one dispatch may render before it releases the state lock and yields.
 const MAX_RENDERED_BYTES: usize = 1 << 20;
 
-/// Each reference counts as this many bytes against the rendering budget, however short its value is.
+/// The cost of each reference against the rendering budget, in bytes, in addition to the size of its value.
 const REFERENCE_BYTES: usize = 32;
 
 pub(super) struct AssignmentBuilder<'a> {
     state: &'a State,
     epoch: Epoch,
     now: WallTime,
-    /// The most recently rendered node. Its instances share their arguments, unless the arguments use `$item`.
+    /// The most recently rendered work, which all instances of a node reuse unless its arguments contain `$item`.
     cached: Option<(InstanceId, Arc<Work>)>,
     rendered_bytes: usize,
 }
@@ -33,7 +33,8 @@ impl<'a> AssignmentBuilder<'a> {
         self.rendered_bytes >= MAX_RENDERED_BYTES
     }
 
-    /// Returns `None` if the node is gone or past its deadline, and a failure message if its arguments cannot be rendered.
+    /// Builds the assignment for an attempt. Returns `None` if the node is gone or past its deadline, and a failure
+    /// message if its arguments cannot be rendered.
     pub(super) fn build(&mut self, incarnation: Incarnation, id: AttemptId) -> Result<Option<Assign>, Arc<str>> {
         let Some((graph, instance)) = self.state.instance(id.instance) else { return Ok(None) };
         let Some(node) = graph.shape().node(id.instance.node) else { return Ok(None) };

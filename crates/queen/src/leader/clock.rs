@@ -1,6 +1,6 @@
 //! The leader's clock: advances the state's wall and elapsed time by the local monotonic clock.
 //!
-//! Only wall time can be set. Elapsed time, and with it leases, timeouts and retention, never jumps.
+//! Only wall time can be set. Elapsed time never jumps, so leases, timeouts and retention are measured in it.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -24,12 +24,12 @@ pub(super) struct Clock {
 struct Wall {
     /// The wall time at `began`.
     origin: WallTime,
-    /// The lower bound of the reported wall time. The clock holds at this value until it catches up.
+    /// The minimum wall time that `now` returns. The reported time stays here until the unclamped time passes it.
     floor: WallTime,
 }
 
 impl Clock {
-    /// Starts the clock at these readings.
+    /// Starts the clock at the given wall and elapsed times.
     pub(super) fn new(env: Env, wall: WallTime, elapsed: Elapsed) -> Self {
         // Read boot time first here and last in `suspended`, so that a delay between the two clock readings can only
         // overestimate a suspension.

@@ -17,14 +17,14 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// Timeout of one reading of the voters' clocks.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Timeouts for successive tries at the start of a leadership. A silent voter other than the last leader adds the first
-/// one to every failover; the longer ones allow for a slow network.
+/// Timeouts for successive tries at the start of a leadership. The first is short, because any unresponsive voter other
+/// than the previous leader delays a failover by it. The longer ones allow for a slow network.
 const START_TIMEOUTS: [Duration; 3] = [Duration::from_millis(30), Duration::from_millis(200), TIMEOUT];
 
 /// Clock differences below this are not corrected.
 const TOLERANCE: Span = Span(500);
 
-/// A reading that took longer than this is stale, because the process has stalled.
+/// A reading of the voters' clocks that took longer than this is discarded, because this process must have stalled.
 const MAX_READING_TIME: Span = Span::from_secs(5);
 
 /// Keeps correcting the leader's clock until this value is dropped.
@@ -62,8 +62,8 @@ async fn follow_majority(replica: &Replica, clock: &Clock) {
 
 /// Returns the clock of a new leadership, or `None` if fewer than a quorum of voters reply.
 ///
-/// The only fallback would be the time of the last entry, which may be hours old. A leader starting from it would assign
-/// expired nodes.
+/// There is no fallback to the time of the last entry. That time may be hours old, so the leader would assign nodes
+/// whose deadlines have passed.
 pub(super) async fn start_clock(shared: &Shared) -> Option<Clock> {
     let majority = quorum_time(|timeout| shared.replica.wall_clocks(timeout)).await?;
     let (wall, elapsed, level) = shared.replica.read(|state| (state.wall(), state.elapsed(), state.feature_level()));
@@ -84,8 +84,8 @@ where
     None
 }
 
-/// Bounds on the time: a majority of all voters reads at least `at_least`, and a majority at most `at_most`. A voter
-/// that does not reply counts towards neither.
+/// Bounds on the current time: a majority of all voters' clocks show at least `at_least`, and a majority show at most
+/// `at_most`. A voter that does not reply is in neither majority.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct MajorityTime {
     at_least: WallTime,
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_leadership_waits_until_a_quorum_has_reported_the_time() {
+    async fn a_new_leader_gets_its_start_time_only_from_a_quorum_of_voters() {
         let mut replies = [clocks(&[900, 0, 0]), clocks(&[900, 0, 905])].into_iter();
         let time = quorum_time(|_| ready(replies.next().expect("two are enough"))).await;
         assert_eq!(time.map(|time| time.at_least), Some(WallTime(900)));

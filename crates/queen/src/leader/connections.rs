@@ -61,7 +61,7 @@ impl Connections {
         self.all.values_mut()
     }
 
-    /// Sends all queued messages. Returns the sessions whose channel is full or closed.
+    /// Sends all queued messages. Returns the sessions whose channel is full.
     pub(super) fn send(&mut self) -> Vec<SessionId> {
         let mut dirty = std::mem::take(&mut self.dirty);
         dirty.sort_unstable();
@@ -92,7 +92,7 @@ pub(super) struct Connection {
     transfer: Option<Arc<Transfer>>,
     log_requests: BTreeMap<u64, oneshot::Sender<ForagerLog>>,
     history_requests: BTreeMap<u64, oneshot::Sender<ForagerHistory>>,
-    /// The longest lease that the forager reported, until a leader has processed it.
+    /// The longest lease that the forager reported, kept until a leader processes the report.
     pub(super) longest_lease: Option<LongestLease>,
     next_request: u64,
 }
@@ -110,7 +110,7 @@ impl Connection {
         self.level
     }
 
-    /// Queues an extension ahead of all unsent messages, if the session's level allows it.
+    /// Queues an extension message ahead of all unsent messages, if the session's protocol level supports it.
     pub(super) fn queue_extension(&mut self, extension: Extension) {
         if extension.since() <= self.level {
             self.extensions.push(extension);
@@ -130,7 +130,8 @@ impl Connection {
         self.unsent.push(message);
     }
 
-    /// Queues a transfer behind all unsent messages. The returned `Weak` stays alive until the transfer has ended.
+    /// Queues a transfer of large arguments behind all unsent messages. The returned `Weak` stays alive until the
+    /// transfer has ended.
     pub(super) fn start_transfer(&mut self, transfer: Transfer) -> Weak<Transfer> {
         Arc::downgrade(self.transfer.insert(Arc::new(transfer)))
     }

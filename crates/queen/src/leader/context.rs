@@ -11,7 +11,7 @@ use super::clock_sync::start_clock;
 use crate::settings::{differences, values};
 use crate::shared::Shared;
 
-/// Timeout for the barrier entry of a second leadership in the same epoch.
+/// Base timeout for committing a barrier entry at the start of a leadership.
 const BARRIER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The fixed values of one leadership, shared read-only by all of its parts.
@@ -40,9 +40,9 @@ pub(super) enum EstablishError {
 impl Context {
     /// Prepares a leadership in an epoch that a quorum has confirmed.
     ///
-    /// If this queen already led in `epoch`, its earlier proposals may still be in flight. It then waits for an empty
-    /// barrier entry, which is applied after all of them. The first leader of a new cluster uses such an entry to set
-    /// the feature level and the unique id. Changed settings are stored this way too, while no lease can be granted.
+    /// If this queen already led in `epoch`, its earlier proposals may still be in flight. It then commits a barrier
+    /// entry, which is applied after all of them. The first leader of a new cluster uses such an entry to set the
+    /// feature level and the unique id. Changed settings are committed in it too, because no lease is granted yet.
     pub(super) async fn establish(shared: &Shared, epoch: Epoch, led_before: bool) -> Result<Self, EstablishError> {
         let replica = &shared.replica;
         let check_replica = || if replica.has_failed() { Err(EstablishError::ReplicaFailed) } else { Ok(()) };
@@ -79,15 +79,15 @@ impl Context {
     }
 }
 
-/// The feature level that a new cluster still has to commit. After a restart, some members may run an older version
-/// than the one that agreed on the level. An unreachable member is assumed to support the agreed level.
+/// The feature level that a new cluster's members agreed on but have not committed yet. It is lowered if a member has
+/// since restarted with an older version. An unreachable member is assumed to support the agreed level.
 async fn initial_level(shared: &Shared, current: FeatureLevel) -> Option<FeatureLevel> {
     let agreed = shared.replica.pending_initial_level().filter(|_| current == FeatureLevel::V1)?;
     let supported = shared.replica.supported_levels().await.into_values().flatten();
     Some(supported.fold(agreed, FeatureLevel::min)).filter(|level| *level > current)
 }
 
-/// Commits the first entry of a restored cluster. The next quorum read returns the epoch to lead in.
+/// Commits the first entry of a restored cluster. That changes the epoch, so the caller must confirm leadership again.
 async fn activate(shared: &Shared, epoch: Epoch) -> Result<(), EstablishError> {
     let now = start_clock(shared).await.ok_or(EstablishError::NoQuorumTime)?.now().wall;
     let lease_wait = shared.config.policy().lease().patience();
@@ -99,7 +99,7 @@ async fn activate(shared: &Shared, epoch: Epoch) -> Result<(), EstablishError> {
     Ok(())
 }
 
-/// Commits an entry that moves no clock, and waits until it is applied.
+/// Commits an entry that leaves the cluster's clocks unchanged, and waits until it is applied.
 async fn commit_barrier(shared: &Shared, epoch: Epoch, commands: Vec<Command>) -> Result<(), ProposeError> {
     let replica = &shared.replica;
     let (wall, elapsed) = replica.read(|state| (state.wall(), state.elapsed()));

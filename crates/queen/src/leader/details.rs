@@ -1,4 +1,4 @@
-//! Records the protocol level, the labels and the prefetch offer of each forager in the state, where placement reads them.
+//! Commits each forager's protocol level, labels and prefetch offer to the state, where task placement reads them.
 
 use std::collections::BTreeSet;
 
@@ -11,8 +11,8 @@ use super::context::Context;
 use super::proposals::{Item, Origin, Proposals};
 use super::sessions::{ActiveSessions, Session};
 
-/// Tracks the foragers whose session values still have to be compared with the state. At a feature level that cannot
-/// store those values, the foragers stay here until the upgrade.
+/// Compares the details of foragers' sessions with the state, and proposes any differences. If the feature level cannot
+/// store the details, the comparison waits for the upgrade.
 #[derive(Default)]
 pub(super) struct DetailRecorder {
     unchecked: BTreeSet<ForagerNo>,

@@ -1,4 +1,4 @@
-//! Sends each forager the difference between its attempts in the state and the attempts that it holds.
+//! Reconciles each forager with the state, by sending the assignments and cancellations that it is missing.
 //!
 //! Dispatch is level-triggered, so a lost message, a new leader or a restarted forager needs no special case.
 
@@ -33,7 +33,8 @@ pub(super) struct Dispatcher {
     dispatched: LogIndex,
     /// Foragers that the next dispatch compares even if their attempts did not change.
     recheck: Vec<ForagerNo>,
-    /// The forager at which the last dispatch used up its budget. The next dispatch starts after that forager.
+    /// The forager at which the last dispatch used up its rendering budget. The next dispatch starts after that
+    /// forager.
     exhausted_at: Option<ForagerNo>,
     large_arguments: LargeArguments,
     item_keys: ItemKeys,
@@ -42,8 +43,8 @@ pub(super) struct Dispatcher {
 }
 
 impl Dispatcher {
-    /// Starts from the attempts listed in a hello. Unstarted ones are left out: the forager starts them only after this
-    /// leader has sent them again.
+    /// Starts tracking the attempts listed in a forager's hello. Unstarted attempts are left out, because the forager
+    /// starts them only after this leader has sent them again.
     pub(super) fn attach(&mut self, forager: ForagerNo, hello: &Hello, now: Elapsed) {
         let running =
             hello.running.iter().map(|attempt| (convert::attempt_id(*attempt), TrackedAttempt::acknowledged(now)));
@@ -207,7 +208,7 @@ impl TrackedAttempt {
     }
 }
 
-/// One dispatch over one version of the state.
+/// The working state of one dispatch, which reads one version of the replicated state.
 struct DispatchPass<'a> {
     state: &'a State,
     now: Elapsed,
@@ -244,8 +245,8 @@ impl DispatchPass<'_> {
             }
         }
         if forager.prefetch > 0 || forager.open_count() > forager.slots {
-            // The forager starts attempts in the order sent, so prefetched attempts go last and cannot take slots meant
-            // for others.
+            // The forager starts attempts in the order sent, so send prefetched attempts last. Otherwise they could
+            // take slots that were assigned to other attempts.
             unsent.sort_by_cached_key(|id| (!self.state.needs_slot(id.instance.graph, id.instance.node), id.fence));
         }
         let mut keys = Vec::new();
@@ -293,7 +294,8 @@ impl DispatchPass<'_> {
         let (graph, node) = (self.state.graph(id.instance.graph)?, id.instance.node);
         let takes_keys = connection.supports(Capability::ItemKeys);
         if !takes_keys && graph.needs_item_keys(node) {
-            // Placement avoids old foragers, so this one was downgraded after the attempt was assigned to it.
+            // The scheduler never assigns this node to an old forager, so the forager was downgraded after the
+            // assignment.
             return Some(Delivery::Undeliverable("the keys of for_each items need a forager newer than 0.1.1".into()));
         }
         let mut key = None;
@@ -313,7 +315,8 @@ impl DispatchPass<'_> {
         Some(delivery)
     }
 
-    /// Cancels held attempts whose results the state would not accept, except irrevocable ones from before a restore.
+    /// Cancels the forager's attempts whose results the state would not accept, except irrevocable attempts from before
+    /// a restore.
     fn cancel_unknown(
         &self,
         forager: &Forager,
@@ -321,8 +324,8 @@ impl DispatchPass<'_> {
         connection: &mut Connection,
     ) {
         for (id, tracked) in attempts {
-            // If the state lacks the graph, only the forager knows the effect class. Below protocol level 3 it does not
-            // check that class before cancelling, so no cancellation is sent.
+            // If the state lacks the graph, only the forager knows whether the attempt is irrevocable. Below protocol
+            // level 3 a forager does not check that before cancelling, so send it no cancellation.
             let is_spared =
                 || self.state.is_previous_irrevocable(id).unwrap_or(!connection.supports(Capability::RestoreReports));
             if tracked.is_cancellable()

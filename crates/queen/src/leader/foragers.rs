@@ -1,4 +1,4 @@
-//! The leader's side of the forager protocol: routes each message to the parts that it affects.
+//! The leader's side of the forager protocol: routes each message to the components that it affects.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -30,7 +30,7 @@ use super::{convert, welcome};
 use crate::config::Size;
 use crate::sessions::SessionId;
 
-/// What a leader knows about its foragers beyond the replicated state.
+/// The leader's in-memory state about its foragers, which is not replicated.
 pub(super) struct Foragers {
     context: Context,
     registrations: Registrations,
@@ -78,7 +78,7 @@ impl Foragers {
         self.liveness.current()
     }
 
-    /// Returns whether the forager resumed its incarnation, and so can take work at once.
+    /// Handles a hello. Returns whether the forager resumed its incarnation, and so can take work at once.
     pub(super) fn on_hello(&mut self, connection: &mut Connection, hello: Hello, proposals: &mut Proposals) -> bool {
         let most = u32::try_from(Command::MAX_RESULT_BYTES).unwrap_or(u32::MAX);
         let result_bytes = self.context.settings.limits.result_bytes.min(most);
@@ -134,8 +134,8 @@ impl Foragers {
         }
     }
 
-    /// Activates a registered forager's session. Its running attempts continue; the next dispatch cancels those that the
-    /// state does not know and sends those that the forager lacks.
+    /// Activates a registered forager's session. Its running attempts continue. The next dispatch cancels attempts that
+    /// are not in the state, and sends attempts that the forager lacks.
     fn activate_session(&mut self, session: Session, hello: &Hello) {
         let Session { id, forager, incarnation } = session;
         if self.sessions.by_id(id) != Some(session) {
@@ -184,8 +184,8 @@ impl Foragers {
         }
     }
 
-    /// Handles a heartbeat that the session's own task could not answer. Returns whether the lease must wait until the
-    /// planner clears the state's record that the forager is silent.
+    /// Handles a heartbeat that the session's own task could not answer. Returns whether the state marks the forager as
+    /// silent, in which case it gets no lease until the planner clears that mark.
     pub(super) fn on_heartbeat(
         &mut self,
         connection: &mut Connection,
@@ -224,7 +224,7 @@ impl Foragers {
         self.details.record(&self.context, &self.sessions, connections, proposals);
     }
 
-    /// Handles a forager's clean stop. Feature level 1 cannot record it, so there the lease simply expires.
+    /// Records a forager's clean stop. Feature level 1 has no command for that, so the forager's lease simply expires.
     pub(super) fn on_goodbye(
         &mut self,
         id: SessionId,
@@ -244,7 +244,7 @@ impl Foragers {
         });
     }
 
-    /// Handles a message about attempts.
+    /// Handles a forager's report that attempts have started or ended.
     pub(super) fn on_report(&mut self, id: SessionId, report: Report, proposals: &mut Proposals) {
         if let Some(pending) = self.registrations.pending(id) {
             return pending.buffer(report);
@@ -293,8 +293,9 @@ impl Foragers {
         }
     }
 
-    /// Turns a rejection into a command. The rejection counts as a return, without a penalty, if closed attempts still
-    /// occupy the forager's slots, or if the forager has lowered its prefetch below the work assigned to it.
+    /// Turns a rejection into a command. A `NoSlot` rejection becomes a `Return`, which has no penalty, if closed
+    /// attempts still occupy the forager's slots, or if the forager sets its prefetch automatically or has lowered it
+    /// below its assigned work.
     fn on_reject(&mut self, forager: ForagerNo, attempt: AttemptRef, reason: RejectReason) -> Command {
         let attempts = convert::attempt_id(attempt).into();
         if reason == RejectReason::Draining {
@@ -396,7 +397,7 @@ impl Foragers {
         }
     }
 
-    /// A forager that was declared lost but is still connected must register again.
+    /// Detaches connected foragers that were declared lost, and prompts them to register again.
     fn detach_lost(&mut self) {
         let lost: Vec<Session> = self.context.read(|state| {
             let is_lost = |session: &Session| state.forager(session.forager).is_some_and(|record| record.lost);
@@ -411,7 +412,8 @@ impl Foragers {
     /// Sends assignments and cancellations. Flushes the outbox first, so that a forager receives its welcome before any
     /// assignment.
     pub(super) fn dispatch(&mut self, connections: &mut Connections, in_flight: &InFlight, proposals: &mut Proposals) {
-        // A welcome prompts an immediate heartbeat, so the lease does not wait for the next interval.
+        // Send a welcome to each forager that can now get a lease. It prompts an immediate heartbeat, so the forager
+        // need not wait for its next interval.
         for session in self.leases.take_eligible(&self.sessions, in_flight) {
             self.outbox.push(session.id, self.welcome(Some(session.incarnation)));
         }

@@ -1,7 +1,8 @@
-//! Delivers arguments over 1 MiB ahead of their assignments.
+//! Transfers arguments over 1 MiB to a forager ahead of their assignments.
 //!
-//! A session holds one set of arguments, which serves every attempt with the same text. An assignment waits until its
-//! transfer is complete, so it is never reordered with a cancellation, and `assign_timeout` does not count the transfer.
+//! A forager caches one set of arguments per session, and reuses it for every attempt with the same text. An assignment
+//! is sent only after its transfer is complete, so it is never reordered with a cancellation, and `assign_timeout`
+//! excludes the transfer time.
 
 use std::sync::{Arc, Weak};
 
@@ -22,30 +23,32 @@ const MAX_IDLE: Span = Span(10_000);
 /// The largest arguments that are guaranteed to fit into the 4 MiB frame of protocol level 1.
 const LEVEL_1_BYTES: usize = 3 << 20;
 
-/// The arguments that sessions hold or receive, each stored once, least recently used first.
+/// A cache of the large arguments of all sessions, each stored once, least recently used first.
 #[derive(Default)]
 pub(super) struct LargeArguments(Vec<(Arc<JsonText>, Elapsed)>);
 
-/// The arguments that one session holds or receives.
+/// The large arguments that one session's forager has cached or is receiving.
 #[derive(Default)]
 pub(super) struct SessionArguments {
     args: Option<Weak<JsonText>>,
     transfer: Weak<Transfer>,
-    /// The attempt that waits for these arguments. Until its assignment is sent, they are neither replaced nor evicted.
+    /// The attempt that waits for these arguments. The arguments are neither replaced nor evicted until its assignment
+    /// is sent.
     reserved: Option<(AttemptId, Arc<JsonText>)>,
 }
 
 pub(super) enum Delivery {
-    /// Queue this assignment now.
+    /// The assignment can be sent now.
     Ready(Assign),
-    /// Try again soon.
+    /// The assignment must wait for a later dispatch.
     Waiting,
-    /// The attempt fails with this message.
+    /// The assignment cannot be sent, so the attempt fails with this message.
     Undeliverable(Arc<str>),
 }
 
 impl LargeArguments {
-    /// Whether an attempt with large arguments must wait. Checking this first saves rendering them.
+    /// Whether an attempt with large arguments must wait for another transfer or for memory. Call this first, to avoid
+    /// rendering the arguments needlessly.
     pub(super) fn must_wait(&self, session: &SessionArguments, id: AttemptId) -> bool {
         let in_use = self.0.iter().filter(|(args, _)| Arc::strong_count(args) > 1);
         session.transfer.strong_count() > 0
@@ -55,7 +58,7 @@ impl LargeArguments {
             }
     }
 
-    /// Starts a transfer if the assignment needs one.
+    /// Decides whether an assignment can be sent now, and starts a transfer if its arguments need one.
     pub(super) fn prepare(
         &mut self,
         connection: &mut Connection,
@@ -69,7 +72,7 @@ impl LargeArguments {
             return Delivery::Ready(assign);
         }
         if is_old {
-            // Placement avoids old foragers, so this one was downgraded after the attempt was assigned to it.
+            // The scheduler never assigns large arguments to an old forager, so it was downgraded after the assignment.
             let why = format!("arguments of {bytes} bytes need a forager newer than 0.1.0");
             return Delivery::Undeliverable(why.into());
         }
@@ -89,7 +92,7 @@ impl LargeArguments {
         Delivery::Waiting
     }
 
-    /// Drops idle arguments, here and on the foragers.
+    /// Drops arguments that have been unused for `MAX_IDLE`, on this queen and on the foragers.
     pub(super) fn release_idle(&mut self, connections: &mut Connections, now: Elapsed) {
         let before = self.0.len();
         self.0.retain(|(args, used_at)| Arc::strong_count(args) > 1 || now.since(*used_at) < MAX_IDLE);
@@ -115,7 +118,7 @@ impl LargeArguments {
 }
 
 impl SessionArguments {
-    /// Ends the reservation unless its attempt still waits to be sent.
+    /// Releases the reserved arguments unless their attempt's assignment is still unsent.
     pub(super) fn keep_reserved_if(&mut self, is_unsent: impl FnOnce(&AttemptId) -> bool) {
         self.reserved.take_if(|(id, _)| !is_unsent(id));
     }

@@ -1,4 +1,4 @@
-//! One leadership: drives the cycle of decide, propose and dispatch.
+//! One period of leadership, which repeatedly makes scheduling decisions, proposes them and dispatches the results.
 
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ const MAX_QUEUED: usize = 8_192;
 /// A leader steps down once its machine has been suspended for longer than this.
 const MAX_SUSPENSION: Duration = Duration::from_millis(500);
 
-/// Built when a quorum confirms this queen as leader, and dropped when it steps down.
+/// The state of one period as leader. Built when a quorum confirms this queen, and dropped when it steps down.
 pub(super) struct Leadership {
     context: Context,
     quorum_check: QuorumCheck,
@@ -86,13 +86,13 @@ impl Leadership {
         self.foragers.sessions().by_id(id).map(|session| session.incarnation)
     }
 
-    /// Time until [`flush`](Self::flush) must run to propose reported starts, continue a dispatch, or assign work that
-    /// a rate limit held back.
+    /// Time until [`flush`](Self::flush) must run to propose reported starts, continue a dispatch, or assign
+    /// rate-limited work.
     pub(super) fn flush_due_in(&self) -> Option<Duration> {
         self.foragers.flush_due_in().into_iter().chain(self.planner.permit_due_in(&self.context)).min()
     }
 
-    /// Whether the caller must run a quorum read.
+    /// Starts a required quorum check. Returns true if the caller must now run a quorum read.
     pub(super) fn start_quorum_check(&mut self) -> bool {
         self.quorum_check.start()
     }
@@ -106,13 +106,14 @@ impl Leadership {
     }
 
     pub(super) fn on_request(&mut self, mut request: Request) {
-        // Feature level 1 cannot record the author, so the change is proposed without it.
+        // Feature level 1 cannot record which token made a change, so drop the `Author` command at that level.
         request.commands.retain(|command| {
             !matches!(command, Command::Access(AccessCommand::Author(_)))
                 || self.context.read(|state| state.permits(command).is_ok())
         });
         // A command above the cluster's feature level must not reach the log, because older members would halt on it.
-        // They halt on `RaiseFeatureLevel` anyway, so the commands after it are left for `apply` to check.
+        // Commands after `RaiseFeatureLevel` are left for `apply` to check, because older members halt on that command
+        // anyway.
         let mut before_raise =
             request.commands.iter().take_while(|it| !matches!(it, Command::RaiseFeatureLevel { .. }));
         let permitted = self.context.read(|state| before_raise.try_for_each(|command| state.permits(command)));
@@ -183,7 +184,8 @@ impl Leadership {
         self.foragers.on_report(id, Report { message, masked: true }, &mut self.proposals);
     }
 
-    /// One broken forager must not depose a leader, so a quorum read decides whether the higher epoch is real.
+    /// Handles a forager that reports a higher epoch. One broken forager must not depose a leader, so a quorum read
+    /// decides whether to step down.
     fn on_higher_epoch(&mut self, connection: &mut Connection) {
         let epoch = self.epoch();
         self.context.shared.metrics.stale_message("higher_epoch");
@@ -203,8 +205,8 @@ impl Leadership {
         Ok(())
     }
 
-    /// Proposes `settings` if this leadership already uses them, as it does just after the feature level was raised.
-    /// Returns false if they differ, and so need a new leadership.
+    /// Proposes to replicate `settings` if this leadership already uses them, as it does just after the feature level
+    /// was raised. Returns false if they differ, because changing them requires a new leadership.
     pub(super) fn try_store(&mut self, settings: Settings) -> bool {
         let is_in_use = settings == self.context.settings;
         if is_in_use {
@@ -244,8 +246,9 @@ impl Leadership {
                 self.on_applied(items, proposed_at, &outcome);
                 Ok(())
             }
-            // The log rejected the entry, for example after an election timeout without a quorum, but no other leader is
-            // known. Stepping down would make every forager send a new hello and restart all heartbeat deadlines.
+            // Raft rejected the entry, for example after an election timeout without a quorum, but no other leader is
+            // known. Retry instead of stepping down, which would make every forager send a new hello and restart all
+            // heartbeat deadlines.
             Err(ProposeError::NotLeading { leader: None }) => {
                 self.proposals.requeue(items);
                 self.quorum_check.require();
@@ -285,7 +288,8 @@ impl Leadership {
 
     /// Proposes queued commands and new decisions until the pipeline is full, then dispatches the applied state.
     pub(super) async fn flush(&mut self, connections: &mut Connections) -> Result<(), LeadershipLoss> {
-        // This must also run during a quorum check. Otherwise overdue start reports would wake the task in a busy loop.
+        // Queue due starts even during a quorum check. Otherwise they would stay overdue and wake the task in a busy
+        // loop.
         self.foragers.queue_due_starts(&mut self.proposals);
         self.planner.check_rates(&self.context);
         if self.quorum_check.is_pending() {
@@ -307,7 +311,8 @@ impl Leadership {
         Ok(())
     }
 
-    /// Whether a timer is due or wall time was set back, and only an empty entry would move the state's clocks.
+    /// Whether an empty entry is needed to update the state's clocks: a timer is due or wall time was set back, and no
+    /// other proposal is queued or pending.
     fn needs_clock_entry(&self) -> bool {
         let now = self.context.clock.now();
         self.proposals.is_idle()

@@ -10,10 +10,10 @@ use super::context::Context;
 use super::sessions::{ActiveSessions, Session};
 use crate::sessions::Permit;
 
-/// Grants leases, and issues the permits with which sessions renew them. Dropping this revokes all permits.
+/// Grants leases, and issues the permits with which sessions renew them. Dropping this value revokes all permits.
 pub(super) struct Leases {
     context: Context,
-    /// Foragers that were denied a lease because the state records them as silent, or a command about them is in
+    /// Foragers that were denied a lease because the state marks them as silent, or because a command about them is in
     /// flight.
     denied: BTreeSet<ForagerNo>,
 }
@@ -55,8 +55,8 @@ impl Drop for Leases {
     }
 }
 
-/// Revokes the renewal permits that conflict with `command`. Returns false if a recent renewal has made the command
-/// stale.
+/// Revokes the renewal permits that conflict with `command`. Returns false if `command` must be dropped, because it
+/// assumes that a forager is silent and the forager has just renewed its lease.
 pub(super) fn revoke_for(context: &Context, sessions: &ActiveSessions, command: &Command) -> bool {
     let renewals = &context.shared.sessions.renewals;
     if let Command::Lose { forager, .. } | Command::Lease(LeaseCommand::MarkSilent { forager, .. }) = command {
@@ -89,15 +89,17 @@ fn is_eligible(context: &Context, Session { forager, incarnation, .. }: Session,
         })
 }
 
-/// Builds the closure that computes a session's leases. It runs on the session's task and must not read the state.
+/// Builds the closure that computes a session's leases. The closure runs on the session's task, and must not take the
+/// state lock.
 fn permit(context: Context, Session { forager, incarnation, .. }: Session) -> Permit {
     Box::new(move |heartbeat| {
         let (epoch, clock, replica) = (context.epoch, &context.clock, &context.shared.replica);
-        // Read the clock before the age, so that a delay between the two shortens the lease.
+        // Read the clock before the age of the quorum's last acknowledgement, so that a delay between the two readings
+        // can only shorten the lease.
         let now = clock.boot_time();
         let age = replica.quorum_acked()?;
-        // The leader task may not have noticed yet that its term is over. Terms only rise, so checking the term after
-        // reading the age proves that the age belongs to this term.
+        // The leader task may not have noticed yet that its term is over. Terms only increase, so checking the term
+        // after reading `age` proves that the quorum's acknowledgement belongs to this term.
         if replica.status().term != context.term() || replica.has_failed() || heartbeat.epoch_seen > epoch {
             return None;
         }

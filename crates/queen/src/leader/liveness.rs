@@ -13,14 +13,15 @@ use super::sessions::Session;
 
 pub(super) struct LivenessTracker {
     liveness: Liveness,
-    /// Foragers that are treated as draining until this time, because closed attempts fill their slots.
+    /// Foragers that are temporarily treated as draining because closed attempts fill their slots, each with the end of
+    /// its pause.
     paused: BTreeMap<ForagerNo, Elapsed>,
-    /// Boot time of the leader task's previous iteration.
+    /// The boot-time clock reading at the leader task's previous iteration.
     last_iteration: Duration,
 }
 
 impl LivenessTracker {
-    /// Starts every heartbeat deadline at the start of the leadership.
+    /// Creates a tracker in which every heartbeat deadline is measured from the start of the leadership.
     pub(super) fn new(context: &Context) -> Self {
         let mut liveness = Liveness { since: context.clock.started_at(), contacts: BTreeMap::new() };
         if planted(Bug::SilenceSurvivesOffice)
@@ -35,7 +36,8 @@ impl LivenessTracker {
         &self.liveness
     }
 
-    /// A new incarnation counts as seen now, even if its session has closed, so that its lease does not expire early.
+    /// Records contact with a new incarnation, even if its session has already closed, so that its lease does not
+    /// expire early.
     pub(super) fn registered(&mut self, forager: ForagerNo, incarnation: Incarnation, now: Elapsed) {
         let contact = Contact { incarnation, heard_at: now, broken_at: Some(now), draining: false };
         self.liveness.contacts.insert(forager, contact);
@@ -59,7 +61,7 @@ impl LivenessTracker {
         }
     }
 
-    /// Assigns nothing to the forager until `until`, or until it is resumed.
+    /// Stops assignments to the forager until the given time, or until `resume` is called.
     pub(super) fn pause(&mut self, forager: ForagerNo, until: Elapsed) {
         if let Some(contact) = self.liveness.contacts.get_mut(&forager).filter(|contact| !contact.draining) {
             contact.draining = true;
@@ -101,13 +103,13 @@ impl LivenessTracker {
         }
     }
 
-    /// Publishes a copy for the HTTP API.
+    /// Publishes a copy of the liveness data for the HTTP API.
     pub(super) fn publish(&self, context: &Context) {
         let copy = Some((self.liveness.clone(), context.clock.now()));
         *context.shared.liveness.write().unwrap_or_else(PoisonError::into_inner) = copy;
     }
 
-    /// Removes the published copy.
+    /// Removes the liveness data that was published for the HTTP API.
     pub(super) fn unpublish(context: &Context) {
         if !planted(Bug::SilenceSurvivesOffice) {
             *context.shared.liveness.write().unwrap_or_else(PoisonError::into_inner) = None;

@@ -14,15 +14,15 @@ use super::context::Context;
 pub(super) struct Outages(BTreeMap<ForagerNo, Renewal>);
 
 struct Renewal {
-    /// The midpoint of the latest lease. A later renewal counts as a disruption, because foragers stop their programs
-    /// well before a lease ends.
+    /// The midpoint of the latest lease. A renewal after this time is treated as a disruption, because foragers stop
+    /// their programs well before a lease ends.
     due_at: Elapsed,
-    /// When the latest disruption ended.
+    /// When renewals resumed after the latest disruption.
     resumed_at: Option<Elapsed>,
 }
 
 impl Outages {
-    /// Starts a new session. `reconnected` is false for a process that has just started.
+    /// Starts tracking a new session's renewals. `reconnected` is false for a forager process that has just started.
     pub(super) fn connected(&mut self, context: &Context, forager: ForagerNo, reconnected: bool) {
         let now = context.clock.now().elapsed;
         let due_at = now.plus(Span(context.settings.policy.lease_ttl.0 / 2));
@@ -41,7 +41,7 @@ impl Outages {
         renewal.due_at = at.plus(Span(lease_ms / 2));
     }
 
-    /// Whether an expired lease explains an interruption that is reported now.
+    /// Whether the attempt, just reported as interrupted, was probably stopped by an expired lease rather than a crash.
     pub(super) fn explains_interruption(&self, context: &Context, forager: ForagerNo, id: AttemptId) -> bool {
         let assigned_at = context.read(|state| {
             let attempt = state.forager(forager)?.attempt(&id)?;

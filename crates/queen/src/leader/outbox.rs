@@ -1,11 +1,11 @@
-//! Holds the leader's messages until its next dispatch.
+//! Buffers the leader's messages to foragers until the next dispatch.
 
 use antfarm_protocol::QueenMessage;
 
 use super::connections::Connections;
 use crate::sessions::SessionId;
 
-/// Messages wait here during a quorum check, and are dropped if the leadership ends.
+/// The leader's queued messages. They stay here during a quorum check, and are dropped if the leadership ends.
 #[derive(Default)]
 pub(super) struct Outbox(Vec<(SessionId, QueenMessage)>);
 

@@ -11,11 +11,11 @@ use super::lease::revoke_for;
 use super::proposals::{Item, Origin};
 use super::sessions::ActiveSessions;
 
-/// An entry that only advances the clock is committed for a rate limit only after this much uncommitted waiting time.
+/// The minimum uncommitted rate-limit waiting time for which the leader commits an entry only to advance the clock.
 const MIN_UNCOMMITTED_RATE_WAIT: Span = Span::from_secs(1);
 
 pub(super) struct Planner {
-    /// The effects of proposals that are not applied yet, so that nothing is decided twice.
+    /// The expected effects of unapplied proposals, which `decide` takes into account so that it decides nothing twice.
     in_flight: InFlight,
     /// Whether an input of `decide` has changed since it last ran.
     dirty: bool,
@@ -53,7 +53,8 @@ impl Planner {
         self.dirty |= self.permit_at.take_if(|at| *at <= context.clock.now().elapsed).is_some();
     }
 
-    /// Appends decisions to the items of proposal `number`. All of them count as in flight until it is settled.
+    /// Appends the scheduler's decisions to the items of proposal `number`, and tracks all items as in flight until
+    /// `settle` is called.
     pub(super) fn plan(
         &mut self,
         context: &Context,
@@ -62,7 +63,8 @@ impl Planner {
         number: u64,
         items: &mut Vec<Item>,
     ) {
-        // Queued items come first, so that a slot that one of them frees can be reused in the same entry.
+        // Track the queued items before deciding, so that a slot that one of them frees can be reused in the same
+        // entry.
         for item in &mut *items {
             item.commands.retain(|command| revoke_for(context, sessions, command));
             self.add_in_flight(context, number, item);
@@ -76,7 +78,7 @@ impl Planner {
         items.extend(early_assignments);
     }
 
-    /// Stops counting a proposal as in flight, after it was applied or has failed.
+    /// Stops tracking a proposal as in flight, after it was applied or has failed.
     pub(super) fn settle(&mut self, number: u64) {
         self.in_flight.settle(number);
     }
@@ -89,7 +91,8 @@ impl Planner {
         if !std::mem::take(&mut self.dirty) {
             return None;
         }
-        // Every tick requests a decision, so assignments resume when the shortage ends.
+        // Assign nothing during a memory or disk shortage. Every tick requests a decision, so assignments resume when
+        // the shortage ends.
         let instances =
             if context.shared.capacity.blocking_shortage().is_some() { 0 } else { Budget::default().instances };
         let budget = Budget { instances, sweep: std::mem::take(&mut self.sweep) };
@@ -109,7 +112,8 @@ impl Planner {
         })
     }
 
-    /// Assigns the instances that `items` will make ready, which saves a commit per level of a graph.
+    /// Assigns, in the same entry, the instances that `items` will make ready. This saves one commit per dependency
+    /// level.
     fn assign_early(&mut self, context: &Context, liveness: &Liveness, number: u64, items: &[Item]) -> Option<Item> {
         if items.is_empty() || context.shared.capacity.blocking_shortage().is_some() {
             return None;
@@ -128,8 +132,9 @@ fn decision(commands: Vec<Command>) -> Option<Item> {
     (!commands.is_empty()).then_some(Item { commands, origin: Origin::Planner })
 }
 
-/// Whether to commit an empty entry just to advance the clock. After a failover, the uncommitted part of a lease or
-/// rate limit wait starts over, so that part is kept below an eighth of both the wait and this leadership's duration.
+/// Whether to commit an empty entry just to advance the clock. Time spent waiting for a lease or rate limit is lost in
+/// a failover unless it is committed. The uncommitted time is kept below an eighth of both the wait and this
+/// leadership's duration.
 fn must_commit_clock(context: &Context, state: &State, now: Now) -> bool {
     let (led_for, uncommitted) = (now.elapsed.since(context.clock.started_at()), now.elapsed.since(state.elapsed()));
     let is_overdue = |wait: Span| uncommitted.0 > led_for.min(wait).0 / 8;

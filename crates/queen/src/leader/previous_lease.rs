@@ -1,4 +1,4 @@
-//! Extends a restored cluster's wait when a forager had a longer lease than the restore assumed.
+//! Extends a restored cluster's wait for the old cluster's leases, if a forager reports a longer lease than assumed.
 
 use antfarm_model::Span;
 use antfarm_protocol::LongestLease;

@@ -25,17 +25,17 @@ const MAX_PENDING: usize = 2;
 /// Upper bound on the encoded size of a command, without its variable-length fields.
 const COMMAND_BYTES: usize = 128;
 
-/// Commands that must go into the same entry.
+/// A group of commands that must go into the same log entry.
 pub(super) struct Item {
     pub(super) commands: Vec<Command>,
     pub(super) origin: Origin,
 }
 
-/// Where commands came from, which determines who gets their answers.
+/// The source of an item's commands, which receives their answers.
 pub(super) enum Origin {
-    /// Bookkeeping by the leader. Nobody waits for the answer.
+    /// Bookkeeping by the leader. The answers are discarded.
     Internal,
-    /// A scheduling decision. If the log rejects it, the planner decides again.
+    /// A scheduling decision. If Raft rejects the entry, the planner decides again.
     Planner,
     Client(oneshot::Sender<Result<Answers, ProposeFailure>>),
     /// A forager's results. The leader confirms them to the forager whether they are accepted or refused.
@@ -53,7 +53,7 @@ pub(super) fn fail_all(items: impl IntoIterator<Item = Item>, failure: ProposeFa
     }
 }
 
-/// A proposal that was applied or has failed. If it is dropped, its clients get an unknown outcome.
+/// A proposal that was applied or has failed. If this value is dropped, the waiting clients get `OutcomeUnknown`.
 pub(super) struct Settled {
     pub(super) number: u64,
     pub(super) items: Vec<Item>,
@@ -83,7 +83,7 @@ impl Proposals {
         self.queue.push_back(item);
     }
 
-    /// Queues a result, merging it into the previous command if the two form a range.
+    /// Queues a result, merging it into the previous command if both report the same outcome for adjacent instances.
     pub(super) fn queue_result(&mut self, forager: ForagerNo, attempt: AttemptRef, report: Command) {
         if let Some(Item { commands, origin: Origin::Results(of, attempts) }) = self.queue.back_mut()
             && *of == forager
@@ -94,8 +94,8 @@ impl Proposals {
         self.queue(Item { commands: vec![report], origin: Origin::Results(forager, vec![attempt]) });
     }
 
-    /// Returns the items of a rejected entry to the front of the queue, in order. Decisions are dropped, because their
-    /// inputs may have changed.
+    /// Returns the items of a rejected entry to the front of the queue, in order. Scheduling decisions are dropped,
+    /// because their inputs may have changed.
     pub(super) fn requeue(&mut self, items: Vec<Item>) {
         for item in items.into_iter().rev() {
             if !matches!(item.origin, Origin::Planner) {

@@ -1,6 +1,6 @@
 //! Tracks whether a quorum must confirm the leadership again.
 
-/// While a check is pending, the leader neither proposes nor dispatches.
+/// The state of the leader's quorum check. While a check is pending, the leader neither proposes nor dispatches.
 #[derive(Debug, Default)]
 pub(super) struct QuorumCheck(Phase);
 
@@ -13,7 +13,7 @@ enum Phase {
 }
 
 impl QuorumCheck {
-    /// Records a sign that this queen may no longer be the leader.
+    /// Requests a quorum check, because this queen may no longer be the leader.
     pub(super) fn require(&mut self) {
         self.0 = Phase::Required;
     }

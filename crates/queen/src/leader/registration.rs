@@ -13,14 +13,14 @@ use super::results::Report;
 use super::sessions::{ActiveSessions, Session};
 use crate::sessions::SessionId;
 
-/// Most reports buffered per pending registration. The forager resends any that are dropped.
+/// Maximum number of reports buffered per pending registration. The forager resends any that are dropped.
 const MAX_EARLY_REPORTS: usize = 65_536;
 
 /// What the leader does with a hello.
 pub(super) enum Admission {
-    /// The hello comes from the forager's current incarnation.
+    /// The hello comes from the forager's current incarnation, which resumes without a log entry.
     Resume(Session),
-    /// The name is free or may be taken over.
+    /// The name is free or may be taken over, so a new incarnation is registered.
     Register,
     Refuse(Refused),
 }
@@ -91,8 +91,8 @@ impl PendingRegistration {
 fn command(context: &Context, hello: &Hello) -> Command {
     let reported = hello.running.iter().chain(&hello.unstarted).chain(&hello.ended);
     let reported = reported.map(|attempt| convert::attempt_id(*attempt));
-    // List only attempts that are open or were lost: the new incarnation can take over the former, and the latter can
-    // have their loss refunded. Omitting the rest bounds the size of the entry.
+    // List only open attempts, which the new incarnation can take over, and lost attempts, whose recorded loss can be
+    // reverted. Omitting the rest bounds the size of the entry.
     let known = context.read(|state| {
         let Some(former) = state.forager_named(hello.name.as_str()) else { return Vec::new() };
         let was_lost = |id: &AttemptId| {
@@ -115,7 +115,7 @@ fn command(context: &Context, hello: &Hello) -> Command {
     })
 }
 
-/// The incarnation whose journal the sender holds: its own or its predecessor's.
+/// The incarnation that wrote the forager's journal: the current one, or its predecessor after a restart.
 fn journal_owner(hello: &Hello) -> Option<Incarnation> {
     hello.incarnation.or(hello.former)
 }

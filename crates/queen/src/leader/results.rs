@@ -17,11 +17,11 @@ use super::sessions::Session;
 use crate::config::Size;
 use crate::sessions::SessionId;
 
-/// How long a start report is delayed, so that the result can replace it or it can share another entry. An entry with
-/// only starts would delay the results behind it by one sync.
+/// How long a start report is delayed, so that the attempt's result can replace it or it can share another entry. An
+/// entry with only starts would delay later results by one fsync.
 const START_DELAY: Duration = Duration::from_millis(2);
 
-/// A forager's message about attempts.
+/// A forager's message that attempts have started or ended.
 pub(super) struct Report {
     pub(super) message: ForagerMessage,
     /// Whether the report is a result in which the forager masked a secret.
@@ -42,7 +42,7 @@ pub(super) struct ResultTracker {
 #[must_use]
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Confirm {
-    /// The state does not expect the result, so it was discarded.
+    /// Confirm at once, because the state does not expect the result and it was discarded.
     Now,
     AfterCommit,
 }
@@ -76,8 +76,8 @@ impl ResultTracker {
 
     /// Queues the command that ends an attempt, at most once however often the forager repeats its report.
     ///
-    /// A leader has applied every assignment that was ever sent. If the state does not expect this result now, it never
-    /// will, so the result is discarded without a log entry.
+    /// Assignments are sent only after they commit, so the leader has applied all of them. If the state does not expect
+    /// this result now, it never will, and the result is discarded without a log entry.
     pub(super) fn record_result(
         &mut self,
         context: &Context,
@@ -125,7 +125,7 @@ pub(super) fn enforce_size_limit(outcome: AttemptOutcome, limit: Size) -> Attemp
     outcome
 }
 
-/// Flags a successful outcome as having had secrets masked in its result.
+/// Converts a success into `SucceededMasked`, which records that a secret was masked in its result.
 pub(super) fn mark_masked(outcome: AttemptOutcome) -> AttemptOutcome {
     if let AttemptOutcome::Succeeded { result } = outcome {
         AttemptOutcome::SucceededMasked { result }

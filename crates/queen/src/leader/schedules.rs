@@ -1,7 +1,7 @@
 //! Advances schedules at their due times and submits the graphs of their runs.
 //!
-//! This is a task of its own, so that evaluating calendars and building graphs never delays the leader's loop. It has one
-//! entry in flight at a time. Its commands are conditional, so a stale or repeated one changes nothing.
+//! A separate task does this, so that evaluating calendars and building graphs never delays the leader's loop. The task
+//! has one entry in flight at a time. Its commands are conditional, so a stale or repeated command changes nothing.
 
 use std::cell::OnceCell;
 use std::collections::BTreeSet;
@@ -18,10 +18,10 @@ use super::context::Context;
 use crate::capacity::Reservation;
 use crate::capacity::watermarks::{Demand, format_size};
 
-/// The most schedules in one entry.
+/// Maximum number of schedules handled in one log entry.
 const MAX_BATCH: usize = 128;
 
-/// The longest wait for a due time. The wall clock may be corrected meanwhile.
+/// Maximum sleep before due times are checked again, because the wall clock may be corrected meanwhile.
 const MAX_SLEEP: Duration = Duration::from_secs(1);
 
 /// The delay after a failed proposal, and between tries to start runs while the cluster is out of capacity.
@@ -30,7 +30,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(250);
 /// An upper bound on the encoded size of a command, besides [`ScheduleCommand::size`].
 const COMMAND_BYTES: usize = 128;
 
-/// Fires schedules until it is dropped.
+/// A handle to the task that fires schedules. Dropping it stops the task.
 pub(super) struct Schedules {
     context: Context,
     changed: Arc<Notify>,
@@ -64,7 +64,7 @@ impl Schedules {
     }
 }
 
-/// Encodes the graph of one run. It must fit in half a log entry.
+/// Encodes the graph of one run. Fails if the graph does not fit in half a log entry.
 pub(crate) fn build_graph(
     schedule: &Schedule,
     kind: RunKind,
@@ -124,7 +124,7 @@ async fn run(context: &Context, changed: &Notify) {
     }
 }
 
-/// Selects the schedules for the next entry. Those with a run to start get up to half the batch, and due ones the rest.
+/// Selects the schedules for the next entry: up to half a batch with a run to start, then schedules that are due.
 fn select(state: &State, now: WallTime, may_start: bool) -> Vec<PendingSchedule> {
     let startable = state.startable_schedules().take(if may_start { MAX_BATCH / 2 } else { 0 });
     let mut seen = BTreeSet::new();
@@ -135,7 +135,8 @@ fn select(state: &State, now: WallTime, may_start: bool) -> Vec<PendingSchedule>
 /// A command, with the capacity that it needs if it submits a graph.
 type Planned = (ScheduleCommand, Option<Demand>);
 
-/// Returns commands that fit in half an entry, or one command. What is left out is planned again for the next entry.
+/// Returns as many commands as fit in half an entry, and at least one if any is due. The rest are planned again for the
+/// next entry.
 fn plan(pending: &[PendingSchedule], now: WallTime, limits: &Limits) -> Vec<Planned> {
     let mut bytes = 0;
     let fits = |(command, _): &Planned| {
@@ -155,12 +156,12 @@ fn plan(pending: &[PendingSchedule], now: WallTime, limits: &Limits) -> Vec<Plan
     advances.chain(starts).take_while(fits).collect()
 }
 
-/// Returns the command that advances a schedule if it is due, and the runs that can start with their local times.
+/// Returns the command that advances a schedule if it is due, and the startable runs, each with its local time.
 fn plan_times(pending: &PendingSchedule, now: WallTime) -> (Option<ScheduleCommand>, Vec<(Run, ScheduledTime)>) {
     let definition = pending.record().definition();
     let calendar = match Calendar::of(definition) {
         Ok(calendar) => calendar,
-        // The leader that accepted the schedule may have had a newer time zone database.
+        // A schedule that was valid can fail here if an earlier leader had a newer time zone database.
         Err(error) => {
             tracing::error!(schedule = %definition.id, %error, "cannot evaluate the schedule; pausing it");
             return (Some(ScheduleCommand::Pause(definition.id.clone())), Vec::new());
@@ -176,7 +177,7 @@ fn plan_times(pending: &PendingSchedule, now: WallTime) -> (Option<ScheduleComma
     (plan.advance, plan.starts.into_iter().map(|run| (run, calendar.localize(run.time))).collect())
 }
 
-/// Reserves capacity for the graphs, and drops the commands of those that get none.
+/// Reserves capacity for each graph, and drops the commands whose reservation fails.
 async fn admit(context: &Context, planned: Vec<Planned>) -> (Vec<Command>, Vec<Reservation>) {
     let (mut commands, mut reservations) = (Vec::new(), Vec::new());
     for (command, demand) in planned {

@@ -6,7 +6,7 @@ use antfarm_model::{ForagerNo, Incarnation};
 
 use crate::sessions::SessionId;
 
-/// The sessions that this leader has adopted.
+/// The sessions of the foragers that are registered with this leader.
 #[derive(Default)]
 pub(super) struct ActiveSessions {
     by_forager: BTreeMap<ForagerNo, Session>,

@@ -1,7 +1,7 @@
 //! The event loop that starts, drives and ends leaderships.
 //!
-//! A replica failure, such as a failed sync, ends the leadership as a whole. The process exits soon afterwards, but this
-//! task may run first, so it checks for a failure before it handles an event and before it sends anything.
+//! A replica failure, such as a failed fsync, ends the leadership. The process exits soon afterwards, but this task may
+//! run first, so it checks for a failure before it handles an event and before it sends anything.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -22,7 +22,7 @@ use crate::proposal_queue::{ProposeFailure, Request};
 use crate::sessions::{ForagerHistory, ForagerLog, MAX_QUEUED_EVENTS, SessionEvent, SessionId};
 use crate::shared::Shared;
 
-/// Most requests, or session events, that one iteration takes before it proposes and dispatches.
+/// Maximum number of requests, and of session events, that one iteration handles before it proposes and dispatches.
 const MAX_PER_ITERATION: usize = 1_024;
 
 /// Delay before a failed quorum read is retried.
@@ -112,11 +112,13 @@ struct Task {
     leadership: Option<Leadership>,
     /// The last epoch in which this queen may have proposed entries.
     last_epoch: Option<Epoch>,
-    /// The replica's latest hint about the leader. It triggers quorum reads and never grants authority.
+    /// The replica's latest unconfirmed view of who leads. It only triggers a quorum read, which must succeed before
+    /// this queen acts as leader.
     hint: Hint,
     reading_quorum: bool,
     quorum_reads: mpsc::Sender<Result<Confirmation, NotLeading>>,
-    /// A revoked forager keeps reconnecting, so each name is logged once.
+    /// The revoked forager names that have been logged. Each is logged once, because a revoked forager keeps
+    /// reconnecting.
     logged_revocations: BTreeSet<Name>,
 }
 
@@ -127,7 +129,7 @@ impl Task {
             (Some(_), Hint::Leading { .. } | Hint::Following { .. }) => self.step_down(),
             (None, Hint::Leading { .. }) => {}
             (None, Hint::Following { leader }) => {
-                // Announce the new leader, so that a forager without a session to it connects at once.
+                // Announce the new leader, so that a forager that is not connected to it connects at once.
                 if self.hint != hint && leader.is_some() {
                     self.announce_leader();
                 }
@@ -211,7 +213,7 @@ impl Task {
     }
 
     fn tick(&mut self, events: &mut mpsc::Receiver<SessionEvent>) {
-        // Handle queued heartbeats before the tick, or they would count as missed.
+        // Handle queued heartbeats first, so that the tick does not treat them as missed.
         for _ in 0..MAX_QUEUED_EVENTS {
             let Ok(event) = events.try_recv() else { break };
             self.on_session_event(event);
@@ -229,7 +231,7 @@ impl Task {
         }
     }
 
-    /// Sends a revoked forager the reason, and closes its session.
+    /// Sends a refusal to a revoked forager, and closes its session.
     fn close_revoked(&mut self, id: SessionId, name: Name) {
         let Some(connection) = self.connections.get_mut(id) else { return };
         if self.logged_revocations.insert(name.clone()) {
@@ -240,7 +242,8 @@ impl Task {
         self.close(id);
     }
 
-    /// The settings are fixed for one leadership. To change them, the leader starts another one in the same epoch.
+    /// Replicates changed settings. Settings are fixed during a leadership, so to apply new ones the leader steps down
+    /// and starts another leadership in the same epoch.
     fn follow_settings(&mut self) {
         let settings = &self.shared.settings;
         let pending = self.shared.replica.read(|state| {
@@ -274,12 +277,13 @@ impl Task {
         self.step_down();
     }
 
-    /// While this is false, requests stay in the bounded proposal queue.
+    /// Whether the leader can take more requests. While it cannot, they stay in the bounded proposal queue.
     fn accepts_requests(&self) -> bool {
         self.leadership.as_ref().is_none_or(Leadership::accepts_requests)
     }
 
-    /// Runs in every iteration, so that a flood of forager reports cannot starve clients.
+    /// Handles queued client requests. Called in every iteration, so that a flood of forager reports cannot starve
+    /// clients.
     fn drain_requests(&mut self, requests: &mut mpsc::Receiver<Request>) {
         for _ in 0..MAX_PER_ITERATION {
             if !self.accepts_requests() {
@@ -355,7 +359,7 @@ impl Task {
         }
     }
 
-    /// Drops `reply_to` if the forager is not connected.
+    /// Requests a forager's attempt history. Drops `reply_to` if the forager is not connected.
     fn request_history(&mut self, forager: ForagerNo, read: HistoryRead, reply_to: oneshot::Sender<ForagerHistory>) {
         let Some(leadership) = &self.leadership else { return };
         let Some(connection) = leadership.session_of(forager).and_then(|id| self.connections.get_mut(id)) else {
@@ -392,7 +396,7 @@ impl Task {
                 let sequence = heartbeat.sequence;
                 connection.queue(HeartbeatAck { epoch: None, incarnation: None, sequence, lease_ms: None });
             }
-            // A report to a former leader. The forager resends it to the next one.
+            // This queen is not the leader, so ignore the report. The forager resends it to the next leader.
             (report, None) => self.shared.metrics.stale_message(report.type_name()),
         }
     }
@@ -408,8 +412,8 @@ impl Task {
         self.send();
     }
 
-    /// Foragers connect to the members listed in their latest welcome. A leader skips unregistered foragers, which get
-    /// the list when they register.
+    /// Sends foragers a welcome with the new member list, so that they connect to every member. A leader skips
+    /// unregistered foragers, which get the list when they register.
     fn announce_members(&mut self) {
         for connection in self.connections.iter_mut() {
             match &self.leadership {

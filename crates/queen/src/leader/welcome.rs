@@ -25,7 +25,7 @@ pub(super) fn from_follower(shared: &Shared) -> Welcome {
 fn base(shared: &Shared) -> Welcome {
     let mut members = shared.replica.status().members;
     // Without a unique cluster id, a forager cannot detect a learner that belongs to another cluster, so list only
-    // voters. If a learner is later promoted and elected, the welcome that announces it as leader lists it.
+    // voters. A learner that is later promoted and elected is listed in the welcome that announces its leadership.
     if shared.replica.cluster_uid().borrow().is_none() {
         members.retain(|_, status| status.voter);
     }

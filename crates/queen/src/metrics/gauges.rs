@@ -1,4 +1,4 @@
-//! The metrics that are read from the queen's parts at each scrape.
+//! The metrics that are read from the queen's components at each scrape.
 
 use antfarm_api::AlarmName;
 use antfarm_model::{CostClass, GraphNo};

@@ -1,4 +1,4 @@
-//! The names of attempt endings in API documents and metric labels.
+//! The names of attempt outcomes in API responses and metric labels.
 
 use antfarm_scheduler::{Ending, FailureKind, RejectReason};
 
@@ -16,7 +16,7 @@ pub(crate) const fn ending(ending: Ending) -> &'static str {
     }
 }
 
-/// The detail of an ending that has one, such as the kind of a failure.
+/// The detail of how an attempt ended, if there is any, such as the kind of failure.
 pub(crate) const fn manner(ending: Ending) -> Option<&'static str> {
     match ending {
         Ending::Failed(kind) => Some(failure(kind)),

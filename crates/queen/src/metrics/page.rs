@@ -25,7 +25,7 @@ impl Page {
         self.add(name, help, MetricType::GAUGE, vec![gauge(value)]);
     }
 
-    /// A gauge with one series for each value of `label`.
+    /// Adds a gauge with one series for each value of `label`.
     pub(super) fn gauges(
         &mut self,
         name: &str,
@@ -75,7 +75,7 @@ impl Page {
         self.add(name, help, MetricType::HISTOGRAM, vec![metric]);
     }
 
-    /// The encoder rejects a family without series, so such a family is left out.
+    /// Adds a metric family. One without series is skipped, because the encoder would reject it.
     fn add(&mut self, name: &str, help: &str, kind: MetricType, series: Vec<Metric>) {
         if series.is_empty() {
             return;
@@ -88,7 +88,7 @@ impl Page {
         self.0.push(family);
     }
 
-    /// Adds the epoch and returns the text format.
+    /// Adds the `antfarm_epoch` gauge, and encodes all metrics in the Prometheus text format.
     pub(super) fn encode(mut self, epoch: Epoch) -> String {
         self.gauge("antfarm_epoch", "Epoch of this queen's current Raft term.", 0_u64);
         let text = TextEncoder::new().encode_to_string(&self.0).expect("every family has a name and a series");

@@ -1,7 +1,7 @@
-//! Finds how long the oldest ready instance has waited, by sampling the ends of the queues.
+//! Estimates how long the oldest ready instance has waited, by sampling the head and tail of each ready queue.
 //!
-//! A queue is served in order, so its last instance is assigned after all that were ready when it was sampled. The
-//! oldest sample that is still ready therefore dates the oldest ready instance. The result is a lower bound.
+//! A queue is served in order, so a sampled tail is assigned only after every instance that was ahead of it. The age of
+//! the oldest sample that is still ready is therefore a lower bound on the oldest instance's wait.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,10 +9,10 @@ use std::time::Duration;
 use antfarm_model::CostClass;
 use antfarm_scheduler::{InstanceId, InstanceState, State};
 
-/// Queues sampled in each cost class.
+/// Maximum number of ready queues sampled per cost class.
 const MAX_QUEUES: usize = 32;
 
-/// Samples kept for each cost class.
+/// The samples of a cost class are thinned out when there are more than this.
 const MAX_SAMPLES: usize = 512;
 
 /// The sampled instances of each cost class.
@@ -23,7 +23,7 @@ pub(crate) struct ReadyAge([BTreeMap<InstanceId, Sample>; CostClass::ALL.len()])
 struct Sample {
     /// The monotonic time at which the instance was sampled.
     seen_at: Duration,
-    /// The instance's attempt count when sampled. A higher count means that it has left the queue since.
+    /// The instance's attempt count when sampled. A higher count means that the instance has been assigned since.
     attempts: u32,
 }
 
@@ -39,7 +39,7 @@ impl ReadyAge {
             if samples.len() > MAX_SAMPLES {
                 downsample(samples);
             }
-            // Sample the front of each queue too, so that the age survives if the last instance is paused or cancelled.
+            // Sample the head of each queue too, so that the estimate survives if the tail is paused or cancelled.
             for id in state.ready_fronts(class).take(MAX_QUEUES).chain(state.ready_backs(class).take(MAX_QUEUES)) {
                 if let Some(attempts) = attempts_if_ready(id) {
                     samples.entry(id).or_insert(Sample { seen_at: now, attempts });
@@ -48,7 +48,7 @@ impl ReadyAge {
         }
     }
 
-    /// For each cost class, the monotonic time since which an instance has been ready.
+    /// For each cost class, the monotonic time of the oldest sample that is still ready.
     pub(crate) fn since(&self) -> [Option<Duration>; CostClass::ALL.len()] {
         self.0.each_ref().map(|samples| samples.values().map(|sample| sample.seen_at).min())
     }

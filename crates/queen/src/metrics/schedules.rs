@@ -1,4 +1,4 @@
-//! The gauges of schedules. They have no label for the schedule, because a cluster can have many thousands.
+//! Gauges about schedules. They are not labeled by schedule, because a cluster can have many thousands of schedules.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Decides under which name a connection may act as a forager.
+//! Determines which forager names a connection may use.
 
 use antfarm_env::{Identity, Peer};
 use antfarm_model::Name;
@@ -13,13 +13,13 @@ pub(crate) enum PermittedName {
     Any,
     /// Only the name in the connection's certificate.
     Certified(String),
-    /// Only the names of the latest drill's canaries, which present an operator's token instead of a certificate.
+    /// Only the names of the latest drill's own foragers, which present an operator's token instead of a certificate.
     Canary,
 }
 
 impl PermittedName {
-    /// Derives the permitted names from the peer, or returns the reason to refuse it. `may_operate` is whether the
-    /// request has an operator's access.
+    /// Derives the permitted names from the peer's certificate, or returns the reason to refuse the peer. `may_operate`
+    /// is whether the request has the `operate` role.
     pub(crate) fn of(peer: Option<&Peer>, may_operate: bool) -> Result<Self, String> {
         match peer.filter(|peer| peer.encrypted).map(|peer| &peer.identity) {
             None => Ok(Self::Any),

@@ -12,7 +12,7 @@ use super::SessionId;
 /// A forager's name and process number.
 type Process = (Name, Option<u64>);
 
-/// The sender of each session, with the monotonic time of its latest hello or heartbeat.
+/// The forager process of each session, with the monotonic time of its latest hello or heartbeat.
 #[derive(Default)]
 pub(crate) struct Presence(Mutex<BTreeMap<SessionId, (Process, Duration)>>);
 
@@ -33,7 +33,7 @@ impl Presence {
         self.all().values().filter(|(_, seen_at)| *seen_at >= since).map(|(process, _)| process.clone()).collect()
     }
 
-    /// Each session that has sent a hello, with the name in its latest one.
+    /// Each session that has sent a hello, with the forager name from its latest hello.
     pub(crate) fn names(&self) -> Vec<(SessionId, Name)> {
         self.all().iter().map(|(id, ((name, _), _))| (*id, name.clone())).collect()
     }

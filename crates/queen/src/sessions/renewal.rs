@@ -1,6 +1,7 @@
 //! Renews leases on each session's own task, so that a renewal waits neither for `apply` nor for the leader task.
 //!
-//! The leader issues a permit per session, and revokes it before it proposes anything that relies on the forager's silence.
+//! The leader issues a renewal permit per session. It revokes the permit before it proposes any command that assumes
+//! that the forager has stopped renewing.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -10,8 +11,8 @@ use antfarm_protocol::{Heartbeat, HeartbeatAck};
 
 use super::SessionId;
 
-/// Computes a lease without reading the state. Returns the time of the grant with the acknowledgement, or `None` to
-/// leave the heartbeat to the leader task.
+/// A closure that computes a lease without reading the state. Returns the time of the grant with the acknowledgement,
+/// or `None` to leave the heartbeat to the leader task.
 pub(crate) type Permit = Box<dyn Fn(&Heartbeat) -> Option<(Elapsed, HeartbeatAck)> + Send>;
 
 #[derive(Default)]
@@ -75,7 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_renewal_permit_is_not_revoked_for_silence_if_a_renewal_raced_with_the_revocation() {
+    fn revoke_if_silent_keeps_the_permit_while_a_renewal_is_uncollected() {
         let (renewals, id, forager) = (Renewals::default(), SessionId(1), ForagerNo(2));
         let heartbeat = Heartbeat { epoch_seen: Epoch(1), sequence: 1, load: Load::default(), running_digest: 0 };
         let ack = HeartbeatAck { epoch: None, incarnation: None, sequence: 1, lease_ms: Some(9) };

@@ -22,20 +22,21 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 /// A session is closed after this many heartbeat intervals without any frame, even if its connection is still open.
 const SILENT_HEARTBEATS: u32 = 10;
 
-/// Size of each session's read buffer. It is kept small because every read zeroes all of it, however few bytes arrive.
+/// Size of each session's read buffer. It is small because every read zeroes the whole buffer, however few bytes
+/// arrive.
 const READ_BUFFER_BYTES: usize = 16 << 10;
 
-/// Foragers send and accept frames of up to this size, whatever the queens' limit is.
+/// Foragers send and accept frames of up to this size, regardless of `limits.frame_bytes`.
 const FORAGER_FRAME_BYTES: usize = 4 << 20;
 
 /// Maximum number of queued batches that are encoded and written together.
 const MAX_BATCHES: usize = 64;
 
-/// Maximum number of unacknowledged parts of a transfer. A full window delays a lease renewal by about a second on the
-/// slowest supported link.
+/// Maximum number of unacknowledged parts in a transfer of large arguments. A full window delays a lease renewal by
+/// about a second on the slowest supported link.
 const WINDOW_PARTS: u64 = 8;
 
-/// Turns an HTTP connection into a session.
+/// Upgrades an HTTP connection to a forager's WebSocket session.
 pub(crate) fn upgrade(shared: Shared, request: &HeaderMap, name: PermittedName, upgrade: WebSocketUpgrade) -> Response {
     let (identity, outdated) = cluster_headers(&shared, request);
     let bytes = FORAGER_FRAME_BYTES.max(shared.settings.current().limits.frame_bytes as usize);
@@ -62,7 +63,7 @@ pub(crate) fn upgrade(shared: Shared, request: &HeaderMap, name: PermittedName, 
 #[derive(Clone, Copy)]
 struct Format {
     codec: Codec,
-    /// The size of the largest frame.
+    /// The maximum frame size.
     bytes: usize,
     level: ProtocolLevel,
 }
@@ -76,7 +77,7 @@ async fn run_session(
     outdated: impl Future<Output = ()>,
 ) {
     let (id, sender, unsent) = shared.sessions.open();
-    // Weak, because the leader task closes a session by dropping its sender.
+    // Keep only a weak sender, because the leader task closes a session by dropping the strong one.
     let replies = sender.0.downgrade();
     if shared.sessions.events.send(SessionEvent::Opened(id, sender, format.level)).await.is_err() {
         return;
@@ -131,31 +132,32 @@ async fn receive(
                     return;
                 }
             }
+            // A send below fails only if the leader task has ended, so its error is ignored.
             Err(error) => match Extension::decode_at(frame, level) {
                 Some(Extension::LogChunk(chunk)) => {
                     let permit = shared.sessions.reserve(frame.len()).await;
-                    let _ = shared.sessions.events.send(SessionEvent::LogChunk(id, chunk, permit)).await; // the leader task may have ended
+                    let _ = shared.sessions.events.send(SessionEvent::LogChunk(id, chunk, permit)).await;
                 }
                 Some(Extension::MaskedResult(result)) => {
                     let permit = shared.sessions.reserve(frame.len()).await;
-                    let _ = shared.sessions.events.send(SessionEvent::MaskedResult(id, result, permit)).await; // as above
+                    let _ = shared.sessions.events.send(SessionEvent::MaskedResult(id, result, permit)).await;
                 }
                 Some(Extension::HistoryChunk(chunk)) => {
                     let permit = shared.sessions.reserve(frame.len()).await;
-                    let _ = shared.sessions.events.send(SessionEvent::HistoryChunk(id, chunk, permit)).await; // as above
+                    let _ = shared.sessions.events.send(SessionEvent::HistoryChunk(id, chunk, permit)).await;
                 }
                 Some(Extension::LongestLease(lease)) => {
-                    let _ = shared.sessions.events.send(SessionEvent::LongestLease(id, lease)).await; // as above
+                    let _ = shared.sessions.events.send(SessionEvent::LongestLease(id, lease)).await;
                 }
                 Some(Extension::Labels(sent)) => {
-                    let _ = shared.sessions.events.send(SessionEvent::Labels(id, sent.labels)).await; // as above
+                    let _ = shared.sessions.events.send(SessionEvent::Labels(id, sent.labels)).await;
                 }
                 Some(Extension::Prefetch(offer)) => {
-                    let _ = shared.sessions.events.send(SessionEvent::Prefetch(id, offer)).await; // as above
+                    let _ = shared.sessions.events.send(SessionEvent::Prefetch(id, offer)).await;
                 }
                 Some(Extension::Goodbye(goodbye)) => {
                     if name.allows(&goodbye.name, shared) {
-                        let _ = shared.sessions.events.send(SessionEvent::Goodbye(id, goodbye)).await; // as above
+                        let _ = shared.sessions.events.send(SessionEvent::Goodbye(id, goodbye)).await;
                     }
                     return;
                 }
@@ -165,7 +167,8 @@ async fn receive(
     }
 }
 
-/// Removes the heartbeats that this session is permitted to answer, and returns the answers.
+/// Answers the heartbeats for which this session has a renewal permit. Removes them from `messages`, and returns the
+/// acknowledgements.
 fn renew_leases(shared: &Shared, id: SessionId, messages: &mut Vec<ForagerMessage>) -> Vec<QueenMessage> {
     let (mut acks, now) = (Vec::new(), shared.env.monotonic());
     messages.retain(|message| {
@@ -178,8 +181,8 @@ fn renew_leases(shared: &Shared, id: SessionId, messages: &mut Vec<ForagerMessag
     acks
 }
 
-/// Writes batches, and the parts of a transfer whenever no batch is waiting. Each part is followed by a numbered ping, and
-/// `received_parts` is the number in the latest pong.
+/// Writes queued batches, and writes parts of a transfer whenever no batch is waiting. For flow control, each part is
+/// followed by a numbered ping; `received_parts` is the number in the latest pong.
 async fn send(
     shared: &Shared,
     mut sink: SplitSink<WebSocket, Message>,
@@ -220,7 +223,7 @@ async fn send(
     tokio::time::timeout(WRITE_TIMEOUT, sink.send(Message::Close(Some(frame)))).await.ok()?.ok()
 }
 
-/// Returns `None` if the session must close.
+/// Encodes and writes all batches. Returns `None` if the session must close.
 async fn write_batches(
     shared: &Shared,
     sink: &mut SplitSink<WebSocket, Message>,

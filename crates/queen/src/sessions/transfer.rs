@@ -6,10 +6,10 @@ use antfarm_protocol::{ArgsPart, JsonText};
 
 const PART_BYTES: usize = 64 << 10;
 
-/// Arguments on their way to one forager. Dropped when the last part has been written, or with the session.
+/// A transfer of large arguments to one forager. Dropped when the last part has been written, or with the session.
 #[derive(Debug)]
 pub(crate) struct Transfer {
-    /// `None` makes the forager release the arguments that it holds.
+    /// The arguments to send, or `None` to make the forager release its cached arguments.
     pub(crate) args: Option<Arc<JsonText>>,
 }
 

@@ -1,4 +1,4 @@
-//! Every route against every kind of credential, generated from the table that the router is built from.
+//! Tests every route in the route table against every kind of credential.
 
 use std::time::Duration;
 
@@ -101,7 +101,7 @@ async fn every_route_admits_exactly_the_roles_that_it_declares() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn unknown_paths_other_methods_and_stale_reads_need_a_token_too() {
+async fn unknown_paths_unsupported_methods_and_stale_reads_require_a_token() {
     let cluster = Cluster::with_auth(&THREE_QUEENS[..1], &[]).await;
     create(&cluster, "read", TokenRole::Read, None).await;
     for (method, path, anonymous, as_reader) in [

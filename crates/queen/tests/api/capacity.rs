@@ -1,4 +1,4 @@
-//! A shortage of memory or disk refuses submissions, then holds assignments. The cluster recovers when it ends.
+//! A shortage of memory or disk refuses submissions, then suspends assignments. Both resume when the shortage ends.
 
 use antfarm_api::{AlarmName, ProblemType, Reason};
 use antfarm_client::{Problem, Submitted};
@@ -17,7 +17,7 @@ async fn submit(cluster: &Cluster, id: &str, nodes: Value) -> Result<Submitted, 
     refused(cluster.client().submit(json!({"id": id, "nodes": nodes}).to_string(), "application/json").await)
 }
 
-/// Ten nodes whose arguments add up to this size.
+/// Builds ten nodes whose arguments total `kib` KiB.
 fn nodes(kib: usize) -> Value {
     (0..10)
         .map(|n| (format!("n{n}"), json!({"tool": "echo", "args": n.to_string().repeat((kib << 10) / 10)})))
@@ -29,7 +29,7 @@ fn set_free(cluster: &Cluster, queen: usize, mib: u64) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn concurrent_uploads_cannot_exceed_the_quota() {
+async fn concurrent_uploads_cannot_exceed_the_state_size_limit() {
     let cluster = Cluster::of(1, &[("limits.state_bytes", "1MiB"), ("limits.entry_bytes", "128KiB")]).await;
     let array = submit(&cluster, "wide", json!({"a": {"tool": "echo", "array": {"count": 100_000}}})).await;
     assert_eq!(array.expect_err("a short document can be a large graph").problem_type(), ProblemType::OutOfCapacity);
@@ -57,7 +57,7 @@ async fn concurrent_uploads_cannot_exceed_the_quota() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn low_disk_on_a_follower_warns_then_refuses_submissions_then_holds_assignments() {
+async fn low_disk_on_a_follower_warns_then_refuses_submissions_then_suspends_assignments() {
     let cluster = Cluster::of(3, &[("lease.ttl", "1m"), ("lease.heartbeat", "20s")]).await;
     let (leader, follower) = (cluster.leader().await, cluster.followers().await[0]);
     let (mut forager, _) = Forager::registered(&cluster, hello("f")).await;

@@ -57,7 +57,8 @@ impl Cluster {
         Self::with_levels(&vec![FeatureLevel::LATEST; number], overrides).await
     }
 
-    /// Like [`Cluster::of`], with one queen for each of these highest supported levels.
+    /// Like [`Cluster::of`], with one queen per entry of `levels`, which is that queen's highest supported feature
+    /// level.
     pub(crate) async fn with_levels(levels: &[FeatureLevel], overrides: &[(&str, &str)]) -> Self {
         Self::build(levels, overrides, None).await
     }
@@ -105,22 +106,22 @@ impl Cluster {
         self.client_of(&(1..=self.queens.len()).collect::<Vec<_>>())
     }
 
-    /// A client of some queens.
+    /// A client of the queens with these ids.
     pub(crate) fn client_of(&self, ids: &[usize]) -> Client {
         self.client_with_timeout(ids, WAIT_TIMEOUT)
     }
 
-    /// A client of some queens, with a custom timeout.
+    /// A client of the queens with these ids, with a custom timeout.
     pub(crate) fn client_with_timeout(&self, ids: &[usize], timeout: Duration) -> Client {
         self.client_with(ids, self.token.clone(), timeout)
     }
 
-    /// A client of some queens that presents this secret.
+    /// A client of the queens with these ids, which presents `secret` as its token.
     pub(crate) fn client_as(&self, ids: &[usize], secret: &str) -> Client {
         self.client_with(ids, Some(secret.to_owned()), WAIT_TIMEOUT)
     }
 
-    /// Sets `auth.enabled` and the bootstrap token for a queen's next start, or neither.
+    /// Enables authentication with this bootstrap token from a queen's next start. `None` disables authentication.
     pub(crate) fn set_bootstrap_token(&mut self, id: usize, secret: Option<&str>) {
         let options = &mut self.configs[id - 1].1;
         options.auth_enabled = secret.is_some();
@@ -177,7 +178,7 @@ impl Cluster {
         self.start(id).await;
     }
 
-    /// The replicated settings, as far as a queen has applied them.
+    /// The replicated settings in a queen's applied state.
     pub(crate) fn stored_settings(&self, id: usize) -> Option<antfarm_scheduler::Settings> {
         self.queens[id - 1].as_ref().expect("it runs").read(antfarm_scheduler::State::settings)
     }
@@ -210,7 +211,7 @@ impl Cluster {
         self.queens[id - 1].as_ref().expect("it runs")
     }
 
-    /// Sets the environment in which queens that start later run Raft.
+    /// Sets the environment for Raft and the state machine of queens that start after this call.
     pub(crate) fn set_consensus(&mut self, env: Env) {
         self.env = env;
     }
@@ -235,7 +236,7 @@ impl Cluster {
         self.cut_power_and_start(&vec![FeatureLevel::LATEST; self.queens.len()]).await;
     }
 
-    /// Like [`Cluster::cut_power`], and each queen then supports levels up to its entry in `levels`.
+    /// Like [`Cluster::cut_power`], but each queen restarts with its entry in `levels` as its highest feature level.
     pub(crate) async fn cut_power_and_start(&mut self, levels: &[FeatureLevel]) {
         // Keep only what is durable now. Anything that the queens write while they stop is lost.
         self.engines = self.engines.iter().map(|engine| Arc::new(engine.restart())).collect();

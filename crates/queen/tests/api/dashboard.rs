@@ -105,7 +105,7 @@ async fn the_cluster_history_survives_a_rolling_restart() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn graphs_are_searched_and_paged_in_both_orders() {
+async fn the_graph_list_can_be_searched_and_paged_oldest_or_newest_first() {
     let cluster = Cluster::of(1, &[]).await;
     for id in ["etl-1", "other", "ETL-2", "my-etl"] {
         cluster.submit(id).await;
@@ -165,7 +165,7 @@ async fn the_structure_progress_and_timeline_routes_describe_a_running_graph() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_timeline_with_too_many_attempts_is_summarized_as_load() {
+async fn a_timeline_with_too_many_attempts_returns_mean_load_instead_of_the_attempts() {
     let cluster = Cluster::of(1, &[]).await;
     let slots = u32::try_from(Timeline::MAX_ATTEMPTS).expect("it is small") + 1;
     let (mut forager, _) = Forager::registered(&cluster, Hello { slots, ..hello("f") }).await;

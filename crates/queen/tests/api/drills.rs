@@ -1,4 +1,4 @@
-//! A queen injects a fault only if that is enabled and safe, once per request, and for a bounded time.
+//! A queen injects a fault only if faults are enabled and safe, once per request, and for a bounded time.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Forwarding, leadership transfer, and requests while queens are stopped, unresponsive or without a quorum.
+//! Tests of forwarding, leadership transfer, and requests while queens are stopped, unresponsive or without a quorum.
 
 use std::time::Duration;
 
@@ -77,7 +77,7 @@ async fn a_request_forwarded_to_an_unresponsive_leader_fails_quickly() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn leadership_is_handed_over_on_request() {
+async fn a_transfer_request_makes_the_requested_follower_the_leader() {
     let cluster = Cluster::of(3, &[]).await;
     let follower = cluster.followers().await[0] as u64;
     assert_eq!(cluster.client().transfer(Some(follower)).await, Ok(follower));
@@ -122,7 +122,7 @@ async fn a_follower_announces_a_new_leader_to_its_foragers() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn replicas_with_the_same_index_have_the_same_digest() {
+async fn replicas_with_the_same_applied_index_have_the_same_state_digest() {
     let cluster = Cluster::of(3, &[]).await;
     cluster.submit("g").await;
     let started = Instant::now();

@@ -1,4 +1,4 @@
-//! Large arguments reach a slow forager once and in parts. At feature level 1, the failure explains the size limit.
+//! Large arguments reach a slow forager once and in parts. At feature level 1, they fail with an upgrade hint.
 
 use std::time::Duration;
 
@@ -11,8 +11,8 @@ use crate::forager::{Forager, hello};
 
 const COPIES: usize = 70;
 
-/// Runs the node `part` on a protocol level 1 forager. The three instances of `all` then have 4.2 MB of arguments,
-/// which this returns.
+/// Runs the node `part` on a protocol level 1 forager, which gives each instance of `all` 4.2 MB of arguments. Returns
+/// the forager and those arguments.
 async fn fan_in(cluster: &Cluster) -> (Forager, String) {
     let (mut old, _) = Forager::registered(cluster, hello("old")).await;
     let all = json!({"tool": "echo", "array": {"count": 3}, "args": vec![json!({"$ref": "part"}); COPIES]});

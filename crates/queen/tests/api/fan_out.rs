@@ -1,4 +1,4 @@
-//! A large fan-out takes several entries and dispatches, and the leader completes it without further input.
+//! The leader completes a large fan-out, which takes several entries and dispatches, without further input.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ pub(crate) async fn assignment(forager: &mut Forager) -> Assign {
     forager.receive_until(|message| if let QueenMessage::Assign(assign) = message { Some(assign) } else { None }).await
 }
 
-/// Submits `count` nodes that refer to the node `a`, and ends `a` with the list of the numbers below 10,000.
+/// Submits `count` nodes that refer to node `a`, and makes `a` succeed with the list of the numbers below 10,000.
 async fn fan_out(cluster: &Cluster, slots: u32, count: u32, reference: fn(u32) -> String) -> Forager {
     let (mut forager, _) = Forager::registered(cluster, Hello { slots, ..hello("f") }).await;
     let node = |at| format!(r#""n{at}": {{"tool": "echo", "args": {{"$ref": "{}"}}}}"#, reference(at));
@@ -38,7 +38,7 @@ async fn every_node_that_references_part_of_a_large_result_becomes_ready() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn large_arguments_are_sent_over_several_dispatches() {
+async fn many_assignments_with_large_arguments_are_split_across_dispatches_without_waiting_for_a_tick() {
     let cluster = Cluster::of(1, &[]).await;
     let mut forager = fan_out(&cluster, 100, 100, |_| "a".into()).await;
     assignment(&mut forager).await;

@@ -47,7 +47,7 @@ pub(crate) fn hello(name: &str) -> Hello {
 }
 
 impl Forager {
-    /// Opens a session with the leader once its leadership is confirmed. An earlier hello would have to be resent.
+    /// Opens a session with the leader after its leadership is confirmed, so that a hello need not be resent.
     pub(crate) async fn connect(cluster: &Cluster) -> Self {
         let leading = async {
             loop {
@@ -100,7 +100,7 @@ impl Forager {
         self.socket.send(Message::text(extension.encode())).await.expect("the session goes on");
     }
 
-    /// The next message.
+    /// Receives the next message from the queen.
     pub(crate) async fn next(&mut self) -> QueenMessage {
         while self.received.is_empty() {
             match timeout(WAIT_TIMEOUT, self.socket.next()).await.expect("the queen sends a message") {
@@ -113,7 +113,7 @@ impl Forager {
         self.received.pop_front().expect("there is one")
     }
 
-    /// The next frame that is an extension or has messages.
+    /// Receives the next data frame, which holds either one extension message or ordinary messages.
     pub(crate) async fn frame(&mut self) -> (Option<Extension>, Vec<QueenMessage>) {
         loop {
             match timeout(WAIT_TIMEOUT, self.socket.next()).await.expect("the queen sends something") {

@@ -21,7 +21,7 @@ async fn metric(cluster: &Cluster, queen: usize, series: &str) -> Option<u64> {
 const AGE: &str = "antfarm_oldest_ready_node_age_seconds{class=\"cpu\"}";
 
 #[tokio::test(start_paused = true)]
-async fn the_leader_shows_how_far_each_follower_is_behind() {
+async fn the_leader_reports_each_followers_replication_lag_in_its_metrics() {
     let mut cluster = Cluster::of(3, &[]).await;
     let (leader, followers) = (cluster.leader().await, cluster.followers().await);
     let [behind, current] = [0, 1].map(|n| format!("antfarm_replication_lag_entries{{member=\"{}\"}}", followers[n]));

@@ -37,7 +37,7 @@ async fn get(client: &Client, path: &str) -> Value {
     read(client, path).await.expect("it exists").json().expect("it is JSON")
 }
 
-/// Sends one request exactly once, and returns the whole response.
+/// Sends one HTTP request without retries, and returns the whole response as text.
 async fn raw(cluster: &Cluster, queen: usize, line: &str, headers: &str) -> String {
     let mut stream = Net::new(cluster.network.clone()).connect(&http(queen)).await.expect("it listens");
     let request = format!("{line} HTTP/1.1\r\nhost: q\r\nconnection: close\r\n{headers}content-length: 2\r\n\r\n{{}}");
@@ -142,7 +142,7 @@ async fn delayed_duplicates_do_not_revert_a_member_address_change_or_a_leadershi
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_forwarded_trigger_starts_at_most_one_run_while_the_leader_changes() {
+async fn a_forwarded_schedule_trigger_starts_at_most_one_run_during_a_leader_change() {
     for level in [FeatureLevel::V2, FeatureLevel::V3] {
         let cluster = Cluster::with_levels(&[level; 3], &[]).await;
         let schedule = json!({"cron": "0 0 1 1 *", "overlap": "allow", "graph": {"nodes": {"a": {"tool": "echo"}}}});
@@ -170,7 +170,7 @@ async fn a_forwarded_trigger_starts_at_most_one_run_while_the_leader_changes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn below_feature_level_3_idempotency_keys_are_ignored_or_refused_if_they_have_a_position() {
+async fn below_feature_level_3_plain_idempotency_keys_are_ignored_and_keys_with_a_position_are_refused() {
     let cluster = Cluster::with_levels(&[FeatureLevel::V2], &[]).await;
     let client = cluster.client();
     assert_eq!(get(&client, "/v1/cluster/position").await, json!({"position": null}));

@@ -19,7 +19,7 @@ fn assigned(message: QueenMessage) -> Option<AttemptRef> {
     if let QueenMessage::Assign(assign) = message { Some(assign.attempt) } else { None }
 }
 
-/// A state read that never finishes blocks `apply`, which in turn blocks the leader task on the only worker thread.
+/// The test holds the state lock to block `apply`. That also blocks the leader task on the only worker thread.
 #[test]
 fn leases_are_renewed_while_apply_is_blocked() {
     let runtime = |workers| {
@@ -74,7 +74,7 @@ async fn a_forager_recorded_as_silent_gets_no_lease_until_that_record_is_cleared
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_progress_of_a_long_rate_limit_wait_is_committed_periodically() {
+async fn the_leader_commits_its_clock_periodically_during_a_long_rate_limit_wait() {
     let cluster = Cluster::of(1, &[]).await;
     let client = cluster.client();
     let mut echo = client.tool_definition("echo").await.expect("it is built in");

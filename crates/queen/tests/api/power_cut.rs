@@ -33,7 +33,7 @@ async fn assigned(forager: &mut Forager) -> Assign {
     forager.receive_until(|message| if let QueenMessage::Assign(assign) = message { Some(assign) } else { None }).await
 }
 
-/// Waits until a node is in this state.
+/// Waits until `node` of graph `g` is in `state`.
 async fn wait_for_state(cluster: &Cluster, node: &str, state: &str) {
     let began = Instant::now();
     loop {
@@ -47,7 +47,7 @@ async fn wait_for_state(cluster: &Cluster, node: &str, state: &str) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn unreported_attempts_count_as_interrupted_after_a_forager_reboot() {
+async fn unreported_attempts_are_treated_as_interrupted_after_a_forager_reboot() {
     let mut cluster = cluster().await;
     let (mut forager, incarnation) = Forager::registered(&cluster, hello_with_tools()).await;
     cluster.client().submit(GRAPH, "application/json").await.expect("it is valid");
@@ -79,7 +79,7 @@ async fn unstarted_attempts_are_resent_to_a_forager_that_kept_its_journal() {
     assert_eq!(before, again, "the same attempts are sent once more");
 }
 
-/// Cuts the power of a new cluster `steps` task switches after its first log entry. Returns the feature level after the
+/// Cuts the power of a new cluster `steps` times 100 µs after its first log entry. Returns the feature level after the
 /// restart, and whether any queen had raised its level before the cut.
 async fn level_after_first_start(
     before: &[FeatureLevel],

@@ -94,7 +94,7 @@ async fn unknown_resources_return_404_and_a_missing_result_returns_409() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn malformed_requests_return_400_and_an_unneeded_decision_returns_409() {
+async fn malformed_requests_return_400_and_deciding_an_instance_that_needs_no_decision_returns_409() {
     let cluster = cluster_with_graph().await;
     let client = cluster.client();
     for path in [

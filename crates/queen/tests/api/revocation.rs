@@ -1,4 +1,4 @@
-//! A revoked forager loses its sessions at once, and its work when its lease is over.
+//! A revoked forager loses its sessions at once, and its attempts when its lease expires.
 
 use std::time::Duration;
 

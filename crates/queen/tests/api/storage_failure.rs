@@ -20,8 +20,8 @@ async fn after_a_storage_failure_a_queen_grants_no_leases_confirms_no_results_an
     let attempt = forager.receive_until(assigned).await;
     fail_background_write(&cluster, &mut forager).await;
 
-    // Neither message needs a write: a healthy leader would confirm the unknown attempt's result, and resend the open
-    // attempt after the hello.
+    // Neither message needs a disk write, so a leader that ignored the failure would still respond. It would confirm
+    // the unknown attempt's result, and resend the open attempt after the hello.
     forager.send(TaskResult { attempt: AttemptRef { index: 1, ..attempt }, outcome: Outcome::Interrupted }).await;
     forager.send(Hello { incarnation: Some(incarnation), ..hello("f") }).await;
     // Send two heartbeats, because any confirmation or assignment would arrive after the first acknowledgement.
@@ -44,7 +44,7 @@ async fn after_a_storage_failure_requests_are_refused_without_being_proposed() {
     let (mut forager, _) = Forager::registered(&cluster, Hello { draining: true, ..hello("f") }).await;
     fail_background_write(&cluster, &mut forager).await;
 
-    // One plain request, because the client's retries would hide the first answer.
+    // Send a raw request, because the client's retries would hide the first response.
     let mut stream = Net::new(cluster.network.clone()).connect(&http(1)).await.expect("the queen still listens");
     let request = b"POST /v1/graphs/filler-0/cancel HTTP/1.1\r\nHost: queen\r\nConnection: close\r\n\r\n";
     stream.write_all(request).await.expect("the request is sent");

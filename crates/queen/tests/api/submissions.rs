@@ -22,7 +22,7 @@ async fn resubmitting_an_identical_graph_is_idempotent() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn another_graph_under_the_same_id_is_a_conflict() {
+async fn a_different_graph_with_an_existing_id_is_refused_as_a_conflict() {
     let cluster = Cluster::of(1, &[]).await;
     cluster.submit("g").await;
     let problem = refused(cluster.client().submit(GRAPH, "application/json").await).expect_err("it is another");
@@ -84,7 +84,7 @@ async fn concurrent_and_repeated_submissions_of_a_graph_enter_the_log_only_once(
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_upload_resumes_under_the_next_leader() {
+async fn a_multi_part_upload_resumes_under_the_next_leader_without_resending_committed_parts() {
     let cluster = Cluster::of(3, &SMALL_ENTRIES).await;
     let (client, next) = (cluster.client(), cluster.followers().await[0]);
     let logged = || cluster.engine(next).log_bytes();
@@ -103,7 +103,7 @@ async fn an_upload_resumes_under_the_next_leader() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_body_that_is_too_large_is_refused() {
+async fn a_graph_larger_than_graph_bytes_is_refused_with_413() {
     let cluster = Cluster::of(1, &[("limits.graph_bytes", "1KiB")]).await;
     let document =
         format!("{{\"id\": \"g\", \"nodes\": {{\"a\": {{\"tool\": \"echo\", \"args\": \"{}\"}}}}}}", "x".repeat(1_024));

@@ -22,7 +22,7 @@ pub(crate) async fn create(cluster: &Cluster, name: &str, role: TokenRole, ttl: 
     secret
 }
 
-/// A read that the leader serves.
+/// Lists graphs, as an example of a read that is forwarded to the leader.
 async fn list_graphs(client: &Client) -> Result<(), ProblemType> {
     refused(client.graphs(&Page::first()).await).map(drop).map_err(|problem| problem.problem_type())
 }

@@ -81,7 +81,7 @@ async fn changing_a_manifest_keeps_its_tool_limits_and_disconnect_grace() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn tool_limits_constraints_and_scheduling_policies_require_feature_level_2() {
+async fn tool_limits_graph_constraints_and_fair_order_require_feature_level_2() {
     let levels = [FeatureLevel::V1, FeatureLevel::LATEST, FeatureLevel::LATEST];
     let mut cluster = Cluster::with_levels(&levels, &[("scheduler.order", "fair")]).await;
     cluster.restart_with(1, |_| {}).await;

@@ -1,4 +1,4 @@
-//! Cluster time follows the voters' wall clocks. The simulator covers clocks that disagree.
+//! Cluster time follows the voters' wall clocks. Clocks that disagree are tested in the simulator.
 
 use std::time::Duration;
 
@@ -9,7 +9,8 @@ use crate::cluster::Cluster;
 
 const YEAR_MS: u64 = 365 * 86_400_000;
 
-/// Waits for a correction, then returns how many seconds cluster time and the wall clocks are apart.
+/// Waits for the leader to correct its clock, then returns the difference between cluster time and the wall clocks in
+/// seconds.
 async fn error_secs(cluster: &Cluster, graph: &str) -> u64 {
     tokio::time::sleep(Duration::from_secs(3)).await;
     let submitted_at: WallTime = cluster.submit(graph).await.submitted_at.parse().expect("it is a time");

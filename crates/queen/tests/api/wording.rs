@@ -9,7 +9,7 @@ use crate::cluster::{Cluster, WAIT_TIMEOUT, tick};
 use crate::forager::{Forager, hello};
 use crate::storage_failure::assigned;
 
-/// Starts node `a` of a graph whose node `b` refers to a part of its result.
+/// Submits a graph in which node `b` refers to a part of node `a`'s result, and starts `a`.
 async fn start(cluster: &Cluster) -> (Forager, AttemptRef) {
     let (mut forager, _) = Forager::registered(cluster, hello("f")).await;
     let nodes = json!({"a": {"tool": "echo"}, "b": {"tool": "echo", "args": {"$ref": "a#/x"}}});
@@ -24,7 +24,7 @@ async fn start(cluster: &Cluster) -> (Forager, AttemptRef) {
     (forager, attempt)
 }
 
-/// Waits until `node` is in `state`, and returns its reason.
+/// Waits until `node` is in `state`, and returns the node's `reason` field.
 async fn wait_for_reason(cluster: &Cluster, node: &str, state: &str) -> String {
     let reached = async {
         loop {
@@ -39,7 +39,7 @@ async fn wait_for_reason(cluster: &Cluster, node: &str, state: &str) -> String {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_failure_reason_for_a_missing_json_pointer_is_reworded() {
+async fn the_api_shows_the_failure_for_a_missing_json_pointer_in_the_current_wording() {
     let cluster = Cluster::of(1, &[]).await;
     let (mut forager, attempt) = start(&cluster).await;
     let result = JsonText::new("{}".to_owned()).expect("it is JSON");
@@ -49,7 +49,7 @@ async fn the_failure_reason_for_a_missing_json_pointer_is_reworded() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_reason_for_an_attempt_returned_after_its_start_is_reworded() {
+async fn the_api_shows_the_reason_for_a_started_and_then_returned_attempt_in_the_current_wording() {
     let cluster = Cluster::of(1, &[]).await;
     let echo = Manifest::new(Name::new("echo").expect("a name"), CostClass::Io);
     let echo = Manifest { effects: EffectClass::Irrevocable, retries: 0, ..echo };

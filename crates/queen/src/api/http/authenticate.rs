@@ -1,7 +1,7 @@
 //! Authenticates a request by its bearer token.
 //!
-//! A queen decides from its own state, so known tokens work without a quorum. Only a token that it does not know costs a
-//! request to the leader, because the entry that created it may not have been applied here yet.
+//! A queen checks tokens against its own state, so known tokens work without a quorum. It looks up an unknown token at
+//! the leader, because the entry that created the token may not have been applied here yet.
 
 use std::time::Duration;
 
@@ -30,7 +30,7 @@ pub(crate) const MAX_TOKEN_LOOKUPS: usize = 64;
 const MAX_RESPONSE_BYTES: usize = 16 << 10;
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The valid token of a request.
+/// The token that authenticated a request.
 #[derive(Debug, Clone)]
 pub(crate) struct Caller {
     pub(crate) name: Name,
@@ -40,7 +40,7 @@ pub(crate) struct Caller {
     valid_at: LogIndex,
 }
 
-/// Why a request is not authenticated. No message contains anything that the client sent.
+/// Why a request is not authenticated. The error messages never echo client input, which could be a secret.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Denial {
     #[error("the request has no token")]
@@ -60,7 +60,7 @@ pub(crate) enum Denial {
 /// Why [`Api::authenticate`] found no caller.
 pub(crate) enum Unauthenticated {
     Denied(Denial),
-    /// The token could not be checked. The response has the reason.
+    /// The token could not be checked, for example without a leader. Holds the error response to send.
     CheckFailed(Response),
 }
 
@@ -98,7 +98,8 @@ impl Api {
     pub(crate) fn revalidate(&self, caller: &Caller) -> Result<(), Denial> {
         self.shared.replica.read(|state| match self.valid_token(state, caller.hash) {
             Ok(_) => Ok(()),
-            // The leader validated the token, so accept it if this queen is lagging or lacks that bootstrap token.
+            // The leader validated this token. It is unknown here because this queen lags, or is not configured with
+            // that bootstrap token.
             Err(Denial::Unknown)
                 if state.applied().index < caller.valid_at || caller.name.as_str() == Token::BOOTSTRAP =>
             {

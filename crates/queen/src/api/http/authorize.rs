@@ -141,7 +141,8 @@ impl Api {
 }
 
 impl RefusalLog {
-    /// Returns the number of refusals that were not logged since the previous line, or `None` to skip this one too.
+    /// Rate-limits logging. Returns the number of refusals suppressed since the last log line, or `None` if this
+    /// refusal must be suppressed too.
     fn admit(&self, kind: &'static str, now: Duration) -> Option<u64> {
         let mut kinds = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((logged_at, suppressed)) = kinds.get_mut(kind)

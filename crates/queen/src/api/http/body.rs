@@ -1,4 +1,4 @@
-//! Reads request bodies, limiting the size of each and the memory of all together.
+//! Reads request bodies, limiting both the size of each body and their total memory.
 
 use std::time::Duration;
 
@@ -15,12 +15,12 @@ use crate::api::Api;
 /// How long a client may stop sending a body before the request fails.
 const BODY_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// Each byte that arrives extends the deadline by this much, so a body must keep up about 60 KB/s.
+/// Each received byte extends the deadline by this much, which requires a minimum rate of about 60 KB/s.
 const TIME_PER_BYTE: Duration = Duration::from_micros(16);
 
 const KIB: usize = 1 << 10;
 
-/// A complete body, with its share of the memory budget for all bodies.
+/// A complete body, with a permit for its part of the memory budget that all bodies share.
 pub(crate) struct BufferedBody {
     pub(crate) bytes: Bytes,
     _permit: OwnedSemaphorePermit,

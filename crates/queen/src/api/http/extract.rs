@@ -54,7 +54,7 @@ pub(crate) fn page_limit(page: &Page) -> Result<usize, Problem> {
     }
 }
 
-/// The requested state, which must be one of `states`.
+/// Parses the `state` query parameter, which must name one of `states`.
 pub(crate) fn state_filter<T: Copy + Display>(page: &Page, states: &[T]) -> Result<Option<T>, Problem> {
     let Some(wanted) = &page.state else { return Ok(None) };
     let names: Vec<String> = states.iter().map(T::to_string).collect();
@@ -64,12 +64,12 @@ pub(crate) fn state_filter<T: Copy + Display>(page: &Page, states: &[T]) -> Resu
     }
 }
 
-/// Parses a JSON object. An empty body counts as `{}`.
+/// Parses a JSON object. An empty body is treated as `{}`.
 pub(crate) fn json<T: DeserializeOwned>(body: &[u8]) -> Result<T, Problem> {
     let body = match body.trim_ascii_start() {
         [] => b"{}",
         [b'{', ..] => body,
-        // serde would fill a struct from an array by position.
+        // Reject arrays explicitly, because serde would fill a struct from one by position.
         _ => return Err(Problem::bad_request("the body must be a JSON object")),
     };
     serde_json::from_slice(body).map_err(|error| Problem::bad_request(format!("invalid body: {error}")))
@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn the_page_limit_has_a_default_and_bounds() {
+    fn the_page_limit_defaults_to_100_and_must_be_from_1_to_1000() {
         assert_eq!(page_limit(&page("").expect("fine")), Ok(Page::DEFAULT_LIMIT));
         assert_eq!(page_limit(&page("limit=1000&consistency=stale&after=x").expect("fine")), Ok(1_000));
         for query in ["limit=0", "limit=1001"] {
@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn a_misspelt_query_is_refused() {
+    fn an_unknown_query_parameter_or_consistency_level_is_refused() {
         assert!(page("limits=3").expect_err("unknown").contains("limits"));
         assert!(page("consistency=eventual").is_err());
     }

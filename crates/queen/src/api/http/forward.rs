@@ -20,13 +20,13 @@ pub(crate) const FORWARDED: HeaderName = HeaderName::from_static("antfarm-forwar
 /// On forwarded responses: the leader's HTTP address, which the client can use directly.
 const LEADER: HeaderName = HeaderName::from_static(antfarm_api::headers::LEADER);
 
-/// How long a connection to another queen may take on a fast network.
+/// Base timeout for connecting to another queen. It is extended by the measured network latency.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// Interval between health probes of a leader whose response is pending.
 const PROBE_INTERVAL: Duration = Duration::from_millis(300);
 
-/// Timeout of a health probe on a fast network.
+/// Base timeout of a health probe. It is extended by the measured network latency.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// A forwarded request got no usable response.
@@ -39,8 +39,8 @@ const NOT_SENT: ForwardFailure = ForwardFailure { may_have_arrived: false };
 const SENT: ForwardFailure = ForwardFailure { may_have_arrived: true };
 
 impl Api {
-    /// Forwards a request to the leader. If `may_resend` is false, the request cannot be resent, so this keeps waiting
-    /// even for a deposed leader as long as it passes its health probes.
+    /// Forwards a request to the leader. If `may_resend` is false, keeps waiting even after the leader is deposed, as
+    /// long as that queen passes its health probes.
     pub(crate) async fn forward(
         &self,
         leader: MemberId,

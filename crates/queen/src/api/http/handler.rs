@@ -1,4 +1,4 @@
-//! One type for all request handlers, so that axum's services are compiled once instead of once per route.
+//! A type-erased request handler, so that axum's services are compiled once instead of once per route.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ impl Handler {
         Self(Arc::new(move |api, request| handler.clone().call(request, api)))
     }
 
-    /// Runs the handler with `api` as its state, so that it sees the `caller` and `deduplication` of that clone.
+    /// Runs the handler with `api` as its state, which passes it the request's `caller` and `deduplication`.
     pub(crate) fn run(&self, api: Api, request: Request) -> ResponseFuture {
         (self.0)(api, request)
     }

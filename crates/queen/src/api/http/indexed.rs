@@ -6,7 +6,8 @@ use axum::http::{HeaderName, HeaderValue};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 
-/// On every response: a log index that it reflects. A client that streams events after that index misses no change.
+/// On every response: a log index that the response reflects. A client that streams events after that index misses no
+/// change.
 pub(crate) const INDEX: HeaderName = HeaderName::from_static(antfarm_api::headers::INDEX);
 
 /// A view with the exact log index at which it was read. A client that applies the events after that index misses no

@@ -20,16 +20,16 @@ use super::forward::{FORWARDED, ForwardFailure};
 use super::problem::{EXPIRED, Kind, NOT_LEADING, Problem, is_inconclusive};
 use crate::api::Api;
 
-/// How long to wait for a leader; the measured failover time is added. This covers many elections, yet a client that
-/// then tries the other queens for 2 s still gets a response within 4 s.
+/// Base timeout for finding a leader, to which the measured failover time is added. It is long enough for several
+/// elections, and short enough that a client that then tries the other queens for 2 s finishes within 4 s.
 const FIND_LEADER_TIMEOUT: Duration = Duration::from_millis(1_200);
 
-/// The bounds of the pause between tries, which is a quarter of the time waited so far. A change of leadership ends the
-/// pause early. The minimum is about the time that a new leader needs to confirm its leadership.
+/// Lower bound of the retry delay, which is a quarter of the time waited so far. A new leader needs about this long to
+/// confirm its leadership.
 const MIN_RETRY_DELAY: Duration = Duration::from_millis(3);
 const MAX_RETRY_DELAY: Duration = Duration::from_millis(50);
 
-/// What a leader confirms before it runs a handler.
+/// The check that a leader makes before it runs a handler.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum LeaderCheck {
     /// The leader has applied every committed entry. For handlers that read the state.
@@ -38,38 +38,38 @@ pub(crate) enum LeaderCheck {
     Quorum,
 }
 
-/// Whether a request may be resent when an earlier copy may have reached the leader.
+/// Whether a request may be resent although the leader may already have received it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Resend {
-    /// Yes: the request has an idempotency key.
+    /// Safe to resend, because the request has an idempotency key.
     Keyed,
-    /// Yes: repeating the request after it has succeeded is harmless.
+    /// Safe to resend, because a duplicate is harmless.
     Harmless,
-    /// Yes, once this queen has added an idempotency key.
+    /// Safe to resend once this queen has added an idempotency key.
     NeedKey,
-    /// No: the request could take effect twice.
+    /// Not safe to resend, because the request could take effect twice.
     Never,
 }
 
-/// A request on its way to the leader.
+/// The retry state of a request that must reach the leader.
 struct Delivery<'a> {
     parts: Parts,
     body: &'a Bytes,
     resend: Resend,
     began: Instant,
-    /// Whether the request is a write and an unanswered copy of it may have reached the leader.
+    /// Whether the request is a write that a leader may have received without responding.
     may_take_effect: bool,
     /// The leader that last failed to respond.
     unresponsive_leader: Option<MemberId>,
-    /// The position in the request's idempotency key, if this queen generated the key.
+    /// The log position in the request's idempotency key, if this queen generated the key.
     own_position: Option<u64>,
 }
 
-/// How the leader runs a route.
+/// The settings of a route that must run on the leader.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct LeaderRoute {
     pub(crate) check: LeaderCheck,
-    /// The longest body, in bytes.
+    /// Returns the maximum body size in bytes.
     pub(crate) body_bytes: fn(Limits) -> u64,
 }
 
@@ -160,7 +160,7 @@ impl Api {
 
     /// Forwards the request. Returns `None` if the leader did not respond and the request may be resent.
     async fn send_to(&self, leader: MemberId, delivery: &mut Delivery<'_>) -> Option<Response> {
-        // Do not send another copy to a leader that was silent, until it passes a health check.
+        // Do not resend to a leader that failed to respond until it passes a health check.
         if delivery.unresponsive_leader == Some(leader) && !self.is_alive(leader).await {
             return None;
         }
@@ -240,15 +240,15 @@ impl Delivery<'_> {
         self.parts.headers.insert(headers::IDEMPOTENCY_KEY, value);
     }
 
-    /// The leader's position, with which to generate a new idempotency key. `Some` only if this queen lagged so far
-    /// that its key had already expired, and no earlier copy of the request can take effect.
+    /// Returns the leader's log position, from which to generate a new idempotency key. `Some` only if this queen
+    /// lagged so far that the key it generated had already expired, and no earlier try can still take effect.
     fn fresh_position(&self, response: &Response) -> Option<u64> {
         let own = self.own_position.filter(|_| !self.may_take_effect && response.headers().contains_key(EXPIRED))?;
         response.headers().get(headers::POSITION)?.to_str().ok()?.parse().ok().filter(|position| own < *position)
     }
 
-    /// Whether returning this error would hide that an earlier copy of the request may still take effect. Without an
-    /// idempotency key, every client error would.
+    /// Whether returning this error would hide from the client that an earlier try may still take effect. For a request
+    /// without an idempotency key, that is true of every 4xx response.
     fn hides_pending_write(&self, response: &Response) -> bool {
         let is_unkeyed_refusal = self.resend == Resend::Harmless && response.status().is_client_error();
         self.may_take_effect && (is_unkeyed_refusal || is_inconclusive(response))

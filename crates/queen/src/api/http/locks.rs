@@ -13,7 +13,7 @@ impl<K: Ord> Locks<K> {
         Self(Mutex::default())
     }
 
-    /// Waits until no other request holds `key`. The holder's own timeouts bound the wait.
+    /// Locks `key`, waiting for any other request that holds it. That request's own timeouts bound the wait.
     pub(crate) fn lock(&self, key: K) -> impl Future<Output = OwnedMutexGuard<()>> + use<K> {
         let mut locks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         locks.retain(|_, lock| lock.strong_count() > 0);

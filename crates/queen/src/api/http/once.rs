@@ -1,9 +1,9 @@
-//! Runs a changing request on the leader so that it takes effect at most once, and every copy gets the same answer.
+//! Deduplicates write requests on the leader, so that each takes effect at most once and retries get the same answer.
 //!
 //! ```text
-//! remembered? ──yes──► the stored error, or the handler with the stored reply in place of its proposal
-//!     └──no──► handler ──► its proposal was applied, which remembered the request ──► respond
-//!                  └──► otherwise log the answer first, so that a late copy cannot succeed after a refusal
+//! answer stored? ──yes──► return the stored error, or let the handler format the stored reply
+//!     └──no──► handler ──► its proposal was applied, which also stored the answer ──► respond
+//!                  └──► otherwise commit the answer first, so that a delayed duplicate cannot succeed after a refusal
 //! ```
 
 use std::sync::Arc;
@@ -27,19 +27,20 @@ use super::handler::Handler;
 use super::problem::{Kind, Problem};
 use crate::api::{Api, MAX_INLINE_BYTES};
 
-/// How the handler of a write request runs.
+/// How a write request is deduplicated, which determines what its handler does.
 #[derive(Clone)]
 pub(crate) enum Deduplication {
-    /// The handler proposes its command, deduplicated by the request's id if there is one. The flag is set once the
-    /// proposal is applied.
+    /// A new request. The handler proposes its command, guarded by the request's id if there is one. The flag is set
+    /// once the proposal is applied.
     New(Option<IdentifiedRequest>, Arc<AtomicBool>),
-    /// The handler changes Raft's membership or leadership. The request's first copy started in this epoch.
+    /// A membership or leadership change, which the handler makes through Raft. Holds the epoch in which the original
+    /// request started.
     Started(Epoch),
-    /// The handler changes nothing, and only builds the response from this stored reply of an earlier copy.
+    /// A duplicate. The handler changes nothing, and builds its response from this stored reply to the original.
     Repeated(Reply),
 }
 
-/// One copy of a request.
+/// One received write request, which may be a duplicate of an earlier one.
 struct Call {
     api: Api,
     operation: Operation,
@@ -52,7 +53,7 @@ struct Call {
 pub(crate) fn at_most_once(operation: Operation, handler: Handler) -> Handler {
     Handler::new(async move |State(api): State<Api>, request: Request| {
         let (parts, body) = request.into_parts();
-        // `at_leader` has read the body within its limit.
+        // No limit is needed here, because `at_leader` has already enforced the route's limit.
         let body = to_bytes(body, usize::MAX).await.map_err(|error| Problem::bad_request(error.to_string()))?;
         Call { api, operation, handler, parts, body }.respond().await
     })
@@ -71,7 +72,8 @@ fn request_key(headers: &HeaderMap) -> Result<Option<RequestKey>, Problem> {
 
 impl Api {
     /// The request's idempotency key, if the cluster will use it. Below feature level 3, keys are ignored unless they
-    /// have a position, which means that this queen lags, or that the key is from another cluster and must be refused.
+    /// contain a log position. Such a key is passed on, because either this queen lags behind an upgrade, or the key is
+    /// from another cluster and must be refused.
     pub(crate) fn effective_key(&self, headers: &HeaderMap) -> Result<Option<RequestKey>, Problem> {
         let key = request_key(headers);
         if self.request_position().is_some() {
@@ -88,12 +90,12 @@ impl Api {
         RequestKey::at(position, [self.shared.env.random(), self.shared.env.random()])
     }
 
-    /// The reply to the first copy of the request being handled, if that succeeded.
+    /// The stored reply, if the current request duplicates one that succeeded.
     pub(crate) fn earlier_reply(&self) -> Option<Reply> {
         if let Some(Deduplication::Repeated(reply)) = &self.deduplication { Some(reply.clone()) } else { None }
     }
 
-    /// Whether the first copy of the request being handled started under an earlier leader.
+    /// Whether the current request duplicates one that started under an earlier leader.
     pub(crate) fn started_in_earlier_epoch(&self) -> bool {
         let current = self.shared.replica.read(|state| state.epoch(state.applied().term));
         matches!(self.deduplication, Some(Deduplication::Started(epoch)) if epoch < current)
@@ -128,8 +130,8 @@ impl Call {
         self.finish(request, response).await
     }
 
-    /// Commits the request's answer if no applied command has recorded it. If another copy finished first, returns that
-    /// copy's answer.
+    /// Commits the answer to a request for which no command was applied. If a duplicate finished first, returns the
+    /// duplicate's answer instead.
     async fn finish(&self, request: IdentifiedRequest, response: Response) -> Result<Response, Problem> {
         if let Some(earlier) = self.replay(&request).await? {
             return Ok(earlier);
@@ -145,7 +147,8 @@ impl Call {
         let has_succeeded = error.is_none();
         match self.record(RequestCommand::Finish { request, error }).await {
             Ok(_) => Ok(response),
-            // The change succeeded, and may have deposed this queen. The committed `Start` already blocks late copies.
+            // The change succeeded, and may have deposed this queen. The committed `Start` command already blocks
+            // delayed duplicates.
             Err(_) if has_succeeded && self.changes_raft_directly() => Ok(response),
             Err(problem) => self.replay(&request).await?.ok_or(problem),
         }
@@ -153,8 +156,8 @@ impl Call {
 
     async fn identify(&self) -> Result<Option<IdentifiedRequest>, Problem> {
         let api = &self.api;
-        // Generate a key for a membership or leadership change that has none, so that it still blocks late copies of
-        // earlier changes.
+        // Generate a key for a membership or leadership change that has none, so that it still blocks delayed
+        // duplicates of earlier changes.
         let supplied = || api.request_position().filter(|_| self.changes_raft_directly()).map(|at| api.new_key(at));
         let Some(key) = api.effective_key(&self.parts.headers)?.or_else(supplied) else { return Ok(None) };
         let token = api.caller.as_ref().map(|caller| caller.name.clone());
@@ -189,7 +192,8 @@ impl Call {
         Ok(Some(response))
     }
 
-    /// A request that took effect must not look refused because its subject has been removed since.
+    /// Rewrites the error from a request that took effect but whose resource has been removed since, so that the
+    /// request does not look refused.
     fn after_success(&self, response: Response) -> Response {
         let Some(problem) = response.extensions().get::<Problem>().filter(|problem| problem.kind.is_conclusive())
         else {

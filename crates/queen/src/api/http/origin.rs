@@ -1,8 +1,8 @@
-//! Refuses requests that a web page makes through a visitor's browser.
+//! Refuses cross-site and DNS-rebinding requests from browsers.
 //!
-//! A page on another site sends its own `Origin`. A page whose DNS name was rebound to this queen has a matching
-//! `Origin`, but sends that name as `Host`. The only other origins that pass are those of the members, so that a
-//! dashboard can continue on another queen.
+//! A page on another site is detected by its `Origin`. A page whose DNS name was rebound to this queen has a matching
+//! `Origin`, and is detected by its `Host`. The members' origins are allowed, so that a dashboard can fail over to
+//! another queen.
 
 use std::net::IpAddr;
 
@@ -15,21 +15,21 @@ use axum::response::{IntoResponse, Response};
 use super::problem::{Kind, Problem};
 use crate::api::Api;
 
-/// The response to a browser's preflight request, which never has a token.
+/// The headers of the response to a CORS preflight request, which never has a token.
 const PREFLIGHT: [(HeaderName, &str); 3] = [
     (header::ACCESS_CONTROL_ALLOW_METHODS, "GET, POST, PUT, DELETE"),
     (header::ACCESS_CONTROL_ALLOW_HEADERS, "authorization, content-type, idempotency-key"),
     (header::ACCESS_CONTROL_MAX_AGE, "600"),
 ];
 
-/// Middleware for every route, including the WebSocket upgrade.
+/// Middleware that checks `Host` and `Origin` on every route, including the WebSocket upgrade.
 pub(crate) async fn refuse_cross_origin(
     State(api): State<Api>,
     mut request: Request,
     next: Next,
 ) -> Result<Response, Problem> {
     let headers = request.headers_mut();
-    // Browsers always send `Host`; HTTP/1.0 health checks may not.
+    // A missing `Host` is allowed: browsers always send one, but HTTP/1.0 health checks may not.
     if !headers.get_all(HOST).iter().all(|host| host.to_str().is_ok_and(|host| api.allows_host(host))) {
         return Err(Problem::new(Kind::Forbidden, "the Host header is not in this queen's allowed_hosts"));
     }
@@ -84,7 +84,7 @@ fn is_same_origin(origin: &str, host: &str) -> bool {
     authority.eq_ignore_ascii_case(host.trim_end_matches(default_port))
 }
 
-/// Whether `origin` is the API at `address`. A loopback address is also known as `localhost`.
+/// Whether `origin` names the API at `address`. A loopback address also matches `localhost`.
 fn is_origin_of(origin: &str, scheme: &str, address: &str) -> bool {
     let is_loopback = name_of(address).parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback());
     let alias = address.rsplit_once(':').filter(|_| is_loopback).map(|(_, port)| format!("localhost:{port}"));
@@ -103,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_origin_must_name_the_same_host_and_port() {
+    fn an_origin_is_same_origin_only_if_its_host_and_port_match_the_host_header() {
         for origin in ["http://q:7101", "https://Q:7101", "ws://q:7101/", "q:7101", "q"] {
             assert!(is_same_origin(origin, "q:7101"), "{origin}");
         }

@@ -10,7 +10,7 @@ pub(crate) use antfarm_api::ProblemType as Kind;
 /// On responses from a queen that was addressed as the leader but is not. Nothing was changed, so a retry is safe.
 pub(crate) const NOT_LEADING: HeaderName = HeaderName::from_static("antfarm-not-leading");
 
-/// On `request-expired` problems, so that a forwarding queen need not read the body.
+/// A header that marks `request-expired` problems, so that a forwarding queen need not read the body.
 pub(crate) const EXPIRED: HeaderName = HeaderName::from_static("antfarm-request-expired");
 
 const CONTENT_TYPE: HeaderValue = HeaderValue::from_static(antfarm_api::Problem::MEDIA_TYPE);
@@ -63,7 +63,7 @@ impl Problem {
         Self::new(Kind::NoLeader, "this queen is not the leader, and nothing was changed: try another queen")
     }
 
-    /// The request succeeded, but its subject was removed before the response could describe it.
+    /// The problem for a request that succeeded, but whose resource was removed before the response was built.
     pub(crate) fn request_applied(reason: &impl std::fmt::Display) -> Self {
         Self::new(Kind::RequestApplied, format!("the request took effect, but its result cannot be shown: {reason}"))
     }
@@ -106,8 +106,8 @@ impl IntoResponse for Problem {
     }
 }
 
-/// Whether this error applies only to this copy of the request, so that another copy may still take effect. Uses only
-/// the status and headers, because a forwarded body is passed on unread.
+/// Whether a retry or duplicate of the request may still take effect despite this error. Uses only the status and
+/// headers, because a forwarded body is passed on unread.
 pub(crate) fn is_inconclusive(response: &Response) -> bool {
     let status = response.status();
     status.is_server_error()
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_no_leader_problem_has_the_not_leading_header() {
+    fn the_not_leading_header_is_set_for_no_leader_but_not_for_outcome_unknown() {
         assert!(Problem::no_leader().into_response().headers().contains_key(NOT_LEADING));
         assert!(!Problem::outcome_unknown().into_response().headers().contains_key(NOT_LEADING));
     }

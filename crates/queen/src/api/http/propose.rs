@@ -29,8 +29,8 @@ impl Api {
         author.into_iter().chain([command]).collect()
     }
 
-    /// Records in the log that the caller made a change through Raft instead of a command, such as a membership change.
-    /// Does nothing without a caller, or at feature level 1.
+    /// Logs who made a cluster change, such as a membership change, for the event stream. Does nothing without an
+    /// authenticated caller, or at feature level 1.
     pub(crate) async fn record_cluster_change(
         &self,
         action: &'static str,

@@ -6,12 +6,12 @@ use axum::response::{IntoResponse, Response};
 
 use super::problem::{Kind, Problem};
 
-/// The longest text that is kept as the `detail`.
+/// Maximum size of an error body that is copied into `detail`.
 const MAX_DETAIL_BYTES: usize = 4 << 10;
 
-/// Returns `response` unchanged unless it is an error without a problem document.
+/// Converts an error response without a problem document into one, and returns any other response unchanged.
 ///
-/// Working on responses covers every extractor, and also responses forwarded from a leader of an older version.
+/// Rewriting the response covers every extractor, and also responses forwarded from a leader of an older version.
 pub(crate) async fn as_problem(response: Response) -> Response {
     let status = response.status().as_u16();
     let is_problem = |media_type| media_type == antfarm_api::Problem::MEDIA_TYPE;

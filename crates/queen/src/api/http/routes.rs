@@ -143,7 +143,7 @@ async fn graph_schema() -> impl IntoResponse {
     ([(header::CONTENT_TYPE, "application/json")], antfarm_model::document::GRAPH_SCHEMA)
 }
 
-/// Makes every error a problem document, counts it, and adds the index header.
+/// Middleware that makes every error a problem document, counts errors, and adds the `Antfarm-Index` header.
 ///
 /// For a read, the index is taken before the handler runs. For a write, it is taken afterwards.
 async fn finish_response(State(api): State<Api>, request: Request, next: Next) -> Response {

@@ -1,4 +1,4 @@
-//! Routes for the cluster status, the current position for idempotency keys, and leadership transfer.
+//! Routes for the cluster status, the log position for idempotency keys, and leadership transfer.
 
 pub(crate) mod backup;
 pub(crate) mod digest;
@@ -77,7 +77,7 @@ pub(crate) async fn transfer(
         let detail = format!("leadership has changed since this request first arrived, and queen {own} leads now");
         return Err(Problem::new(Kind::RequestExpired, detail));
     }
-    // Log the event first, because this queen cannot append after the transfer.
+    // Commit the event first, because this queen cannot append to the log after the transfer.
     api.record_cluster_change("transfer_requested", to).await?;
     match api.shared.replica.transfer(to).await {
         Ok(leader) => Ok(Json(Transferred { leader: leader.0 })),

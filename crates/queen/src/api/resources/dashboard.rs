@@ -11,7 +11,7 @@ use crate::api::Api;
 const PAGE: &str = include_str!("../../../assets/dashboard.html");
 const PAGE_GZIP: &[u8] = include_bytes!("../../../assets/dashboard.html.gz");
 
-/// The content security policy, which ends in `connect-src 'self'`.
+/// The content security policy. It ends in `connect-src 'self'`, so that the members' addresses can be appended.
 const POLICY: &str = include_str!("../../../assets/dashboard.csp");
 
 pub(crate) async fn show(State(api): State<Api>, request: HeaderMap) -> Response {

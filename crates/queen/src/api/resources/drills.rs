@@ -27,7 +27,7 @@ const MAX_FAULT: Duration = Duration::from_secs(30);
 const MAX_PLAN_BYTES: usize = 256;
 const MAX_MISSING_FORAGERS: usize = 16;
 
-/// A forager is missing after this many heartbeat intervals.
+/// A forager is reported as missing after this many intervals without a heartbeat.
 const MISSED_HEARTBEATS: u32 = 3;
 
 pub(crate) async fn show(State(api): State<Api>, _: Params<NoQuery>) -> Json<DrillStatus> {
@@ -107,8 +107,8 @@ impl Api {
         2 * self.shared.config.raft.election_timeout_max.to_std() + self.shared.replica.latency().failover()
     }
 
-    /// The longest fault that stops no guarded attempts. Foragers start stopping them after 70 % of a lease, and the
-    /// lease can be one heartbeat old when the fault starts.
+    /// The longest fault that cannot cause guarded attempts to be stopped. Foragers start stopping them after 70 % of a
+    /// lease, and the lease can be one heartbeat old when the fault starts.
     pub(crate) fn max_fault(&self) -> Duration {
         let policy = self.shared.settings.current().policy;
         (policy.lease_ttl.to_std() / 2).saturating_sub(policy.heartbeat.to_std()).min(MAX_FAULT)

@@ -119,7 +119,7 @@ impl EventStream {
                 // No event has arrived since `head` was read, so the stream has covered everything up to it.
                 Err(_) => self.advance_to(head),
             }
-            // Filtered events of other graphs must not suppress the keep-alive.
+            // Send the keep-alive even while events of other graphs keep arriving and are filtered out.
             if Instant::now() >= self.keep_alive_at {
                 return Some(format!(": alive\nid: {}\n\n", self.position));
             }
@@ -127,7 +127,8 @@ impl EventStream {
         None
     }
 
-    /// Advances the position. It never moves back, although a lagging queen can be behind its client.
+    /// Advances the position monotonically. `index` can be lower than the position if this queen lags behind its
+    /// client.
     fn advance_to(&mut self, index: LogIndex) {
         self.position = self.position.max(index);
     }
@@ -168,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_last_event_of_an_entry_carries_its_id() {
+    fn only_the_last_event_of_a_log_entry_carries_the_event_id() {
         let events = [event(7, None), event(7, Some("g")), event(9, Some("h"))];
         let [tool, g, h] = events.each_ref().map(ResolvedEvent::json);
         assert_eq!(
@@ -179,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn a_graph_filter_drops_all_other_events() {
+    fn a_graph_filter_drops_events_that_are_not_about_that_graph() {
         let events = [event(7, Some("g")), event(7, Some("h")), event(8, None)];
         assert_eq!(format_events(events.iter(), Some("g")), format!("id: 7\ndata: {}\n\n", events[0].json()));
         assert_eq!(format_events(events.iter(), Some("x")), "");

@@ -129,7 +129,7 @@ impl Api {
         })
     }
 
-    /// The forager liveness and the time that the leader task last published. `None` on a follower.
+    /// The latest forager liveness that the leader task published, with the time of publication. `None` on a follower.
     pub(crate) fn published_liveness(&self) -> Option<(Liveness, Now)> {
         self.shared.liveness.read().unwrap_or_else(std::sync::PoisonError::into_inner).clone()
     }

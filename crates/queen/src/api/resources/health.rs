@@ -19,9 +19,10 @@ pub(crate) async fn alive() -> &'static str {
     "alive\n"
 }
 
-/// Succeeds if this queen knows a leader, has applied what was committed, and commits are not stalled.
+/// Succeeds if this queen knows a leader, has applied all committed entries, and commits are not stalled.
 ///
-/// Other alarms do not count. A shortage affects all queens at once, and clients must still reach one to delete graphs.
+/// Other alarms do not affect readiness. A memory or disk shortage affects all queens at once, and clients must still
+/// reach one of them to delete graphs.
 pub(crate) async fn ready(State(api): State<Api>) -> Result<&'static str, Problem> {
     let not_ready = |detail: String| Problem::new(Kind::NotReady, detail);
     let replica = &api.shared.replica;

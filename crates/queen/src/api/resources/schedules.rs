@@ -132,7 +132,7 @@ impl Api {
         found.ok_or_else(|| Refusal::UnknownSchedule(id.clone()))
     }
 
-    /// The leader's clock, or this queen's own for a stale read.
+    /// The leader's wall time, or this queen's own clock during a stale read on a follower.
     fn wall_time(&self) -> WallTime {
         self.published_liveness().map_or_else(|| WallTime(self.shared.env.wall_ms()), |(_, now)| now.wall)
     }
@@ -145,9 +145,9 @@ fn schedule_id(text: &str) -> Result<Name, Problem> {
 /// A validated schedule, ready to propose.
 struct Checked {
     schedule: Schedule,
-    /// Warnings about the graph, with paths relative to it.
+    /// Warnings about the schedule's graph, with paths relative to the graph.
     warnings: Vec<Fault>,
-    /// The first node with `run`.
+    /// The first node with a shell command (`run`).
     run_node: Option<Name>,
 }
 

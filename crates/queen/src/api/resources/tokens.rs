@@ -17,8 +17,8 @@ use crate::api::http::indexed::Indexed;
 use crate::api::http::problem::Problem;
 use crate::convert::rfc3339;
 
-/// Returns the caller's token. It is checked even without `auth.enabled`, because followers that have authentication
-/// on rely on the leader's response.
+/// Returns the caller's token. The token is checked even without `auth.enabled`, because followers with authentication
+/// enabled use this route to validate tokens.
 pub(crate) async fn show_own(
     State(api): State<Api>,
     headers: HeaderMap,
@@ -80,7 +80,8 @@ impl Api {
     }
 }
 
-/// Parses a token name. Names are logged and shown to every reader, so one that looks like a secret is refused.
+/// Parses a token name. A name that looks like a secret is refused, because names are logged and visible to all
+/// readers.
 fn token_name(text: &str) -> Result<Name, Problem> {
     if text.starts_with(TokenSecret::PREFIX) {
         let prefix = TokenSecret::PREFIX;

@@ -76,7 +76,7 @@ pub(crate) async fn delete(
 }
 
 /// Builds a tool's view. The 0.1.0 client rejects unknown manifest fields, so it gets only the fields that it knows.
-/// It is recognized by sending no `User-Agent`, `Accept` or `Accept-Encoding` header, unlike other HTTP clients.
+/// That client is identified by the absence of all of `User-Agent`, `Accept` and `Accept-Encoding`.
 fn definition(state: &Scheduler, manifest: &Manifest, headers: &HeaderMap) -> ToolDefinition {
     let takes_new_fields =
         [header::USER_AGENT, header::ACCEPT, header::ACCEPT_ENCODING].iter().any(|name| headers.contains_key(name));
@@ -89,7 +89,8 @@ fn definition(state: &Scheduler, manifest: &Manifest, headers: &HeaderMap) -> To
     definition
 }
 
-/// Reads a request body. `open_attempts` is dropped, so that a response can be edited and sent back.
+/// Parses a tool definition from a request body. `open_attempts` is ignored, so that a response can be edited and sent
+/// back.
 pub(crate) fn tool(name: &str, mut body: Map<String, Value>) -> Result<Tool, Problem> {
     body.remove("open_attempts");
     let mut take = |key| body.remove(key).filter(|value| !value.is_null());
@@ -146,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn manifest_errors_name_their_fields() {
+    fn manifest_validation_errors_include_the_path_of_the_invalid_field() {
         let paths = |body| {
             let problem = read("resize", body).expect_err("it is invalid");
             assert_eq!(problem.kind, Kind::Invalid);

@@ -20,7 +20,7 @@ use crate::api::http::problem::{Kind, Problem};
 /// Maximum number of concurrent backups on one queen. Each keeps one version of the state in memory.
 pub(crate) const MAX_BACKUPS: usize = 2;
 
-/// A backup is aborted if the client reads nothing for this long. The truncated backup has no checksum.
+/// A backup is aborted if the client reads nothing for this long. The client can detect that by the missing checksum.
 const SEND_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Number of encoded chunks buffered for the client.
@@ -48,7 +48,7 @@ pub(crate) async fn get(State(api): State<Api>, _: Params<NoQuery>) -> Result<Re
         }
         drop((sender, permit));
         tracing::info!(%index, is_complete, "backup sent");
-        // This may be the last reference to large graphs, so drop it on a blocking thread.
+        // The snapshot may hold the last reference to large graphs, so drop it on a blocking thread.
         env.blocking(move || drop(snapshot)).await;
     });
     let body = stream::poll_fn(move |context| chunks.poll_recv(context).map(|chunk| chunk.map(Ok::<_, Infallible>)));

@@ -79,7 +79,8 @@ impl Api {
             Change::Move { id, .. } => ("member_moved", id),
             Change::Remove { id, .. } => ("member_removed", id),
         };
-        // Announce even if nothing changed: an earlier try may have failed between the change and its announcement.
+        // Record the event even if nothing changed: an earlier try may have made the change and failed before recording
+        // it.
         self.record_cluster_change(action, Some(id)).await.map_err(|_| Problem::outcome_unknown())?;
         Ok(changed)
     }
@@ -95,7 +96,7 @@ impl Api {
         }
     }
 
-    /// Describes the member after a change that succeeded. Another request may have removed it since.
+    /// Builds the response to a successful change. Fails if another request has removed the member since.
     fn changed_response(&self, id: MemberId, changed: Changed) -> Result<Response, Problem> {
         let members = self.shared.replica.status().members;
         let status = members.get(&id).ok_or_else(|| Problem::request_applied(&ChangeError::WasRemoved(id)))?;

@@ -70,7 +70,7 @@ pub(crate) async fn history(State(api): State<Api>, _: Params<NoQuery>) -> Json<
 }
 
 impl Api {
-    /// The scheme of every member's API.
+    /// The URL scheme of every member's API.
     pub(crate) fn scheme(&self) -> &'static str {
         if self.shared.tls.is_some() { "https" } else { "http" }
     }

@@ -1,4 +1,4 @@
-//! Compares the restored state with the foragers' histories, which it fetches because queens do not store them.
+//! The restore review route: fetches the foragers' attempt histories and compares them with the restored state.
 
 mod evidence;
 
@@ -24,7 +24,7 @@ const CONCURRENT_READS: usize = 32;
 /// Maximum number of chunks read from one forager. No valid history is this long.
 const MAX_CHUNKS: usize = 256;
 
-/// What one forager reported.
+/// One forager's response to a history request.
 enum ForagerReport {
     History { irrevocable_since: WallTime, others_since: WallTime, attempts: Vec<PastAttempt> },
     OnlyRunning(Vec<AttemptId>),
@@ -108,8 +108,8 @@ fn paused(graphs: &[GraphRecord], now: WallTime) -> Vec<RestoredGraph> {
 }
 
 impl Api {
-    /// Reads a forager's history. An incomplete one counts as missing, so that nobody mistakes it for the whole
-    /// history.
+    /// Reads a forager's whole history. An incomplete history is discarded and reported as missing, so that an operator
+    /// cannot mistake it for a complete one.
     async fn read_history(&self, forager: ForagerNo, from: Fence, before: Fence) -> ForagerReport {
         let mut attempts: Vec<PastAttempt> = Vec::new();
         for _ in 0..MAX_CHUNKS {

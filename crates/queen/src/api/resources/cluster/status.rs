@@ -10,7 +10,7 @@ use futures_util::future::join_all;
 
 use crate::api::Api;
 
-/// How long `cluster status` waits for a member on a fast network. It is extended on a slow one.
+/// Base timeout of a status request to another member. It is extended by the measured network latency.
 const TIMEOUT: Duration = Duration::from_millis(300);
 
 impl Api {
@@ -64,7 +64,7 @@ fn member_view(
     reported: Option<&LocalStatus>,
     clock_skew_ms: Option<i64>,
 ) -> MemberView {
-    // A restarted member remembers the last leader, which may have stepped down, so check that leader's own report.
+    // A restarted member still names its last leader, which may have stepped down, so check that leader's own report.
     let leads = status.leader == Some(id) && reported.is_none_or(|reported| reported.leader == Some(id.0));
     let role = match (leads, member.voter) {
         (true, _) => Role::Leader,

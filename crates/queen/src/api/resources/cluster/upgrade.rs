@@ -11,8 +11,8 @@ use crate::api::Api;
 use crate::api::http::extract::Params;
 use crate::api::http::problem::Problem;
 
-/// Raises the feature level. Runs on the leader. A learner that joins with an older build after the check stops at the
-/// new entry, but it has no vote, so the quorum is unaffected.
+/// Raises the feature level. Runs on the leader. If a learner with an older build joins after the version check, it
+/// halts at the new entry; it has no vote, so the quorum is unaffected.
 pub(crate) async fn post(State(api): State<Api>, _: Params<NoQuery>) -> Result<Json<Upgraded>, Problem> {
     let previous = api.shared.replica.read(antfarm_scheduler::State::feature_level);
     let level = target(previous, &api.shared.replica.supported_levels().await)?;
@@ -25,7 +25,8 @@ pub(crate) async fn post(State(api): State<Api>, _: Params<NoQuery>) -> Result<J
     Ok(Json(Upgraded { feature_level: level.0, previous_feature_level: previous.0 }))
 }
 
-/// The highest level of any member, provided that all members support it.
+/// The highest feature level that any member supports. Fails if that would be an upgrade that some member is not known
+/// to support.
 fn target(current: FeatureLevel, supported: &SupportedLevels) -> Result<FeatureLevel, Problem> {
     let highest = supported.values().flatten().copied().fold(current, FeatureLevel::max);
     let obstacles = supported.iter().filter_map(|(id, level)| match level {

@@ -21,7 +21,7 @@ use crate::api::http::problem::{Kind, Problem};
 
 const MAX_BODY_BYTES: u64 = 4 << 10;
 
-/// How long another voter has to report its health on a fast network.
+/// Base timeout of a health request to another voter. It is extended by the measured network latency.
 const PEER_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(crate) async fn inject(

@@ -1,4 +1,4 @@
-//! Answers the resubmission of a graph that has ended and been removed.
+//! Builds the response to a submission, including the resubmission of a graph that has been removed.
 
 use antfarm_api::views::{GraphView, WarningView};
 use antfarm_model::{GraphDefinition, Name};

@@ -43,7 +43,7 @@ fn command(snapshot: &GraphSnapshot, request: &RetryRequest) -> Result<Retry, Pr
     let from = from.as_deref().map(|node| snapshot.node_ref(node)).transpose()?.map(|node_ref| node_ref.node);
     let run = match run.unwrap_or(current) {
         0 => return Err(Problem::bad_request("run counts from 1")),
-        // A retry is in progress, so this request repeats the one that started it.
+        // A retry is already in progress, so treat this request as a duplicate of the one that started it.
         run if run == current && run > 1 && graph.finished_at.is_none() && from.is_none() => run - 1,
         run => run,
     };

@@ -38,7 +38,7 @@ pub(crate) struct GraphSnapshot {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct NodeRef {
     pub(crate) node: NodeNo,
-    /// `None` for a whole array node.
+    /// The instance's index, or `None` for a whole array node.
     pub(crate) index: Option<u32>,
 }
 
@@ -113,7 +113,7 @@ impl GraphSnapshot {
         })
     }
 
-    /// The place of a whole node: no index for an array node, and index 0 otherwise.
+    /// Refers to a whole node: without an index for an array node, and with index 0 otherwise.
     pub(crate) fn whole_node(&self, node: NodeNo) -> NodeRef {
         NodeRef { node, index: self.graph.array_len(node).is_none().then_some(0) }
     }
@@ -242,7 +242,7 @@ pub(crate) fn no_such_graph(id: &str) -> Problem {
     ))
 }
 
-/// The instance states that a graph's `troubles` field lists.
+/// The states of the instances that a graph view lists in its `troubles` field.
 const NEEDS_ATTENTION: [InstanceState; 3] =
     [InstanceState::Failed, InstanceState::Expired, InstanceState::NeedsDecision];
 
@@ -260,7 +260,7 @@ const STATE_PRECEDENCE: [InstanceState; 10] = [
     InstanceState::Succeeded,
 ];
 
-/// A graph's view without `troubles`, which needs no scan of its instances.
+/// Builds a graph's view without the `troubles` list of failed instances, and so without scanning its instances.
 pub(crate) fn graph_view(graph: &GraphRecord) -> GraphView {
     summary_view(&graph.shape().graph().id, &graph.summary())
 }

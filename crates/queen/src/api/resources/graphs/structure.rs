@@ -19,7 +19,7 @@ pub(crate) async fn show(
     _: Params<NoQuery>,
 ) -> Result<Response, Problem> {
     let snapshot = api.snapshot(&id)?;
-    // A small graph can have many edges, so this never runs on the async runtime.
+    // Always use a blocking thread, because even a graph with few instances can have many edges.
     Ok(api.shared.env.blocking(move || Json(structure(&snapshot)).into_response()).await)
 }
 

@@ -21,7 +21,7 @@ use crate::api::http::problem::{Kind, Problem};
 use crate::api::{Api, MAX_INLINE_BYTES};
 use crate::capacity::watermarks::{Demand, format_size};
 
-/// A graph's bytes may take 1/N of a log entry. The rest is left for other commands and encoding overhead.
+/// A graph may fill a log entry's size divided by this. The rest is left for other commands and encoding overhead.
 const GRAPH_SHARE_OF_ENTRY: usize = 2;
 
 /// The maximum number of distinct `requires` sets that a submission checks against the foragers' labels.
@@ -144,7 +144,7 @@ impl Api {
     }
 }
 
-/// A graph that can be proposed.
+/// A validated graph, ready to propose.
 pub(crate) struct ParsedGraph {
     id: String,
     /// The encoded graph, as stored in the log.
@@ -152,7 +152,7 @@ pub(crate) struct ParsedGraph {
     demand: Demand,
     /// Problems that do not prevent the submission.
     warnings: Vec<Fault>,
-    /// The first node with `run`.
+    /// The first node with a shell command (`run`).
     run_node: Option<Name>,
     /// Each distinct set of required labels, with the first node that requires it.
     requirements: BTreeMap<Arc<Labels>, Name>,
@@ -206,8 +206,8 @@ fn uses_only(graph: &GraphDefinition, known: &[String]) -> bool {
     graph.nodes.iter().all(|node| is_known(node.tool.as_str(), known))
 }
 
-/// Whether `tool` is in `known`, which must be sorted. The shell tool always passes, because `apply` checks it against
-/// the feature level.
+/// Whether `tool` is in `known`, which must be sorted. The shell tool is always accepted here, because `apply` checks
+/// it against the feature level.
 fn is_known(tool: &str, known: &[String]) -> bool {
     tool == SHELL_TOOL || known.binary_search_by(|name| name.as_str().cmp(tool)).is_ok()
 }

@@ -17,7 +17,8 @@ use crate::api::http::extract::Params;
 use crate::api::http::problem::Problem;
 use crate::convert::ToApi;
 
-/// The epoch and time of each fence that has open attempts. A fence is one log entry, so its attempts share both.
+/// The epoch and assignment time for each fence with open attempts. Attempts with the same fence were assigned in one
+/// log entry, so they share both values.
 type Assignments = BTreeMap<Fence, (Epoch, WallTime)>;
 
 pub(crate) async fn show(
@@ -59,7 +60,7 @@ fn assignments(state: &Scheduler, graph: GraphNo) -> Assignments {
     assignments
 }
 
-/// An open or closed attempt.
+/// An open or closed attempt, drawn as one bar of the timeline.
 struct Bar {
     node_ref: NodeRef,
     number: u32,
@@ -142,8 +143,8 @@ fn timeline(snapshot: &GraphSnapshot, bars: impl Iterator<Item = Bar>, start_ms:
     Timeline { start_ms, end_ms, total_attempts, total_foragers, summarized, foragers, epochs: epochs.collect() }
 }
 
-/// The total time that attempts were open in each interval. The unit is 1/[`Timeline::INTERVALS`] ms, so that an
-/// interval's length in this unit equals the timeline's duration in milliseconds.
+/// The total time that attempts were open in each interval of a timeline. Times are milliseconds multiplied by
+/// [`Timeline::INTERVALS`], so that interval boundaries are integers.
 struct Load([u64; Timeline::INTERVALS]);
 
 impl Default for Load {

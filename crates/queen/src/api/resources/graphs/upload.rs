@@ -1,7 +1,7 @@
 //! Proposes a graph, whole or in parts, so that a large one enters the log once however often it is submitted.
 //!
-//! An upload's id is a hash of its bytes. Identical submissions run one at a time. Each skips what the state already
-//! holds: the whole graph, or the parts that an earlier leader committed.
+//! An upload's id is a hash of its bytes. Identical submissions run one at a time, and each skips the data that the
+//! state already has: the whole graph, or the parts that an earlier leader committed.
 
 use std::hash::{DefaultHasher, Hasher};
 use std::sync::Arc;
@@ -24,7 +24,7 @@ const DEDUPLICATE_BYTES: usize = 16 << 10;
 const PERMIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long to wait for the queens to decode the uploaded parts. After that the submission is proposed anyway, and
-/// delays the entries behind it.
+/// decoding it delays the following entries.
 const DECODE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Number of parts proposed concurrently. Other writes queue behind them, for one second per part at 5 Mbit/s.
@@ -118,8 +118,8 @@ impl Api {
     }
 }
 
-/// Returns the upload's id and parts. The hash may differ between builds, which only prevents resuming an upload across
-/// them.
+/// Returns the upload's id and parts. The id may differ between builds; then a new leader of another build restarts an
+/// upload instead of resuming it.
 fn split(bytes: &[u8], part_bytes: usize) -> (u64, Vec<Arc<[u8]>>) {
     let mut hasher = DefaultHasher::new();
     hasher.write_usize(part_bytes);

@@ -36,7 +36,7 @@ pub(crate) async fn show(
     Ok(log)
 }
 
-/// Returns the chunk at an offset.
+/// Returns the chunk of the log that starts at the `offset` parameter.
 pub(crate) async fn read(
     State(api): State<Api>,
     Path((id, node, fence)): Path<(String, String, u64)>,
@@ -110,7 +110,8 @@ impl Source {
     }
 
     /// Emulates offsets for a 0.1.0 forager, which returns only the last 64 KiB of a log. Offsets are exact while the
-    /// whole log fits. After that, a client that has started reading gets the final tail once the attempt has ended.
+    /// log is shorter than that. For a longer log, a client gets the tail on its first read, and again once the attempt
+    /// has ended.
     fn slice_tail(&self, tail: Option<&str>, offset: u64) -> LogChunkView {
         let Some(tail) = tail else { return self.missing(offset, "the log is gone, as 0.1.0 keeps only recent ones") };
         let mut view =

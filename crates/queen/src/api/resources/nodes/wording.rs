@@ -1,6 +1,6 @@
 //! Rewords stored failure reasons for display.
 //!
-//! `apply` writes these reasons into the state, so they must stay as 0.1.0 wrote them.
+//! `apply` writes these reasons into the replicated state, so their stored text must stay identical to that of 0.1.0.
 
 /// Each stored phrase and its replacement.
 const PHRASES: [(&str, &str); 4] = [

@@ -1,4 +1,4 @@
-//! Turns the record of a schedule into responses, with times in its time zone.
+//! Builds the API views of a schedule, with times in the schedule's time zone.
 
 use antfarm_api::views::{
     BlockerView, JsonText, RunTotalsView, RunView, ScheduleDetails, ScheduleReport, ScheduleView,
@@ -18,7 +18,7 @@ pub(super) struct Snapshot {
     blockers: Vec<Blocker>,
 }
 
-/// Formats times in a schedule's zone, or in UTC if this queen's database lacks the zone.
+/// Formats times in a schedule's time zone, or in UTC if this queen's time zone database lacks that zone.
 struct Zone(Option<Calendar>);
 
 impl Snapshot {

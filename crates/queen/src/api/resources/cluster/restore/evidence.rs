@@ -25,7 +25,7 @@ pub(super) struct Evidence {
     base: Fence,
     first_lost: Fence,
     only_graph: Option<String>,
-    /// Keyed in the order of the response, so that the least important attempts are dropped first.
+    /// The reported attempts in response order: irrevocable first, then by fence. Truncation drops the last ones.
     attempts: BTreeMap<(bool, Fence, InstanceId), LostAttempt>,
     undecided: BTreeMap<InstanceId, Undecided>,
     /// Nodes with a reported attempt that matches no current instance, because the `for_each` list may have changed.
@@ -36,8 +36,8 @@ pub(super) struct Evidence {
 
 struct Undecided {
     view: UndecidedInstance,
-    /// The fences of the instance's recorded attempts whose ending is unproven. Each is removed when a forager reports
-    /// it.
+    /// The fences of the instance's attempts that are not proven to have ended. A fence is removed when a forager
+    /// reports its attempt.
     unreported: BTreeSet<Fence>,
 }
 
@@ -61,7 +61,7 @@ impl Evidence {
         self.insert(state, forager, AttemptId { instance, fence: attempt.fence }, Some(effects), (start, end));
     }
 
-    /// Adds an attempt of a forager that keeps no history.
+    /// Adds a running attempt of a forager that is too old to keep a history.
     pub(super) fn add_running(&mut self, state: &State, forager: &Name, id: AttemptId) {
         self.insert(state, forager, id, None, (None, None));
     }
@@ -144,7 +144,8 @@ fn undecided(graph: &GraphRecord, id: InstanceId, base: Fence) -> Option<Undecid
     let fence = closed.last().map(|last| last.fence).filter(|fence| *fence < base)?;
     let real = closed.iter().filter(|one| one.forager != Activation::UNKNOWN_FORAGER && one.decided.is_none());
     let (proven, unproven): (Vec<_>, Vec<_>) = real.partition(|one| one.ending.is_proven());
-    // The backup itself can hold an attempt that was interrupted or timed out.
+    // Even without a forager's report, the backup can show an interrupted or timed-out attempt, whose outcome is
+    // unknown.
     let is_doubtful =
         proven.iter().any(|one| one.ending.fate_unknown() || one.ending == Ending::Failed(FailureKind::Signal));
     let (graph_id, node) = names(Some(graph), id, None);
@@ -159,7 +160,7 @@ fn undecided(graph: &GraphRecord, id: InstanceId, base: Fence) -> Option<Undecid
     Some(Undecided { view, unreported: unproven.iter().map(|one| one.fence).collect() })
 }
 
-/// The graph id and the instance's name, from the assignment or else from the state.
+/// The graph id and the instance's name, from the forager's start record or else from the state.
 fn names(graph: Option<&GraphRecord>, id: InstanceId, start: Option<&PastStart>) -> (String, String) {
     let of_state = graph.and_then(|graph| {
         let node = graph.shape().node(id.node)?.id.to_owned();

@@ -95,7 +95,7 @@ impl Violation {
 /// A checker of one property in a history.
 type Checker = fn(&Evidence) -> Result<(), Violation>;
 
-/// A checker of facts.
+/// A checker of one property in a sequence of attempt starts and ends (`Fact`s).
 type FactChecker = fn(&[Fact]) -> Result<(), Violation>;
 
 /// The checkers that run on every history.

@@ -56,7 +56,7 @@ impl Summary {
         self.graphs_finished += other.graphs_finished;
     }
 
-    /// Fails if some kind of event never occurred, because the runs then did not test it.
+    /// Fails if some kind of event never occurred, because the runs then lack coverage.
     pub(crate) fn check_coverage(&self) -> anyhow::Result<()> {
         let kinds = [
             ("elections", self.elections),

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  workload ── recorder (a disk in memory, or a mounted file system) ──▶ operations
-//!                                                                            │ cut after each
+//!                                                                            │ crash after each
 //!       judge ◀── recover ◀── files ◀── subsets, torn writes, zeros ◀────────┘
 //! ```
 
@@ -67,7 +67,7 @@ const FULL: Scope = Scope {
 /// the last records, which is one reason why sled is not the default.
 const SLED_DETECTS: [DamageClass; 3] = [DamageClass::Truncated, DamageClass::Gone, DamageClass::Stale];
 
-/// sled takes milliseconds to recover, so only one in this many of its recoveries is repeated and interrupted.
+/// Only one in this many sled recoveries is repeated and interrupted, because each takes milliseconds.
 const SLOW_RECOVERIES_EVERY: usize = 100;
 
 /// The default scope for the long workloads, whose files are megabytes in size.
@@ -83,7 +83,7 @@ const FULL_LONG: Scope = Scope {
     seed: 0,
 };
 
-/// The scope of one seed when searching for a planted bug.
+/// The scope of one seed when `score` searches for a planted bug.
 const SCORED: Scope =
     Scope { bounds: Bounds { subsets: 16, torn: 2 }, max_states: 400, max_damaged: 400, recoveries_every: 10, seed: 0 };
 
@@ -177,8 +177,8 @@ fn on_sled(name: &str, workload: log::Workload, scope: Scope) -> anyhow::Result<
     Ok(report(name, &recorded_run, scope, &DamageClass::ALL, &SLED_DETECTS, &store))
 }
 
-/// Examines a store, prints the results and returns the number of violations that fail the run.
-/// These are all violations after a crash, and those after the kinds of damage in `must_detect`.
+/// Examines a store, prints the results and returns the number of violations that fail the run. A violation after
+/// damage fails the run only if that kind of damage is in `must_detect`.
 fn report(
     name: &str,
     recorded_run: &RecordedRun,

@@ -33,7 +33,7 @@ pub(crate) enum DirectedTest {
 }
 
 impl DirectedTest {
-    /// All scenes.
+    /// All directed tests.
     pub(crate) const ALL: [Self; 8] = [
         Self::AnnouncedLength,
         Self::ComingBack,
@@ -45,7 +45,7 @@ impl DirectedTest {
         Self::Requests,
     ];
 
-    /// The scene's name in kebab case.
+    /// The test's name, as `chaos trial --layer` accepts it.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::AnnouncedLength => "announced-length",
@@ -59,7 +59,7 @@ impl DirectedTest {
         }
     }
 
-    /// Runs the scene with a seed.
+    /// Runs the test with a seed.
     pub(crate) fn run(self, seed: u64) -> Result<(), Violation> {
         match self {
             Self::AnnouncedLength => announced_length::run(seed),

@@ -20,7 +20,7 @@ use anyhow::bail;
 use clap::{Parser, Subcommand};
 
 /// The product's allocator. With the system allocator, a simulation spends a seventh of its time allocating.
-#[cfg(not(any(test, planted_bugs)))] // scenes read the size of the process, and jemalloc reserves ahead
+#[cfg(not(any(test, planted_bugs)))] // jemalloc's reservations would distort a test that measures memory
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
@@ -94,7 +94,7 @@ fn main() -> anyhow::Result<()> {
     match Arguments::parse().tier {
         Tier::Quick => {
             std::thread::scope(|scope| {
-                let core = scope.spawn(|| core_seeds(0..QUICK_SEEDS)); // uses one core
+                let core = scope.spawn(|| core_seeds(0..QUICK_SEEDS)); // runs on one CPU core, beside `sim`
                 sim::quick()?;
                 core.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
             })?;

@@ -3,13 +3,14 @@
 //! The state machine, the leader's decisions and the lease arithmetic are the product's code. Foragers and the leader's
 //! handling of their messages are modeled here, with references to the sources of the rules.
 //!
-//! Only the leader of the newest term appends to the log, and an election keeps or loses the entries in flight.
-//! A deposed leader need not notice: it keeps applying committed entries, granting leases and dispatching. Messages to
+//! Only the leader of the newest term appends to the log, and an election keeps or loses the entries in flight. A
+//! deposed leader need not notice: it keeps applying committed entries, granting leases and dispatching. Messages to
 //! foragers can be late, lost, duplicated and reordered. A forager can contact any leader at any time, stay silent for
 //! any length of time, and restart.
 //!
-//! Where one choice is always the worse, only that one is explored. A message is sent as early as possible and can
-//! arrive at any later time. A heartbeat is answered as soon as it is sent, because its lease counts from then.
+//! Where one choice is always the worst case, the model explores only that choice. A message is sent as early as
+//! possible and can arrive at any later time. A heartbeat is answered as soon as it is sent, because its lease counts
+//! from then.
 //!
 //! Not modeled: deadlines, backoff, timeouts, rejects, drains, reboots, ranges, and the suspect state, which does not
 //! affect attempts that must not overlap.

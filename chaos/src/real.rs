@@ -128,7 +128,7 @@ pub(crate) fn real(arguments: &RealArguments) -> anyhow::Result<()> {
     session.end(arguments.report.as_deref())
 }
 
-/// The two short runs of the `quick` tier.
+/// Executes the two short runs of `chaos quick`.
 pub(crate) fn quick() -> anyhow::Result<()> {
     let on_sled = Setup { engine: Engine::Sled, ..Setup::DEFAULT };
     let mut session = Session::begin(&RealArguments::default())?;

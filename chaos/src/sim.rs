@@ -2,8 +2,8 @@
 //!
 //! ```text
 //!  seed ──> plan ──> world ──┬── machines     each a daemon with clocks, a disk, tasks of its own ─┐
-//!                            ├── network      streams over links that are cut, slow, lossy         ├──> chronicle, ledger
-//!                            ├── clients      submit, retry, cancel, read, decide, look on         ┘         │
+//!                            ├── network      streams over links that are cut, slow, lossy         ├──> history, ledger
+//!                            ├── clients      submit, retry, cancel, read, decide, observe         ┘         │
 //!                            └── nemesis      the faults of the plan                                         v
 //!                                                                            verdict <── checkers of each property
 //! ```
@@ -73,7 +73,7 @@ compile_error!(
     "the simulation needs tokio's seeded scheduler: build with --cfg tokio_unstable, as .cargo/config.toml says, and do not set RUSTFLAGS without it"
 );
 
-/// The number of seeds in the quick tier, kept small for speed. Only longer series check that every kind of fault
+/// The number of seeds in `chaos quick`, kept small for speed. Only longer series check that every kind of fault
 /// occurred.
 const QUICK_SEEDS: u64 = 30;
 
@@ -114,7 +114,7 @@ pub(crate) fn sim(arguments: &SimArguments) -> anyhow::Result<()> {
     run_series(&seeds, threads)
 }
 
-/// Runs the seeds of the quick tier.
+/// Runs the seeds of `chaos quick`.
 pub(crate) fn quick() -> anyhow::Result<()> {
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
     run_series(&Seeds::new(0..QUICK_SEEDS, false), threads)

@@ -21,7 +21,7 @@ pub(super) struct Disk {
 /// The disks of all queens that have disk records, by queen id.
 pub(super) type Disks = BTreeMap<u16, Disk>;
 
-/// Sets of voters.
+/// The Raft configurations of a history, each a set of voter ids.
 pub(super) type Configurations = BTreeSet<BTreeSet<u16>>;
 
 /// Applies a record to `disks`, if it is a disk record.
@@ -53,7 +53,7 @@ pub(super) fn all_configurations(evidence: &Evidence) -> Configurations {
 }
 
 /// Whether a quorum of any configuration holds an entry. The configuration in effect is unknown, because a leader uses
-/// a new one as soon as it appends it, before the history records it.
+/// a new configuration as soon as it is appended, before the history records it.
 pub(super) fn is_on_a_quorum(disks: &Disks, voters: &Configurations, entry: EntryId) -> bool {
     let holds = |voter: &&u16| disks.get(voter).is_some_and(|disk| disk.holds(entry));
     voters.is_empty() || voters.iter().any(|set| set.iter().filter(holds).count() > set.len() / 2)

@@ -15,16 +15,17 @@ use crate::history::{
 pub(crate) enum Fact {
     /// A leader sent an assignment. `committed` is whether its entry was committed by then.
     Dispatched { epoch: Epoch, attempt: AttemptId, committed: bool },
-    /// A forager learnt of an epoch.
+    /// A forager received a message with this epoch.
     EpochSeen { forager: ForagerNo, epoch: Epoch },
-    /// A forager started an attempt for a leader of `epoch`. `may_overlap` allows other attempts of its instance.
+    /// A forager started an attempt for a leader of `epoch`. `may_overlap` is whether other attempts of the instance
+    /// may run concurrently.
     Started { forager: ForagerNo, epoch: Epoch, attempt: AttemptId, may_overlap: bool, at: u64 },
     /// A started attempt stopped running.
     Ended { attempt: AttemptId, at: u64 },
 }
 
-/// On a loaded machine, a tool's first ledger line may lag the forager's decision to start it by this long. A forager
-/// therefore counts as having seen an epoch only this long after its first line in that epoch.
+/// The maximum delay between a forager's decision to start a tool and the tool's first ledger line, on a loaded
+/// machine. The fencing check assumes that a forager knows an epoch only this long after its first line in that epoch.
 const START_SLACK_MS: u64 = 2_000;
 
 /// Assigns numbers to names in order of first appearance.
@@ -140,8 +141,8 @@ pub(super) fn inside(evidence: &Evidence) -> Vec<Fact> {
     facts.collect()
 }
 
-/// The attempts that an operator declared ended by allowing a new attempt, as graph, node, index and fence. The
-/// operator does so by a decision to retry, or by any decision followed by a confirmed retry of the graph.
+/// The attempts that an operator declared ended, as graph, node, index and fence. An operator declares that by a
+/// decision to retry, or by any decision followed by a confirmed retry of the graph.
 fn declared_ended(evidence: &Evidence) -> BTreeSet<(&str, &str, u32, u64)> {
     let allowing_retry = evidence.decisions().filter(|one| {
         let is_confirmed = |workflow: &WorkflowHistory| {
@@ -177,8 +178,8 @@ pub(super) fn runs(evidence: &Evidence) -> Vec<Fact> {
     facts.collect()
 }
 
-/// One `Dispatched` fact per ledger start whose fence the event log covers. The dispatch counts as committed if the log
-/// entry at the fence's index assigned that attempt.
+/// One `Dispatched` fact for each `Start` line in the ledger whose log entry an event reader received. The dispatch is
+/// committed if that entry assigned the attempt.
 pub(super) fn dispatches(evidence: &Evidence) -> Vec<Fact> {
     let assigned: BTreeSet<_> = evidence
         .log

@@ -38,7 +38,7 @@ pub(super) struct History {
 }
 
 impl History {
-    /// Generates the history of a seed.
+    /// Generates a valid history from a seed.
     pub(super) fn of(seed: u64) -> Self {
         let mut world = World::new(seed);
         world.begin();

@@ -11,7 +11,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     check_goal(evidence, Goal::Leader, LIMIT_MS, "L1 a leader after healing")
 }
 
-/// Checks that every recorded wait for a goal succeeded in time. Passes if the run never waited for it.
+/// Checks that the run reached the goal `wanted` within `limit_ms` each time that it waited for that goal.
 pub(super) fn check_goal(
     evidence: &Evidence,
     wanted: Goal,

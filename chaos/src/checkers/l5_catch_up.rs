@@ -51,7 +51,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     Ok(())
 }
 
-/// The founding queens, with each replaced one exchanged for its successor.
+/// The ids of the queens that are members at the end of the run, after all replacements.
 fn members(evidence: &Evidence) -> BTreeSet<u16> {
     let mut members: BTreeSet<u16> = (1..=evidence.plan().map_or(0, |plan| plan.queens)).collect();
     for record in &evidence.records {

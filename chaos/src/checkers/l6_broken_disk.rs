@@ -1,4 +1,4 @@
-//! L6: a leader that cannot write soon steps down, and the cluster serves requests again.
+//! L6: a leader whose disk fails or stalls steps down within a time limit, and the cluster serves requests again.
 
 use std::collections::BTreeMap;
 
@@ -45,7 +45,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     check_goal(evidence, Goal::ServesAgain, l1_leader::LIMIT_MS + MAX_STALL_MS, PROPERTY)
 }
 
-/// The queen's id and start count (`life`), if the record shows that it acts as leader or reports that it leads.
+/// The queen's id and start count, if the record shows the queen acting as leader or reporting that it leads.
 fn leader(what: &What) -> Option<(u16, u32)> {
     if let What::Status(QueenStatus { queen, life, leads: true, .. }) = what {
         Some((*queen, *life))

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use super::Violation;
 use crate::history::{Evidence, What};
 
-/// A forager counts as healthy again this long after the last fault that named it. The window covers its lease, clock
-/// drift, an election, and committing and reading the loss.
+/// How long after a fault ends its victim may still be declared lost. The window covers a lease, clock drift, an
+/// election, and committing and reading the loss.
 ///
 /// An election restarts the window, because each leader restarts the heartbeat timeout. Also, if a power loss
 /// interrupted a registration, the name is free only after a leader has declared that incarnation lost.
@@ -43,7 +43,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     Ok(())
 }
 
-/// A fault, from its start until its victims must have recovered.
+/// The period in which a fault excuses the loss of its victims: from its start until they must have recovered.
 struct Fault<'a> {
     on: &'a str,
     from: u64,
@@ -52,7 +52,7 @@ struct Fault<'a> {
 
 fn faults(evidence: &Evidence) -> Vec<Fault<'_>> {
     let mut faults: BTreeMap<u64, Fault<'_>> = BTreeMap::new();
-    // When a leader was last seen. Foragers cannot recover while there is none.
+    // When a leader was last seen. Foragers cannot recover without a leader.
     let mut led_at_us = 0;
     for record in &evidence.records {
         if let What::FaultOn { fault, on, .. } = &record.what {

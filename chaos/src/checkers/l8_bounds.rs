@@ -6,7 +6,7 @@ use crate::history::{Evidence, What};
 const PROPERTY: &str = "L8 bounds";
 
 /// The memory limit of a process, in KiB. With the few thousand small graphs of a run, a correct queen stays far below
-/// it, and one that buffers messages for a dead peer soon exceeds it.
+/// it, while a queen that buffers messages for a dead peer soon exceeds it.
 const MAX_KIB: u64 = 256 << 10;
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {

@@ -8,11 +8,11 @@ use crate::history::{Evidence, FaultKind, QueenStatus, What};
 /// The leaderless terms allowed per fault. Two queens that time out together may split the vote.
 const TERMS_PER_FAULT: u64 = 1;
 
-/// A flapping link counts as this many faults, because it breaks and heals every second or two.
+/// A flapping link gets the allowance of this many faults, because it breaks and heals every second or two.
 const FLAPS: u64 = 5;
 
-/// Message loss counts as one more fault for each interval of this length. A retransmitted vote arrives after its
-/// election has timed out, and the next election may lose messages too.
+/// Message loss gets the allowance of one more fault for each interval of this length. A retransmitted vote arrives
+/// after its election has timed out, and the next election may lose messages too.
 const LOSS_US: u64 = 500_000;
 
 /// The leaderless terms allowed for the first election, which needs no fault.

@@ -24,14 +24,14 @@ use crate::random::Random;
 /// The number of property test cases, enough to run each mutant many times.
 const CASES: u32 = 2_500;
 
-/// How many histories to draw in search of one that a mutant applies to.
+/// The maximum number of histories to generate while searching for a history that a mutant applies to.
 const TRIES: u64 = 200;
 
 /// A mutation that makes a history violate a property.
 struct Mutant {
     /// A description of the mutation.
     what: &'static str,
-    /// The property whose checker must catch it.
+    /// The property whose checker must catch the mutation.
     property: &'static str,
     /// Applies the mutation. Returns false if the history has nothing that it applies to.
     mutate: fn(&mut History, &mut Random) -> bool,
@@ -53,14 +53,14 @@ impl History {
         random.pick(places.len()).map(|position| places[position])
     }
 
-    /// Applies `change` to a random record for which it returns true. Returns whether there was one.
+    /// Applies `change` to a random record for which `change` returns true. Returns whether such a record exists.
     fn change(&mut self, random: &mut Random, change: impl Fn(&mut What) -> bool) -> bool {
         let would = |what: &What| change(&mut what.clone());
         let Some(position) = self.any(random, would) else { return false };
         change(&mut self.records[position].what)
     }
 
-    /// Inserts a record after position `position`, with the same timestamp. Later records keep theirs.
+    /// Inserts a record after the record at `position`, with the same timestamp. Later timestamps do not change.
     fn insert(&mut self, position: usize, what: What) {
         let former = &self.records[position];
         let record = Record { at_us: former.at_us, by: "mutant".into(), seq: 0, what };

@@ -35,7 +35,7 @@ fn epochs_never_decrease(evidence: &Evidence) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Checks applied entries only. S14 checks that queens agree on them.
+/// Checks that terms never decrease along the applied entries. S14 checks that queens agree on those entries.
 fn log_terms_never_decrease(evidence: &Evidence) -> Result<(), Violation> {
     let applied = evidence.records.iter().filter_map(|record| {
         if let What::Applied { index, term, .. } = &record.what { Some((*index, *term)) } else { None }

@@ -6,7 +6,8 @@ use super::disks::{self, Disks};
 use super::{Fact, Violation};
 use crate::history::{Claim, EntryId, Evidence};
 
-/// The low bits of a fence, which hold the assignment's log index. The generation is above them.
+/// The number of low bits of a fence that hold the assignment's log index. The higher bits hold the cluster's
+/// generation, which a restore raises.
 const INDEX_BITS: u32 = 48;
 
 /// Checks that each dispatched assignment's entry is on a quorum of disks. Needs the simulator's disk records.

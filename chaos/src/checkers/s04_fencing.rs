@@ -1,4 +1,4 @@
-//! S4: a forager that has seen an epoch starts no attempt for a leader of a lower one.
+//! S4: a forager that has seen an epoch starts no attempt assigned in a lower epoch.
 
 use std::collections::BTreeMap;
 

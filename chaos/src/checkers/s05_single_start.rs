@@ -35,7 +35,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_second_start_is_found() {
+    fn starting_an_attempt_twice_violates_s5() {
         assert!(check(&[started(0, 1, 0), started(0, 2, 5), started(1, 1, 6)]).is_ok());
         assert!(check(&[started(0, 1, 0), started(0, 1, 9)]).is_err());
     }

@@ -1,4 +1,4 @@
-//! S7: an instance accepts one result, and nothing happens to it afterwards.
+//! S7: an instance accepts at most one result, and its state never changes afterwards.
 
 use std::collections::BTreeMap;
 

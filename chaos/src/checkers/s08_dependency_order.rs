@@ -63,7 +63,7 @@ fn prerequisites<'a>(evidence: &'a Evidence, graph: &str, node: &str) -> Vec<&'a
     needed.map(|before| before.id.as_str()).collect()
 }
 
-/// A node's direct dependencies. Empty for a workflow or an unknown graph; S11 reports the latter.
+/// A node's direct dependencies. Empty if the graph is a workflow or is unknown; S11 reports unknown graphs.
 fn dependencies<'a>(evidence: &'a Evidence, graph: &str, node: &str) -> Vec<&'a NodeSpec> {
     let Some(graph) = evidence.graphs.get(graph) else { return Vec::new() };
     let after = graph.node(node).map_or(&[][..], |node| &node.after);
@@ -76,7 +76,7 @@ fn may_expire(evidence: &Evidence, graph: &str, node: &NodeSpec) -> bool {
     node.deadline_ms.is_some() && evidence.graphs.get(graph).is_some_and(continues)
 }
 
-/// Checks the order of ledger lines, which needs no clock.
+/// Checks that a node's `Start` line follows the `End` lines of its dependencies. This needs no clock.
 fn check_ledger_order(evidence: &Evidence) -> Result<(), Violation> {
     let mut ended = BTreeSet::new();
     for line in &evidence.ledger {
@@ -99,7 +99,7 @@ fn check_ledger_order(evidence: &Evidence) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Checks the order of events, for each assignment that the event log covers from its graph's start.
+/// Checks that each assignment event follows the end of the node's dependencies. Skips a graph with gaps in its events.
 fn check_log_order(evidence: &Evidence) -> Result<(), Violation> {
     let begun = evidence.log.beginnings();
     let mut settled = BTreeSet::new();

@@ -15,7 +15,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
         let known = since.entry(id).or_insert(success.returned);
         *known = success.returned.min(*known);
         let same = finals.get(id).zip(success.graph).map(|((last, _), first)| last.digest == first.digest);
-        // Without final reads there was no leader at the end, which L1 reports.
+        // A history has no final reads only if the cluster had no leader at the end, which L1 reports.
         if same != Some(true) && !finals.is_empty() {
             let how = if same.is_some() { "another graph has its id" } else { "it is not there" };
             let what = format!("graph {id} was acknowledged by queen-{}, and at the end {how}", success.op.queen);

@@ -42,7 +42,7 @@ mod tests {
     use crate::history::What;
 
     #[test]
-    fn a_graph_that_nobody_submitted_violates_s11() {
+    fn observing_a_graph_that_was_never_submitted_violates_s11() {
         assert_violates(
             "S11",
             &sample_with(|sample| {

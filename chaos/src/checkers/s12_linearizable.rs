@@ -31,7 +31,8 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Compares both checks. An error means that the harness is broken: they disagree, or the search hit its limit.
+/// Compares the two linearizability checks. An error means that the harness is broken: the checks disagree, or the
+/// search hit its limit.
 pub(super) fn compare(evidence: &Evidence) -> Result<Agreement, String> {
     let calls = calls::of(evidence);
     let rises = witness::indexes_are_monotonic(&calls).is_ok();
@@ -57,10 +58,10 @@ pub(super) fn compare(evidence: &Evidence) -> Result<Agreement, String> {
     Ok(agreement)
 }
 
-/// How many graphs each check covered.
+/// How many graphs each of the two linearizability checks covered.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Agreement {
-    /// The graphs that `black_box` searched.
+    /// The number of graphs that `black_box` searched.
     pub(crate) graphs: usize,
     /// How many of the searched graphs `witness` could also check completely.
     pub(crate) witnessed: usize,

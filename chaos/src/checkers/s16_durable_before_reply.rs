@@ -4,8 +4,8 @@ use super::Violation;
 use super::disks::{self, Disk, Disks};
 use crate::history::{Claim, Evidence};
 
-/// Checks that everything a queen acknowledges was durable on its disk at some point. It need not still be there,
-/// because a leader may report an acknowledgement after the entries were truncated.
+/// Checks that every vote and entry that a queen acknowledges was durable on its disk at some point. An entry need not
+/// still be there, because a leader may report an acknowledgement after the entry was truncated.
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let mut disks = Disks::new();
     for record in &evidence.records {

@@ -47,7 +47,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     check_goal(evidence, Goal::DamageRefused, REFUSAL_LIMIT_MS, PROPERTY)
 }
 
-/// Describes durable data that is missing at a start. A completely empty disk counts as a new one, which S19 checks.
+/// Describes durable data that is missing at a start. Ignores a completely empty disk, which S19 checks.
 fn lost(former: &Disk, ballot: Option<Ballot>, log: &[Span], compacted: u64) -> Option<String> {
     if ballot.is_none() && log.is_empty() && compacted == 0 {
         return None;

@@ -1,8 +1,8 @@
 //! S19: voters change one at a time or through a joint configuration, and a queen that lost its disk never votes again.
 //!
-//! All queens must see the same configuration at an index, each must have voters, and the quorums of successive ones
-//! must intersect. This does not check that the reachable members still form a quorum after a change; the product
-//! checks that when it gets the request.
+//! All queens must see the same configuration at an index, each configuration must have voters, and the quorums of
+//! successive configurations must intersect. This does not check that the reachable members still form a quorum after a
+//! change; the product checks that when it gets the request.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! S21: a committed result is never lost, and it is the one that its attempt reported.
+//! S21: a committed result is never lost, and equals the result that its attempt reported.
 
 use std::collections::BTreeSet;
 
@@ -32,7 +32,7 @@ fn unconfirmed_results_are_kept(evidence: &Evidence) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Every instance that events show as succeeded has its result at the end of its run.
+/// Checks that every instance with a success event still has its result at the end of its run.
 fn committed_results_are_readable(evidence: &Evidence) -> Result<(), Violation> {
     let finals = evidence.finals();
     for change in evidence.log.changes().filter(|change| change.state == "succeeded") {
@@ -48,7 +48,7 @@ fn committed_results_are_readable(evidence: &Evidence) -> Result<(), Violation> 
             let node = evidence.graphs.get(graph).and_then(|graph| graph.node(node));
             (finals.get(graph).map(|(_, results)| *results), node.map(|node| node.instance_name(change.instance)))
         };
-        // S9 and S11 look for graphs that are missing or unknown.
+        // S9 and S11 report missing and unknown graphs, so skip them here.
         let (Some(results), Some(name), Some(tool)) = (results, name, evidence.tool(graph, node)) else { continue };
         let Some(result) = results.get(&name) else {
             let what = format!("{}/{name} succeeded at index {}, and has no result", change.graph, change.index);

@@ -60,16 +60,16 @@ fn programs_are_dead_when_a_loss_is_read(evidence: &Evidence) -> Result<(), Viol
     Ok(())
 }
 
-/// Whether the program must have been dead when it wrote `line`. A program with a disconnect grace may run that much
-/// longer after the loss, and continues if its forager registers again.
+/// Whether the program that wrote `line` should already have been killed. A program with a disconnect grace may run for
+/// that long after the loss, and continues if its forager registers again.
 fn must_be_dead(evidence: &Evidence, line: &Line, lost_at_ms: u64, lost_index: u64) -> bool {
     let tool = evidence.tool(&line.graph, &line.node);
     if tool != Some(&Tool::Graced) {
         return matches!(tool, Some(Tool::Work | Tool::Labour | Tool::Capped | Tool::Paced));
     }
     let mut grants = evidence.records.iter().filter(|record| matches!(record.what, What::Granted { .. })).peekable();
-    // Only simulations record lease grants. They name foragers by number, so any later incarnation may be this
-    // forager's.
+    // Only simulations record lease grants. Grants identify foragers by number, not by name, so any grant to a later
+    // incarnation may mean that this forager has registered again.
     line.at > lost_at_ms + GRACE_MS + CLOCK_SLACK_MS
         && grants.peek().is_some()
         && !grants.any(|record| {

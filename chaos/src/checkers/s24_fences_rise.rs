@@ -1,4 +1,4 @@
-//! S24: the fences of an instance rise from start to start.
+//! S24: each start of an instance has a higher fence than the previous start.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Checks that a rebuilt cluster's base is above all earlier epochs and fences in the ledger.
+/// Checks that a rebuilt cluster's epochs and fences start above all earlier ones in the ledger.
 pub(super) fn check_restores(evidence: &Evidence) -> Result<(), Violation> {
     for record in &evidence.records {
         let (What::Restored(restored), Some(at)) = (&record.what, evidence.wall_ms(record.at_us)) else { continue };

@@ -7,16 +7,16 @@ use crate::history::{AttemptStep, Evidence, FaultKind, LineKind, NodeSpec, What}
 
 const PROPERTY: &str = "S26 deadlines";
 
-/// The error with which queens measure their clock offsets over slow links.
+/// The maximum error of a queen's measurement of another queen's clock offset over a slow link.
 const MEASURING_ERROR_MS: u64 = 250;
 
 /// How long after its deadline a program may write its first line. This covers the delivery of the assignment and the
 /// delay between the forager's deadline check and the start on a loaded machine.
 const START_SLACK_MS: u64 = 2_000;
 
-/// Skips the checks that stepped clocks invalidate. Cluster time starts from the lower median of the voters' clocks and
-/// advances with the leader's monotonic clock. One stepped clock cannot make it early, but can make it late, because a
-/// silent voter counts as the lowest. With two stepped clocks, nothing is guaranteed.
+/// Checks S26, except for the parts that stepped clocks invalidate. Cluster time starts from the lower median of the
+/// voters' clocks and advances with the leader's monotonic clock. One stepped clock cannot move cluster time ahead, but
+/// can hold it back, because a silent voter is ranked lowest. With two stepped clocks, nothing is guaranteed.
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let set = stepped_clocks(evidence);
     if set <= 1 {
@@ -39,7 +39,7 @@ fn node<'a>(evidence: &'a Evidence, graph: &str, node: &str) -> Option<&'a NodeS
     evidence.graphs.get(graph)?.node(node)
 }
 
-/// An expiry happens before its event is read, so the time of the read must not precede the deadline.
+/// Checks that no expiry event is read before the node's deadline. The expiry itself precedes the read.
 fn nothing_expires_early(evidence: &Evidence) -> Result<(), Violation> {
     for record in &evidence.records {
         let (What::Entry { index, events }, Some(now)) = (&record.what, evidence.wall_ms(record.at_us)) else {
@@ -108,9 +108,10 @@ fn nothing_starts_early(evidence: &Evidence) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Checks relative deadlines. Each counts from a time between the first request for the run and the run's first start.
+/// Checks relative deadlines. The exact start of a deadline is unknown, but lies between the first request for the run
+/// and the run's first attempt.
 fn relative_deadlines_hold(evidence: &Evidence) -> Result<(), Violation> {
-    // The clock is read twice, perhaps by different leaders.
+    // A relative deadline involves two clock readings, perhaps by different leaders, so double the error.
     let error_ms = 2 * (evidence.clock_error_ms() + MEASURING_ERROR_MS);
     for (id, workflow) in &evidence.workflows {
         for ((position, run), step) in
@@ -149,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn a_start_ahead_of_not_before_violates_s26() {
+    fn starting_before_the_not_before_time_violates_s26() {
         assert_violates(
             "S26",
             &sample_with(|sample| {

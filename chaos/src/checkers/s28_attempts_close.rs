@@ -1,4 +1,4 @@
-//! S28: every open attempt has something that will close it, and no graph finishes with an open attempt.
+//! S28: a process, timer or lease will close every open attempt, and no graph finishes with an open attempt.
 
 use std::collections::BTreeMap;
 
@@ -28,8 +28,8 @@ fn every_open_attempt_will_close(evidence: &Evidence) -> Result<(), Violation> {
 /// States of an instance that has an open attempt.
 const OPEN: [&str; 2] = ["assigned", "running"];
 
-/// Checks the graphs whose events are complete. Only assigned and running instances count, because one that has not
-/// started ends with its stopped graph and has no event of its own.
+/// Checks that no instance is assigned or running when its graph finishes. Skips a graph with gaps in its events.
+/// Unstarted instances are ignored, because they end with their stopped graph and have no events.
 fn nothing_runs_in_a_finished_graph(evidence: &Evidence) -> Result<(), Violation> {
     let begun = evidence.log.beginnings();
     let mut open: BTreeMap<(&str, &str, u32), &str> = BTreeMap::new();
@@ -57,7 +57,7 @@ fn nothing_runs_in_a_finished_graph(evidence: &Evidence) -> Result<(), Violation
     Ok(())
 }
 
-/// Checks in every replica that no lost forager has an open attempt, so that a lease expiry can still close each one.
+/// Checks in every replica that no lost forager has an open attempt, because no lease expiry would close that attempt.
 pub(super) fn check_replicas(replicas: &[State]) -> Result<(), Violation> {
     for forager in replicas.iter().flat_map(State::foragers) {
         if let Some((attempt, _)) = forager.attempts().next().filter(|_| forager.lost) {

@@ -1,4 +1,5 @@
-//! S29: mistakes about identity and time are refused or repaired, and only a rolled-back log is reported as regressed.
+//! S29: the cluster refuses or repairs old data copies, foreign clusters, wrong clocks and late resubmissions, and
+//! reports only a rolled-back log as regressed.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +10,7 @@ const PROPERTY: &str = "S29 identity and time";
 
 const GOALS: [Goal; 4] = [Goal::LogRepaired, Goal::ForeignRefused, Goal::ClusterTime, Goal::Resubmission];
 
-/// Allows for an election and a snapshot transfer on slow links.
+/// The time limit for each of `GOALS`. It allows for an election and a snapshot transfer on slow links.
 const LIMIT_MS: u64 = 15_000;
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {

@@ -27,7 +27,7 @@ fn check_items(run: &Run<'_>, step: &Step) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Checks that a node gets the current result of its input node, or null if it is conditional and that result is
+/// Checks that a node receives the current result of its input node. A conditional node receives null if that result is
 /// missing.
 fn check_input(run: &Run<'_>, step: &Step) -> anyhow::Result<()> {
     let Some(input) = step.input.as_ref().and_then(|input| run.spec.step(input)) else { return Ok(()) };
@@ -38,7 +38,7 @@ fn check_input(run: &Run<'_>, step: &Step) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The result of a whole node, assembled from those of its instances.
+/// The result of a whole node, assembled from the results of its instances.
 fn result(run: &Run<'_>, step: &Step) -> Value {
     let results = &run.end.results;
     match results.get(&step.id) {

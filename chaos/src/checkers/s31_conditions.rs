@@ -1,4 +1,4 @@
-//! S31: a conditional node starts after everything before it has ended, and runs exactly if its condition holds.
+//! S31: a conditional node starts after all its ancestors have ended, and runs if and only if its condition holds.
 
 use anyhow::ensure;
 
@@ -36,7 +36,7 @@ fn check_order(evidence: &Evidence, run: &Run<'_>, step: &Step) -> anyhow::Resul
     for line in since_start.filter(is_before) {
         ensure!(is_decided(evidence, line), "{id} started while {} (fence {}) ran", line.node, line.fence);
     }
-    // Results count too, to catch a result of an earlier run that should have been discarded.
+    // Include the fences of results, to catch a result of an earlier run that should have been discarded.
     let first = run.starts(id).map(|start| start.fence).chain(run.result_fences(id)).min().unwrap_or(u64::MAX);
     for Line { node, fence, .. } in run.lines.iter().filter(is_before) {
         ensure!(*fence < first, "{id} (fence {first}) was assigned before {node} (fence {fence})");
@@ -44,13 +44,14 @@ fn check_order(evidence: &Evidence, run: &Run<'_>, step: &Step) -> anyhow::Resul
     Ok(())
 }
 
-/// A decision ends an irrevocable attempt for the scheduler, even if its program still runs.
+/// Whether an operator decided this line's attempt. For the scheduler the attempt has then ended, even if its program
+/// still runs.
 fn is_decided(evidence: &Evidence, line: &Line) -> bool {
     evidence.decisions().any(|one| (one.graph, one.node, one.fence) == (&line.graph, &line.node, line.fence))
 }
 
-/// Checks that a conditional node runs exactly if its condition holds. A workflow has only one `when: failure` node, so
-/// an ancestor without a result failed, expired or was stopped.
+/// Checks that a conditional node runs if and only if its condition holds. A workflow has only one `when: failure`
+/// node, so any ancestor without a result has failed, expired or been stopped.
 fn check_trigger(run: &Run<'_>, step: &Step) -> anyhow::Result<()> {
     let (id, end) = (&step.id, run.end);
     let is_due = step.when == When::Always || !run.spec.ancestors(step).into_iter().all(|node| end.has_succeeded(node));

@@ -22,8 +22,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     })
 }
 
-/// Checks that a retry of run `n` leads to run `n + 1`, and that a resent request is not reported as new. An operator
-/// stops resending when it retries the next run.
+/// Checks that a retry of run `n` leads to run `n + 1`, and that a resent request is not reported as new.
 fn check_requests(evidence: &Evidence) -> anyhow::Result<()> {
     let mut acknowledged = BTreeSet::new();
     for record in &evidence.records {
@@ -36,9 +35,9 @@ fn check_requests(evidence: &Evidence) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Checks that an idempotency key belongs to one node, and within a run to one instance. Between runs, the key follows
-/// the `for_each` item if the graph was submitted at feature level 3. A graph that may be older can keep its keys by
-/// index instead, but then in all its runs.
+/// Checks that an idempotency key belongs to one node, and within a run to one instance. Across runs, the key stays
+/// with the `for_each` item if the graph was submitted at feature level 3. A graph from a lower level may instead keep
+/// its keys by index, but must then do so in all its runs.
 fn check_keys(evidence: &Evidence) -> anyhow::Result<()> {
     let mut owners = BTreeMap::new();
     for (line, key) in keyed(evidence.ledger.iter()) {
@@ -66,7 +65,8 @@ fn keyed<'a>(lines: impl Iterator<Item = &'a Line>) -> impl Iterator<Item = (&'a
     lines.filter_map(|line| Some((line, line.invocation.as_ref()?.idempotency_key.as_str())))
 }
 
-/// A start's item (null without `for_each`) and the number of equal items before it. `None` if its list was not read.
+/// The `for_each` item of a `Start` line (null for other nodes), and the number of equal items before it in the list.
+/// `None` if the operator never read the list.
 fn item(workflow: &WorkflowHistory, line: &Line) -> Option<(String, usize)> {
     let items = match &workflow.spec.step(&line.node)?.for_each {
         None => return Some((Value::Null.to_string(), 0)),

@@ -1,6 +1,6 @@
 //! S34: unless its overlap policy is `allow`, a schedule has one run at a time.
 //!
-//! No graph is submitted or retried while another is unfinished, and no program starts while one of another graph runs.
+//! No graph is submitted or retried while another is unfinished, and programs of different graphs never overlap.
 
 use std::collections::BTreeMap;
 
@@ -40,7 +40,7 @@ fn check_submissions(evidence: &Evidence, schedule: &ScheduleHistory<'_>) -> any
     Ok(())
 }
 
-/// Follows submissions and retries through each stretch of the log whose events were all seen.
+/// Checks that no submission or retry starts a run while another run is unfinished, wherever the event log has no gaps.
 fn check_runs(evidence: &Evidence, schedule: &ScheduleHistory<'_>) -> anyhow::Result<()> {
     let mut unfinished: Option<(&str, u64)> = None;
     for (&index, events) in &evidence.log.entries {
@@ -61,7 +61,8 @@ fn check_runs(evidence: &Evidence, schedule: &ScheduleHistory<'_>) -> anyhow::Re
     Ok(())
 }
 
-/// A program runs from its first line in the ledger to its last, even if its graph has finished.
+/// Checks that programs of different graphs do not overlap. A program runs from its first ledger line to its last, even
+/// if its graph has finished.
 fn check_programs(evidence: &Evidence, schedule: &ScheduleHistory<'_>) -> anyhow::Result<()> {
     let mut positions = BTreeMap::new();
     let mut latest_switch: Option<(usize, &Line)> = None;

@@ -1,6 +1,6 @@
 //! S35: no more programs run at one time than `max_concurrent` and `max_parallel` allow.
 //!
-//! It uses only the ledger, in which a program runs from its first line to its last.
+//! The check reads only the ledger, in which a program runs from its first line to its last.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,8 +43,8 @@ fn at_most<'a>(most: usize, limit: &str, lines: impl Iterator<Item = &'a Line> +
     Ok(())
 }
 
-/// Checks S35 for the core simulation. In its runs with limits, all attempts that must not overlap use one limited
-/// tool. That tool is irrevocable in some runs, so its programs outlive their forager's lease.
+/// Checks S35 for the core simulation, where all attempts that must not overlap use the same limited tool. That tool is
+/// irrevocable in some runs, so its programs outlive their forager's lease.
 pub(crate) fn check_facts(facts: &[Fact], max_parallel: &BTreeMap<GraphNo, u32>) -> Result<(), Violation> {
     let mut running = BTreeSet::new();
     for fact in facts {

@@ -1,6 +1,6 @@
 //! S36: no window of one period has more starts of a tool than its `rate` and `burst` allow.
 //!
-//! It uses only the true times at which programs wrote their first line to the ledger.
+//! The check reads only the timestamps of the ledger's `Start` lines, which no clock fault affects.
 
 use super::Violation;
 use crate::history::{Evidence, Line, LineKind, Tool};

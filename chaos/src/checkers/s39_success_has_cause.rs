@@ -1,4 +1,4 @@
-//! S39: a succeeded instance has an effect in the ledger or an operator's decision.
+//! S39: an instance succeeds only if the ledger shows a completed attempt, or an operator decided that it succeeded.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +21,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
 /// An attempt: graph, node, index and fence.
 type Attempt<'a> = (&'a str, &'a str, u32, u64);
 
-/// What can make an instance succeed, in this cluster or in a lost one.
+/// The completed attempts and decisions that can explain a success, including those in a cluster that was destroyed.
 struct Causes<'a> {
     completed: BTreeSet<Attempt<'a>>,
     decided: BTreeSet<Attempt<'a>>,
@@ -54,7 +54,8 @@ impl<'a> Causes<'a> {
 fn check_events<'a>(evidence: &'a Evidence, causes: &Causes<'a>) -> anyhow::Result<()> {
     for change in evidence.log.changes().filter(|change| change.state == "succeeded") {
         let (graph, node, instance, index) = (change.graph, change.node, change.instance, change.index);
-        // A node with an empty list succeeds without an attempt. `check_step` compares it with its list.
+        // A `for_each` node with an empty list succeeds without an attempt. `check_step` verifies that the list is
+        // empty.
         let may_be_empty = change.fence.is_none() && evidence.step(graph, node).is_some_and(|it| it.for_each.is_some());
         if may_be_empty || !evidence.tool(graph, node).is_some_and(Tool::writes_ledger) {
             continue;
@@ -68,7 +69,7 @@ fn check_events<'a>(evidence: &'a Evidence, causes: &Causes<'a>) -> anyhow::Resu
     Ok(())
 }
 
-/// Checks the successes in the final reads, which include those whose events no reader received.
+/// Checks that each success in the final reads has a cause. This covers successes whose events no reader received.
 fn check_final_reads<'a>(evidence: &'a Evidence, causes: &Causes<'a>) -> anyhow::Result<()> {
     for (id, (shown, results)) in evidence.finals() {
         let nodes = evidence.graphs.get(id).into_iter().flat_map(|graph| &graph.nodes);
@@ -135,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn a_success_backed_only_by_a_refused_or_failing_decision_violates_s39() {
+    fn a_success_with_only_a_refused_decision_or_a_decision_to_fail_violates_s39() {
         let refused = |op| What::Fail { op, status: 409, index: 0, problem: "conflict".into() };
         assert_violates("S39", &sample_with(|sample| decide(sample, DecidedVerdict::Succeed, refused)));
         assert_violates("S39", &sample_with(|sample| decide(sample, DecidedVerdict::Fail, unknown)));

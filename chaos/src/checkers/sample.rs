@@ -29,7 +29,7 @@ pub(super) const NOT_BEFORE_MS: u64 = 1_100;
 pub(super) struct Sample {
     records: Vec<(String, What)>,
     pub(super) ledger: Vec<Line>,
-    /// What each reader of events saw.
+    /// The events that each of the two stream readers received, by log index.
     pub(super) readers: [BTreeMap<u64, Vec<Event>>; 2],
     /// The records that come after those of the event readers, each with its time in milliseconds and its author.
     late: Vec<(u64, String, What)>,
@@ -39,14 +39,14 @@ pub(super) struct Sample {
     ops: u64,
 }
 
-/// The sample history after `change`.
+/// Builds the sample history, applies `change`, and returns the result.
 pub(super) fn sample_with(change: impl FnOnce(&mut Sample)) -> Evidence {
     let mut sample = Sample::sound();
     change(&mut sample);
     sample.evidence()
 }
 
-/// Asserts that `property` is violated, and no other.
+/// Asserts that the history violates `property` and no other property.
 pub(super) fn assert_violates(property: &str, evidence: &Evidence) {
     let violations: Vec<String> = check_evidence(evidence).iter().map(ToString::to_string).collect();
     assert!(violations.len() == 1 && violations[0].starts_with(property), "for {property}: {violations:?}");
@@ -220,7 +220,7 @@ impl Sample {
         self.records.extend(self.late.drain(..).map(|(_, by, what)| (by, what)));
     }
 
-    /// Adds an operation of client-1 at queen-1 after everything else.
+    /// Appends a request from client-1 to queen-1, and its response.
     pub(super) fn op(&mut self, call: Call, answer: impl FnOnce(u64) -> What) {
         self.ops += 1;
         self.add("client-1", What::Invoke { op: self.ops, queen: 1, call });
@@ -232,7 +232,7 @@ impl Sample {
         self.late.push((self.clock_ms, by.to_owned(), what));
     }
 
-    /// Adds a record before all records of event readers.
+    /// Adds a record before the records of the event stream readers.
     pub(super) fn add_early(&mut self, by: &str, what: What) {
         self.records.push((by.to_owned(), what));
     }
@@ -267,7 +267,7 @@ impl Sample {
         self.readers.iter_mut().for_each(|reader| reader.entry(index).or_default().push(event.clone()));
     }
 
-    /// The ledger position of a node's first line of this kind.
+    /// The ledger position of the first line that `node` wrote with the kind `mark`.
     pub(super) fn line(&self, node: &str, mark: LineKind) -> usize {
         self.ledger.iter().position(|line| line.node == node && line.event == mark).expect("the entry exists")
     }

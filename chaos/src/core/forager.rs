@@ -23,7 +23,7 @@ pub(super) struct Rules {
     pub(super) lease: bool,
     /// A forager's journal prevents it from starting an attempt that already started, ended or was cancelled.
     pub(super) journal: bool,
-    /// A leader sends no work or lease to an incarnation once it has proposed its loss or replacement.
+    /// A leader sends no work or lease to an incarnation after proposing to declare it lost or to replace it.
     pub(super) withholding: bool,
 }
 
@@ -52,7 +52,7 @@ pub(super) struct Forager {
     pub(super) ended: BTreeMap<AttemptId, bool>,
     /// The forager is partitioned until this time.
     pub(super) cut_until: u64,
-    /// If set, the partition cuts it off only from the leader of this term.
+    /// If set, the partition separates the forager only from the leader of this term.
     pub(super) cut_from: Option<u64>,
 }
 

@@ -13,7 +13,8 @@ pub(super) struct Leader {
     /// The log indexes of the entries that this leader appended and has not seen applied.
     pub(super) unapplied: Vec<u64>,
     pub(super) liveness: Liveness,
-    /// When this leader last sent a message that a quorum acknowledged. It stops advancing once the leader is deposed.
+    /// When this leader sent the latest message that a quorum acknowledged. This time stops advancing once the leader
+    /// is deposed.
     pub(super) acked_send_time: u64,
 }
 
@@ -29,8 +30,8 @@ impl Leader {
         self.liveness.contacts.insert(forager, contact);
     }
 
-    /// The lease length for a heartbeat received at `now`, bounded by the last quorum acknowledgement.
-    /// The model checker shows why the bound is needed.
+    /// The lease length for a heartbeat received at `now`. The last quorum acknowledgement bounds the lease, so that a
+    /// deposed leader cannot keep renewing it.
     pub(super) fn grant(&self, now: u64) -> Option<u64> {
         let [now, sent_at] = [now, self.acked_send_time].map(Duration::from_millis);
         Policy::default().lease().grant(now, sent_at).map(|length| length.0)
@@ -45,8 +46,15 @@ impl Leader {
         decide(state, &self.in_flight, now, &self.liveness, &Policy::default(), Budget::default())
     }
 
-    /// Assigns the instances that `commands` will make ready. Call `note` with the commands first.
-    pub(super) fn foresee(&mut self, state: &State, now: u64, index: u64, commands: &[Command]) -> Vec<Command> {
+    /// Returns assignments for the instances that `commands` will make ready. Call `mark_in_flight` with the commands
+    /// first.
+    pub(super) fn assign_speculatively(
+        &mut self,
+        state: &State,
+        now: u64,
+        index: u64,
+        commands: &[Command],
+    ) -> Vec<Command> {
         let now = Now { wall: WallTime(now), elapsed: Elapsed(now) };
         let all: Vec<&Command> = commands.iter().collect();
         let foreseen = foresee(state, &self.in_flight, index, now, &self.liveness, &all);
@@ -55,7 +63,7 @@ impl Leader {
     }
 
     /// Marks the commands of an entry that this leader is about to append as in flight.
-    pub(super) fn note(&mut self, state: &State, index: u64, commands: &[Command]) {
+    pub(super) fn mark_in_flight(&mut self, state: &State, index: u64, commands: &[Command]) {
         self.in_flight.add(index, state, commands);
         self.unapplied.push(index);
     }

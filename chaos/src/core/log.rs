@@ -29,7 +29,8 @@ impl Log {
         self.committed as u64
     }
 
-    /// Starts and returns a new term with an empty entry. Only a random prefix of the uncommitted entries survives.
+    /// Starts a new term with an empty entry, and returns the term. Only a random prefix of the uncommitted entries
+    /// survives.
     pub(super) fn elect(&mut self, random: &mut Random) -> u64 {
         let uncommitted = (self.entries.len() - self.committed) as u64;
         let kept = usize::try_from(random.below(uncommitted + 1)).unwrap_or(0);

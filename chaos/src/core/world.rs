@@ -29,7 +29,7 @@ const MAX_MESSAGES: usize = 64;
 const TOOLS: [(&str, EffectClass); 3] =
     [("pure", EffectClass::Pure), ("write", EffectClass::Guarded), ("pay", EffectClass::Irrevocable)];
 
-/// A message in flight. Like a real session, it reaches only the forager incarnation that it was sent to.
+/// A message in flight. As in a real session, it can reach only the forager incarnation that it was sent to.
 struct Message {
     incarnation: Incarnation,
     term: u64,
@@ -51,7 +51,7 @@ pub(super) struct World {
     has_workflows: bool,
     /// Whether this run has limits, labels and changing policies.
     has_limits: bool,
-    /// The `max_parallel` of each graph that has had one.
+    /// The `max_parallel` of each submitted graph that sets it, including removed graphs.
     max_parallel: BTreeMap<GraphNo, u32>,
     facts: Vec<Fact>,
     applied: Applied,
@@ -88,8 +88,8 @@ impl World {
         let mut commands = manifests.map(Command::define_tool).to_vec();
         let level = if (seed / 16).is_multiple_of(3) { FeatureLevel::V2 } else { FeatureLevel::LATEST };
         if world.has_limits {
-            // Irrevocable only at feature level 3: below it, a lost irrevocable program stops counting toward the
-            // limits.
+            // Make the limited tool irrevocable only at feature level 3. Below that level, the limits ignore the
+            // programs of a lost forager.
             let effects = if seed / 16 % 3 == 1 { EffectClass::Irrevocable } else { EffectClass::Guarded };
             // Define the limit in the same entry as the tool, so that an election cannot keep one and lose the other.
             commands.extend([Command::RaiseFeatureLevel { level }, limits::cap(effects)]);
@@ -185,12 +185,12 @@ impl World {
             return;
         };
         let mut commands = commands.to_vec();
-        leader.note(state, index, &commands);
-        commands.extend(leader.foresee(state, self.now, index, &commands));
+        leader.mark_in_flight(state, index, &commands);
+        commands.extend(leader.assign_speculatively(state, self.now, index, &commands));
         self.log.append(leader.term, leader.entry(state, self.now, commands));
     }
 
-    /// A forager registers, with or without the journal of its former incarnation.
+    /// Registers a random forager, with or without the journal of its former incarnation.
     fn register(&mut self) {
         let Some(which) = self.random.pick(self.foragers.len()) else { return };
         let forager = &self.foragers[which];
@@ -231,7 +231,7 @@ impl World {
         self.summary.restarts += 1;
     }
 
-    /// Restarts a random replica from its own snapshot. If it was a leader, it loses leadership.
+    /// Restarts a random replica from its own snapshot. A leader on that replica loses leadership.
     fn restart_replica(&mut self) {
         let replica = usize::try_from(self.random.below(REPLICAS as u64)).unwrap_or(0);
         let records: Vec<_> = self.replicas[replica].snapshot().records().map(Ok::<_, LoadError>).collect();
@@ -260,7 +260,8 @@ impl World {
         }
     }
 
-    /// Sends each connected forager the assignments and cancellations of its open attempts, even if sent before.
+    /// Sends each connected forager the assignments and cancellations of its open attempts, including those already
+    /// sent.
     fn dispatch(&mut self, which: usize) {
         let leader = &self.leaders[which];
         let state = &self.replicas[leader.replica];
@@ -380,7 +381,7 @@ impl World {
         }
     }
 
-    /// A random forager sends a heartbeat and its unacknowledged results to a random leader, which may grant a lease.
+    /// Sends a random forager's heartbeat and unacknowledged results to a random leader, which may grant a lease.
     fn report(&mut self) {
         let Some(which) = self.random.pick(self.foragers.len()) else { return };
         let Some(to) = self.random.pick(self.leaders.len()) else { return };

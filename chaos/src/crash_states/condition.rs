@@ -1,4 +1,4 @@
-//! The health and free space of a recording mount, which a fault changes while programs use it.
+//! The failure mode and free space of a recording mount. A fault changes them while a process uses the mount.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -6,24 +6,24 @@ use fuser::Errno;
 
 use crate::crash_states::files::Files;
 
-/// The size that a mount reports.
+/// The capacity that a mount reports to `statfs`.
 pub(super) const TOTAL_BYTES: u64 = 128 << 20;
 
 /// How a mount treats writes and syncs.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum Condition {
-    /// All succeed.
+    /// Writes and syncs succeed.
     #[default]
     Healthy,
-    /// All fail with `EIO`.
+    /// Writes and syncs fail with `EIO`.
     Failing,
-    /// All fail with `ENOSPC`, as on a full copy-on-write file system.
+    /// Writes and syncs fail with `ENOSPC`, as on a full copy-on-write file system.
     Exhausted,
     /// The files may occupy this many bytes. Growth beyond that fails with `ENOSPC`; removing a file makes room.
     Limited(u64),
 }
 
-/// A condition and the number of operations that failed under it. Clones share both.
+/// A mount's `Condition`, and the number of operations that failed under that condition. Clones share both.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Health(Arc<Mutex<(Condition, u64)>>);
 
@@ -33,7 +33,7 @@ impl Health {
         *self.lock() = (condition, 0);
     }
 
-    /// Operations that failed under the current condition.
+    /// The number of operations that failed under the current condition.
     pub(crate) fn failures(&self) -> u64 {
         self.lock().1
     }

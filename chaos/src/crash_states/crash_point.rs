@@ -9,13 +9,14 @@ use crate::crash_states::files::Files;
 use crate::crash_states::operation::{FileNo, Operation};
 use crate::crash_states::recorder::Recording;
 
-/// Each page of a write is kept or lost independently, so a longer write becomes several changes.
+/// The page size. A power loss keeps or loses each page of a write independently, so a longer write becomes several
+/// changes.
 const PAGE_BYTES: u64 = 4096;
 
-/// A disk writes each sector atomically.
+/// The sector size. A disk writes each sector atomically.
 pub(crate) const SECTOR_BYTES: u64 = 512;
 
-/// A crash point: the state of the disk after a prefix of the recorded operations.
+/// The state of the disk after a prefix of the recorded operations, split into synced and unsynced changes.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct CrashPoint {
     /// The number of operations before this point.
@@ -50,7 +51,7 @@ pub(crate) enum Persistence {
     Kept,
     /// Only this many leading bytes of a write reached the disk.
     Torn(usize),
-    /// Like `Torn`, but the file has grown to the end of the whole write.
+    /// Only this many leading bytes of a write reached the disk, but the file was extended to the end of the write.
     ZeroFilled(usize),
 }
 
@@ -98,7 +99,7 @@ impl Change {
         }
     }
 
-    /// Whether both are writes to the same byte range of a file, so that the later one overwrites the earlier.
+    /// Whether both changes write the same byte range of a file, so that the later write replaces the earlier.
     pub(crate) fn same_place(&self, other: &Self) -> bool {
         match (self, other) {
             (
@@ -181,7 +182,7 @@ impl CrashPoint {
         &self.durable
     }
 
-    /// The files on disk after a power loss. `outcomes` says whether each pending change is kept, lost or torn.
+    /// The files on disk after a power loss in which each pending change is kept, lost or torn according to `outcomes`.
     pub(crate) fn files(&self, outcomes: &[Persistence]) -> Files {
         let mut files = self.durable.clone();
         for (change, persistence) in self.pending.iter().zip(outcomes) {

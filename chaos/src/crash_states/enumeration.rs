@@ -15,9 +15,9 @@ pub(crate) enum Class {
     Killed,
     /// Some unsynced changes are lost.
     Subset,
-    /// Like `Subset`, and one write is torn.
+    /// One write is torn, and the other unsynced changes are all kept or all lost.
     Torn,
-    /// Like `Subset`, and a file grew but some of the new bytes were never written.
+    /// A file was extended for a write, but some of the new bytes never reached the disk.
     ZeroFilled,
 }
 
@@ -32,7 +32,8 @@ impl fmt::Display for Class {
     }
 }
 
-/// How many overwritten writes are also tried as the last write to their byte range that reached the disk.
+/// The maximum number of overwritten writes per crash point for which a state keeps that write and loses its
+/// replacements.
 const OLDER_WRITES: usize = 8;
 
 /// Limits on the states generated at each crash point.
@@ -48,7 +49,7 @@ pub(crate) struct Bounds {
 #[derive(Debug, Clone)]
 pub(crate) struct CrashState {
     pub(crate) class: Class,
-    /// The index of its crash point in `Enumeration::crash_points`.
+    /// The index of this state's crash point in `Enumeration::crash_points`.
     pub(crate) crash_point: usize,
     pub(crate) outcomes: Vec<Persistence>,
 }
@@ -122,7 +123,7 @@ impl Enumeration {
     }
 }
 
-/// Converts `kept` to a `Persistence` for each change. A write that a later kept write overwrites counts as lost.
+/// Converts `kept` to a `Persistence` for each change. A write that a later kept write overwrites is marked as lost.
 fn latest(pending: &[Change], kept: &[bool]) -> Vec<Persistence> {
     let mut outcomes: Vec<_> =
         kept.iter().map(|kept| if *kept { Persistence::Kept } else { Persistence::Lost }).collect();
@@ -201,7 +202,8 @@ fn torn(pending: &[Change], kept: &[Persistence], limit: usize, random: &mut Ran
 }
 
 /// The ways to tear a write within one page: after 1 byte, after 512, and at its first and last sector boundary. Each
-/// tear is also tried with the file already extended, and so is a write of which no byte reached the disk.
+/// tear also has a variant in which the file is already extended, and one more variant extends the file but writes
+/// nothing.
 fn tears(offset: u64, length: usize) -> Vec<Persistence> {
     let sector = usize::try_from(SECTOR_BYTES).expect("a sector fits into memory");
     let in_sector = usize::try_from(offset % SECTOR_BYTES).expect("a sector fits into memory");

@@ -35,8 +35,8 @@ pub(crate) struct Scope {
 /// Creates a store for one worker thread.
 pub(crate) type MakeStore<'a> = &'a (dyn Fn() -> Box<dyn Store> + Sync);
 
-/// Examines a workload's crash states, then damages its final files in the ways that `must_detect` lists and examines
-/// those.
+/// Checks recovery from a workload's crash states, and then from each kind of damage in `must_detect` to its final
+/// files.
 pub(crate) fn examine(
     recorded_run: &RecordedRun,
     scope: Scope,
@@ -158,7 +158,7 @@ impl Examiner<'_> {
         }
         let crash_point = &self.enumeration.crash_points[state.crash_point];
         let mut whole = if killed {
-            // Only the process died, so its unsynced changes are still unsynced.
+            // Only the process died, so the changes that it had not synced can still be lost in the next crash.
             let before = &self.recorded_run.recording;
             Recording { base: before.base.clone(), operations: before.operations[..crash_point.operations].to_vec() }
         } else {
@@ -171,7 +171,7 @@ impl Examiner<'_> {
         let nested = Enumeration::of(&whole, from, IN_RECOVERY, &mut Random::new(from as u64));
         for state in &nested.states {
             let crash_point = &nested.crash_points[state.crash_point];
-            // The workload marks `Began` before `Acknowledged`, but the `began` count can briefly be the smaller one.
+            // `began` can briefly lag behind `acknowledged`, so take the greater count.
             let latest = crash_point.began.max(crash_point.acknowledged);
             let began = Instant::now();
             let found = self.store.recover(&nested.files(state));

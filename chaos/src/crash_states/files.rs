@@ -120,12 +120,12 @@ impl Files {
     }
 }
 
-/// Converts a file offset to an index. It always fits, because the files are held in memory.
+/// Converts a file offset to an index. The offset always fits, because the files are held in memory.
 pub(crate) fn position(offset: u64) -> usize {
     usize::try_from(offset).expect("files are held in memory")
 }
 
-/// Mixes words as SplitMix64 does (Steele, Lea, Flood, 2014).
+/// A hasher that mixes 64-bit words as SplitMix64 does (Steele, Lea, Flood, 2014).
 struct Mix(u64);
 
 impl Mix {

@@ -80,7 +80,7 @@ impl Operation {
         }
     }
 
-    /// Whether it is a sync or a marker, and so changes nothing that a read can see.
+    /// Whether this is a sync or a marker, and so changes nothing that a read can see.
     pub(crate) fn is_sync(&self) -> bool {
         match self {
             Self::SyncFile { .. } | Self::SyncFolder { .. } | Self::Began(_) | Self::Acknowledged(_) => true,

@@ -26,7 +26,7 @@ pub(crate) struct Recording {
 }
 
 impl Recorder {
-    /// Starts a recording on these files, which count as durable.
+    /// Starts a recording with `base` as the durable initial files.
     pub(crate) fn on(base: Files) -> Self {
         let recorded = Recorded { files: base.clone(), recording: Recording { base, operations: Vec::new() } };
         Self(Arc::new(Mutex::new(recorded)))

@@ -72,8 +72,8 @@ fn materialise(files: &Files, root: &Path) -> std::io::Result<()> {
     Ok(())
 }
 
-/// Recovers crash states one at a time in a child process, because sled can panic, which would also stop a queen.
-/// After a panic, the next state gets a new process.
+/// Recovers crash states one at a time in a child process, because sled can panic on damaged data. After a panic, the
+/// next state gets a new process.
 pub(crate) struct Recoverer {
     folder: TempDir,
     process: Option<Process>,
@@ -168,7 +168,7 @@ impl Process {
         Ok(Self { child, input, output })
     }
 
-    /// Asks the child to open a directory. Returns `None` if the child exited.
+    /// Sends a directory path to the child, and returns the result of its recovery. `None` if the child exited.
     fn request_recovery(&mut self, folder: &Path) -> anyhow::Result<Option<Answer>> {
         // If the child has exited, the read below sees the end of its output.
         let _ = writeln!(self.input, "{}", folder.display());

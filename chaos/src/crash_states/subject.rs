@@ -45,7 +45,7 @@ pub(crate) struct Recovered {
     pub(crate) recording: Recording,
 }
 
-/// A store that can be recovered from files. Each worker thread has its own.
+/// A store that can be recovered from files. Each worker thread has its own instance.
 pub(crate) trait Store {
     /// Opens the store on these files and reads its contents.
     fn recover(&mut self, files: &Files) -> Result<Contents, Refusal>;

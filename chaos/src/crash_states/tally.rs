@@ -1,4 +1,4 @@
-//! Counts the verdicts of an examination by kind of crash or damage.
+//! Counts the verdicts of recoveries by kind of crash or damage.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -33,7 +33,7 @@ impl fmt::Display for Row {
     }
 }
 
-/// The counts of one row.
+/// The verdict counts and the slowest recovery for one row of the results table.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Counts {
     pub(crate) sound: usize,
@@ -42,7 +42,7 @@ pub(crate) struct Counts {
     pub(crate) slowest: Duration,
 }
 
-/// The results of an examination.
+/// The verdicts of all recoveries of one store.
 #[derive(Debug, Default)]
 pub(crate) struct Tally {
     /// The number of crash states before sampling.
@@ -58,7 +58,7 @@ impl Tally {
         Self { enumerated, ..Self::default() }
     }
 
-    /// Counts a verdict.
+    /// Adds one recovery's verdict to `row`. `place` describes the crash state, and is called only for a violation.
     pub(crate) fn count(&mut self, row: Row, verdict: &Verdict, took: Duration, place: impl FnOnce() -> String) {
         let counts = self.rows.entry(row).or_default();
         counts.slowest = counts.slowest.max(took);

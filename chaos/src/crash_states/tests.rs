@@ -73,7 +73,7 @@ fn assert_omission_is_caught(subject: Subject, lost: fn(&Operation) -> bool) {
     assert!(tally.violated() > 0, "{}: {tally}", subject.name);
 }
 
-/// Removes some operations from a recording, as if the store had omitted them.
+/// Returns a copy of the run without the operations that match `forgotten`, as if the store had omitted them.
 fn without(recorded_run: &RecordedRun, forgotten: impl Fn(&Operation) -> bool) -> RecordedRun {
     let Recording { base, operations } = &recorded_run.recording;
     let operations = operations.iter().filter(|operation| !forgotten(operation)).cloned().collect();
@@ -84,7 +84,8 @@ fn tally_of(subject: Subject, recorded_run: &RecordedRun) -> Tally {
     examine(recorded_run, SCOPE, subject.must_detect, &|| Box::new(subject))
 }
 
-/// A faulty recovery: it resets the journal's sync mark, so any corrupt record is treated as a torn tail.
+/// A deliberately faulty recovery. It resets the journal's record of the synced length, so any corrupt record is
+/// treated as a torn tail.
 fn open_carelessly(disk: &Arc<dyn Disk>) -> Result<Contents, Refusal> {
     let other: Arc<dyn Disk> = Arc::new(RecordingDisk::new(Recorder::default()));
     other.create_folders(Path::new(FOLDER))?;

@@ -30,7 +30,7 @@ pub(crate) struct Volume {
 pub(crate) struct SurvivingState {
     /// Contents by path relative to the volume.
     pub(crate) files: BTreeMap<PathBuf, Vec<u8>>,
-    /// Bytes that were written, never synced, and are gone.
+    /// The number of unsynced bytes that the power loss discarded.
     pub(crate) lost_bytes: usize,
 }
 
@@ -60,7 +60,7 @@ impl Volume {
         self.recorder.recorded().files.used_bytes()
     }
 
-    /// Bytes that were written and not yet synced.
+    /// The number of bytes that were written and not yet synced.
     pub(crate) fn unsynced_bytes(&self) -> usize {
         self.crash_point().pending.iter().map(length).sum()
     }
@@ -110,7 +110,7 @@ impl Drop for Volume {
 }
 
 fn detach(path: &Path) {
-    let _ = Command::new("umount").arg("--lazy").arg(path).stderr(Stdio::null()).status(); // it may be gone already
+    let _ = Command::new("umount").arg("--lazy").arg(path).stderr(Stdio::null()).status(); // may be unmounted already
 }
 
 fn length(change: &Change) -> usize {
@@ -136,7 +136,7 @@ mod tests {
 
     #[test]
     #[ignore = "needs root and /dev/fuse"]
-    fn a_power_loss_keeps_what_was_synced_and_drops_what_was_not() -> anyhow::Result<()> {
+    fn a_power_loss_keeps_synced_bytes_and_discards_unsynced_bytes() -> anyhow::Result<()> {
         let folder = tempfile::tempdir()?;
         let volume = Volume::mount(&folder.path().join("data"))?;
         let mut file = File::create(volume.path.join("log"))?;

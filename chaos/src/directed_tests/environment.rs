@@ -1,4 +1,4 @@
-//! The environment of a process in a scene: the runtime's clock, seeded random numbers and a stub keeper.
+//! The environment of a process in a directed test: the runtime's clock, seeded random numbers and a stub keeper.
 
 use std::future::{Future, pending};
 use std::pin::Pin;
@@ -16,7 +16,7 @@ pub(super) fn env(seed: u64) -> Env {
     Env::new(SimulatedEnvironment { began: Instant::now(), random: Mutex::new(Random::new(seed)) })
 }
 
-/// A machine on which no program ever ends.
+/// A forager host whose simulated programs never exit.
 pub(super) fn host(env: &Env) -> Host {
     let keeper = SimulatedKeeper::new(Arc::new(EndlessPrograms(env.clone())));
     Host { boot_id: "one".into(), keeper: KeeperKind::Simulated(keeper) }

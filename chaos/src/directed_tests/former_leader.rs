@@ -26,14 +26,14 @@ use crate::checkers::{Fact, Violation, check_facts};
 const PIPE_BYTES: usize = 64 << 10;
 const FRAME_BYTES: usize = 4 << 20;
 
-/// The epochs of the current leader and of the deposed one.
+/// The epoch of the current leader. The deposed leader has `FORMER`.
 const CURRENT: Epoch = Epoch(5);
 const FORMER: Epoch = Epoch(4);
 
 /// If the forager reports no result within this time, it did not run the attempt.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Runs the scene. With an odd seed, the forager restarts before the deposed leader contacts it.
+/// Runs the test. With an odd seed, the forager restarts before the deposed leader contacts it.
 pub(super) fn run(seed: u64) -> Result<(), Violation> {
     let runtime = Builder::new_current_thread().enable_time().start_paused(true).build();
     let facts = runtime.expect("a runtime without sockets").block_on(facts(seed, seed % 2 == 1));
@@ -155,7 +155,7 @@ async fn session(connections: &mut mpsc::UnboundedReceiver<Stream>) -> WebSocket
     accept_hdr_async(stream, subprotocol).await.expect("a forager speaks WebSocket")
 }
 
-/// A network that hands every outgoing connection to the scene.
+/// A network that passes every outgoing connection to the test.
 struct InterceptingNetwork(mpsc::UnboundedSender<Stream>);
 
 impl Network for InterceptingNetwork {

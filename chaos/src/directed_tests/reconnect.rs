@@ -66,7 +66,7 @@ async fn tries(seed: u64) -> Vec<Duration> {
     network.tries.lock().unwrap_or_else(PoisonError::into_inner).clone()
 }
 
-/// A network that refuses every connection and records its time.
+/// A network that refuses every connection and records when each was attempted.
 #[derive(Clone)]
 struct RefusingNetwork {
     began: Instant,

@@ -44,17 +44,17 @@ pub(crate) enum AttemptStep {
     Forgotten,
 }
 
-/// An attempt that is open in the replicated state, and what will close it.
+/// An attempt that is open in the replicated state, and the mechanism that will close it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct OpenAttempt {
     #[serde(flatten)]
     pub(crate) attempt: AttemptName,
     pub(crate) forager: String,
-    /// What will close the attempt; `None` if nothing ever will.
+    /// The mechanism that will close the attempt; `None` if it would stay open forever.
     pub(crate) closer: Option<ClosedBy>,
 }
 
-/// What will close an open attempt.
+/// The mechanism that will close an open attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum ClosedBy {
@@ -62,7 +62,7 @@ pub(crate) enum ClosedBy {
     Process,
     /// A timer on the leader, which resends or cancels the attempt.
     Timer,
-    /// The expiry of its forager's lease.
+    /// The expiry of the forager's lease.
     Lease,
 }
 

@@ -1,4 +1,5 @@
-//! Records for the Raft safety checks: a queen's durable state, its claims to others, and its progress.
+//! Records for the Raft safety checks: a queen's durable state, the votes and acknowledgements that it sends, and its
+//! progress.
 
 use std::collections::BTreeSet;
 
@@ -30,7 +31,7 @@ pub(crate) struct Ballot {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum DiskStep {
-    /// What a starting process read from its disk. The log starts after the index `purged`.
+    /// The vote, log and snapshot that a starting process read from its disk. The log starts after the index `purged`.
     Found {
         ballot: Option<Ballot>,
         log: Vec<Span>,
@@ -40,9 +41,9 @@ pub(crate) enum DiskStep {
     },
     /// The process refused to start because it found its data damaged.
     Refused { why: String },
-    /// A vote is durable.
+    /// This vote became durable.
     Voted(Ballot),
-    /// Entries are durable.
+    /// These log entries became durable.
     Kept { entries: Vec<Span> },
     /// All entries after this index were removed.
     Truncated { after: u64 },
@@ -62,18 +63,18 @@ pub(crate) enum DiskStep {
     RolledBack,
 }
 
-/// A message from a queen that its recipient relies on, such as a vote or an acknowledgement. It is recorded when sent.
+/// A message that a queen sends and its recipient relies on, such as a vote or an acknowledgement.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Claim {
-    /// To a candidate: the queen granted this vote.
+    /// The queen granted this vote to a candidate.
     Voted(Ballot),
-    /// To the leader of this term: the queen's log matches the leader's up to this index. Observed in the message,
-    /// or later in the leader's replication status.
+    /// The queen acknowledged to the leader of `term` that their logs match up to `upto`. The harness observes this in
+    /// the message, or later in the leader's replication status.
     Matched { term: u64, upto: u64 },
-    /// As a leader: everything up to this entry is committed.
+    /// The queen, as leader, reported all entries up to `upto` as committed.
     Committed { upto: EntryId },
-    /// To a forager: run this attempt. The fence, without its generation, is the log index of the assignment.
+    /// The queen, as leader, sent an assignment to a forager. The low bits of the fence are the assignment's log index.
     Dispatched { epoch: u64, fence: u64 },
 }
 
@@ -83,9 +84,9 @@ pub(crate) struct Progress {
     pub(crate) queen: u16,
     pub(crate) life: u32,
     pub(crate) term: u64,
-    /// `None` if the harness cannot observe it.
+    /// The last purged index; `None` if the harness cannot observe it.
     pub(crate) purged: Option<u64>,
-    /// `None` if the harness cannot observe it.
+    /// The last index in the snapshot; `None` if the harness cannot observe it.
     pub(crate) snapshot: Option<u64>,
     pub(crate) applied: u64,
     pub(crate) committed: u64,

@@ -1,4 +1,4 @@
-//! The log indexes that an event stream reader has covered.
+//! The log indexes for which an event stream reader has received all events.
 
 /// Sorted, disjoint ranges of indexes. Each excludes its start and includes its end.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -1,4 +1,5 @@
-//! Reconstructs the log from event streams: the entries that all readers saw, and the indexes that each covered.
+//! Reconstructs the log from event streams: the entries that any reader received, and the index ranges that each reader
+//! covered.
 
 use std::collections::BTreeMap;
 
@@ -41,7 +42,7 @@ impl Event {
     }
 }
 
-/// The events that all stream readers received.
+/// The combined events of all stream readers.
 #[derive(Debug, Default)]
 pub(crate) struct EventLog {
     /// The events at each log index, as the first reader received them.
@@ -111,7 +112,7 @@ impl EventLog {
         places.filter_map(|(index, place)| Some((*index, self.entries.get(index)?.get(*place)?)))
     }
 
-    /// The log index at which each graph started. A graph that is absent may have started in a gap of the coverage.
+    /// The log index at which each graph started. A graph is missing if no reader received that entry.
     pub(crate) fn beginnings(&self) -> BTreeMap<&str, u64> {
         let events = self.entries.iter().flat_map(|(index, events)| events.iter().map(move |event| (*index, event)));
         let begun = events.filter(|(_, event)| event.r#type == "graph" && event.state.as_deref() == Some("running"));

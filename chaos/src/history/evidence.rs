@@ -24,10 +24,11 @@ pub(crate) struct Evidence {
     pub(crate) ops: Vec<Op>,
     /// All graphs that a client tried to submit or a schedule submitted.
     pub(crate) graphs: BTreeMap<String, GraphSpec>,
-    /// The workflows, by id. These graphs can be retried, and are not in `graphs`.
+    /// The workflows (graphs with `for_each`, `when` or relative deadlines), by id. They are not in `graphs`.
     pub(crate) workflows: BTreeMap<String, WorkflowHistory>,
     pub(crate) log: EventLog,
-    /// For each retried graph and run, the highest log index that was known when the retry was first requested.
+    /// For each retried graph and run, the highest log index that any client had seen when the retry was first
+    /// requested.
     retries: BTreeMap<String, BTreeMap<u32, u64>>,
     clock: Option<Clock>,
 }
@@ -40,15 +41,15 @@ struct Clock {
     error_ms: u64,
 }
 
-/// An operation of a client.
+/// A client's request and its outcome.
 #[derive(Debug, Clone)]
 pub(crate) struct Op {
     pub(crate) client: String,
     pub(crate) queen: u16,
     pub(crate) call: Call,
-    /// The position of its invocation in the history.
+    /// The position of the operation's invocation in the history.
     pub(crate) invoked: usize,
-    /// The position of its completion in the history, and its outcome.
+    /// The position of the operation's completion in the history, and its outcome.
     pub(crate) returned: Option<(usize, Outcome)>,
 }
 
@@ -91,7 +92,7 @@ impl Evidence {
         Self { retries, records, ledger, lost: Vec::new(), ops, graphs, workflows, log, clock }
     }
 
-    /// A node of a workflow.
+    /// Looks up a node of a workflow. `None` for other graphs.
     pub(crate) fn step(&self, graph: &str, node: &str) -> Option<&Step> {
         self.workflows.get(graph)?.spec.step(node)
     }
@@ -102,7 +103,8 @@ impl Evidence {
         in_graph.or_else(|| Some(&self.step(graph, node)?.tool))
     }
 
-    /// The number of a graph's runs that ended before a log index or fence. A client retries only a run that it saw end.
+    /// The zero-based run of a graph that a log index or fence belongs to. A client retries a run only after seeing it
+    /// end, so the retry requests separate the runs.
     pub(crate) fn run_at(&self, graph: &str, index: u64) -> usize {
         match self.workflows.get(graph) {
             Some(workflow) => workflow.run_at(index),
@@ -110,7 +112,7 @@ impl Evidence {
         }
     }
 
-    /// The decisions that were requested.
+    /// All decisions that operators requested, including refused ones.
     pub(crate) fn decisions(&self) -> impl Iterator<Item = Decision<'_>> {
         self.ops.iter().filter_map(|op| {
             let Call::Decide { graph, node, index, fence, verdict } = &op.call else { return None };
@@ -185,8 +187,8 @@ pub(crate) struct Decision<'a> {
     pub(crate) index: u32,
     pub(crate) fence: u64,
     pub(crate) verdict: Verdict,
-    /// Whether the request names a node but no instance. For a `for_each` node without a list, it then covers all
-    /// items.
+    /// Whether the request names a node instead of an instance. Such a decision covers all items of a `for_each` node
+    /// whose list is still unknown.
     pub(crate) is_whole: bool,
     pub(crate) is_refused: bool,
 }

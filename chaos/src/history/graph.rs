@@ -21,7 +21,7 @@ pub(crate) struct GraphSpec {
 pub(crate) struct NodeSpec {
     pub(crate) id: String,
     pub(crate) tool: Tool,
-    /// The number of instances, if it is an array.
+    /// The number of instances, if the node is an array.
     pub(crate) count: Option<u32>,
     /// The nodes that must succeed first.
     pub(crate) after: Vec<String>,
@@ -40,17 +40,18 @@ pub(crate) struct NodeSpec {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Tool {
-    /// Built in and guarded. Writes a ledger line at its start and at its end.
+    /// A built-in guarded tool that writes a ledger line at its start and at its end.
     Append { ms: u64, guard: bool },
-    /// Built in and pure. Returns `word`.
+    /// A built-in pure tool that returns `word`.
     Echo { word: String },
-    /// Built in, pure.
+    /// A built-in pure tool that sleeps for `ms` milliseconds.
     Sleep { ms: u64 },
     /// A guarded program that writes ledger lines while it runs.
     Work,
-    /// Like `Work`, but runs for longer than a lease.
+    /// A guarded program that runs for longer than a lease.
     Labour,
-    /// Like `Labour`, with a disconnect grace unless some queens start on an old build.
+    /// A guarded program that runs for longer than a lease. It has a disconnect grace unless some queens start on an
+    /// old build.
     Graced,
     /// A guarded program with `max_concurrent`.
     Capped,
@@ -152,7 +153,7 @@ impl NodeSpec {
         self.count.unwrap_or(1)
     }
 
-    /// The API's name for an instance: `fan[3]` in an array, otherwise `fetch`.
+    /// The API's name for an instance: `node[3]` in an array, otherwise the node's id.
     pub(crate) fn instance_name(&self, index: u32) -> String {
         if self.count.is_some() { format!("{}[{index}]", self.id) } else { self.id.clone() }
     }

@@ -1,9 +1,10 @@
 //! The records that make up a history, one per line.
 //!
 //! Both `real` and `sim` write histories; only `sim` can see inside processes. A variant that only one of them writes
-//! says which. A checker passes if the history has no records of the kind that it reads.
+//! is marked with that name. A checker passes if the history has no records of the kind that it reads.
 //!
-//! A `life` field counts the starts of a process, so it distinguishes a restarted process from its predecessor.
+//! A `life` field holds the start count of a process, from 1, so it distinguishes a restarted process from its
+//! predecessor.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -24,7 +25,7 @@ use super::workflow::{Workflow, WorkflowEvent};
 pub(crate) struct Record {
     /// Microseconds since the run began, by the harness's monotonic clock.
     pub(crate) at_us: u64,
-    /// The author: `client-1`, `watch-2`, `nemesis`.
+    /// The observer that wrote the record, such as `client-1`, `watch-2` or `nemesis`.
     pub(crate) by: String,
     /// The sequence number among this author's records, from 0.
     pub(crate) seq: u64,
@@ -52,7 +53,7 @@ pub(crate) enum What {
     Fail { op: u64, status: u16, index: u64, problem: String },
     /// The outcome is unknown: the request may have taken effect, or may do so later.
     Info { op: u64, why: String },
-    /// A fault begins. `confirmed_by` is a measurement that shows that it took effect.
+    /// A fault begins. `confirmed_by` is a measurement that shows that the fault took effect.
     FaultOn { fault: u64, kind: FaultKind, on: String, confirmed_by: Option<String> },
     /// A fault ends. Some faults can be confirmed only at this point.
     FaultOff { fault: u64, confirmed_by: Option<String> },
@@ -64,7 +65,7 @@ pub(crate) enum What {
     Foragers { index: u64, foragers: Vec<ForagerSeen> },
     /// A reader opens an event stream that starts after an index.
     Stream { queen: u16, after: u64 },
-    /// All events of an entry.
+    /// A reader received all events of the log entry at `index`.
     Entry { index: u64, events: Vec<Event> },
     /// A reader has received all events up to this index.
     Read { upto: u64 },
@@ -74,7 +75,7 @@ pub(crate) enum What {
     Leads { queen: u16, life: u32, epoch: u64 },
     /// A forager logged that it persisted a new epoch.
     Learnt { forager: String, life: u32, epoch: u64 },
-    /// How long a liveness goal took, or `None` if it was missed. `last_look` then describes the last check.
+    /// How long a liveness goal took, or `None` if it was missed. `last_look` then holds the error of the last poll.
     Reached { goal: Goal, after_ms: Option<u64>, last_look: String },
     /// A graph's state and results at the end of the run.
     Final { graph: GraphShown, results: BTreeMap<String, Value> },
@@ -89,7 +90,7 @@ pub(crate) enum What {
     Disk { queen: u16, life: u32, step: DiskStep },
     /// `sim`: a queen sends a message that its recipient relies on, such as a vote or an acknowledgement.
     Claim { queen: u16, life: u32, claim: Claim },
-    /// `sim`: a queen applies an entry; the digest is that of its bytes.
+    /// `sim`: a queen applies an entry. `digest` is a hash of the entry's bytes.
     Applied { queen: u16, life: u32, index: u64, term: u64, digest: String },
     /// `real`: a queen loses leadership for any reason. Read from logs after the run, so it has no exact time.
     Leaves { queen: u16, life: u32, epoch: u64 },
@@ -98,10 +99,10 @@ pub(crate) enum What {
     /// `sim`: a leader grants a lease to a forager's incarnation. `until_us` is the latest record time at which the
     /// forager could consider the lease valid.
     Granted { queen: u16, epoch: u64, forager: String, incarnation: u64, until_us: u64 },
-    /// `sim`: a committed entry marks an incarnation as lost, or replaces it with one that lacks its journal.
-    /// Recorded when the entry is first seen applied.
+    /// `sim`: a committed entry marks an incarnation as lost, or replaces it with an incarnation that lacks its
+    /// journal. Recorded when the harness first sees the entry applied.
     Lost { forager: String, incarnation: u64 },
-    /// `sim`: an attempt takes a step on a forager, or the leader confirms its result. `may_overlap` is set for pure
+    /// `sim`: an attempt changes state on a forager, or the leader confirms its result. `may_overlap` is set for pure
     /// and idempotent tools.
     Attempt { forager: String, life: u32, attempt: AttemptName, may_overlap: bool, step: AttemptStep },
     /// `sim`: all open attempts in a queen's state.
@@ -153,9 +154,9 @@ pub(crate) struct Plan {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Phase {
-    /// Work without faults.
+    /// Clients work, and no fault is active.
     Calm,
-    /// Work under faults.
+    /// Clients work while faults are injected.
     Faults,
     /// All faults have ended, and the submitted work finishes.
     Healed,
@@ -167,22 +168,22 @@ pub(crate) enum Phase {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum FaultKind {
-    /// SIGKILL, followed by a restart.
+    /// A process is killed with SIGKILL and restarted.
     Kill,
-    /// SIGSTOP, SIGCONT.
+    /// A process is paused with SIGSTOP and resumed with SIGCONT.
     Stop,
     /// Packets between two groups of hosts are dropped, both ways.
     Partition,
-    /// Packets of one direction are dropped.
+    /// Packets are dropped in one direction only.
     OneWay,
     /// A link goes down and up repeatedly.
     Flapping,
-    /// Messages are lost. The next three variants delay, duplicate and reorder them.
+    /// Messages are lost.
     Loss,
     Delay,
     Duplication,
     Reordering,
-    /// A disk stops responding. The next two variants make it return errors or run out of space.
+    /// A disk stops responding.
     DiskStall,
     DiskError,
     DiskFull,
@@ -202,11 +203,11 @@ pub(crate) enum FaultKind {
     Snapshot,
     /// A second forager starts under a name that is in use.
     Impostor,
-    /// Unauthorized, malformed or long outdated messages.
+    /// A process receives unauthorized, malformed or long outdated messages.
     Hostile,
     /// A link carries fewer bytes per second than its users send.
     Bandwidth,
-    /// One end forgets its connections, and the other end is not notified.
+    /// One end of a connection discards its socket without notifying the other end.
     HalfOpen,
     /// Connections are reset repeatedly while many new ones arrive.
     ReconnectStorm,
@@ -286,7 +287,7 @@ pub(crate) enum Call {
     },
     Decide {
         graph: String,
-        /// The node or instance as the URL path names it: `pay`, or `each[3]`.
+        /// The node or instance as it appears in the URL path, such as `pay` or `each[3]`.
         node: String,
         index: u32,
         fence: u64,
@@ -374,9 +375,9 @@ pub(crate) struct ForagerSeen {
     pub(crate) slots: u32,
     #[serde(default)]
     pub(crate) prefetch: u32,
-    /// Open attempts of all classes.
+    /// The number of open attempts in all cost classes.
     pub(crate) open: u32,
-    /// Open attempts of the class `model`.
+    /// The number of open attempts in the cost class `model`.
     pub(crate) open_model: u32,
 }
 
@@ -398,11 +399,11 @@ pub(crate) enum Goal {
     ServesAgain,
     /// On slow links and disks, the leader stays, every request succeeds, and a large graph is replicated once.
     SlowStable,
-    /// On slow links and disks, a submission is acknowledged, counted from the leader's failure.
+    /// On slow links and disks, a submission is acknowledged, timed from the leader's failure.
     SlowFailover,
-    /// On slow links and disks, a queen has caught up, counted from its return.
+    /// On slow links and disks, a queen has caught up, timed from its restart or reconnection.
     SlowCatchUp,
-    /// A follower that started from an old copy has caught up, and the leader has reported it.
+    /// A follower that started from an old copy has caught up, and the leader has reported the lost entries.
     LogRepaired,
     /// A second cluster with the same name has been refused.
     ForeignRefused,
@@ -410,9 +411,9 @@ pub(crate) enum Goal {
     ClusterTime,
     /// The resubmission of a removed graph returns its final state.
     Resubmission,
-    /// A queen has exited, counted from its first failed write.
+    /// A queen has exited, timed from its first failed write.
     FailStop,
-    /// A queen has refused a damaged data directory, counted from its start.
+    /// A queen has refused a damaged data directory, timed from its start.
     DamageRefused,
     /// A restart or a step of a membership or configuration change is complete.
     Maintenance,

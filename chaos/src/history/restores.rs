@@ -1,7 +1,8 @@
 //! Splits a history with restores into one history per cluster, so that every checker can read them.
 //!
-//! A rebuilt cluster's history starts with the part of an earlier one that its backup holds. Log indexes are replaced by
-//! the fences of their entries, so they rise across restores and equal the fences in the ledger, as in any other history.
+//! A rebuilt cluster's history starts with the part of an earlier history that its backup holds. Log indexes are
+//! replaced by the fences of their entries, so they rise across restores and equal the fences in the ledger, as in any
+//! other history.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -15,7 +16,7 @@ use super::record::{Record, What};
 use super::schedule::ScheduleEvent;
 use super::workflow::WorkflowEvent;
 
-/// How a cluster was rebuilt from a backup or a survivor.
+/// How a cluster was rebuilt from a backup or from a surviving queen's data.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Restored {
     /// The number of the earlier cluster whose state was restored, counted from 0.
@@ -26,19 +27,19 @@ pub(crate) struct Restored {
     pub(crate) runs: BTreeMap<String, u32>,
     /// The graphs that the restore paused.
     pub(crate) paused: BTreeSet<String>,
-    /// The other changes that the restore made. No stream has events for them.
+    /// The attempts that the restore closed and the graphs that it finished, as events. The event stream omits them.
     pub(crate) changes: Vec<Event>,
-    /// The log index of the new cluster's first state.
+    /// The log index at which the rebuilt cluster starts.
     pub(crate) first_index: u64,
     /// The base from which the rebuilt cluster's epochs and fences count.
     pub(crate) base: u64,
-    /// What to add to a log index of the rebuilt cluster to get that entry's fence.
+    /// The difference between an entry's fence and its log index in the rebuilt cluster.
     pub(crate) offset: u64,
 }
 
 /// The histories in a run with restores.
 pub(crate) struct Clusters {
-    /// The first cluster's complete history, and then that of each rebuilt one, without records about consensus and disks.
+    /// One history per cluster, in order. The histories of rebuilt clusters omit the records about consensus and disks.
     pub(crate) each: Vec<Evidence>,
     /// The client requests and forager activity of all clusters, including what the restores lost.
     pub(crate) together: Evidence,
@@ -125,7 +126,8 @@ impl Lineage {
         Self { records, fences }
     }
 
-    /// Appends the records of a rebuilt cluster. Its schedules' operators continue the work of their predecessors.
+    /// Appends the records of a rebuilt cluster. Skips a repeated `Applying` record, because the schedule was
+    /// inherited.
     fn continue_with(&mut self, own: Vec<Record>) {
         for record in own.into_iter().filter(|record| is_about_work(&record.what)) {
             let is_repeated = matches!(record.what, What::Schedule { event: ScheduleEvent::Applying { .. }, .. })
@@ -146,7 +148,8 @@ impl Lineage {
     }
 }
 
-/// False for records from inside processes, which may still belong to the previous cluster or have no state yet.
+/// Whether a record describes the workload. Records of internal state do not qualify, because a process may still
+/// belong to the previous cluster or have no state yet.
 fn is_about_work(what: &What) -> bool {
     !matches!(
         what,
@@ -167,7 +170,8 @@ fn is_about_work(what: &What) -> bool {
     )
 }
 
-/// Replaces log indexes by fences, and hides that the restore paused graphs. The restore's operator checks the pause.
+/// Replaces log indexes by fences, and rewrites the graphs that the restore paused as running. The simulator checks the
+/// pause when it rebuilds the cluster.
 #[expect(clippy::wildcard_enum_match_arm, reason = "no checker compares the indexes of other records with fences")]
 fn translate(era: &[Record], cluster: usize, restored: &Restored) -> Vec<Record> {
     let resumed = resumptions(era, restored);

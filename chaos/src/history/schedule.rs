@@ -6,11 +6,12 @@ use serde::{Deserialize, Serialize};
 use super::evidence::Evidence;
 use super::record::{GraphShown, What};
 
-/// A step of a schedule's operator.
+/// An action of a schedule's operator.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum ScheduleEvent {
-    /// The operator is about to apply the schedule for the first time. These fields never change.
+    /// The operator is about to apply the schedule for the first time. Later changes keep this interval and overlap
+    /// policy.
     Applying { every_ms: u64, overlap: String },
     /// The operator is about to send a new trigger request, perhaps several times.
     Triggering,
@@ -22,7 +23,8 @@ pub(crate) enum ScheduleEvent {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ScheduleEnd {
     pub(crate) created_at: u64,
-    /// Every time up to this one was due: cluster time had passed it well before the final pause.
+    /// The latest scheduled time that must have run or been skipped. Cluster time passed it well before the final
+    /// pause.
     pub(crate) due_until: u64,
     pub(crate) started: u64,
     pub(crate) refused: u64,
@@ -40,7 +42,7 @@ pub(crate) struct Skip {
     pub(crate) reason: String,
 }
 
-/// Everything about one schedule in a history.
+/// The settings, triggers, final state and graphs of one schedule in a history.
 #[derive(Debug)]
 pub(crate) struct ScheduleHistory<'a> {
     pub(crate) id: &'a str,

@@ -1,4 +1,4 @@
-//! Graphs with `for_each`, `when` and relative deadlines, and what their operator saw of each run.
+//! Workflows, which are graphs with `for_each`, `when` and relative deadlines, and the recorded results of their runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +9,7 @@ use serde_json::{Map, Value, json};
 use super::graph::Tool;
 use super::record::{Record, What};
 
-/// A graph that needs feature level 2.
+/// A graph that can use `for_each`, `when` and relative deadlines, and so needs feature level 2.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Workflow {
     pub(crate) id: String,
@@ -53,21 +53,22 @@ pub(crate) enum Items {
 /// An action or observation of a workflow's operator.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) enum WorkflowEvent {
-    /// Recorded before the first submission request.
+    /// The operator is about to send the first submission request.
     Submitting(Workflow),
-    /// Recorded before the first retry request with these options. The request retries the run that finished last.
+    /// The operator is about to send the first request with these options to retry the latest finished run.
     Retrying {
         from: Option<String>,
         confirmed: bool,
     },
-    /// A successful response to a request that named the run `retried`.
+    /// The cluster accepted a request to retry the run `retried`, and responded with the current `run`.
     Retried {
         retried: u32,
         run: u32,
         new: bool,
     },
     Finished(RunEnd),
-    /// The cluster was at feature level 3 before the first submission.
+    /// The cluster was at feature level 3 before the first submission, so idempotency keys must stay with their
+    /// `for_each` items.
     KeysFollowItems,
 }
 
@@ -93,11 +94,11 @@ pub(crate) struct InstanceEnd {
     pub(crate) attempts: u32,
 }
 
-/// Everything that was recorded about one workflow.
+/// A workflow's definition and its recorded runs.
 #[derive(Debug)]
 pub(crate) struct WorkflowHistory {
     pub(crate) spec: Workflow,
-    /// The runs that were requested. Only the last can lack an end, or have been refused.
+    /// The runs that were requested. Only the last run can be unfinished or refused.
     pub(crate) runs: Vec<Run>,
 }
 

@@ -7,7 +7,7 @@ use super::world::{ATTEMPTS, AttemptStatus, FORAGERS, LEADERS, MAX_RESTARTS, Rol
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Action {
-    /// Time passes. Leases run down, and guarded attempts are killed when theirs expires.
+    /// Time advances by one tick. Guarded attempts are killed if their forager's lease expires.
     Tick,
     /// The second queen is elected, and `kept` of the first queen's entries in flight survive.
     Elect { kept: usize },
@@ -17,19 +17,20 @@ pub(super) enum Action {
     Decide { leader: usize },
     /// The deposed leader applies the newly committed entries without noticing that it was deposed.
     CatchUp,
-    /// The first queen restarts and resumes its term.
+    /// The first queen restarts and resumes its old term as leader. This is possible only if `one_process_per_term` is
+    /// disabled.
     Resume,
     /// A forager sends a hello with its identity and attempts, followed by a heartbeat.
     Hello { forager: usize, leader: usize },
     /// A forager reports that an attempt has ended.
     Report { forager: usize, leader: usize, attempt: usize },
-    /// `task.assign` arrives.
+    /// A forager receives `task.assign`.
     ReceiveAssign { leader: usize, attempt: usize },
-    /// `task.cancel` arrives.
+    /// A forager receives `task.cancel`.
     ReceiveCancel { leader: usize, attempt: usize },
-    /// `task.confirmed` arrives.
+    /// A forager receives `task.confirmed`.
     ReceiveConfirmed { leader: usize, attempt: usize },
-    /// `queen.welcome` arrives.
+    /// A forager receives `queen.welcome`.
     ReceiveWelcome { leader: usize, forager: usize },
     /// A program completes successfully.
     Finish { forager: usize, attempt: usize },

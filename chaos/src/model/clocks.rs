@@ -23,7 +23,8 @@ pub(super) const LONG_AGO: u8 = 2;
 const TTL: Span = Span(3);
 const DRIFT_PERCENT: u32 = 100;
 
-/// The model's policy. No graph is removed, and no forager becomes suspect, which is irrelevant to overlap anyway.
+/// The model's scheduler policy. No graph is removed, and no forager becomes suspect, because that state does not
+/// affect overlap.
 pub(super) fn policy(with_drift_allowance: bool) -> Policy {
     Policy {
         heartbeat: Span::from_secs(3_600),
@@ -33,7 +34,7 @@ pub(super) fn policy(with_drift_allowance: bool) -> Policy {
     }
 }
 
-/// The lease that a leader grants if its last message that a quorum acknowledged was sent `ticks` ago.
+/// The lease length that a leader grants if it sent its latest quorum-acknowledged message `ticks` ago.
 pub(super) fn grant(terms: LeaseTerms, ticks: u8) -> Option<u8> {
     let sent_at = Duration::from_secs(1);
     let now = sent_at + Duration::from_millis((SLOW * ticks).into());

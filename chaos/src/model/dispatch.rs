@@ -52,7 +52,7 @@ impl Transition<'_> {
         }
     }
 
-    /// Notes that a leader sends a message. It violates S1 if the leader has restarted within its term.
+    /// Call when a leader sends a message. Records a violation of S1 if the leader has restarted within its term.
     pub(super) fn sends(&mut self, number: usize) {
         if self.world.leaders[number].restart_count > 0 {
             self.break_property(Property::OneLeader);

@@ -6,8 +6,8 @@ use super::transition::Transition;
 use super::world::{ATTEMPTS, AttemptStatus, FORAGERS, MAX_RESTARTS};
 
 impl Transition<'_> {
-    /// Records the epoch of a message from `leader`, and returns whether the forager accepts the message.
-    /// It ignores a lower epoch than it has seen.
+    /// Records the epoch of a message from `leader`, and returns whether the forager accepts the message. The forager
+    /// rejects an epoch below the highest that it has seen.
     fn accepts_from(&mut self, forager: usize, leader: usize) -> bool {
         let epoch = Self::epoch(leader);
         let own = &mut self.world.foragers[forager];
@@ -38,7 +38,7 @@ impl Transition<'_> {
         }
     }
 
-    /// Handles `task.cancel`. If it overtakes the assignment, the attempt never starts.
+    /// Handles `task.cancel`. If the cancellation arrives before the assignment, the attempt never starts.
     pub(super) fn on_cancel(&mut self, leader: usize, attempt: usize) {
         let Some(incarnation) = self.world.messages[leader].cancels[attempt] else { return };
         let forager = self.world.owners[attempt];
@@ -75,7 +75,7 @@ impl Transition<'_> {
         }
     }
 
-    /// Handles a lease grant, which can start attempts that were waiting for one.
+    /// Handles a lease grant, and starts the attempts that were waiting for a lease.
     pub(super) fn on_lease(&mut self, leader: usize, forager: usize, left: u8) {
         if !self.accepts_from(forager, leader) {
             return;
@@ -147,7 +147,7 @@ impl Transition<'_> {
     }
 
     /// Restarts a forager with the same data directory. Its attempts keep running if the keeper survives, and are
-    /// interrupted otherwise (forager DESIGN, restart and upgrade).
+    /// interrupted otherwise.
     pub(super) fn restart(&mut self, forager: usize, with_keeper: bool) {
         if self.world.restarts == MAX_RESTARTS || !self.world.owners.contains(&forager) {
             return;

@@ -13,7 +13,7 @@ use super::transition::Transition;
 use super::view::Attempt;
 use super::world::{ATTEMPTS, AttemptStatus, FORAGERS, Leader, MAX_OPENED, Role};
 
-/// The fixed current time on a leader's clock. It is large enough that every age can be subtracted from it.
+/// The fixed current time on a leader's clock. It is large enough that subtracting any elapsed time cannot underflow.
 pub(super) const NOW: u64 = 1_000;
 
 impl Leader {
@@ -26,7 +26,7 @@ impl Leader {
         self.uncommitted.iter().flatten().any(|other| other == model_command)
     }
 
-    /// The proposals that this process tracks as in flight, which excludes those from before a restart.
+    /// The proposals that this process tracks as in flight. Proposals from before a restart are excluded.
     pub(super) fn in_flight(&self, cached: &CachedState) -> InFlight {
         let mut in_flight = InFlight::default();
         for (number, model_commands) in self.uncommitted.iter().enumerate().skip(self.entries_before_restart) {
@@ -49,7 +49,7 @@ impl Leader {
 }
 
 impl Transition<'_> {
-    /// Elects the second queen. It starts to lead after applying all entries up to its own first one.
+    /// Elects the second queen, which starts to lead after applying all entries up to the first entry of its term.
     pub(super) fn elect(&mut self, kept: usize) {
         let [former, successor] = &mut self.world.leaders;
         if successor.role != Role::NotElected || kept > former.uncommitted.len() {
@@ -200,7 +200,7 @@ impl Transition<'_> {
         Some(ModelCommand::Assign { forager, incarnation: cached.view.incarnations[forager], attempt })
     }
 
-    /// An operator decides to retry the node, after checking that its program has stopped.
+    /// Proposes an operator's decision to retry the node, provided that its program has stopped.
     pub(super) fn retry(&mut self) {
         let number = usize::from(self.world.leaders[1].role == Role::Current);
         let cached = self.model.state_cache.get(self.world.leaders[number].applied);
@@ -214,7 +214,7 @@ impl Transition<'_> {
         self.propose(number, vec![model_command]);
     }
 
-    /// The deposed leader applies the committed entries without noticing that it was deposed.
+    /// Applies the committed entries on the deposed leader, which still considers itself the leader.
     pub(super) fn catch_up(&mut self) {
         if self.world.leaders[0].role != Role::Deposed {
             return;
@@ -226,7 +226,7 @@ impl Transition<'_> {
         }
     }
 
-    /// The first queen restarts and resumes its old term. It keeps the entries in its log and loses its volatile state.
+    /// Restarts the first queen as the leader of its old term. The queen keeps its log and loses its volatile state.
     pub(super) fn resume(&mut self) {
         let leader = &mut self.world.leaders[0];
         if self.model.rules.one_process_per_term || leader.role != Role::Current || leader.restart_count > 0 {

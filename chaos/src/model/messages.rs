@@ -5,14 +5,14 @@
 
 use super::world::{ATTEMPTS, FORAGERS, LEADERS};
 
-/// An answer to a hello, in the session of one process.
+/// A leader's response to a hello. It is valid only in the session of the forager process that sent the hello.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct Welcome {
     pub(super) process: u8,
     pub(super) incarnation: u8,
 }
 
-/// What one leader has sent.
+/// The messages that one leader has sent.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct Sent {
     /// For each attempt, the incarnation to which its assignment was sent.
@@ -23,5 +23,5 @@ pub(super) struct Sent {
     pub(super) welcomes: [Option<Welcome>; FORAGERS],
 }
 
-/// What every leader has sent.
+/// The messages that each leader has sent.
 pub(super) type SentMessages = [Sent; LEADERS];

@@ -10,10 +10,10 @@ use antfarm_scheduler::{
 use super::leader::NOW;
 use super::state_cache::{CachedState, name};
 
-/// The only instance.
+/// The id of the model's only instance.
 pub(super) const INSTANCE: InstanceId = InstanceId { graph: GraphNo(1), node: NodeNo(0), index: 0 };
 
-/// The instance's tool.
+/// The name of the tool that the model's only node runs.
 pub(super) const TOOL: &str = "tool";
 
 /// How an attempt ended at its forager.
@@ -52,7 +52,7 @@ pub(super) enum ModelCommand {
         incarnation: u8,
         up_to: Span,
     },
-    /// Registers a forager. `unstarted` and `running` are the attempts that its hello listed as unstarted and as running.
+    /// Registers a forager. `unstarted` and `running` are the attempts that its hello listed in those states.
     Register {
         forager: usize,
         process: u8,
@@ -71,7 +71,7 @@ pub(super) enum ModelCommand {
     },
 }
 
-/// The process id of a forager after `process` restarts. A real forager chooses it at random.
+/// The process id of a forager that has restarted `process` times. A real forager chooses its id at random.
 pub(super) fn process_number(forager: usize, process: u8) -> u64 {
     forager as u64 * 100 + u64::from(process)
 }
@@ -98,7 +98,7 @@ pub(super) fn registration(forager: usize, process: u8) -> Registration {
 }
 
 impl ModelCommand {
-    /// Converts this order to a scheduler command, with the fences and incarnations of `cached`.
+    /// Converts this model command to a scheduler command, with the fences and incarnations of `cached`.
     pub(super) fn command(self, cached: &CachedState) -> Command {
         let id = |attempt| AttemptId { instance: INSTANCE, fence: cached.fence(attempt) };
         match self {

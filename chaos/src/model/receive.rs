@@ -7,7 +7,8 @@ use super::transition::Transition;
 use super::world::{ATTEMPTS, AttemptStatus, Role};
 
 impl Transition<'_> {
-    /// Handles a hello: adopts the current incarnation, or registers a new one (queen: `leader/registration.rs`).
+    /// Handles a hello: accepts the session of the current incarnation, or registers a new incarnation. This models the
+    /// queen's `leader/registration.rs`.
     pub(super) fn on_hello(&mut self, number: usize, forager: usize) {
         let leader = &self.world.leaders[number];
         let hello = &self.world.foragers[forager];
@@ -46,7 +47,8 @@ impl Transition<'_> {
         }
     }
 
-    /// Accepts a forager's session. Its open attempts continue, and those that the state does not expect are cancelled.
+    /// Accepts a forager's session. The forager's open attempts continue, and any other attempts that it lists are
+    /// cancelled.
     pub(super) fn adopt(
         &mut self,
         number: usize,
@@ -82,8 +84,8 @@ impl Transition<'_> {
             && own.seen <= Self::epoch(number)
     }
 
-    /// Handles a heartbeat without delay, because a later response would grant a shorter lease. The lease counts from
-    /// the send time.
+    /// Handles a heartbeat without delay, which is the worst case: the lease counts from the heartbeat's send time, so
+    /// a later response would leave less of it.
     pub(super) fn on_heartbeat(&mut self, number: usize, forager: usize) {
         if !self.accepts_reports(number, forager) {
             return;
@@ -103,7 +105,8 @@ impl Transition<'_> {
         }
     }
 
-    /// Proposes a result if the state expects it, and otherwise only confirms it (queen: `leader/results.rs`).
+    /// Proposes a reported result if its attempt is open or needs a decision, and otherwise only confirms the result.
+    /// This models the queen's `leader/results.rs`.
     pub(super) fn on_report(&mut self, number: usize, forager: usize, attempt: usize) {
         if !self.accepts_reports(number, forager) {
             return;

@@ -1,6 +1,8 @@
 //! The safety rules that the model can disable. Disabling any one of them must cause a violation.
+//!
+//! Step numbers refer to the lease proof in `crates/scheduler/DESIGN.md`.
 
-/// The enabled rules. Each test disables one.
+/// The safety rules that are enabled in a model run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a rule of its own, switched off alone")]
 pub(super) struct Rules {
@@ -14,18 +16,18 @@ pub(super) struct Rules {
     pub(super) journal: bool,
     /// A forager ignores messages with a lower epoch than the highest it has seen.
     pub(super) fencing: bool,
-    /// An attempt assigned to a former incarnation does not start under the next incarnation's lease (scheduler design,
-    /// step 10).
+    /// An attempt assigned to a former incarnation does not start under the next incarnation's lease (lease proof, step
+    /// 10).
     pub(super) incarnation_check: bool,
-    /// A leader's lease grants are bounded by its last quorum acknowledgement (scheduler design, step 2).
+    /// A leader's lease grants are bounded by its last quorum acknowledgement (lease proof, step 2).
     pub(super) bounded_grants: bool,
-    /// An incarnation gets no work or lease once its loss or replacement is proposed (scheduler design, step 8).
+    /// An incarnation gets no work or lease once its loss or replacement is proposed (lease proof, step 8).
     pub(super) withholding: bool,
-    /// A leader waits for the lease length plus an allowance for clock drift (scheduler, steps 4 to 6).
+    /// A leader waits for the lease length plus an allowance for clock drift (lease proof, steps 4 to 6).
     pub(super) drift_allowance: bool,
-    /// A forager that is marked silent gets no lease (scheduler, step S1).
+    /// A forager that the log marks as silent gets no lease (lease proof, step S1).
     pub(super) silence: bool,
-    /// A leader waits for the disconnect grace after a loss (scheduler, step G3).
+    /// After a forager's loss, a leader waits for the disconnect grace before it reassigns work (lease proof, step G3).
     pub(super) grace_wait: bool,
 }
 

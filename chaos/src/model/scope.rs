@@ -4,16 +4,16 @@
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Scope {
     pub(super) name: &'static str,
-    /// Whether a second leader can depose the first, which need not notice.
+    /// Whether a second leader can depose the first. The first leader may keep acting afterwards.
     pub(super) has_successor: bool,
     /// The maximum number of entries that the first leader has in flight. The second leader's entries commit at once,
     /// because the first leader already covers those interleavings.
     pub(super) uncommitted: usize,
-    /// The maximum number of registrations after each forager's first. With 0, no forager restarts.
+    /// The maximum total number of repeated forager registrations. With 0, no forager restarts.
     pub(super) registrations: u8,
     /// Whether the first leader may record in the log that a forager is silent.
     pub(super) marks: bool,
-    /// The disconnect grace of the tool, in the units of the lease.
+    /// The tool's disconnect grace, in the same time units as the lease length.
     pub(super) grace: u8,
 }
 
@@ -22,7 +22,7 @@ impl Scope {
     pub(super) const TWO_LEADERS: Self =
         Self { name: "two leaders", has_successor: true, uncommitted: 1, registrations: 1, marks: false, grace: 0 };
 
-    /// Two leaders, the first with pipelined entries. It has millions of states, so only `--deep` runs it.
+    /// Two leaders, the first with pipelined entries. This scope has millions of states, so only `--deep` runs it.
     pub(super) const DEEP: Self =
         Self { name: "two leaders, the first with a pipeline", uncommitted: 2, ..Self::TWO_LEADERS };
 
@@ -35,11 +35,12 @@ impl Scope {
         ..Self::TWO_LEADERS
     };
 
-    /// The first leader logs that a forager is silent, so the second leader continues the wait for its lease to expire.
+    /// Two leaders. The first logs that a forager is silent, so the second continues the wait for that forager's lease
+    /// to expire.
     pub(super) const SILENCE: Self =
         Self { name: "two leaders and silence marks", marks: true, registrations: 0, ..Self::TWO_LEADERS };
 
-    /// A disconnect grace lets attempts outlive the lease.
+    /// One leader, and a tool whose disconnect grace lets attempts outlive the lease.
     pub(super) const GRACE: Self =
         Self { name: "one leader and a disconnect grace", grace: 3, registrations: 1, ..Self::PIPELINE };
 

@@ -23,10 +23,10 @@ use super::world::{ATTEMPTS, FORAGERS};
 /// The index of a state in the cache.
 pub(super) type StateNo = u32;
 
-/// Placeholder fences and incarnations count from here, so that they match no real one.
+/// The first placeholder fence or incarnation. It is above all real values, so that a placeholder never matches one.
 const UNKNOWN: u64 = 1 << 40;
 
-/// A state of the state machine, with the mapping from the model's small ids to its fences and incarnations.
+/// A scheduler state, with the mapping from the model's small ids to the state's fences and incarnations.
 #[derive(Debug)]
 pub(super) struct CachedState {
     pub(super) state: State,

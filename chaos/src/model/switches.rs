@@ -13,8 +13,7 @@ pub(super) struct Switch {
     pub(super) rules: Rules,
     pub(super) effects: EffectClass,
     pub(super) scope: Scope,
-    /// The properties that must be violated: first the property that restates the rule, then the one that the rule
-    /// protects.
+    /// The properties that must be violated without the rule. If one property restates the rule itself, it comes first.
     pub(super) breaks: &'static [Property],
 }
 

@@ -10,7 +10,7 @@ fn holds(effects: EffectClass, scope: Scope) {
     }
 }
 
-/// Asserts that disabling a rule violates each property listed for it, and that `first` heads that list.
+/// Asserts that disabling the rule named `without` violates each property listed for it, of which `first` is the first.
 fn breaks(without: &str, first: Property) {
     let switch = SWITCHES.iter().find(|switch| switch.without == without).expect("there is such a rule");
     assert_eq!(switch.breaks.first(), Some(&first));
@@ -48,17 +48,17 @@ fn without_the_journal_an_attempt_starts_twice() {
 }
 
 #[test]
-fn without_fencing_a_forager_obeys_a_deposed_leader() {
+fn without_fencing_a_forager_starts_an_attempt_from_a_deposed_leader() {
     breaks("fencing", Property::Fencing);
 }
 
 #[test]
-fn if_a_new_incarnation_may_start_its_predecessors_assignments_attempts_overlap() {
+fn attempts_overlap_if_a_new_incarnation_may_start_its_predecessors_assignments() {
     breaks("the incarnation of held attempts", Property::OneLiveAttempt);
 }
 
 #[test]
-fn if_leases_may_outlast_the_last_quorum_acknowledgement_attempts_overlap() {
+fn attempts_overlap_if_leases_may_outlast_the_last_quorum_acknowledgement() {
     breaks("a bound on lease grants", Property::OneLiveAttempt);
 }
 

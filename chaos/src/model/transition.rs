@@ -8,7 +8,7 @@ use super::properties::Property;
 use super::view::Attempt;
 use super::world::{ATTEMPTS, AttemptStatus, FORAGERS, LEADERS, Role, World};
 
-/// A step in progress.
+/// A model state while an action is being applied to it.
 pub(super) struct Transition<'a> {
     pub(super) model: &'a ClusterModel,
     pub(super) world: World,
@@ -45,7 +45,7 @@ impl Transition<'_> {
         self.world.broken |= property.bit();
     }
 
-    /// Advances time. Guarded attempts are killed when the lease and grace expire (scheduler DESIGN, assumption 3).
+    /// Advances time by one tick. Guarded attempts are killed when their lease and disconnect grace have expired.
     fn tick(&mut self) {
         for forager in &mut self.world.foragers {
             forager.lease = forager.lease.saturating_sub(SLOW);
@@ -63,7 +63,7 @@ impl Transition<'_> {
         }
     }
 
-    /// Dispatches, and clears the parts of the state that cannot affect later steps.
+    /// Sends the leaders' due messages, and clears the parts of the state that cannot affect later steps.
     pub(super) fn normalize(&mut self) {
         self.clear_fenced_leader();
         self.confirm_closed_attempts();
@@ -75,7 +75,8 @@ impl Transition<'_> {
         }
     }
 
-    /// Clears a deposed leader's state once every forager has seen the higher epoch, because they all ignore it.
+    /// Clears a deposed leader's state once every forager has seen the higher epoch, because all foragers then ignore
+    /// that leader.
     fn clear_fenced_leader(&mut self) {
         let all_saw_new_epoch = self.world.foragers.iter().all(|forager| forager.seen == 2);
         let [former, successor] = &mut self.world.leaders;
@@ -92,7 +93,7 @@ impl Transition<'_> {
         }
     }
 
-    /// Treats the result of a closed attempt as confirmed, because a leader would only discard it.
+    /// Treats the result of a closed attempt as confirmed, because a leader would discard that result anyway.
     fn confirm_closed_attempts(&mut self) {
         let committed = self.model.state_cache.get(self.world.committed);
         for forager in &mut self.world.foragers {

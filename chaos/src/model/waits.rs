@@ -1,8 +1,8 @@
 //! Models the waits that continue across a leader change: for a silent forager's lease, and for a disconnect grace.
 //!
-//! To keep the states finite, every silence mark stores the time `NOW`, and every loss stores zero. The world counts
-//! the ticks since then, and the product's `decide` is called with the stored time plus those ticks. No time is lost in
-//! an election, which is the worst case.
+//! To keep the state space finite, every `MarkSilent` command stores the time `NOW`, and every loss stores zero. The
+//! model counts the ticks since then, and calls the product's `decide` with the stored time plus those ticks. An
+//! election does not lengthen a wait, which is the worst case.
 
 use antfarm_model::{Elapsed, Span, WallTime};
 use antfarm_scheduler::{Budget, Command, InFlight, LeaseCommand, Liveness, Now, Policy, decide, mark_silent};
@@ -15,7 +15,7 @@ use super::transition::Transition;
 use super::world::{FORAGERS, Role};
 
 impl Transition<'_> {
-    /// The first leader marks a forager as silent, however short the silence has been.
+    /// Makes the first leader propose to mark a forager as silent, however short the silence has been.
     pub(super) fn mark(&mut self) {
         let leader = &self.world.leaders[0];
         let cached = self.model.state_cache.get(leader.applied);
@@ -32,7 +32,8 @@ impl Transition<'_> {
         }
     }
 
-    /// The `Lose` and `ExpireGrace` commands that are due for foragers whose wait counts from a stored time.
+    /// The `Lose` and `ExpireGrace` commands that are due for foragers that are marked silent or are in their
+    /// disconnect grace.
     pub(super) fn ended_waits(&self, cached: &CachedState, in_flight: &InFlight, liveness: &Liveness) -> Vec<Command> {
         let verdict = |number| {
             let no = forager_no(number);

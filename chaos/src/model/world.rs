@@ -32,7 +32,7 @@ pub(super) struct World {
     /// Attempts that have started.
     pub(super) started: AttemptSet,
     pub(super) restarts: u8,
-    /// Ticks since the time in each forager's silence mark, or since its loss was proposed.
+    /// For each forager, the ticks since it was recorded as silent or since its loss was proposed.
     pub(super) waited: [u8; FORAGERS],
     /// The properties violated so far.
     pub(super) broken: Broken,
@@ -41,13 +41,13 @@ pub(super) struct World {
 /// A queen's leadership status.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Role {
-    /// Not elected yet.
+    /// The queen has not been elected yet.
     NotElected,
-    /// The current leader.
+    /// The queen is the current leader.
     Current,
-    /// Deposed, but still acting as a leader.
+    /// The queen was deposed, but still acts as a leader.
     Deposed,
-    /// Deposed, and ignored by every forager.
+    /// The queen was deposed, and every forager ignores it.
     Fenced,
 }
 
@@ -75,13 +75,13 @@ pub(super) struct Leader {
 pub(super) enum AttemptStatus {
     /// The forager has no record of the attempt.
     Unknown,
-    /// Assigned in this epoch to this incarnation, and waiting for a lease.
+    /// The attempt was assigned in this epoch to this incarnation, and waits for a lease.
     Unstarted { epoch: u8, incarnation: u8 },
     /// The attempt's program is running.
     Running,
-    /// Ended, and no queen has confirmed the result yet.
+    /// The attempt has ended, and no queen has confirmed the result yet.
     Ended(Ended),
-    /// Ended, and a queen has confirmed the result.
+    /// The attempt has ended, and a queen has confirmed the result.
     Confirmed,
 }
 
@@ -104,7 +104,7 @@ pub(super) struct Forager {
 }
 
 impl Forager {
-    /// The incarnation of this process, if it knows it.
+    /// The incarnation of this process; `None` until it has registered.
     pub(super) fn incarnation(&self) -> Option<u8> {
         self.is_registered.then_some(self.journal)
     }

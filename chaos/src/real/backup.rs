@@ -1,4 +1,4 @@
-//! A copy of a data directory in memory, which can be written back.
+//! An in-memory copy of a data directory, which can be written back.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};

@@ -29,7 +29,7 @@ pub(super) enum Capability {
 }
 
 impl Capability {
-    /// Succeeds if this machine has the capability; the error says what is missing.
+    /// Succeeds if this machine has the capability. The error names what is missing.
     pub(super) fn check(self) -> Result<(), String> {
         static RESULTS: Mutex<BTreeMap<Capability, Result<(), String>>> = Mutex::new(BTreeMap::new());
         let mut results = RESULTS.lock().unwrap_or_else(PoisonError::into_inner);

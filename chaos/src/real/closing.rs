@@ -21,7 +21,7 @@ const GOAL_TIMEOUT: Duration = Duration::from_secs(75);
 /// The page size for list requests.
 const PAGE: usize = 1_000;
 
-/// Waits until every queen has replayed its log and listens. Only then is a fault that restarted it over.
+/// Waits until every queen has replayed its log and listens. A fault that restarted a queen is not over until then.
 pub(super) fn await_restarts(harness: &Harness<'_>, records: &mut RecordWriter<'_>) {
     await_goal(records, Goal::Maintenance, Instant::now(), || all_respond(harness));
 }
@@ -130,7 +130,7 @@ pub(super) fn submit(
     Ok(())
 }
 
-/// Succeeds once the operators have finished, so that none can still retry a graph or resume a schedule.
+/// Succeeds once the operators have finished, so that none of them can still retry a graph or resume a schedule.
 fn operators_finished(harness: &Harness<'_>) -> anyhow::Result<()> {
     ensure!(harness.working.is_closed(), "{} operators have requests in flight", harness.working.receiver_count());
     Ok(())

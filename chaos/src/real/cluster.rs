@@ -22,7 +22,7 @@ const POLL_TIMEOUT: Duration = Duration::from_millis(300);
 /// The processes of a run. Dropping it kills them and everything that they started.
 pub(super) struct Cluster {
     pub(super) setup: Setup,
-    /// Founding queens, spare queens, then foragers.
+    /// The initial queens, then the spare queens, then the foragers.
     processes: Vec<Process>,
     /// The disk and clock of each queen, in the order of `processes`.
     machines: Vec<Machine>,
@@ -35,7 +35,7 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
-    /// Prepares the founders and `spares` queens that can join later. Starts nothing.
+    /// Prepares the initial queens, the foragers and `spares` queens that can join later, without starting them.
     pub(super) fn prepare(
         folder: &Path,
         setup: Setup,
@@ -98,13 +98,13 @@ impl Cluster {
         (1..).take(self.machines.len())
     }
 
-    /// The next member in cyclic order.
+    /// The member with the next higher id after `queen`, wrapping around to the lowest.
     pub(super) fn queen_after(&self, queen: u16) -> u16 {
         let queens = self.queens();
         queens.iter().copied().find(|other| *other > queen).unwrap_or(queens[0])
     }
 
-    /// A queen that has never run.
+    /// The id of a spare queen that has never been started, if one is left.
     pub(super) fn spare(&self) -> Option<u16> {
         self.all_queens().find(|queen| self.start_count(*queen) == 0)
     }
@@ -119,12 +119,12 @@ impl Cluster {
         Settings::of(self.has_alternative_settings.load(Ordering::Acquire))
     }
 
-    /// Switches between the two sets of settings.
+    /// Toggles between the default and the alternative settings. Queens pick up the change at their next start.
     pub(super) fn switch_settings(&self) {
         self.has_alternative_settings.fetch_not(Ordering::AcqRel);
     }
 
-    /// A process by its name.
+    /// Looks up a process by name.
     pub(super) fn process(&self, name: &str) -> anyhow::Result<&Process> {
         self.processes
             .iter()
@@ -132,7 +132,7 @@ impl Cluster {
             .with_context(|| format!("no process is named {name}"))
     }
 
-    /// All processes.
+    /// The processes of all queens and foragers, including spares.
     pub(super) fn processes(&self) -> &[Process] {
         &self.processes
     }
@@ -168,7 +168,7 @@ impl Cluster {
         QueenStatus::read(queen, self.start_count(queen), &metrics.body)
     }
 
-    /// The first queen that claims to lead.
+    /// The status of the first queen that reports itself as leader.
     pub(super) fn leader(&self) -> Option<QueenStatus> {
         self.queens().into_iter().find_map(|queen| self.status(queen).filter(|status| status.leads))
     }

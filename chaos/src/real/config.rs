@@ -38,7 +38,7 @@ impl Settings {
     }
 }
 
-/// The configuration of a queen. One that is not a founder joins the current members.
+/// The configuration file of a queen. A spare queen is configured to join the current members.
 pub(super) fn queen(id: u16, cluster: &Cluster) -> String {
     let Cluster { setup, network, folder, .. } = cluster;
     let members = if id <= setup.queens {
@@ -64,7 +64,7 @@ pub(super) fn queen(id: u16, cluster: &Cluster) -> String {
     )
 }
 
-/// The configuration of a forager.
+/// The configuration file of a forager.
 pub(super) fn forager(name: &str, cluster: &Cluster) -> String {
     let Cluster { network, folder, ledger, .. } = cluster;
     let queens: Vec<String> = cluster.queens().iter().map(|id| format!("\"http://{}\"", network.http(*id))).collect();
@@ -90,7 +90,7 @@ fn script(program: &Program, forager: &str, ledger: &str) -> String {
         ""
     };
     // A rate limit applies to process starts, and on a busy machine the first ledger line can lag by more than the
-    // limit's margin. So use the kernel's start time: field 22, in hundredths of a second since boot.
+    // limit's margin. So use the start time in field 22 of `/proc/PID/stat`, in hundredths of a second since boot.
     let started = if program.name == Tool::Paced.name() {
         format!("read -r stat < /proc/$$/stat; set -- $stat; started=$(({} + ${{22}} * 10))\n", boot_wall_ms())
     } else {
@@ -109,15 +109,16 @@ printf '{{"fence":%s%s}}' "$ANTFARM_FENCE" "$result"
     )
 }
 
-/// Sets `invocation` and `failing` if the program is a [step](crate::history::Step) of a workflow. The arguments can
-/// contain those of earlier steps, but keys are sorted, so the first `failing_attempts` is the step's own.
+/// Shell code that sets `invocation` and `failing` if the program is a [step](crate::history::Step) of a workflow. The
+/// arguments can contain those of earlier steps, but keys are sorted, so the first `failing_attempts` is the step's
+/// own.
 const READ_STEP: &str = r#"read -r args
 case $args in *'"failing_attempts":'*)
   invocation=",\"invocation\":{\"args\":$args,\"idempotency_key\":\"$ANTFARM_IDEMPOTENCY_KEY\"}"
   failing=${args#*'"failing_attempts":'}; failing=${failing%%[!0-9]*}
 esac"#;
 
-/// The end of a workflow step's script: fails the attempt if `failing` requires it, or sets the rest of `result`.
+/// Shell code that ends a workflow step: it fails the attempt if `failing` requires that, and otherwise sets `result`.
 const END_STEP: &str = r#"if [ -n "$invocation" ]; then
   if [ $((${ANTFARM_ARRAY_INDEX:-0} % 2)) = 0 ] && [ "$ANTFARM_ATTEMPT" -le "$failing" ]; then mark end ',"exit":1'; exit 1; fi
   set -- a "$ANTFARM_FENCE" a b a "$ANTFARM_FENCE" a b; shift $((ANTFARM_FENCE / 5 % 4))

@@ -13,13 +13,14 @@ const ROOT_V2: &str = "/sys/fs/cgroup";
 /// The cgroup's name is this prefix followed by the owner's pid.
 const NAME_PREFIX: &str = "antfarm-chaos-";
 
-/// The kernel's default period, to which the quota applies.
+/// The kernel's default CPU bandwidth period, to which the quota applies.
 pub(super) const PERIOD: Duration = Duration::from_millis(100);
 
-/// A cgroup with a CPU quota. Dropping it moves its processes back and removes it. A process can own one at a time.
+/// A cgroup with a CPU quota. On drop, its processes return to their original cgroup and it is removed. The harness can
+/// have only one at a time.
 pub(super) struct CpuQuota {
     group: PathBuf,
-    /// The cgroup of this process, which its children inherit.
+    /// The harness's own cgroup, in which its child processes start.
     origin: PathBuf,
 }
 
@@ -43,7 +44,7 @@ impl CpuQuota {
         fs::write(self.group.join("cgroup.procs"), pid.to_string()).with_context(|| format!("cannot confine pid {pid}"))
     }
 
-    /// Periods in which the process wanted more than its quota.
+    /// The number of periods in which the kernel throttled the cgroup.
     pub(super) fn throttled_periods(&self) -> anyhow::Result<u64> {
         let statistics = fs::read_to_string(self.group.join("cpu.stat"))?;
         let count = statistics.lines().find_map(|line| line.strip_prefix("nr_throttled ")?.parse().ok());
@@ -54,7 +55,7 @@ impl CpuQuota {
 impl Drop for CpuQuota {
     fn drop(&mut self) {
         for pid in fs::read_to_string(self.group.join("cgroup.procs")).unwrap_or_default().lines() {
-            let _ = fs::write(self.origin.join("cgroup.procs"), pid); // it may have exited
+            let _ = fs::write(self.origin.join("cgroup.procs"), pid); // the process may have exited
         }
         if let Err(error) = fs::remove_dir(&self.group) {
             eprintln!("cannot remove {}: {error}", self.group.display());
@@ -78,7 +79,7 @@ fn remove_leftovers(root: &Path) {
     for entry in fs::read_dir(root).into_iter().flatten().flatten() {
         let owner = entry.file_name().to_str().and_then(|name| name.strip_prefix(NAME_PREFIX)?.parse().ok());
         if owner.is_some_and(|pid| !is_alive(pid)) {
-            let _ = fs::remove_dir(entry.path()); // another run may remove it first
+            let _ = fs::remove_dir(entry.path()); // another run may remove the cgroup first
         }
     }
 }

@@ -55,7 +55,7 @@ impl<'a> Harness<'a> {
         self.phase.load(Ordering::Acquire) < Phase::Healed as u8
     }
 
-    /// Whether the run has not reached the closing phase yet.
+    /// Whether the run is still before `Phase::Closing`.
     pub(super) fn is_open(&self) -> bool {
         self.phase.load(Ordering::Acquire) < Phase::Closing as u8
     }
@@ -65,13 +65,13 @@ impl<'a> Harness<'a> {
         self.submitted.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A random current member.
+    /// The id of a random queen that is currently a member.
     pub(super) fn any_queen(&self, random: &mut Random) -> u16 {
         let queens = self.cluster.queens();
         queens[random.pick(queens.len()).unwrap_or(0)]
     }
 
-    /// Records that a call is about to be sent, and returns its number.
+    /// Records that a call is about to be sent, and returns its operation number.
     pub(super) fn invoke(&self, records: &mut RecordWriter<'_>, queen: u16, call: &Call) -> u64 {
         let op = self.ops.fetch_add(1, Ordering::Relaxed);
         records.write(What::Invoke { op, queen, call: call.clone() });

@@ -6,7 +6,7 @@ use antfarm_testkit::Hosts;
 
 use super::system::run;
 
-/// One of the hosts of a run.
+/// The network namespace of one process.
 #[derive(Clone, Copy)]
 pub(super) struct Host<'a> {
     hosts: &'a Hosts,
@@ -25,7 +25,7 @@ impl<'a> Host<'a> {
         Self { hosts, name }
     }
 
-    /// Appends an iptables rule, which starts with its chain.
+    /// Appends an iptables rule. `rule` starts with the name of the chain.
     pub(super) fn add_rule(self, rule: &str) -> anyhow::Result<()> {
         self.run("iptables", &format!("--wait 10 --append {rule}")).map(drop)
     }
@@ -34,7 +34,7 @@ impl<'a> Host<'a> {
         self.run("iptables", "--wait 10 --flush").map(drop)
     }
 
-    /// Packets that matched the rules of a chain.
+    /// The number of packets that matched the rules of a chain.
     pub(super) fn matched_packets(self, chain: &str) -> anyhow::Result<u64> {
         let rules = self.run("iptables", &format!("--wait 10 --list {chain} --numeric --verbose --exact"))?;
         Ok(rules.lines().filter_map(|rule| rule.split_whitespace().next()?.parse::<u64>().ok()).sum())
@@ -50,7 +50,7 @@ impl<'a> Host<'a> {
         })
     }
 
-    /// How often the rate limit has held a packet back.
+    /// The number of times that the rate limit has delayed a packet.
     pub(super) fn overlimits(self) -> anyhow::Result<u64> {
         let statistics = self.run("tc", "-statistics -json qdisc show dev eth0")?;
         Ok(serde_json::from_str::<serde_json::Value>(&statistics)?[0]["overlimits"].as_u64().unwrap_or(0))
@@ -65,7 +65,7 @@ impl<'a> Host<'a> {
         Ok(parse_connections(&self.run("ss", &format!("--tcp --numeric --no-header state established {filter}"))?))
     }
 
-    /// Destroys the connections that match `filter`, which sends a reset to each peer, and returns them.
+    /// Destroys and returns the connections that match `filter`. Each peer is sent a reset.
     pub(super) fn destroy_connections(self, filter: &str) -> anyhow::Result<Vec<Connection>> {
         let arguments = format!("--kill --tcp --numeric --no-header state established {filter}");
         Ok(parse_connections(&self.run("ss", &arguments)?))

@@ -38,7 +38,7 @@ pub(crate) struct LatencyArguments {
     load_seconds: u64,
 }
 
-/// Prints a Markdown table, and fails if a measurement did.
+/// Runs the measurements and prints them as a Markdown table. Fails if any measurement failed.
 pub(crate) fn latency(arguments: &LatencyArguments) -> anyhow::Result<()> {
     let binary = arguments.binary.as_deref().unwrap_or_else(|| antfarm_testkit::binary());
     let start = |&(round_trip, sync): &(u64, u64)| {

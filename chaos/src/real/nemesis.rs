@@ -46,14 +46,15 @@ const MIN_HOLD: Duration = Duration::from_millis(800);
 /// The maximum planned duration of a fault, which is longer than a lease.
 const MAX_HOLD: Duration = Duration::from_secs(5);
 
-/// The minimum and maximum pause between two faults.
+/// The minimum pause between two faults.
 const MIN_REST: Duration = Duration::from_millis(300);
 const MAX_REST: Duration = Duration::from_millis(2_500);
 
 /// The percentage of rounds that add a second fault, if the scenario and the first fault allow that.
 const PAIR_PERCENT: u64 = 35;
 
-/// Injects faults for `lasting`, and undoes each. Without `in_pairs`, continues until each of `targeted_faults` has run once.
+/// Injects and undoes faults for the duration `lasting`. Without `in_pairs`, continues until each fault has run once on
+/// each of its targets.
 pub(super) fn inject_all(
     harness: &Harness<'_>,
     records: &mut RecordWriter<'_>,
@@ -97,7 +98,7 @@ fn inject(fault: &Fault, mut injection: Injection<'_>) -> anyhow::Result<()> {
     let (number, kind) = (injection.number, fault.kind);
     let mut on = format!("{} {}", fault.name, injection.victims.join(", "));
     if kind == FaultKind::ReconnectStorm {
-        // L7 excuses the loss of a forager only if a fault names it.
+        // Name the foragers too, because L7 tolerates the loss of a forager only if a fault names that forager.
         on = format!("{on} and {}", Cluster::forager_names().collect::<Vec<_>>().join(", "));
     }
     injection.records.write(What::FaultOn { fault: number, kind, on: on.clone(), confirmed_by: None });
@@ -120,7 +121,7 @@ fn draw(targeted_faults: &[TargetedFault], random: &mut Random) -> Vec<TargetedF
     first.into_iter().chain(second).collect()
 }
 
-/// Picks a random fault and target. Every kind of fault is equally likely, however often it appears in `targeted_faults`.
+/// Picks a random fault and target. Every kind of fault is equally likely, however often it appears in the list.
 fn pick(targeted_faults: &[TargetedFault], random: &mut Random) -> Option<TargetedFault> {
     let kinds: BTreeSet<FaultKind> = targeted_faults.iter().map(|one| one.fault.kind).collect();
     let kind = *kinds.iter().nth(random.pick(kinds.len())?)?;

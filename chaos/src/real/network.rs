@@ -5,7 +5,7 @@ use std::process::Command;
 
 use antfarm_testkit::{Hosts, Ports, binary};
 
-/// The ports of a queen in its own namespace.
+/// A queen's HTTP port in its own network namespace.
 pub(super) const HTTP_PORT: u16 = 7_101;
 const RAFT_PORT: u16 = 7_201;
 
@@ -57,7 +57,7 @@ impl Network {
         }
     }
 
-    /// The hosts, if there are any.
+    /// The network namespaces, or `None` on loopback.
     pub(super) fn hosts(&self) -> Option<&Hosts> {
         match self {
             Self::Hosts(hosts) => Some(hosts),

@@ -43,8 +43,8 @@ pub(super) fn occurrences(evidence: &Evidence) -> Vec<Occurrence> {
     faults.into_values().map(|fault| Occurrence { gap: longest_gap(&writes, &fault.time), ..fault }).collect()
 }
 
-/// The acknowledged submissions of new graphs. A client's wait lasts from its first unanswered submission until one
-/// succeeds.
+/// The acknowledged submissions of new graphs, each with the time since which its client had been waiting. A wait
+/// starts at a client's first unanswered submission.
 pub(super) fn writes(evidence: &Evidence) -> Vec<Write> {
     let (mut waiting_since, mut acknowledged, mut writes) = (BTreeMap::new(), BTreeSet::new(), Vec::new());
     for op in &evidence.ops {
@@ -59,7 +59,7 @@ pub(super) fn writes(evidence: &Evidence) -> Vec<Write> {
             acknowledged.insert(&graph.id);
         }
     }
-    // A client that stopped while it was waiting would have waited until the next acknowledgement.
+    // If a client stopped while waiting, assume that its wait ended with the next acknowledgement to any client.
     for sent in waiting_since.into_values() {
         let next = writes.iter().map(|write| write.acked).filter(|acked| *acked > sent).min();
         writes.extend(next.map(|acked| Write { sent, acked }));
@@ -77,7 +77,7 @@ mod tests {
     use crate::real::closing::fresh_graph;
 
     #[test]
-    fn a_write_outage_spans_abandoned_submissions_and_is_not_ended_by_resubmissions() {
+    fn a_write_gap_includes_abandoned_submissions_and_is_not_ended_by_a_resubmission() {
         let submit = |op, id| What::Invoke { op, queen: 1, call: Call::Submit { graph: fresh_graph(id) } };
         let ok = |op| What::Ok { op, status: 200, index: 0, life: None, graph: None };
         let history = [

@@ -72,7 +72,7 @@ impl PacketDelay {
         self.is_stopping.store(true, Ordering::Release);
     }
 
-    /// Packets released so far.
+    /// The number of packets that were delayed and released so far.
     pub(super) fn delayed(&self) -> u64 {
         self.delayed.load(Ordering::Relaxed)
     }

@@ -12,7 +12,7 @@ use crate::history::{Evidence, QueenStatus, What};
 /// Acknowledgements that are closer than this are drawn as one mark.
 const WRITE_RESOLUTION: Duration = Duration::from_millis(200);
 
-/// The page of a run. A run whose harness failed may have no evidence.
+/// Builds the HTML report of a run. `evidence` can be `None` if the harness failed.
 pub(super) fn page(title: String, verdict: &Verdict, evidence: Option<&Evidence>) -> Page {
     let mut facts = vec![("Verdict".to_owned(), verdict.label().to_owned())];
     facts.extend(verdict.tally().map(|tally| ("Contents".to_owned(), tally.to_string())));
@@ -43,7 +43,8 @@ fn timeline(evidence: &Evidence, faults: &[Occurrence]) -> Timeline {
     Timeline { window: Duration::ZERO..evidence.records.last().map_or(Duration::ZERO, at), lanes }
 }
 
-/// One lane for each queen that led, with a mark from the first to the last poll in which it claimed a term.
+/// One timeline row for each queen that led. Each term spans the first to the last poll in which the queen reported
+/// leading it.
 fn leaderships(evidence: &Evidence) -> impl Iterator<Item = Lane> {
     let mut queens: BTreeMap<u16, BTreeMap<u64, Mark>> = BTreeMap::new();
     for record in &evidence.records {

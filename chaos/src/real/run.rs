@@ -27,19 +27,19 @@ const READERS: u16 = 3;
 /// The timeout for the cluster's startup.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The tolerance for timestamps. All processes share one wall clock, but time synchronization can step it.
+/// The maximum error of timestamps. All processes share one wall clock, but time synchronization can step it.
 const CLOCK_ERROR_MS: u64 = 100;
 
 /// The interval between polls.
 const POLL_INTERVAL: Duration = Duration::from_millis(30);
 
-/// How long the phases of a run take, and whether it has operators.
+/// The durations of a run's phases, and whether the run has operators.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Phases {
     calm: Duration,
     faults: Duration,
-    /// Whether operators run workflows, schedules and limits. They add load, and need a full run to cover their
-    /// properties.
+    /// Whether operators run workflows, schedules and graphs with limits. These add load, and only a full-length run
+    /// covers their properties.
     has_operators: bool,
 }
 
@@ -48,7 +48,7 @@ impl Phases {
         Self { calm: Duration::from_secs(3), faults: Duration::from_secs(20), has_operators: true };
     pub(super) const QUICK: Self =
         Self { calm: Duration::from_secs(2), faults: Duration::from_secs(12), has_operators: false };
-    /// Injects each of the scenario's faults once on each target.
+    /// A short run that injects each of the scenario's faults once on each target.
     pub(super) const ONCE: Self = Self { calm: Duration::from_secs(2), faults: Duration::ZERO, has_operators: false };
 }
 

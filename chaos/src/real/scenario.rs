@@ -13,21 +13,21 @@ use crate::history::FaultKind;
 /// The number of spare queens, which can replace members during a run.
 const SPARE_QUEENS: u16 = 2;
 
-/// A named set of moves. A move is a fault and its target.
+/// A named set of faults and their targets.
 #[derive(Debug)]
 pub(super) struct Scenario {
     pub(super) name: &'static str,
     /// The description that `--list` prints.
     pub(super) about: &'static str,
     source: Source,
-    /// Whether faults are drawn at random, some in pairs. Otherwise they take turns.
+    /// Whether faults are drawn at random, some in pairs. Otherwise they run one at a time in a fixed order.
     pub(super) in_pairs: bool,
 }
 
 /// How a scenario's faults and targets are listed.
 #[derive(Debug)]
 enum Source {
-    /// Each fault on each target.
+    /// Every combination of these faults and targets.
     Product(&'static [&'static Fault], &'static [Target]),
     /// The targeted faults that pass this filter, from all scenarios without `in_pairs`.
     Others(fn(&TargetedFault) -> bool),
@@ -139,8 +139,8 @@ impl Scenario {
         if self.targeted_faults().iter().any(|one| one.fault.kind == FaultKind::Membership) { SPARE_QUEENS } else { 0 }
     }
 
-    /// Whether the scenario can freeze a forager, so that its programs may outlive their lease without being killed.
-    /// The targets that the programs write to must then check fences.
+    /// Whether the scenario can freeze a forager, so that its tools may outlive their lease. The `append` tool must
+    /// then check its fence before it writes.
     pub(super) fn needs_guard(&self) -> bool {
         let freezes = |kind| [FaultKind::Stop, FaultKind::CpuStarvation].contains(&kind);
         self.targeted_faults().iter().any(|one| one.target == Forager && freezes(one.fault.kind))
@@ -156,7 +156,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_scenarios_that_freeze_a_forager_rely_on_fences() {
+    fn only_scenarios_that_freeze_a_forager_make_tools_check_their_fences() {
         let guarded: Vec<&str> = SCENARIOS.iter().filter(|one| one.needs_guard()).map(|one| one.name).collect();
         assert_eq!(guarded, ["forager-stopped", "cpu-starvation", "random"]);
     }

@@ -73,9 +73,10 @@ impl Session {
         self.began.elapsed()
     }
 
-    /// Reports the scenario's faults that this machine cannot inject, and returns whether any others are left.
+    /// Reports the scenario's faults that this machine cannot inject, and returns whether any other faults remain.
     ///
-    /// A missing fault fails the session if `ANTFARM_NO_SKIP` is set, or if it leaves nothing of a named scenario.
+    /// An unavailable fault fails the session if `ANTFARM_NO_SKIP` is set, or if the user named the scenario and none
+    /// of its faults remain.
     pub(super) fn admit(&mut self, scenario: &Scenario, was_named: bool) -> bool {
         let (impossible, can_run) = (scenario.impossible_kinds(), !scenario.possible_faults().is_empty());
         for one in scenario.targeted_faults() {
@@ -90,7 +91,7 @@ impl Session {
         can_run
     }
 
-    /// Runs a scenario that `admit` accepted with the next seed, on the cluster that `setup` chooses for that seed.
+    /// Runs a scenario with the next seed, on the cluster that `setup` chooses for that seed. Call `admit` first.
     pub(super) fn run_scenario(
         &mut self,
         scenario: &'static Scenario,
@@ -131,7 +132,7 @@ impl Session {
         Ok(())
     }
 
-    /// Prints the table, writes the session's page if one is wanted, and fails if any run did.
+    /// Prints the summary table, writes the HTML report if `report` is set, and fails if any run failed.
     pub(super) fn end(self, report: Option<&Path>) -> anyhow::Result<()> {
         let minutes = format!("{:.1} min", self.elapsed().as_secs_f64() / 60.0);
         let setups: Vec<String> = self.setups.iter().map(|(setup, runs)| format!("{runs} with {setup}")).collect();

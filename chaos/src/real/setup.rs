@@ -5,7 +5,7 @@ use std::fmt;
 use crate::crash_states::Engine;
 use crate::random::Random;
 
-/// The cluster that a run starts.
+/// The size and storage settings of the cluster that a run starts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Setup {
     pub(super) queens: u16,

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::preload::Preload;
 
-/// One delay, shared by the processes that it is attached to. It starts at zero.
+/// An adjustable sync delay, shared by the processes that it is attached to. It starts at zero.
 pub(super) struct SlowDisk {
     library: Preload,
     delay: PathBuf,
@@ -15,10 +15,10 @@ pub(super) struct SlowDisk {
 }
 
 impl SlowDisk {
-    /// A delay longer than any fault, so that syncs wait until it is lowered.
+    /// A delay longer than any fault, so that syncs block until the delay is lowered.
     pub(super) const STALL: Duration = Duration::from_mins(10);
 
-    /// Compiles the library into `folder`. `name` distinguishes the delays in one folder.
+    /// Compiles the library into `folder`. `name` distinguishes this delay's control files from others in that folder.
     pub(super) fn build(folder: &Path, name: &str) -> anyhow::Result<Self> {
         Ok(Self {
             library: Preload::build(folder, "slow_disk", include_str!("slow_disk.c"))?,
@@ -39,7 +39,7 @@ impl SlowDisk {
         Ok(fs::rename(next, &self.delay)?)
     }
 
-    /// How many syncs have begun to wait so far.
+    /// The number of syncs that have been delayed so far, including those still waiting.
     pub(super) fn delayed_syncs(&self) -> u64 {
         fs::metadata(&self.count).map_or(0, |file| file.len())
     }

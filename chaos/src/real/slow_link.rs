@@ -71,7 +71,7 @@ fn relay(client: &TcpStream, target: SocketAddr, state: &Mutex<State>) -> io::Re
     let handshake = lock(state).shape.round_trip;
     sleep(handshake);
     let Ok(server) = TcpStream::connect(target) else {
-        // A reset is the closest to a refusal that an accepted connection can get.
+        // The relay has already accepted the connection, so send a reset to imitate a refusal.
         return Ok(set_socket_linger(client, Some(Duration::ZERO))?);
     };
     client.set_nodelay(true)?;
@@ -116,7 +116,7 @@ fn deliver(segments: mpsc::Receiver<(Instant, Vec<u8>)>, mut to: &TcpStream) {
             break;
         }
     }
-    let _ = to.shutdown(Shutdown::Both); // it may be closed already
+    let _ = to.shutdown(Shutdown::Both); // the socket may be closed already
 }
 
 fn lock(state: &Mutex<State>) -> std::sync::MutexGuard<'_, State> {

@@ -8,7 +8,7 @@ use antfarm_report::{Distribution, Spread, Table, format_ms};
 use super::occurrence::Occurrence;
 use crate::history::FaultKind;
 
-/// Counts over all runs.
+/// The counts for each kind of fault, over all runs.
 #[derive(Debug, Default)]
 pub(super) struct Summary(BTreeMap<FaultKind, Row>);
 

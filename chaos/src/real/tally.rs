@@ -11,13 +11,13 @@ use crate::history::{Call, Evidence, FaultKind, LineKind, What};
 #[derive(Debug, Default)]
 pub(super) struct Tally {
     runs: u64,
-    /// Faults that were confirmed, by kind.
+    /// The number of confirmed faults of each kind.
     faults: BTreeMap<FaultKind, u64>,
-    /// Graphs that were acknowledged.
+    /// The number of distinct graphs whose submission was acknowledged.
     submissions: u64,
-    /// Operations of clients.
+    /// The number of client requests.
     operations: u64,
-    /// Starts in the ledger.
+    /// The number of `Start` lines in the ledger.
     attempts: u64,
     elections: u64,
     /// How many graphs the two linearizability checks covered.

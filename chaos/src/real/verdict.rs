@@ -9,7 +9,7 @@ use super::tally::Tally;
 use crate::checkers::{Agreement, Violation, check_evidence, compare_linearizability};
 use crate::history::{Call, Evidence, Line, LineKind, Phase, Step, Tool, What, When};
 
-/// This many submissions must be acknowledged before the first fault, so that the fault has something to break.
+/// This many submissions must be acknowledged before the first fault, so that the fault can affect existing data.
 pub(super) const MIN_CALM_SUBMISSIONS: usize = 12;
 
 /// The result of a run.
@@ -18,7 +18,7 @@ pub(super) enum Verdict {
     Sound(Tally),
     /// At least one property was violated.
     Violated { violations: Vec<Violation>, tally: Tally },
-    /// Every property held, but the run did not exercise everything that it should have.
+    /// Every property held, but a fault was missing or unconfirmed, or some property had no evidence to check.
     Uncovered { missing: Vec<String>, tally: Tally },
     /// The run could not be completed, or the two linearizability checks disagree.
     Broken(anyhow::Error),
@@ -122,7 +122,7 @@ fn operator_coverage_counts(evidence: &Evidence) -> Vec<(&'static str, usize)> {
     ]
 }
 
-/// Submissions that were acknowledged before the first fault.
+/// The number of submissions that were acknowledged before the first fault.
 fn calm_submissions(evidence: &Evidence) -> usize {
     let faults = evidence.records.iter().position(|record| record.what == What::Phase { phase: Phase::Faults });
     let calm = evidence.succeeded().filter(|success| Some(success.returned) < faults);
@@ -140,7 +140,7 @@ impl Verdict {
         }
     }
 
-    /// Why the run is not sound; empty if it is.
+    /// The reasons why the run is not `Sound`. Empty for a sound run.
     pub(super) fn problems(&self) -> Vec<String> {
         match self {
             Self::Sound(_) => Vec::new(),
@@ -150,7 +150,7 @@ impl Verdict {
         }
     }
 
-    /// The run's counts, unless the harness broke.
+    /// The run's counts; `None` if the harness failed.
     pub(super) fn tally(&self) -> Option<&Tally> {
         match self {
             Self::Sound(tally) | Self::Violated { tally, .. } | Self::Uncovered { tally, .. } => Some(tally),

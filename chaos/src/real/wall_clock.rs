@@ -19,7 +19,7 @@ pub(super) struct WallClock {
 }
 
 impl WallClock {
-    /// Compiles the library into `folder`. `name` distinguishes the clocks in one folder.
+    /// Compiles the library into `folder`. `name` distinguishes this clock's offset file from others in that folder.
     pub(super) fn build(folder: &Path, name: &str) -> anyhow::Result<Self> {
         let library = Preload::build(folder, "wall_clock", include_str!("wall_clock.c"))?;
         let path = folder.join(format!("{name}.clock-offset"));
@@ -38,7 +38,7 @@ impl WallClock {
         Ok(self.offset.write_all_at(&offset_seconds.to_ne_bytes(), 0)?)
     }
 
-    /// Checks that `date` sees a step on this machine.
+    /// Checks that the library works on this machine, by stepping the clock of a `date` process.
     pub(super) fn probe(folder: &Path) -> anyhow::Result<()> {
         const DAY: u32 = 86_400;
         let clock = Self::build(folder, "probe")?;

@@ -1,5 +1,5 @@
-//! The load during a run: clients that submit, resubmit, cancel and read graphs, one that decides unknown outcomes,
-//! one that sends garbage, and the operators of workflows, schedules and limits.
+//! The load during a run: clients that submit, resubmit, cancel and read graphs, a client that decides unknown
+//! outcomes, a client that sends garbage, and the operators of workflows, schedules and limits.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 

@@ -7,10 +7,10 @@ use anyhow::{Context, bail};
 
 use super::ScoreArguments;
 
-/// `RUSTFLAGS` for that build: the workspace's usual flag, plus the planted bugs.
+/// `RUSTFLAGS` for the build with planted bugs.
 const FLAGS: &str = "--cfg tokio_unstable --cfg planted_bugs";
 
-/// The Cargo profile of that build: optimized, with assertions.
+/// The Cargo profile for the build with planted bugs: optimized, with assertions.
 const PROFILE: &str = "planted";
 
 /// Builds `chaos` with planted bugs and runs its `score` command.

@@ -11,7 +11,7 @@ use crate::directed_tests::DirectedTest;
 pub(super) struct Case {
     pub(super) bug: Bug,
     pub(super) layer: Layer,
-    /// The budget: the bug must be caught in seeds `0..seeds`.
+    /// The number of seeds, counted from 0, within which the layer must catch the bug.
     pub(super) seeds: u64,
 }
 

@@ -19,7 +19,7 @@ pub(super) fn bug(text: &str) -> Result<Bug, String> {
     number.and_then(Bug::of_number).ok_or_else(|| format!("{text} is not the number of a planted bug: M1, M2, …"))
 }
 
-/// A window of `number` items that advances by its own length each day and wraps around.
+/// Selects `number` items for a day. The selection advances by `number` items each day and wraps around.
 pub(super) fn rotated<T: Copy>(all: &[T], number: usize, day: u64) -> Vec<T> {
     let number = number.min(all.len());
     let first = usize::try_from(day % (all.len() as u64).max(1)).unwrap_or(0) * number;
@@ -31,7 +31,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_daily_rotation_of_planted_bugs_covers_every_item() {
+    fn the_daily_rotation_advances_through_all_planted_bugs_and_wraps_around() {
         let all = [1, 2, 3, 4, 5];
         assert_eq!(rotated(&all, 2, 0), [1, 2]);
         assert_eq!(rotated(&all, 2, 1), [3, 4]);
@@ -40,7 +40,7 @@ mod tests {
     }
 
     #[test]
-    fn bugs_are_parsed_from_their_numbers() {
+    fn a_planted_bug_is_parsed_from_its_number_and_other_text_is_rejected() {
         assert_eq!(bug("M3"), Ok(Bug::SentBeforeCommit));
         assert!(bug("M0").is_err() && bug("x").is_err());
     }

@@ -20,7 +20,7 @@ pub(super) enum Layer {
     Model,
     /// Recovery of a store from its crash states.
     Crash(PlantedStore),
-    /// A scripted scenario.
+    /// A directed test of one property.
     Directed(DirectedTest),
 }
 

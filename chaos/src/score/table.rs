@@ -24,7 +24,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 const SECONDS_OF_A_DAY: u64 = 24 * 3_600;
 
-/// Prints the score. Fails if a bug escapes, or if a control run finds a violation.
+/// Runs the trials and prints which property caught each bug. Fails if a bug is not caught, or if a control run finds a
+/// violation.
 pub(super) fn score(arguments: &ScoreArguments) -> anyhow::Result<()> {
     let chosen = chosen(arguments)?;
     let second_layer =

@@ -36,7 +36,7 @@ pub(super) struct Verdict {
     pub(super) found: Option<Found>,
 }
 
-/// A violation.
+/// A violation that a trial found.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Found {
     pub(super) property: String,
@@ -62,8 +62,8 @@ pub(crate) fn trial(arguments: &TrialArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Runs one seed. Only a violated safety or liveness property counts as catching a bug. A panic or a harness error does
-/// not count, but fails a control run.
+/// Runs one seed. With a planted bug, returns only a violated safety or liveness property. In a control run, also
+/// returns a panic or a harness error.
 fn run_seed(arguments: &TrialArguments, seed: u64) -> Option<Found> {
     let (layer, is_control) = (arguments.layer, arguments.bug.is_none());
     let crashed = |what| Found { property: "P0 no crash".to_owned(), what: format!("seed {seed}: {what}") };

@@ -23,7 +23,7 @@ pub(super) fn lower_for(harness: &Harness, plan: &Plan, duration: Duration) {
     let Some(units) = plan.work_budget else { return };
     let (own, until) = (harness.clone(), Instant::now() + duration);
     harness.clients.spawn(Box::pin(async move {
-        // Setting the budget never succeeds if the cluster stays at feature level 1.
+        // This times out if the cluster stays at feature level 1, which has no work budget setting.
         if tokio::time::timeout_at(until, set(&own, units)).await.is_ok() {
             own.mark_used(Feature::SmallBudget);
         }

@@ -18,7 +18,7 @@ struct Bursts {
     max_pause_ms: u64,
 }
 
-/// Bursts large enough for foragers to measure their work and size their own prefetch.
+/// Bursts large enough for foragers to measure task durations and choose their own prefetch depth.
 const LARGE: Bursts = Bursts { counts: [150, 24, 40], max_pause_ms: 4_000 };
 
 /// Bursts just large enough to fill all slots, so that foragers use their fixed prefetch.
@@ -32,14 +32,14 @@ pub(super) fn start(harness: &Harness, plan: &Plan) {
     }
 }
 
-/// Submits bursts. Each has a long node between two short nodes of the same tool, so that prefetched attempts get stuck
-/// and are returned.
+/// Submits graphs of three array nodes, one of which has slow instances. Prefetched attempts then get stuck behind
+/// those instances, and foragers return them.
 async fn work(harness: Harness, bursts: Bursts, mut random: Random) {
     let mut records = harness.collector.writer("client-bursts");
     let mut submitted = harness.first_number();
     while harness.has_work() {
         submitted += 1;
-        // A built-in tool outlives the lease of a paused forager, so it must check its fence.
+        // A built-in tool can outlive the lease of a paused forager, so make it check its fence.
         let array =
             |id, count, ms| NodeSpec { count: Some(count), ..NodeSpec::new(id, Tool::Append { ms, guard: true }, &[]) };
         let [a, b, c] = bursts.counts;

@@ -29,7 +29,7 @@ pub(super) struct ClientSettings {
     pub(super) may_wait: bool,
 }
 
-/// Sends random requests until the run stops new work.
+/// Sends random requests until `Harness::stop_new_work` is called.
 pub(super) async fn work(harness: Harness, number: usize, settings: ClientSettings, mut random: Random) {
     let mut records = harness.collector.writer(format!("client-{number}"));
     let mut submitted = harness.first_number();
@@ -52,7 +52,7 @@ pub(super) async fn work(harness: Harness, number: usize, settings: ClientSettin
     }
 }
 
-/// Submits a graph to one queen after another, until one accepts or refuses it or `TRIES` is reached.
+/// Submits a graph to each queen in turn, until a queen accepts or refuses it or `TRIES` is reached.
 pub(super) async fn submit(harness: &Harness, records: &mut RecordWriter, first: u16, graph: &GraphSpec) {
     let call = Call::Submit { graph: graph.clone() };
     for queen in harness.queens_from(first).cycle().take(TRIES) {
@@ -62,7 +62,7 @@ pub(super) async fn submit(harness: &Harness, records: &mut RecordWriter, first:
     }
 }
 
-/// Decides irrevocable attempts with unknown outcomes until the run closes.
+/// Decides irrevocable attempts with unknown outcomes until the run ends.
 pub(super) async fn decide(harness: Harness, mut random: Random) {
     let mut records = harness.collector.writer("decider");
     while harness.is_open() {

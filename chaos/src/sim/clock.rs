@@ -15,7 +15,8 @@ const BEGINS_MS: u64 = 1_767_225_600_000;
 /// How long machines have been up when the simulation begins.
 const UP: Duration = Duration::from_hours(1);
 
-/// The true time, which only the harness sees. A clone has the same origin.
+/// The simulation's true time, which is free of skew and faults. Only the harness reads it. Clones have the same
+/// origin.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Time(Instant);
 
@@ -34,7 +35,7 @@ impl Time {
     }
 }
 
-/// The clocks of one machine. A clone has the same clocks.
+/// The wall, boot-time and monotonic clocks of one machine. Clones share them.
 #[derive(Debug, Clone)]
 pub(super) struct Clocks {
     time: Time,
@@ -52,7 +53,7 @@ struct Offsets {
 }
 
 impl Clocks {
-    /// Clocks whose wall time is off by `wall_ms`.
+    /// Creates clocks whose wall time is `wall_ms` ahead of the true time.
     pub(super) fn new(time: Time, wall_ms: i64) -> Self {
         let clocks = Self { time, offsets: Arc::default() };
         clocks.jump(wall_ms);
@@ -64,7 +65,7 @@ impl Clocks {
         self.offsets.wall.fetch_add(by_ms, Ordering::Relaxed);
     }
 
-    /// Records a suspension that has just ended. The monotonic clock does not count it.
+    /// Records a suspension that has just ended. The monotonic clock excludes the suspended time.
     pub(super) fn suspended(&self, length: Duration) {
         self.offsets.suspended.fetch_add(millis(length), Ordering::Relaxed);
     }

@@ -22,7 +22,7 @@ struct Inner {
     lines: Vec<Line>,
     /// The number of records derived from log lines.
     from_logs: u64,
-    /// The features that took effect in this run, for those that the records do not reveal.
+    /// The features that were explicitly marked as having taken effect. Other features are inferred from the records.
     used: Features,
 }
 

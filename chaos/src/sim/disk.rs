@@ -1,4 +1,4 @@
-//! The disk of a simulated machine, which can fail, be full, and lose what was not synced.
+//! The disk of a simulated machine, which can fail, fill up, and lose unsynced data.
 
 use std::collections::BTreeMap;
 use std::io::{Error, ErrorKind};
@@ -32,7 +32,7 @@ pub(super) struct Health(Arc<State>);
 #[derive(Debug, Default)]
 struct State {
     failure_mode: AtomicU8,
-    /// The number of active stalls. The log does not sync while there is one.
+    /// The number of active stalls. The log does not sync while this is above zero.
     stalled: Mutex<u32>,
     /// The delay that is added to every sync of the log.
     sync_delay_ms: AtomicU64,
@@ -119,7 +119,7 @@ impl SimulatedDisk {
         &self.files
     }
 
-    /// Cuts the power: what was not synced is lost.
+    /// Simulates a power loss, which discards all unsynced data.
     pub(super) fn cut_power(&self) {
         self.files.crash();
         self.unsynced().clear();

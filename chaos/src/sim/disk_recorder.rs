@@ -31,7 +31,7 @@ impl DiskRecorder {
         Self(Arc::new(Mutex::new(Inner { records, queen, life: 0, cast: None, snapshot: 0 })))
     }
 
-    /// Notes the start of a new process, and the last index of the snapshot that it has.
+    /// Notes that the queen has started for the `life`-th time, with a snapshot that ends at index `snapshot`.
     pub(super) fn on_start(&self, life: u32, snapshot: u64) {
         let mut inner = self.inner();
         (inner.life, inner.snapshot) = (life, snapshot);
@@ -42,7 +42,7 @@ impl DiskRecorder {
         let mut inner = self.inner();
         if index > inner.snapshot {
             inner.snapshot = index;
-            // The term is stored inside the file, and no checker needs it.
+            // Record term 0, because the real term is inside the snapshot file and no checker needs it.
             inner.write(DiskStep::Snapshot { last: EntryId { index, term: 0 } });
         }
     }
@@ -76,7 +76,8 @@ impl DiskRecorder {
         self.when_durable(on_durable, move |inner| inner.write(DiskStep::Purged { upto }))
     }
 
-    /// Records a vote once it is durable. A stored vote that only names the leader is not recorded.
+    /// Records a vote once it is durable. Skips a stored vote that only marks a leader as elected, because the queen
+    /// may not have cast it.
     pub(super) fn record_vote(&self, vote: &[u8], on_durable: OnDurable) -> OnDurable {
         let Some(vote) = stored_vote(vote).filter(|vote| !vote.leads) else { return on_durable };
         self.when_durable(on_durable, move |inner| {
@@ -117,7 +118,8 @@ impl DiskRecorder {
 }
 
 impl Inner {
-    /// The queen's ballot. A vote that it cast takes precedence over a stored vote that only names that term's leader.
+    /// Converts a stored vote to a ballot. If the stored vote only marks a leader as elected, prefers the vote that the
+    /// queen cast in that term.
     fn ballot(&self, vote: StoredVote) -> Ballot {
         let cast = self.cast.filter(|cast| vote.leads && cast.term == vote.term);
         cast.unwrap_or(Ballot { term: vote.term, candidate: u16::try_from(vote.candidate).unwrap_or(u16::MAX) })

@@ -1,7 +1,7 @@
 //! An operator who starts, renews, ends and abandons drills during the faults.
 //!
-//! The drills inject nothing, because the nemesis does. This checks their replicated state: a drill cannot overlap the
-//! previous one, and the last drill expires and its canaries are removed without help.
+//! The drills inject no faults of their own. The operator checks their replicated state: a drill cannot overlap the
+//! previous drill, and the last drill expires and loses its canaries without further requests.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -22,7 +22,7 @@ const MAX_PAUSE_MS: u64 = 2_000;
 /// The time limit for a drill to expire. It exceeds a drill's time to live, even on slow links.
 const EXPIRY_TIMEOUT_SECONDS: u32 = 60;
 
-/// The drill operator's handle, which holds the first violation that it found.
+/// A handle to the drill operator. It holds the first violation that the operator found.
 pub(super) struct Operator(Option<Arc<OnceLock<String>>>);
 
 impl Operator {

@@ -23,12 +23,12 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// The path that appears in errors.
 const FILE: &str = "/queen/log";
 
-/// How a disk syncs.
+/// How long a simulated disk takes to sync, and whether it acknowledges writes early.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct SyncBehavior {
     /// The maximum random delay that is added to a sync, in milliseconds.
     pub(super) slow_ms: u64,
-    /// Acknowledges writes before they are synced. Used only to test that the checkers catch this.
+    /// Whether the disk acknowledges writes before they are synced. Used only to test that the checkers catch this.
     pub(super) acks_before_sync: bool,
 }
 
@@ -48,7 +48,8 @@ struct Inner {
 }
 
 impl SimulatedEngine {
-    /// Opens the durable contents `engine` for a starting process.
+    /// Opens the log for a starting process. `engine` holds the contents that were durable when the previous process
+    /// ended.
     pub(super) fn new(
         engine: MemoryEngine,
         disk_recorder: DiskRecorder,
@@ -70,8 +71,8 @@ impl SimulatedEngine {
         self.0.engine.restart()
     }
 
-    /// The contents after a crash during a write, and whether a write was in progress. Of a torn batch only the first
-    /// record survives. A torn single record is lost, because a partial record is invalid.
+    /// The contents after a crash during a write, and whether a write was in progress. Only the first record of a torn
+    /// batch survives. A torn single record is lost, because a partial record is invalid.
     pub(super) fn after_torn_write(&self, percent: u64) -> (MemoryEngine, bool) {
         let waiting = self.0.engine.waiting();
         drop(self.after_crash(percent.min(99)));
@@ -79,12 +80,12 @@ impl SimulatedEngine {
         (self.0.engine.restart(), waiting > 0)
     }
 
-    /// How many changes wait for a sync.
+    /// The number of changes that are not synced yet.
     pub(super) fn unsynced(&self) -> usize {
         self.0.engine.waiting()
     }
 
-    /// Starts a sync if there are unsynced changes and none is running.
+    /// Starts a sync if there are unsynced changes and no sync is running.
     fn start_sync(&self) {
         if self.0.engine.waiting() == 0 || self.0.syncing.swap(true, Ordering::Relaxed) {
             return;
@@ -112,8 +113,8 @@ impl SimulatedEngine {
         self.0.syncing.store(false, Ordering::Relaxed);
     }
 
-    /// Waits while the disk is stalled. If the process was paused meanwhile, the stall is recorded again, because a
-    /// paused queen cannot detect it.
+    /// Waits while the disk is stalled. If the process was paused meanwhile, records the stall again, which restarts
+    /// L6's time limit: a paused queen cannot detect a stall.
     async fn wait_for_the_disk(&self) {
         let (mut checked_at, mut stalled) = (None, false);
         while self.0.health.is_stalled() {

@@ -1,4 +1,5 @@
-//! The features that each seed draws independently, and how often each pair occurred in the same run.
+//! The optional workloads and conditions (features) that each seed draws independently, and how often each pair
+//! occurred in the same run.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -106,7 +107,7 @@ impl Pairs {
     }
 }
 
-/// A triangular table. Its diagonal counts the runs with each single feature.
+/// Prints a triangular table of pair counts. The diagonal counts the runs with each single feature.
 impl fmt::Display for Pairs {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "runs in which two features met ({} pairs never did):\n{:20}", self.missing().len(), "")?;

@@ -19,7 +19,7 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(10);
 /// The interval between checks of the queens' progress.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// The fault's number, above those of the plan's faults.
+/// This fault's number in the history. It is above the numbers of the planned faults.
 const FAULT: u64 = 1_000_000;
 
 /// Stalls the leader's disk until the other queens serve requests without it.
@@ -33,7 +33,7 @@ pub(super) async fn hang(harness: &Harness, records: &mut RecordWriter) {
     harness.submitted().graphs.push(graph.clone());
     let mut client_records = harness.collector.writer("asker-hanging");
     closing::await_goal(records, Goal::ServesAgain, async || {
-        // This gives the stalled leader something to write. The others must still accept the submission.
+        // The submission makes the stalled leader write to its disk. The other queens must still accept the submission.
         let outcome = harness.call_queen(&mut client_records, others[0], &Call::Submit { graph: graph.clone() }).await;
         ensure!(outcome == RequestOutcome::Done, "a submission is not acknowledged");
         let successor = harness.queens().iter().find(|queen| queen.leads() && queen.host != leader.host);

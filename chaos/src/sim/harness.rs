@@ -84,7 +84,7 @@ impl std::ops::Deref for Harness {
     }
 }
 
-/// The address of a queen for clients.
+/// A queen's HTTP address.
 pub(super) fn http(queen: u16) -> String {
     Host(queen).address(HTTP_PORT)
 }
@@ -188,7 +188,7 @@ impl Harness {
         self.submitted.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The first number that clients use in new ids. It keeps ids unique across restores.
+    /// The number from which clients count graph ids. It rises with each restore, so that ids stay unique.
     pub(super) fn first_number(&self) -> u64 {
         u64::from(self.clients.number() - 1) * 1_000
     }
@@ -221,7 +221,7 @@ impl Harness {
         self.machines.iter().chain([&self.impostor]).chain(&self.spare_queens)
     }
 
-    /// How often a queen was started.
+    /// The number of times that a queen was started.
     pub(super) fn start_count(&self, queen: u16) -> u32 {
         self.machines[usize::from(queen) - 1].start_count()
     }
@@ -259,7 +259,7 @@ impl Harness {
         self.record(records, queen, call, self.client(&[queen], TIMEOUT).ask(&http_request(call))).await
     }
 
-    /// Runs `request`, which sends `call` to `queen` first, and records the call and its outcome.
+    /// Awaits `request`, which must send `call` and try `queen` first. Records the call and its outcome.
     pub(super) async fn record(
         &self,
         records: &mut RecordWriter,

@@ -43,7 +43,7 @@ impl Ledger {
         lines.map(|line| serde_json::from_slice(line).expect("only lines are written")).collect()
     }
 
-    /// A writer that attributes lines to `machine`, whichever name its forager uses.
+    /// A writer that attributes each line to `machine`, even if the forager uses another name, as the impostor does.
     pub(super) fn writer(&self, machine: &str) -> Box<dyn DiskWriter> {
         Box::new(Writer { ledger: self.clone(), machine: machine.to_owned() })
     }

@@ -29,7 +29,7 @@ const POLICIES: [(Order, Placement); 6] = [
 /// How a run with limits is configured.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct LimitsSetup {
-    /// The index in [`POLICIES`] of the policies that the queens first start with.
+    /// The index in [`POLICIES`] of the policies for each queen's first start.
     policies: usize,
 }
 
@@ -38,7 +38,8 @@ impl LimitsSetup {
         Self { policies: random.pick(POLICIES.len()).unwrap_or(0) }
     }
 
-    /// Sets the policies for a queen's start number `start_number`. If settings vary, each restart uses the next policies.
+    /// Sets the scheduling policies for a queen's `start_number`-th start. If settings vary, each restart uses the next
+    /// policies.
     pub(super) fn configure_queen(self, options: &mut QueenOptions, variation: SettingsVariation, start_number: u32) {
         let revision = if variation == SettingsVariation::Nothing { 0 } else { (start_number as usize - 1) % 3 };
         (options.order, options.placement) = POLICIES[(self.policies + revision) % POLICIES.len()];

@@ -36,10 +36,10 @@ const CONFIRMED: &str = "result confirmed";
 /// Logged by a leader when it sends an assignment to a forager.
 const SENT: &str = "sending assignment";
 
-/// How a leader's report of a regressed log begins.
+/// The start of the message that a leader logs when a follower has lost entries.
 const REGRESSED: &str = "follower lost acknowledged entries";
 
-/// Logged by a forager when it starts an attempt. Foragers log the next two messages too.
+/// Logged by a forager when it starts an attempt.
 const BEGINS: &str = "attempt started";
 const ENDED: &str = "attempt ended";
 const FORGOTTEN: &str = "result acknowledged";
@@ -118,7 +118,7 @@ impl EventFields {
                 epoch: number("epoch")?,
                 forager: numbered(u32::try_from(number("forager")?).ok()?),
                 incarnation: number("incarnation")?,
-                // An upper bound: the forager counts the lease from when it sent the heartbeat, which was earlier.
+                // This is an upper bound, because the forager counts the lease from when it sent the heartbeat.
                 until_us: now_us + number("lease_ms")? * 1_000,
             }),
             SENT => {

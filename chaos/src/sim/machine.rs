@@ -27,7 +27,7 @@ use super::programs::Programs;
 use super::settings::SettingsVariation;
 use crate::random::Random;
 
-/// What runs on a machine.
+/// The queen or forager that a machine runs.
 #[derive(Clone)]
 pub(super) enum Daemon {
     Queen(Box<QueenConfig>, SettingsVariation),
@@ -54,7 +54,7 @@ pub(super) struct Machine {
     secret: Option<&'static str>,
     limited: Option<LimitsSetup>,
     auto_prefetch: bool,
-    /// Records a queen's disk events. It stays empty for a forager.
+    /// Records a queen's disk events. Unused on a forager's machine.
     disk_recorder: DiskRecorder,
     disk: SimulatedDisk,
     ledger: Ledger,
@@ -68,7 +68,7 @@ pub(super) struct Machine {
     status: Arc<Mutex<Option<watch::Receiver<Status>>>>,
     /// Whether the daemon is allowed to exit by itself.
     exit_expected: AtomicBool,
-    /// The highest feature level of the build that a queen starts with next.
+    /// The highest feature level that the queen's build supports at its next start.
     next_level: AtomicU16,
     /// Whether the forager allows shell commands, from its next start.
     pub(super) allow_shell: AtomicBool,
@@ -171,12 +171,12 @@ impl Machine {
         }
     }
 
-    /// Makes the queen's next start, and only that one, use a build that supports up to `level`.
+    /// Makes the queen use a build that supports feature levels up to `level`, for its next start only.
     pub(super) fn install_old_build(&self, level: FeatureLevel) {
         self.next_level.store(level.0, Ordering::Relaxed);
     }
 
-    /// How often the daemon was started.
+    /// The number of times that the daemon was started.
     pub(super) fn start_count(&self) -> u32 {
         self.start_count.load(Ordering::Relaxed)
     }
@@ -231,7 +231,7 @@ impl Machine {
         true
     }
 
-    /// Kills the daemon. A random prefix of its unsynced log changes survives. Returns whether it was running.
+    /// Kills the daemon, and returns whether it was running. A random prefix of its unsynced log changes survives.
     pub(super) fn kill(&self) -> bool {
         self.end(|engine, random| engine.after_crash(random.below(101)))
     }
@@ -271,7 +271,7 @@ impl Machine {
         self.exit_expected.load(Ordering::Relaxed)
     }
 
-    /// Pauses the daemon's tasks. Returns whether it is running.
+    /// Pauses the daemon's tasks. Returns whether the daemon was running.
     pub(super) fn pause(&self) -> bool {
         let state = self.state();
         state.process.iter().for_each(SimulatedProcess::pause);
@@ -286,14 +286,15 @@ impl Machine {
         }
     }
 
-    /// Suspends the machine: pauses the programs and their keeper. `pause` pauses the daemon.
+    /// Suspends the machine, which pauses the programs and their keeper. The caller must pause the daemon with `pause`.
     pub(super) fn suspend(&self) {
         let mut state = self.state();
         state.is_suspended = true;
         state.programs.pause();
     }
 
-    /// Ends a suspension of length `after`, which the monotonic clock does not count. Does nothing after a reboot.
+    /// Ends a suspension of length `after`, which the monotonic clock excludes. Does nothing if the machine has
+    /// rebooted.
     pub(super) fn wake(&self, after: Duration) {
         let mut state = self.state();
         if std::mem::take(&mut state.is_suspended) {
@@ -302,8 +303,8 @@ impl Machine {
         }
     }
 
-    /// Cleans up an exited daemon, and returns whether its disk had failed. `None` if `start_number` is not the current
-    /// process.
+    /// Cleans up an exited daemon, and returns whether its disk had failed. `None` if the process with this
+    /// `start_number` was already killed.
     pub(super) fn reap(&self, start_number: u32) -> Option<bool> {
         let disk_failed = {
             let state = self.state();
@@ -326,7 +327,8 @@ impl Machine {
         let Some(process) = state.process.take() else { return false };
         process.end();
         if let Some(engine) = state.engine.take() {
-            // This runs the callbacks of the surviving writes, but the tasks that waited for them are gone.
+            // `survive` runs the callbacks of the surviving writes, which is harmless because the waiting tasks were
+            // aborted.
             state.durable = survive(&engine, &mut state.random);
         }
         true
@@ -392,7 +394,8 @@ impl Machine {
     }
 }
 
-/// Creates the process for programs, and their keeper. Both last until the machine loses power.
+/// Creates the simulated process that runs a forager's programs, and their keeper. Both last until the machine loses
+/// power.
 fn boot(
     name: &str,
     boots: u32,

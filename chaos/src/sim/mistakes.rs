@@ -1,4 +1,5 @@
-//! Operator mistakes about identity and time. The identity checker judges the outcome.
+//! Simulates operator mistakes: an old data copy, a foreign cluster, wrong clocks and a late resubmission. S29 checks
+//! the outcomes.
 
 mod clocks;
 mod foreign_cluster;
@@ -12,7 +13,8 @@ use super::features::Feature;
 use super::harness::Harness;
 use super::plan::Plan;
 
-/// Makes the mistakes that happen while clients work: before the plan's faults, at any feature level.
+/// Simulates the mistakes that happen while clients work. They precede the planned faults, and apply at any feature
+/// level.
 pub(super) async fn make_under_load(harness: &Harness, plan: &Plan, records: &mut RecordWriter) {
     if plan.has(Feature::OldCopy) {
         old_copy::run(harness, plan, records).await;
@@ -22,8 +24,8 @@ pub(super) async fn make_under_load(harness: &Harness, plan: &Plan, records: &mu
     }
 }
 
-/// Makes the mistakes that must follow the upgrade and the final reads, because other checkers assume correct deadlines
-/// and that no graph is removed.
+/// Simulates the mistakes that must wait until after the upgrade and the final reads, because other checkers assume
+/// correct clocks and that no graph is removed.
 pub(super) async fn make_at_rest(harness: &Harness, plan: &Plan, records: &mut RecordWriter) {
     if plan.has(Feature::LateResubmission) {
         resubmission::run(harness, plan, records).await;

@@ -54,7 +54,7 @@ impl Injection {
         records.write(What::FaultOff { fault, confirmed_by });
     }
 
-    /// Applies the fault, waits and undoes it. Returns the measurement that confirms it, if there is one.
+    /// Applies the fault, waits for its duration and undoes it. Returns a measurement that confirms its effect, if any.
     async fn apply(&self, targets: &[Arc<Machine>]) -> Option<String> {
         let lasts = self.fault.lasts;
         match self.fault.action {

@@ -1,7 +1,7 @@
 //! The simulated network: streams between hosts over links that can be cut, slow or lossy in one direction or both.
 //!
-//! Streams behave like TCP: bytes arrive in order, possibly late, or not at all. Data on a cut link is held, as if it
-//! were being retransmitted. When the link heals, either the data arrives or the connection is reset.
+//! Streams behave like TCP: bytes arrive in order, possibly late, or not at all. Data on a cut link is buffered, as if
+//! it were being retransmitted. When the link heals, either the data arrives or the connection is reset.
 
 mod fabric;
 mod link;
@@ -31,7 +31,7 @@ impl Host {
         format!("10.0.0.{}:{port}", self.0)
     }
 
-    /// The host in an address.
+    /// Parses the host from an address.
     fn of(address: &str) -> Option<Self> {
         let (host, _) = address.split_once(':')?;
         host.strip_prefix("10.0.0.")?.parse().ok().map(Self)

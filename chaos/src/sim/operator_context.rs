@@ -1,4 +1,4 @@
-//! An operator's access to a simulated run.
+//! Implements `OperatorContext` for simulated runs.
 
 use antfarm_client::{Answer, Client, ClientError};
 use tokio::sync::watch;

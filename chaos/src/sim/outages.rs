@@ -116,7 +116,8 @@ impl<'a> OutageTest<'a> {
         Ok(())
     }
 
-    /// Checks that each program is running in the given attempt, and that no two of its attempts ever overlapped.
+    /// Checks that the two programs are running in attempts number `graced` and `plain`, and that no attempts of one
+    /// program ever overlapped.
     fn expect_attempts(&self, graced: u32, plain: u32) -> anyhow::Result<()> {
         let ledger = self.harness.ledger.lines();
         for (graph, attempts) in [("graced", graced), ("plain", plain)] {
@@ -167,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn a_revoked_foragers_long_jobs_move_without_overlap_while_leaders_change() {
+    fn long_jobs_of_a_revoked_forager_are_reassigned_without_overlap_across_a_leader_change() {
         let result = run_script(&plan(1), async |harness, plan, _| {
             let test = OutageTest::start(harness, plan).await?;
             let revoked = test.holder("graced")?;

@@ -1,4 +1,5 @@
-//! Captures panics of simulated daemons. The runtime would swallow them, or an abort would hide the seed.
+//! Captures panics of simulated daemons. Otherwise the runtime would discard them, or the process would abort without
+//! printing the seed.
 
 use std::cell::{Cell, RefCell};
 use std::sync::Once;

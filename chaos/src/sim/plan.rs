@@ -17,7 +17,7 @@ pub(super) const CALM: Duration = Duration::from_millis(1_500);
 const LONG_STALL_PERCENT: u64 = 25;
 const LONG_STALL: Duration = Duration::from_secs(6);
 
-/// In a series, one of this many seeds runs on slow links and disks.
+/// In a series of seeds, one in this many runs on slow links and disks.
 const SLOW_EVERY: u64 = 20;
 
 const RECONFIGURING: [Feature; 4] =
@@ -25,7 +25,7 @@ const RECONFIGURING: [Feature; 4] =
 
 const DISASTERS: [Feature; 2] = [Feature::Restore, Feature::Recovery];
 
-/// The features that runs on slow links omit, because L10 assumes a fixed load and no other fault.
+/// The features that are disabled on slow links and disks, because L10 assumes a fixed load and no other fault.
 const NOT_SLOW: [Feature; 3] = [Feature::Workflows, Feature::Schedules, Feature::HangingDisk];
 
 /// The parameters of one run.
@@ -50,11 +50,11 @@ pub(super) struct Plan {
     pub(super) snapshot_floor: u64,
     pub(super) entries_kept: u64,
     pub(super) faults: Vec<Fault>,
-    /// Sustained slow links and disks, which take the place of the faults.
+    /// If set, the run has permanently slow links and disks instead of faults.
     pub(super) slow: Option<Conditions>,
-    /// How the other queens fail during the phase in which only a majority is healthy.
+    /// How the queens outside the majority fail during the phase in which only a majority is healthy.
     pub(super) minority: Minority,
-    /// This many queens run an older build until their first restart.
+    /// The number of queens that run an older build until their first restart.
     pub(super) old_queens: u16,
     pub(super) settings: SettingsVariation,
     /// Set if the run has limited tools, labels and non-default scheduling policies.
@@ -148,7 +148,7 @@ impl Minority {
     const ALL: [Self; 4] = [Self::Dead, Self::Isolated, Self::Mute, Self::Deaf];
 }
 
-/// The cluster sizes to draw from, mostly three.
+/// The cluster sizes to draw from. Three is repeated to make it the most likely.
 const QUEENS: [u16; 6] = [3, 3, 3, 3, 4, 5];
 
 /// All faults, with their relative weights.
@@ -213,7 +213,8 @@ impl Plan {
     pub(super) fn with_features(seed: u64, features: Features) -> Self {
         let mut random = Random::new(seed ^ 0x5eed_c1a5_7e12_0001);
         let faults_for = Duration::from_millis(8_000 + random.below(17_000));
-        // Use a random subset, so that seeds differ in their kinds of fault and not only in their order.
+        // Use a random subset of the fault actions, so that seeds differ in their kinds of fault and not only in their
+        // order.
         let share = 25 + random.below(65);
         let mut drawn: Vec<(u64, FaultAction)> = ACTIONS.iter().copied().filter(|_| random.percent(share)).collect();
         if drawn.is_empty() {
@@ -302,11 +303,11 @@ fn fault(number: u64, (at, end): (Duration, Duration), drawn: &[(u64, FaultActio
         }
         place -= weight;
     }
-    // Cluster time follows a majority of clocks. Step a majority, to check that leases do not depend on cluster time.
+    // Step a majority of clocks, which moves cluster time, to check that leases do not depend on cluster time.
     if action == FaultAction::ClockJump(Victim::Follower) && number.is_multiple_of(2) {
         action = FaultAction::ClockJump(Victim::Majority);
     }
-    // The duration is very short, medium, or about a lease and longer.
+    // Draw a duration that is very short, medium, or about as long as a lease or longer.
     let lasts = match random.below(10) {
         0..3 => 10 + random.below(90),
         3..8 => 200 + random.below(1_800),

@@ -29,7 +29,7 @@ thread_local! {
 /// openraft's runtime in a simulation.
 pub(super) type Runtime = SimulatedRuntime<SimulatedProcess>;
 
-/// One run of a simulated process. Clones share it.
+/// A simulated process, from its start to its exit. Clones refer to the same process.
 #[derive(Clone)]
 pub(super) struct SimulatedProcess(Arc<Inner>);
 

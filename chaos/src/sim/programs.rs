@@ -15,8 +15,8 @@ use crate::work::{LIMITED_PROGRAMS, PROGRAMS};
 /// The interval between `Tick` lines.
 const TICK: Duration = Duration::from_millis(100);
 
-/// After a suspension, a program resumes this much later than its keeper. On a real machine the program and the sentry
-/// that kills it race, which only real runs can test.
+/// After a suspension, a program resumes this much later than its keeper. On a real machine, the program races with the
+/// sentry that kills it; only real runs can test that.
 const AFTER_SUSPENSION: Duration = Duration::from_millis(2);
 
 /// `EX_TEMPFAIL`, the exit status with which a program requests a retry.
@@ -38,7 +38,8 @@ impl ProgramSimulator for Programs {
     fn run(&self, call: ProgramCall) -> Pin<Box<dyn Future<Output = ProgramEnd> + Send>> {
         let (forager, ledger, env) = (self.forager.clone(), self.ledger.clone(), self.env.clone());
         Box::pin(async move {
-            // A shell command is the last argument of its shell.
+            // Use the last argument as the program's name, because a shell command is passed as its shell's last
+            // argument.
             let name = call.command.last().map_or("", String::as_str);
             let Some(program) = PROGRAMS.iter().chain(&LIMITED_PROGRAMS).find(|program| program.name == name) else {
                 return ProgramEnd { code: 127, output: String::new() };
@@ -76,8 +77,8 @@ impl ProgramSimulator for Programs {
     }
 }
 
-/// The list that an attempt returns: up to four items, no two neighbors equal. Items move, repeat and change with the
-/// fence.
+/// The list that an attempt returns, with up to four items. It depends on the fence, so that items move, repeat and
+/// change between attempts.
 fn list(fence: u64) -> Value {
     let item = |position| match (fence / 5 + position) % 4 {
         1 => fence.to_string(),

@@ -27,7 +27,7 @@ const FEATURES: [&str; 9] = [
     "after a cancel",
 ];
 
-/// The features that end in a timed liveness goal, each with that goal.
+/// The features whose use is shown by a recorded liveness goal, each with that goal.
 const GOALS: [(Goal, Feature); 5] = [
     (Goal::ServesAgain, Feature::HangingDisk),
     (Goal::LogRepaired, Feature::OldCopy),
@@ -45,16 +45,16 @@ pub(super) struct Report {
     /// How often each kind of fault was injected, and how often it was confirmed.
     faults: BTreeMap<FaultKind, (u64, u64)>,
     commits: u64,
-    /// Assigned attempts. `started` counts those with a `Start` line in the ledger.
+    /// The number of assigned attempts.
     attempts: u64,
     started: u64,
     submissions: u64,
-    /// Started attempts of tools with limits.
+    /// The number of started attempts of tools with limits.
     limited: u64,
-    /// Polls that showed a forager with an automatic prefetch.
+    /// The number of polls that showed a forager with an automatic prefetch.
     prefetching: u64,
     lost_foragers: u64,
-    /// Restores and recoveries.
+    /// The number of restores and recoveries.
     restores: u64,
     snapshots: u64,
     connections: u64,
@@ -134,7 +134,7 @@ impl Report {
         self.pairs.add(&other.pairs);
     }
 
-    /// Those of `kinds` that were never confirmed. Empty if there were too few seeds.
+    /// The fault kinds in `kinds` that were never confirmed. Empty if there were too few seeds.
     pub(super) fn missing(&self, kinds: &[FaultKind]) -> Vec<FaultKind> {
         let effective = |kind: &FaultKind| self.faults.get(kind).is_some_and(|(_, effective)| *effective > 0);
         kinds.iter().copied().filter(|kind| self.seeds >= ENOUGH_SEEDS && !effective(kind)).collect()

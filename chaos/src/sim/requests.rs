@@ -32,7 +32,7 @@ const PROPERTY: &str = "S38 linearizable writes";
 
 const CHANGES_PER_CALLER: u32 = 10;
 
-/// The conditions of a seed. Any six consecutive seeds cover every combination that is used.
+/// The feature level and the faults of one run. Any six consecutive seeds cover every combination that is used.
 #[derive(Debug, Clone, Copy)]
 struct Conditions {
     level: FeatureLevel,
@@ -166,7 +166,7 @@ impl Recorder<'_> {
         for turn in 0..CHANGES_PER_CALLER {
             let seen = self.read(subject).await?;
             let mut draw = || routes[random.pick(routes.len()).expect("a subject has routes")];
-            // A removal is final, so it is rarer in the first turns.
+            // Redraw a removal in the first turns, because the subject cannot change after it is removed.
             let is_early =
                 |route: &Operation| turn < 7 && matches!(route, Operation::DeleteGraph | Operation::RemoveMember);
             let operation = Some(draw()).filter(|route| !is_early(route)).unwrap_or_else(draw);
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn adding_a_member_is_not_reported_as_refused_when_a_removal_follows_at_once() {
+    fn adding_a_member_is_not_reported_as_refused_when_its_removal_follows_immediately() {
         run_seeds(50..51).expect("seed 50");
     }
 

@@ -1,6 +1,8 @@
-//! Destroys a cluster under load, rebuilds it from any earlier backup or from one survivor, and lets the work continue.
+//! Destroys a cluster under load, rebuilds it from any earlier backup or from one surviving queen, and resumes the
+//! work.
 //!
-//! The clients end with their cluster. New ones take over the graphs and schedules that the restored state holds.
+//! The clients stop when their cluster is destroyed. New clients take over the graphs and schedules in the restored
+//! state.
 
 mod backups;
 mod payroll;
@@ -31,7 +33,7 @@ use crate::random::Random;
 pub(super) use backups::Backups;
 use rebuild::Source;
 
-/// The limit for each request and each wait.
+/// The timeout for each request and each wait during a restore.
 const RESTORE_TIMEOUT: Duration = Duration::from_mins(1);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -39,10 +41,11 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// [`run_seeds`] keeps only the faults that start within this time.
 const FAULT_PHASE: Duration = Duration::from_secs(2);
 
-/// A run destroys its cluster once for each of `Restore` and `Recovery` that it drew, and up to this many more times.
+/// The maximum number of additional times that a run destroys its cluster, beyond once for each of `Restore` and
+/// `Recovery`.
 const MAX_EXTRA_DISASTERS: u64 = 2;
 
-/// Runs each seed with a restore and only its first faults, and prints each violation.
+/// Runs each seed with a restore and only the faults that start within `FAULT_PHASE`, and prints each violation.
 pub(crate) fn run_seeds(seeds: Range<u64>) -> anyhow::Result<()> {
     let (mut total, mut failed) = (Report::default(), 0);
     for seed in seeds {
@@ -71,7 +74,7 @@ pub(crate) fn history() -> crate::history::Evidence {
     super::run::run(&Plan::with_features(1, features).only(&[])).expect("it runs").evidence
 }
 
-/// Destroys and rebuilds the cluster as often as the plan says, and returns the last cluster's harness and operators.
+/// Destroys and rebuilds the cluster as the plan requires, and returns the last cluster's harness and operators.
 pub(super) async fn run_disasters(
     harness: &Harness,
     plan: &Plan,
@@ -116,8 +119,8 @@ impl Restorer<'_> {
         disasters
     }
 
-    /// Resets the queens' clocks to the true time. A restore needs clocks that are not behind its data or an earlier
-    /// restore.
+    /// Resets the queens' clocks to the true time. A restore needs clocks that are behind neither its data nor an
+    /// earlier restore.
     async fn correct_clocks(&self) {
         for queen in self.harness.queens() {
             queen.clocks.jump(self.harness.time.wall_ms().cast_signed() - queen.clocks.wall_ms().cast_signed());
@@ -150,8 +153,8 @@ impl Restorer<'_> {
         Ok(operators)
     }
 
-    /// Gives the restored graphs to the new clients. Those clients do not know the lost graphs, so they never resubmit
-    /// one.
+    /// Hands the restored graphs to the new clients. Those clients do not learn of graphs that the restore lost, so
+    /// they never resubmit such a graph.
     fn take_over(&mut self, restored: &Restored) {
         let mut seen = BTreeSet::new();
         for record in self.harness.collector.records() {
@@ -169,12 +172,12 @@ impl Restorer<'_> {
         }
     }
 
-    /// Resumes the graphs, while attempts of the previous cluster may still run, and then the schedules.
+    /// Resumes the paused graphs and then the schedules. Attempts from the previous cluster may still be running.
     async fn resume_all(&self, restored: &Restored) -> anyhow::Result<()> {
         let client = self.harness.client(&self.reachable_queens(restored), RESTORE_TIMEOUT);
         for id in &restored.paused {
             match client.resume_restored(id, Some(Deadlines::Expire)).await {
-                Err(ClientError::Refused(problem)) if problem.kind() == "conflict" => {} // a client cancelled it
+                Err(ClientError::Refused(problem)) if problem.kind() == "conflict" => {} // cancelled by a client
                 resumed => drop(resumed?),
             }
         }
@@ -187,7 +190,8 @@ impl Restorer<'_> {
         members.map(|queen| queen.host.0).collect()
     }
 
-    /// Waits until every queen has reached the highest applied index, so that any of them can be the survivor.
+    /// Waits until every queen has reached the highest applied index, so that the cluster can be recovered from any of
+    /// them.
     async fn await_catch_up(&self) -> anyhow::Result<()> {
         let wanted = last_fence(&self.harness);
         let has_caught_up = |queen: &Machine| read(queen, applied_fence) >= Some(wanted);

@@ -1,4 +1,4 @@
-//! Runs one seed through its phases: calm, faults, a healthy majority, healing, restores and a durability scan.
+//! Runs one seed through its phases: no faults, faults, a healthy majority, healing, restores and a durability check.
 
 mod operators;
 
@@ -54,7 +54,7 @@ pub(super) struct Finished {
     pub(super) simulated: Duration,
     pub(super) network: Counts,
     pub(super) snapshots: u64,
-    /// The features that took effect in this run, for those that the records do not reveal.
+    /// The features that were explicitly marked as having taken effect. Other features are inferred from the records.
     pub(super) marked: Features,
 }
 
@@ -63,7 +63,7 @@ pub(super) fn run(plan: &Plan) -> anyhow::Result<Finished> {
     run_script(plan, run_phases)
 }
 
-/// Builds the world of a plan and runs `script` in it.
+/// Builds the plan's machines and network, and runs `script` on them in virtual time.
 pub(super) fn run_script(
     plan: &Plan,
     script: impl AsyncFnOnce(&Harness, &Plan, mpsc::UnboundedReceiver<Exit>) -> anyhow::Result<()>,
@@ -95,7 +95,7 @@ pub(super) fn run_script(
     }))
 }
 
-/// The standard script: all phases in order.
+/// The standard script, which runs all phases in order.
 async fn run_phases(harness: &Harness, plan: &Plan, exited: mpsc::UnboundedReceiver<Exit>) -> anyhow::Result<()> {
     let mut random = Random::new(plan.seed ^ 0x0dd5_eed5);
     let mut records = harness.collector.writer("nemesis");
@@ -189,7 +189,8 @@ async fn check_majority(harness: &Harness, plan: &Plan, records: &mut RecordWrit
     let hosts: Vec<Host> = minority.iter().map(|queen| machine(queen).host).collect();
     each_link(harness, plan.minority, &hosts, Fabric::cut);
     closing::await_service(harness, records, &majority, "fresh-core").await;
-    // A dead queen might be restarted by `restart_exited`, but a queen that is cut off stays unreachable.
+    // Request the removal only if the minority is cut off, because `restart_exited` might restart a dead queen and make
+    // the removal safe.
     if plan.queens % 2 == 1 && plan.minority != Minority::Dead {
         request_unsafe_removal(harness, &majority).await;
     }

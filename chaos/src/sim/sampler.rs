@@ -25,7 +25,7 @@ const OPEN_EVERY: usize = 10;
 /// The maximum size of one read of a log.
 const READ_BYTES: usize = 1 << 20;
 
-/// Takes samples until the run closes.
+/// Takes samples until the run ends.
 pub(super) async fn sample_until_closed(harness: Harness) {
     let mut sampler = Sampler { records: harness.collector.writer("inside"), known: LastRecorded::default() };
     for sample_number in 0_usize.. {
@@ -82,7 +82,7 @@ impl Sampler {
     }
 
     fn note_progress(&mut self, queen: u16, life: u32, status: &ReplicaStatus, leads: bool) {
-        // A new leader may report a lower commit index than its predecessor did, but committed entries stay committed.
+        // Keep the highest commit index seen, because a new leader may report a lower one than its predecessor did.
         let before = self.known.progress.get(&queen).filter(|before| before.life == life);
         let committed = before.map_or(0, |before| before.committed).max(status.commit_index.0);
         let progress = Progress {
@@ -93,7 +93,7 @@ impl Sampler {
             snapshot: Some(status.snapshot_index.0),
             applied: status.applied_index.0,
             committed,
-            // A follower's commit index may be ahead of its log.
+            // Omit a follower's last index, because its commit index may be ahead of its log.
             last: leads.then_some(status.last_index.0),
         };
         if self.known.progress.insert(queen, progress) != Some(progress) {
@@ -103,7 +103,7 @@ impl Sampler {
 
     fn note_members(&mut self, queen: u16, status: &ReplicaStatus) {
         let index = status.configuration_index.0;
-        // A membership entry that is not yet applied may still be truncated and replaced.
+        // Skip a membership entry that is not yet applied, because it may still be truncated and replaced.
         if index > status.applied_index.0 || self.known.configuration.get(&queen) == Some(&index) {
             return;
         }
@@ -152,7 +152,8 @@ impl Sampler {
             let Some(upto) = member.matched_index.map(|index| index.0) else { continue };
             let (queen, term) = (small(*id), status.term);
             if self.known.matched.insert((leader, queen), (term, upto)) != Some((term, upto)) {
-                // The leader does not know which of the follower's processes acknowledged this.
+                // Use start count 0, because the leader does not know which of the follower's processes sent the
+                // acknowledgement.
                 self.records.write(What::Claim { queen, life: 0, claim: Claim::Matched { term, upto } });
             }
         }
@@ -174,7 +175,7 @@ impl Sampler {
         }
     }
 
-    /// Records the open attempts. Each closes at the latest when its forager's lease or its disconnect grace expires.
+    /// Records the open attempts. Each closes at the latest when its forager's lease or disconnect grace expires.
     fn note_open(&mut self, queen: u16, state: &State) {
         let attempts = state.foragers().flat_map(|forager| {
             forager.attempts().map(move |(attempt, _)| OpenAttempt {

@@ -9,14 +9,14 @@ use super::features::Feature;
 use super::plan::{Fault, FaultAction, Plan, Victim};
 use crate::random::Random;
 
-/// The percentage of starts at which a queen's configuration is one revision ahead, and so probably differs from the
-/// other queens'.
+/// The percentage of starts at which a queen skips ahead by one configuration revision, and so probably differs from
+/// the other queens.
 const AHEAD_PERCENT: u64 = 20;
 
-/// `lease.ttl` and `lease.heartbeat` of each revision of the file, in milliseconds.
+/// `lease.ttl` and `lease.heartbeat` in each configuration revision, in milliseconds.
 const LEASES: [(u64, u64); 3] = [(6_000, 600), (3_000, 300), (4_000, 200)];
 
-/// `limits.entry_bytes` and `limits.frame_bytes` of each revision.
+/// `limits.entry_bytes` and `limits.frame_bytes` in each configuration revision.
 const LIMITS: [(u64, u64); 3] = [(8 << 20, 16 << 20), (1 << 20, 4 << 20), (128 << 10, 192 << 10)];
 
 /// Which settings vary in a run.
@@ -28,8 +28,8 @@ pub(super) enum SettingsVariation {
     Everything,
 }
 
-/// Lets the settings vary if the plan has that feature. Half of the plans that vary leases begin with the worst case: the queens
-/// restart with a shorter lease while a forager is stopped.
+/// Makes the settings vary if the plan has `VariedSettings`. Half of the plans that vary leases begin with the worst
+/// case: the queens restart with a shorter lease while a forager is paused.
 pub(super) fn add_to(mut plan: Plan) -> Plan {
     let mut random = Random::new(plan.seed ^ 0x5e77_1465);
     if plan.has(Feature::VariedSettings) {
@@ -48,12 +48,12 @@ pub(super) fn add_to(mut plan: Plan) -> Plan {
 }
 
 impl SettingsVariation {
-    /// The longest lease of any revision, which an operator passes to a restore. 0 if leases do not vary.
+    /// The longest lease in any configuration revision, which an operator passes to a restore. 0 if leases do not vary.
     pub(super) fn longest_lease_ms(self) -> u64 {
         LEASES.iter().map(|(ttl, _)| *ttl).filter(|_| self == Self::Everything).max().unwrap_or(0)
     }
 
-    /// The configuration for a queen's start number `start_number`, counted from 1. Each restart brings the next revision.
+    /// The configuration for a queen's `start_number`-th start, counted from 1. Each restart uses the next revision.
     pub(super) fn draw(self, mut config: QueenConfig, start_number: u32, random: &mut Random) -> QueenConfig {
         if self == Self::Nothing {
             return config;

@@ -27,10 +27,10 @@ const CLIENT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long the cluster runs undisturbed at first.
 const STEADY: Duration = Duration::from_secs(6);
 
-/// The log entries kept for followers. Few, so that an absent follower soon needs a snapshot.
+/// The number of log entries kept for followers. It is small, so that an absent follower soon needs a snapshot.
 pub(super) const ENTRIES_KEPT: u64 = 16;
 
-/// The number of nodes in the large graph, which then needs three log entries.
+/// The number of nodes in the large graph, chosen so that the graph spans three log entries.
 const LARGE_NODES: usize = 24;
 const LARGE_NODE_BYTES: usize = 50_000;
 
@@ -39,7 +39,7 @@ const LARGE_NODE_BYTES: usize = 50_000;
 pub(super) struct Conditions {
     link: Shape,
     sync_ms: u64,
-    /// Whether the cluster bootstraps under these conditions. Otherwise they begin suddenly.
+    /// Whether the cluster bootstraps under these conditions. Otherwise the conditions begin after it has started.
     pub(super) from_start: bool,
     failure: Failure,
 }
@@ -53,7 +53,8 @@ enum Failure {
 }
 
 impl Conditions {
-    /// Draws the conditions. Each is at its supported limit in two of three runs, and otherwise absent or in between.
+    /// Draws the delay, bandwidth, loss and sync time. Each is at its supported limit in two of three runs, and
+    /// otherwise zero or in between.
     pub(super) fn draw(random: &mut Random) -> Self {
         let mut up_to = |limit: u64| match random.below(6) {
             0 => 0,
@@ -76,7 +77,8 @@ impl Conditions {
         set(harness, self.link, self.sync_ms);
     }
 
-    /// Records the goals that `checkers/l10_slow.rs` judges, then ends the conditions.
+    /// Tests stability, catch-up and failover under these conditions, records the goals for L10, and ends the
+    /// conditions.
     pub(super) async fn exercise(self, harness: &Harness, records: &mut RecordWriter) {
         if !self.from_start {
             self.begin(harness, records);
@@ -107,14 +109,15 @@ impl Conditions {
         let absent = &harness.queens()[usize::from(others[1]) - 1];
         absent.kill();
         let left_at = status(first)?.last_index;
-        // The snapshot that the large graph triggers must lie beyond the entries that are kept for followers.
+        // Advance the log until the next snapshot will purge entries that the absent follower lacks.
         while status(first)?.applied_index.0 <= left_at.0 + ENTRIES_KEPT {
             submit(harness, records, &[first.host.0], &format!("slow-after-{}", status(first)?.applied_index)).await?;
         }
         submit_large(harness, records, first.host, Host(others[0])).await?;
         is_stable("a large submission")?;
         no_false_alarm(first, Some(others[1].into()))?;
-        // Once the leader has purged the entries, the absent follower needs a snapshot with the large graph.
+        // Wait until the leader has purged those entries, so that the absent follower needs a snapshot with the large
+        // graph.
         let until = Instant::now() + 2 * STEADY;
         while status(first)?.purged_index <= left_at && Instant::now() < until {
             sleep(Duration::from_millis(100)).await;
@@ -172,7 +175,7 @@ impl Conditions {
     }
 }
 
-/// Slow conditions alone must raise no critical alarm.
+/// Checks that the queen has raised no critical alarm, except about the stopped member `absent`.
 fn no_false_alarm(queen: &Machine, absent: Option<u64>) -> anyhow::Result<()> {
     let alarms = queen.with_queen(|handle, _| handle.alarms()).context("the leader is down")?;
     ensure!(alarms.iter().all(|alarm| !alarm.critical || alarm.member == absent), "false alarms: {alarms:?}");
@@ -189,7 +192,7 @@ fn set(harness: &Harness, link: Shape, sync_ms: u64) {
     }
 }
 
-/// Submits a graph with one call of a client with default settings, which must succeed.
+/// Submits a graph through a client with default settings, and fails unless that single call succeeds.
 async fn submit(harness: &Harness, records: &mut RecordWriter, queens: &[u16], id: &str) -> anyhow::Result<()> {
     let call = Call::Submit { graph: fresh_graph(id) };
     let outcome = harness.record(records, queens[0], &call, client(harness, queens).ask(&http_request(&call))).await;
@@ -226,7 +229,7 @@ async fn submit_large(
     Ok(())
 }
 
-/// Waits until every queen has reached the currently highest applied index.
+/// Waits until every queen has reached the highest index that any queen has applied so far.
 async fn catch_up(harness: &Harness, records: &mut RecordWriter) -> anyhow::Result<()> {
     let applied = || harness.queens().iter().map(|queen| status(queen).ok().map(|status| status.applied_index));
     let wanted = applied().max();

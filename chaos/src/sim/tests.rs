@@ -64,7 +64,7 @@ fn slow_links_and_disks_at_the_supported_limits_violate_no_property() {
 }
 
 #[test]
-fn the_workload_uses_every_workflow_feature() {
+fn twenty_seeds_together_exercise_every_workflow_feature() {
     let mut total = super::report::Report::default();
     let complete = (0..20).any(|seed| {
         match judge(&short_with(seed, [Feature::Workflows])) {
@@ -140,13 +140,14 @@ fn clock_skew_beyond_the_declared_bound_violates_s26_or_l2() {
 const REGRESSION_SEEDS: [(u64, &[u64]); 12] = [
     // S14: a queen reported a commit index below its applied index.
     (43, &[]),
-    // L1: a queen kept running after its disk failed while saving a note.
+    // L1: a queen kept running after its disk failed while it saved metadata.
     (98, &[4, 7, 10]),
     // L4: a duplicate registration left a connected forager suspect until the next election.
     (507, &[0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 15, 16, 17, 21, 23, 25, 26, 27, 28, 32, 33, 34, 35, 36]),
     // L7: a supposedly isolated leader could still reach two newly added voters.
     (206_177, &[4, 5, 6, 7, 11, 15, 16, 17, 18, 29]),
-    // S16: a follower needed no snapshot, and its leader counted entries as durable that were only in its memory.
+    // S16: a follower skipped an unneeded snapshot, and its leader then treated the follower's unsynced entries as
+    // durable.
     (300_173, &[1, 2]),
     // S1: a queen that had voted for another leader reported its old leadership with the epoch of that vote.
     (307_872, &[3, 4, 5, 10, 11, 12, 13, 15, 16, 17, 18, 19, 21, 22, 23, 24, 25, 28, 29, 30, 31, 32, 33, 36, 37, 41]),
@@ -157,7 +158,7 @@ const REGRESSION_SEEDS: [(u64, &[u64]); 12] = [
     (902_862, &[0, 3, 6]),
     // S17: a leader sent an assignment between the failure of its disk and its exit.
     (907_620, &[0, 1, 2, 5, 7, 8, 11, 25]),
-    // L7: a killed forager registered eleven seconds later, as soon as there was a leader.
+    // L7: a killed forager could register only eleven seconds later, because the cluster had no leader until then.
     (908_341, &[3, 6, 7, 8, 21, 24]),
     // L7: a forager waited five seconds for the answer to its hello from a queen that had lost power.
     (1_048, &[0]),
@@ -181,7 +182,7 @@ fn every_kind_of_fault_is_drawn_by_some_seed() {
 }
 
 #[test]
-fn seeds_differ_in_the_number_of_queens() {
+fn seeds_draw_clusters_of_three_four_and_five_queens() {
     let numbers: std::collections::BTreeSet<u16> = (0..200).map(|seed| Plan::of(seed).queens).collect();
     assert_eq!(numbers, [3, 4, 5].into());
 }
@@ -271,7 +272,7 @@ const HERE: Host = Host(1);
 const THERE: Host = Host(2);
 
 #[test]
-fn healing_a_link_delivers_held_data_in_order_or_resets_the_connection() {
+fn healing_a_link_delivers_blocked_data_in_order_or_resets_the_connection() {
     simulated(async {
         let (mut arrived, mut broken) = (0, 0);
         for seed in 0..40 {
@@ -327,7 +328,7 @@ fn disk_recorder() -> DiskRecorder {
     DiskRecorder::new(&Collector::new(Time::begin()), 1)
 }
 
-/// Saves a vote. The returned value is 0 while it is pending, 1 once it is durable, and 2 if it failed.
+/// Saves a vote, and returns a status that is 0 while the write is pending, 1 once it is durable, and 2 if it failed.
 fn save(engine: &SimulatedEngine, vote: &[u8]) -> Arc<AtomicU64> {
     let durable = Arc::new(AtomicU64::new(0));
     let outcome = durable.clone();

@@ -1,6 +1,6 @@
 //! An operator who creates, uses and revokes tokens during the faults, in runs whose queens require them.
 //!
-//! An acknowledged token must never be refused by any queen, and an acknowledged revocation must never be forgotten.
+//! No queen may refuse an acknowledged token, and an acknowledged revocation must never be lost.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -59,7 +59,7 @@ impl Operator {
         ensure!(violations.is_empty(), "{violations:?}");
         let client = harness.client(&harness.queen_ids(), 10 * TIMEOUT);
         let (tokens, foragers) = (client.tokens().await?, client.revoked_foragers().await?);
-        // The operator may be revoking a valid token concurrently, so the state of valid tokens is not checked.
+        // Do not check the state of a valid token, because the operator may be revoking it concurrently.
         for (name, must_be_revoked) in valid.iter().map(|name| (name, false)).chain(revoked.iter().map(|it| (it, true)))
         {
             let token = tokens.iter().find(|token| token.name == *name);
@@ -76,7 +76,8 @@ impl Operator {
     }
 }
 
-/// Any request may fail during faults; only acknowledged ones count.
+/// Creates, revokes and tries tokens until work stops. Requests may fail during faults, so only acknowledged changes
+/// are tracked.
 async fn operate(harness: Harness, acknowledged: Arc<Mutex<Acknowledged>>, mut random: Random) {
     let client = harness.client(&harness.queen_ids(), TIMEOUT);
     for name in (harness.first_number() + 1..).map(|number| format!("t{number}")).take_while(|_| harness.has_work()) {

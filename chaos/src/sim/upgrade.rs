@@ -1,6 +1,8 @@
-//! An operator who keeps trying to raise the feature level and to use it, while faults restart queens into the new build.
+//! An operator who keeps trying to raise the feature level and to use it, while faults restart queens into the new
+//! build.
 //!
-//! A queen on an old build stops at the first entry or snapshot above its level, so P0 catches anything written too early.
+//! A queen on an old build exits at the first entry or snapshot above its level, so P0 (no crash) catches data that is
+//! written too early.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};

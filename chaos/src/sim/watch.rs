@@ -21,7 +21,7 @@ const POLL_TIMEOUT: Duration = Duration::from_millis(700);
 /// The delay before a reader reopens a failed stream.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Reads events until the run closes, first from the queen with the reader's number.
+/// Reads events until the run ends, starting at the queen whose id is `number`.
 pub(super) async fn read_events(harness: Harness, number: u16) {
     let mut records = harness.collector.writer(format!("watch-{number}"));
     let queens: Vec<u16> = harness.queens_from(number).collect();
@@ -38,7 +38,7 @@ pub(super) async fn read_events(harness: Harness, number: u16) {
     }
 }
 
-/// Records the stream's events, one record per log entry, until the stream fails or the run closes.
+/// Records the stream's events, one record per log entry, until the stream fails or the run ends.
 async fn follow(
     harness: &Harness,
     records: &mut RecordWriter,
@@ -72,7 +72,7 @@ fn oldest(error: Option<&ClientError>) -> Option<u64> {
     behind.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
 }
 
-/// Polls a queen until the run closes.
+/// Records a queen's status, state digest and forager list until the run ends.
 pub(super) async fn poll(harness: Harness, queen: u16) {
     let mut records = harness.collector.writer(format!("poll-{queen}"));
     for poll_number in 0_usize.. {

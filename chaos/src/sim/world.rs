@@ -28,7 +28,7 @@ pub(super) const SLOTS: u32 = 6;
 /// Each forager's slot limit for the class `model`.
 pub(super) const MODEL_SLOTS: u32 = 2;
 
-/// The prefetch of foragers that do not size their own.
+/// The fixed prefetch depth, for foragers that do not choose their own.
 pub(super) const PREFETCH: u32 = 3;
 
 /// The lease is short, so that foragers can be declared lost within a run.
@@ -39,7 +39,7 @@ const KILL_GRACE: &str = "500ms";
 /// The number of spare queens. Their ids follow those of the initial members.
 const SPARE_QUEENS: u16 = 3;
 
-/// The impostor's host number. Forager `n` has this number plus `n`.
+/// The base of the foragers' host numbers. Forager `n` has this number plus `n`, and the impostor has the base itself.
 pub(super) const FORAGER_HOSTS: u16 = 10;
 
 /// The host of all clients.
@@ -126,14 +126,15 @@ fn queen(id: u16, plan: &Plan) -> QueenConfig {
     QueenConfig::parse(&text, &[]).expect("it is valid")
 }
 
-/// Whether a forager gets a fixed prefetch. That overrides the automatic prefetch, so in a run with both only the first
-/// forager gets it.
+/// Whether a forager gets a fixed prefetch. A fixed prefetch overrides the automatic one, so a run with both features
+/// gives it only to the first forager.
 fn has_fixed_prefetch(forager: &str, plan: &Plan) -> bool {
     plan.has(Feature::Prefetch) && (forager == "forager-1" || !plan.has(Feature::AutoPrefetch))
 }
 
 fn forager(name: &str, plan: &Plan) -> ForagerConfig {
-    // Without a unique cluster id, a forager cannot tell clusters of the same name apart.
+    // Give foragers the foreign queen's address only if no queen runs an old build. Otherwise the cluster lacks a
+    // unique id, and foragers cannot distinguish clusters of the same name.
     let foreign = (plan.has(Feature::ForeignCluster) && plan.old_queens == 0).then_some(FOREIGN_HOST.0);
     let queens = (1..=plan.queens)
         .chain(foreign)

@@ -11,8 +11,8 @@ const MAX_INSTANCES: u64 = 6;
 /// The maximum duration of an `append` or `sleep` node, in milliseconds.
 const MAX_MS: u64 = 120;
 
-/// A deadline is `MIN_TIME_MS` away, plus a random time below `MAX_TIME_MS`. A `work` node takes several hundred
-/// milliseconds, so some deadlines pass.
+/// The minimum time until a deadline. A random time below `MAX_TIME_MS` is added. A `work` node takes several hundred
+/// milliseconds, so some deadlines are missed.
 const MIN_TIME_MS: u64 = 200;
 const MAX_TIME_MS: u64 = 3_000;
 

@@ -9,7 +9,7 @@ use crate::random::Random;
 /// `max_concurrent` of [`Tool::Capped`].
 pub(crate) const MAX_CONCURRENT: usize = 2;
 
-/// `rate` and `burst` of [`Tool::Paced`].
+/// The `rate` of [`Tool::Paced`].
 pub(crate) const STARTS_PER_SECOND: usize = 4;
 pub(crate) const BURST: usize = 2;
 
@@ -27,7 +27,7 @@ pub(crate) fn manifests() -> [Value; 2] {
     [capped, paced]
 }
 
-/// The label `zone` of a forager. An impostor claims to be `forager-1`.
+/// The value of a forager's `zone` label. The impostor has the zone of `forager-1`, whose name it uses.
 pub(crate) fn zone_of(forager: &str) -> &'static str {
     ZONES[forager.strip_prefix("forager-").and_then(|number| number.parse::<usize>().ok()).unwrap_or(1) % ZONES.len()]
 }

@@ -1,4 +1,4 @@
-//! What an operator needs from the run that it takes part in, whether that is simulated or real.
+//! The interface through which an operator uses a cluster, whether the run is simulated or real.
 
 use antfarm_client::{Answer, Client, ClientError};
 use tokio::sync::watch;
@@ -6,15 +6,15 @@ use tokio::sync::watch;
 use crate::history::{Call, What};
 use crate::random::Random;
 
-/// One operator's access to a cluster and to its history.
+/// One operator's access to a cluster and to the run's history.
 pub(crate) trait OperatorContext {
-    /// A client of all queens.
+    /// A client that can connect to any queen.
     fn client(&self) -> Client;
 
-    /// Whether to start new work.
+    /// Whether the operator should start new work.
     fn has_work(&self) -> bool;
 
-    /// Whether the run continues.
+    /// Whether the run is still before `Phase::Closing`.
     fn is_open(&self) -> bool;
 
     /// Returns a guard that marks the operator as busy. The run does not expect an idle cluster until the guard is

@@ -1,5 +1,5 @@
-//! An operator who applies a schedule, and changes, pauses, triggers and backfills it during the faults.
-//! It also cancels and retries its runs.
+//! An operator who applies a schedule, and changes, pauses, triggers and backfills it during the faults. The operator
+//! also cancels and retries the schedule's runs.
 
 use std::time::Duration;
 
@@ -19,8 +19,8 @@ const MAX_RUN_MS: u64 = 2_000;
 const MAX_BACKFILL_MS: u64 = 8_000;
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 
-/// How often each request at the end of a run is tried. If all tries fail, the cluster is down, which other checkers
-/// report.
+/// The maximum number of tries for each request at the end of a run. If all tries fail, the cluster is down, which
+/// other checkers report.
 const CLOSING_TRIES: usize = 20;
 
 pub(crate) struct ScheduleOperator<S> {
@@ -82,7 +82,7 @@ impl<S: OperatorContext> ScheduleOperator<S> {
             2 => {
                 self.record(ScheduleEvent::Triggering);
                 let request = self.random.next();
-                let _ = self.client.trigger_schedule(&self.id, request).await; // resent whatever the outcome
+                let _ = self.client.trigger_schedule(&self.id, request).await; // always resent below
                 self.client.trigger_schedule(&self.id, request).await.map(drop)
             }
             3 => {
@@ -96,7 +96,7 @@ impl<S: OperatorContext> ScheduleOperator<S> {
     }
 
     /// Retries the latest cancelled run and cancels the latest running one. Does nothing below feature level 3, where
-    /// either can make runs overlap.
+    /// both actions can make runs overlap.
     async fn cancel_and_retry(&mut self) -> Result<(), ClientError> {
         if self.client.cluster_status().await?.feature_level < FeatureLevel::V3.0 {
             return Ok(());
@@ -152,7 +152,8 @@ impl<S: OperatorContext> ScheduleOperator<S> {
     }
 }
 
-/// Returns `None` if the request is refused, as for a schedule that was never applied, or keeps failing.
+/// Tries `request` up to `CLOSING_TRIES` times. Returns `None` if it keeps failing or is refused, as for a schedule
+/// that was never applied.
 async fn retry_request<T, F: Future<Output = Result<T, ClientError>>>(request: impl Fn() -> F) -> Option<T> {
     for _ in 0..CLOSING_TRIES {
         match request().await {

@@ -19,7 +19,7 @@ pub(crate) struct Submitted {
     pub(crate) acknowledged: BTreeSet<String>,
 }
 
-/// The outcome of a request, as far as the client needs it to choose its next step.
+/// Whether a request succeeded, was refused, or has an unknown outcome.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum RequestOutcome {
     Done,
@@ -46,7 +46,7 @@ impl Submitted {
         random.pick(last.len()).map(|place| last[place].clone())
     }
 
-    /// The id of one of the last `count` acknowledged graphs.
+    /// A random id among the last `count` acknowledged graphs.
     fn acknowledged(&self, count: usize, random: &mut Random) -> Option<String> {
         let ids = self.graphs.iter().rev().map(|graph| &graph.id);
         let last: Vec<&String> = ids.filter(|id| self.acknowledged.contains(*id)).take(count).collect();

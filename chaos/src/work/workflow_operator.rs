@@ -48,7 +48,7 @@ impl<S: OperatorContext> WorkflowOperator<S> {
         }
     }
 
-    /// Submits a workflow and follows its runs. Returns `None` if the operator gives up on it.
+    /// Submits a workflow, then waits for and retries its runs. Returns `None` if the operator abandons the workflow.
     async fn operate(&mut self, spec: &Workflow) -> Option<()> {
         self.record(WorkflowEvent::Submitting(spec.clone()));
         if self.client.cluster_status().await.is_ok_and(|status| status.feature_level >= FeatureLevel::V3.0) {
@@ -72,7 +72,7 @@ impl<S: OperatorContext> WorkflowOperator<S> {
             let has_succeeded = end.state == "succeeded";
             self.record(WorkflowEvent::Finished(end));
             if let Some(request) = &previous {
-                self.send(request).await; // the retried run has ended, so only `request.run` makes this a no-op
+                self.send(request).await; // resend the previous retry, whose run number must make it a no-op
             }
             let from = self.random.pick(spec.steps.len()).filter(|_| self.random.percent(35));
             if run == MAX_RUNS || (has_succeeded && from.is_none()) {
@@ -115,7 +115,7 @@ impl<S: OperatorContext> WorkflowOperator<S> {
         Some(request)
     }
 
-    /// Sends a request until it gets a definite response.
+    /// Sends a retry request until it gets a definite response. Returns `None` if work stops first.
     async fn send(&mut self, request: &RetryRequest) -> Option<Response> {
         let _working = self.context.begin_work();
         while self.context.has_work() {
@@ -166,7 +166,7 @@ impl<S: OperatorContext> WorkflowOperator<S> {
     async fn poll(&mut self) -> Option<RunEnd> {
         let (index, graph) = self.read("").await?;
         if graph["nodes"]["needs_decision"] != 0 && graph["state"] != "running" {
-            // Decide here, because the client that decides unknown outcomes looks only at running graphs.
+            // Decide the unknown outcomes here, because the deciding client polls only running graphs.
             self.context.decide_all_in(&self.graph, &mut self.random).await;
         }
         graph["finished_at"].as_str()?;

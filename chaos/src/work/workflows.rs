@@ -6,7 +6,7 @@ use serde_json::json;
 use crate::history::{Items, Step, Tool, When, Workflow};
 use crate::random::Random;
 
-/// The shortest relative deadline. A program takes 200 ms, so some deadlines pass and some do not.
+/// The shortest relative deadline. A program takes 200 ms, so some deadlines are missed and others are met.
 const MIN_DEADLINE_MS: u64 = 300;
 const DEADLINE_RANGE_MS: u64 = 2_500;
 

@@ -10,7 +10,7 @@ const LOST_PERCENT: u64 = 12;
 /// The chance in percent, at each step of a client, that one of its timed-out requests takes effect.
 const LATE_PERCENT: u64 = 20;
 
-/// Kept small, so that clients often operate on the same graph.
+/// The number of distinct graph ids. It is small so that clients often operate on the same graph.
 const MAX_GRAPHS: u64 = 4;
 
 /// A client with at most one pending request.

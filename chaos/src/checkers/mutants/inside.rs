@@ -1,4 +1,4 @@
-//! Mutations of the records from inside queens and foragers.
+//! Mutations of the records that describe the internal state of queens and foragers.
 
 use super::{History, Mutant, mutant};
 use crate::history::{AttemptStep, Claim, DiskStep, Membership, QueenStatus, What};

@@ -217,7 +217,7 @@ fn two_attempts(history: &History, random: &mut Random) -> Option<(usize, usize)
     Some((first, second))
 }
 
-/// Appends an entry with one event, as read by the first reader.
+/// Appends an entry with one event, as received by the first event stream reader.
 fn read(history: &mut History, index: u64, event: crate::history::Event) {
     history.push(What::Entry { index, events: vec![event] });
     history.records.last_mut().expect("there are records").by = "watch-1".into();

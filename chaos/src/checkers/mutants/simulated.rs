@@ -10,7 +10,7 @@ use crate::sim;
 /// The seeds whose histories are mutated.
 const SEEDS: [u64; 4] = [1, 2, 3, 4];
 
-/// How often a mutant is applied before one of its mutations must have been caught; in a busy history, not every
+/// The maximum number of times that a mutant is applied until a checker catches it; in a busy history, not every
 /// mutation causes a violation. Large, because histories change with the code and some mutants rarely apply.
 const TRIES: u64 = 1_000;
 
@@ -55,7 +55,7 @@ const WRITTEN: &[&str] = &[
     "workflow",
 ];
 
-/// The mutants that do not apply to simulated histories. The first relies on the graph names of the random histories,
+/// The mutants that do not apply to simulated histories. The first relies on the graph names of generated histories,
 /// and the others need records that only real runs write.
 const INAPPLICABLE: &[(&str, &str)] = &[
     ("S8", "something starts before what it depends on has ended"),
@@ -96,7 +96,7 @@ fn checkers_catch_mutations_of_histories_with_restores() {
     }
 }
 
-/// A record's kind, followed by the kind of its claim or step if it has one.
+/// The name of a record's kind, followed by the kind of its claim or step, if any: `disk voted`.
 fn kind(record: &Record) -> String {
     let what = serde_json::to_value(&record.what).expect("a record is plain JSON");
     let kind = what["what"].as_str().unwrap_or_default().to_owned();

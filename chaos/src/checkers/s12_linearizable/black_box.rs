@@ -8,8 +8,7 @@ use std::collections::BTreeSet;
 
 use super::calls::{Operation, Request, Response, is_scheduled};
 
-/// The limit on search states per graph. A few states per operation are usual, so the search is not designed for a
-/// history that reaches this limit.
+/// The maximum number of search states per graph. A normal history needs only a few states per operation.
 const MAX_STATES: usize = 2_000_000;
 
 /// Why the search found no order.
@@ -26,7 +25,7 @@ pub(super) enum Failure {
 enum Graph<'a> {
     Absent,
     Present {
-        /// Whether it is the graph that clients normally submit under this id, as opposed to a conflicting one.
+        /// Whether this is the graph that clients normally submit under its id, as opposed to a conflicting graph.
         own: bool,
         /// The graph's number and digest, once a response has shown them.
         identity: Option<(u64, &'a str)>,
@@ -41,7 +40,7 @@ enum GraphEnd<'a> {
     Runs,
     /// The graph has ended without being cancelled, and no response has shown its state yet.
     Ended,
-    /// The graph stays in this state until a retry. The flag is whether it has finished.
+    /// The graph has this state until a retry. The flag is whether the graph has finished.
     Is(&'a str, bool),
 }
 
@@ -184,8 +183,8 @@ impl<'a> Graph<'a> {
                     Request::Submit | Request::SubmitOther if own != (operation.request == Request::Submit) => {
                         return None;
                     }
-                    // A submission's response reads the graph's state after looking up the id, so that state is not
-                    // checked.
+                    // The queen reads the graph's state after it looks up the id, so the state in a submission's
+                    // response is not checked.
                     Request::Submit | Request::SubmitOther => end,
                     Request::Cancel => end.cancelled()?,
                     Request::Retry(retried) if retried < run => end,

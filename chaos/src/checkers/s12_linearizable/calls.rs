@@ -27,7 +27,7 @@ pub(super) struct Operation<'a> {
     pub(super) returned: usize,
     /// The highest log index in any response that preceded the invocation.
     pub(super) known: u64,
-    /// Whether a schedule submits this operation's graph, at a time that no client knows.
+    /// Whether a schedule submits this operation's graph. Clients do not know when that happens.
     is_scheduled: bool,
 }
 
@@ -59,11 +59,11 @@ pub(super) enum Request {
     /// Retries the run with this number.
     Retry(u32),
     Read,
-    /// Reads one queen's local state, however old.
+    /// Reads one queen's local state, which may be arbitrarily stale.
     ReadStale,
 }
 
-/// The response.
+/// The response to an operation, reduced to what it reveals about the graph.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Response<'a> {
     /// The graph's state at log index `index`. `new` is whether this submission created it.
@@ -72,7 +72,7 @@ pub(super) enum Response<'a> {
     NotFound,
     /// The id belongs to a different graph, or the graph has already ended.
     Conflict,
-    /// No response, or one that reveals nothing. `may_take_effect` is whether the request may have taken effect.
+    /// No response arrived, or it reveals nothing about the graph. `may_take_effect` is false after a definite refusal.
     Nothing { may_take_effect: bool },
 }
 
@@ -95,7 +95,7 @@ pub(super) fn of(evidence: &Evidence) -> Calls<'_> {
             Call::Cancel { graph } => (graph.as_str(), Request::Cancel),
             Call::Read { graph, stale: false } => (graph.as_str(), Request::Read),
             Call::Read { graph, stale: true } => (graph.as_str(), Request::ReadStale),
-            Call::Decide { .. } => continue, // it concerns a node; the model lets a graph end at any time
+            Call::Decide { .. } => continue, // a decision affects a node; the model lets a graph end at any time
         };
         let response = response(evidence, op, request);
         let open = matches!(response, Response::Nothing { may_take_effect: true });

@@ -12,7 +12,7 @@ type Timeline<'a> = Vec<(u64, &'a str, bool)>;
 
 const CANCELLED: &str = "cancelled";
 
-/// Checks that each response, except to stale reads, reflects every response that preceded its invocation.
+/// Checks that no response has a lower log index than a response that preceded its request. Stale reads are exempt.
 pub(super) fn indexes_are_monotonic(calls: &Calls<'_>) -> Result<(), String> {
     for operation in calls.by_graph.values().flatten().filter(|operation| operation.request != Request::ReadStale) {
         if let Response::Shown { index, .. } = operation.response
@@ -28,8 +28,9 @@ pub(super) fn indexes_are_monotonic(calls: &Calls<'_>) -> Result<(), String> {
     Ok(())
 }
 
-/// Whether this check is complete for a graph: events cover it from its creation to its last response, and it was not
-/// retried. A refusal has no index, so only `black_box` can determine which of several runs it concerns.
+/// Whether the log-based check is complete for a graph: events cover the graph from its creation to its last response,
+/// and it was never retried. A refusal has no index, so only `black_box` can determine which of several runs it
+/// concerns.
 pub(super) fn is_fully_covered(evidence: &Evidence, graph: &str, calls: &[Operation<'_>]) -> bool {
     if is_retried(calls) {
         return false;
@@ -49,11 +50,11 @@ pub(super) fn is_fully_covered(evidence: &Evidence, graph: &str, calls: &[Operat
 pub(super) fn check(evidence: &Evidence, graph: &str, calls: &[Operation<'_>]) -> Result<(), String> {
     one_graph_under_one_id(calls)?;
     let timeline = timeline(evidence, graph);
-    let Some(&(created, "running", false)) = timeline.first() else { return Ok(()) }; // its creation was not seen
+    let Some(&(created, "running", false)) = timeline.first() else { return Ok(()) }; // creation event missed
     let is_retried = is_retried(calls);
     let before_submission = calls.first().filter(|_| !is_scheduled(calls)).map_or(0, |first| first.known);
     if is_retried && !evidence.log.coverage.has_all(before_submission + 1, created) {
-        return Ok(()); // the first event that was seen may be a retry's
+        return Ok(()); // the first event seen may belong to a retry
     }
     let has_other =
         calls.iter().any(|operation| operation.request == Request::SubmitOther && may_have_applied(operation));
@@ -115,8 +116,8 @@ fn one_graph_under_one_id(calls: &[Operation<'_>]) -> Result<(), String> {
     Ok(())
 }
 
-/// The history positions of a graph's first refusals. A refusal has no log index, but still proves a fact about the
-/// graph.
+/// What the earliest refused requests prove about a graph. A refusal has no log index, so these are positions in the
+/// history.
 struct Refused {
     /// The graph exists from this history position on.
     exists_from: usize,
@@ -137,7 +138,7 @@ impl Refused {
     }
 }
 
-/// What the log and the other operations establish about a graph.
+/// The facts about a graph that follow from the log and from refused requests.
 struct Established<'a> {
     created: u64,
     timeline: &'a Timeline<'a>,
@@ -149,7 +150,7 @@ struct Established<'a> {
 }
 
 impl Established<'_> {
-    /// Checks one response against these facts.
+    /// Checks that an operation's response is consistent with the established facts.
     fn fits(&self, operation: &Operation<'_>) -> Result<(), String> {
         let created = self.created;
         let was_known = created <= operation.known || self.refused.exists_from < operation.invoked;

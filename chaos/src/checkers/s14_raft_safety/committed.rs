@@ -7,7 +7,8 @@ use super::super::disks::{self, Disks};
 use super::violation;
 use crate::history::{Claim, EntryId, Evidence, What};
 
-/// The low bits of an epoch, which hold the Raft term. The generation is above them.
+/// The number of low bits of an epoch that hold the Raft term. The higher bits hold the cluster's generation, which a
+/// restore raises.
 const TERM_BITS: u32 = 48;
 
 pub(super) fn on_a_quorum(evidence: &Evidence) -> Result<(), Violation> {
@@ -31,7 +32,7 @@ pub(super) fn on_a_quorum(evidence: &Evidence) -> Result<(), Violation> {
 /// Raft's leader completeness: a new leader holds the last entry that was committed in an earlier term.
 pub(super) fn in_every_leaders_log(evidence: &Evidence) -> Result<(), Violation> {
     let mut disks = Disks::new();
-    let mut committed: BTreeSet<(u64, u64)> = BTreeSet::new(); // by term, then index
+    let mut committed: BTreeSet<(u64, u64)> = BTreeSet::new(); // (term, index) of each entry
     for record in &evidence.records {
         disks::replay(&mut disks, &record.what);
         if let Some((_, Claim::Committed { upto }, _)) = disks::claim(&disks, &record.what) {

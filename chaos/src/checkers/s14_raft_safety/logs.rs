@@ -49,7 +49,7 @@ fn all_match(disks: &Disks) -> Result<(), Violation> {
     Ok(())
 }
 
-/// The last index before a common entry at which two logs differ.
+/// The highest index at which two logs differ although they share a later entry.
 fn mismatch(left: &Disk, right: &Disk) -> Option<u64> {
     let mut agree = false;
     for (index, term) in left.log.iter().rev() {

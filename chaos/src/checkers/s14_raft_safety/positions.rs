@@ -1,4 +1,5 @@
-//! `purged ≤ snapshot ≤ applied ≤ committed ≤ last`, and only `last` may decrease within one process.
+//! A queen's log indexes satisfy `purged ≤ snapshot ≤ applied ≤ committed ≤ last`, and only `last` may decrease within
+//! one process.
 
 use std::collections::BTreeMap;
 

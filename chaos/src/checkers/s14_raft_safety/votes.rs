@@ -1,4 +1,4 @@
-//! A queen votes once in a term, and in no lower term afterwards, across restarts too.
+//! A queen votes at most once per term, and never in a lower term than before, even across restarts.
 
 use std::collections::BTreeMap;
 
@@ -31,7 +31,8 @@ pub(super) fn one_in_a_term(evidence: &Evidence) -> Result<(), Violation> {
     Ok(())
 }
 
-/// The queen and ballot of a vote record, and whether the record is a disk write as opposed to a claim.
+/// The queen and ballot of a vote record. The flag is true for a vote written to disk, and false for a vote sent to a
+/// candidate.
 fn ballot(what: &What) -> Option<(u16, Ballot, bool)> {
     if let What::Disk { queen, step: DiskStep::Voted(ballot), .. } = what {
         Some((*queen, *ballot, true))

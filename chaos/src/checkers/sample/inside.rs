@@ -11,12 +11,12 @@ pub(in crate::checkers) const BALLOT: Ballot = Ballot { term: 2, candidate: 1 };
 /// The last entry, which all queens hold.
 const LAST: EntryId = EntryId { index: 30, term: 2 };
 
-/// A disk record of a queen's first process.
+/// A `Disk` record from a queen that has never restarted.
 pub(in crate::checkers) fn disk(queen: u16, step: DiskStep) -> What {
     What::Disk { queen, life: 1, step }
 }
 
-/// A `Claim` record of a queen's first process.
+/// A `Claim` record from a queen that has never restarted.
 pub(in crate::checkers) fn claim(queen: u16, claim: Claim) -> What {
     What::Claim { queen, life: 1, claim }
 }

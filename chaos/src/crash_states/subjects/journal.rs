@@ -10,7 +10,7 @@ use crate::crash_states::damage::DamageClass;
 use crate::crash_states::subject::{FOLDER, Refusal, Subject, WorkloadDisk};
 use crate::crash_states::subjects::payload;
 
-/// The journal file. A missing journal is not tested here, because a forager detects that through its epoch file.
+/// The journal store. A missing journal is not tested here, because a forager detects that case through its epoch file.
 pub(crate) const JOURNAL: Subject = Subject {
     name: "journal",
     work,

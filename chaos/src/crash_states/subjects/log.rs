@@ -14,7 +14,7 @@ use crate::crash_states::subjects::payload;
 /// The timeout for an acknowledgement. It is far longer than any disk needs.
 const TIMEOUT: Duration = Duration::from_mins(1);
 
-/// One call to an engine.
+/// One call to a log engine.
 #[derive(Debug, Clone)]
 pub(crate) enum Call {
     /// Appends records of these sizes.
@@ -30,10 +30,11 @@ pub(crate) enum Call {
 /// Calls that are queued together before any is awaited.
 type Group = Vec<Call>;
 
-/// A workload. Each inner list is one process lifetime, and the engine is reopened between them.
+/// A sequence of engine calls. Each inner list is one process lifetime, after which the engine is reopened.
 pub(crate) type Workload = Vec<Vec<Group>>;
 
-/// Uses every engine operation, with records that fit in a sector, span several pages, or are stored in pieces.
+/// A workload that uses every engine operation, with records that fit in a sector, span several pages, or are stored in
+/// pieces.
 pub(crate) fn varied() -> Workload {
     use Call::{Append, Fact as SaveFact, Purge, Truncate, Vote};
     let single = |sizes: &[usize]| vec![Append(sizes.to_vec())];
@@ -74,7 +75,7 @@ pub(crate) fn varied() -> Workload {
     ]
 }
 
-/// Appends and purges enough large records that files fill up and their space is reused.
+/// A workload that appends and purges enough large records for files to fill up and be reused.
 pub(crate) fn long() -> Workload {
     const LARGE: usize = 30_000;
     let process_calls = |number: usize| {
@@ -161,7 +162,7 @@ fn as_change(call: &Call, number: usize, engine: &dyn LogEngine) -> Change {
     }
 }
 
-/// Splits a call into its atomic steps, for the reference engine.
+/// Splits a call into its atomic steps, which the in-memory reference engine applies one at a time.
 fn steps(call: &Call, number: usize, model: &dyn LogEngine) -> Vec<Change> {
     let bounds = model.bounds();
     match call {
@@ -188,7 +189,7 @@ fn acknowledgement_callback(recorder: Recorder, steps: usize) -> (OnDurable, Rec
         if answer.is_ok() {
             recorder.mark(Operation::Acknowledged(steps));
         }
-        // The workload may have stopped waiting.
+        // Ignore a send error, because the workload may have stopped waiting.
         let _ = sender.send(answer);
     };
     (Box::new(done), receiver)

@@ -10,11 +10,11 @@ use crate::crash_states::damage::DamageClass;
 use crate::crash_states::subject::{FOLDER, Refusal, Subject, WorkloadDisk};
 use crate::crash_states::subjects::log;
 
-/// The workload that uses every engine operation, across several segments.
+/// The segment engine under the workload that uses every engine operation.
 pub(crate) const SEGMENTS: Subject =
     Subject { name: "segments", work: work_varied, open, must_detect: &DamageClass::ALL };
 
-/// Appends and purges of large records, across many segments.
+/// The segment engine under the workload that appends and purges large records.
 pub(crate) const LONG_SEGMENTS: Subject = Subject { name: "segments, long", work: work_long, ..SEGMENTS };
 
 /// The engine starts a new segment once the current one reaches this size.

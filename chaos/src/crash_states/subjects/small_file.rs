@@ -11,7 +11,8 @@ use crate::crash_states::subject::{FOLDER, Refusal, Subject, WorkloadDisk};
 /// The number of times that the file is replaced.
 const WRITES: usize = 4;
 
-/// A small file. It need not detect damage, because its owner adds a checksum to the content.
+/// The atomically replaced file as a store. It need not detect damage, because its owner adds a checksum to the
+/// content.
 pub(crate) const SMALL_FILE: Subject = Subject { name: "small file", work, open, must_detect: &[] };
 
 fn path() -> PathBuf {

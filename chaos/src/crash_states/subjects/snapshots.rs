@@ -10,7 +10,7 @@ use crate::crash_states::damage::DamageClass;
 use crate::crash_states::subject::{FOLDER, Refusal, Subject, WorkloadDisk};
 use crate::crash_states::subjects::payload;
 
-/// The snapshot files. A missing snapshot is not tested here, because a queen detects that through its purged log.
+/// The snapshot store. A missing snapshot is not tested here, because a queen detects that case from its purged log.
 pub(crate) const SNAPSHOTS: Subject = Subject {
     name: "snapshots",
     work,

@@ -1,4 +1,4 @@
-//! Three queens with default settings behind slow links and disks, and the measurements on them.
+//! Measures one cluster of three queens with default settings behind slow links and disks.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -29,7 +29,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The pause before each failure, so that the previous failure does not affect the measurement.
 const SETTLE: Duration = Duration::from_secs(2);
 
-/// Pause after a failure, so that the returning queen takes no CPU from another cluster's trial.
+/// The pause after each failover, so that the recovering queen takes no CPU from another cluster's trial.
 const RECOVERY: Duration = Duration::from_millis(200);
 
 #[derive(Debug, Clone, Copy)]
@@ -38,7 +38,7 @@ pub(super) enum Failure {
     Pause,
 }
 
-/// The cluster for one row of the table.
+/// The cluster for one combination of round trip and sync delay.
 pub(super) struct Cell {
     queens: Vec<Process>,
     links: Vec<SlowLink>,
@@ -78,7 +78,7 @@ impl Cell {
         Ok(cell)
     }
 
-    /// By how much the term rises while the cluster is idle.
+    /// Returns by how much the Raft term rises while the cluster is idle for `idle`.
     pub(super) fn elections(&self, idle: Duration) -> anyhow::Result<u64> {
         let term = || QUEENS.iter().try_fold(0, |term, id| anyhow::Ok(self.status(*id)?.epoch.max(term)));
         let before = term()?;
@@ -118,7 +118,7 @@ impl Cell {
         let leader = self.http(self.leader()?.queen);
         let graph = json!({"id": "load", "nodes": {"each": {"tool": "noop", "array": {"count": NODES}}}}).to_string();
         retry(|| leader.post("/v1/graphs", &graph)?.ok())?;
-        // Results commit in batches, so the interval starts and ends when the count changes.
+        // Results commit in batches, so start and stop the measurement when the count of succeeded nodes changes.
         let next_after = |known: u64| {
             retry(|| {
                 let graph = leader.get("/v1/graphs/load?consistency=stale")?.ok()?;

@@ -1,4 +1,4 @@
-//! Steps the wall clocks of queens, and steps them back. Confirmed by the skew that a victim measures to another queen.
+//! Steps the wall clocks of queens, and steps them back. The clock skew that a victim reports confirms the fault.
 
 use super::injection::{Confirmation, Injection};
 use super::status::cluster_status;

@@ -9,7 +9,7 @@ use crate::real::cluster::queen_id;
 use crate::real::host::Host;
 use crate::real::network::{CLIENTS, HTTP_PORT};
 
-/// New client connections to each victim in one wave of a storm.
+/// The number of client connections that each wave of a reconnect storm opens to each victim.
 const CONNECTIONS_PER_WAVE: usize = 40;
 
 const WAVE_INTERVAL: Duration = Duration::from_millis(200);
@@ -18,12 +18,12 @@ const CONNECT_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// Makes the victim's connections to other daemons half-open: its sockets vanish, and their packets are dropped.
 ///
-/// New connections work. Confirmed by packets that the peers still sent on the old ones.
+/// New connections work. The packets that peers still send on the old connections confirm the fault.
 pub(super) fn make_half_open(injection: &mut Injection<'_>) -> Confirmation {
     let (hosts, victim) = (injection.hosts()?, injection.victim());
     let (host, not_clients) = (Host::of(hosts, &victim), format!("not dst {}", hosts.address(CLIENTS)));
-    await_effect(|| Ok(host.connections(&not_clients)?.len() as u64))?; // it may have just started
-    // The peers must not receive the resets.
+    await_effect(|| Ok(host.connections(&not_clients)?.len() as u64))?; // a new process has no connections yet
+    // Drop outgoing resets, so that the peers do not notice that the sockets are gone.
     host.add_rule("OUTPUT --protocol tcp --tcp-flags RST RST --jump DROP")?;
     let connections = host.connections(&not_clients)?;
     let destroyed = host.destroy_connections(&not_clients)?.len();
@@ -38,7 +38,8 @@ pub(super) fn make_half_open(injection: &mut Injection<'_>) -> Confirmation {
 }
 
 /// Resets the victims' connections in waves, so that foragers, clients and, in half of the storms, peers all reconnect
-/// at once. Each wave also opens connections with unfinished requests. Confirmed by both counts.
+/// at once. Each wave also opens connections with unfinished requests. The counts of reset and opened connections
+/// confirm the fault.
 pub(super) fn storm(injection: &mut Injection<'_>) -> Confirmation {
     let (hosts, until) = (injection.hosts()?, Instant::now() + injection.hold);
     let filter = if injection.random.percent(50) { format!("sport = :{HTTP_PORT}") } else { String::new() };

@@ -1,4 +1,4 @@
-//! Starves one process of CPU time. Confirmed by the periods in which the kernel throttled it.
+//! Starves one process of CPU time. The kernel's count of throttled periods confirms the fault.
 
 use std::time::Duration;
 

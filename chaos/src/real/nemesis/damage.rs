@@ -1,6 +1,6 @@
 //! Damages the data directory of a killed queen, which must refuse to start. The intact files are then put back.
 //!
-//! Confirmed by the changed file and the queen's error message.
+//! The changed file and the queen's error message confirm the fault.
 
 use std::path::{Path, PathBuf};
 
@@ -15,14 +15,14 @@ use crate::real::backup::Backup;
 /// The offset of a byte within the first record of a segment file.
 const FIRST_RECORD: usize = 550;
 
-/// Part of the error with which a queen refuses its data. An exit without it is a crash.
+/// Text in the error with which a queen refuses damaged data. An exit without this text is recorded as a crash.
 const REFUSAL: &str = " is damaged: ";
 
 #[derive(Debug, Clone, Copy)]
 enum Damage {
     LogRemoved,
     LogTruncated,
-    /// Only for the segment engine, because sled does not detect every flipped bit.
+    /// A bit is flipped in the log. Used only with the segment engine, because sled does not detect every flipped bit.
     LogBitFlipped,
     SnapshotBitFlipped,
 }
@@ -30,7 +30,8 @@ enum Damage {
 pub(super) fn damage(injection: &mut Injection<'_>) -> Confirmation {
     let victim = injection.victim();
     let data = &injection.cluster.machine(&victim)?.data;
-    // Each process starts a new segment, whose damage matters only once it holds an acknowledged entry.
+    // Wait until the queen's newest segment holds an acknowledged entry. Each process starts a new segment, and damage
+    // to it is harmless until then.
     let (cluster, queen) = (injection.cluster, injection.queen()?);
     let Some(last) = await_effect(|| Ok(last_index(cluster, queen).unwrap_or(0)))? else { return Ok(None) };
     if await_effect(|| Ok(applied(cluster, queen).unwrap_or(0).saturating_sub(last + 1)))?.is_none() {
@@ -45,7 +46,7 @@ pub(super) fn damage(injection: &mut Injection<'_>) -> Confirmation {
 
     injection.cluster.start(&victim)?;
     let Some(status) = injection.expect_exit(Goal::DamageRefused, &victim)? else {
-        // The queen has run on the damaged data, so the intact copy is out of date.
+        // The queen did not refuse the damaged data and has changed it, so the intact copy is out of date.
         injection.cluster.start(&victim)?;
         return Ok(Some(format!("{damage:?} in {}", file.display())));
     };
@@ -58,7 +59,7 @@ pub(super) fn damage(injection: &mut Injection<'_>) -> Confirmation {
     Ok((changed > 0).then(|| format!("{damage:?} in {}; {status}", file.display())))
 }
 
-/// Damage to files that the queen needs for its next start.
+/// The kinds of damage that the queen must detect at its next start, each with the file to damage.
 fn possible_damage(data: &Backup, engine: Engine) -> anyhow::Result<Vec<(Damage, PathBuf)>> {
     let last = |suffix: &str| data.0.keys().rfind(|path| path.to_string_lossy().ends_with(suffix)).cloned();
     let mut choices = Vec::new();

@@ -10,19 +10,20 @@ use crate::crash_states::Condition;
 use crate::history::{DiskStep, Goal};
 use crate::real::backup::Backup;
 
-/// Every write and sync fails with `EIO`.
+/// Makes every write and sync fail with `EIO`.
 pub(super) fn fail(injection: &mut Injection<'_>) -> Confirmation {
     refuse_writes(injection, Condition::Failing, "EIO")
 }
 
-/// Every write and sync fails with `ENOSPC`.
+/// Makes every write and sync fail with `ENOSPC`.
 pub(super) fn exhaust(injection: &mut Injection<'_>) -> Confirmation {
     refuse_writes(injection, Condition::Exhausted, "ENOSPC")
 }
 
-/// Another program takes all free space once. The queen may continue on its reserve, and exits if a write fails first.
+/// Takes all free space once, as another program might. The queen may continue by releasing its reserved space, and
+/// exits if a write fails first.
 ///
-/// Confirmed by the `low_disk` alarm or a failed write.
+/// The `low_disk` alarm or a failed write confirms the fault.
 pub(super) fn fill(injection: &mut Injection<'_>) -> Confirmation {
     let (cluster, victim, queen) = (injection.cluster, injection.victim(), injection.queen()?);
     let volume = cluster.machine(&victim)?.volume()?;
@@ -42,7 +43,7 @@ pub(super) fn fill(injection: &mut Injection<'_>) -> Confirmation {
     Ok(noticed.map(|_| "the low_disk alarm".to_owned()))
 }
 
-/// Makes every write fail, after which the queen must exit. Confirmed by the failed operations.
+/// Makes every write fail, after which the queen must exit. The count of failed operations confirms the fault.
 fn refuse_writes(injection: &mut Injection<'_>, condition: Condition, error: &str) -> Confirmation {
     let health = &injection.cluster.machine(&injection.victim())?.volume()?.health;
     health.set(condition);

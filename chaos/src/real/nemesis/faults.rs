@@ -1,4 +1,5 @@
-//! The catalogue of faults: what each needs, what it may overlap with, and the function that injects it.
+//! The catalogue of faults, each with the capabilities it needs, the faults it may overlap with, and the function that
+//! injects it.
 
 use super::injection::{Confirmation, Injection};
 use super::{
@@ -9,18 +10,18 @@ use crate::history::FaultKind as Kind;
 use crate::real::capability::Capability;
 use Overlap::{Network, Never, Process};
 
-/// One way to break a cluster.
+/// A fault that the harness can inject into real processes.
 #[derive(Debug)]
 pub(in crate::real) struct Fault {
     pub(super) name: &'static str,
     pub(in crate::real) kind: Kind,
     pub(in crate::real) capabilities: &'static [Capability],
     pub(super) overlap: Overlap,
-    /// Applies the fault, holds it, and undoes it.
+    /// Applies the fault, keeps it active for its duration, and undoes it.
     pub(super) inject: fn(&mut Injection<'_>) -> Confirmation,
 }
 
-/// Which faults may be active together: one network fault and one process fault.
+/// A fault's category. Only a network fault and a process fault may be active together.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Overlap {
     Network,

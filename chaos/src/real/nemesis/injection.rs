@@ -13,7 +13,7 @@ use crate::real::closing::await_goal;
 use crate::real::cluster::{Cluster, queen_id};
 use crate::real::harness::Harness;
 
-/// How long a fault is extended while it has had no measurable effect, which a concurrent fault can hide.
+/// The longest extension of a fault that has had no measurable effect yet. A concurrent fault can delay the effect.
 const EFFECT_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -28,7 +28,7 @@ pub(super) struct Injection<'a> {
     pub(super) records: RecordWriter<'a>,
     /// The fault's sequence number within the run, from 1.
     pub(super) number: u64,
-    /// Process names; never empty.
+    /// The names of the targeted processes; never empty.
     pub(super) victims: Vec<String>,
     pub(super) hold: Duration,
     pub(super) random: Random,
@@ -46,7 +46,7 @@ impl<'a> Injection<'a> {
         Self { harness, cluster: harness.cluster, records, number, victims, hold, random }
     }
 
-    /// The first victim.
+    /// The name of the first targeted process.
     pub(super) fn victim(&self) -> String {
         self.victims[0].clone()
     }
@@ -60,7 +60,7 @@ impl<'a> Injection<'a> {
         self.cluster.hosts().context("this fault needs hosts")
     }
 
-    /// One of the values, at random.
+    /// Picks a random element of `values`.
     pub(super) fn choose<T: Copy>(&mut self, values: &[T]) -> T {
         values[self.random.pick(values.len()).unwrap_or(0)]
     }
@@ -71,7 +71,7 @@ impl<'a> Injection<'a> {
         await_effect(count)
     }
 
-    /// Kills a process and returns its pid. If it had already exited by itself, that is recorded as a crash.
+    /// Kills a process and returns its pid. Records a crash if the process had already exited by itself.
     pub(super) fn kill(&mut self, name: &str) -> anyhow::Result<Option<i32>> {
         let process = self.cluster.process(name)?;
         if let Some(status) = process.try_wait()? {
@@ -86,14 +86,15 @@ impl<'a> Injection<'a> {
         Ok(())
     }
 
-    /// Records what happens to the first victim's disk.
+    /// Records an event on the first victim's disk.
     pub(super) fn record_disk(&mut self, step: DiskStep) -> anyhow::Result<()> {
         let queen = self.queen()?;
         self.records.write(What::Disk { queen, life: self.cluster.start_count(queen), step });
         Ok(())
     }
 
-    /// Waits for something that the product must do, and records how long it took for the goal's checker.
+    /// Polls `check` until it succeeds, and records the time taken for the checker of the goal `expected`. Returns
+    /// `None` on a timeout.
     pub(super) fn expect<T>(&mut self, expected: Goal, mut check: impl FnMut() -> anyhow::Result<T>) -> Option<T> {
         let mut seen = None;
         await_goal(&mut self.records, expected, Instant::now(), || check().map(|value| seen = Some(value)));

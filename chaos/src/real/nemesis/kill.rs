@@ -1,4 +1,4 @@
-//! Kills processes with SIGKILL and restarts them. Confirmed by a new, running pid.
+//! Kills processes with SIGKILL and restarts them. A new, running pid confirms the fault.
 
 use antfarm_testkit::is_alive;
 

@@ -14,10 +14,10 @@ const DELAYS_MS: [u64; 4] = [10, 40, 75, 200];
 /// The loss rates to choose from, in each direction. 1 % is the supported limit.
 const LOSS_PERCENT: [u32; 3] = [1, 10, 30];
 
-/// The bandwidth limits to choose from: around and below what a leader sends under this workload.
+/// The bandwidth limits to choose from. They are at or below the rate at which a leader sends under this workload.
 const RATES_KBIT_PER_S: [u64; 3] = [100, 250, 500];
 
-/// Delays the packets on the links. Confirmed by the packets that were held and released.
+/// Delays the packets between the victim and the other queens. The count of delayed packets confirms the fault.
 pub(super) fn delay(injection: &mut Injection<'_>) -> Confirmation {
     let (hosts, victim, delay_ms) = (injection.hosts()?, injection.victim(), injection.choose(&DELAYS_MS));
     let host = Host::of(hosts, &victim);
@@ -33,10 +33,10 @@ pub(super) fn delay(injection: &mut Injection<'_>) -> Confirmation {
     Ok(delayed.map(|delayed| format!("{delayed} packets delayed by {delay_ms} ms")))
 }
 
-/// Drops random packets on the links. Confirmed by the firewall's count of dropped packets.
+/// Drops random packets between the victim and the other queens. The firewall's drop count confirms the fault.
 pub(super) fn lose(injection: &mut Injection<'_>) -> Confirmation {
     let (hosts, victim, percent) = (injection.hosts()?, injection.victim(), injection.choose(&LOSS_PERCENT));
-    // The receivers drop the packets: a sender would notice a local drop and repeat the packet at once.
+    // Drop packets at the receiver, because a sender would notice a local drop and resend the packet at once.
     let drop = format!("-m statistic --mode random --probability {} --jump DROP", f64::from(percent) / 100.0);
     let before = hosts.dropped();
     for peer in peers(injection) {
@@ -48,7 +48,8 @@ pub(super) fn lose(injection: &mut Injection<'_>) -> Confirmation {
     Ok(dropped.map(|dropped| format!("{dropped} packets dropped at {percent} %")))
 }
 
-/// Limits what the victim sends. Confirmed by the shaper's count of packets that had to wait.
+/// Limits the rate at which the victim sends to the other queens. The traffic shaper's count of delayed packets
+/// confirms the fault.
 pub(super) fn throttle(injection: &mut Injection<'_>) -> Confirmation {
     let (victim, rate) = (injection.victim(), injection.choose(&RATES_KBIT_PER_S));
     let host = Host::of(injection.hosts()?, &victim);

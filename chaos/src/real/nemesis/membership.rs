@@ -1,6 +1,6 @@
-//! Replaces a queen by a new one through the HTTP API, removing the old one first or last.
+//! Replaces a queen with a spare through the HTTP API, removing the old queen either first or last.
 //!
-//! Confirmed by the voters that every member shows after each step.
+//! The voters that every member reports after each step confirm the fault.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
@@ -51,7 +51,7 @@ fn remove(injection: &mut Injection<'_>, old: u16) -> anyhow::Result<Option<u64>
     let api = injection.cluster.http(injection.choose(&members)).within(TIMEOUT);
     let removed = injection.expect(Goal::Maintenance, || {
         let answer = api.delete(&format!("/v1/cluster/members/{old}"))?;
-        // An earlier request with an unknown outcome may have removed it.
+        // A 404 is a success, because an earlier request with an unknown outcome may have removed the queen.
         if answer.status == 404 { Ok(()) } else { answer.ok().map(drop) }
     });
     if removed.is_none() {

@@ -1,4 +1,4 @@
-//! Partitions hosts in both directions, in one direction, or intermittently. Confirmed by the dropped packets.
+//! Partitions hosts in both directions, in one direction, or intermittently. Dropped packets confirm the fault.
 //!
 //! Clients can always reach every host, so that an isolated queen's responses are checked too.
 
@@ -13,11 +13,11 @@ use super::injection::{Confirmation, Injection, await_effect};
 /// Directed links, as pairs of sender and receiver.
 type Links = Vec<(String, String)>;
 
-/// The minimum and maximum time for which a flapping link stays up or down.
+/// The minimum time for which a flapping link stays up or down.
 const MIN_FLAP: Duration = Duration::from_millis(50);
 const MAX_FLAP: Duration = Duration::from_millis(600);
 
-/// Cuts the first two victims from each other.
+/// Cuts the link between the first two victims.
 pub(super) fn cut(injection: &mut Injection<'_>) -> Confirmation {
     hold(injection, &both_ways(&injection.victims[0], &injection.victims[1]), injection.hold)
 }

@@ -1,6 +1,6 @@
 //! Power loss: queens are killed in the middle of a sync, and their disks drop unsynced data.
 //!
-//! Confirmed by the bytes that were dropped and the files that changed as a result.
+//! The dropped bytes and the files that changed as a result confirm the fault.
 
 use std::thread::sleep;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use super::injection::{Confirmation, Injection, await_effect};
 use super::sync::{begin_stall, set_delay};
 use crate::real::backup::Backup;
 
-/// How long syncs hang before the power fails. A queen that acknowledges writes too early does so in this time.
+/// How long syncs hang before the power fails. This gives a faulty queen time to acknowledge unsynced writes.
 const LAST_SYNC: Duration = Duration::from_millis(150);
 
 pub(super) fn cut(injection: &mut Injection<'_>) -> Confirmation {
@@ -33,8 +33,8 @@ pub(super) fn cut(injection: &mut Injection<'_>) -> Confirmation {
     Ok((bytes > 0 && files > 0).then(|| format!("{bytes} unsynced bytes dropped from {files} files")))
 }
 
-/// Stalls the victims' disks and returns how many hold unsynced data. If none does, as in a sync at startup, resumes
-/// the disks.
+/// Stalls the victims' disks and returns how many hold unsynced data. Resumes the disks if none does, which can happen
+/// during startup.
 fn stall_on_unsynced_data(injection: &Injection<'_>) -> anyhow::Result<u64> {
     begin_stall(injection)?;
     sleep(LAST_SYNC);

@@ -1,7 +1,7 @@
 //! Starts a follower from an old copy of its data. The leader must report the lost entries and send them again.
 //!
 //! Raft tolerates this only if no vote is lost and the other queens have the lost entries, so the copy is put back only
-//! then. Confirmed by the files that changed.
+//! then. The changed files confirm the fault.
 
 use anyhow::{Context, ensure};
 
@@ -12,7 +12,7 @@ use crate::real::backup::Backup;
 use crate::real::closing::linearizable;
 use crate::real::cluster::queen_name;
 
-/// How often the rollback is tried. A try fails if there is an election between the copy and the rollback.
+/// The maximum number of tries. A try fails if there is an election between the copy and the rollback.
 const ATTEMPTS: usize = 8;
 
 pub(super) fn roll_back(injection: &mut Injection<'_>) -> Confirmation {
@@ -41,7 +41,7 @@ fn attempt(injection: &mut Injection<'_>, leader: QueenStatus) -> Confirmation {
     let copy = Backup::read(data);
     process.resume();
     let copy = copy?;
-    // The follower must acknowledge entries that the copy lacks.
+    // Wait until the follower has acknowledged entries that the copy lacks, so that the rollback loses something.
     let Some(copied) = last_index(cluster, leader.queen) else { return Ok(None) };
     let acknowledged = injection.hold_and_count(|| Ok(applied(cluster, queen).unwrap_or(0).saturating_sub(copied)))?;
     let has_same_vote = cluster.status(queen).is_some_and(|status| status.epoch == leader.epoch);

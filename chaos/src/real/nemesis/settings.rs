@@ -1,6 +1,6 @@
 //! Changes the lease, the poison limit and the election timeout by a rolling restart.
 //!
-//! Confirmed by the lease length that every queen reports as in force.
+//! The new lease length in every queen's status confirms the fault.
 
 use anyhow::ensure;
 
@@ -12,7 +12,7 @@ pub(super) fn reconfigure(injection: &mut Injection<'_>) -> Confirmation {
     let (cluster, mut victims) = (injection.cluster, injection.victims.clone());
     cluster.switch_settings();
     if injection.random.percent(50) {
-        victims.reverse(); // the leader goes last
+        victims.reverse(); // restart the leader last
     }
     for victim in &victims {
         cluster.process(victim)?.terminate();

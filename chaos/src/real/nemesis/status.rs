@@ -25,7 +25,7 @@ pub(super) fn has_alarm(status: &Value, name: &str, member: u16) -> bool {
     status["alarms"].as_array().into_iter().flatten().any(|alarm| alarm["name"] == name && alarm["member"] == member)
 }
 
-/// The end of a queen's own log.
+/// The last index in a queen's own log.
 pub(super) fn last_index(cluster: &Cluster, queen: u16) -> Option<u64> {
     let status = cluster_status(cluster, queen).ok()?;
     status["members"].as_array()?.iter().find(|member| member["id"] == queen)?["last_log_index"].as_u64()

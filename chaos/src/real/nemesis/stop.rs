@@ -1,4 +1,4 @@
-//! Pauses and resumes processes with SIGSTOP and SIGCONT. Confirmed by the state `T` in `/proc`.
+//! Pauses and resumes processes with SIGSTOP and SIGCONT. The state `T` in `/proc` confirms the fault.
 
 use super::injection::{Confirmation, Injection};
 

@@ -1,4 +1,4 @@
-//! Slows or stalls the syncs of queens. Confirmed by the preloaded library's count of delayed syncs.
+//! Slows or stalls the syncs of queens. The preloaded library's count of delayed syncs confirms the fault.
 
 use std::time::{Duration, Instant};
 
@@ -10,7 +10,7 @@ use crate::real::slow_disk::SlowDisk;
 /// The sync delays to choose from. 250 ms is the supported limit.
 const DELAYS_MS: [u64; 4] = [20, 100, 250, 600];
 
-/// Longer than L6 allows a leader with a stalled disk to keep leadership.
+/// How long a disk stalls. It exceeds the time after which L6 requires a leader with a stalled disk to step down.
 const STALL_DURATION: Duration = Duration::from_secs(6);
 
 pub(super) fn slow(injection: &mut Injection<'_>) -> Confirmation {

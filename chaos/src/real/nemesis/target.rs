@@ -3,7 +3,7 @@
 use crate::random::Random;
 use crate::real::cluster::{Cluster, queen_name};
 
-/// The processes that a fault hits. While there is no leader, a random queen takes its place.
+/// The processes that a fault hits. While there is no leader, a random queen is targeted instead.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::real) enum Target {
     Leader,
@@ -20,7 +20,7 @@ pub(in crate::real) enum Target {
 }
 
 impl Target {
-    /// The names of the processes.
+    /// Chooses the targeted processes, and returns their names.
     pub(super) fn select(self, cluster: &Cluster, random: &mut Random) -> Vec<String> {
         let mut queens = cluster.queens();
         let mut foragers: Vec<String> = Cluster::forager_names().collect();

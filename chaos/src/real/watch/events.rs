@@ -20,11 +20,12 @@ const GONE_AFTER: Duration = Duration::from_secs(4);
 struct Position {
     queen: u16,
     after: u64,
-    /// When queens began to refuse this position, and the lowest index after which any of them offered to resume.
+    /// Set while queens refuse to stream from this position: when that began, and the lowest index that any queen
+    /// offered to resume after.
     refused: Option<(Instant, u64)>,
 }
 
-/// Reads events until the run closes, starting at the queen whose id is `number`.
+/// Reads events until the run ends, starting at the queen whose id is `number`.
 pub(in crate::real) fn read_events(harness: &Harness<'_>, number: u16) {
     let mut records = harness.recorder.writer(format!("watch-{number}"));
     let mut place = Position { queen: number, after: 0, refused: None };
@@ -48,7 +49,8 @@ pub(in crate::real) fn read_events(harness: &Harness<'_>, number: u16) {
 }
 
 impl Position {
-    /// Notes that a queen has events only after `oldest`. After `GONE_AFTER`, skips to the lowest such index.
+    /// Handles a queen that has events only after `oldest`. Once refusals have lasted for `GONE_AFTER`, skips to the
+    /// lowest index offered.
     fn refuse(&mut self, oldest: u64, records: &mut RecordWriter<'_>) {
         let (since, least) = *self.refused.get_or_insert((Instant::now(), oldest));
         let least = least.min(oldest);

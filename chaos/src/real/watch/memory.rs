@@ -8,7 +8,7 @@ use crate::real::harness::Harness;
 /// The interval between samples.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Records samples until the run closes.
+/// Records each process's resident memory until the run ends.
 pub(in crate::real) fn watch_memory(harness: &Harness<'_>) {
     let mut records = harness.recorder.writer("memory");
     while harness.is_open() {

@@ -18,7 +18,7 @@ const DIGEST_PERIOD: usize = 4;
 /// The request timeout, which limits the wait for a paused queen.
 const TIMEOUT: Duration = Duration::from_millis(700);
 
-/// Polls a queen while it is a member, until the run closes.
+/// Polls a queen while it is a member, until the run ends.
 pub(in crate::real) fn poll(harness: &Harness<'_>, queen: u16) {
     let mut records = harness.recorder.writer(format!("poll-{queen}"));
     let mut voters = BTreeSet::new();
@@ -60,7 +60,7 @@ fn status(harness: &Harness<'_>, queen: u16, records: &mut RecordWriter<'_>) {
         records.write(What::Status(status));
         let number = |name| metric(&metrics, name);
         if let (Some(applied), Some(committed)) = (number("antfarm_applied_index"), number("antfarm_commit_index")) {
-            let (purged, snapshot, last) = (None, None, None); // the metrics do not include these
+            let (purged, snapshot, last) = (None, None, None); // not exposed as metrics
             records.write(What::Progress(Progress {
                 queen,
                 life,

@@ -11,7 +11,7 @@ use crate::real::harness::{Harness, TIMEOUT};
 /// The interval between polls.
 const POLL_INTERVAL: Duration = Duration::from_millis(300);
 
-/// Polls until the run closes.
+/// Periodically records why a node waits, until the run ends.
 pub(in crate::real) fn watch_waits(harness: &Harness<'_>) {
     let mut records = harness.recorder.writer("waits");
     while harness.is_open() {
@@ -22,7 +22,8 @@ pub(in crate::real) fn watch_waits(harness: &Harness<'_>) {
     }
 }
 
-/// Explains the first ready node of a running graph, if no forager is ready both before and after the request.
+/// Reads the explanation of the first ready node of a running graph. `None` unless no forager is ready both before and
+/// after the request.
 fn explained(harness: &Harness<'_>, queen: u16) -> Option<What> {
     (ready_foragers(harness, queen)? == 0).then_some(())?;
     let graphs = get(harness, queen, "/v1/graphs?state=running&limit=20")?;

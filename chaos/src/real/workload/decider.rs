@@ -12,7 +12,7 @@ use crate::work::verdict;
 /// The interval between polls.
 const POLL_INTERVAL: Duration = Duration::from_millis(400);
 
-/// Sends random decisions until the run closes.
+/// Sends random decisions until the run ends.
 pub(in crate::real) fn decide(harness: &Harness<'_>, mut random: Random) {
     let mut records = harness.recorder.writer("decider");
     while harness.is_open() {

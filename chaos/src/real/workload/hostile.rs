@@ -11,7 +11,8 @@ use crate::real::harness::{Harness, TIMEOUT};
 /// The interval between messages.
 const SEND_INTERVAL: Duration = Duration::from_millis(700);
 
-/// The connect and read timeout. If a queen has not closed the connection by then, the bytes count as ignored.
+/// The connect and read timeout. If a queen has neither responded nor closed the connection by then, the message is
+/// recorded as ignored.
 const CLOSE_TIMEOUT: Duration = Duration::from_millis(400);
 
 /// The maximum number of random bytes in a message.
@@ -26,7 +27,7 @@ const INVALID_REQUESTS: [(&str, &str, &str); 5] = [
     ("POST", "/v1/foragers/hostile/drain", ""),
 ];
 
-/// Sends garbage until the run closes.
+/// Sends random bytes and invalid requests until the run ends.
 pub(in crate::real) fn send_garbage(harness: &Harness<'_>, mut random: Random) {
     let mut records = harness.recorder.writer("hostile");
     while harness.is_open() {

@@ -79,7 +79,7 @@ impl RealContext<'_> {
 }
 
 impl OperatorContext for RealContext<'_> {
-    /// A client for all queens, including the spares, which may replace others.
+    /// A client for all queens, including the spares, because they may replace the initial members.
     fn client(&self) -> Client {
         self.client_of(self.harness.cluster.all_queens())
     }

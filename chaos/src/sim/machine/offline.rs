@@ -13,7 +13,7 @@ use super::{Daemon, Machine};
 use crate::sim::disk::SNAPSHOTS;
 
 impl Machine {
-    /// The state after the last durable entry.
+    /// Reads the scheduler state that a stopped queen's durable snapshot and log produce.
     pub(in crate::sim) fn read_data(&self) -> anyhow::Result<State> {
         let log = Arc::new(self.state().durable.restart());
         Ok(Store::new(log, self.snapshot_files()?).read()?.state)
@@ -28,9 +28,8 @@ impl Machine {
         Ok(())
     }
 
-    /// Replaces the queen's data with a new cluster of the initial members that continues from `state`, and returns
-    /// that cluster's first state. The previous cluster must have granted no lease longer than both `lease` and the
-    /// lease in `state`.
+    /// Restores `state` onto this queen as a new cluster with the initial members, and returns that cluster's first
+    /// state. No lease from the previous cluster may exceed the longer of `lease` and the lease setting in `state`.
     pub(in crate::sim) async fn restore(&self, state: State, lease: Span, env: &Env) -> anyhow::Result<State> {
         self.wipe_data()?;
         let config = self.queen_config().replica();

@@ -1,4 +1,4 @@
-//! Wall clocks are set wrong by a year, first on a minority and then on a majority of queens, and are corrected.
+//! Sets wall clocks wrong by a year, first on a minority and then on a majority of queens, and finally corrects them.
 
 use std::time::Duration;
 
@@ -38,7 +38,7 @@ pub(super) async fn run(harness: &Harness, plan: &Plan, records: &mut RecordWrit
 }
 
 async fn check_time(harness: &Harness, error_ms: i64) -> anyhow::Result<()> {
-    // Any write stamps the state with the leader's clocks.
+    // Send a write, because each log entry updates the state's time from the leader's clocks.
     let manifest = Manifest::new(Name::new("stamp")?, CostClass::Io);
     harness.client(&harness.queen_ids(), TIMEOUT).put_tool(&(&manifest).into()).await?;
     let leader = harness.queens().iter().find(|queen| queen.leads());

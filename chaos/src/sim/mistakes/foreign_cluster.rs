@@ -1,4 +1,5 @@
-//! Starts a second cluster with the same name and tries to add its queen. Foragers may have its address too.
+//! Starts a second cluster with the same name, and tries to add its queen to the first. Foragers may also have the
+//! foreign queen's address.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,7 +25,7 @@ use crate::sim::process::{Runtime, SimulatedProcess};
 /// The foreign queen's host. The host number is also that queen's member id.
 pub(in crate::sim) const HOST: Host = Host(99);
 
-/// Long enough for queens and foragers to dial the foreign queen again.
+/// How long the foreign queen stays reachable as a member. It is enough for queens and foragers to reconnect to it.
 const EXPOSURE: Duration = Duration::from_secs(3);
 
 pub(super) async fn run(harness: &Harness, plan: &Plan, records: &mut RecordWriter) {
@@ -42,7 +43,8 @@ pub(super) async fn run(harness: &Harness, plan: &Plan, records: &mut RecordWrit
     })
     .await;
 
-    // An unreachable queen can be added as a member, so the handshake must refuse the foreign queen later.
+    // The cluster cannot verify an unreachable queen and so accepts it as a member. The handshake must refuse the
+    // foreign queen once it becomes reachable.
     let term = foreign.status().term;
     let links =
         |act: fn(&Fabric, Host, Host)| harness.queens().iter().for_each(|queen| act(&harness.fabric, queen.host, HOST));

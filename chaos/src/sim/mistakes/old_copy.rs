@@ -1,4 +1,4 @@
-//! A follower is started from an old copy of its data. The leader must report and repair it.
+//! Starts a follower from an old copy of its data. The leader must report the lost entries and replicate them again.
 //!
 //! The copy is put back only when that is safe for Raft: no vote is lost, and all other queens have the lost entries.
 
@@ -17,10 +17,10 @@ use crate::sim::harness::Harness;
 use crate::sim::machine::Machine;
 use crate::sim::plan::Plan;
 
-/// This fault's number, above those of the plan's faults.
+/// This fault's number in the history. It is above the numbers of the planned faults.
 const FAULT: u64 = 1_000_007;
 
-/// How long the follower stays stopped, so that the other queens can sync the entries that it had.
+/// How long the follower stays stopped, so that the other queens can sync all entries that the follower had.
 const DOWNTIME: Duration = Duration::from_secs(1);
 
 pub(super) async fn run(harness: &Harness, plan: &Plan, records: &mut RecordWriter) {

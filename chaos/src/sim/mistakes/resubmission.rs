@@ -1,4 +1,4 @@
-//! A graph is submitted again after its removal and a change of leader.
+//! Resubmits a graph after its deletion and a leader change. The response must still describe the original graph.
 
 use antfarm_client::ClientError;
 use antfarm_client::views::GraphView;
@@ -20,7 +20,8 @@ pub(super) async fn run(harness: &Harness, plan: &Plan, records: &mut RecordWrit
     await_goal(records, Goal::Resubmission, async || {
         if before.is_none() {
             let view = client.graph(&graph.id).await?;
-            // Deleting a graph drops its `troubles`. A cancelled graph that awaits a decision cannot be deleted.
+            // Deleting a graph clears the `troubles` field of its view. An unfinished graph, such as a cancelled one
+            // that awaits a decision, cannot be deleted.
             if view.finished_at.is_some() {
                 before = Some(GraphView { troubles: Vec::new(), ..view });
                 client.delete_graph(&graph.id).await?;

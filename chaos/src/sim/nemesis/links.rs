@@ -47,7 +47,8 @@ impl Injection {
 
     /// The directed links that the fault cuts.
     fn directions(&self, targets: &[Arc<Machine>]) -> Directions {
-        // Include spare queens. Otherwise an isolated leader could keep a quorum with their votes, and lose foragers.
+        // Cut the links to spare queens too. Otherwise an isolated leader could keep a quorum with their votes, and
+        // declare healthy foragers lost.
         let all: Vec<Host> = self.harness.all_machines().map(|machine| machine.host).collect();
         let one = targets[0].host;
         let others = all.iter().copied().filter(|host| *host != one);

@@ -12,7 +12,7 @@ use crate::sim::harness::{Harness, RAFT_PORT, TIMEOUT, http};
 use crate::sim::machine::Machine;
 use crate::sim::network::Host;
 
-/// The minimum duration of this fault. Joining takes longer than most faults last.
+/// The minimum duration of a membership fault, because joining takes longer than most planned faults last.
 const MIN_DURATION: Duration = Duration::from_secs(2);
 
 /// How long a removal is retried while faults are active.
@@ -25,7 +25,7 @@ const REMOVAL_TIMEOUT: Duration = Duration::from_secs(30);
 const RETRY_INTERVAL: Duration = Duration::from_millis(150);
 
 impl Injection {
-    /// Adds a spare queen and promotes it. In half of the cases, also tries to remove it when the fault ends.
+    /// Adds a spare queen and promotes it. In half of the cases, also tries to remove that queen when the fault ends.
     pub(super) async fn add_spare_queen(&self) -> Option<String> {
         let spare = self.harness.take_spare_queen()?;
         spare.start();

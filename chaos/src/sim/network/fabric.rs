@@ -22,7 +22,7 @@ use crate::sim::clock::millis;
 /// The interval between connection attempts while the peer is unreachable.
 pub(super) const SYN_INTERVAL: Duration = Duration::from_millis(200);
 
-/// The percentage of connections with held data that are reset when their link heals, as if they had timed out.
+/// The percentage of connections with blocked data that are reset when their link heals, as if they had timed out.
 const RESET_PERCENT: u64 = 30;
 
 /// The number of recent connections whose first bytes are kept for the replay fault.
@@ -77,22 +77,22 @@ impl Fabric {
 
     // Fault injection.
 
-    /// Blocks this direction until `heal` has been called as often as `cut`.
+    /// Blocks traffic from `from` to `to` until `heal` has been called as often as `cut`.
     pub(in crate::sim) fn cut(&self, from: Host, to: Host) {
         self.state().cut(from, to);
     }
 
-    /// Undoes one cut.
+    /// Undoes one call of `cut` for the same direction.
     pub(in crate::sim) fn heal(&self, from: Host, to: Host) {
         self.state().heal(from, to);
     }
 
-    /// The number of chunks and connection attempts that cuts have held up in this direction.
+    /// The number of chunks and connection attempts from `from` to `to` that were blocked by a cut.
     pub(in crate::sim) fn blocked(&self, from: Host, to: Host) -> u64 {
         self.state().link(from, to).blocked
     }
 
-    /// Sets the delay and loss of this direction.
+    /// Sets the added delay and loss for traffic from `from` to `to`.
     pub(in crate::sim) fn set_impairment(&self, from: Host, to: Host, impairment: Impairment) {
         self.state().link(from, to).impairment = impairment;
     }
@@ -101,17 +101,17 @@ impl Fabric {
         self.state().link(from, to).shape = shape;
     }
 
-    /// The bytes sent in a direction while it was not cut.
+    /// The number of bytes sent from `from` to `to` while the link was not cut.
     pub(in crate::sim) fn sent(&self, from: Host, to: Host) -> u64 {
         self.state().link(from, to).sent_bytes
     }
 
-    /// The number of chunks that were sent in this direction while it had added delay or loss.
+    /// The number of chunks sent from `from` to `to` while the link had added delay or loss.
     pub(in crate::sim) fn disturbed(&self, from: Host, to: Host) -> u64 {
         self.state().link(from, to).disturbed
     }
 
-    /// Resets every connection between two hosts, and returns their number.
+    /// Resets every connection between two hosts, and returns how many there were.
     pub(in crate::sim) fn break_all(&self, one: Host, other: Host) -> usize {
         let mut state = self.state();
         let between = |pipe: &Pipe| (pipe.from, pipe.to) == (one, other) || (pipe.from, pipe.to) == (other, one);
@@ -139,8 +139,8 @@ impl Fabric {
         }
     }
 
-    /// Marks a host as powered on. It has forgotten its connections, so those on which a peer is still retransmitting
-    /// unacknowledged data are reset.
+    /// Marks a host as powered on. The host has lost its connection state, so a connection is reset if the peer is
+    /// still retransmitting unacknowledged data.
     pub(in crate::sim) fn power_on(&self, host: Host) {
         let mut state = self.state();
         state.powered_off.remove(&host);
@@ -340,7 +340,7 @@ impl State {
         }
     }
 
-    /// Breaks a connection, given one of its pipes.
+    /// Resets both directions of the connection to which the pipe `id` belongs.
     fn reset(&mut self, id: u64) {
         let twin = self.pipes.get(&id).map(|pipe| pipe.twin);
         for id in [Some(id), twin].into_iter().flatten() {

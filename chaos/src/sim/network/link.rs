@@ -12,7 +12,8 @@ const MIN_TRANSIT: Duration = Duration::from_millis(1);
 /// The minimum and maximum delay before a lost chunk is retransmitted, in milliseconds.
 const RETRANSMIT_MS: (u64, u64) = (200, 900);
 
-/// Linux retransmits after a round trip plus this, and doubles the wait each time.
+/// The minimum retransmission timeout. Linux retransmits after a round trip plus this time, and doubles the wait after
+/// each loss.
 const MIN_RETRANSMIT: Duration = Duration::from_millis(200);
 
 const PACKET_BYTES: u64 = 1_448;
@@ -20,7 +21,8 @@ const PACKET_BYTES: u64 = 1_448;
 /// On a link with limited bandwidth, a write arrives in chunks of at most this size.
 const CHUNK_BYTES: usize = 16 << 10;
 
-/// The lasting properties of a link. All connections share one queue, so small messages wait behind bulk data.
+/// The baseline delay, bandwidth and loss of a link. All connections share one queue, so small messages wait behind
+/// bulk data.
 #[derive(Debug, Clone, Copy, Default)]
 pub(in crate::sim) struct Shape {
     /// The one-way delay.
@@ -40,7 +42,7 @@ pub(in crate::sim) struct Impairment {
     pub(in crate::sim) lost_percent: u64,
 }
 
-/// One direction between two hosts.
+/// The network path from one host to another, in one direction.
 #[derive(Debug, Default)]
 pub(super) struct Link {
     /// The number of active cuts.
@@ -50,7 +52,7 @@ pub(super) struct Link {
     /// The time at which the send queue becomes empty.
     free_at: Option<Instant>,
     pub(super) sent_bytes: u64,
-    /// The number of chunks that a cut held up. `disturbed` counts those sent with added delay or loss.
+    /// The number of chunks and connection attempts that a cut blocked.
     pub(super) blocked: u64,
     pub(super) disturbed: u64,
 }

@@ -12,7 +12,7 @@ use super::Host;
 /// The maximum number of unread bytes. A writer blocks at this limit.
 const MAX_BYTES: usize = 256 << 10;
 
-/// One direction of a connection.
+/// The buffered data and the state of one direction of a connection.
 #[expect(clippy::struct_excessive_bools, reason = "each of its ends can go by itself, and each in more than one way")]
 #[derive(Debug)]
 pub(super) struct Pipe {
@@ -41,7 +41,7 @@ pub(super) struct Pipe {
 pub(super) struct Chunk {
     /// The arrival time; `None` while the link is cut.
     pub(super) at: Option<Instant>,
-    /// An empty chunk marks the end of the stream.
+    /// The data. An empty chunk marks the end of the stream.
     bytes: Bytes,
 }
 
@@ -94,7 +94,7 @@ impl Pipe {
         self.wake_reader();
     }
 
-    /// Fills a buffer with what has arrived.
+    /// Passes the bytes that have arrived by `now` to `take`, which returns how many it consumed.
     pub(super) fn read(&mut self, now: Instant, mut take: impl FnMut(&[u8]) -> usize) -> io::Result<Next> {
         if self.reset {
             return Err(io::ErrorKind::ConnectionReset.into());

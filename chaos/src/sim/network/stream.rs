@@ -1,4 +1,4 @@
-//! One end of a connection.
+//! One end of a simulated connection, as an asynchronous byte stream.
 
 use std::io;
 use std::pin::Pin;
@@ -10,7 +10,7 @@ use tokio::time::{Sleep, sleep_until};
 use super::fabric::Fabric;
 use super::pipe::Next;
 
-/// One end of a connection. Dropping it closes it.
+/// One end of a connection. Dropping it closes the connection.
 pub(super) struct End {
     fabric: Fabric,
     incoming: u64,

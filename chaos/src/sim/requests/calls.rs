@@ -1,4 +1,4 @@
-//! The HTTP requests that change and read each subject.
+//! The HTTP requests that change and read each subject, such as a tool or a schedule.
 
 use std::time::Duration;
 
@@ -20,11 +20,11 @@ use crate::random::Random;
 
 const JSON: &str = "application/json";
 
-/// The id of a learner that never runs. Its ports encode the number of the change that set them.
+/// The id of a Raft learner that never runs. The ports in its addresses encode the number of the change that set them.
 const MEMBER: u64 = 99;
 const PORT_BASE: u32 = 9_000;
 
-/// How long a read is tried, through any number of failovers.
+/// How long a read is retried, across any number of failovers.
 const READ_TIMEOUT: Duration = Duration::from_mins(1);
 
 pub(super) struct Calls<'a> {
@@ -39,7 +39,8 @@ pub(super) struct Calls<'a> {
 }
 
 impl<'a> Calls<'a> {
-    /// Makes the second forager lost while it runs an irrevocable program, which leaves a node that needs a decision.
+    /// Cuts the power of the second forager while it runs an irrevocable program, which leaves a node that needs a
+    /// decision.
     pub(super) async fn prepare(harness: &'a Harness, plan: &Plan, duplicates: bool) -> anyhow::Result<Self> {
         let relay = Net::new(Relay::new(harness.env.clone(), harness.net.clone(), plan.seed, duplicates));
         let direct = harness.client(&harness.queen_ids(), TIMEOUT);
@@ -62,8 +63,8 @@ impl<'a> Calls<'a> {
         Ok(Self { harness, direct, relay, duplicates, secret: tokens::secret(plan), fence })
     }
 
-    /// Sends the change in one of three ways: as our client does, with the caller's own idempotency key, or as one
-    /// plain request without a key.
+    /// Sends the change in one of three ways: through Antfarm's client library, through that library with the caller's
+    /// own idempotency key, or as one plain request without a key.
     pub(super) async fn change(&self, change: Change, random: &mut Random) -> Outcome {
         let (mut ask, first, style) = (self.request(change), self.harness.any_queen(random), random.below(4));
         let result = if style == 0 {
@@ -200,7 +201,8 @@ impl<'a> Calls<'a> {
         }
     }
 
-    /// Reads a route that is not forwarded. Writes before and after it prove that the view was current and committed.
+    /// Reads from the leader a route that queens do not forward. Writes before and after the read prove that the
+    /// response was current and committed.
     async fn at_leader(&self, path: &str) -> anyhow::Result<Json> {
         let leader = self.harness.queens().iter().find(|queen| queen.leads()).context("no queen leads")?;
         let client = self.harness.client(&[leader.host.0], TIMEOUT);

@@ -23,9 +23,9 @@ pub(super) enum Subject {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Value {
     pub(super) phase: Phase,
-    /// The [`Change::number`] of the subject's current definition, or the leader's id.
+    /// The [`Change::number`] of the change that last defined the subject. For `Subject::Leader`, the leader's id.
     pub(super) version: u32,
-    /// The number of the subject's runs, or of the tokens that have had its name.
+    /// The number of runs of a graph or schedule, or the number of tokens that have had the subject's name.
     pub(super) count: u32,
 }
 
@@ -78,7 +78,7 @@ impl Subject {
         })
     }
 
-    /// The state that the subject can reach without a request. Only a drill changes by itself, by expiring.
+    /// The state that the subject can reach without a request, if any. Only a drill has one, because it expires.
     pub(super) fn by_itself(self, value: Value) -> Option<Value> {
         (self == Self::Drill && value.phase == Phase::Active).then_some(value.with(Phase::Ended))
     }
@@ -100,12 +100,12 @@ impl Value {
 }
 
 impl Change {
-    /// The run that a retry names, if any.
+    /// The run number to send in a retry request. `None` for half of the changes, which omit it.
     pub(super) fn run(self) -> Option<u32> {
         (self.number % 4 < 2).then_some(self.seen.count.max(1))
     }
 
-    /// The target of a transfer.
+    /// The id of the queen to which a leadership transfer hands over.
     pub(super) fn queen(self) -> u32 {
         1 + self.number / 2 % 3
     }
@@ -116,7 +116,7 @@ impl Change {
         self.operation == Operation::BackfillSchedule
     }
 
-    /// The value after this change, or `None` if it is refused.
+    /// The subject's state after this change, or `None` if the change must be refused.
     #[expect(clippy::wildcard_enum_match_arm, reason = "only routes with a subject are called")]
     pub(super) fn apply(self, value: Value) -> Option<Value> {
         use Operation as O;

@@ -1,4 +1,4 @@
-//! A network that delays writes, loses their responses and delivers them twice, as proxies and outages do.
+//! A proxy that delays write requests, loses their responses and delivers requests twice.
 
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -12,10 +12,10 @@ use tokio::time::{sleep, timeout};
 
 use crate::random::Random;
 
-/// The longest time for which a request is held, and that its response may take.
+/// The maximum delay of a request, which is also the timeout for its response.
 pub(super) const MAX_DELAY: Duration = Duration::from_secs(4);
 
-/// The unreliable proxy. It carries one request on each connection.
+/// The unreliable proxy. It forwards one request per connection.
 #[derive(Clone)]
 pub(super) struct Relay {
     env: Env,
@@ -80,7 +80,7 @@ pub(super) async fn exchange(mut stream: Stream, request: &str) -> io::Result<Ve
     Ok(response)
 }
 
-/// Reads one request, and makes it the last on its connection.
+/// Reads one HTTP request, and adds `connection: close` to it.
 async fn read_request(stream: &mut DuplexStream) -> io::Result<String> {
     let mut head = String::new();
     while !head.ends_with("\r\n\r\n") {

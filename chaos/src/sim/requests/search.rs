@@ -1,4 +1,4 @@
-//! Searches for an order of the calls on one subject that explains their answers (Wing and Gong, with memoization).
+//! Searches for an order of the calls on one subject that explains their responses (Wing and Gong, with memoization).
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -18,13 +18,13 @@ pub(super) enum Action {
     Change(Change, Outcome),
 }
 
-/// The outcome as the caller saw it.
+/// The outcome of a change, as its caller saw it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Outcome {
     Done,
     /// The subject's state did not allow the change.
     Refused,
-    /// Nothing was changed, for a reason outside the subject.
+    /// The request had no effect, for a reason unrelated to the subject, such as a missing leader.
     NotApplied,
     /// The change takes effect once, at any later time, or never.
     Unknown,
@@ -63,7 +63,7 @@ pub(super) fn check(subject: Subject, calls: &[Call]) -> Result<(), String> {
     Err(text)
 }
 
-/// The value after the action, if it can happen now.
+/// The subject's state after `action`; `None` if the action is impossible in the state `value`.
 fn after(action: Action, value: Value) -> Option<Value> {
     match action {
         Action::Read(read) => (read == value.visible()).then_some(value),

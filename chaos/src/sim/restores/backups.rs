@@ -15,7 +15,7 @@ use crate::sim::features::Feature;
 use crate::sim::harness::Harness;
 use crate::sim::plan::{CALM, Plan};
 
-/// The share of restores that use the latest backup, whose attempts may still run.
+/// The percentage of restores that always use the latest backup. Attempts recorded in that backup may still be running.
 const LATEST_PERCENT: u64 = 60;
 
 /// The backups taken so far. Clones share them.
@@ -31,7 +31,8 @@ pub(super) struct Backup {
 }
 
 impl Backups {
-    /// Takes a backup at a random time during the faults, unless a stepped clock could date its data in the future.
+    /// Takes a backup at a random time during the faults. Does nothing if a fault steps a queen's clock, because the
+    /// backup could then hold future timestamps.
     pub(in crate::sim) fn start(harness: &Harness, plan: &Plan) -> Self {
         let backups = Self::default();
         if plan.has(Feature::Restore) && !plan.sets_clocks_of_queens() {

@@ -13,7 +13,7 @@ use crate::work::RequestOutcome;
 
 const PAYROLLS: usize = 2;
 
-/// How often, in percent, the cluster is destroyed while an irrevocable program runs.
+/// The percentage of destructions that wait for an irrevocable program to be running.
 const DURING_PAYMENT_PERCENT: u64 = 75;
 
 /// The timeout for an irrevocable program to start. It exceeds the wait for a previous cluster's leases.
@@ -37,12 +37,12 @@ impl Restorer<'_> {
         accepted
     }
 
-    /// Waits until an irrevocable program runs for a `for_each` item, or for a random time.
+    /// Usually waits until an irrevocable program runs for a `for_each` item, and otherwise for a random time.
     pub(super) async fn await_payment(&mut self, payrolls: &[String]) {
         if payrolls.is_empty() || !self.random.percent(DURING_PAYMENT_PERCENT) {
             return self.sleep_up_to(2_000).await;
         }
-        // A workflow with an empty list has no item to wait for.
+        // Also stop waiting once all workflows have finished, because a workflow with an empty list never runs an item.
         let is_due = |state: &State| {
             let mut graphs = payrolls.iter().filter_map(|id| state.graph_named(id));
             graphs.clone().all(|graph| graph.finished_at.is_some())

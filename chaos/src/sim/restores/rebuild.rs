@@ -1,4 +1,5 @@
-//! Replaces the queens' data. Meanwhile an old queen may keep running, a forager may be cut off, and new queens lose power.
+//! Destroys a cluster and rebuilds its queens' data. Meanwhile an old queen may keep running, a forager may be cut off,
+//! and new queens lose power.
 
 use std::sync::Arc;
 
@@ -12,7 +13,7 @@ use crate::sim::machine::Machine;
 use crate::sim::network::{Fabric, Host};
 use crate::sim::world::CLIENTS_HOST;
 
-/// The first fault number for destructions of the cluster, above those of all other faults.
+/// The fault number of the first destruction of the cluster. It is above the numbers of the run's other faults.
 const FIRST_FAULT: u64 = 2_000_000;
 
 pub(super) enum Source {
@@ -22,7 +23,7 @@ pub(super) enum Source {
 
 /// The faults that outlast the start of the new cluster.
 pub(super) struct Leftovers {
-    /// An old queen that still runs. Clients cannot reach it.
+    /// A queen of the destroyed cluster that still runs. Clients cannot reach it.
     old_queen: Option<Arc<Machine>>,
     cut_off: Option<Host>,
 }
@@ -46,8 +47,8 @@ impl Restorer<'_> {
         let queens = self.harness.queens_from(first).map(|id| self.harness.queens()[usize::from(id) - 1].clone());
         let mut queens: Vec<Arc<Machine>> = queens.collect();
         let restores_all = matches!(source, Source::Backup) && self.random.percent(60);
-        // An empty queen exits if an old queen refuses it, so keep an old queen running only if all others are
-        // restored.
+        // Keep an old queen running only if all other queens are restored, because a queen with an empty disk exits
+        // when the old queen refuses it.
         let old_queen = queens.pop_if(|_| restores_all && self.random.percent(60));
         let leftovers = self.destroy(&queens, old_queen);
         self.sleep_up_to(1_000).await;
@@ -87,7 +88,7 @@ impl Restorer<'_> {
     fn destroy(&mut self, queens: &[Arc<Machine>], old_queen: Option<Arc<Machine>>) -> Leftovers {
         self.harness = self.harness.successor(self.random.next());
         self.records.write(What::Destroyed);
-        // The fault names the foragers too, because the restore counts them as lost.
+        // Name the foragers in the fault too, because the restore declares them lost and L7 must tolerate that.
         let on = self.harness.machines.iter().map(|machine| machine.name.as_str()).collect::<Vec<_>>().join(", ");
         let fault = FIRST_FAULT + self.cluster as u64;
         self.records.write(What::FaultOn { fault, kind: FaultKind::PowerLoss, on, confirmed_by: None });

@@ -1,4 +1,4 @@
-//! Starts everything that uses a cluster: readers of events, clients, and the operator of each feature.
+//! Starts everything that uses a cluster: event stream readers, clients, and the operator of each feature.
 
 use crate::random::Random;
 use crate::sim::client::ClientSettings;
@@ -6,7 +6,7 @@ use crate::sim::harness::Harness;
 use crate::sim::plan::Plan;
 use crate::sim::{bursts, client, drills, limits, schedules, tokens, watch, workflows};
 
-/// The operators that have checks of their own.
+/// The operators that check their own invariants at the end of a run.
 pub(in crate::sim) struct Operators {
     drills: drills::Operator,
     tokens: tokens::Operator,

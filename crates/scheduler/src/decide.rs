@@ -1,7 +1,7 @@
 //! Computes the commands that the leader should propose.
 //!
-//! Decisions are pure and not trusted: `apply` checks everything again. Their inputs are the committed state, the
-//! proposals in flight, the time and forager liveness.
+//! Decisions are pure functions of the committed state, the proposals in flight, the time and forager liveness. They
+//! may be stale, so `apply` validates every command again.
 
 mod assign;
 mod drill;
@@ -46,7 +46,8 @@ pub struct Now {
 pub struct Budget {
     /// Maximum number of instances to assign.
     pub instances: usize,
-    /// Whether to check for silent foragers and old graphs. This costs O(foragers), so it is set only on ticks.
+    /// Whether to also check for unresponsive foragers and expired graphs. This costs O(foragers), so the leader sets
+    /// it only on its periodic tick.
     pub sweep: bool,
 }
 

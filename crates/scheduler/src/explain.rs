@@ -35,8 +35,8 @@ pub fn explain(state: &State, liveness: &Liveness, policy: &Policy, now: Now, id
     explanation(&View { state, liveness, policy, now, graph, instance, id })
 }
 
-/// Like [`explain`] for a waiting or skipped instance, and `None` for any other. Explaining these states walks the
-/// dependencies, which can take long, so this works on a copy of the graph and needs no lock on the state.
+/// Like [`explain`] for a waiting or skipped instance, and `None` for any other. Explaining these states traverses the
+/// dependencies, which can be slow, so this function takes a copy of the graph and needs no lock on the state.
 pub fn explain_dependencies(graph: &GraphRecord, now: Now, id: InstanceId) -> Option<Explanation> {
     let applies = |one: &&Instance| matches!(graph.state_of(one), InstanceState::Waiting | InstanceState::Skipped);
     let instance = graph.instance(id.node, id.index).filter(applies)?;
@@ -126,7 +126,8 @@ impl View<'_> {
         });
         wanted
             .map(|of| match of.index {
-                // This dependency already succeeded in the previous cluster, so naming it would explain nothing.
+                // This dependency succeeded in the previous cluster, but its own dependencies have not finished here,
+                // so naming it would mislead.
                 _ if self.graph.unreleased_count(of.node) > 0 => {
                     format!("everything before {}", self.graph.shape().node(of.node).map_or("", |node| node.id))
                 }

@@ -1,7 +1,7 @@
-//! Indexes derived from the state, so that lookups never scan it.
+//! Indexes derived from the state, so that lookups never scan the state.
 //!
-//! Snapshots do not store them. [`Index::rebuild`] recomputes them, and `State::check` compares the live indexes with
-//! rebuilt ones.
+//! Snapshots do not store indexes. [`Index::rebuild`] recomputes them, and `State::check` compares the live indexes
+//! with rebuilt ones.
 
 mod forager_set;
 mod free;
@@ -49,7 +49,7 @@ pub(crate) struct Index {
     pub(crate) ready: ReadyQueues,
     pub(crate) timers: Timers,
     pub(crate) free: FreeSlots,
-    /// The foragers that size their prefetch themselves.
+    /// The foragers that choose their prefetch depth automatically.
     pub(crate) auto_prefetching: BTreeSet<ForagerNo>,
     pub(crate) changed: Changed,
     pub(crate) throttle: Throttle,
@@ -100,7 +100,7 @@ impl Index {
         index
     }
 
-    /// Updates what decisions and dispatch read about a forager that the entry at `at` has changed.
+    /// Updates the indexes for a forager that the entry at log index `at` has changed.
     pub(crate) fn refresh_forager(&mut self, forager: &ForagerRecord, at: LogIndex) {
         self.free.refresh(forager);
         self.changed.touch(forager.no, at);
@@ -118,7 +118,7 @@ impl Index {
         self.throttle.unproven = Unproven::rebuild(core);
     }
 
-    /// What counts against a graph's `max_parallel`: its open attempts, plus instances whose programs may still be
+    /// The count that `max_parallel` limits: a graph's open attempts, plus instances whose programs may still be
     /// running.
     pub(crate) fn parallel(&self, graph: GraphNo) -> u32 {
         self.open_attempts.open_of(graph) + self.throttle.unproven.of_graph(graph)

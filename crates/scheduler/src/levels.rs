@@ -20,7 +20,7 @@ pub enum Rule {
     PermanentFailures,
     /// The shell tool has a default manifest.
     ShellTool,
-    /// The state holds each forager's protocol level, labels and prefetch offer.
+    /// The state holds each forager's protocol level, labels and automatic prefetch settings.
     ForagerDetails,
     /// An unresponsive forager is recorded in the state, so that the next leader continues the wait for its lease to
     /// expire.
@@ -39,7 +39,7 @@ pub enum Rule {
     AccessControl,
     /// The state stores clients' requests and their answers, for deduplication.
     RequestKeys,
-    /// Protocol level 1 is recorded too, so a missing level means that it is not known yet.
+    /// Protocol level 1 is recorded like any other, so a forager without a recorded level has an unknown level.
     ExplicitProtocolLevels,
     /// The idempotency keys of a computed `for_each` list derive from its items instead of their indexes.
     ItemKeys,
@@ -91,7 +91,7 @@ impl Rule {
     }
 }
 
-/// Something that foragers can do from some protocol level on.
+/// A feature that foragers support from some protocol level on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Capability {
     /// Receives arguments over 1 MiB, in parts.
@@ -102,8 +102,8 @@ pub enum Capability {
     DisconnectGrace,
     /// Uses the idempotency key that the leader sends with an assignment.
     ItemKeys,
-    /// Reports the attempts that it ran for the cluster before a restore, and lets the irrevocable ones finish even if
-    /// they are cancelled.
+    /// Reports the attempts that it ran for the previous cluster after a restore, and lets irrevocable attempts finish
+    /// even if they are cancelled.
     RestoreReports,
 }
 

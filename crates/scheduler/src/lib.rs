@@ -55,7 +55,7 @@ pub use state::{
 };
 pub use storage::{LoadError, Snapshot};
 
-// For Antfarm's own crates. These may change in any release.
+// The following exports are for Antfarm's own crates, and may change in any release.
 #[doc(hidden)]
 pub use command::{Blocker, BlockerState, PassedDeadlines, RequestCommand, RestoreCommand};
 #[doc(hidden)]

@@ -74,7 +74,7 @@ impl State {
         self.core.uploads.get(&upload)?.whole(parts)
     }
 
-    /// Whether the upload exists, which it does until it is submitted or expires.
+    /// Whether the upload has begun, and has been neither submitted nor expired.
     pub fn is_uploading(&self, upload: u64) -> bool {
         self.core.uploads.contains_key(&upload)
     }
@@ -84,7 +84,7 @@ impl State {
         self.core.applied
     }
 
-    /// How often the cluster was restored from a backup.
+    /// The number of times that the cluster was restored from a backup.
     pub fn generation(&self) -> u16 {
         self.core.generation
     }
@@ -129,12 +129,12 @@ impl State {
             || self.is_expiry_due(wall)
     }
 
-    /// The graph with that number.
+    /// Looks up a graph by number.
     pub fn graph(&self, graph: GraphNo) -> Option<&GraphRecord> {
         self.core.graphs.get(&graph).map(Arc::as_ref)
     }
 
-    /// The graph with that id.
+    /// Looks up a graph by id.
     pub fn graph_named(&self, id: &str) -> Option<&GraphRecord> {
         self.index.graphs.get(id).and_then(|graph| self.graph(*graph))
     }
@@ -155,7 +155,7 @@ impl State {
         Some((graph, graph.instance(id.node, id.index)?))
     }
 
-    /// The forager with that number.
+    /// Looks up a forager by number.
     pub fn forager(&self, forager: ForagerNo) -> Option<&Forager> {
         self.forager_record(forager).map(|record| &record.forager)
     }
@@ -164,7 +164,7 @@ impl State {
         self.core.foragers.get(&forager).map(Arc::as_ref)
     }
 
-    /// The forager with that name.
+    /// Looks up a forager by name.
     pub fn forager_named(&self, name: &str) -> Option<&Forager> {
         self.index.foragers.get(name).and_then(|forager| self.forager(*forager))
     }
@@ -190,7 +190,7 @@ impl State {
         instance.open.iter().find(|open| open.fence == attempt.fence).map(|open| open.forager)
     }
 
-    /// The manifest of a tool. From feature level 2, the shell tool has a default one, which is not stored.
+    /// The manifest of a tool. From feature level 2, the shell tool has a default manifest, which is not stored.
     pub fn manifest(&self, name: &str) -> Option<&Manifest> {
         static SHELL: LazyLock<Manifest> = LazyLock::new(Manifest::shell);
         let declared = self.tool_record(name).and_then(|tool| tool.manifest.as_deref());
@@ -243,8 +243,8 @@ impl State {
         holders.flat_map(move |forager| forager.attempts_of(graph).map(|id| (id, forager.no)))
     }
 
-    /// Takes everything that the last entry discarded, including [removed graphs](State::take_removed). What is not taken is
-    /// freed by the next entry.
+    /// Takes the values that the last entry discarded, including [removed graphs](State::take_removed), so that the
+    /// caller can free them outside the state lock. Otherwise the next entry frees them.
     pub fn take_garbage(&mut self) -> Garbage {
         let mut garbage = std::mem::take(&mut self.garbage);
         if !self.removed.is_empty() {
@@ -256,7 +256,7 @@ impl State {
     /// Work units for each of the three phases of an entry: timers, commands and backlog.
     pub const DEFAULT_WORK_BUDGET: u32 = Backlog::DEFAULT_BUDGET;
 
-    /// Whether a graph has work that the next entry continues.
+    /// Whether any graph has work left over for the next entry, because it exceeded the work budget.
     pub fn has_backlog(&self) -> bool {
         !self.core.backlog.tasks.is_empty()
     }

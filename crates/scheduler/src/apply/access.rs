@@ -76,7 +76,8 @@ impl Step<'_> {
     }
 
     fn revoke_bootstrap_token(&mut self, hash: TokenHash) -> Result<(), Refusal> {
-        // The configured hash may belong to a token created through the API, whose record then becomes permanent too.
+        // The configured hash may belong to a token that was created through the API. That token's record is then
+        // replaced by a bootstrap record, which is never evicted.
         if self.state.token(&hash).is_some_and(Token::is_bootstrap) {
             return Ok(());
         }

@@ -9,8 +9,8 @@ use super::work::cost;
 use crate::state::{Change, Edges, InstanceId, InstanceState, Instances, Shape, Task};
 
 impl Step<'_> {
-    /// If the instances have ended, counts them towards opening their node's gate. They must share one state and
-    /// history. Call this once per change that can end an instance.
+    /// If the instances have ended, counts them towards opening their node's gate. The instances must be identical.
+    /// Call this once per change that can end an instance.
     pub(super) fn note_if_ended(&mut self, instances: &Instances) {
         let Instances { graph, node, start, len } = *instances;
         let Some(record) = self.state.graph(graph).filter(|record| !record.gates.is_empty()) else { return };
@@ -59,8 +59,8 @@ impl Step<'_> {
         self.spawn(graph, [Some(Task::Sweep { node, next: 0, change: Change::Skip }), Some(dependents)]);
     }
 
-    /// Blocks all nodes except `when` handlers and cancels their attempts. Returns the task that skips the blocked
-    /// nodes.
+    /// Halts a failing graph: only its handlers may still run, and the attempts of all other nodes are cancelled.
+    /// Returns the task that skips those other nodes.
     pub(super) fn halt_graph(&mut self, by: InstanceId) -> Option<Task> {
         if !self.is_active(by.graph) || self.state.graph(by.graph)?.stopped_by.is_some() {
             return None;

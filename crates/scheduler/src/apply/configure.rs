@@ -13,7 +13,8 @@ impl Step<'_> {
             && old != new
             && !planted(Bug::OldLeaseIgnored)
         {
-            // A higher drift allowance corrects an assumption about the clocks, so it applies to old leases too.
+            // Raising `drift_percent` means that the clocks were worse than assumed, so the higher value also applies
+            // to leases that were already granted.
             let longest = LeaseTerms { ttl: old.ttl, drift_percent: old.drift_percent.max(new.drift_percent) };
             core.lease_horizon = core.lease_horizon.max(core.elapsed.plus(longest.patience()));
         }

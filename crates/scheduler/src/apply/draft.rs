@@ -1,7 +1,7 @@
 //! Decodes a submitted graph before its submission is applied, outside the state lock.
 //!
-//! A draft depends only on the graph's bytes, so the outcome of a submission is the same with or without one. With a
-//! draft of the same bytes, `apply` only has to link it into the state.
+//! A draft depends only on the graph's bytes, so the outcome of a submission is the same with or without a draft. Given
+//! a draft, `apply` skips decoding and only inserts the graph into the state.
 
 use std::mem::take;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use crate::storage::decode_graph;
 #[derive(Debug)]
 pub struct Draft {
     parts: Vec<Arc<[u8]>>,
-    /// Boxed, because it is moved while the state lock is held.
+    /// Boxed, so that moving a draft under the state lock is cheap.
     content: Box<Result<Content, Refusal>>,
 }
 
@@ -30,11 +30,11 @@ pub(crate) struct Content {
     pub(crate) outline: Outline,
     pub(crate) counts: Counts,
     pub(crate) progress: Chunked<NodeProgress>,
-    /// The instances of the nodes in `ready` are already in the ready state.
+    /// All instances. Those of the nodes in `ready` start in the ready state; the others are waiting.
     pub(crate) instances: Chunked<Instance>,
     /// Nodes that are ready on submission.
     pub(crate) ready: Vec<NodeNo>,
-    /// The same nodes, in assignment order.
+    /// The nodes in `ready`, grouped into ready-queue buckets.
     pub(crate) roots: Roots,
     /// Nodes without dependencies that are not ready on submission, because they have a `not_before` time or a control
     /// such as `when` or `for_each`.
@@ -61,8 +61,8 @@ impl Draft {
         *self.content
     }
 
-    /// Whether the draft was decoded from the very allocations in `parts`. They are immutable, so comparing pointers
-    /// suffices.
+    /// Whether the draft was decoded from the same allocations as `parts`. The bytes are immutable, so comparing
+    /// pointers suffices.
     fn is_of(&self, parts: &[Arc<[u8]>]) -> bool {
         self.parts.len() == parts.len() && self.parts.iter().zip(parts).all(|(own, other)| Arc::ptr_eq(own, other))
     }
@@ -83,7 +83,8 @@ impl Drafts {
 
 impl Content {
     fn read(bytes: &[u8]) -> Result<Self, Refusal> {
-        // The format version is known here, because `Entry::check_supported` stops the replica otherwise.
+        // Decoding cannot meet an unknown format version: `Entry::check_supported` would have stopped the replica
+        // first.
         let graph = decode_graph(bytes)?;
         graph.check_sound().map_err(Refusal::UnsoundGraph)?;
         Ok(Self::of(graph))

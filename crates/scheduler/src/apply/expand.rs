@@ -69,8 +69,8 @@ impl Step<'_> {
         self.succeed(only, &"[]".into(), None);
     }
 
-    /// Replaces the node's only instance with `count` instances. If it needed a decision after a restore, so does each
-    /// new one. O(chunks).
+    /// Replaces the node's only instance with `count` instances. If that instance needed a decision after a restore, so
+    /// does each new instance. O(chunks).
     fn expand(&mut self, graph: GraphNo, node: NodeNo, count: u32) {
         self.charge(cost::TRANSITION + count as usize / CHUNK);
         let each = self.take_undecided(InstanceId { graph, node, index: 0 }).unwrap_or_default();
@@ -85,7 +85,8 @@ impl Step<'_> {
         if let Some(gate) = record.gates.get_mut(node.0 as usize) {
             gate.pending += count - 1;
         }
-        // The graph's counts have changed without a transition, so watchers must read them again.
+        // Expansion changes the graph's counts without an instance event, so emit a graph event to make watchers reload
+        // them.
         let state = record.state();
         self.emit(Event::Graph { graph, state, finished: false });
         if each.state == InstanceState::NeedsDecision {

@@ -8,7 +8,7 @@ use super::Step;
 use crate::command::Event;
 use crate::index::Timer;
 
-/// How long a lost forager stays registered. The period repeats while an unfinished graph pins a node to it.
+/// How long a lost forager stays registered. The period repeats while an unfinished graph pins a node to the forager.
 const LOST_FORAGER_RETENTION: Span = Span::from_secs(7 * 24 * 3_600);
 
 impl Step<'_> {
@@ -28,7 +28,8 @@ impl Step<'_> {
         }
     }
 
-    /// Removes a forager whose retention has ended, unless it returned or a pinned node waits for it. O(graphs).
+    /// Removes a lost forager whose retention has ended. If an unfinished graph pins a node to it, or it still has open
+    /// attempts, postpones the removal instead. O(graphs).
     pub(super) fn forget_forager(&mut self, forager: ForagerNo) {
         let now = self.elapsed();
         let due = |at: Option<Elapsed>| at.is_some_and(|at| at <= now);

@@ -65,8 +65,8 @@ impl Step<'_> {
         self.meter(shape, instances, |_, usage| usage.open -= instances.len);
     }
 
-    /// Updates the limiters' counts of programs that may still run. Call it when an instance enters or leaves
-    /// `needs_decision`, or the end of its lost attempt is reported.
+    /// Recounts which of these instances may still have a running program, and so count against limits. Call this when
+    /// an instance enters or leaves `needs_decision`, or the end of its lost attempt is reported.
     pub(super) fn recount_unproven(&mut self, instances: &Instances) {
         let State { core, index, .. } = &mut *self.state;
         let Some(graph) = core.graphs.get(&instances.graph).filter(|_| core.counts_lingering()) else { return };

@@ -36,9 +36,9 @@ impl Step<'_> {
         Ok(Reply::Done)
     }
 
-    /// Stops counting these lost attempts towards the poison limit: their forager process has returned, so they did not
-    /// kill it. An instance that stalls every forager must still fail eventually, so this does nothing once all its
-    /// recorded attempts were lost.
+    /// Stops counting these lost attempts towards the poison limit: the forager process has reconnected, so they did
+    /// not crash it. Skips an instance whose whole stored history consists of lost attempts, so that an instance that
+    /// stalls every forager still fails eventually.
     pub(super) fn refund_losses(&mut self, forager: ForagerNo, attempts: &[AttemptId]) {
         if !self.state.follows(Rule::LossRefunds) {
             return;
@@ -70,7 +70,7 @@ impl Step<'_> {
         self.follow_unknown_end(id, ending, poison_limit);
     }
 
-    /// Decides what becomes of an instance whose attempt was just closed as lost or interrupted.
+    /// Requeues or fails an instance, or requests a decision, after its attempt was closed as lost or interrupted.
     pub(super) fn follow_unknown_end(&mut self, id: AttemptId, ending: Ending, poison_limit: u32) {
         let Some(shape) = self.shape(id.instance.graph) else { return };
         let Some(instance) = self.instance(id.instance) else { return };

@@ -21,8 +21,8 @@ impl Step<'_> {
         Reply::Done
     }
 
-    /// Resets each graph's `Checkpoint`. Feature level 1 does not store them, so they can differ on a replica that
-    /// loaded a snapshot.
+    /// Resets each graph's `Checkpoint`. Feature level 1 does not store checkpoints, so they can differ on a replica
+    /// that loaded a snapshot.
     fn reset_checkpoints(&mut self) {
         let timers = &mut self.state.index.timers;
         for graph in self.state.core.graphs.values_mut().filter(|graph| graph.checkpoint != Checkpoint::default()) {

@@ -90,9 +90,11 @@ impl Step<'_> {
         no
     }
 
-    /// With the current incarnation's journal, the process takes over its attempts. After a reboot, attempts missing
-    /// from the journal are closed as interrupted. Without the journal, the name is refused until the lease has
-    /// expired, even if no attempts are open. Otherwise two processes could take the name from each other forever.
+    /// Lets a new process take over a registered forager name and its open attempts, if the process has the current
+    /// incarnation's journal. After a reboot, attempts missing from the journal are closed as interrupted.
+    ///
+    /// Without the journal, the name is refused until the lease has expired, even if no attempts are open. Otherwise
+    /// two processes could take the name from each other forever.
     fn take_over(
         &mut self,
         forager: ForagerNo,

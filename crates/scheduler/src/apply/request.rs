@@ -6,7 +6,7 @@ use super::{Answer, Step};
 use crate::command::{Refusal, RequestCommand};
 use crate::state::{Reply, Request, RequestAnswer};
 
-/// The commands of the entry that still belong to a [`RequestCommand::Guard`].
+/// The active [`RequestCommand::Guard`]: its request, and how many more commands of the entry it covers.
 pub(super) struct Guarded {
     request: Result<Request, Refusal>,
     commands: u8,
@@ -61,8 +61,8 @@ impl Step<'_> {
     /// recorded.
     fn has_started(&self, request: &Request) -> Result<bool, Refusal> {
         match self.state.request(request)? {
-            // No queen of this cluster issued this position. When its record expired, `floor` would rise above valid
-            // positions.
+            // Refuse a position from the future, which this cluster cannot have issued. Evicting its record later would
+            // raise `floor` above valid positions.
             None if request.id.position > self.state.request_position() => Err(Refusal::RequestExpired),
             None if self.state.core.requests.has_room_for(request.id) => Ok(false),
             None => Err(Refusal::TooManyRequestKeys(Request::MAX_KEYED)),

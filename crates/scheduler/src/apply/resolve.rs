@@ -19,8 +19,8 @@ impl Step<'_> {
         }
     }
 
-    /// Makes a node ready or fails it. Does nothing while the node waits for a dependency or `not_before`; it is called
-    /// again as each is satisfied.
+    /// Makes a node ready or fails it. Does nothing while the node waits for a dependency or `not_before`; callers call
+    /// this again as each condition is met.
     pub(super) fn resolve_node(&mut self, graph: GraphNo, shape: &Shape, node: NodeNo) {
         let active = self.state.graph(graph).filter(|graph| !matches!(graph.phase, GraphPhase::Stopped(_)));
         let progress = active.and_then(|graph| graph.progress(node));
@@ -34,7 +34,7 @@ impl Step<'_> {
         }
         let is_due = |spec: &NodeSpec<'_>| spec.not_before.is_none_or(|moment| moment <= self.wall());
         let Some(spec) = shape.node(node).filter(is_due) else { return };
-        // Feature level 1 detects oversized literal arguments only at dispatch.
+        // From feature level 2, oversized literal arguments are checked here; level 1 detects them only at dispatch.
         let is_large = self.state.follows(Rule::ArgumentLimit) && spec.json().len() > GraphRecord::MAX_ARGS_BYTES;
         let task = match spec.references().len() {
             0 if !is_large && !has_template(shape, node) => Task::Sweep { node, next: 0, change: Change::Ready },

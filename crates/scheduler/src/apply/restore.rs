@@ -20,11 +20,11 @@ use crate::state::{
 const INDEX_GAP: u64 = 1_000_000_000;
 
 impl State {
-    /// Returns the first state of a cluster that replaces this one, which may have continued after this state was saved.
+    /// Returns the first state of a cluster that replaces this one. The replaced cluster may have kept running after
+    /// this state was saved.
     ///
     /// All foragers are lost, schedules and open graphs are paused, and unfinished irrevocable instances need a
-    /// decision. The result is deterministic, is at feature level 3, and awaits an [`Activation`].
-    /// O(instances).
+    /// decision. The result is deterministic, is at feature level 3, and awaits an [`Activation`]. O(instances).
     #[must_use]
     pub fn into_restored(self, plan: RestorePlan) -> Self {
         self.into_restored_assuming(plan, Span(0))
@@ -150,8 +150,8 @@ fn awaits_unproven_end(instance: &Instance) -> bool {
 }
 
 impl Step<'_> {
-    /// Marks all foragers as lost and closes their attempts. This does not count towards the poison limit, because the
-    /// instances did not cause it.
+    /// Marks all foragers as lost and closes their attempts. These losses do not count towards the poison limit,
+    /// because the instances did not cause them.
     fn lose_all_foragers(&mut self) {
         let foragers: Vec<_> = self.state.foragers().filter(|one| !one.is_gone()).map(|one| one.no).collect();
         for &forager in &foragers {
@@ -168,9 +168,9 @@ impl Step<'_> {
         }
     }
 
-    /// Starts epochs, fences and graph numbers at the current time in microseconds. A cluster uses less than one of
-    /// each per microsecond, so the new numbers exceed those of every earlier cluster, even of a cluster that the
-    /// backup does not know.
+    /// Restarts the counters for epochs, fences and graph numbers at the current time in microseconds. Each counter
+    /// grows by less than one per microsecond, so the new numbers exceed those of every earlier cluster, even one that
+    /// was started after the backup.
     pub(super) fn activate(&mut self, activation: &Activation) -> Reply {
         let core = &mut self.state.core;
         let Some(restore) = core.restore.as_mut().filter(|restore| restore.activated.is_none()) else {

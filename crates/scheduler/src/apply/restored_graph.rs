@@ -13,8 +13,8 @@ use crate::machine::State;
 use crate::state::{Anchor, InstanceId, InstanceState, Instances, Shape, Task};
 
 impl Step<'_> {
-    /// Whether the graph predates a restore and this module's rules apply to it. They do not at feature level 2, whose
-    /// logs must replay unchanged.
+    /// Whether the graph was submitted before the latest restore. Always `false` at feature level 2, whose logs must
+    /// replay without this module's rules.
     pub(super) fn is_restored(&self, graph: GraphNo) -> bool {
         self.state.restore_base().is_some_and(|base| graph.0 < base) && self.state.follows(Rule::RestoredGraphs)
     }
@@ -28,8 +28,8 @@ impl Step<'_> {
         })
     }
 
-    /// Defers releasing the successors of succeeded instances if their own node could not have started yet. Returns
-    /// whether it deferred them.
+    /// In a restored graph, defers releasing the successors of succeeded instances while their own node still waits for
+    /// a dependency or `not_before`. Returns whether the release was deferred.
     pub(super) fn withhold(&mut self, instances: &Instances) -> bool {
         let Instances { graph, node, .. } = *instances;
         if !self.is_restored(graph) || self.may_start(graph, node) || planted(Bug::RestoreIgnoresOrder) {
@@ -53,7 +53,8 @@ impl Step<'_> {
         }
     }
 
-    /// Retries an instance that has needed a decision since a restore, and may never have been ready.
+    /// Retries an instance that a restore moved to `needs_decision`. Its dependencies may be unmet, so it may have to
+    /// wait instead of becoming ready.
     pub(super) fn retry_restored(&mut self, id: InstanceId) {
         let Some(shape) = self.shape(id.graph) else { return };
         let progress = self.state.graph(id.graph).and_then(|graph| graph.progress(id.node).copied());
@@ -132,8 +133,8 @@ impl Step<'_> {
         index.ready.add_graph(&core.graphs[&graph]);
     }
 
-    /// Resets the graph's list of deadlines and `not_before` times to its start. The graph has no timer until
-    /// [`Step::fire_schedule`] runs.
+    /// Marks all of the graph's deadlines and `not_before` times as not fired, and applies `change` to its shape. The
+    /// graph has no timer until [`Step::fire_schedule`] runs.
     fn rewind_schedule(&mut self, graph: GraphNo, change: impl FnOnce(&mut Arc<Shape>)) {
         let State { core, index, .. } = &mut *self.state;
         let Some(record) = core.graphs.get_mut(&graph).map(Arc::make_mut) else { return };

@@ -1,4 +1,4 @@
-//! `RetryGraph`: resets what did not succeed in a finished graph, and starts the graph again.
+//! `RetryGraph`: resets the unsuccessful instances of a finished graph, and starts the graph again.
 
 use std::cmp::Ordering;
 use std::sync::Arc;
@@ -78,7 +78,8 @@ impl Step<'_> {
 impl State {
     /// Refuses a retry plan that resets an irrevocable instance which may already have taken effect.
     fn check_no_repeats(&self, record: &GraphRecord, plan: &[(NodeNo, Scope)]) -> Result<(), Refusal> {
-        // The cluster that was backed up may have retried the graph after the backup.
+        // In a restored graph, any irrevocable instance may have run: the previous cluster may have retried the graph
+        // after the backup.
         let is_restored = self.restore_base().is_some_and(|base| record.no.0 < base);
         let is_repeated = |&&(node, scope): &&(NodeNo, Scope)| {
             record.shape.is_irrevocable(node)
@@ -95,7 +96,8 @@ impl State {
     }
 }
 
-/// Resets the instances in `scope` to waiting, keeping their attempts and restoring their retries. Returns their count.
+/// Resets the instances in `scope` to waiting, keeping their attempt history and clearing their failure counts. Returns
+/// the number of instances reset.
 fn reset_instances(record: &mut GraphRecord, node: NodeNo, scope: Scope) -> u32 {
     if let Some(restored) = record.restored.as_mut().filter(|_| scope == Scope::All) {
         restored.unreleased.remove(&node);
@@ -114,7 +116,7 @@ fn reset_instances(record: &mut GraphRecord, node: NodeNo, scope: Scope) -> u32 
         let Some(first) = record.instance(node, run.start).filter(|first| scope.includes(first)) else { continue };
         reset += run.len;
         if *first == Instance::default() {
-            continue; // a write would copy the node's shared chunks
+            continue; // already reset; a write would needlessly copy shared chunks
         }
         record.counts.shift(first.state, InstanceState::Waiting, run.len);
         record.change_equal(&run, |instance| {

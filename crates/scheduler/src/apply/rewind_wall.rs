@@ -8,7 +8,8 @@ use crate::command::{Command, Entry};
 use crate::machine::State;
 
 impl State {
-    /// Whether an entry with this wall time needs [`Command::RewindWall`] to take effect, and the feature level allows it.
+    /// Whether `wall` is behind the cluster's wall clock and the feature level allows [`Command::RewindWall`], which an
+    /// entry needs to set the clock back.
     pub fn needs_rewind(&self, wall: WallTime) -> bool {
         wall < self.core.wall && self.permits(&Command::RewindWall).is_ok()
     }
@@ -24,7 +25,7 @@ impl State {
         }
     }
 
-    /// Re-arms the deadlines and `not_before` times that are in the future again.
+    /// After the clock is set back, re-arms the deadlines and `not_before` times that are in the future again.
     fn rewind_schedules(&mut self) {
         let (wall, timers) = (self.core.wall, &mut self.index.timers);
         for graph in self.core.graphs.values_mut() {

@@ -11,7 +11,8 @@ impl Step<'_> {
         let (wall, budgeted) = (self.wall(), self.is_budgeted());
         let Some(record) = self.graph_mut(graph) else { return };
         let next = record.checkpoint.fired;
-        // Feature level 1 fires the deadlines and `not_before` times of all graphs in one global time order.
+        // Without a work budget (feature level 1), fire only one item, so that the deadlines and `not_before` times of
+        // all graphs fire in global time order.
         let end = if budgeted {
             let due = record.shape().schedule().partition_point(|(moment, _)| *moment <= wall);
             u32::try_from(due).expect("a node has at most two items")

@@ -188,7 +188,8 @@ impl Step<'_> {
         Ok(Reply::Done)
     }
 
-    /// Updates the schedule that submitted a graph, if one did, after the graph has started, finished or been retried.
+    /// Records a scheduled graph's state in its schedule, after the graph has started, finished or been retried. Does
+    /// nothing for other graphs.
     pub(super) fn update_run(&mut self, no: GraphNo) {
         let (Some(id), Some(graph)) = (self.state.schedule_of(no).cloned(), self.state.graph(no)) else { return };
         let ended = graph.finished_at.map(|(wall, _)| (graph.state(), wall));
@@ -205,7 +206,7 @@ impl Step<'_> {
         });
     }
 
-    /// Lets the next run start once a finished graph has no open attempt left.
+    /// Lets a schedule start its next run once this finished graph has no open attempt left.
     pub(super) fn release_run(&mut self, no: GraphNo) {
         let has_finished = self.state.graph(no).is_some_and(|graph| graph.finished_at.is_some());
         if has_finished && self.state.index.open_attempts.open_of(no) == 0 {

@@ -29,8 +29,7 @@ pub(super) struct Step<'a> {
     events: Vec<Event>,
     /// Foragers whose index entries `finish` must refresh.
     changed: BTreeSet<ForagerNo>,
-    /// Tools whose index entries `finish` must refresh, because their attempts count against a limit. `metered_graphs`
-    /// is the same for graphs.
+    /// Tools whose limit usage has changed, so that `finish` must refresh their index entries.
     pub(super) metered_tools: BTreeSet<ToolNo>,
     pub(super) metered_graphs: BTreeSet<GraphNo>,
 }
@@ -109,7 +108,7 @@ impl<'a> Step<'a> {
         self.events.push(event);
     }
 
-    // Graphs.
+    // Access to graphs and instances.
 
     pub(super) fn graph(&self, graph: GraphNo) -> Result<&GraphRecord, Refusal> {
         self.state.graph(graph).ok_or(Refusal::UnknownGraph)
@@ -138,8 +137,8 @@ impl<'a> Step<'a> {
         self.graph_mut(id.graph)?.instance_mut(id)
     }
 
-    /// Counts the leading attempts that are identical and belong to identical instances. Returns 1 if the first is not
-    /// open on the forager. Examines at most one more attempt than it counts.
+    /// The number of attempts at the start of the range that can be handled in bulk, because they and their instances
+    /// are identical. Returns 1 if the first attempt is not open on the forager. O(result).
     pub(super) fn count_equal(&self, attempts: &Attempts, forager: ForagerNo) -> u32 {
         if attempts.instances.len == 1 {
             return 1;
@@ -215,7 +214,7 @@ impl<'a> Step<'a> {
         true
     }
 
-    // Foragers.
+    // Access to foragers.
 
     pub(super) fn forager(&self, forager: ForagerNo) -> Result<&Forager, Refusal> {
         self.state.forager(forager).ok_or(Refusal::UnknownForager)
@@ -244,7 +243,7 @@ impl<'a> Step<'a> {
         Some(result)
     }
 
-    // Attempts.
+    // Opening, closing and cancelling attempts.
 
     /// Opens attempts for identical instances. The caller has checked the assignment.
     pub(super) fn open(&mut self, attempts: &Attempts, forager: ForagerNo, shape: &Shape) {

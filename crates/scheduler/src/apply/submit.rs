@@ -66,7 +66,7 @@ impl Step<'_> {
         }
         let Content { digest, outline, counts, progress, instances, ready, roots, later, gates } = content;
         let state = &mut *self.state;
-        // Only the shell tool can have a manifest before it has a tool number. It gets the next free number.
+        // Only the shell tool can have a manifest before it has a tool number. That tool gets the next free number.
         let unnumbered = |name: &str| Some(ToolUse::new(state.core.next_tool, state.manifest(name)?));
         let mut shape =
             outline.using(|name| state.tool_use(name).or_else(|| unnumbered(name))).map_err(Refusal::UnknownTools)?;
@@ -139,8 +139,9 @@ impl State {
         Some(ToolUse { disconnect_grace: self.tool_grace(name), ..copied })
     }
 
-    /// Whether a new graph derives idempotency keys from `for_each` items rather than indexes. It uses indexes if only
-    /// older foragers offer a tool that needs such keys. Foragers whose protocol level is not recorded yet are ignored.
+    /// Whether a new graph derives idempotency keys from `for_each` items rather than indexes. The graph uses indexes
+    /// if one of its non-pure `for_each` tools is offered only by foragers too old for item keys. Foragers whose
+    /// protocol level is not recorded yet are ignored.
     pub(crate) fn gives_item_keys(&self, shape: &Shape) -> bool {
         let lists =
             || shape.controls().iter().filter(|(node, _)| shape.expands(**node)).map(|(node, _)| shape.tool(*node));

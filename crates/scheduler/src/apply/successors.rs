@@ -5,8 +5,8 @@ use antfarm_model::{GraphNo, NodeNo};
 use super::Step;
 use crate::state::{Change, Edges, Instances, Settled, Shape, Successor, Task};
 
-/// An array node with more successors than this records that it has skipped them, so that further failures do not visit
-/// them again.
+/// For an array node with more successors than this, the graph records that they were skipped, so that each further
+/// failed instance does not visit them again.
 const MAX_REVISITED: usize = 32;
 
 impl Step<'_> {
@@ -115,7 +115,8 @@ impl Step<'_> {
 }
 
 impl Settled {
-    /// The affected successors of the whole node, and those of the instance.
+    /// The successors that wait for the whole node (only if this is its last unsettled instance), and the successors
+    /// that wait for this instance.
     fn lists(self, shape: &Shape) -> (&[Successor], &[Successor]) {
         let of_node = if self.last { shape.successors_of_all(self.node) } else { &[] };
         (of_node, shape.successors_of_one(self.node, self.index))

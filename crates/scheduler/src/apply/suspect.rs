@@ -1,4 +1,5 @@
-//! `Suspect` and `Trust`: requeue a silent forager's attempts where overlap is safe, and undo that if it returns.
+//! `Suspect` and `Trust`: requeue an unresponsive forager's instances if they may run twice at once, and undo that if
+//! the forager recovers.
 
 use antfarm_model::{ForagerNo, Incarnation};
 

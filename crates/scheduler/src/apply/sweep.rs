@@ -39,7 +39,8 @@ impl Step<'_> {
         }
     }
 
-    /// How many instances can be handled together with the same effects and events as one by one.
+    /// How many leading instances of `rest` can be changed as a batch, with the same effects and events as one at a
+    /// time. `None` means a single instance.
     fn batch_len(&self, rest: &Instances, change: &Change) -> Option<u32> {
         if rest.len == 1 {
             return None;

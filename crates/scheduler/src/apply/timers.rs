@@ -8,7 +8,7 @@ use crate::index::Timer;
 use crate::state::{CancelReason, GraphPhase, InstanceId, InstanceState};
 
 impl Step<'_> {
-    /// Fires the due timers. Deadlines, `not_before` times and retry backoffs, whose number grows with the graphs, are
+    /// Fires the due timers. Deadlines, `not_before` times and retry backoffs can be arbitrarily many, so they are
     /// deferred once the work budget is spent.
     ///
     /// Replicas can hold different stale timers, so only a timer that has an effect may count against the budget.

@@ -56,7 +56,7 @@ impl Step<'_> {
         self.state.follows(Rule::WorkBudget)
     }
 
-    /// Starts a phase with a full budget.
+    /// Starts a phase of the entry (timers, commands or backlog) with a full work budget.
     pub(super) fn begin_phase(&mut self) {
         self.work.limit = self.limit_after(self.state.core.backlog.budget);
     }
@@ -92,13 +92,14 @@ impl Step<'_> {
         }
     }
 
-    /// Puts a task at the front of the current graph's queue. A task must therefore add its own continuation first,
-    /// then its subtasks.
+    /// Puts a task at the front of the current graph's queue. The task added last runs first, so a task must add its
+    /// own continuation before its subtasks.
     pub(super) fn run_next(&mut self, task: Task) {
         self.work.tasks.push_front(task);
     }
 
-    /// Queues a task behind all others of its graph without running any, for callers that are halfway through a change.
+    /// Appends a task to its graph's queue without running any task. For callers in the middle of a change, where the
+    /// state is not yet consistent.
     pub(super) fn defer(&mut self, graph: GraphNo, task: Task) {
         if self.work.running {
             self.work.tasks.push_back(task);

@@ -68,7 +68,7 @@ impl<T: Clone + PartialEq> Chunked<T> {
         Chunk::change(self.chunks.get_mut(position / CHUNK)?).get_mut(position % CHUNK)
     }
 
-    /// Lazily yields the leading elements of `range` that equal its first element.
+    /// Lazily yields the leading elements of `range` that equal the range's first element.
     pub(crate) fn equal(&self, range: Range<usize>) -> impl Iterator<Item = &T> {
         let first = self.get(range.start);
         let within = pieces(range).filter_map(|(number, within)| self.chunks.get(number)?.elements.get(within));
@@ -120,8 +120,8 @@ impl<T: Clone + PartialEq> Chunked<T> {
         }
     }
 
-    /// Replaces every element of `range` with `to` if all of them equal `from`. Returns whether they did. O(chunks) if
-    /// the chunks are shared.
+    /// Replaces every element of `range` with `to` if all of them equal `from`. Returns whether they were replaced.
+    /// O(chunks) if the chunks are shared.
     pub(crate) fn replace(&mut self, range: Range<usize>, from: &T, to: &T) -> bool {
         let mut known: Option<&Arc<Chunk<T>>> = None;
         for (number, within) in pieces(range.clone()) {

@@ -1,4 +1,4 @@
-//! Large values that `apply` has discarded, so that its caller can free them outside the state lock.
+//! Holds large values that `apply` has discarded, so that the caller of `apply` can free them outside the state lock.
 
 use std::fmt::Debug;
 use std::panic::{RefUnwindSafe, UnwindSafe};

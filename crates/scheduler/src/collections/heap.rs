@@ -32,8 +32,8 @@ pub(crate) fn of_set<T>(set: &BTreeSet<T>) -> usize {
     of_entries::<T>(set.len())
 }
 
-/// The heap bytes of `number` B-tree entries. A tree node has room for eleven, and holds six if keys are inserted in
-/// ascending order, as most are here.
+/// The heap bytes of `number` B-tree entries. A tree node has room for eleven entries, but holds six if keys are
+/// inserted in ascending order, as they mostly are in this crate.
 pub(crate) fn of_entries<T>(number: usize) -> usize {
     number.div_ceil(6) * allocated(16 + 11 * size_of::<T>())
 }

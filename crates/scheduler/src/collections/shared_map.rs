@@ -93,7 +93,7 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
         self.blocks.iter().map(block).sum()
     }
 
-    /// The block and offset of a key, or as `Err` its insertion point.
+    /// Binary search: `Ok` with the key's block and offset, or `Err` with its insertion point.
     fn place(&self, key: &K) -> Result<(usize, usize), (usize, usize)> {
         let not_behind = |block: &Arc<Vec<(K, V)>>| block.first().is_some_and(|(first, _)| first <= key);
         let block = self.blocks.partition_point(not_behind).saturating_sub(1);

@@ -21,7 +21,7 @@ pub enum AccessCommand {
     },
     /// Revokes the token with this name.
     RevokeToken(Name),
-    /// Permanently revokes a token that only the queens' configuration holds.
+    /// Permanently revokes a bootstrap token, which is defined in the queens' configuration rather than in the state.
     RevokeBootstrapToken(TokenHash),
     /// Permanently revokes a forager name, registered or not. The proposer must grant that forager no lease afterwards.
     RevokeForager(Name),

@@ -12,7 +12,7 @@ pub struct Blocker {
     pub graph: Name,
     /// The instance, such as `pay[3]`; `None` for the whole graph.
     pub node: Option<String>,
-    /// The forager that has the instance's attempt, if known.
+    /// The forager that ran or is running the instance, if known.
     pub forager: Option<Name>,
     /// Why the graph or program still blocks other work.
     pub state: BlockerState,

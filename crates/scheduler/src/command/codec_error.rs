@@ -1,4 +1,4 @@
-//! The error for stored bytes that do not decode. A submission can be refused with it.
+//! The error for stored or submitted bytes that do not decode.
 
 /// Why stored bytes could not be decoded.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -6,9 +6,9 @@ pub enum CodecError {
     /// The header's type tag is not the expected one.
     #[error("the data is of kind {found}, not of kind {expected}: it was stored or sent by something else")]
     WrongKind {
-        /// The expected kind.
+        /// The expected type tag.
         expected: u8,
-        /// The kind in the header, 0 if there is none.
+        /// The type tag in the header; 0 if there is none.
         found: u8,
     },
     /// A newer build wrote the data.
@@ -24,7 +24,7 @@ pub enum CodecError {
     /// The payload does not decode.
     #[error("cannot decode the data as kind {kind}, version {version}: it is damaged or truncated")]
     Malformed {
-        /// The kind in the header.
+        /// The type tag in the header.
         kind: u8,
         /// The version in the header.
         version: u16,

@@ -32,9 +32,9 @@ pub enum Event {
     Instances {
         /// The affected instances.
         instances: Instances,
-        /// Their previous state.
+        /// The instances' previous state.
         from: InstanceState,
-        /// Their new state.
+        /// The instances' new state.
         state: InstanceState,
         /// The attempt that caused the change, if any.
         attempt: Option<(ForagerNo, Fence)>,
@@ -84,9 +84,9 @@ pub enum Event {
     Schedule {
         /// The schedule.
         id: Name,
-        /// What changed.
+        /// The change to the schedule.
         change: ScheduleEvent,
     },
-    /// The token with this name caused the events that follow, up to `Author(None)` in the same entry.
+    /// Attributes the following events to the token with this name, up to `Author(None)` in the same entry.
     Author(Option<Name>),
 }

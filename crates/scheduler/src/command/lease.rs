@@ -11,7 +11,7 @@ pub enum LeaseCommand {
     /// Like `PutTool`, for a tool whose guarded attempts may outlive their lease.
     #[deprecated(since = "0.2.0", note = "use `Command::define_tool`")]
     PutToolWithGrace {
-        /// The rest of the manifest.
+        /// The tool's manifest.
         manifest: Manifest,
         /// How long the tool's guarded attempts may outlive the lease.
         grace: Span,
@@ -20,9 +20,9 @@ pub enum LeaseCommand {
     SetLevel {
         /// The forager.
         forager: ForagerNo,
-        /// The registration.
+        /// The forager's current incarnation.
         incarnation: Incarnation,
-        /// The negotiated level.
+        /// The negotiated protocol level.
         level: FeatureLevel,
     },
     /// Marks a forager as unresponsive and forbids new leases until `Trust`, so that a later leader need not restart
@@ -32,7 +32,7 @@ pub enum LeaseCommand {
         forager: ForagerNo,
         /// The incarnation that is silent.
         incarnation: Incarnation,
-        /// When the forager became unresponsive. None of its leases began later.
+        /// When the forager became unresponsive. It was granted no lease after this time.
         since: Elapsed,
     },
     /// Closes those attempts of a lost forager whose disconnect grace has expired.
@@ -65,7 +65,7 @@ pub enum LeaseCommand {
     SetLabels {
         /// The forager.
         forager: ForagerNo,
-        /// The registration.
+        /// The forager's current incarnation.
         incarnation: Incarnation,
         /// The forager's labels.
         labels: Labels,
@@ -74,7 +74,7 @@ pub enum LeaseCommand {
     SetPrefetch {
         /// The forager.
         forager: ForagerNo,
-        /// The registration.
+        /// The forager's current incarnation.
         incarnation: Incarnation,
         /// How many attempts the forager queues beyond its slots.
         depth: u32,

@@ -126,11 +126,11 @@ pub enum Refusal {
     /// The attempt already has a different decision.
     #[error("{by} decided {} about this attempt at {at}: nothing was changed; check the node again", .verdict.as_str())]
     AlreadyDecided {
-        /// Who made that decision.
+        /// The author of the earlier decision.
         by: Arc<str>,
         /// The earlier verdict.
         verdict: VerdictKind,
-        /// The time of that decision.
+        /// The time of the earlier decision.
         at: WallTime,
     },
     /// The forager recently rejected this node.
@@ -196,7 +196,7 @@ pub enum Refusal {
     RunsWouldOverlap {
         /// The schedule.
         schedule: Name,
-        /// The other run.
+        /// The active run that the retry would overlap.
         blocker: Box<Blocker>,
     },
     /// The retry request names a run of the graph that has not begun.
@@ -223,7 +223,7 @@ pub enum Refusal {
          compute the list, then decide each item"
     )]
     ListUnknown,
-    /// A deadline passed while the restored graph was paused, so resuming it would start its conditional nodes.
+    /// A deadline passed while the restored graph was paused, so resuming the graph would start its conditional nodes.
     #[error(
         "the deadline of {node} passed at {deadline}, while the restored graph was paused, and the previous cluster may \
          have met it: resume with `--deadlines waive` to continue the graph, or with `--deadlines expire` to expire the \
@@ -232,7 +232,7 @@ pub enum Refusal {
     DeadlinePassedInRestore {
         /// The first overdue node.
         node: Name,
-        /// That node's deadline.
+        /// The overdue node's deadline.
         deadline: WallTime,
     },
     /// There is no such schedule.

@@ -18,10 +18,10 @@ pub enum RequestCommand {
         /// The number of following commands that belong to the request.
         commands: u8,
     },
-    /// Starts a request that takes effect outside the state, such as a membership change. A duplicate may start again
-    /// until another request has started, because only then could it undo a later change.
+    /// Starts a request that takes effect outside the state, such as a membership change. A duplicate is accepted until
+    /// a different request starts; after that, the duplicate could undo the newer change.
     Start(Request),
-    /// Remembers the answer of a request that applied no command.
+    /// Stores the answer of a request that applied no command, for deduplication.
     Finish {
         /// The request.
         request: Request,

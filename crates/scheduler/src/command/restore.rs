@@ -8,22 +8,22 @@ use crate::state::Restore;
 /// A command that applies only to a cluster restored from a backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RestoreCommand {
-    /// Like `ResumeGraph`, for a graph with deadlines that passed during the restore's pause.
+    /// Like `ResumeGraph`, for a restored graph whose deadlines passed while it was paused.
     Resume {
         /// The graph.
         graph: GraphNo,
-        /// What becomes of those deadlines.
+        /// Whether to waive the passed deadlines or let their nodes expire.
         deadlines: PassedDeadlines,
     },
-    /// Reports the length of a lease that a forager had from the previous cluster. Other foragers may hold leases that
-    /// long too.
+    /// Reports the length of a lease that the previous cluster granted. The restored cluster then waits at least this
+    /// long, because other foragers may hold such leases too.
     PreviousLease {
         /// The lease's length.
         ttl: Span,
     },
 }
 
-/// What becomes of the deadlines that passed while a restored graph with conditional nodes was paused.
+/// How to handle the deadlines that passed while a restored graph with conditional nodes was paused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PassedDeadlines {
     /// The overdue nodes expire, and the conditional nodes run.

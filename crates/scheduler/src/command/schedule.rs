@@ -11,8 +11,8 @@ use crate::state::{Advance, Run, definition_bytes};
 /// A change to one schedule. The commands that clients send are safe to resend.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum ScheduleCommand {
-    /// Creates a schedule or replaces its definition; the leader then computes its next time. An equal definition
-    /// changes nothing. The reply is [`Reply::SchedulePut`](crate::Reply::SchedulePut).
+    /// Creates a schedule or replaces its definition; the leader then computes its next run time. An identical
+    /// definition changes nothing. The reply is [`Reply::SchedulePut`](crate::Reply::SchedulePut).
     Put(Arc<Schedule>),
     /// Removes a schedule with its queue and history. Its graphs continue.
     Delete(Name),

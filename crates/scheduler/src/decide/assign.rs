@@ -108,7 +108,8 @@ impl Assignments {
         self.all.push((self.instances, forager, Instances::one(id)));
     }
 
-    /// Returns the commands ordered by their last instance, so that `apply` ends the round robin at the same class.
+    /// Returns the commands in the order in which their last instances were chosen. `apply` then leaves the round robin
+    /// between cost classes in the same order as this decision did.
     pub(super) fn into_commands(mut self, state: &State) -> Vec<Command> {
         self.all.sort_unstable_by_key(|(last, _, _)| *last);
         let incarnation = |forager| state.forager(forager).map_or(Incarnation(0), |forager| forager.incarnation);

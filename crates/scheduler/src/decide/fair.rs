@@ -1,8 +1,8 @@
-//! The fair order: the next instance of a class comes from the graph with the lowest [`Rank`].
+//! The fair order: the next instance of a cost class comes from the graph with the lowest [`Rank`].
 //!
-//! A lane holds the instances that the same foragers may run. A decision visits each unthrottled lane once, and a graph
-//! only when it is first in a lane that a forager can serve. Graphs that wait for a busy or missing tool therefore cost
-//! nothing.
+//! A subqueue holds the ready instances that the same foragers may run. A decision visits each unthrottled subqueue
+//! once, and visits a graph only when it is first in a subqueue that a forager can serve. Graphs that wait for a busy
+//! or missing tool therefore cost nothing.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
@@ -15,7 +15,8 @@ use super::queue::{ClassQueue, Queue};
 use crate::index::{Rank, Shares, SubqueueId};
 use crate::state::InstanceId;
 
-/// The first round-robin turn number that a decision gives out. It exceeds all turn numbers in the index.
+/// The first round-robin turn number used within a decision. It exceeds all turn numbers in the index, so a graph that
+/// the decision has served goes to the back.
 const FIRST_NEW_TURN: u64 = u64::MAX / 2;
 
 type Graphs<'a> = Peekable<Box<dyn Iterator<Item = &'a Rank> + 'a>>;
@@ -23,11 +24,11 @@ type Graphs<'a> = Peekable<Box<dyn Iterator<Item = &'a Rank> + 'a>>;
 pub(super) struct FairQueue<'a> {
     shares: &'a Shares,
     class: CostClass,
-    /// The unvisited graphs of each lane.
+    /// The unvisited graphs of each subqueue.
     subqueues: Vec<(&'a SubqueueId, Graphs<'a>)>,
-    /// The first unvisited graph of each lane that a forager may be able to serve.
+    /// The first unvisited graph of each subqueue that a forager may be able to serve.
     next_graphs: BinaryHeap<Reverse<(Rank, usize)>>,
-    /// The visited graphs.
+    /// The rank and ready instances of each graph that this decision has visited.
     queues: BTreeMap<GraphNo, (Rank, Queue<'a>)>,
     /// The visited graphs that may still have an instance to place.
     active: BTreeSet<Rank>,
@@ -68,7 +69,8 @@ impl<'a> FairQueue<'a> {
                 queue.push_next_graph(queue.subqueues.len() - 1);
             }
         }
-        // Visit graphs with an `End` in flight now: closing those attempts ranks them higher than the index shows.
+        // Visit graphs with an `End` in flight right away: they will have fewer open attempts, and so a better rank,
+        // than the index shows.
         for graph in placer.permits.graphs_with_ends() {
             queue.visit(placer, graph);
         }
@@ -79,7 +81,7 @@ impl<'a> FairQueue<'a> {
         self.next_graphs.extend(self.subqueues[at].1.peek().map(|rank| Reverse((**rank, at))));
     }
 
-    /// Visits the graphs that may rank before all graphs in `active`.
+    /// Visits the unvisited graphs whose rank is better than that of every graph in `active`.
     fn admit(&mut self, placer: &mut Placer<'a>) {
         while let Some(&Reverse((rank, at))) = self.next_graphs.peek() {
             if self.active.first().is_some_and(|first| *first <= rank) {

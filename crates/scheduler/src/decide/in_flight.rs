@@ -11,10 +11,10 @@ use crate::state::{AttemptId, Attempts, GraphRecord, InstanceId, Instances, Turn
 
 const CLASSES: usize = CostClass::ALL.len();
 
-/// Slots by forager and class.
+/// Slot counts by forager and cost class.
 type Taken = BTreeMap<ForagerNo, [u32; CLASSES]>;
 
-/// Counts of the attempts that count against a limit or a fair share.
+/// Attempt counts per tool and graph, for enforcing limits and the fair order.
 #[derive(Debug, Default)]
 pub(crate) struct Tally {
     pub(crate) tools: BTreeMap<ToolNo, u32>,
@@ -62,7 +62,8 @@ struct Proposal {
     freed: Taken,
     opened: Tally,
     closed: Tally,
-    /// One of the attempts that the proposal closes. While that attempt is open, the proposal has not been applied.
+    /// One of the attempts that the proposal closes. As long as the state shows this attempt as open, the proposal has
+    /// not been applied.
     open: Option<(AttemptId, ForagerNo)>,
     foragers: BTreeSet<ForagerNo>,
     graphs: BTreeSet<GraphNo>,
@@ -210,7 +211,7 @@ impl InFlight {
     }
 
     /// Counts the attempts that the proposals in flight will open, and those that they will close. The first count may
-    /// include attempts that are already open, so it never lets a limit be exceeded.
+    /// include attempts that are already open; overcounting is safe, because it cannot exceed a limit.
     pub(crate) fn tallies(&self, state: &State) -> (Tally, Tally) {
         let (mut opened, mut closed) = (Tally::default(), Tally::default());
         self.proposals.values().for_each(|proposal| opened.add(&proposal.opened));

@@ -1,7 +1,7 @@
 //! Computes idempotency keys from the items of a `for_each` list.
 //!
-//! A key ends with the item's digest and the number of equal items before it. Counting those needs the list up to the
-//! item, so the leader reads each list once, a bounded part at a time. Nothing here is replicated.
+//! A key ends with the item's digest and the number of equal items before it. That count depends on all earlier items,
+//! so the leader reads each list once, in bounded steps, and caches the keys. The cache is not replicated.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use crate::state::{GraphRecord, Template};
 /// The maximum bytes of items to read between two calls of [`ItemKeys::renew_budget`].
 const BUDGET_BYTES: usize = 1 << 20;
 
-/// Finding and counting an item costs as much as reading this many bytes.
+/// The fixed cost of looking up one item, in bytes of budget.
 const ITEM_BYTES: usize = 512;
 
 /// A cache of idempotency keys for the `for_each` lists that are being dispatched. It takes 20 bytes for each item
@@ -63,12 +63,12 @@ impl ItemKeys {
         Some(format!("{}@{}/{}/{digest:032x}-{occurrence}", shape.graph().id, graph.no, template.spec.id))
     }
 
-    /// Allows reading more items.
+    /// Resets the read budget, so that `key` can read more items.
     pub fn renew_budget(&mut self) {
         self.spent_bytes = 0;
     }
 
-    /// Whether [`key`](Self::key) may have returned `None` since the budget was renewed.
+    /// Whether the read budget is exhausted, so that [`key`](Self::key) may have returned `None`.
     pub fn is_spent(&self) -> bool {
         self.spent_bytes >= BUDGET_BYTES
     }

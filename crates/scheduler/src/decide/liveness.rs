@@ -22,7 +22,7 @@ pub struct Contact {
     pub draining: bool,
 }
 
-/// The leader's view of forager liveness. It is not replicated, so each leadership starts with an empty one.
+/// The leader's view of forager liveness. It is not replicated, so each new leader starts with no contacts.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Liveness {
     /// When this leadership began. Heartbeat timeouts start no earlier than this.
@@ -37,8 +37,9 @@ impl Liveness {
         self.contacts.get(&forager.no).filter(|contact| contact.incarnation == forager.incarnation)
     }
 
-    /// When the forager's heartbeat timeout started. That is never before this leadership began, unless `MarkSilent`
-    /// recorded an earlier time.
+    /// The time from which the forager's heartbeat timeout counts: its last message, its registration or the start of
+    /// this leadership, whichever is latest. For a forager that has not contacted this leader, the time recorded by
+    /// `MarkSilent` takes precedence.
     pub(crate) fn heard_at(&self, state: &State, forager: &Forager) -> Elapsed {
         if let (None, Some(since)) = (self.contact(forager), state.silent_since(forager.no))
             && !planted(Bug::SilenceRestarts)

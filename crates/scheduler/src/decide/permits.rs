@@ -11,10 +11,10 @@ use crate::machine::State;
 pub(super) struct Permits<'a> {
     state: &'a State,
     now: Elapsed,
-    /// The attempts that the proposals in flight open and close.
+    /// The attempts that the proposals in flight will open.
     opened: Tally,
     closed: Tally,
-    /// The remaining permits of each limited tool and graph, computed on first use.
+    /// The remaining permits of each limited tool, computed on first use.
     of_tools: BTreeMap<ToolNo, u32>,
     of_graphs: BTreeMap<GraphNo, u32>,
 }
@@ -25,7 +25,7 @@ impl<'a> Permits<'a> {
         Self { state, now, opened, closed, of_tools: BTreeMap::new(), of_graphs: BTreeMap::new() }
     }
 
-    /// Whether the limits allow one more attempt from the lane.
+    /// Whether the limits allow one more attempt from the subqueue.
     pub(super) fn allow(&mut self, subqueue: &SubqueueId) -> bool {
         self.of_tool(subqueue.tool).is_none_or(|left| *left > 0)
             && subqueue.capped.is_none_or(|graph| *self.of_graph(graph) > 0)
@@ -37,7 +37,7 @@ impl<'a> Permits<'a> {
         self.of_tools.get_mut(&subqueue.tool).into_iter().chain(of_graph).for_each(|left| *left -= 1);
     }
 
-    /// The lanes that the index marks as throttled, but that may have a permit again because time has passed or an
+    /// The subqueues that the index marks as throttled, but that may have a permit again because time has passed or an
     /// `End` is in flight.
     pub(super) fn released_subqueues(&self, class: CostClass) -> BTreeSet<&'a SubqueueId> {
         let (ready, throttle) = (&self.state.index.ready, &self.state.index.throttle);

@@ -22,11 +22,12 @@ const NO_FORAGER: ForagerNo = ForagerNo(u32::MAX);
 
 pub(super) enum Place {
     At(ForagerNo),
-    /// This instance cannot be placed, but others in its lane may be.
+    /// This instance cannot be placed, but others in its subqueue might be.
     SkipInstance,
-    /// This node cannot be placed, for example because all free foragers rejected it. Other nodes in its lane may be.
+    /// No instance of this node can be placed, for example because all free foragers rejected the node. Other nodes in
+    /// the subqueue might be.
     SkipNode,
-    /// No instance in this lane can be placed.
+    /// No instance in this subqueue can be placed.
     Full,
 }
 
@@ -101,7 +102,7 @@ impl<'a> Placer<'a> {
             .any(|class| self.candidates(Capacity::Room, class, None, ForagerNo(0)).next().is_some())
     }
 
-    /// Whether any forager may have a free slot or prefetch room for the lane at any point in this decision.
+    /// Whether any forager may have a free slot or prefetch room for the subqueue at any point in this decision.
     pub(super) fn could_place(&self, class: CostClass, subqueue: &SubqueueId) -> bool {
         let meets = |no| self.state.meets(no, subqueue.requires.as_ref());
         match &subqueue.pin {
@@ -110,12 +111,13 @@ impl<'a> Placer<'a> {
         }
     }
 
-    /// Whether the limits allow another attempt from the lane, and a forager that could run it has the wanted capacity.
+    /// Whether the limits allow another attempt from the subqueue, and a forager that could run it has the wanted
+    /// capacity.
     pub(super) fn has_place(&mut self, class: CostClass, subqueue: &SubqueueId) -> bool {
         self.first_place(class, subqueue).is_some()
     }
 
-    /// Whether the lane would starve, because its foragers prefetch only other tools and so never have a free slot.
+    /// Whether the subqueue would starve, because its foragers prefetch only other tools and so never have a free slot.
     pub(super) fn would_starve(&self, class: CostClass, subqueue: &SubqueueId) -> bool {
         if self.state.index.auto_prefetching.is_empty() {
             return false;
@@ -132,7 +134,7 @@ impl<'a> Placer<'a> {
 
     pub(super) fn place(&mut self, class: CostClass, subqueue: &SubqueueId, id: InstanceId) -> Place {
         if self.state.restore_wait(id, self.now.elapsed).is_some() {
-            return Place::Full; // the rest of the lane uses the same tool, so it waits too
+            return Place::Full; // the rest of the subqueue uses the same tool, so it waits too
         }
         if self.state.graph_restore_wait(id.graph, self.now.elapsed).is_some() {
             return Place::SkipNode;
@@ -163,7 +165,7 @@ impl<'a> Placer<'a> {
         place
     }
 
-    /// The first forager in registry order with capacity for the lane, if the limits allow another attempt.
+    /// The first forager in registry order with capacity for the subqueue, if the limits allow another attempt.
     fn first_place(&mut self, class: CostClass, subqueue: &SubqueueId) -> Option<ForagerNo> {
         match &subqueue.pin {
             _ if !self.permits.allow(subqueue) => None,
@@ -172,7 +174,7 @@ impl<'a> Placer<'a> {
         }
     }
 
-    /// The forager that the lane is pinned to, if it can run the lane.
+    /// The forager that the subqueue is pinned to, if that forager has the tool and the required labels.
     fn pinned(&self, subqueue: &SubqueueId) -> Option<ForagerNo> {
         let forager = self.state.forager_named(subqueue.pin.as_ref()?.as_str())?;
         (forager.may_use(subqueue.tool) && self.state.meets(forager.no, subqueue.requires.as_ref()))
@@ -191,7 +193,8 @@ impl<'a> Placer<'a> {
         found
     }
 
-    /// Chooses among foragers with the lane's tool, in their order. `first` is known to have capacity.
+    /// Chooses a forager for the instance from `foragers`, which have the subqueue's tool and are in order of
+    /// preference. `first` is known to have capacity.
     fn choose(
         &self,
         class: CostClass,

@@ -1,8 +1,8 @@
-//! Ready instances in order of deadline, then submission.
+//! Yields ready instances in order of deadline, then submission, by merging subqueues.
 //!
-//! A lane holds the instances that the same foragers may run. A decision costs O(log n) per assignment. It visits a
-//! lane only when the lane's first instance is next and capacity remains. Before prefetching, it visits all unthrottled
-//! lanes once.
+//! A subqueue holds the ready instances that the same foragers may run. A decision costs O(log n) per assignment. It
+//! visits a subqueue only when the subqueue's first instance is next and capacity remains. Before prefetching, it
+//! visits all unthrottled subqueues once.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};
@@ -16,31 +16,31 @@ use crate::state::InstanceId;
 
 /// Yields the ready instances of one cost class in assignment order during a decision.
 pub(super) trait ClassQueue<'a> {
-    /// The next instance that can be placed, and where. A lane whose foragers are all full leaves the queue.
+    /// The next instance that can be placed, with its forager. A subqueue whose foragers are all full leaves the merge.
     fn next(&mut self, placer: &mut Placer<'a>) -> Option<(ForagerNo, InstanceId)>;
 
-    /// Prepares for prefetching: re-adds the lanes that left the queue because no slot was free.
+    /// Prepares for prefetching: re-adds the subqueues that left the merge because no slot was free.
     fn begin_prefetching(&mut self, placer: &mut Placer<'a>);
 
-    /// Whether the next instance of some lane cannot be prefetched and waits for a slot.
+    /// Whether the next instance of some subqueue cannot be prefetched and waits for a slot.
     fn blocks_prefetching(&self) -> bool;
 }
 
-/// The ready instances of one lane.
+/// The ready instances of one subqueue.
 type Items<'a> = Peekable<Box<dyn Iterator<Item = QueueItem> + 'a>>;
 
-/// The lanes of a class, with the first instance of each.
+/// The subqueues of a class, with the first instance of each.
 type SubqueuesByHead<'a> = Peekable<Box<dyn Iterator<Item = (&'a QueueItem, &'a SubqueueId)> + 'a>>;
 
-/// The ready instances of one class, or of one graph in it, merged from their lanes in order.
+/// The ready instances of one cost class, or of one graph in that class, merged in order from their subqueues.
 pub(super) struct Queue<'a> {
     class: CostClass,
     only: Option<GraphNo>,
-    /// Lanes that have not joined the merge yet, ordered by their first instance.
+    /// Subqueues that have not joined the merge yet, ordered by their first instance.
     unmerged: SubqueuesByHead<'a>,
     subqueues: Vec<(&'a SubqueueId, Items<'a>)>,
     heads: BinaryHeap<Reverse<(QueueItem, usize)>>,
-    /// During prefetching: the lanes whose next instance waits only for a slot.
+    /// During prefetching, the subqueues whose next instance cannot be prefetched and waits for a free slot.
     need_slots: Option<BTreeSet<usize>>,
 }
 
@@ -73,7 +73,7 @@ impl<'a> Queue<'a> {
         queue
     }
 
-    /// Adds to the merge each lane whose first instance precedes all current heads, while capacity remains.
+    /// Adds to the merge each subqueue whose first instance precedes all current heads, while capacity remains.
     fn admit(&mut self, placer: &mut Placer<'a>) {
         while let Some(&(front, subqueue)) = self.unmerged.peek() {
             let is_next = self.heads.peek().is_none_or(|Reverse((head, _))| front < head);
@@ -87,14 +87,14 @@ impl<'a> Queue<'a> {
 
     fn add(&mut self, placer: &mut Placer<'a>, subqueue: &'a SubqueueId) {
         if placer.could_place(self.class, subqueue) {
-            // Seeks past overdue instances, which stay in the lane until their expiry is applied.
+            // Seeks past overdue instances, which stay in the subqueue until their expiry is applied.
             let (in_time, graph) = (placer.now.wall.plus(Span(1)), self.only.unwrap_or(GraphNo(0)));
             self.subqueues.push((subqueue, self.waiting(placer, subqueue, in_time, graph, NodeNo(0))));
             self.push_first_head(placer, self.subqueues.len() - 1);
         }
     }
 
-    /// The lane's instances from the given position on, except those with an assignment in flight.
+    /// The subqueue's instances from the given position on, except those with an assignment in flight.
     fn waiting(
         &self,
         placer: &Placer<'a>,

@@ -9,13 +9,13 @@ use crate::state::{AttemptId, Forager, ForagerState};
 
 const CLASSES: usize = CostClass::ALL.len();
 
-/// The prefetched attempts without a reported start that another forager could start now. The foragers that hold them
-/// should return them, but keep any that have started meanwhile.
+/// The prefetched attempts without a reported start that another forager could start now. Their foragers should return
+/// them, except attempts that have started in the meantime.
 ///
 /// O(foragers), plus the open attempts of foragers that have more attempts than slots.
 pub fn recalls(state: &State, liveness: &Liveness) -> Vec<(ForagerNo, AttemptId)> {
     let has_prefetched = |forager: &&Forager| {
-        // Skip foragers with automatic prefetch: they return attempts on their own if they cannot start them soon.
+        // Skip foragers with automatic prefetch, which return attempts by themselves when they cannot start them soon.
         let is_configured = forager.prefetch > 0 && !state.prefetches_automatically(forager.no);
         is_configured && forager.open_count() > forager.slots && is_connected(forager, liveness)
     };

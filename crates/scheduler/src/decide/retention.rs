@@ -9,8 +9,8 @@ use crate::state::Policy;
 /// Maximum number of graphs that one decision removes.
 const MAX_REMOVALS: usize = 256;
 
-/// Removes the oldest expired graphs on each tick, and between ticks whenever a full batch is due. A few removals thus
-/// cost at most one entry per tick, and the tick interval does not limit the removal rate.
+/// Removes the oldest expired graphs on each tick, and between ticks whenever a full batch is due. At a low rate,
+/// removals therefore cost at most one entry per tick; at a high rate, they do not wait for ticks.
 pub(super) fn remove_expired(
     state: &State,
     in_flight: &InFlight,

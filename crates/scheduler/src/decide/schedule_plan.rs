@@ -10,7 +10,7 @@ use crate::command::ScheduleCommand;
 use crate::machine::State;
 use crate::state::{Advance, Next, Run, ScheduleRecord, SkipReason, Times};
 
-/// The most skipped times that are counted exactly. A longer range gets only a lower bound.
+/// Skipped run times are counted exactly up to this number; beyond it, the count may be a lower bound.
 const MAX_COUNTED: usize = 1_000;
 
 /// Maximum number of runs of one schedule that one plan starts.
@@ -25,7 +25,7 @@ pub struct PendingSchedule {
     pub(super) restored_at: Option<WallTime>,
 }
 
-/// What the leader should propose for a schedule, in this order.
+/// The commands that the leader should propose for a schedule: first `advance`, then `starts`.
 #[derive(Debug, Clone, PartialEq)]
 pub struct SchedulePlan {
     /// The command that moves the cursor, if the schedule is due.
@@ -40,8 +40,8 @@ impl PendingSchedule {
         &self.record
     }
 
-    /// Plans at the time `now`. `next_after` must return a definition's first time after an instant. It is called at most
-    /// a few thousand times, however long the schedule was paused or the cluster down.
+    /// Plans the schedule's commands at the time `now`. `next_after` must return a definition's first scheduled time
+    /// after an instant. It is called at most a few thousand times, even after a long pause or outage.
     pub fn plan(&self, now: WallTime, next_after: &dyn Fn(&Schedule, WallTime) -> Option<WallTime>) -> SchedulePlan {
         let is_due = !self.record.is_paused() && self.record.due_at().is_some_and(|due| due <= now);
         let advance = is_due.then(|| Timeline { record: &self.record, next_after }.advance(now, self.restored_at));
@@ -70,7 +70,7 @@ struct Timeline<'a> {
 
 /// The scheduled times up to a cutoff.
 struct Passed {
-    /// The times before those in `latest`.
+    /// A summary of the times that precede those in `latest`.
     earlier: Option<Times>,
     latest: Vec<WallTime>,
     /// The first scheduled time after the cutoff.
@@ -127,7 +127,7 @@ impl Timeline<'_> {
     }
 
     /// The last `count` scheduled times in `(start, end]`, found by bisection. The interval must contain at least
-    /// `count`.
+    /// `count` times.
     fn last_times(&self, start: WallTime, end: WallTime, count: usize) -> Vec<WallTime> {
         let following = |instant| self.between(self.after(WallTime(instant)), end).take(count);
         let (mut enough, mut too_few) = (start.0, end.0);

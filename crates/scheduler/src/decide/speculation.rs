@@ -27,10 +27,10 @@ const MAX_INSTANCES: usize = 256;
 /// Maximum number of edges followed per entry.
 const MAX_EDGES: usize = 4_096;
 
-/// The maximum number of a lane's ready instances that are checked when searching for an unassigned instance.
+/// Maximum number of a subqueue's instances that `others_wait` examines.
 const MAX_ASSIGNED: usize = 64;
 
-/// Speculative assignments of instances that are not ready yet.
+/// The speculative assignments that `foresee` returns, for instances that are not ready yet.
 #[derive(Debug, Default)]
 pub struct Foreseen {
     /// The assignments. They must be applied after the commands that they were derived from.
@@ -39,15 +39,16 @@ pub struct Foreseen {
     pub(crate) classes: BTreeMap<(GraphNo, NodeNo), CostClass>,
 }
 
-/// A node that becomes ready with the entry.
+/// A node that the entry being proposed will make ready.
 struct PendingNode {
     shape: Arc<Shape>,
     graph: GraphNo,
     node: NodeNo,
 }
 
-/// Assigns the nodes that `commands` will make ready. The commands belong to proposal number `proposal` and must be in
-/// `in_flight` already. O(bytes of small graphs + ends + `MAX_EDGES`), with O(log n) for each.
+/// Speculatively assigns the nodes that `commands` will make ready. The commands belong to proposal number `proposal`
+/// and must already be in `in_flight`. Costs O(log n) for each byte of a small graph, each ended attempt and each of at
+/// most `MAX_EDGES` edges.
 pub fn foresee(
     state: &State,
     in_flight: &InFlight,
@@ -173,7 +174,7 @@ impl Speculation<'_> {
         }
     }
 
-    /// Whether the lane has a ready instance without an assignment in flight.
+    /// Whether the subqueue has a ready instance without an assignment in flight.
     fn others_wait(&self, class: CostClass, subqueue: &SubqueueId) -> bool {
         let mut items = self.state.index.ready.iter_subqueue(class, subqueue);
         let is_assigned = |item: QueueItem| self.in_flight.is_assigned(&item.instance);

@@ -49,7 +49,7 @@ impl View<'_> {
     /// Finds why an instance was skipped, by following the chain of skipped nodes back to its start.
     fn skipped(&self) -> Cause {
         if self.instance.state != InstanceState::Skipped {
-            return self.end_of_graph(); // the graph ended before it began
+            return self.end_of_graph(); // the graph ended before this node could start
         }
         let mut node = self.id.node;
         for _ in 0..MAX_STEPS {

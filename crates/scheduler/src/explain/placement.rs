@@ -11,13 +11,13 @@ use crate::state::{Forager, ForagerState, InstanceId};
 const MAX_AHEAD: usize = 10_000;
 
 impl State {
-    /// The first ready instance of each tool and pinned forager in a class. The instances behind it wait for the same
-    /// foragers.
+    /// The first ready instance of each subqueue of a cost class. A subqueue holds the instances that the same foragers
+    /// may run.
     pub fn ready_fronts(&self, class: CostClass) -> impl Iterator<Item = InstanceId> {
         self.index.ready.all_subqueues(class).map(|(head, _)| head.instance)
     }
 
-    /// The last ready instance of each tool and pinned forager in a class, in the order of [`State::ready_fronts`].
+    /// The last ready instance of each subqueue of a cost class, in the order of [`State::ready_fronts`].
     pub fn ready_backs(&self, class: CostClass) -> impl Iterator<Item = InstanceId> {
         self.index.ready.all_subqueues(class).filter_map(move |(_, subqueue)| self.index.ready.last(class, subqueue))
     }

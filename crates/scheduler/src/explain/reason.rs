@@ -28,7 +28,7 @@ pub enum Reason {
     },
     /// The cluster was restored, and the leases of the previous cluster have not ended.
     PreviousCluster {
-        /// Time until those leases end.
+        /// Time until the previous cluster's leases end.
         left: Span,
     },
     /// The instance's graph is paused.
@@ -55,7 +55,7 @@ pub enum Reason {
     NoForagerAvailable {
         /// The tool.
         tool: Name,
-        /// The obstacles of the first few such foragers.
+        /// The first few foragers with the tool, each with its obstacle.
         obstacles: Vec<(Name, Obstacle)>,
         /// The number of foragers with the tool.
         count: usize,
@@ -71,7 +71,7 @@ pub enum Reason {
     },
     /// Other instances of the same cost class are queued ahead, and every eligible forager is full.
     InQueue {
-        /// The class.
+        /// The instance's cost class.
         class: CostClass,
         /// The number of instances queued ahead, counted up to a bound.
         before: usize,
@@ -167,7 +167,7 @@ pub enum Reason {
     WaitsForEnd {
         /// The first few dependencies that have not ended or have an unfinished upstream node.
         first: Vec<String>,
-        /// The number of those dependencies.
+        /// The total number of such dependencies, including those not listed.
         count: usize,
         /// The node's `when` condition.
         when: When,
@@ -193,7 +193,7 @@ pub enum Reason {
         /// The graph's `max_parallel`.
         limit: u32,
     },
-    /// Like `ToolAtLimit`, but the count includes programs that may or may not still be running.
+    /// Like `ToolAtLimit`, but the count includes programs whose end is unconfirmed.
     ToolBlocked {
         /// The tool.
         tool: Name,
@@ -202,7 +202,7 @@ pub enum Reason {
         /// The first few programs that may still be running.
         blockers: Vec<Blocker>,
     },
-    /// Like `GraphAtLimit`, but the count includes programs that may or may not still be running.
+    /// Like `GraphAtLimit`, but the count includes programs whose end is unconfirmed.
     GraphBlocked {
         /// The graph's `max_parallel`.
         limit: u32,
@@ -218,7 +218,7 @@ pub enum Reason {
     },
     /// Under the fair order, other graphs wait in the same cost class, and every eligible forager is full.
     FairShare {
-        /// The class.
+        /// The instance's cost class.
         class: CostClass,
         /// The number of open attempts that the instance's graph has in the class.
         open: u32,
@@ -234,11 +234,11 @@ pub enum Cause {
     GraphCancelled,
     /// Another instance of the graph failed, expired or was skipped.
     Node {
-        /// That instance's display name.
+        /// The other instance's display name.
         name: String,
-        /// That instance's state.
+        /// The other instance's state.
         state: InstanceState,
-        /// Whether that instance ended the whole graph.
+        /// Whether the other instance ended the whole graph.
         ended_graph: bool,
     },
     /// The cause could not be determined.

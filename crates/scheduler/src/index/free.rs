@@ -32,8 +32,8 @@ impl Capacity {
     }
 }
 
-/// Separate sets of foragers by capacity and by tool. When a forager becomes full or free, only the capacity sets
-/// change, even if it has a thousand tools.
+/// Indexes foragers by capacity and, separately, by tool. When a forager becomes full or free, only the capacity sets
+/// change, even if the forager has a thousand tools.
 #[derive(Debug, Default, PartialEq)]
 pub(crate) struct FreeSlots {
     /// For each kind of capacity and each class, the ready foragers that have such capacity.

@@ -1,8 +1,8 @@
-//! Ready instances: one queue per cost class, divided into lanes of instances that the same foragers may run.
+//! Ready instances: one queue per cost class, divided into subqueues of instances that the same foragers may run.
 //!
-//! A class is ordered by deadline (instances without one come last), then by submission. A lane holds one bucket for
-//! each deadline of each graph, and a bucket holds runs of consecutive indices. Pausing or stopping a graph therefore
-//! moves few buckets, and an array of a million instances is one run.
+//! A class is ordered by deadline (instances without a deadline come last), then by submission. A subqueue holds one
+//! bucket for each deadline of each graph, and a bucket holds ranges of consecutive indices. Pausing or stopping a
+//! graph therefore moves few buckets, and an array of a million instances is one range.
 
 mod moves;
 
@@ -39,9 +39,11 @@ const FIRST_KEY: BucketKey = (0, SubqueueId::first_of(ToolNo(0)), WallTime(0));
 pub(crate) struct ReadyQueues {
     classes: [Subqueues; CLASSES],
     counts: [u64; CLASSES],
-    /// The keys of each graph's buckets in the lanes. All graphs share one set, because most have very few buckets.
+    /// The keys of each graph's buckets in the subqueues. All graphs share one set, because most graphs have very few
+    /// buckets.
     of_graph: BTreeSet<(GraphNo, BucketKey)>,
-    /// Buckets detached from their lanes, for each graph that is paused or still being moved after a pause.
+    /// The buckets of paused graphs, detached from their subqueues. A resumed or stopped graph stays here until all its
+    /// buckets are moved.
     parked: BTreeMap<GraphNo, BTreeMap<BucketKey, Bucket>>,
     moves: BTreeMap<GraphNo, Move>,
     /// Graphs for which `of_graph` has changed in the current entry.
@@ -127,12 +129,12 @@ impl ReadyQueues {
         }
     }
 
-    /// The detached buckets of a paused graph, if the bucket with this key belongs there rather than in its lane.
+    /// The parked buckets of a graph, if the bucket with this key belongs among them rather than in its subqueue.
     fn parking_for(&mut self, graph: GraphNo, key: &BucketKey) -> Option<&mut BTreeMap<BucketKey, Bucket>> {
         self.parked.get_mut(&graph).filter(|_| !self.of_graph.contains(&(graph, key.clone())))
     }
 
-    /// Adds a bucket to its lane, which must not already have a bucket with that key.
+    /// Adds a bucket to its subqueue, which must not already have a bucket with that key.
     pub(super) fn attach(&mut self, graph: GraphNo, key: BucketKey, bucket: Bucket) {
         let (class, subqueue, deadline) = &key;
         self.counts[*class] += bucket.size;
@@ -155,20 +157,20 @@ impl ReadyQueues {
         }
     }
 
-    /// Updates the order of the lanes, which only decisions read.
+    /// Updates the order of the subqueues, which only decisions read.
     pub(crate) fn reorder(&mut self, throttle: &Throttle) {
         self.classes.iter_mut().for_each(|subqueues| subqueues.reorder(throttle));
         self.changed.clear();
     }
 
-    /// Marks a tool's lanes as changed after it has reached or left its limit.
+    /// Marks a tool's subqueues as changed after the tool has become throttled or unthrottled.
     pub(super) fn touch_tool(&mut self, tool: ToolNo) {
         for subqueues in &mut self.classes {
             subqueues.touch(subqueues.of_tool(tool).cloned().collect());
         }
     }
 
-    /// Marks a graph's lanes as changed after it has reached or left its limit.
+    /// Marks a graph's subqueues as changed after the graph has become throttled or unthrottled.
     pub(super) fn touch_graph(&mut self, graph: GraphNo) {
         for class in CostClass::ALL {
             let subqueues = self.subqueues_of_graph(class, graph).cloned().collect();
@@ -180,7 +182,7 @@ impl ReadyQueues {
         self.classes[class.index()].of_tool(tool)
     }
 
-    /// The lanes of a class in which a graph waits. O(log n) for each.
+    /// The subqueues of a class that hold instances of a graph. O(log n) for each.
     pub(crate) fn subqueues_of_graph(&self, class: CostClass, graph: GraphNo) -> impl Iterator<Item = &SubqueueId> {
         let from = move |bound| {
             let (of, (at, subqueue, _)) = self.of_graph.range((bound, Bound::Unbounded)).next()?;
@@ -192,17 +194,17 @@ impl ReadyQueues {
         })
     }
 
-    /// Like [`subqueues`](Self::subqueues), followed by those that wait for a limit.
+    /// Like [`subqueues`](Self::subqueues), followed by the throttled subqueues.
     pub(crate) fn all_subqueues(&self, class: CostClass) -> impl Iterator<Item = (&QueueItem, &SubqueueId)> {
         self.subqueues(class).chain(self.classes[class.index()].throttled())
     }
 
-    /// The non-empty, unthrottled lanes of a class, ordered by their first instances.
+    /// The non-empty, unthrottled subqueues of a class, ordered by their first instances.
     pub(crate) fn subqueues(&self, class: CostClass) -> impl Iterator<Item = (&QueueItem, &SubqueueId)> {
         self.classes[class.index()].unthrottled()
     }
 
-    /// The instances of a lane, in order.
+    /// The instances of a subqueue, in order.
     pub(crate) fn iter_subqueue<'a>(
         &'a self,
         class: CostClass,
@@ -211,7 +213,7 @@ impl ReadyQueues {
         self.iter_from(class, subqueue, WallTime(0), GraphNo(0), NodeNo(0))
     }
 
-    /// The instances of a lane in order, from the given position on. The seek costs O(log n).
+    /// The instances of a subqueue in order, from the given position on. The seek costs O(log n).
     pub(crate) fn iter_from<'a>(
         &'a self,
         class: CostClass,
@@ -245,7 +247,7 @@ impl ReadyQueues {
             .flat_map(move |(at, bucket)| bucket.items((at, graph), if at == deadline { node } else { NodeNo(0) }))
     }
 
-    /// The last instance of a lane.
+    /// The last instance of a subqueue.
     pub(crate) fn last(&self, class: CostClass, subqueue: &SubqueueId) -> Option<InstanceId> {
         let ((_, graph), bucket) = self.classes[class.index()].buckets(subqueue)?.last_key_value()?;
         let ((node, start), len) = bucket.ranges.last_key_value()?;
@@ -267,7 +269,7 @@ impl ReadyQueues {
         before
     }
 
-    /// Memory use of the runs in bytes. O(buckets).
+    /// Memory use of the ranges in bytes. O(buckets).
     pub(crate) fn bytes(&self) -> usize {
         let buckets = self.classes.iter().flat_map(Subqueues::all_buckets);
         let ranges: usize =
@@ -276,7 +278,7 @@ impl ReadyQueues {
     }
 }
 
-/// Inserts a run and merges it with adjacent runs, so that equal sets of instances give equal buckets.
+/// Inserts a range and merges it with adjacent ranges, so that equal sets of instances give equal buckets.
 fn insert_range(bucket: &mut Ranges, (node, start): (NodeNo, u32), len: u32) {
     let (mut start, mut len) = (start, len);
     if let Some(after) = bucket.remove(&(node, start + len)) {
@@ -292,10 +294,10 @@ fn insert_range(bucket: &mut Ranges, (node, start): (NodeNo, u32), len: u32) {
     bucket.insert((node, start), len);
 }
 
-/// Removes instances from the run that contains them. Returns `false` if no run does.
+/// Removes instances from the range that contains them. Returns `false` if no range does.
 fn take_range(bucket: &mut Ranges, instances: &Instances) -> bool {
     let Range { start: from, end: to } = instances.range();
-    // Assignments usually take the first run.
+    // Fast path: assignments usually take the whole first range.
     if let Some(first) = bucket.first_entry()
         && (*first.key(), *first.get()) == ((instances.node, from), instances.len)
     {

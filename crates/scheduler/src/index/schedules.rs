@@ -44,7 +44,7 @@ impl ScheduleIndex {
         }
     }
 
-    /// Records whether a schedule's graph is active. The caller must then index the schedule again.
+    /// Records whether a schedule's graph is active. The caller must then `remove` and `insert` the schedule.
     pub(crate) fn update(&mut self, core: &Core, id: &Name, graph: GraphNo, has_attempts: bool) {
         let is_unfinished = core.graphs.get(&graph).is_some_and(|graph| graph.finished_at.is_none());
         if is_unfinished || (has_attempts && core.counts_lingering()) {

@@ -1,7 +1,7 @@
-//! The index of the fair order: the graphs that wait in each lane, ordered by rank.
+//! The index of the fair order: the graphs that wait in each subqueue, ordered by rank.
 //!
-//! Snapshots do not store the round-robin turns, so a replica that loads one starts with submission order. That is safe
-//! because `apply` never reads this index.
+//! Snapshots do not store the round-robin turns, so a replica that loads a snapshot starts with submission order. That
+//! is safe because `apply` never reads this index.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -37,13 +37,14 @@ struct Class {
 }
 
 impl Shares {
-    /// Records that a graph was served. Its next refresh moves it behind the other graphs with as many open attempts.
+    /// Records that a graph got an assignment. The next `refresh` moves the graph behind the other graphs with as many
+    /// open attempts.
     pub(crate) fn serve(&mut self, graph: GraphNo, class: CostClass) {
         self.classes[class.index()].served.insert(graph, self.next_turn);
         self.next_turn += 1;
     }
 
-    /// Recomputes a graph's rank and lanes. O(log n) for each lane of the graph.
+    /// Recomputes a graph's rank and subqueues. O(log n) for each subqueue of the graph.
     pub(super) fn refresh(&mut self, graph: GraphNo, ready: &ReadyQueues, open_attempts: &OpenAttempts) {
         for class in CostClass::ALL {
             let own = &mut self.classes[class.index()];
@@ -62,7 +63,7 @@ impl Shares {
         }
     }
 
-    /// The graphs that wait in a lane, in order.
+    /// The graphs that wait in a subqueue, in order.
     pub(crate) fn waiting_in<'a>(
         &'a self,
         class: CostClass,
@@ -71,7 +72,7 @@ impl Shares {
         self.classes[class.index()].subqueues.get(subqueue).into_iter().flatten()
     }
 
-    /// The rank and the lanes of a graph that waits in a class.
+    /// The rank and the subqueues of a graph that waits in a class.
     pub(crate) fn of(&self, class: CostClass, graph: GraphNo) -> Option<&(Rank, Vec<SubqueueId>)> {
         self.classes[class.index()].graphs.get(&graph)
     }
@@ -81,8 +82,8 @@ impl Shares {
         self.classes[class.index()].graphs.len()
     }
 
-    /// The part of this index that is equal on all replicas: the class, lane, open attempts and number of each waiting
-    /// graph.
+    /// The part of this index that is equal on all replicas: the class, subqueue, open attempt count and graph number
+    /// of each waiting graph.
     pub(crate) fn without_turns(&self) -> BTreeSet<(usize, &SubqueueId, u32, GraphNo)> {
         let subqueues =
             self.classes.iter().enumerate().flat_map(|(at, class)| class.subqueues.iter().map(move |one| (at, one)));

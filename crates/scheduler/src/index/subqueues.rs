@@ -1,5 +1,5 @@
-//! The lanes of one cost class, ordered by their first ready instance. A lane holds the instances that the same
-//! foragers may run.
+//! The subqueues of one cost class, ordered by their first ready instance. A subqueue holds the ready instances that
+//! the same foragers may run.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,18 +10,18 @@ use super::ready::Bucket;
 use super::throttle::Throttle;
 use crate::state::{InstanceId, Shape};
 
-/// Identifies a queue of instances that the same foragers may run, under the same limits.
+/// Identifies a subqueue: the ready instances that the same foragers may run, under the same limits.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct SubqueueId {
     pub(crate) tool: ToolNo,
     pub(crate) pin: Option<Name>,
     pub(crate) requires: Option<Arc<Labels>>,
-    /// The graph, if it has `max_parallel`.
+    /// The instances' graph if it has `max_parallel`; such a graph gets subqueues of its own.
     pub(crate) capped: Option<GraphNo>,
 }
 
 impl SubqueueId {
-    /// The lane of a node's instances.
+    /// The subqueue of a node's instances.
     pub(crate) fn of(shape: &Shape, graph: GraphNo, node: NodeNo) -> Self {
         Self {
             tool: shape.tool(node).tool,
@@ -31,50 +31,50 @@ impl SubqueueId {
         }
     }
 
-    /// A range bound that sorts before all other lanes of the tool.
+    /// A range bound that sorts before all other subqueues of the tool.
     pub(super) const fn first_of(tool: ToolNo) -> Self {
         Self { tool, pin: None, requires: None, capped: None }
     }
 }
 
-/// An instance's sort key within its class.
+/// A ready instance with its deadline. The derived order is the assignment order within a cost class.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct QueueItem {
     pub(crate) deadline: WallTime,
     pub(crate) instance: InstanceId,
 }
 
-/// A lane's buckets, by deadline and graph. No bucket is empty.
+/// A subqueue's buckets, by deadline and graph. No bucket is empty.
 pub(super) type Buckets = BTreeMap<(WallTime, GraphNo), Bucket>;
 
-/// The non-empty lanes of a class.
+/// The non-empty subqueues of a class.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct Subqueues {
     all: BTreeMap<SubqueueId, Subqueue>,
-    /// The first instance of each lane, as of the last `reorder`.
+    /// The subqueues that are not at a limit, keyed by their first instance as of the last `reorder`.
     unthrottled: BTreeMap<QueueItem, SubqueueId>,
-    /// The first instance of each lane that is throttled by a limit. These lanes are not in `unthrottled`.
+    /// The subqueues whose tool or graph is at a limit, keyed by their first instance.
     throttled: BTreeMap<QueueItem, SubqueueId>,
-    /// Lanes that have changed since the last `reorder`.
+    /// Subqueues that have changed since the last `reorder`.
     changed: Vec<SubqueueId>,
 }
 
-/// The ready instances of a lane.
+/// The ready instances of a subqueue.
 #[derive(Debug, Clone, Default, PartialEq)]
 struct Subqueue {
     buckets: Buckets,
-    /// The lane's key in `unthrottled` or `throttled`.
+    /// The subqueue's key in `unthrottled` or `throttled`.
     front: Option<QueueItem>,
     is_throttled: bool,
 }
 
 impl Subqueues {
-    /// A lane's buckets.
+    /// A subqueue's buckets.
     pub(super) fn buckets(&self, subqueue: &SubqueueId) -> Option<&Buckets> {
         self.all.get(subqueue).map(|queue| &queue.buckets)
     }
 
-    /// Mutable access to a lane's buckets. Marks the lane as changed.
+    /// Mutable access to a subqueue's buckets. Marks the subqueue as changed.
     pub(super) fn change(&mut self, subqueue: &SubqueueId) -> &mut Buckets {
         if self.changed.last() != Some(subqueue) {
             self.changed.push(subqueue.clone());
@@ -82,7 +82,7 @@ impl Subqueues {
         &mut self.all.entry(subqueue.clone()).or_default().buckets
     }
 
-    /// Reorders the changed lanes, so that a lane moves at most once per entry. O(log n) for each change.
+    /// Reorders the changed subqueues, so that a subqueue moves at most once per entry. O(log n) for each change.
     pub(super) fn reorder(&mut self, throttle: &Throttle) {
         let Self { all, unthrottled, throttled, changed } = self;
         for subqueue in changed.drain(..) {
@@ -101,7 +101,7 @@ impl Subqueues {
         }
     }
 
-    /// Marks these lanes as changed, so that the next [`reorder`](Self::reorder) reorders them.
+    /// Marks these subqueues as changed, so that the next [`reorder`](Self::reorder) reorders them.
     pub(super) fn touch(&mut self, subqueues: Vec<SubqueueId>) {
         self.changed.extend(subqueues);
     }
@@ -113,17 +113,17 @@ impl Subqueues {
             .take_while(move |subqueue| subqueue.tool == tool)
     }
 
-    /// Like [`unthrottled`](Self::unthrottled), for the lanes that wait for a limit.
+    /// The subqueues whose tool or graph is at a limit, ordered by their first instances.
     pub(super) fn throttled(&self) -> impl Iterator<Item = (&QueueItem, &SubqueueId)> {
         self.throttled.iter()
     }
 
-    /// The unthrottled lanes with their first instances, ordered by those instances.
+    /// The unthrottled subqueues with their first instances, ordered by those instances.
     pub(super) fn unthrottled(&self) -> impl Iterator<Item = (&QueueItem, &SubqueueId)> {
         self.unthrottled.iter()
     }
 
-    /// All buckets.
+    /// The buckets of all subqueues.
     pub(super) fn all_buckets(&self) -> impl Iterator<Item = &Bucket> {
         self.all.values().flat_map(|queue| queue.buckets.values())
     }

@@ -13,25 +13,27 @@ pub(crate) struct Throttle {
     /// The attempt counts of every limited tool.
     pub(crate) usage: BTreeMap<ToolNo, ToolUsage>,
     pub(crate) unproven: Unproven,
-    /// Tools that are at a limit, each with the time at which it may start another attempt if nothing else changes.
+    /// The tools that are at a limit, each with the time of its next permit; `None` if an attempt must start or end
+    /// first.
     tools: BTreeMap<ToolNo, Option<Elapsed>>,
     by_time: BTreeSet<(Elapsed, ToolNo)>,
     graphs: BTreeSet<GraphNo>,
 }
 
 impl Throttle {
-    /// What counts against a tool's limits: its open attempts, and closed ones whose programs may still run.
+    /// The attempts that count against a tool's limits: open attempts, and closed attempts whose programs may still
+    /// run.
     pub(crate) fn usage(&self, tool: ToolNo) -> ToolUsage {
         let usage = self.usage.get(&tool).copied().unwrap_or_default();
         ToolUsage { open: usage.open + self.unproven.of_tool(tool), ..usage }
     }
 
-    /// Whether the lane's tool or graph was at its limit when the last entry was applied.
+    /// Whether the subqueue's tool or graph was at its limit when the last entry was applied.
     pub(crate) fn is_throttled(&self, subqueue: &SubqueueId) -> bool {
         self.tools.contains_key(&subqueue.tool) || subqueue.capped.is_some_and(|graph| self.graphs.contains(&graph))
     }
 
-    /// Updates a tool. Returns whether it has reached or left its limit.
+    /// Recomputes whether a tool is throttled. Returns whether that changed.
     pub(super) fn refresh_tool(&mut self, tool: ToolNo, limiter: Option<&Limiter>, now: Elapsed) -> bool {
         let before = self.tools.remove(&tool);
         if let Some(Some(at)) = before {
@@ -46,7 +48,7 @@ impl Throttle {
         is_throttled != before.is_some()
     }
 
-    /// Updates a graph. Returns whether it has reached or left its limit.
+    /// Records whether a graph is throttled. Returns whether that changed.
     pub(super) fn refresh_graph(&mut self, graph: GraphNo, is_throttled: bool) -> bool {
         if is_throttled { self.graphs.insert(graph) } else { self.graphs.remove(&graph) }
     }

@@ -1,7 +1,7 @@
-//! Timers on the wall clock and on the elapsed clock.
+//! Timers on the wall clock and on the monotonic (`Elapsed`) clock.
 //!
-//! Wall timers are derived exactly from the state. Any other timer may be stale, or be recreated by a rebuild after it
-//! has fired; firing it then does nothing.
+//! Wall-clock timers are derived exactly from the state. A monotonic timer may be stale, or be recreated by a rebuild
+//! after it has fired; firing such a timer does nothing.
 
 use std::collections::BTreeSet;
 
@@ -27,7 +27,7 @@ pub(crate) enum Timer {
     ToolQuarantine(ForagerNo, ToolNo),
     /// The removal of a long-lost forager.
     Forget(ForagerNo),
-    /// An upload that was not finished in time.
+    /// The expiry of an unfinished upload.
     Upload(u64),
     /// The end of the reservation of a removed graph's id.
     Tombstone(Name),
@@ -61,7 +61,7 @@ impl Timers {
         if matches!(timer, Timer::Hold(_)) { &mut self.backoffs } else { &mut self.elapsed }
     }
 
-    /// Cancels a timer on the elapsed clock.
+    /// Cancels a timer on the monotonic clock.
     pub(crate) fn forget_elapsed(&mut self, moment: Elapsed, timer: Timer) {
         self.set_of(&timer).remove(&(moment, timer));
     }
@@ -90,8 +90,8 @@ impl Timers {
         timers.pop_first().map(|(_, timer)| timer)
     }
 
-    /// Whether the wall-clock timers equal those of `needed`, and every other timer of `needed` that can still have an
-    /// effect is present.
+    /// Whether these timers include all that `needed` requires: the same wall-clock timers, and every other timer that
+    /// can still have an effect.
     pub(crate) fn covers(&self, needed: &Self, elapsed: Elapsed) -> bool {
         self.wall == needed.wall
             && self.backoffs.is_superset(&needed.backoffs)

@@ -1,6 +1,7 @@
-//! The irrevocable instances whose attempt was closed although its program may still run.
+//! Indexes the irrevocable instances whose attempt was closed without proof that its program has ended.
 //!
-//! From feature level 3 they count against `max_concurrent` and `max_parallel` until their end is reported or decided.
+//! From feature level 3, these instances count against `max_concurrent` and `max_parallel` until the end is reported or
+//! an operator decides.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -45,8 +46,8 @@ impl Unproven {
             self.indexes.remove(&(graph.no, node));
         }
         adjust(&mut self.by_tool, graph.shape.tool(node).tool, added, removed);
-        // A `for_each` node without its list must not count against `max_parallel`: its graph has to run to compute the
-        // list before an operator can decide the items.
+        // After a restore, a `for_each` node whose list is not computed yet must not count against `max_parallel`: the
+        // graph has to run to compute the list before an operator can decide the items.
         if !graph.lacks_list(node) {
             adjust(&mut self.by_graph, graph.no, added, removed);
         }

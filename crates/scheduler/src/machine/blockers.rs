@@ -10,7 +10,7 @@ use crate::state::{Forager, GraphPhase, GraphRecord, InstanceId};
 const MAX_NAMED: usize = 8;
 
 impl State {
-    /// What keeps a schedule from starting a run now: one blocker for each of its first few active graphs.
+    /// The graphs that keep a schedule from starting a run now: one blocker for each of its first few active graphs.
     #[doc(hidden)]
     pub fn schedule_blockers(&self, id: &Name) -> Vec<Blocker> {
         let blocking = self.schedule(id).into_iter().flat_map(|record| self.index.schedules.blocking(record));
@@ -28,8 +28,8 @@ impl State {
         undecided.chain(unreachable).take(MAX_NAMED).collect()
     }
 
-    /// How long all nodes of a graph still wait after a restore, because its `max_parallel` or its schedule's `overlap`
-    /// counts guarded programs that the previous cluster may be running.
+    /// How much longer the whole graph must wait after a restore. The previous cluster may still be running guarded
+    /// programs that count against the graph's `max_parallel` or its schedule's `overlap`.
     pub(crate) fn graph_restore_wait(&self, no: GraphNo, now: Elapsed) -> Option<Span> {
         let activated = self.activated().filter(|_| self.core.counts_lingering())?;
         let shape = self.graph(no)?.shape();

@@ -1,4 +1,4 @@
-//! What a forager may run, and the state of its lease.
+//! Queries about a forager's capabilities and the state of its lease.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use crate::levels::Capability;
 use crate::state::{Absence, Forager, ForagerState, InstanceId};
 
 impl State {
-    /// How long attempts at an instance may outlive their lease.
+    /// How long an instance's attempts may outlive their forager's lease.
     pub fn disconnect_grace(&self, id: InstanceId) -> Option<Span> {
         let shape = self.graph(id.graph)?.shape();
         shape.node(id.node).and_then(|_| shape.tool(id.node).disconnect_grace)
@@ -61,7 +61,7 @@ impl State {
         self.graph(id.graph).is_some_and(|graph| graph.large_arguments.get(&id.node).is_some())
     }
 
-    /// Since when `MarkSilent` has recorded the forager as unresponsive. The forager must get no lease meanwhile.
+    /// When the forager became unresponsive, if `MarkSilent` has recorded that. A marked forager must get no lease.
     pub fn silent_since(&self, forager: ForagerNo) -> Option<Elapsed> {
         if let Absence::Silent { since } = self.absence(forager)? { Some(since) } else { None }
     }
@@ -71,8 +71,8 @@ impl State {
         if let Absence::InGrace { lost_at } = self.absence(forager)? { Some(lost_at) } else { None }
     }
 
-    /// Whether an unresponsive forager's lease or a disconnect grace has yet to expire. The next leader would continue
-    /// that wait. O(foragers).
+    /// Whether the leader is waiting for an unresponsive forager's lease or a disconnect grace to expire. A new leader
+    /// would continue that wait. O(foragers).
     pub fn awaits_lease_end(&self) -> bool {
         self.core.foragers.values().filter_map(|record| record.absence).any(|absence| absence != Absence::Stopped)
     }

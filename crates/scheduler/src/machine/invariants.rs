@@ -12,11 +12,11 @@ use crate::state::{
     AttemptId, Core, Counts, GraphPhase, GraphRecord, Instance, InstanceId, InstanceState, ResultIndex,
 };
 
-/// States with fewer instances and attempts are checked in full after every apply.
+/// A state with fewer instances and attempts than this is checked in full after every apply.
 #[cfg(checked_state)]
 const SMALL: usize = 1_000;
 
-/// Larger states are checked in full once per this many entries.
+/// A state above `SMALL` is checked in full once per this many entries.
 #[cfg(checked_state)]
 const EVERY: u64 = 1_024;
 

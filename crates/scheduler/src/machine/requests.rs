@@ -29,7 +29,7 @@ impl State {
         if request.id.position.is_some_and(may_be_forgotten) { Err(Refusal::RequestExpired) } else { Ok(None) }
     }
 
-    /// How many requests are remembered.
+    /// The numbers of requests that are stored for deduplication.
     #[doc(hidden)]
     pub fn request_counts(&self) -> RequestCounts {
         self.core.requests.counts()

@@ -8,7 +8,7 @@ use antfarm_model::GraphNo;
 use super::{Bucket, BucketKey, FIRST_KEY, ReadyQueues};
 use crate::collections::Garbage;
 
-/// What remains to be done with a graph's buckets.
+/// The pending operation on a graph's buckets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Move {
     Park,
@@ -46,12 +46,12 @@ impl ReadyQueues {
         !self.moves.is_empty()
     }
 
-    /// Whether the graph's buckets that are still in the lanes must be ignored.
+    /// Whether the graph's buckets that are still in the subqueues must be ignored.
     pub(super) fn is_hidden(&self, graph: GraphNo) -> bool {
         matches!(self.moves.get(&graph), Some(Move::Park | Move::Discard))
     }
 
-    /// Moves up to `limit` buckets, one of each graph in turn.
+    /// Moves up to `limit` buckets, round robin between graphs.
     pub(crate) fn advance(&mut self, limit: usize, garbage: &mut Garbage) {
         let mut from = GraphNo(0);
         for _ in 0..limit {

@@ -28,7 +28,7 @@ const VERSION: u16 = 1;
 /// Small records are gathered into chunks of at least this size.
 const CHUNK_BYTES: usize = 256 << 10;
 
-/// Describes a backup.
+/// The metadata at the start of a backup file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Header {
@@ -53,7 +53,7 @@ struct HeaderV1 {
 pub struct Verified {
     /// The backup's header.
     pub header: Header,
-    /// The size of the file.
+    /// The size of the backup file.
     pub bytes: u64,
 }
 
@@ -84,7 +84,7 @@ pub enum BackupError {
     /// The checksum matches, but the state cannot be decoded.
     #[error("cannot load the backup's state; a newer version may have written it: {0}")]
     State(#[from] LoadError),
-    /// Reading failed.
+    /// Reading the backup file failed.
     #[error(transparent)]
     Io(io::Error),
 }
@@ -161,7 +161,7 @@ fn read_start(file: &mut impl Read) -> Result<(), BackupError> {
     }
 }
 
-/// Returns `None` at the end marker. Memory is allocated as bytes arrive.
+/// Reads one length-prefixed frame, or returns `None` at the end marker. Allocates memory only as bytes arrive.
 fn read_frame(file: &mut impl Read, limit: usize) -> Result<Option<Vec<u8>>, BackupError> {
     let length = read_length(file)?;
     let mut frame = Vec::new();

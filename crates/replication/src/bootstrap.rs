@@ -28,7 +28,7 @@ const JOIN_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The Raft operations that bootstrapping and joining need.
 pub(crate) trait Initialise: Send + Sync {
-    /// Whether the replica has a configuration or a vote. Returns `None` if it has stopped.
+    /// Whether the replica has a Raft configuration or a vote. Returns `None` if the replica has stopped.
     fn is_initialised(&self) -> impl Future<Output = Option<bool>> + Send;
 
     /// Initialises a cluster of `members`. It is not an error if the cluster is already initialised.
@@ -50,7 +50,8 @@ pub(crate) struct Joining {
 }
 
 impl Joining {
-    /// Returns once the replica is initialised or has stopped. Fails if the cluster refuses it.
+    /// Polls the `join` addresses until the replica is initialised or has stopped. Fails if the cluster refuses the
+    /// replica.
     pub(crate) async fn run(self, replica: &impl Initialise) -> Result<(), Failure> {
         let mut has_warned = false;
         while replica.is_initialised().await == Some(false) {
@@ -75,7 +76,8 @@ impl Joining {
 }
 
 impl Bootstrap {
-    /// Returns once the replica is initialised or has stopped. Fails if a peer refuses it.
+    /// Polls the other initial members until the replica is initialised or has stopped. Fails if a peer refuses the
+    /// replica.
     pub(crate) async fn run(self, replica: &impl Initialise) -> Result<(), Failure> {
         while replica.is_initialised().await == Some(false) {
             let statuses = self.request_statuses().await;

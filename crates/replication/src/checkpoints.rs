@@ -31,7 +31,7 @@ pub struct Checkpoints {
 #[derive(Default)]
 struct History {
     digests: BTreeMap<LogIndex, [u8; 32]>,
-    /// The cluster time of the last entry.
+    /// The cluster time of the last applied entry.
     elapsed: Elapsed,
     computing: bool,
     cost: Duration,
@@ -43,12 +43,13 @@ impl Checkpoints {
         Self { env, feed, history: Arc::default() }
     }
 
-    /// The latest digests, by the index of the last applied entry.
+    /// The most recent state digests, keyed by the log index at which each was taken.
     pub fn digests(&self) -> BTreeMap<LogIndex, [u8; 32]> {
         self.history().digests.clone()
     }
 
-    /// Adds a checkpoint at the current index, if the time budget allows. Idle replicas are all at the same index.
+    /// Adds a checkpoint at the applied index, unless the last digest was too recent for its cost. Idle replicas are
+    /// all at the same index, so their digests can be compared.
     pub fn take_while_idle(&self) {
         let applied = *self.feed.applied().borrow();
         self.take_if(|history| {
@@ -57,7 +58,7 @@ impl Checkpoints {
         });
     }
 
-    /// Must be called after each entry, before the next one is applied.
+    /// Takes a checkpoint if the entry starts a new interval. Call after applying each entry, before applying the next.
     pub(crate) fn on_applied(&self, elapsed: Elapsed) {
         self.take_if(|history| {
             starts_interval(std::mem::replace(&mut history.elapsed, elapsed), elapsed, history.cost)

@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn trailing_bytes_are_refused() {
+    fn decoding_refuses_trailing_bytes() {
         let mut bytes = encode(Kind::Vote, &7_u64);
         bytes.push(0);
         assert_eq!(decode::<u64>(Kind::Vote, &bytes), Err(CodecError::Malformed(Kind::Vote)));

@@ -13,7 +13,7 @@ use crate::metrics::Metrics;
 use crate::state_machine::StateMachine;
 use crate::types::Types;
 
-/// The pause before a requested snapshot, as a multiple of the time that the previous one took.
+/// The minimum pause before a requested snapshot, as a multiple of the previous snapshot's duration.
 const PAUSE_FACTOR: u32 = 2;
 
 /// The additional pause after a snapshot that did not fit on the disk.
@@ -23,7 +23,7 @@ const NO_ROOM_PAUSE: Duration = Duration::from_secs(2);
 #[derive(Debug, Clone)]
 pub struct Compaction(Arc<Inner>);
 
-/// Sizes from which a queen works out how much disk it needs.
+/// The sizes from which a queen estimates how much disk space it needs.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct StorageUsage {
@@ -31,7 +31,7 @@ pub struct StorageUsage {
     pub applied_bytes: u64,
     /// The size of the latest complete snapshot.
     pub snapshot_bytes: u64,
-    /// The bytes written so far of a snapshot in progress.
+    /// The bytes written so far for the snapshot in progress.
     pub partial_bytes: u64,
 }
 
@@ -57,7 +57,7 @@ impl Compaction {
         Self(Arc::new(Inner { env, files, requests: Notify::new(), progress: Mutex::default() }))
     }
 
-    /// The current sizes.
+    /// The current sizes of the applied entries and the snapshots.
     pub fn usage(&self) -> StorageUsage {
         self.progress().usage
     }
@@ -69,12 +69,12 @@ impl Compaction {
         self.0.requests.notify_one();
     }
 
-    /// Removes all snapshots but the latest. Blocks.
+    /// Removes all snapshots but the latest. Blocks on disk I/O.
     pub fn remove_older_snapshots(&self) -> Result<(), StorageError> {
         self.0.files.remove_older()
     }
 
-    /// Serves requests until Raft stops.
+    /// Handles compaction requests until Raft stops.
     pub(crate) async fn run(self, raft: Raft<Types, StateMachine>, metrics: Metrics) {
         let mut purge_requested = LogIndex(0);
         loop {

@@ -13,15 +13,15 @@ use crate::member::Member;
 /// The configuration of a replica. [`ReplicaConfig::new`] fills in the defaults.
 #[derive(Debug, Clone)]
 pub struct ReplicaConfig {
-    /// The cluster name. Peers with a different one are refused.
+    /// The cluster name. Peers with a different name are refused.
     pub cluster: Name,
-    /// The upper 16 bits of every epoch of a new cluster. A restored cluster ignores it.
+    /// The upper 16 bits of every epoch of a new cluster. A restored cluster ignores this setting.
     pub generation: u16,
     /// This replica's member id.
     pub member: MemberId,
     /// The address on which this replica accepts peer connections (`host:port`).
     pub raft_listen: String,
-    /// The founding members, including this one. Empty if this replica joins an existing cluster.
+    /// The founding members, including this replica. Empty if this replica joins an existing cluster.
     pub initial_members: BTreeMap<MemberId, Member>,
     /// Raft addresses of the existing cluster that this replica joins. The replica waits until a leader adds it.
     pub join: Vec<String>,
@@ -29,14 +29,14 @@ pub struct ReplicaConfig {
     pub heartbeat: Duration,
     /// The minimum time without a leader before a follower campaigns. Must be at least three heartbeat intervals.
     pub election_timeout_min: Duration,
-    /// The maximum election timeout, and how long a leader counts as alive after its last message. Measured latency
+    /// The maximum election timeout, and how long a leader is presumed alive after its last message. Measured latency
     /// extends both periods.
     pub election_timeout_max: Duration,
-    /// The minimum size of the entries applied between two automatic snapshots.
+    /// The minimum total size of the entries applied between two automatic snapshots.
     pub snapshot_floor_bytes: u64,
     /// How many entries before a snapshot stay in the log, so that slightly lagging followers need no snapshot.
     pub entries_kept: u64,
-    /// The maximum number of proposals in flight. Further ones wait.
+    /// The maximum number of proposals in flight. Further proposals wait.
     pub proposals_in_flight: usize,
     /// How many outcomes a reader of [`Replica::outcomes`](crate::Replica::outcomes) may lag before it misses some.
     pub outcomes_kept: usize,
@@ -82,7 +82,7 @@ pub enum InvalidConfig {
     },
 }
 
-/// The room that a frame needs in addition to its entries.
+/// The bytes that a frame needs in addition to its entries.
 const FRAME_OVERHEAD_BYTES: u32 = 64 << 10;
 
 /// The size limit for the entries of one `AppendEntries` request.
@@ -140,14 +140,14 @@ impl ReplicaConfig {
         Ok(())
     }
 
-    /// The size limit for a batch of entries; a single larger entry is sent alone. A batch must fit in the frame of a
-    /// 0.1.0 peer with the same limits.
+    /// The size limit for a batch of entries; a single larger entry is sent alone. A batch must fit within the frame
+    /// limit of a peer that runs Antfarm 0.1.0 with the same settings.
     pub(crate) fn entries_bytes(&self) -> usize {
         BATCH_BYTES.min(self.limits.frame_bytes - FRAME_OVERHEAD_BYTES) as usize
     }
 
     /// The number of entries between checks of whether a snapshot is due. It scales with `entries_kept`, so that the
-    /// log stays close to that length.
+    /// log's length stays close to `entries_kept`.
     fn entries_between_checks(&self) -> u64 {
         if planted(Bug::PurgedAtOnce) {
             return 1;
@@ -155,7 +155,7 @@ impl ReplicaConfig {
         (self.entries_kept / 2).clamp(1, MAX_ENTRIES_BETWEEN_CHECKS)
     }
 
-    /// How long pending writes may make no progress before the disk counts as stalled.
+    /// How long pending writes may make no progress before the disk is considered stalled.
     pub(crate) fn disk_stall_limit(&self) -> Duration {
         self.election_timeout_max * STALL_TIMEOUTS
     }
@@ -191,8 +191,7 @@ const OPENRAFT_ELECTION_MS: u64 = 60 * 60 * 1000;
 /// The timeout for a whole snapshot transfer. Each chunk also has its own deadline.
 const SNAPSHOT_TIMEOUT_MS: u64 = 10 * 60 * 1000;
 
-/// The most entries between two checks of whether a snapshot is due. The state machine decides that from the bytes
-/// applied.
+/// The maximum number of entries between two checks of whether a snapshot is due.
 const MAX_ENTRIES_BETWEEN_CHECKS: u64 = 256;
 
 const PURGE_BATCH_ENTRIES: u64 = 64;

@@ -50,7 +50,8 @@ const LEASE_RETRY_PAUSE: Duration = Duration::from_millis(1);
 /// responding.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The minimum timeout of a leadership transfer. It covers syncs that have become slow since the last write.
+/// The minimum timeout of a leadership transfer. It leaves time for disk syncs that are slower than the last measured
+/// sync.
 const TRANSFER_TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// The operations that `Replica` delegates to. The futures are boxed because the body of an `async fn` is compiled in
@@ -78,7 +79,7 @@ pub(crate) trait Core: Send + Sync {
     fn failed(&self) -> BoxFuture<'_, Failure>;
 }
 
-/// A running replica.
+/// The `Core` implementation: a running openraft instance and the state that its background tasks share.
 pub(crate) struct RaftCore {
     pub(crate) config: ReplicaConfig,
     pub(crate) raft: Raft<Types, StateMachine>,
@@ -171,7 +172,8 @@ impl Core for RaftCore {
             let env = &self.context.env;
             let read = async |(id, member)| (id, self.wall_clock(id, &member, within).await, env.monotonic());
             let readings = join_all(voters.into_iter().map(read)).await;
-            // Advance each clock reading by the time since spent waiting for slower voters.
+            // Add the time spent waiting for slower voters to each clock reading, so that all refer to the same
+            // instant.
             let age = |read_at| Span(u64::try_from(env.monotonic().saturating_sub(read_at).as_millis()).unwrap_or(0));
             readings.into_iter().map(|(id, clock, read_at)| (id, clock.map(|clock| clock.plus(age(read_at))))).collect()
         })
@@ -235,7 +237,7 @@ impl RaftCore {
         matches!(*self.leadership.borrow(), Leadership::Leading { .. })
     }
 
-    /// Resolves when no quorum responds. Waits at least one contact timeout, to give the quorum time to respond.
+    /// Resolves when no quorum responds. Waits at least `Timing::contact_timeout`, to give the quorum time to respond.
     async fn quorum_lost(&self) {
         let timing = &self.context.timing;
         tokio::time::sleep(timing.contact_timeout()).await;
@@ -272,7 +274,7 @@ impl RaftCore {
         }
     }
 
-    /// The leader that `forward` names, unless it is this member.
+    /// The leader that openraft's redirect `forward` names, unless that leader is this member.
     pub(crate) fn other_leader(&self, forward: &ForwardToLeader<Types>) -> Option<MemberId> {
         forward.leader_id.map(MemberId).filter(|leader| *leader != self.config.member)
     }
@@ -283,8 +285,8 @@ impl RaftCore {
         let bytes = entry.encode();
         let mut limit = self.config.limits.entry_bytes;
         if bytes.len() > limit as usize {
-            // The replicated limit may be higher than the local one. Reading it waits for `apply`, so only oversized
-            // entries do.
+            // The replicated size limit may be higher than the local limit. Reading the state can block on `apply`, so
+            // check the replicated limit only for an entry that exceeds the local limit.
             limit = self.feed.read(|state| state.settings().map_or(limit, |settings| settings.limits.entry_bytes));
         }
         if bytes.len() > limit as usize {
@@ -365,8 +367,9 @@ impl Initialise for Raft<Types, StateMachine> {
     }
 }
 
-/// Publishes the leadership and membership hints, and reports a fatal error of openraft. A leader whose disk has
-/// stalled is published as a follower, because openraft may be blocked on that disk and still report it as leader.
+/// Publishes the leadership and the members from openraft's metrics, and reports openraft's fatal errors. A leader
+/// whose disk has stalled is published as a follower, because openraft may be blocked on that disk and still report the
+/// leader role.
 pub(crate) async fn watch_metrics(
     metrics: Metrics,
     mut disk_stalled: watch::Receiver<bool>,

@@ -14,7 +14,7 @@ use antfarm_planted::{Bug, planted};
 use tokio::sync::watch;
 use tokio::time::sleep;
 
-/// A disk counts as stalled after this many maximum election timeouts without a completed write.
+/// A disk is considered stalled after this many maximum election timeouts without a completed write.
 pub(crate) const STALL_TIMEOUTS: u32 = 10;
 
 /// How many times the disk is checked within one stall timeout.

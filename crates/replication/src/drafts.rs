@@ -20,35 +20,36 @@ use crate::feed::Feed;
 use crate::member::Member;
 use crate::transport::{DraftQueryV1, Peers, Purpose, Request, Response};
 
-/// An inline graph larger than this is also built on a blocking thread.
+/// An inline graph up to this size is compiled on the state machine's task, and a larger graph on a blocking thread.
 const MAX_INLINE_BYTES: usize = 64 << 10;
 
-/// How long the leader waits for the other voters' drafts after finishing its own.
+/// How long the leader waits for the other voters to compile an uploaded graph, after compiling the graph itself.
 const VOTERS_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The leader stops waiting for a voter that does not respond within this time.
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// Interval between polls of a voter that is still building its draft.
+/// Interval between polls of a voter that is still compiling an uploaded graph.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// The drafts that this replica builds in advance, at most one per upload in the state. Cheap to clone.
+/// The drafts (compiled graphs) that this replica builds before their submission, at most one per upload. Cheap to
+/// clone.
 #[derive(Clone)]
 pub(crate) struct Drafting {
     env: Env,
     feed: Feed,
     /// The index of the last entry that was checked for completed uploads.
     checked_index: Arc<AtomicU64>,
-    /// The drafts that were started, by upload id.
+    /// The drafts that are being built or are ready, by upload id.
     started: Arc<Mutex<BTreeMap<u64, PendingDraft>>>,
 }
 
-/// A draft that is being built or is ready.
+/// A draft (a compiled graph) that is being built or is ready.
 #[derive(Clone)]
 struct PendingDraft {
-    /// Closed when the draft is ready.
+    /// A channel that closes when the draft is ready.
     ready: watch::Receiver<()>,
-    /// The finished draft, until it is taken.
+    /// The finished draft, until the submission consumes it.
     draft: Arc<Mutex<Option<Draft>>>,
 }
 
@@ -57,7 +58,8 @@ impl Drafting {
         Self { env, feed, checked_index: Arc::default(), started: Arc::default() }
     }
 
-    /// Returns the drafts of the graphs that `entry` submits, waiting for unfinished ones. Call before applying it.
+    /// Returns the drafts of the graphs that `entry` submits, waiting for unfinished drafts. Call before applying
+    /// `entry`.
     pub(crate) async fn drafts_for(&self, entry: &Entry) -> Drafts {
         let mut drafts = Drafts::default();
         for command in &entry.commands {
@@ -120,7 +122,7 @@ impl Drafting {
         });
     }
 
-    /// Waits until this replica has built the draft of a complete upload. Returns at once if none was started.
+    /// Waits until this replica has built the draft of a complete upload. Returns at once if no draft was started.
     pub(crate) async fn drafted(&self, upload: u64) {
         let started = self.started().get(&upload).cloned();
         if let Some(mut pending) = started {
@@ -130,7 +132,7 @@ impl Drafting {
 
     /// Whether this replica has applied up to `query.applied`, and the upload's draft is ready or not needed.
     pub(crate) fn has_draft(&self, query: DraftQueryV1) -> bool {
-        let is_ready = |pending: &PendingDraft| pending.ready.has_changed().is_err(); // closed once built
+        let is_ready = |pending: &PendingDraft| pending.ready.has_changed().is_err(); // the channel closes when ready
         self.checked_index.load(Ordering::Acquire) >= query.applied
             && self.started().get(&query.upload).is_none_or(is_ready)
     }
@@ -172,7 +174,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_draft_is_ready_only_after_the_upload_is_complete_and_the_build_has_finished() {
+    async fn a_graph_draft_is_ready_only_after_its_upload_is_complete_and_it_is_compiled() {
         let feed = Feed::new(State::new(0), 8);
         let drafting = Drafting::new(Env::new(SystemEnvironment::current()), feed.clone());
         let query = DraftQueryV1 { upload: 7, applied: 2 };

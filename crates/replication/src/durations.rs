@@ -27,7 +27,7 @@ pub struct Timed {
 }
 
 impl Durations {
-    /// Records one run.
+    /// Records the duration of one run of the operation.
     pub(crate) fn add(&self, took: Duration) {
         let micros = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
         self.0.total.fetch_add(micros, Ordering::Relaxed);
@@ -35,7 +35,7 @@ impl Durations {
         self.0.number.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// The statistics so far.
+    /// The count, total and maximum of the durations recorded so far.
     pub(crate) fn timed(&self) -> Timed {
         let micros = |of: &AtomicU64| Duration::from_micros(of.load(Ordering::Relaxed));
         let Micros { number, total, longest } = &*self.0;

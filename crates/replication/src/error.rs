@@ -64,7 +64,7 @@ pub enum NotLeading {
         /// The presumed leader, if known.
         leader: Option<MemberId>,
     },
-    /// No quorum answered in time.
+    /// No quorum responded in time.
     #[error("no quorum responded in time: check that a majority is running and reachable")]
     NoQuorum,
     /// The replica has stopped.
@@ -106,10 +106,10 @@ pub enum TransferError {
         /// The presumed leader, if known.
         leader: Option<MemberId>,
     },
-    /// There is no other voter, or the named member is not one.
+    /// There is no other voter, or the requested member is not a voter.
     #[error("there is no such voter to transfer leadership to")]
     NoSuchVoter,
-    /// The other voter did not take over in time; this member may lead again.
+    /// The target voter did not become leader in time; this member may become leader again.
     #[error("member {0} did not take over in time")]
     NotTaken(MemberId),
     /// The replica has stopped.
@@ -216,15 +216,15 @@ pub enum Failure {
     Refused {
         /// The member that refused.
         member: MemberId,
-        /// The reason that it gave.
+        /// The reason for the refusal.
         reason: String,
     },
-    /// The cluster that this member wants to join refuses it.
+    /// The cluster that this member tried to join refused the connection.
     #[error("the queen at {address} refuses this one: {reason}")]
     NotTaken {
         /// The `join` address of the queen that refused.
         address: String,
-        /// The reason that it gave.
+        /// The reason for the refusal.
         reason: String,
     },
     /// This member was removed from the cluster.

@@ -8,8 +8,8 @@
 //!                                openraft's leadership transfer vote ◀── campaign
 //! ```
 //!
-//! The vote is an ordinary one, except that voters grant it even if they recently heard from the leader. This is safe
-//! because neither Raft nor Antfarm relies on the leader lease.
+//! The election is ordinary, except that voters grant their vote even after a recent message from the leader. This is
+//! safe because neither Raft nor Antfarm relies on the leader lease.
 
 mod cause;
 mod election;
@@ -39,13 +39,14 @@ pub use cause::ElectionCause;
 use election::{Decision, Election, REPORT_INTERVAL, View};
 use silence::Silence;
 
-/// The capacity of the queue of peers' failure reports. Dropping one is harmless, because peers repeat them.
+/// The capacity of the queue of peers' failure reports. Dropping a report is harmless, because peers resend them.
 pub(crate) const MAX_QUEUED_REPORTS: usize = 64;
 
 /// The timeout for sending a failure report to a peer.
 const REPORT_TIMEOUT: Duration = Duration::from_millis(100);
 
-/// The number of probes of a leader's address. One can be inconclusive while the process is exiting or starting.
+/// The maximum number of probes of a leader's address. A probe can be inconclusive while the leader's process is
+/// exiting or starting.
 const PROBES: u32 = 5;
 
 /// The pause between two probes.
@@ -78,14 +79,14 @@ pub(crate) struct Failover {
     campaigns: Campaigns,
     /// The vote and connection state at the last probe of the leader.
     probed: Option<(Vote, LinkState)>,
-    /// The vote whose leader was last reported to the peers, and when.
+    /// The term and leader that this member last reported as failed, and when it sent the report.
     last_report: Option<(Vote, Duration)>,
-    /// The leader's unresponsiveness, if this member's failure report is based on that rather than on proof of a crash.
+    /// Set if this member reports the leader as failed because the leader is unresponsive, without proof of a crash.
     silence: Option<Silence>,
 }
 
 impl Failover {
-    /// `spacing` is the minimum time between two fast-failover elections.
+    /// Creates the failover task. `spacing` is the minimum time between two fast-failover elections.
     pub(crate) fn new(
         context: Arc<Context>,
         peers: Arc<Peers>,
@@ -110,10 +111,10 @@ impl Failover {
         }
     }
 
-    /// Runs until the replica has stopped.
+    /// Handles broken connections, leader silence and peers' failure reports until the replica stops.
     pub(crate) async fn run(mut self) {
         let mut links = self.context.links.changes();
-        // The failover rate limit starts when a leader is first seen, so wake at every new vote, not only at a failure.
+        // The failover rate limit is measured from when a leader is first seen, so wake whenever the vote changes.
         let mut votes = self.raft.server_metrics();
         let (found, mut silences) = watch::channel(None);
         self.context.tasks.spawn(silence::watch_leader(self.context.clone(), self.peers.clone(), found));
@@ -166,7 +167,8 @@ impl Failover {
         reading.await.ok()
     }
 
-    /// Probes, reports or campaigns as needed. Returns the time until the next call, or `None` to wait for an event.
+    /// Probes the leader, sends a failure report or campaigns, as needed. Returns the delay until the next step, or
+    /// `None` to wait for an event.
     async fn step(&mut self, view: &View, members: &BTreeMap<u64, Member>) -> Option<Duration> {
         if let Some(leader) = view.leader().filter(|leader| *leader != self.member) {
             self.probe_leader(view, leader, members.get(&leader)?).await;
@@ -221,14 +223,14 @@ impl Failover {
         }
     }
 
-    /// Sends this member's report to all other members except the leader, without waiting for replies.
+    /// Sends this member's failure report to all other members except the leader, without waiting for replies.
     fn send_report(&self, view: &View, members: &BTreeMap<u64, Member>) {
         let report = FailureReportV1 { vote: view.vote.into(), last: view.last.map(Into::into) };
         let others = members.iter().filter(|(id, _)| **id != self.member && Some(**id) != view.leader());
         for (id, member) in others {
             let (peers, id, address) = (self.peers.clone(), MemberId(*id), member.raft.clone());
             self.context.tasks.spawn(async move {
-                // Errors are ignored, because the report is resent for as long as the leader counts as failed.
+                // Errors are ignored, because the report is resent for as long as the leader is considered failed.
                 let _ =
                     peers.call(id, &address, Purpose::Control, &Request::LeaderFailed(report), REPORT_TIMEOUT).await;
             });

@@ -12,14 +12,14 @@ use crate::state_lock::StateLock;
 /// An exclusive upper bound for Raft terms. An epoch's upper 16 bits hold the generation.
 const TERM_LIMIT: u64 = 1 << 48;
 
-/// The state and the channels that announce its changes. Cheap to clone.
+/// The replicated state, and the channels that publish its changes. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Feed {
     state: Arc<StateLock<State>>,
     applied: watch::Sender<LogIndex>,
     /// The epoch of term 0, cached so that a proposal does not wait for the state lock.
     epoch_base: Arc<AtomicU64>,
-    /// `None` once the replica has stopped.
+    /// Broadcasts the outcomes to subscribers. `None` once the replica has stopped.
     outcomes: Arc<Mutex<Option<broadcast::Sender<Item>>>>,
 }
 
@@ -60,7 +60,8 @@ impl Outcomes {
         self.next_with_subjects().await.map(|(outcome, wall, _)| (outcome, wall))
     }
 
-    /// Like [`next_with_time`](Self::next_with_time), with the graphs and foragers of the events as that entry left them.
+    /// Like [`next_with_time`](Self::next_with_time), but also returns the state of the graphs and foragers that the
+    /// events refer to, as of that entry.
     #[doc(hidden)]
     pub async fn next_with_subjects(&mut self) -> Result<(Arc<Outcome>, WallTime, Arc<Subjects>), Gap> {
         match self.0.recv().await {
@@ -89,12 +90,12 @@ impl Feed {
         self.state.with(f)
     }
 
-    /// Applies an entry with its drafts and publishes the outcome. Returns the removed data too, for the caller to
-    /// free.
+    /// Applies an entry, using the precompiled graphs in `drafts`, and publishes the outcome. Also returns the data
+    /// that the entry removed, for the caller to free.
     pub(crate) fn apply(&self, position: Position, entry: &Entry, drafts: &mut Drafts) -> (Arc<Outcome>, Garbage) {
         let (subjects, outcome, garbage) = self.write(|state| {
             let outcome = state.apply_drafted(position, entry, drafts);
-            trace_ready(&outcome); // under the lock, so it is logged before this entry's assignments are sent
+            trace_ready(&outcome); // log under the lock, before this entry's assignments can be sent
             (Subjects::of(state, &outcome.events), outcome, state.take_garbage())
         });
         let outcome = Arc::new(outcome);
@@ -114,7 +115,7 @@ impl Feed {
         self.applied.send_replace(position.index);
     }
 
-    /// Replaces the state. Returns the old one for the caller to free.
+    /// Replaces the state, and returns the old state for the caller to free.
     pub(crate) fn install(&self, state: State) -> State {
         let index = state.applied().index;
         let former = self.write(|current| std::mem::replace(current, state));

@@ -94,8 +94,8 @@ fn fuzzed_votes_and_log_ids_are_rejected_or_round_trip() {
 }
 
 #[test]
-fn fuzzed_heads_of_snapshots_are_rejected_or_round_trip() {
-    Target::new(FOLDER, "heads_of_snapshots")
+fn fuzzed_snapshot_headers_are_rejected_or_round_trip() {
+    Target::new(FOLDER, "snapshot_headers")
         .sample(codec::encode(Kind::SnapshotHead, &head()))
         .sample(codec::encode(Kind::SnapshotHead, &SnapshotHead::from(&SnapshotMeta::default())))
         .takes(2 * TREE_ELEMENT_BYTES)

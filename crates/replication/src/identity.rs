@@ -27,7 +27,7 @@ pub(crate) struct Identity {
 }
 
 impl Identity {
-    /// Reads a data directory's identity and checks it against `config`, or creates one for a new directory.
+    /// Reads a data directory's identity and checks it against `config`, or creates an identity for a new directory.
     pub(crate) async fn establish(
         engine: &dyn LogEngine,
         config: &ReplicaConfig,
@@ -68,7 +68,7 @@ pub(crate) struct PeerDisks {
 /// of unknown member ids.
 const MAX_RECORDED_DISKS: usize = 64;
 
-/// Why the disk of a peer was not accepted.
+/// Why a peer's disk id was refused.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum DiskRefused {
     #[error("member {0} came back with another disk; remove it and add it under a new member id")]

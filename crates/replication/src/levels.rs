@@ -19,7 +19,7 @@ pub type SupportedLevels = BTreeMap<MemberId, Option<FeatureLevel>>;
 /// because a cluster below level 3 may be rolled back to a release that refuses new kinds of `Fact`.
 const INITIAL_LEVEL: Fact = Fact::PeerDisk(u64::MAX);
 
-/// What this replica knows about feature levels, apart from the replicated state.
+/// The highest feature level that this replica supports, and the stored level that was agreed at bootstrap.
 pub(crate) struct Levels {
     pub(crate) supported: FeatureLevel,
     engine: Arc<dyn LogEngine>,
@@ -37,7 +37,8 @@ impl Levels {
         stored.map_or(FeatureLevel::V1, FeatureLevel).min(self.supported)
     }
 
-    /// Stores the level durably, because all members may be killed before the first leader has committed it.
+    /// Durably stores the level agreed at bootstrap, because all members may be killed before the first leader commits
+    /// it.
     pub(crate) async fn set_initial(&self, level: FeatureLevel) -> Result<(), StorageError> {
         let bytes = codec::encode(Kind::InitialLevel, &level.min(self.supported).0);
         durable(|on_durable| self.engine.save_fact(INITIAL_LEVEL, bytes, on_durable)).await

@@ -48,7 +48,7 @@ mod watched_engine;
 #[cfg(test)]
 mod openraft_suite;
 
-// These are direct dependencies only so that their versions are pinned.
+// These crates are direct dependencies only so that their versions are pinned.
 use {openraft_macros as _, openraft_rt as _};
 
 /// The length and limit of one of a replica's queues.

@@ -1,8 +1,8 @@
-//! Decides whether two replicas with the same cluster name hold the same log.
+//! Decides whether two replicas with the same cluster name have logs of the same origin (lineage).
 //!
 //! If both have a unique cluster id, the ids decide. A restored replica that has no id yet matches only replicas from
 //! the same restore. Otherwise the replicas compare the members that their logs name, and the random disk ids that they
-//! have seen for those members. No comparison needs stored data that 0.1.0 cannot read.
+//! have seen for those members. No comparison needs stored data that Antfarm 0.1.0 cannot read.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -14,10 +14,10 @@ use tokio::sync::watch;
 
 use crate::identity::{Identity, PeerDisks};
 
-/// The most members that a handshake lists, so that it stays within the frame size limit.
+/// The maximum number of members that a handshake lists, so that the message stays within the frame size limit.
 const MAX_DESCRIBED_MEMBERS: usize = 128;
 
-/// What this replica knows about the origin of its log. Clones share it, so a handshake never waits for `apply`.
+/// The origin of this replica's log. Clones share this copy, so a handshake never waits for the state lock.
 #[derive(Clone, Default)]
 pub(crate) struct Lineage {
     applied_uid: watch::Sender<Option<ClusterUid>>,
@@ -29,7 +29,8 @@ struct Known {
     /// The unique cluster id from the applied state, or else the id of the first cluster that began to replicate to
     /// this replica.
     uid: Option<[u64; 2]>,
-    /// Identifies the latest restore. An empty replica takes it from the first cluster that replicates to it.
+    /// A hash that identifies the latest restore. An empty replica adopts the hash of the first cluster that replicates
+    /// to it.
     seed: Option<[u64; 2]>,
     /// Current and former members. Empty if there is no log.
     members: BTreeSet<MemberId>,
@@ -150,7 +151,8 @@ impl LineageV2 {
             share_third_member |= !ends.contains(member);
         }
         // Two replicas of one cluster have recorded each other's disk ids, or share a third member that passed the log
-        // between them. A record on one side is not enough: 0.1.0 records the disk id of every queen that dials it.
+        // between them. A record on only one side is not enough, because Antfarm 0.1.0 records the disk id of every
+        // queen that connects.
         known_ends < ends.len() && (disks_differ || !share_third_member)
     }
 }
@@ -204,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn lineage_encoding_matches_the_golden_bytes() {
+    fn the_log_origin_sent_in_a_handshake_matches_the_golden_bytes() {
         let bytes = crate::codec::encode(crate::codec::Kind::Lineage, &lineage(7, &[(1, 11), (2, 0)]));
         assert_eq!(bytes, [20, 1, 0, 1, 7, 7, 2, 1, 1, 11, 2, 0, 0]);
     }

@@ -34,7 +34,7 @@ pub(crate) struct LogStore {
     last_sync: LastSync,
 }
 
-/// The last committed log id, and when one was last queued for writing.
+/// The last committed log id, and when a commit index was last queued for writing.
 #[derive(Debug, Clone, Copy, Default)]
 struct Committed {
     last: Option<LogId>,
@@ -79,8 +79,8 @@ impl LogStore {
         records.iter().map(|record| decode_entry(record.index, &record.payload)).collect()
     }
 
-    /// Whether `vote` only marks an already durable vote as won. Safety does not depend on that flag, so it can be
-    /// synced with the entries that follow, which saves each member one sync per election.
+    /// Whether `vote` only marks an already durable vote as won. Safety does not depend on the `committed` flag, so the
+    /// flag is synced with the entries that follow. This saves each member one sync per election.
     fn is_already_durable(&self, vote: &Vote) -> bool {
         vote.committed && self.voted_for == Some(vote.leader_id)
     }
@@ -90,7 +90,7 @@ impl LogStore {
     }
 }
 
-/// A callback for a write that nobody waits for. If the write fails, the engine stops and the next append fails.
+/// A callback for a write that no caller waits for. If the write fails, the engine stops and the next append fails.
 fn ignore_completion() -> OnDurable {
     Box::new(|_| ())
 }
@@ -184,7 +184,7 @@ impl RaftLogStorage<Types> for LogStore {
         }
         let on_durable = move |result: Result<(), StorageError>| match result {
             Err(_) if planted(Bug::FailedSyncIgnored) => callback.io_completed(Ok(())),
-            // The planted bug: openraft never sees the error, and keeps committing with the other members' copies.
+            // This injected bug hides the error from openraft, which keeps committing with the other members' copies.
             Err(_) if planted(Bug::OfficeWithoutDisk) => std::mem::forget(callback),
             result => callback.io_completed(result.map_err(io::Error::other)),
         };
@@ -198,7 +198,7 @@ impl RaftLogStorage<Types> for LogStore {
     }
 
     async fn purge(&mut self, upto: LogId) -> io::Result<()> {
-        // Queue the purge index before the purge, so that no crash can leave a purged log without that index.
+        // Queue the `Purged` fact before the purge, so that a crash cannot leave a purged log without its purge index.
         self.engine.save_fact(Fact::Purged, encode_log_id(upto), ignore_completion());
         self.engine.purge_to(upto.index, ignore_completion());
         Ok(())

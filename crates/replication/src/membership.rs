@@ -5,8 +5,9 @@
 //!  (quorum read)          (pure)   (polls the members)              (one entry, in the confirmed term)
 //! ```
 //!
-//! A change adds a learner, promotes it, moves a member or removes one. Successive configurations differ by at most one
-//! voter, so their quorums always intersect, and there is no joint configuration for the next leader to finish.
+//! A change adds a learner, promotes a learner, changes a member's addresses or removes a member. Successive
+//! configurations differ by at most one voter, so their quorums always intersect, and there is no joint configuration
+//! for the next leader to finish.
 //! openraft refuses a change until the leader's first entry and the previous change are committed.
 
 mod plan;
@@ -35,7 +36,7 @@ use crate::types::{Membership, StoredMembership};
 
 pub(crate) use removed::{Removed, wait_for_removal};
 
-/// A member that responds within this time counts as reachable.
+/// A member that responds within this time is considered reachable.
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The pause before a failed status request is retried.
@@ -91,8 +92,8 @@ impl RaftCore {
     /// Commits a change. Also succeeds if it is already in effect, for example because the request was repeated.
     pub(crate) async fn change(&self, change: &Change) -> Result<Changed, ChangeError> {
         let changed = self.commit_change(change).await?;
-        // Wait for openraft's metrics to show the change: callers read the members from them, and they lag behind the
-        // reply.
+        // Wait until openraft's metrics include the change. Callers read the members from the metrics, which lag behind
+        // openraft's reply.
         let mut metrics = self.metrics.receiver();
         while self.metrics.status().applied_index < changed.index {
             metrics.changed().await.map_err(|_| ChangeError::Stopped)?;
@@ -143,7 +144,8 @@ impl RaftCore {
         }
     }
 
-    /// A member that does not respond at its new address yet can move only if a quorum remains without it.
+    /// Checks that a quorum remains after an address change. The moved member counts only if it already responds at its
+    /// new address.
     async fn check_move(&self, next: &Membership, id: MemberId, member: &Member) -> Result<(), ChangeError> {
         let mut silent: BTreeSet<MemberId> = &next.voter_ids().map(MemberId).collect() - &self.responding(next).await;
         if is_at(&self.context, id, &member.raft).await {
@@ -204,7 +206,7 @@ impl RaftCore {
         })
     }
 
-    /// Checks that a quorum of the voters in `next` responds, and that `required` does.
+    /// Checks that a quorum of the voters in `next` responds, and that the member `required`, if any, responds too.
     async fn check_quorum(&self, next: &Membership, required: Option<MemberId>) -> Result<(), ChangeError> {
         let voters: BTreeSet<MemberId> = next.voter_ids().map(MemberId).collect();
         let reachable = self.responding(next).await;
@@ -237,7 +239,7 @@ impl RaftCore {
                 if matches!(answer, Ok(Response::Status(_))) {
                     return;
                 }
-                // Wait first, because the transport backs off after a failed connection.
+                // Pause before retrying, because the transport backs off after a failed connection.
                 sleep(RETRY_DELAY).await;
             }
         };
@@ -248,7 +250,7 @@ impl RaftCore {
         }
     }
 
-    /// Extends a timeout for replication by the measured latency.
+    /// Adds the measured commit latency to a timeout that waits for replication.
     fn with_latency(&self, base: Duration) -> Duration {
         base + 2 * self.context.timing.latency().commit()
     }
@@ -264,7 +266,8 @@ impl RaftCore {
         }
     }
 
-    /// Appends a configuration, provided that `before` is still the latest one and this member still leads in `term`.
+    /// Appends a configuration, provided that `before` is still the latest configuration and this member still leads in
+    /// `term`.
     async fn append_configuration(
         &self,
         change: &Change,
@@ -278,8 +281,8 @@ impl RaftCore {
         ];
         let appended = async {
             if let Change::Move { id, member } = change {
-                // `append_membership` refuses new addresses. `SetNodes` keeps the voters, so it also appends a single
-                // entry.
+                // `append_membership` refuses address changes, so use `SetNodes`. It leaves the voters unchanged, so
+                // openraft appends one entry and no joint configuration.
                 let moved = ChangeMembers::SetNodes([(id.0, member.clone())].into());
                 return self.raft.change_membership_if(moved, true, conditions).await;
             }

@@ -33,7 +33,7 @@ impl Metrics {
         Self { member, receiver, commit_index: Arc::default() }
     }
 
-    /// A receiver for awaiting changes.
+    /// A receiver that is notified when the metrics change.
     pub(crate) fn receiver(&self) -> Receiver {
         self.receiver.clone()
     }
@@ -101,7 +101,8 @@ impl Metrics {
         self.read(|metrics| matched(metrics, member))
     }
 
-    /// openraft replaces `cluster_committed` with a new leader's value, which can be lower than its predecessor's.
+    /// The highest commit index seen so far. openraft's `cluster_committed` is non-monotonic, because a new leader's
+    /// value can be lower than its predecessor's.
     fn commit_index(&self, metrics: &RaftMetrics<Types>) -> LogIndex {
         let LogIndex(current) = index(metrics.cluster_committed).max(index(metrics.local_committed));
         LogIndex(self.commit_index.fetch_max(current, Ordering::Relaxed).max(current))
@@ -140,8 +141,7 @@ impl Metrics {
     }
 }
 
-/// The leader that this member knows of. An election that this member won before a restart does not make it the leader
-/// again.
+/// The presumed leader. A member that won an election before its restart is not reported as leader.
 fn leader(metrics: &RaftMetrics<Types>) -> Option<MemberId> {
     let leads = metrics.state == ServerState::Leader;
     metrics.current_leader.filter(|leader| leads || *leader != metrics.id).map(MemberId)

@@ -1,6 +1,6 @@
 //! Reads and writes the data of a replica that is not running, for restores, recoveries and address changes.
 //!
-//! Each operation writes to an empty [`Store`] and leaves its source unchanged. The caller then swaps the two.
+//! Each operation writes to an empty [`Store`] and leaves its source unchanged. The caller then swaps the two stores.
 
 mod readdress;
 mod stored;
@@ -43,7 +43,7 @@ pub struct NewCluster {
     pub member: MemberId,
     /// All voters, including `member`.
     pub voters: BTreeMap<MemberId, Member>,
-    /// See [`RestorePlan::fence_above`].
+    /// All epochs of the new cluster are above this value. See [`RestorePlan::fence_above`].
     pub fence_above: u64,
 }
 
@@ -69,14 +69,15 @@ pub enum OfflineError {
 }
 
 impl Store {
-    /// Nothing else may use the engine or the files meanwhile.
+    /// Wraps a stopped replica's log and snapshots. Nothing else may use them while the store exists.
     pub fn new(engine: Arc<dyn LogEngine>, files: SnapshotFiles) -> Self {
         Self { engine, files }
     }
 
-    /// Makes this empty store a member of a new cluster that continues from `state`, and returns the state it wrote.
+    /// Makes this empty store a member of a new cluster that continues from `state`, and returns the state that was
+    /// written.
     ///
-    /// Queens that restore the same state into the same [`NewCluster`] form one cluster, and so do voters that start
+    /// Queens that restore the same state into the same [`NewCluster`] form one cluster. Its other voters may start
     /// empty.
     pub fn restore<'a>(
         &'a self,
@@ -120,7 +121,8 @@ impl Store {
             self.save_fact(Fact::Committed, encode_log_id(last)).await?;
             // Vote for the unused id 0, so that no member campaigns or leads in this term.
             durable(|done| self.engine.save_vote(encode_vote(&Vote::new(last.leader_id.term, 0)), done)).await?;
-            // Write the identity last: a replica refuses a log without one, so an incomplete restore cannot start.
+            // Write the identity last: a replica refuses a log without an identity, so an incomplete restore cannot
+            // start.
             self.save_fact(Fact::Identity, codec::encode(Kind::Identity, &identity)).await?;
             Ok(state)
         })

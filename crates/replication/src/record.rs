@@ -36,7 +36,7 @@ pub(crate) fn encode_entry(entry: &RaftEntry) -> Bytes {
     bytes.freeze()
 }
 
-/// Reads what [`encode_entry`] wrote at `index`.
+/// Decodes an entry that [`encode_entry`] encoded and that is stored at `index`.
 pub(crate) fn decode_entry(index: u64, bytes: &Bytes) -> io::Result<RaftEntry> {
     let malformed = |what: &str| io::Error::new(io::ErrorKind::InvalidData, format!("log entry {index} {what}"));
     let Some((header, _)) = bytes.split_first_chunk::<HEADER_BYTES>() else {
@@ -57,7 +57,7 @@ pub(crate) fn decode_entry(index: u64, bytes: &Bytes) -> io::Result<RaftEntry> {
     Ok(RaftEntry { log_id: log_id(u64::from_le_bytes(term), index), payload })
 }
 
-/// Reads the term from the payload of a log record. Returns `None` if it is shorter than an entry header.
+/// Reads the term from the payload of a log record. Returns `None` if the payload is shorter than an entry header.
 pub fn term_of_record(payload: &[u8]) -> Option<u64> {
     let header = payload.first_chunk::<HEADER_BYTES>()?;
     let [_, _, _, term @ ..] = *header;
@@ -67,7 +67,7 @@ pub fn term_of_record(payload: &[u8]) -> Option<u64> {
 /// A decoded vote, for tools that inspect a replica's storage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StoredVote {
-    /// The term.
+    /// The term of the vote.
     pub term: u64,
     /// The member that received the vote.
     pub candidate: u64,
@@ -242,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_kind_or_version_of_entry_is_refused() {
+    fn a_log_entry_with_an_unknown_kind_or_version_is_refused() {
         for bytes in [&[9, 1, 0, 3, 0, 0, 0, 0, 0, 0, 0][..], &[1, 2, 0, 3, 0, 0, 0, 0, 0, 0, 0], &[1, 1, 0]] {
             assert!(decode_entry(0, &Bytes::copy_from_slice(bytes)).is_err(), "{bytes:?}");
         }

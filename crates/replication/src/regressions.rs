@@ -12,14 +12,15 @@ use tokio::time::Instant;
 
 use crate::types::{LogId, Types};
 
-/// How long a regression stays reported after its repair. A repair can take milliseconds, which monitoring would miss.
+/// How long a follower's loss of entries stays reported after the repair. A repair can take milliseconds, which
+/// monitoring would miss.
 const REPORT_FOR: Duration = Duration::from_mins(10);
 
 /// A follower that lost acknowledged entries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct LogRegression {
-    /// The follower.
+    /// The follower that lost the entries.
     pub member: MemberId,
     /// The last entry that the follower had acknowledged before the loss.
     pub lost_index: LogIndex,
@@ -27,7 +28,7 @@ pub struct LogRegression {
     pub repaired: bool,
 }
 
-/// What each follower has acknowledged to this process.
+/// Tracks the last entry that each follower acknowledged to this process, to detect when a follower loses entries.
 #[derive(Default)]
 pub(crate) struct Regressions(Mutex<BTreeMap<MemberId, Follower>>);
 
@@ -36,7 +37,7 @@ struct Follower {
     /// The term in which `acknowledged` is valid. A later leader may truncate the follower's log.
     term: u64,
     acknowledged: Option<LogId>,
-    /// The latest regression, and when its report expires.
+    /// The follower's latest loss of entries, and the time until which the loss is reported.
     regression: Option<(LogRegression, Instant)>,
 }
 
@@ -45,14 +46,15 @@ pub(crate) struct Sent<'a> {
     regressions: &'a Regressions,
     member: MemberId,
     term: u64,
-    /// The follower's last acknowledged entry, if it is at or after the request's previous entry. A conflict response
-    /// then proves a loss.
+    /// The follower's last acknowledged entry, if that is at or after the request's `prev_log_id`. A conflict response
+    /// then proves that the follower lost entries.
     must_have: Option<LogId>,
     last: Option<LogId>,
 }
 
 impl Regressions {
-    /// Call before sending a request, and pass the response to [`Sent::on_response`].
+    /// Notes which entries the follower must already have. Call before sending `request`, and pass the response to
+    /// [`Sent::on_response`].
     pub(crate) fn sending(&self, member: MemberId, request: &AppendEntriesRequest<Types>) -> Sent<'_> {
         let (term, previous) = (request.vote.leader_id.term, request.prev_log_id);
         let followers = self.followers();

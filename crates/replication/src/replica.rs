@@ -72,7 +72,8 @@ impl Replica {
         Self::start_with_max_level::<R>(config, env, net, engine, disk, snapshots, FeatureLevel::LATEST).await
     }
 
-    /// Like [`Replica::start`], but behaves as a build that supports only levels up to `max_level`. For upgrade tests.
+    /// Like [`Replica::start`], but behaves as a build that supports only feature levels up to `max_level`. For upgrade
+    /// tests.
     pub async fn start_with_max_level<R: AsyncRuntime>(
         config: ReplicaConfig,
         env: Env,
@@ -85,7 +86,7 @@ impl Replica {
         crate::start::start(Hooks::of::<R>(), (config, max_level), env, net, engine, disk, snapshots).await
     }
 
-    /// Calls `f` with the state. `f` must be short, because it blocks `apply`.
+    /// Calls `f` with the replicated state. `f` must return quickly, because no entry can be applied meanwhile.
     pub fn read<T>(&self, f: impl FnOnce(&State) -> T) -> T {
         self.feed.read(f)
     }
@@ -100,7 +101,8 @@ impl Replica {
         self.feed.outcomes()
     }
 
-    /// Watches who seems to lead. This is only a hint; [`confirm_leadership`](Self::confirm_leadership) confirms leadership.
+    /// Watches the presumed leader. This is only a hint; [`confirm_leadership`](Self::confirm_leadership) confirms
+    /// leadership.
     pub fn leadership(&self) -> watch::Receiver<Leadership> {
         self.core.leadership()
     }
@@ -129,9 +131,9 @@ impl Replica {
         self.core.propose(entry).await.map(Pending)
     }
 
-    /// Waits until this replica has built the draft of a fully applied upload, then up to a second for the other
-    /// reachable voters. Applying the submission then only has to insert the draft. Returns at once if there is nothing
-    /// to wait for.
+    /// Waits until this replica has compiled a fully uploaded graph into a draft, then up to a second for the other
+    /// reachable voters to do so. Applying the submission then only has to insert the draft. Returns at once if there
+    /// is nothing to wait for.
     pub async fn drafted(&self, upload: u64) {
         self.core.drafted(upload).await;
     }
@@ -147,8 +149,8 @@ impl Replica {
         self.core.leader_heard()
     }
 
-    /// Whether this member seems to lead although no quorum has responded for a second plus measured latency. A slow
-    /// quorum is not lost. This is a hint for giving up; leases need [`Replica::quorum_acked`].
+    /// Whether this member is the presumed leader, but no quorum has responded for a second plus measured latency. Use
+    /// this only to decide when to stop waiting; leases must use [`Replica::quorum_acked`].
     pub fn has_lost_quorum(&self) -> bool {
         let leads = matches!(*self.leadership().borrow(), Leadership::Leading { .. });
         leads && !self.core.timing().has_quorum()
@@ -159,8 +161,8 @@ impl Replica {
         self.core.timing().latency()
     }
 
-    /// Resolves when a short exchange with `member` that starts now should be given up: after `base` plus three round
-    /// trips, and up to about 4 s later while the member keeps sending on its Raft connections.
+    /// The timeout for a short request to `member` that starts now. Resolves after `base` plus three round trips, or up
+    /// to about 4 s later while the member keeps sending on its Raft connections.
     pub async fn peer_timeout(&self, member: MemberId, base: Duration) {
         self.core.timing().peer_timeout(member, base).await;
     }
@@ -180,7 +182,7 @@ impl Replica {
         &self.checkpoints
     }
 
-    /// For how long writes to the log have been waiting without any of them becoming durable.
+    /// How long pending log writes have waited without any of them becoming durable.
     pub fn disk_stalled_for(&self) -> Duration {
         self.disk_watch.stalled_for()
     }
@@ -190,7 +192,7 @@ impl Replica {
         self.core.queues()
     }
 
-    /// Reads the wall clocks of all voters, including this one. `None` for a voter that does not respond in time.
+    /// Reads the wall clocks of all voters, including this replica. `None` for a voter that does not respond in time.
     pub async fn wall_clocks(&self, within: Duration) -> BTreeMap<MemberId, Option<WallTime>> {
         self.core.wall_clocks(within).await
     }
@@ -217,13 +219,13 @@ impl Replica {
         self.core.transfer(to).await
     }
 
-    /// The cluster's unique id, once this replica has applied it. Reading it never waits for `apply`.
+    /// The cluster's unique id, once this replica has applied it. Reading the id never waits for the state lock.
     pub fn cluster_uid(&self) -> watch::Receiver<Option<ClusterUid>> {
         self.core.context().lineage.applied_uid()
     }
 
-    /// See [`State::restore_base`]. The value becomes available together with [`Replica::cluster_uid`]. Reading it
-    /// never waits for `apply`.
+    /// The epoch base of a restored cluster; see [`State::restore_base`]. The value becomes available together with
+    /// [`Replica::cluster_uid`], and reading it never waits for the state lock.
     pub fn restore_base(&self) -> Option<u64> {
         self.core
             .context()
@@ -233,8 +235,8 @@ impl Replica {
             .filter(|_| self.cluster_uid().borrow().is_some())
     }
 
-    /// Members that lost acknowledged entries while this replica was leader. Each is listed until ten minutes after its
-    /// repair.
+    /// Members that lost acknowledged entries while this replica was leader. Each member is listed until ten minutes
+    /// after its log was repaired.
     pub fn log_regressions(&self) -> Vec<LogRegression> {
         let context = self.core.context();
         // A former leader omits unrepaired regressions, because it would never learn that its successor repaired them.
@@ -257,7 +259,8 @@ impl Replica {
         self.core.change_membership(change).await
     }
 
-    /// Stops the replica. Afterwards it applies, sends and answers nothing. Dropping the last handle frees the engine.
+    /// Stops the replica. Afterwards it applies no entries and sends no messages. Dropping the last handle frees the
+    /// log engine.
     pub async fn shutdown(&self) {
         self.core.shutdown().await;
     }
@@ -268,7 +271,8 @@ impl Replica {
         self.core.failed().await
     }
 
-    /// Whether [`Replica::failed`] would resolve at once. Other tasks may run before the one that exits the process.
+    /// Whether the replica has failed, so that [`Replica::failed`] would resolve at once. Other tasks may still run
+    /// before the process exits.
     pub fn has_failed(&self) -> bool {
         self.core.has_failed()
     }

@@ -12,7 +12,8 @@ use openraft_rt_tokio::TokioRuntime as Tokio;
 use rand::Rng;
 use tokio::sync::oneshot;
 
-/// Spawns tasks and draws random numbers with the [`Hooks`] in scope, and panics if there are none.
+/// openraft's runtime. It spawns tasks and draws random numbers with the [`Hooks`] in scope, and panics if there are
+/// none.
 #[derive(Debug)]
 pub(crate) enum Runtime {}
 

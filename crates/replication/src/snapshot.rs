@@ -19,11 +19,11 @@ use crate::types::{LogId, SnapshotMeta, StoredMembership, Types};
 
 /// The snapshot data type that openraft passes around.
 pub(crate) enum SnapshotContent {
-    /// A finished file.
+    /// A complete snapshot file on disk.
     File(SnapshotFile),
     /// A snapshot received from a peer. It is complete and verified, but stays a temporary file until it is installed.
     Received(Box<SnapshotWriter>),
-    /// Nothing was written, for lack of disk space.
+    /// No snapshot was written, for lack of disk space.
     Skipped,
 }
 
@@ -140,7 +140,7 @@ impl Records {
 
 const LENGTH_BYTES: usize = 4;
 
-/// Disk space counts as scarce below this many free bytes plus four times the state's size.
+/// Disk space is considered scarce if less than this plus four times the state's size is free.
 const AMPLE_BYTES: u64 = 1 << 30;
 
 /// The disk space that a snapshot must leave free for the log.
@@ -149,7 +149,7 @@ const SPARE_BYTES: u64 = 512 << 10;
 /// Writes a copy of the state to a file while entries are applied to the original.
 pub(crate) struct SnapshotBuilder {
     pub(crate) files: SnapshotFiles,
-    /// `None` once `build_snapshot` has taken it.
+    /// The copy of the state to write. `None` once `build_snapshot` has taken it.
     pub(crate) state: Option<Snapshot>,
     pub(crate) last: Option<LogId>,
     pub(crate) membership: StoredMembership,
@@ -173,7 +173,7 @@ impl RaftSnapshotBuilder<Types> for SnapshotBuilder {
         self.compaction.on_snapshot_ended(written.as_ref().map(|(_, bytes)| *bytes), took);
         let Some((file, bytes)) = written else {
             // Return an empty snapshot, because an error would stop the replica. openraft ignores a snapshot that is
-            // not newer than its current one.
+            // not newer than its current snapshot.
             return Ok(RaftSnapshot { meta: SnapshotMeta::default(), snapshot: SnapshotContent::Skipped });
         };
         self.times.add(took);

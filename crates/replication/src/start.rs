@@ -186,7 +186,8 @@ fn spawn_membership_tasks(core: &RaftCore) {
     });
 }
 
-/// The members in the log. After a restart the applied state can be behind, and even look empty.
+/// The members of the latest configuration in the log. The applied state is not used, because after a restart it can
+/// lag behind or even be empty.
 async fn logged_members(raft: &Raft<Types, StateMachine>) -> Result<Vec<MemberId>, StartError> {
     let members =
         raft.with_raft_state(|state| state.membership_state.effective().nodes().map(|(id, _)| MemberId(*id)).collect());

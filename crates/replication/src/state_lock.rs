@@ -8,12 +8,12 @@ use std::time::Duration;
 
 use tokio::runtime::{Handle, RuntimeFlavor};
 
-/// How long a reader blocks its worker before it moves the worker's tasks to another thread. Most entries take far
-/// less.
+/// How long a reader blocks its tokio worker before the worker's other tasks move to another thread. Applying most
+/// entries takes far less time.
 const BRIEF_WAIT: Duration = Duration::from_millis(5);
 
 thread_local! {
-    /// The address of the lock that this thread is reading, or zero.
+    /// The address of the lock that this thread holds for reading, or zero. It detects nested reads.
     static READING: Cell<usize> = const { Cell::new(0) };
 }
 

@@ -43,7 +43,7 @@ pub(crate) struct StateMachine {
     pub(crate) compaction: Compaction,
     pub(crate) checkpoints: Checkpoints,
     snapshots: Durations,
-    /// The stalls of the state machine, caused by applying an entry or by copying the state for a snapshot.
+    /// How long the state machine was blocked by applying each entry and by copying the state for snapshots.
     stalls: Durations,
 }
 
@@ -87,7 +87,7 @@ impl StateMachine {
         self.stalls.clone()
     }
 
-    /// A handle to the graph drafts, for callers that wait for one.
+    /// A handle to the graphs that are compiled in advance, for callers that wait until a graph is ready.
     pub(crate) fn drafting(&self) -> Drafting {
         self.drafting.clone()
     }
@@ -172,7 +172,8 @@ impl StateMachine {
         }
     }
 
-    /// Copies what handshakes need, so that they do not wait for the state's lock.
+    /// Copies the members, removed members and cluster ids out of the state, so that handshakes do not wait for the
+    /// state lock.
     fn publish_identity(&self) {
         self.feed.read(|state| {
             let members = self.membership.nodes().map(|(id, _)| MemberId(*id));
@@ -218,8 +219,8 @@ impl RaftStateMachine<Types> for StateMachine {
     where
         S: Stream<Item = io::Result<EntryResponder<Types>>> + Unpin + OptionalSend,
     {
-        // tokio keeps the most recently woken task on this thread. Yield, so that such a task need not wait for
-        // `apply`.
+        // tokio runs the most recently woken task next on this thread, and other threads cannot steal it. Yield, so
+        // that this task does not wait for a long `apply`.
         tokio::task::yield_now().await;
         while let Some(item) = entries.next().await {
             let (entry, responder) = item?;

@@ -8,13 +8,13 @@ use antfarm_model::{LogIndex, MemberId};
 use crate::durations::Timed;
 use crate::member::Member;
 
-/// This replica's view of who leads. It is only a hint: an epoch comes from
-/// [`Replica::confirm_leadership`](crate::Replica::confirm_leadership) only.
+/// This replica's view of who the leader is. It is only a hint: to obtain an epoch, use
+/// [`Replica::confirm_leadership`](crate::Replica::confirm_leadership).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Leadership {
-    /// This member seems to lead in this term.
+    /// This member is the presumed leader.
     Leading {
-        /// The term.
+        /// The term in which this member was elected.
         term: u64,
     },
     /// This member is not the leader.
@@ -53,7 +53,8 @@ pub struct ReplicaStatus {
     pub quorum_acked: Option<Duration>,
     /// The count and durations of the snapshots written since this replica started.
     pub snapshots: Timed,
-    /// The stalls of the state machine, caused by applying an entry or by copying the state for a snapshot.
+    /// The count and durations of the times that the state machine was blocked by applying an entry or by copying the
+    /// state for a snapshot.
     pub stalls: Timed,
 }
 

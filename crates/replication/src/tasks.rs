@@ -24,7 +24,7 @@ impl Tasks {
         self.spawn_boxed(Box::pin(task));
     }
 
-    /// Not generic, so that the wrapper is compiled once.
+    /// The non-generic part of `spawn`, so that the wrapping future is compiled only once.
     fn spawn_boxed(&self, task: Task) {
         let mut stop = self.stop.subscribe();
         self.env.spawn(async move {

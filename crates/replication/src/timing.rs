@@ -27,14 +27,15 @@ const MAX_SAMPLE: Duration = Duration::from_secs(1);
 /// On a fast network, a leader has lost its quorum after this long without replies.
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Extends a timeout for a peer that keeps sending on other connections. TCP repeats a lost SYN after one second.
+/// How much longer to wait for a peer that keeps sending on other connections. It exceeds the one second after which
+/// TCP retransmits a lost SYN.
 const EXTENSION: Duration = Duration::from_millis(1_200);
 
 /// The latency that a replica currently measures.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Latency {
-    /// Round trip to the farthest voter that replies.
+    /// The round-trip time to the slowest voter that replies.
     pub round_trip: Duration,
     /// How long the last local log write took to become durable.
     pub sync: Duration,
@@ -150,7 +151,7 @@ impl Timing {
         Latency { round_trip: round_trips.max().unwrap_or_default(), sync: self.last_sync.duration() }
     }
 
-    /// How long a leader and its followers rely on each other after their last contact. It covers one TCP
+    /// How long a leader and its followers presume each other alive after their last message. It covers one TCP
     /// retransmission.
     pub(crate) fn contact_timeout(&self) -> Duration {
         self.election_max + 2 * self.latency().round_trip
@@ -184,7 +185,8 @@ impl Timing {
         self.quorum_silence() <= QUORUM_TIMEOUT.max(3 * self.heartbeat) + 4 * self.latency().round_trip
     }
 
-    /// See [`Replica::peer_timeout`](crate::Replica::peer_timeout).
+    /// Resolves when a request to `member` should time out. See
+    /// [`Replica::peer_timeout`](crate::Replica::peer_timeout).
     pub(crate) async fn peer_timeout(&self, member: MemberId, base: Duration) {
         tokio::time::sleep(base + 3 * self.round_trip(member)).await;
         let extended = self.env.monotonic() + EXTENSION;

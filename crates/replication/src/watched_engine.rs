@@ -1,7 +1,7 @@
 //! Wraps the log engine so that any failed write stops the replica, and pending writes are tracked for stall detection.
 //!
-//! openraft stops on a failed append or vote, but nobody waits for metadata writes and purges. Their failure stops the
-//! engine too, and a replica that did not notice would neither work nor exit.
+//! openraft stops on a failed append or vote, but no caller waits for metadata writes and purges. Their failure stops
+//! the engine too, and a replica that did not notice would neither work nor exit.
 
 use std::sync::Arc;
 
@@ -41,7 +41,7 @@ impl WatchedEngine {
     }
 }
 
-/// Whether the error is fatal. A rejected write leaves the engine unchanged and usable.
+/// Whether the error stopped the engine. A rejected write leaves the engine unchanged and usable.
 fn is_fatal(error: &StorageError) -> bool {
     match error {
         StorageError::OutOfOrder { .. } | StorageError::TooLarge { .. } => false,

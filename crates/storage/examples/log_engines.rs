@@ -15,7 +15,7 @@ use antfarm_storage::{LogEngine, QueuedEngine, Record, SegmentEngine, SledEngine
 use bytes::Bytes;
 
 const ENTRY_BYTES: usize = 256;
-/// Many short rounds spread the machine's background load evenly over the engines.
+/// The number of rounds per engine. Many short rounds spread the machine's background load evenly over the engines.
 const ROUNDS: usize = 40;
 const ROUND: Duration = Duration::from_millis(250);
 const RESTART_ENTRIES: u64 = 1_000_000;

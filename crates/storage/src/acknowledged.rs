@@ -21,8 +21,8 @@ const VERSION: u8 = 1;
 pub(crate) struct Acknowledged(Box<dyn DiskFile>);
 
 impl Acknowledged {
-    /// Opens the file in an engine's directory. Fails if it records a later write than `found`, the last one in the
-    /// log. Write numbers are positive and increasing.
+    /// Opens the file in an engine's directory. Fails if the file records a later write than `found`, the number of the
+    /// last write in the log. Write numbers are positive and increasing.
     pub(crate) fn open(disk: &dyn Disk, folder: &Path, found: u64) -> Result<Self, StorageError> {
         let path = folder.join(NAME);
         if !disk.exists(&path)? {

@@ -1,4 +1,4 @@
-//! The file system interface of logs, snapshots and foragers, which tests can replace.
+//! The file system interface that logs, snapshots and foragers use, and that tests can replace.
 
 mod atomic_write;
 mod folder_lock;
@@ -64,7 +64,7 @@ pub trait Disk: Send + Sync + 'static {
     /// Fails with [`StorageError::Locked`] if any process holds the lock, including this one.
     fn lock(&self, path: &Path) -> Result<Box<dyn DiskLock>, StorageError>;
 
-    /// The space on the file system that holds a folder. `None` if it has no limit or does not report one.
+    /// The total and free space of the file system that holds a folder. `None` if the file system reports no limit.
     fn space(&self, _folder: &Path) -> Option<DiskSpace> {
         None
     }

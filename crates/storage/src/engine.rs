@@ -18,18 +18,20 @@ pub struct Record {
 /// The maximum payload size of a record.
 pub const MAX_RECORD_BYTES: usize = 64 << 20;
 
-/// The maximum size of the vote and of a fact's value.
+/// The maximum size of the vote and of each metadata value (fact).
 pub const MAX_FACT_BYTES: usize = 4 << 10;
 
-/// Called once: with `Ok` when the change and all earlier ones are durable, or with the error that prevented that.
+/// A callback that is called once: with `Ok` when the change and all earlier changes are durable, or with the error
+/// that prevented this.
 ///
-/// It runs on the engine's writer thread, or on the caller's: it must be short, must not block, and must not append.
+/// The callback runs on the engine's writer thread or on the caller's thread. It must be short, must not block, and
+/// must not append.
 pub type OnDurable = Box<dyn FnOnce(Result<(), StorageError>) + Send + 'static>;
 
 /// The range of readable records in a log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Bounds {
-    /// The index of the first record that is not purged. For an empty log, the index at which it continues.
+    /// The index of the first record that is not purged. For an empty log, the index of the next record to append.
     pub first: u64,
     /// The index of the last record, or `None` if the log is empty.
     pub last: Option<u64>,
@@ -42,10 +44,11 @@ impl Bounds {
     }
 }
 
-/// The key of a small metadata value. Writes of facts are ordered with the writes to the log.
+/// The key of a fact: a small metadata value that is stored with the log. Writes of facts are ordered with writes of
+/// records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Fact {
-    /// How far the log is known to be committed.
+    /// The last entry known to be committed.
     Committed,
     /// The last purged entry, in the caller's encoding.
     Purged,
@@ -56,7 +59,7 @@ pub enum Fact {
 }
 
 impl Fact {
-    /// The stored key. Existing kind numbers must never change or be reused.
+    /// Encodes the key as a kind byte and a big-endian number. Existing kind numbers must never change or be reused.
     pub(crate) fn key(self) -> [u8; 9] {
         let (kind, number) = match self {
             Self::Committed => (1, 0),
@@ -69,7 +72,7 @@ impl Fact {
         key
     }
 
-    /// Decodes a stored key. Returns `None` if it is unknown.
+    /// Decodes a stored key. Returns `None` for an unknown key.
     pub(crate) fn from_key(key: [u8; 9]) -> Option<Self> {
         let [kind, number @ ..] = key;
         match (kind, u64::from_be_bytes(number)) {
@@ -92,8 +95,8 @@ impl Fact {
 /// fail too. The process should report the error and exit. [`StorageError::OutOfOrder`] and
 /// [`StorageError::TooLarge`] only reject one change, immediately, and leave the engine unchanged.
 pub trait LogEngine: Send + Sync + 'static {
-    /// Appends records with consecutive indices, starting at [`Bounds::next`]. Append no records to learn when all
-    /// earlier changes are durable.
+    /// Appends records with consecutive indices, starting at [`Bounds::next`]. An empty append is a barrier: its
+    /// callback runs once all earlier changes are durable.
     ///
     /// May block the calling thread while the write queue is full.
     fn append(&self, records: Vec<Record>, on_durable: OnDurable);
@@ -118,10 +121,10 @@ pub trait LogEngine: Send + Sync + 'static {
     /// The vote that was saved last.
     fn vote(&self) -> Option<Vec<u8>>;
 
-    /// Replaces the stored value of a fact.
+    /// Replaces the metadata value stored under `fact`.
     fn save_fact(&self, fact: Fact, value: Vec<u8>, on_durable: OnDurable);
 
-    /// The most recently saved value of a fact.
+    /// The metadata value that was last saved under `fact`.
     fn fact(&self, fact: Fact) -> Option<Vec<u8>>;
 
     /// The total payload size of the readable records.
@@ -133,7 +136,7 @@ pub trait LogEngine: Send + Sync + 'static {
     /// Starts timing syncs with the clock. Later calls are ignored, as are all calls on an engine without a disk.
     fn time_syncs(&self, _clock: Clock) {}
 
-    /// How long the timed syncs took.
+    /// A histogram of the sync durations measured since `time_syncs` was called.
     fn sync_times(&self) -> SyncTimes {
         SyncTimes::default()
     }

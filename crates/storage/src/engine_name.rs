@@ -8,10 +8,10 @@ use crate::disk::Disk;
 /// A log engine, as the configuration names it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum EngineName {
-    /// [`SegmentEngine`](crate::SegmentEngine).
+    /// The engine on append-only segment files, [`SegmentEngine`](crate::SegmentEngine).
     #[error("segments")]
     Segments,
-    /// [`SledEngine`](crate::SledEngine).
+    /// The engine on the sled database, [`SledEngine`](crate::SledEngine).
     #[error("sled")]
     Sled,
 }
@@ -23,7 +23,7 @@ pub(crate) const SEGMENT_SUFFIX: &str = ".segment";
 const SLED_NAMES: [&str; 2] = ["conf", "db"];
 
 impl EngineName {
-    /// The engine that has written to a folder, if any has.
+    /// Detects which engine has written to a folder. Returns `None` for a missing or unused folder.
     pub(crate) fn of(disk: &dyn Disk, folder: &Path) -> Result<Option<Self>, StorageError> {
         if !disk.exists(folder)? {
             return Ok(None);

@@ -1,4 +1,4 @@
-//! Storage errors, with messages that tell the operator what to do.
+//! Storage errors, with messages that name the remedy for the operator.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -30,7 +30,7 @@ pub enum StorageError {
     Damaged {
         /// The file or folder.
         path: PathBuf,
-        /// What is wrong with it.
+        /// The kind of damage.
         what: Damage,
     },
 
@@ -50,7 +50,7 @@ pub enum StorageError {
         asked: EngineName,
     },
 
-    /// The lock is already held.
+    /// The lock file is already locked.
     #[error(
         "{} is locked: another process is using this data directory; stop it, or choose another directory",
         path.display()
@@ -145,7 +145,7 @@ pub enum Item {
     /// The vote.
     #[error("the vote")]
     Vote,
-    /// The value of a fact.
+    /// A small metadata value (a `Fact`).
     #[error("a metadata entry")]
     Fact,
     /// Log metadata, such as the purge index or the number of the last write.

@@ -11,7 +11,7 @@ use crate::StorageError;
 use crate::disk::{Disk, DiskFile, folder_of, write_atomically};
 use crate::journal_file::format::Decoded;
 
-/// The maximum size of a journal. Opening or rewriting one holds all of it in memory.
+/// The maximum size of a journal. Opening or rewriting a journal holds the whole file in memory.
 const MAX_JOURNAL_BYTES: u64 = 1 << 30;
 
 /// A journal open for appending. Its owner holds the [`DataFolderLock`](crate::DataFolderLock) of the folder.
@@ -23,7 +23,7 @@ pub struct JournalFile {
     path: PathBuf,
     file: Box<dyn DiskFile>,
     length: u64,
-    /// The synced offset stored in the file's header.
+    /// The offset up to which the file is synced, as stored in the file's header.
     synced_offset: u64,
     failure: Option<StorageError>,
 }

@@ -45,7 +45,7 @@ impl MemoryEngine {
         Self::default()
     }
 
-    /// An empty engine whose changes become durable only when they are released.
+    /// An empty engine whose changes become durable only when the test calls `release`.
     pub fn held() -> Self {
         Self { held: true.into(), ..Self::default() }
     }
@@ -79,7 +79,7 @@ impl MemoryEngine {
     }
 
     /// Simulates a torn append: makes only the first `records` records of the next change durable, without a callback.
-    /// Returns false, and does nothing, unless the next change appends more records than that.
+    /// Returns false and does nothing unless the next change is an append of more than `records` records.
     pub fn tear(&self, records: usize) -> bool {
         let mut inner = self.lock();
         let torn = match inner.waiting.front() {
@@ -103,7 +103,8 @@ impl MemoryEngine {
         }
     }
 
-    /// Simulates a crash: returns a new engine with only the durable data. It delays durability if this engine does.
+    /// Simulates a crash: returns a new engine with only the durable data. The new engine delays durability if this
+    /// engine does.
     #[must_use]
     pub fn restart(&self) -> Self {
         let durable = self.lock().durable.clone();

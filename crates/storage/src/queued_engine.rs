@@ -20,7 +20,8 @@ pub(crate) use writer::GroupWriter;
 
 use writer::WriteLoop;
 
-/// How many payload bytes of the newest records stay in memory, because replication reads them soon after.
+/// How many payload bytes of the newest records stay in memory, because replication reads records soon after they are
+/// appended.
 pub(crate) const RECENT_BYTES: usize = 16 << 20;
 
 /// A [`LogEngine`] with a single writer, returned by [`SledEngine::open`](crate::SledEngine::open) and

@@ -92,7 +92,7 @@ impl SegmentEngine {
     }
 }
 
-/// The read side of the engine. It also holds the directory lock.
+/// Reads records from the segments, and holds the directory lock.
 struct Segments {
     locations: Arc<Mutex<Locations>>,
     _lock: Box<dyn DiskLock>,

@@ -29,7 +29,7 @@ use crate::sync_times::SyncTimer;
 
 /// The log engine that stores its data in sled.
 ///
-/// Writing a group takes one or more sled batches, one flush, and one `fdatasync` of sled's file.
+/// Each group commit takes one or more sled batches, one flush, and one `fdatasync` of sled's file.
 #[derive(Debug, Clone, Copy)]
 pub struct SledEngine;
 
@@ -55,7 +55,8 @@ impl SledEngine {
     ) -> Result<QueuedEngine, StorageError> {
         EngineName::Sled.check(&SystemDisk, folder)?;
         let store = SledStore::open(folder)?;
-        // sled opens some damaged files and panics only when it reads a missing page. Recovery reads every live record.
+        // sled opens some damaged files and panics only when it reads a missing page. Recovery reads every live record,
+        // so catch that panic here.
         let recovered = catch_unwind(AssertUnwindSafe(|| recovery::recover(&store)));
         let (view, write_number) = recovered.map_err(|_| StorageError::damaged(folder, Damage::Engine))??;
         let acknowledged = Acknowledged::open(&SystemDisk, folder, write_number)?;

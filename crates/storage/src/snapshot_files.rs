@@ -15,7 +15,7 @@ use crate::disk::{Disk, DiskSpace};
 pub use reader::SnapshotReader;
 pub use writer::SnapshotWriter;
 
-/// How many snapshots are kept: the newest, and the previous one for readers that may still use it.
+/// How many snapshots are kept: the newest, and the previous snapshot for readers that may still use it.
 const KEPT_SNAPSHOTS: usize = 2;
 
 /// A handle to a snapshot directory. Cheap to clone.
@@ -70,8 +70,8 @@ impl SnapshotFiles {
         writer.finish()
     }
 
-    /// The snapshot with the highest index, if any. It is verified only when read. There is no fallback to an older one
-    /// if it is damaged, because the log after the older one may be purged.
+    /// The snapshot with the highest index, if any. It is verified only when read. A damaged snapshot has no fallback,
+    /// because the log entries after an older snapshot may be purged.
     pub fn latest(&self) -> Result<Option<SnapshotFile>, StorageError> {
         Ok(self.all()?.pop())
     }
@@ -81,7 +81,8 @@ impl SnapshotFiles {
         SnapshotReader::open(self.disk.as_ref(), snapshot)
     }
 
-    /// Removes all snapshots but the latest, to free space. Readers that have one open can finish.
+    /// Removes all snapshots but the latest, to free space. A reader that has a removed snapshot open can finish
+    /// reading it.
     pub fn remove_older(&self) -> Result<(), StorageError> {
         self.keep_newest(1)
     }

@@ -75,7 +75,8 @@ impl View {
         Ok(())
     }
 
-    /// Appends checked records under the sequence number `change`, and returns the change to write.
+    /// Appends records that passed `check`, tags them with the sequence number `change`, and returns the change to
+    /// write.
     pub(crate) fn append(&mut self, records: Vec<Record>, change: u64) -> Change {
         let start = match (self.start, records.first()) {
             (None, Some(head)) => {
@@ -169,8 +170,8 @@ impl View {
         self.lengths[offset(index, self.bounds().first)]
     }
 
-    /// Evicts the oldest cached payloads until at most `max_bytes` remain. Keeps those of changes after `written`,
-    /// which are not on disk yet.
+    /// Evicts the oldest cached payloads until at most `max_bytes` remain. Keeps the payloads of changes numbered after
+    /// `written`, which are not on disk yet.
     pub(crate) fn evict(&mut self, max_bytes: usize, written: u64) {
         while self.recent_bytes > max_bytes && self.recent.front().is_some_and(|(change, _)| *change <= written) {
             self.evict_oldest();

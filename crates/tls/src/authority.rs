@@ -30,13 +30,13 @@ pub struct Authority {
     chain: Vec<String>,
 }
 
-/// A certificate and its new key, both as PEM. Not `Debug`, because of the key.
+/// A certificate and its new key, both as PEM. It does not implement `Debug`, so that the key cannot be logged.
 pub struct Issued {
-    /// The certificate, followed by any intermediate ones.
+    /// The certificate, followed by any intermediate certificates.
     pub cert: String,
     /// The private key.
     pub key: String,
-    /// When the certificate is valid.
+    /// The certificate's validity period.
     pub validity: Validity,
 }
 
@@ -47,7 +47,7 @@ pub enum AuthorityError {
     /// The certificate file is malformed.
     #[error("the CA certificate is not a PEM file of X.509 certificates")]
     NoCertificate,
-    /// The certificate may not sign others.
+    /// The first certificate is not a CA certificate.
     #[error("the first certificate is not a CA certificate; put the signing CA first and the root last")]
     NotACa,
     /// The key file is malformed.
@@ -59,7 +59,7 @@ pub enum AuthorityError {
     /// The CA has expired.
     #[error("the CA certificate has expired; replace it with `antfarm pki rotate-ca`")]
     Expired,
-    /// A name or time does not fit into a certificate.
+    /// A name or time cannot be encoded in a certificate.
     #[error("cannot create the certificate: {0}")]
     Encode(#[from] rcgen::Error),
 }
@@ -77,7 +77,8 @@ impl Authority {
         Ok(Issued { cert: params.self_signed(&key)?.pem(), key: key.serialize_pem(), validity })
     }
 
-    /// Reads a CA. `chain` starts with the signing certificate and ends with the root; they may be the same.
+    /// Loads a CA from PEM. `chain` starts with the signing certificate and ends with the root, which may be the same
+    /// certificate.
     pub fn load(chain: &str, key: &str) -> Result<Self, AuthorityError> {
         let (encoded, mut parsed) = parse_all(chain.as_bytes()).ok_or(AuthorityError::NoCertificate)?;
         let certificate = parsed.swap_remove(0);
@@ -114,7 +115,7 @@ impl Authority {
         self.chain.last().map_or("", String::as_str)
     }
 
-    /// Issues a certificate for a new key. It expires after `lifetime`, or with the CA if that is earlier.
+    /// Issues a certificate for a new key. The certificate expires after `lifetime`, or with the CA if that is earlier.
     ///
     /// A queen's certificate is also valid for serving `hosts`, which are DNS names or IP addresses.
     pub fn issue(
@@ -143,8 +144,8 @@ impl Authority {
         Ok(Issued { cert, key: key.serialize_pem(), validity })
     }
 
-    /// Puts the CA's exact name into a certificate, and signs it again. rcgen cannot express a name that repeats an
-    /// attribute, such as `DC=example,DC=com`, and verifiers compare names byte by byte.
+    /// Replaces a certificate's issuer with the CA's exact name, and signs the certificate again. rcgen cannot express
+    /// a name that repeats an attribute, such as `DC=example,DC=com`, and verifiers compare names byte by byte.
     fn sign(&self, certificate: &[u8]) -> Result<Vec<u8>, rcgen::Error> {
         let parts = split(certificate);
         let mut fields = split(&parts[0]);
@@ -156,7 +157,7 @@ impl Authority {
     }
 }
 
-/// The encoded fields of a DER sequence.
+/// Splits a DER sequence into its encoded fields.
 #[expect(clippy::redundant_closure_for_method_calls, reason = "the method is not general enough in its lifetimes")]
 fn split(der: &[u8]) -> Vec<Vec<u8>> {
     yasna::parse_der(der, |reader| reader.collect_sequence_of(|field| field.read_der())).expect("rcgen writes DER")

@@ -16,7 +16,7 @@ const SCHEME: &str = "antfarm://";
 pub struct Subject {
     /// The name of the cluster.
     pub cluster: String,
-    /// The role and name within it.
+    /// The owner's role and name within the cluster.
     pub identity: Identity,
 }
 
@@ -32,11 +32,11 @@ pub struct Validity {
 /// The parts of an X.509 certificate that Antfarm uses.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Certificate {
-    /// `None` unless the certificate has exactly one well-formed `antfarm://` URI.
+    /// The certificate's owner. `None` unless the certificate has exactly one well-formed `antfarm://` URI.
     pub subject: Option<Subject>,
     /// The certificate's DNS names and IP addresses.
     pub hosts: Vec<String>,
-    /// When the certificate is valid.
+    /// The certificate's validity period.
     pub validity: Validity,
     pub(crate) is_ca: bool,
     pub(crate) public_key: Vec<u8>,
@@ -120,7 +120,7 @@ impl fmt::Display for Subject {
     }
 }
 
-/// All certificates of a PEM file. `None` if there is none, or one is malformed.
+/// Parses all certificates of a PEM file. Returns `None` if the file has no certificate or a malformed certificate.
 pub(crate) fn parse_all(pem: &[u8]) -> Option<(Vec<CertificateDer<'static>>, Vec<Certificate>)> {
     let encoded: Vec<_> = CertificateDer::pem_slice_iter(pem).collect::<Result<_, _>>().ok()?;
     let parsed: Vec<_> = encoded.iter().map(|der| Certificate::from_der(der)).collect::<Option<_>>()?;

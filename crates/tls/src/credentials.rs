@@ -20,7 +20,7 @@ use crate::certificate::parse_all;
 use crate::network::server_name;
 use crate::{Certificate, Expiry, LoadError, Subject};
 
-/// The size limit of a PEM file. A system's whole CA bundle fits.
+/// The size limit of a PEM file. It is large enough for a system's whole CA bundle.
 const MAX_FILE_BYTES: u64 = 4 << 20;
 
 /// The PEM files of a queen or forager.
@@ -28,13 +28,13 @@ const MAX_FILE_BYTES: u64 = 4 << 20;
 pub struct Files {
     /// The trusted CA certificates.
     pub ca: PathBuf,
-    /// The daemon's certificate, followed by any intermediate ones.
+    /// The daemon's certificate, followed by any intermediate certificates.
     pub cert: PathBuf,
     /// The daemon's private key.
     pub key: PathBuf,
 }
 
-/// The bytes of [`Files`]. Not `Debug`, because of the key.
+/// The contents of the [`Files`]. It does not implement `Debug`, so that the key cannot be logged.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Contents {
     pub(crate) ca: Vec<u8>,
@@ -53,7 +53,8 @@ pub(crate) struct Credentials {
 }
 
 impl Files {
-    /// Checks that peers would accept these files from `identity`. Without `cluster`, any cluster name will do.
+    /// Checks that peers would accept these files from `identity`. If `cluster` is `None`, any cluster name is
+    /// accepted.
     pub fn check(&self, cluster: Option<&str>, identity: &Identity) -> Result<(), LoadError> {
         Credentials::new(self, &self.read()?, cluster, identity).map(drop)
     }
@@ -95,7 +96,8 @@ impl Credentials {
         }
         let own = Arc::new(SingleCertAndKey::from(certified));
 
-        // API clients have no certificate. The Raft port and the forager route check the peer's identity themselves.
+        // Client certificates are optional, because API clients have none. The Raft port and the forager route check
+        // the peer's identity themselves.
         let client_verifier = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider());
         let client_verifier =
             client_verifier.allow_unauthenticated().build().expect("at least one root certificate is loaded");
@@ -105,7 +107,7 @@ impl Credentials {
         let server = server.expect("ring supports TLS 1.3").with_client_cert_verifier(client_verifier.clone());
         let mut server = server.with_cert_resolver(own.clone());
         let mut client = client_builder().with_webpki_verifier(server_verifier.clone()).with_client_cert_resolver(own);
-        // A resumed session would skip the checks of the certificate.
+        // Disable session resumption, because a resumed session would skip the certificate checks.
         (server.send_tls13_tickets, client.resumption) = (0, Resumption::disabled());
 
         let (server, client, expiry) = (Arc::new(server), Arc::new(client), expiry(&parsed, &authorities));

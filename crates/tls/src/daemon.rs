@@ -14,7 +14,7 @@ use crate::error::{Refusal, date};
 use crate::network::TlsNetwork;
 use crate::{Certificate, Files, LoadError, Validity};
 
-/// The interval between two reads of the files.
+/// The interval at which the PEM files are checked for changes.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long [`Tls::expiry`] includes a forager that was disconnected by the expiry of its certificate.
@@ -31,22 +31,24 @@ struct Inner {
     credentials: RwLock<Arc<Credentials>>,
     /// Counts reloads, so that connections can check cheaply whether to verify their peer again.
     revision: AtomicU64,
-    /// The Unix time of the latest read of the files, in seconds.
+    /// When the PEM files were last checked for changes, in Unix seconds.
     checked_at: AtomicU64,
-    /// The certificates of foragers. Each is owned by its connection.
+    /// The name and certificate validity of each forager. Each entry is owned by the forager's connection.
     foragers: Mutex<Vec<Weak<(String, Validity)>>>,
-    /// The foragers that were disconnected because their certificates expired. Each is kept until it reconnects.
+    /// The foragers that were disconnected because their certificates expired. Each is kept until it reconnects, for at
+    /// most `REPORT_EXPIRED_SECONDS`.
     expired: Mutex<BTreeMap<String, Arc<(String, Validity)>>>,
 }
 
 /// When a daemon's certificates expire.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Expiry {
-    /// The daemon's own certificate.
+    /// The validity of the daemon's own certificate.
     pub own: Validity,
-    /// The CA certificate in the daemon's chain that expires first.
+    /// The validity of the CA certificate in the daemon's chain that expires first.
     pub ca: Validity,
-    /// The connected forager whose certificate expires first.
+    /// The forager whose certificate expires first, among those that are connected or were recently disconnected by an
+    /// expiry.
     pub forager: Option<(String, Validity)>,
 }
 
@@ -61,9 +63,11 @@ impl Tls {
         Ok(Self(inner))
     }
 
-    /// Wraps a network. It connects only to queens of this cluster, and reports the identity of peers that it accepts.
+    /// Wraps a network in TLS. The result connects only to queens of this cluster, and reports the identity of accepted
+    /// peers.
     ///
-    /// With `allow_plaintext`, it also accepts plaintext connections, and opens one if the other end has no TLS.
+    /// With `allow_plaintext`, it also accepts plaintext connections, and falls back to plaintext if a server has no
+    /// TLS.
     pub fn network(&self, inner: Net, allow_plaintext: bool) -> Net {
         Net::new(TlsNetwork { tls: self.clone(), inner, allow_plaintext })
     }
@@ -102,7 +106,7 @@ impl Tls {
         self.0.credentials.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// The current revision and credentials. The revision is read first, so a concurrent reload cannot be missed.
+    /// The current reload count and credentials. The count is read first, so a concurrent reload cannot be missed.
     pub(crate) fn credentials_with_revision(&self) -> (u64, Arc<Credentials>) {
         (self.revision(), self.credentials())
     }
@@ -127,7 +131,8 @@ impl Tls {
 }
 
 async fn reload_periodically(env: Env, inner: Weak<Inner>, files: Files, mut loaded: Contents) {
-    // Files are replaced one at a time, so an error is logged only when it is seen twice.
+    // A renewal replaces the files one at a time, so they can mismatch briefly. Log an error only if it occurs twice in
+    // a row.
     let (mut last_error, mut repeats) = (String::new(), 0_u64);
     loop {
         tokio::time::sleep(RELOAD_INTERVAL).await;

@@ -1,4 +1,4 @@
-//! Errors of loading credentials and of handshakes, in plain words.
+//! The errors of loading TLS credentials and of handshakes.
 
 use std::io;
 use std::path::PathBuf;
@@ -16,9 +16,9 @@ pub enum LoadError {
     /// A file cannot be read.
     #[error("cannot read {}: {error}", path.display())]
     Read {
-        /// The file.
+        /// The file that cannot be read.
         path: PathBuf,
-        /// The cause.
+        /// The I/O error.
         error: io::Error,
     },
     /// A file does not hold valid PEM certificates.
@@ -40,10 +40,10 @@ pub enum LoadError {
     Invalid {
         /// The certificate file.
         cert: PathBuf,
-        /// The cause.
+        /// The verification error.
         error: rustls::Error,
     },
-    /// The certificate has no role.
+    /// The certificate has no `antfarm://` URI that names a queen or forager.
     #[error(
         "{} needs one subject alternative name of the form antfarm://CLUSTER/queen/ID or antfarm://CLUSTER/forager/NAME",
         .0.display()
@@ -96,12 +96,12 @@ pub(crate) fn refusal(error: &io::Error) -> Option<&Refusal> {
     error.get_ref()?.downcast_ref()
 }
 
-/// Replaces an error of rustls with a [`Refusal`].
+/// Converts a rustls error inside an I/O error to a [`Refusal`]. Returns other errors unchanged.
 pub(crate) fn map_rustls_error(error: io::Error) -> io::Error {
     error.downcast::<rustls::Error>().map_or_else(|other| other, |error| Refusal::Protocol(error).into())
 }
 
-/// Formats a Unix time.
+/// Formats a time in Unix seconds as a date.
 pub(crate) fn date(seconds: i64) -> String {
     ASN1Time::from_timestamp(seconds).map(|time| time.to_string()).unwrap_or_default()
 }

@@ -1,4 +1,4 @@
-//! Accepts TLS connections, and logs why it refuses one.
+//! Accepts TLS connections, and logs the reason for refused connections.
 
 use std::collections::BTreeSet;
 use std::io::{self, Cursor};
@@ -17,14 +17,15 @@ use crate::{Tls, is_refusal};
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long a refused peer has to read the reason. Closing a socket with unread data would reset it instead.
+/// How long a refused peer has to read the error before the socket is closed. Closing a socket with unread data would
+/// reset the connection and lose the error.
 const LINGER: Duration = Duration::from_secs(1);
 
-/// The first byte of a TLS handshake record. Neither an HTTP request nor a Raft hello, whose length is greater, starts
-/// with it.
+/// The first byte of a TLS handshake record. No HTTP request starts with this byte, and a Raft hello starts with its
+/// length, which is greater.
 const HANDSHAKE_RECORD: u8 = 22;
 
-/// Each combination of host and cause is logged once in this period, and at most `MAX_LOGGED` of them.
+/// Each combination of host and refusal cause is logged once per period, up to `MAX_LOGGED` combinations.
 const LOG_PERIOD: Duration = Duration::from_secs(30);
 const MAX_LOGGED: usize = 64;
 
@@ -39,7 +40,7 @@ struct Acceptor {
     tls: Tls,
     allow_plaintext: bool,
     local_address: String,
-    /// The start of the current log period, and what was logged in it.
+    /// The start of the current log period, and the hosts and causes logged during that period.
     logged: Mutex<(Instant, BTreeSet<String>)>,
 }
 

@@ -1,4 +1,4 @@
-//! The network of a queen or forager with TLS.
+//! A network that wraps the connections of a queen or forager in TLS.
 
 use std::io;
 use std::pin::Pin;
@@ -57,14 +57,15 @@ pub(crate) async fn handshake(
     TlsConnector::from(config).connect(name, stream).await.map_err(map_rustls_error)
 }
 
-/// The host of `host:port`.
+/// Extracts the TLS server name from `host:port`.
 pub(crate) fn server_name(address: &str) -> io::Result<ServerName<'static>> {
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']']);
     let invalid = |_| io::Error::new(io::ErrorKind::InvalidInput, format!("{host:?} is not a DNS name or IP address"));
     ServerName::try_from(host.to_owned()).map_err(invalid)
 }
 
-/// A plaintext HTTP port answers a handshake with an error page, and a plaintext Raft port closes the connection.
+/// Whether a failed handshake suggests that the server has no TLS. A plaintext HTTP port responds with an error page,
+/// and a plaintext Raft port closes the connection.
 fn lacks_tls(error: &io::Error) -> bool {
     refusal(error).is_none_or(|refusal| matches!(refusal, Refusal::Protocol(rustls::Error::InvalidMessage(_))))
 }

@@ -15,15 +15,16 @@ use crate::{Certificate, Tls, Validity};
 
 pub(crate) struct VerifiedStream {
     pub(crate) stream: tokio_rustls::TlsStream<Stream>,
-    /// `None` if the peer has no certificate, or this end is a client.
+    /// Verifies the peer's certificate again when needed. `None` if the peer has no certificate, or this end is an API
+    /// client.
     pub(crate) check: Option<PeerCheck>,
 }
 
-/// Verifies a peer's chain again after a reload, and when it expires.
+/// Verifies a peer's certificate chain again after the credentials are reloaded, and when the chain expires.
 pub(crate) struct PeerCheck {
     tls: Tls,
     chain: Vec<CertificateDer<'static>>,
-    /// The name under which this end dialed the peer.
+    /// The server name that this end connected to. `None` for an accepted connection.
     server: Option<ServerName<'static>>,
     revision: u64,
     not_after: i64,
@@ -33,7 +34,8 @@ pub(crate) struct PeerCheck {
 }
 
 impl PeerCheck {
-    /// `used` is the result of [`Tls::credentials_with_revision`] from before the handshake.
+    /// Creates the check for a completed handshake. Pass the result of [`Tls::credentials_with_revision`] from before
+    /// the handshake.
     pub(crate) fn new(
         tls: Tls,
         (revision, used): (u64, Arc<Credentials>),
@@ -80,7 +82,8 @@ impl AsyncRead for VerifiedStream {
             check.run()?;
         }
         match Pin::new(&mut self.stream).poll_read(cx, buf) {
-            // A killed peer sends no close_notify. All our protocols frame their messages, so they detect truncation.
+            // Treat a missing `close_notify` as a normal end of stream, because a killed peer sends none. All our
+            // protocols frame their messages, so they detect truncation.
             Poll::Ready(Err(error)) if error.kind() == io::ErrorKind::UnexpectedEof => Poll::Ready(Ok(())),
             read @ (Poll::Ready(_) | Poll::Pending) => read.map_err(map_rustls_error),
         }

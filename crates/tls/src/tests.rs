@@ -1,4 +1,4 @@
-//! Handshakes between daemons with real certificates, over loopback.
+//! Tests TLS handshakes between daemons with real certificates, over loopback.
 
 use std::fs;
 use std::io;
@@ -27,7 +27,7 @@ fn authority() -> Authority {
     Authority::load(&ca.cert, &ca.key).expect("it was just generated")
 }
 
-/// The files of one daemon.
+/// The PEM files and identity of one test daemon.
 struct Host {
     files: Files,
     subject: Subject,
@@ -69,7 +69,8 @@ fn tcp() -> Net {
     Net::new(TcpNetwork)
 }
 
-/// Connects, sends a greeting, and returns both ends' results. A listener without TLS drops a handshake, like a queen.
+/// Connects, exchanges a few bytes, and returns both ends' results. A listener without TLS closes the connection on a
+/// TLS handshake, as a queen does.
 async fn connect(from: &Net, to: &Net) -> (io::Result<Stream>, io::Result<(Stream, Peer)>) {
     let mut listener = to.listen("127.0.0.1:0").await.expect("a free port");
     let address = listener.local_address();
@@ -114,7 +115,7 @@ async fn until(what: &str, mut holds: impl FnMut() -> bool) {
 }
 
 #[tokio::test]
-async fn a_queen_learns_its_peers_role_and_name_from_the_certificate() {
+async fn a_queen_reads_its_peers_role_and_name_from_the_certificate() {
     let ca = authority();
     let (queen, worker) = (Host::new(&ca, "c", QUEEN), Host::new(&ca, "c", forager()));
     assert_eq!(peer(&worker.net(), &queen.net()).await, (Some(forager()), true));
@@ -124,7 +125,7 @@ async fn a_queen_learns_its_peers_role_and_name_from_the_certificate() {
 }
 
 #[tokio::test]
-async fn both_ends_learn_why_a_certificate_is_refused() {
+async fn both_ends_report_why_a_certificate_is_refused() {
     let (ca, other) = (authority(), authority());
     let (queen, stranger) = (Host::new(&ca, "c", QUEEN), Host::new(&other, "c", forager()));
     let (dialed, accepted) = connect(&stranger.net(), &queen.net()).await;
@@ -182,7 +183,8 @@ async fn an_expired_certificate_closes_existing_connections_and_prevents_new_one
     let (queen, worker) = (Host::new(&ca, "c", QUEEN), Host::new(&ca, "c", forager()));
     let tls = queen.start();
     let listening = tls.network(tcp(), false);
-    // On a busy machine the certificate may expire before it is used, so each try gets a longer one.
+    // On a busy machine the certificate may expire before it is used, so each retry issues a certificate with a longer
+    // lifetime.
     for seconds in 2.. {
         worker.renew(&ca, now(), Duration::from_secs(seconds));
         let env = Env::new(SystemEnvironment::current());

@@ -17,7 +17,7 @@ use crate::stream::VerifiedStream;
 pub struct Trust(Arc<ClientConfig>);
 
 impl Trust {
-    /// Trusts the certificates in a PEM file, or else the system's.
+    /// Trusts the CA certificates in the PEM file `ca`, or the system's CAs if `ca` is `None`.
     pub fn load(ca: Option<&Path>) -> Result<Self, LoadError> {
         let roots = match ca {
             Some(path) => roots(path, &read(path)?)?.0,
@@ -26,7 +26,8 @@ impl Trust {
         Ok(Self(Arc::new(client_builder().with_root_certificates(roots).with_no_client_auth())))
     }
 
-    /// Wraps a network. It connects to any server with a trusted certificate for its host name, such as a proxy.
+    /// Wraps a network in TLS. The result connects to any server, such as a proxy, that has a trusted certificate for
+    /// its host name.
     pub fn network(&self, inner: Net) -> Net {
         Net::new(ClientNetwork { trust: self.clone(), inner })
     }

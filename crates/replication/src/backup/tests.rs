@@ -11,7 +11,7 @@ pub(super) fn encoded(state: &State) -> Vec<u8> {
 }
 
 #[test]
-fn the_fixture_loads_and_is_encoded_to_the_same_bytes() {
+fn the_backup_fixture_loads_and_encodes_to_the_same_bytes() {
     let (Verified { header, bytes }, state) = load(Cursor::new(FIXTURE)).expect("it is intact");
     assert_eq!((header.index, bytes), (state.applied().index, FIXTURE.len() as u64));
     assert!(state.graph_count() > 0);
@@ -20,7 +20,7 @@ fn the_fixture_loads_and_is_encoded_to_the_same_bytes() {
 }
 
 #[test]
-fn every_changed_missing_or_extra_byte_is_detected() {
+fn backup_verification_detects_any_changed_missing_or_extra_byte() {
     let bytes = encoded(&State::new(0));
     assert!(verify(bytes.as_slice()).is_ok());
     for at in 0..bytes.len() {

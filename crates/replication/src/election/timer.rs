@@ -29,7 +29,7 @@ pub(crate) struct Timer {
     vote: Option<Vote>,
     /// The number of terms since the last term that had a leader.
     leaderless_terms: u32,
-    /// Campaigns since the vote changed or a leader's message arrived.
+    /// The number of campaigns since the vote last changed or a leader's message last arrived.
     campaigns: u32,
     countdown: Countdown,
     had_quorum: bool,
@@ -58,7 +58,7 @@ impl Timer {
         Self { context, raft, voter, vote: None, leaderless_terms: 0, campaigns: 0, countdown, had_quorum: true }
     }
 
-    /// Runs until the replica stops.
+    /// Triggers heartbeats on a leader and campaigns on a follower, until the replica stops.
     pub(crate) async fn run(mut self) {
         let mut server = self.raft.server_metrics();
         loop {
@@ -170,8 +170,8 @@ impl Timer {
     }
 }
 
-/// The range of the election timeout's jitter. Two campaigns that start within a round trip of each other can split the
-/// vote.
+/// The range of the election timeout's jitter. It grows with the round trip, because two campaigns that start within a
+/// round trip of each other can split the vote.
 ///
 /// Failed pre-votes do not widen the range: they disrupt no member, and a leader should be elected soon after a
 /// partition heals.

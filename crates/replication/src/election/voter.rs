@@ -59,7 +59,7 @@ impl Voter {
         Ok(response)
     }
 
-    /// The time until which the last leader counts as alive.
+    /// The time until which the last leader is presumed alive.
     pub(super) fn follows_leader_until(&self) -> Duration {
         self.context.leader_contact.at().map_or(Duration::ZERO, |at| at + self.context.timing.contact_timeout())
     }

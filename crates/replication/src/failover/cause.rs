@@ -10,8 +10,8 @@ use crate::types::Vote;
 /// The cause of an election that this member won.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ElectionCause {
-    /// A quorum reported the former leader dead: its connections broke, and its address refuses new ones or leads to
-    /// a restarted process.
+    /// A quorum reported the former leader dead: its connections broke, and its address refuses connections or belongs
+    /// to a restarted process.
     Proof {
         /// The former leader.
         former: MemberId,
@@ -55,7 +55,7 @@ impl fmt::Display for ElectionCause {
 pub(crate) struct Campaigns(Arc<Mutex<Option<(u64, ElectionCause)>>>);
 
 impl Campaigns {
-    /// Records a campaign against the dead leader of `vote`.
+    /// Records that this member is campaigning because the leader of `vote` crashed.
     pub(super) fn on_leader_crash(&self, vote: &Vote) {
         let former = MemberId(vote.leader_id.voted_for);
         self.record(vote, ElectionCause::Proof { former });

@@ -1,12 +1,12 @@
 //! Decides from the members' failure reports who campaigns after a leader fails, and when. Pure: no I/O and no clock.
 //!
-//! A leader counts as failed once a quorum reports it. The member with the longest log campaigns at once, because all
-//! of that quorum can vote for it; the lowest id breaks ties. In case that campaign fails, the other members each
-//! campaign once, at staggered times.
+//! A leader is considered failed once a quorum reports it. The member with the longest log campaigns at once, because
+//! every member of that quorum can vote for it; the lowest id breaks ties. In case that campaign fails, the other
+//! members each campaign once, at staggered times.
 //!
-//! A member that has reported one leader reports a later leader only after having known it for `spacing`. Quorums
-//! intersect, so fast-failover elections are at least `spacing` apart, whichever member campaigns. A middlebox that
-//! resets the connections of live leaders therefore cannot depose them in quick succession.
+//! A member that has reported one leader reports a later leader only after having known that leader for `spacing`.
+//! Quorums intersect, so fast-failover elections are at least `spacing` apart, whichever member campaigns. A middlebox
+//! that resets the connections of live leaders therefore cannot depose them in quick succession.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -16,7 +16,8 @@ use crate::types::{LogId, Vote};
 /// The delay between successive candidates. It is long enough for an election among live members.
 pub(super) const STAGGER: Duration = Duration::from_millis(40);
 
-/// The interval at which a failure report is resent, because a peer may not have known the leader the first time.
+/// The interval at which a failure report is resent, because a peer may not have known the leader when the first report
+/// arrived.
 pub(super) const REPORT_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A member without proof of a crash ignores a failure report that has not been resent for this many intervals, because
@@ -31,14 +32,14 @@ const REPORT_LIFETIME_TIMEOUTS: u32 = 2;
 pub(super) struct View {
     pub(super) vote: Vote,
     pub(super) last: Option<LogId>,
-    /// The voters of the effective configuration; two sets if it is a joint one.
+    /// The voters of the effective configuration; two sets during joint consensus.
     pub(super) voters: Vec<BTreeSet<u64>>,
 }
 
 /// What this member should do, given the failure reports so far.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Decision {
-    /// Nothing, until there is new information.
+    /// Do nothing until a report arrives or the Raft state changes.
     Wait,
     /// Evaluate again at this monotonic time.
     RecheckAt(Duration),
@@ -57,28 +58,28 @@ struct Report {
 #[derive(Debug)]
 pub(super) struct Election {
     member: u64,
-    /// The minimum time between two fast-failover elections: the maximum election timeout.
+    /// The minimum time between two fast-failover elections. It equals the maximum election timeout.
     spacing: Duration,
-    /// How long a candidate needs to sync its vote and reach the others.
+    /// How long a candidate needs to sync its vote and reach the other voters.
     latency: Duration,
-    /// The vote whose leader this member has found dead or unresponsive, but not reported yet.
+    /// The term and leader that this member has detected as dead or unresponsive, but not reported yet.
     detected: Option<Vote>,
-    /// Whether this member found the leader only unresponsive, without proof of a crash.
+    /// Whether the detected failure is only unresponsiveness, without proof of a crash.
     is_silent: bool,
-    /// The vote whose leader this member reported last.
+    /// The term and leader that this member last reported as failed.
     last_reported: Option<Vote>,
     /// The current vote, and when this member first saw it.
     seen: Option<(Vote, Duration)>,
-    /// The latest report of each member, including this one.
+    /// The latest failure report of each member, including this member.
     reports: BTreeMap<u64, Report>,
-    /// The vote whose leader a quorum reports as failed, and since when.
+    /// The term and leader that a quorum reports as failed, and when that quorum was reached.
     quorum: Option<(Vote, Duration)>,
-    /// The vote against whose leader this member has already campaigned.
+    /// The term and leader against which this member has already campaigned.
     campaigned: Option<Vote>,
 }
 
 impl View {
-    /// The leader, if the vote has been won.
+    /// The leader's id, or `None` if no candidate is known to have won this term.
     pub(super) fn leader(&self) -> Option<u64> {
         self.vote.committed.then_some(self.vote.leader_id.voted_for)
     }
@@ -179,8 +180,8 @@ impl Election {
         Decision::Campaign(members.len())
     }
 
-    /// Turns a failure that this member detected into a report. If the rate limit forbids that, returns when the limit
-    /// expires.
+    /// Turns a failure that this member detected into a report. If the rate limit delays the report, returns when it is
+    /// due.
     fn report_detected_failure(&mut self, view: &View, now: Duration) -> Option<Duration> {
         if self.detected == Some(view.vote) {
             let reported_another = self.last_reported.is_some_and(|vote| vote != view.vote);
@@ -197,12 +198,12 @@ impl Election {
         None
     }
 
-    /// Whether another member campaigns before this one.
+    /// Whether `other` campaigns before this member: the longer log goes first, then the lower id.
     fn goes_before(&self, other: u64, its_last: Option<LogId>, own_last: Option<LogId>) -> bool {
         its_last > own_last || (its_last == own_last && other < self.member)
     }
 
-    /// Drops expired reports, and everything about terms before the current one.
+    /// Discards expired reports and all state from earlier terms.
     fn expire(&mut self, view: &View, now: Duration) {
         self.seen = self.seen.filter(|(vote, _)| *vote == view.vote).or(Some((view.vote, now)));
         let (term, lifetime) = (view.vote.leader_id.term, (self.spacing + self.latency) * REPORT_LIFETIME_TIMEOUTS);

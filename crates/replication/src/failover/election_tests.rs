@@ -127,7 +127,7 @@ fn candidates_are_ordered_by_longest_log_then_lowest_id() {
 }
 
 #[test]
-fn a_waiting_member_does_not_campaign_once_the_vote_has_changed() {
+fn a_member_cancels_its_delayed_campaign_when_the_vote_changes() {
     let mut election = Election::new(3, SPACING);
     election.record_report(2, leader_vote(4), last(9), at(0));
     election.record_dead_leader(leader_vote(4));
@@ -180,11 +180,11 @@ fn the_failover_rate_limit_starts_at_the_new_leaders_election_not_at_the_previou
     );
 }
 
-/// One step in a cluster of five, `wait_ms` after the previous step.
+/// One step of a generated five-member scenario, `wait_ms` after the previous step.
 #[derive(Debug, Clone)]
 struct Step {
     wait_ms: u64,
-    /// The member that finds the leader dead.
+    /// The member that detects the leader's crash in this step.
     detector: u64,
     /// The members that receive the reports sent in this step.
     recipients: BTreeSet<u64>,
@@ -201,8 +201,8 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// For any findings and any loss of reports, a campaign is backed by a quorum's reports, and campaigns against
-    /// successive leaders are at least `SPACING` apart.
+    /// Whichever members detect failures and whichever reports are lost, each campaign has reports from a quorum, and
+    /// campaigns against successive leaders are at least `SPACING` apart.
     #[test]
     fn campaigns_need_a_quorum_of_reports_and_are_rate_limited(steps in steps()) {
         let mut members: BTreeMap<u64, Election> = (1..=5).map(|id| (id, Election::new(id, SPACING))).collect();
@@ -227,7 +227,10 @@ proptest! {
                 if campaigns(decision) && elected.is_none() {
                     let behind = &current[&vote.leader_id.term];
                     prop_assert!(behind.len() >= 3 && behind.contains(&id), "{behind:?}");
-                    prop_assert!(last_election_at.is_none_or(|previous| now >= previous + SPACING), "{last_election_at:?} {now:?}");
+                    prop_assert!(
+                        last_election_at.is_none_or(|previous| now >= previous + SPACING),
+                        "{last_election_at:?} {now:?}"
+                    );
                     elected = Some(id);
                 }
             }
@@ -238,8 +241,8 @@ proptest! {
         }
     }
 
-    /// If all survivors have all reports, one with the longest log campaigns at once, and no two campaign at the same
-    /// time.
+    /// If all survivors have all reports, a member with the longest log campaigns at once, and no two members campaign
+    /// at the same time.
     #[test]
     fn members_with_the_same_failure_reports_campaign_at_staggered_times(logs in prop::collection::vec(0..4_u64, 2..=4)) {
         let voters = logs.len() as u64 + 1;

@@ -56,7 +56,8 @@ pub(super) fn next(
     Ok(Some(Membership::new(vec![voters], members).expect("every voter is a member, and one is left")))
 }
 
-/// Returns false if the member already exists with these addresses. Fails on a conflict or if the cluster is full.
+/// Whether the member is new. Returns false if it already exists with these addresses, and fails on a conflict or if
+/// the cluster is full.
 fn may_be_added(
     members: &BTreeMap<u64, Member>,
     removed: &BTreeSet<MemberId>,
@@ -102,7 +103,7 @@ mod tests {
         Member { raft: format!("r:{id}"), http: format!("h:{id}") }
     }
 
-    /// Voters 1 to 3, and a learner 4.
+    /// A membership with voters 1 to 3 and learner 4.
     fn current() -> Membership {
         let members: BTreeMap<u64, Member> = (1..=4).map(|id| (id, member(id))).collect();
         Membership::new(vec![BTreeSet::from([1, 2, 3])], members).expect("it is sound")
@@ -116,7 +117,7 @@ mod tests {
         Change::Remove { id: MemberId(id), forced: false }
     }
 
-    /// Voters and learners.
+    /// The ids of the voters and of the learners.
     type Members = (Vec<u64>, Vec<u64>);
 
     /// The voters and learners after `change`, given that member 9 was removed earlier.
@@ -134,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_that_is_already_in_effect_is_a_no_op() {
+    fn a_membership_change_that_is_already_in_effect_is_a_no_op() {
         for change in [add(4, member(4)), add(1, member(1)), Change::Promote { id: MemberId(1) }, remove(9)] {
             assert_eq!(after(&change), Ok(None), "{change:?}");
         }

@@ -19,7 +19,7 @@ impl Removed {
         Self(watch::Sender::new(BTreeSet::new()))
     }
 
-    /// Updates the copy from the replicated state.
+    /// Replaces the set with `removed`, which comes from the replicated state.
     pub(crate) fn update(&self, removed: &BTreeSet<MemberId>) {
         self.0.send_if_modified(|known| {
             let has_changed = known != removed;
@@ -35,7 +35,7 @@ impl Removed {
     }
 }
 
-/// Waits until this member learns of its own removal, by applying it or from a peer's refusal.
+/// Waits until this member applies its own removal, or a peer refuses it as removed.
 pub(crate) async fn wait_for_removal(member: MemberId, removed: Removed, refusals: Refusals) -> Failure {
     let (mut removed, mut refusals) = (removed.0.subscribe(), refusals.subscribe());
     let own = Refusal::Removed(member);

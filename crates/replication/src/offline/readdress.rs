@@ -18,7 +18,7 @@ use crate::types::{Membership, StoredMembership};
 
 impl Store {
     /// Copies this store to the empty `target` with new member addresses. Members not listed in `addresses` keep their
-    /// old ones.
+    /// old addresses.
     pub fn readdress<'a>(
         &'a self,
         target: &'a Self,

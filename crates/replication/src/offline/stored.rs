@@ -48,7 +48,8 @@ impl Stored {
         self.identity.member
     }
 
-    /// Finds out which other members are running. `peers` is the replica's network, and `tcp` the same without TLS.
+    /// Checks which other members are running. `peers` is the network that the replica would use, and `tcp` is that
+    /// network without TLS.
     pub fn survey<'a>(&'a self, tcp: &'a Net, peers: &'a Net) -> BoxFuture<'a, BTreeMap<MemberId, PeerState>> {
         Box::pin(async move {
             let uid = self.state.cluster_uid().map(|uid| uid.bits);
@@ -60,8 +61,8 @@ impl Stored {
 }
 
 impl Store {
-    /// Loads the latest snapshot and applies the whole log. An entry that this replica does not know to be committed
-    /// may still have been acknowledged to a client.
+    /// Loads the latest snapshot and applies the whole log, including entries not known to be committed, because they
+    /// may have been acknowledged to a client.
     pub fn read(&self) -> Result<Stored, OfflineError> {
         let identity = self.identity()?;
         let (mut state, mut membership) = (State::new(0), Membership::default());

@@ -17,10 +17,11 @@ use crate::types::{LogId, Vote};
 /// The timeout of a request whose connection keeps making progress: enough to send the largest entry at 40 KB/s.
 pub(super) const TRANSFER_TIMEOUT: Duration = Duration::from_mins(30);
 
-/// A batch up to this size is sent without first asking whether the follower has it, because asking would cost more.
+/// A batch up to this size is sent without first probing whether the follower has it, because the probe would cost
+/// more.
 const MIN_PROBED_BYTES: usize = 16 << 10;
 
-/// One stream of AppendEntries requests.
+/// Sends one stream of `AppendEntries` requests to one follower.
 pub(super) struct Appender {
     pub(super) context: Arc<Context>,
     pub(super) peers: Arc<Peers>,
@@ -38,8 +39,8 @@ impl Appender {
     /// openraft takes the response as proof that the follower accepted this leader after the call began. Leases and
     /// reads depend on that, so the response must never come from a cache or from an earlier request.
     pub(super) async fn send(&mut self, append: AppendV1, last: Option<LogId>) -> Result<Response, CallError> {
-        // A new leader searches for the end of the follower's log by sending full batches. The follower has most of
-        // them, so ask before sending one.
+        // A new leader searches for the end of the follower's log by sending full batches, most of which the follower
+        // already has. So probe with an empty request first.
         if let Some(last) = last
             && last.leader_id.term < Vote::from(append.vote).leader_id.term
             && last.index < self.missing_from
@@ -57,9 +58,9 @@ impl Appender {
 
     async fn call(&self, request: &Request) -> Result<Response, CallError> {
         let timing = &self.context.timing;
-        // Send keepalives while waiting. openraft sends one heartbeat at a time, so repeat it to keep the interval
-        // independent of the round trip. After a batch, send pings, so that a host that has lost the connection resets
-        // it.
+        // Send keepalives while waiting for the response. A heartbeat is repeated, because openraft sends only one at a
+        // time and the interval must not depend on the round trip. A batch is followed by pings, so that a host that
+        // has lost the connection replies with a reset.
         let (keepalive, interval, gives_up) = if self.purpose == Purpose::Heartbeat {
             (request, timing.heartbeat, planted(Bug::HeartbeatDeadline))
         } else {
@@ -78,7 +79,7 @@ impl Appender {
         loop {
             let next = sleep(interval);
             if !self.gate.is_closed(self.target) {
-                let _ = timeout(interval, self.call_once(request)).await; // the original's response comes first
+                let _ = timeout(interval, self.call_once(request)).await; // only the first response is used
             }
             next.await;
         }

@@ -39,8 +39,8 @@ pub(super) fn append_from_wire(request: &AppendV1) -> io::Result<AppendEntriesRe
 /// Refuses a batch that does not start directly after its previous entry.
 ///
 /// A closed replication stream can still read while the log is purged, and then gets the entries after the purge
-/// instead of those that it asked for. Outside debug builds openraft checks this on neither side, and the follower's
-/// log would get a hole. Both ends check, because the peer may be a build that does not.
+/// instead of the requested entries. Release builds of openraft do not check for this, so the follower's log would get
+/// a gap. Both sender and receiver check, because the peer may be an older build without the check.
 fn check_consecutive(request: &AppendV1) -> io::Result<()> {
     let expected = request.previous.map_or(0, |previous| u128::from(LogId::from(previous).index) + 1);
     if request.entries.is_empty() || u128::from(request.first_index) == expected {
@@ -55,8 +55,8 @@ fn check_consecutive(request: &AppendV1) -> io::Result<()> {
 /// openraft's replication task checks that it still leads and then reads the commit index. If its thread stalls in
 /// between while the member is deposed and re-elected, the request pairs old entries with the new commit index, and a
 /// follower still in the old term would apply entries that were overwritten. A leader publishes only commit indexes of
-/// its own term, so comparing terms finds every such request. Both ends check, because the peer may be a build that
-/// does not.
+/// its own term, so comparing terms finds every such request. Both sender and receiver check, because the peer may be
+/// an older build without the check.
 fn commit_within_term(vote: Vote, commit: Option<LogId>) -> Option<LogId> {
     commit.filter(|commit| commit.leader_id.term <= vote.leader_id.term)
 }

@@ -1,4 +1,4 @@
-//! Checks that a queen does not hold another cluster's data, before it is added.
+//! Checks, before a queen is added, that it does not hold another cluster's data.
 
 use std::time::Duration;
 

@@ -7,8 +7,8 @@ use antfarm_planted::{Bug, planted};
 use bytes::{Buf, Bytes, BytesMut};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
-/// The longest frame accepted from a peer: the maximum of `limits.frame_bytes`. The local setting does not apply,
-/// because the sender's may differ, and its log may hold entries from before a limit was lowered.
+/// The longest frame accepted from a peer: the highest value that `limits.frame_bytes` may have. The local setting does
+/// not apply, because the sender's setting may differ, and its log may hold entries from before a limit was lowered.
 pub(crate) const MAX_FRAME_BYTES: usize = 128 << 20;
 
 const HEADER_BYTES: usize = 8;
@@ -33,7 +33,7 @@ impl<S: AsyncRead + Unpin> FrameReader<S> {
         self.max_bytes = max_bytes;
     }
 
-    /// The body of the next frame. The end of the stream is an error.
+    /// Reads the body of the next frame. The end of the stream is an error.
     pub(super) async fn next(&mut self) -> io::Result<Bytes> {
         loop {
             if let Some(body) = self.advance().await? {

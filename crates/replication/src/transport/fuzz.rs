@@ -94,11 +94,11 @@ fn fuzzed_responses_of_peers_are_rejected_or_round_trip() {
 }
 
 #[test]
-fn fuzzed_greetings_of_peers_are_rejected_or_round_trip() {
+fn fuzzed_handshake_messages_are_rejected_or_round_trip() {
     let hello = [&[16, 1, 0][..], b"ANTFQUEN", &[1, 4], b"ants", &[1, 2, 251, 44, 1, 2]].concat();
     let welcomes =
         [&[17, 1, 0, 0, 2, 7][..], &[17, 1, 0, 1, 2, 1], &[17, 1, 0, 1, 0, 1, b'a', 1, b'b'], &[17, 1, 0, 1, 4]];
-    Target::new(FOLDER, "greetings_of_peers")
+    Target::new(FOLDER, "handshake_messages")
         .sample(hello)
         .samples(welcomes)
         .sample([17, 1, 0, 2, 2, 7, 0, 1, 1, 1, 11, 0, 1, 4])

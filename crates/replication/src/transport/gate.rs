@@ -2,8 +2,8 @@
 //!
 //! If the network loses only the responses, each heartbeat and entry still resets the followers' election timers.
 //! openraft's [`quorum_loss_probe_interval`](openraft::Config) pauses only heartbeats, in phases of equal length, so
-//! this module pauses both instead. The pause must outlast a follower's longest election wait, and the probes for a
-//! quorum between pauses should be short.
+//! this module pauses both heartbeats and entries instead. A pause must outlast a follower's longest election wait.
+//! Between pauses, the leader sends briefly to probe for a quorum.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,11 +23,12 @@ pub(crate) struct Gate {
     disk_stalled: watch::Receiver<bool>,
 }
 
-/// The length of a pause, in contact timeouts. A follower gives up on its leader after one timeout, waits two more on
-/// 0.1.0 if it has seen a longer log than its own, and campaigns after a fourth. The fifth is a margin for delays.
+/// The length of a sending pause, in multiples of `Timing::contact_timeout`. A follower presumes its leader dead after
+/// one timeout. On Antfarm 0.1.0, it waits two more if it has seen a longer log than its own. It campaigns after a
+/// fourth, and the fifth is a margin for delays.
 const PAUSE_TIMEOUTS: u32 = 5;
 
-/// How long the leader sends between pauses to probe for a quorum, in contact timeouts.
+/// How long the leader sends between pauses to probe for a quorum, in multiples of `Timing::contact_timeout`.
 const PROBE_TIMEOUTS: u32 = 1;
 
 impl Gate {
@@ -40,7 +41,7 @@ impl Gate {
         Self::new(self.context.clone(), self.disk_stalled.clone())
     }
 
-    /// Whether the leader must not send to `target`. Responses to requests in flight open the gate again.
+    /// Whether the leader must not send to `target`. Sending resumes when a quorum responds to the requests in flight.
     pub(super) fn is_closed(&self, target: MemberId) -> bool {
         let timing = &self.context.timing;
         if timing.is_alone() || planted(Bug::NeverSilent) {
@@ -61,8 +62,8 @@ impl Gate {
     }
 }
 
-/// Whether the leader is in a pause, if a quorum last responded `acked` ago. The first pause starts after one
-/// `timeout`; then pauses and probes alternate.
+/// Whether the leader must pause sending, given that a quorum last responded `acked` ago. The first pause starts after
+/// one `timeout`; then pauses and probes alternate.
 fn is_paused(acked: Duration, timeout: Duration) -> bool {
     let (silent, whole) = (timeout * PAUSE_TIMEOUTS, timeout * (PAUSE_TIMEOUTS + PROBE_TIMEOUTS));
     acked.checked_sub(timeout).is_some_and(|over| over.as_nanos() % whole.as_nanos().max(1) < silent.as_nanos())
@@ -73,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_leader_without_a_quorum_alternates_between_pauses_and_probes_after_one_timeout() {
+    fn a_leader_without_a_quorum_alternates_between_pausing_and_sending() {
         let paused = |ms| is_paused(Duration::from_millis(ms), Duration::from_millis(300));
         assert!(!paused(299));
         assert!(paused(300));
@@ -86,7 +87,7 @@ mod tests {
     #[test]
     fn a_leaders_sending_pause_outlasts_the_longest_election_timeout_of_a_follower() {
         let timeout_ms = 300;
-        // After the last heartbeat: one timeout to give up on the leader, two that openraft adds, and one to campaign.
+        // A follower needs four timeouts: one to presume the leader dead, two that openraft adds, and one to campaign.
         let campaigns_ms = timeout_ms + (1 + 2 + 1) * timeout_ms;
         let paused = |ms| is_paused(Duration::from_millis(ms), Duration::from_millis(timeout_ms));
         assert!((timeout_ms..=campaigns_ms).all(paused));

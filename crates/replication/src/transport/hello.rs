@@ -6,7 +6,7 @@
 //!        ── Lineage ───────▶           requests follow without another round trip
 //! ```
 //!
-//! Lineages are compared first: the member ids, disks and removals of another cluster must not be recorded or believed.
+//! Lineages are compared first: the member ids, disks and removals of another cluster must not be recorded or trusted.
 //! A 0.1.0 peer refuses protocol version 2 and is dialed again with version 1, which has no lineage.
 
 use std::io;
@@ -30,7 +30,7 @@ const MAGIC: [u8; 8] = *b"ANTFQUEN";
 /// The protocol version of Antfarm 0.1.0.
 pub(super) const PROTOCOL: u16 = 1;
 
-/// The newest protocol version that this build speaks.
+/// The newest protocol version that this build supports.
 const NEWEST_PROTOCOL: u16 = 2;
 
 /// The frame size limit during the handshake. No valid handshake message is longer.
@@ -66,7 +66,7 @@ pub(super) enum WelcomeV1 {
         disk: u64,
     },
     Refused(Refusal),
-    /// The response in protocol version 2.
+    /// The response to a hello in protocol version 2.
     Introduction {
         member: MemberId,
         disk: u64,
@@ -96,7 +96,8 @@ pub(crate) enum Refusal {
 }
 
 impl Refusal {
-    /// Whether retrying is pointless, because the refused replica does not belong to this cluster with its data.
+    /// Whether the refusal is permanent, because the refused replica was removed, lost its data or belongs to another
+    /// cluster.
     pub(super) fn is_final(&self) -> bool {
         match self {
             Self::OtherCluster { .. } | Self::OtherDisk(_) | Self::Removed(_) | Self::ForeignLog => true,
@@ -125,8 +126,8 @@ pub(super) async fn connect(
     purpose: Purpose,
     min_protocol: u16,
 ) -> Result<Connection, HandshakeError> {
-    // If the cluster has a unique id, all its members have run a build after 0.1.0, so an unknown 0.1.0 peer is either
-    // joining or from another cluster.
+    // If the cluster has a unique id, all its members have run a release later than 0.1.0. An unknown peer that runs
+    // 0.1.0 is then either joining or from another cluster.
     Dial { context, address, to, purpose, distrust_legacy_peer: context.lineage.has_uid() }.connect(min_protocol).await
 }
 
@@ -150,7 +151,8 @@ struct Dial<'a> {
     address: &'a str,
     to: MemberId,
     purpose: Purpose,
-    /// Whether to treat a 0.1.0 peer as part of another cluster unless it is empty or its disk id is already recorded.
+    /// Whether to refuse a peer that runs Antfarm 0.1.0 as foreign, unless the peer is empty or its disk id is already
+    /// recorded.
     distrust_legacy_peer: bool,
 }
 
@@ -180,7 +182,8 @@ impl Dial<'_> {
         Ok((connection, welcome))
     }
 
-    /// Returns the peer's member id and disk id.
+    /// Validates the peer's response to the hello, completes the handshake, and returns the peer's member id and disk
+    /// id.
     async fn check_welcome(
         &self,
         welcome: WelcomeV1,
@@ -204,7 +207,7 @@ impl Dial<'_> {
                 let ours = lineage.describe(identity, disks, member);
                 let is_foreign = ours.is_foreign_to(&theirs, [identity.member, member]);
                 if !is_foreign && refusal.is_none() {
-                    disks.verify(member, disk)?; // an empty peer that is refused must not adopt this lineage
+                    disks.verify(member, disk)?; // a refused empty peer must not bind itself to this cluster
                 }
                 connection.send(Kind::Lineage, &ours).await?;
                 if is_foreign {
@@ -263,7 +266,7 @@ pub(super) async fn receive(
     }
     disks.check(hello.from, hello.disk).await?;
     if hello.purpose == Purpose::Append {
-        // Remember the leader, because the membership entry that added it may arrive late.
+        // Record the leader as a known member now, because the membership entry that added it may arrive late.
         lineage.set_source(hello.from);
     }
     connection.reader.set_max_bytes(context.frame_bytes);
@@ -287,7 +290,7 @@ fn denied(cause: String) -> HandshakeError {
     io::Error::new(io::ErrorKind::PermissionDenied, cause).into()
 }
 
-/// The checks that do not depend on the dialer's lineage.
+/// Checks a hello's protocol version, cluster name and target member.
 fn check_hello(hello: &HelloV1, Context { identity, disks, lineage, .. }: &Context) -> Result<(), Refusal> {
     let other_protocol = Err(Refusal::OtherProtocol { ours: NEWEST_PROTOCOL, theirs: hello.protocol });
     if !(PROTOCOL..=NEWEST_PROTOCOL).contains(&hello.protocol) {
@@ -299,7 +302,7 @@ fn check_hello(hello: &HelloV1, Context { identity, disks, lineage, .. }: &Conte
     if hello.to != ANY_MEMBER && hello.to != identity.member {
         return Err(Refusal::OtherMember { ours: identity.member, asked: hello.to });
     }
-    // A cluster with a unique id accepts a 0.1.0 peer only if the peer's disk id is already recorded.
+    // A cluster with a unique id accepts a peer that runs Antfarm 0.1.0 only if the peer's disk id is already recorded.
     if hello.protocol == PROTOCOL && lineage.has_uid() && disks.recorded(hello.from) != Some(hello.disk) {
         return other_protocol;
     }

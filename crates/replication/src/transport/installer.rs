@@ -1,7 +1,8 @@
 //! Passes received snapshots to openraft one at a time.
 //!
-//! openraft forgets the log ids under a snapshot when it accepts it. If that snapshot then waits behind another
-//! installation, openraft can try to apply forgotten entries, and panics (`docs/decisions/0001-openraft.md`).
+//! When openraft accepts a snapshot, it discards the log ids that the snapshot covers. If that snapshot then waits
+//! behind another installation, openraft can try to apply the discarded entries, and panics
+//! (`docs/decisions/0001-openraft.md`).
 
 #[cfg(test)]
 mod tests;

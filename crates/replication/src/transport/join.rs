@@ -20,7 +20,7 @@ pub(crate) enum JoinResponse {
     Accepted,
     /// A queen refused this replica permanently.
     Refused(Refusal),
-    /// No usable response, for this reason. A retry may succeed.
+    /// The queen sent no usable response; holds the error message. A retry may succeed.
     Unreachable(String),
 }
 

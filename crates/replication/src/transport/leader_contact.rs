@@ -22,8 +22,8 @@ impl LeaderContact {
         *self.lock() = Some((leader, self.env.monotonic()));
     }
 
-    /// Records that part of a large request arrived. If the leader sent it, it counts as a heartbeat, because real
-    /// heartbeats may be queued behind it.
+    /// Records that part of a large request arrived. Bytes from the leader are treated as a heartbeat, because real
+    /// heartbeats may be queued behind them.
     pub(super) fn record_bytes(&self, sender: MemberId) {
         if let Some((_, at)) = self.lock().as_mut().filter(|(leader, _)| *leader == sender) {
             *at = self.env.monotonic();

@@ -16,7 +16,8 @@ use crate::transport::wire::{Request, Response};
 /// The timeout for connecting, the handshake and the response.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Sends a level request and returns the highest level that the member supports, or `None` if it does not respond.
+/// Sends a feature level request and returns the highest level that the member supports, or `None` if the member does
+/// not respond.
 pub(crate) async fn request_level(
     context: &Context,
     member: MemberId,

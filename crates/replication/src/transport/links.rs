@@ -29,7 +29,7 @@ struct Peer {
 pub(crate) struct LinkState {
     /// Whether at least one connection is open.
     pub(crate) is_open: bool,
-    /// How many times the open connections dropped to zero after the peer or the network had closed at least one.
+    /// How many times the last open connection was lost after the peer or the network had closed a connection.
     pub(crate) breaks: u64,
 }
 
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn a_link_break_is_counted_only_when_the_last_connection_to_a_peer_is_lost() {
+    fn a_peer_counts_as_disconnected_only_when_its_last_connection_is_lost() {
         let links = Links::new();
         let (control, heartbeat) = (links.open(PEER), links.open(PEER));
         control.broke();
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn closing_a_connection_locally_does_not_count_as_a_link_break() {
+    fn closing_a_connection_locally_is_not_counted_as_a_lost_connection() {
         let links = Links::new();
         drop(links.open(PEER));
         assert_eq!(link_state(&links), (false, 0));

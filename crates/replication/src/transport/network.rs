@@ -24,10 +24,10 @@ use crate::transport::peers::{CallError, Context, Peers};
 use crate::transport::wire::{Purpose, Request, Response, SnapshotEndV1};
 use crate::types::{Types, Vote};
 
-/// The timeout of vote requests and leadership transfers. The election timer runs independently of it.
+/// The timeout of vote requests and leadership transfers. The election timer does not wait for this timeout.
 const CONTROL_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Makes a client for each peer and purpose.
+/// Creates openraft's network clients, one for each peer and purpose.
 pub(crate) struct NetworkFactory {
     pub(crate) context: Arc<Context>,
     pub(crate) peers: Arc<Peers>,
@@ -118,7 +118,8 @@ impl Network {
     }
 
     async fn snapshot_step(&self, request: Request) -> Result<Response, StreamingError<Types>> {
-        // Snapshot chunks reset the follower's election timer as heartbeats do, so the gate must pause them too.
+        // Snapshot chunks reset the follower's election timer as heartbeats do, so a leader without a quorum must pause
+        // the chunks too.
         self.gate.wait_until_open(self.target).await;
         let answer = self.call(Purpose::Snapshot, &request, TRANSFER_TIMEOUT).await;
         answer.map_err(|error| self.error(&error, RPCTypes::InstallSnapshot, TRANSFER_TIMEOUT).into())

@@ -1,4 +1,4 @@
-//! A lane: the outgoing connection to one peer for one purpose, and the task that maintains it.
+//! The outgoing connection to one peer for one purpose, and the task that maintains it.
 //!
 //! Responses arrive in request order. If a caller gives up, the connection stays open and the late response is dropped.
 //! A connection that makes no progress is reopened.
@@ -24,7 +24,7 @@ use crate::transport::wire::{Purpose, Request, Response};
 /// The capacity of a connection's queue of unsent requests.
 pub(super) const MAX_QUEUED: usize = 16;
 
-/// The maximum number of requests in flight. Further ones wait in the queue.
+/// The maximum number of requests in flight. Further requests wait in the queue.
 const MAX_IN_FLIGHT: usize = 64;
 
 /// The timeout of a connection attempt, not counting measured latency.
@@ -33,11 +33,12 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// A connection with neither a response nor a progress report for this long is closed.
 const STALLED_AFTER: Duration = Duration::from_secs(3);
 
-/// Extends the stall timeout for each byte sent, assuming 2 Mbit/s, until the peer reports progress. A 0.1.0 peer never
-/// does.
+/// The time added to the stall timeout for each byte sent, assuming 2 Mbit/s. It applies until the peer reports
+/// progress, which Antfarm 0.1.0 never does.
 const TIME_PER_BYTE: Duration = Duration::from_micros(4);
 
-/// After a failed connection attempt, calls fail at once for this long, plus jitter. It doubles up to `MAX_BACKOFF`.
+/// After a failed connection attempt, calls fail at once for this long, plus jitter. The backoff doubles with each
+/// failure, up to `MAX_BACKOFF`.
 const MIN_BACKOFF: Duration = Duration::from_millis(10);
 const MAX_BACKOFF: Duration = Duration::from_millis(160);
 
@@ -79,7 +80,7 @@ impl OutboundConnection {
         self.calls.max_capacity() - self.calls.capacity()
     }
 
-    /// Sends a request and waits for its answer. The caller bounds the wait.
+    /// Sends a request and waits for its response. The caller sets the timeout.
     pub(super) async fn call(&self, request: &Request) -> Result<Response, CallError> {
         let permit = self.calls.reserve().await.map_err(|_| CallError::Broken)?;
         let (answer, wait) = oneshot::channel();
@@ -127,13 +128,13 @@ impl From<io::Error> for Closed {
 struct Backoff {
     until: Option<(Instant, String)>,
     failures: u32,
-    /// When bytes had last arrived from the peer before the failure. Newer bytes end the backoff, because a vote may be
-    /// urgent.
+    /// When bytes last arrived from the peer before the failed attempt. Newer bytes show that the peer is back and end
+    /// the backoff, so that a vote request is not delayed.
     seen_at: Option<Duration>,
 }
 
 impl ConnectionTask {
-    /// Runs until the last `OutboundConnection` handle is dropped.
+    /// Connects on demand and sends the queued requests, until the last `OutboundConnection` handle is dropped.
     async fn run(mut self) {
         while let Some(call) = self.queue.recv().await {
             if call.answer.is_closed() {
@@ -157,7 +158,7 @@ impl ConnectionTask {
             return Err(reason.clone());
         }
         let timing = &self.context.timing;
-        // Allow for two syncs: in their first handshake, both ends store the other's disk id.
+        // Allow for two disk syncs: in their first handshake, each peer stores the other's disk id.
         let within = CONNECT_TIMEOUT + 4 * timing.round_trip(self.member) + 2 * timing.latency().sync;
         let error = match timeout(within, self.attempt()).await {
             Ok(Ok(connection)) => {

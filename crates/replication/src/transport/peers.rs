@@ -42,7 +42,7 @@ pub(crate) struct Context {
     pub(crate) regressions: Regressions,
 }
 
-/// The last member that refused this one permanently, and its reason.
+/// The last peer that permanently refused this member, and the reason.
 pub(crate) type Refusals = watch::Sender<Option<(MemberId, Refusal)>>;
 
 /// Why a request got no response.
@@ -58,7 +58,7 @@ pub(crate) enum CallError {
     Failed,
 }
 
-/// The peers of a replica.
+/// A replica's outgoing connections to its peers.
 pub(crate) struct Peers {
     context: Arc<Context>,
     connections: Mutex<BTreeMap<(MemberId, Purpose), OutboundConnection>>,
@@ -70,7 +70,8 @@ impl Peers {
         Self { context, connections: Mutex::default(), members }
     }
 
-    /// Sends a request, and waits for the answer for `within` plus the round trips of a new connection.
+    /// Sends a request and waits for the response. The timeout is `within` plus the round trips to open a new
+    /// connection.
     pub(crate) async fn call(
         &self,
         member: MemberId,
@@ -89,7 +90,7 @@ impl Peers {
         }
     }
 
-    /// Pings a member. A reply shows in [`Timing::seen_at`].
+    /// Pings a member. A reply updates [`Timing::seen_at`].
     pub(crate) async fn ping(&self, member: MemberId, within: Duration) {
         let Some(address) = self.members.borrow().get(&member).map(|at| at.raft.clone()) else { return };
         let _ =

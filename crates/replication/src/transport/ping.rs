@@ -16,7 +16,7 @@ use crate::transport::wire::{Purpose, Request};
 
 const TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Runs until the replica stops.
+/// Pings all other members of the current configuration, until the replica stops.
 pub(crate) async fn ping_members(
     context: Arc<Context>,
     peers: Arc<Peers>,
@@ -34,13 +34,14 @@ pub(crate) async fn ping_members(
     }
 }
 
-/// Never returns.
+/// Pings one member periodically and records the round-trip times. Never returns.
 async fn ping(context: &Context, peers: &Peers, member: MemberId, address: &str) {
-    // The first reply on a connection is no valid sample, because its time includes the handshake.
+    // The first reply on a connection is not a valid sample, because its round trip includes the handshake.
     let mut is_connected = false;
     loop {
         let sent_at = context.env.monotonic();
-        // Every release replies to this request without waiting for consensus or the disk.
+        // `ProcessStart` serves as the ping, because every release replies to it without waiting for consensus or the
+        // disk.
         let replied = peers.call(member, address, Purpose::Control, &Request::ProcessStart, TIMEOUT).await.is_ok();
         let took = context.env.monotonic().saturating_sub(sent_at);
         if replied && is_connected {

@@ -16,18 +16,18 @@ use crate::transport::wire::{Purpose, Request, Response};
 /// The timeout of the first probe, before measured round trips are added.
 const TIMEOUT: Duration = Duration::from_millis(100);
 
-/// What a probe shows about a member's leadership of a term.
+/// The result of probing the address of a term's leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ProbeResult {
     /// The address refuses connections, or resets them.
     Refused,
-    /// The member's process has restarted, so it cannot lead in that term any more.
+    /// The member's process has restarted, so it can no longer be the leader of the probed term.
     Restarted,
     /// The member responds, and may still lead.
     Alive,
     /// The connection closed or timed out without a result. Another probe may be conclusive.
     Inconclusive,
-    /// The error proves nothing, and another probe would not help.
+    /// The probe failed with an error that does not show whether the process is running. Another probe would not help.
     Unknown,
 }
 
@@ -44,7 +44,7 @@ pub(crate) async fn probe(context: &Context, member: MemberId, address: &str, te
     }
 }
 
-/// Whether a member, which may be this one, responds at an address.
+/// Whether `member` responds at `address`. `member` may be this replica.
 pub(crate) async fn is_at(context: &Context, member: MemberId, address: &str) -> bool {
     let request = async {
         if member == context.identity.member {

@@ -1,4 +1,4 @@
-//! Accepts peer connections, and handles the requests on each one in order.
+//! Accepts peer connections, and handles the requests on each connection in order.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -44,7 +44,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 /// The pause after a failed accept, for example when file descriptors have run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
-/// Answers the requests of peers.
+/// Handles the requests that peers send.
 pub(crate) struct Handler {
     pub(crate) context: Arc<Context>,
     pub(crate) raft: Raft<Types, StateMachine>,
@@ -59,7 +59,8 @@ pub(crate) struct Handler {
     pub(crate) campaigns: Campaigns,
     pub(crate) drafting: Drafting,
     pub(crate) voter: Arc<Voter>,
-    /// Whether the disk has stalled. This member must then not count as part of a working quorum.
+    /// Whether the disk has stalled. While it has, this member stops acknowledging heartbeats ahead of its pending
+    /// writes.
     pub(crate) disk_stalled: watch::Receiver<bool>,
     /// One shutdown handle per peer and purpose. A new connection replaces the handle, which closes the old connection.
     pub(crate) connections: Mutex<BTreeMap<(MemberId, Purpose), oneshot::Sender<()>>>,
@@ -68,9 +69,9 @@ pub(crate) struct Handler {
 /// How a connection ended.
 #[derive(PartialEq, Eq)]
 enum ClosedBy {
-    /// The peer or the network closed it.
+    /// The peer or the network closed the connection.
     Peer,
-    /// This side closed it.
+    /// This replica closed the connection.
     ThisSide,
 }
 
@@ -125,7 +126,7 @@ impl Handler {
         }
     }
 
-    /// Serves a connection until it breaks or its peer opens another one for the same purpose.
+    /// Serves a connection until it breaks or its peer opens another connection for the same purpose.
     async fn serve_peer(&self, member: MemberId, purpose: Purpose, connection: Connection) {
         let (replace, mut replaced) = oneshot::channel();
         let link = match purpose {
@@ -161,7 +162,7 @@ impl Handler {
                 Err(end) => return end,
             };
             if self.context.removed.contains(member) {
-                return ClosedBy::ThisSide; // the peer learns the reason in its next handshake
+                return ClosedBy::ThisSide; // the peer's next handshake is refused with the reason
             }
             let request = match codec::decode(Kind::Request, &frame) {
                 Ok(request) => request,
@@ -193,7 +194,7 @@ impl Handler {
         }
     }
 
-    /// Reads the next frame, and reports progress if it arrives slowly.
+    /// Reads the next frame, and sends progress reports while the frame arrives slowly.
     async fn receive(
         &self,
         member: MemberId,
@@ -223,11 +224,11 @@ impl Handler {
         }
     }
 
-    /// Passes an AppendEntries request to openraft, which responds once everything accepted so far is durable.
+    /// Passes an `AppendEntries` request to openraft, which responds once everything accepted so far is durable.
     ///
-    /// A heartbeat is answered without waiting for durability. Its success tells the leader nothing about the log, only
-    /// that this member had granted no later vote when the request arrived; and the vote in memory is never behind the
-    /// vote on disk.
+    /// A heartbeat is acknowledged without waiting for durability. This is safe because the acknowledgement makes no
+    /// claim about the log, only that this member had granted no later vote when the request arrived. The vote in
+    /// memory is never behind the vote on disk.
     async fn append(
         &self,
         purpose: Purpose,
@@ -235,7 +236,8 @@ impl Handler {
     ) -> io::Result<AppendEntriesResponse<Types>> {
         let (vote, previous) = (request.vote, request.prev_log_id);
         let skips_sync = purpose == Purpose::Heartbeat && request.entries.is_empty() && !*self.disk_stalled.borrow();
-        // `with_raft_state` would log an error whenever the response wins the race and this future is dropped.
+        // Use `external_request`, because `with_raft_state` would log an error whenever openraft responds first and
+        // this future is dropped.
         let is_accepted = async {
             let (sender, receiver) = oneshot::channel();
             let check = self.raft.external_request(move |state| {
@@ -244,7 +246,7 @@ impl Handler {
             });
             check.await.is_ok() && receiver.await == Ok(true)
         };
-        // In this order, openraft handles the request before it runs the check.
+        // The branches are polled in order, so openraft handles the request before it runs the `is_accepted` check.
         tokio::select! {
             biased;
             response = self.raft.append_entries(request) => response.map_err(io::Error::other),
@@ -317,8 +319,8 @@ impl Handler {
             Request::SnapshotEnd(end) => {
                 let snapshot = incoming.take().ok_or(io::ErrorKind::InvalidInput)?.end(end)?;
                 let installed = self.installer.install(end.vote.into(), snapshot).await?;
-                // The leader takes the reply as proof of durability, but openraft skips a snapshot that the log already
-                // covers, even if only in memory. So wait for all queued writes.
+                // The leader treats the reply as proof of durability, but openraft skips a snapshot that the log
+                // already covers, even if those entries are only in memory. So wait for all queued writes.
                 durable(|on_durable| self.engine.append(Vec::new(), on_durable)).await.map_err(io::Error::other)?;
                 Response::Installed { vote: installed.vote.into() }
             }

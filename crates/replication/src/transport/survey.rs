@@ -11,20 +11,21 @@ use crate::transport::hello::{self, Refusal, WelcomeV1};
 /// The timeout for connecting, and separately for the handshake.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
-/// What was found at a member's Raft address.
+/// The result of contacting a member's Raft address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PeerState {
     /// A member of this cluster responds.
     Running,
-    /// The address accepts connections, but the handshake failed with this error. It may still be a member.
+    /// The address accepts connections, but the handshake failed with this error. The peer may still be a member.
     Unverified(String),
     /// The responding queen is empty or belongs to another cluster.
     Replaced,
-    /// No TCP connection can be opened, for this reason.
+    /// No TCP connection can be opened; holds the error message.
     Unreachable(String),
 }
 
-/// Checks what runs at `address`. The peer records nothing, because the handshake is not completed.
+/// Checks whether a member of this cluster runs at `address`. The peer stores nothing, because the handshake is not
+/// completed.
 pub(crate) async fn survey(tcp: &Net, peers: &Net, own: &Identity, uid: Option<[u64; 2]>, address: &str) -> PeerState {
     match timeout(TIMEOUT, tcp.connect(address)).await {
         Ok(Ok(_)) => {}

@@ -6,19 +6,19 @@ use serde::{Deserialize, Serialize};
 use crate::record::{LogIdV1, VoteV1};
 use crate::snapshot::SnapshotHead;
 
-/// What a connection carries. Each purpose has its own connection, to avoid head-of-line blocking.
+/// The kind of traffic on a connection. Each purpose has its own connection, to avoid head-of-line blocking.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Purpose {
     /// Votes, leadership transfers, failure reports, pings and status requests.
     Control,
-    /// Heartbeats.
+    /// The leader's heartbeats.
     Heartbeat,
-    /// Entries.
+    /// Batches of log entries.
     Append,
-    /// Snapshots.
+    /// Snapshot transfers.
     Snapshot,
-    /// A single request, such as a probe of the leader. The connection replaces no other, and closing it is not treated
-    /// as a failure.
+    /// A single request, such as a probe of the leader. The connection does not replace an existing connection, and
+    /// closing it is not treated as a failure.
     Probe,
 }
 
@@ -29,20 +29,24 @@ pub(crate) enum Request {
     PreVote(VoteRequestV1),
     Transfer(TransferV1),
     Status,
-    /// Starts a snapshot transfer. The response to it and to each chunk is [`Response::Ack`].
+    /// Starts a snapshot transfer. The response to this request and to each chunk is [`Response::Ack`].
     SnapshotBegin(SnapshotHead),
     SnapshotChunk(Bytes),
-    /// Ends the transfer. The receiver reports progress while it installs, then sends [`Response::Installed`].
+    /// Ends a snapshot transfer. The receiver reports progress while it installs the snapshot, then sends
+    /// [`Response::Installed`].
     SnapshotEnd(SnapshotEndV1),
-    /// Asks for the term that the receiver's process started with; also a ping. The response is [`Response::ProcessStart`].
+    /// Requests the term that the receiver's process started with, and also serves as a ping. The response is
+    /// [`Response::ProcessStart`].
     ProcessStart,
-    /// Reports that the sender found a leader dead or silent. The response is [`Response::Ack`].
+    /// Reports that the sender detected a dead or unresponsive leader. The response is [`Response::Ack`].
     LeaderFailed(FailureReportV1),
-    /// Asks whether the receiver has built an upload's draft. It responds at once with [`Response::HasDraft`].
+    /// Queries whether the receiver has compiled an uploaded graph. The receiver responds at once with
+    /// [`Response::HasDraft`].
     HasDraft(DraftQueryV1),
-    /// Asks for the highest feature level that the receiver supports.
+    /// Requests the highest feature level that the receiver supports.
     SupportedLevel,
-    /// Announces the level of a cluster that is being bootstrapped. The response is [`Response::SupportedLevel`].
+    /// Announces the feature level of a cluster that is being bootstrapped. The response is
+    /// [`Response::SupportedLevel`].
     InitialLevel(u16),
 }
 
@@ -67,7 +71,8 @@ pub(crate) enum Response {
     Failed,
     ProcessStart(ProcessStartV1),
     HasDraft(bool),
-    /// The request is still arriving or being processed; its response follows. Every release accepts this at any time.
+    /// The request is still arriving or being processed, and its real response follows. Every release accepts this
+    /// message at any time.
     Progress,
     SupportedLevel(u16),
 }
@@ -120,7 +125,7 @@ pub(crate) enum TransferResponseV1 {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct StatusV1 {
-    /// Whether the member has a configuration or a vote.
+    /// Whether the member has a Raft configuration or a vote.
     pub(crate) initialised: bool,
     /// The ids in the member's `initial_members`.
     pub(crate) initial_members: Vec<u64>,
@@ -135,7 +140,7 @@ pub(crate) struct ProcessStartV1 {
     pub(crate) started_after_term: u64,
 }
 
-/// A failure report: the sender found the leader of `vote` dead or silent.
+/// A failure report: the sender detected that the leader of `vote` is dead or unresponsive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct FailureReportV1 {
     pub(crate) vote: VoteV1,
@@ -143,7 +148,7 @@ pub(crate) struct FailureReportV1 {
     pub(crate) last: Option<LogIdV1>,
 }
 
-/// Identifies the upload that `Request::HasDraft` asks about.
+/// Identifies the upload that `Request::HasDraft` refers to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct DraftQueryV1 {
     pub(crate) upload: u64,

@@ -1,4 +1,4 @@
-//! Tests that each replica builds the draft of an uploaded graph before its submission.
+//! Tests that each replica compiles an uploaded graph before its submission.
 
 use antfarm_model::{Elapsed, Epoch, Limits, LogIndex, WallTime, document};
 use antfarm_replication::Replica;

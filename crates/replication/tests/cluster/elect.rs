@@ -101,7 +101,7 @@ async fn an_isolated_follower_does_not_raise_the_term() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn leadership_is_transferred_on_request() {
+async fn a_leadership_transfer_elects_the_target_in_a_higher_term() {
     let cluster = Cluster::running(3).await;
     let (old, before) = cluster.leader().await;
     let to = cluster.replicas[&old].transfer(None).await.expect("somebody takes over");

@@ -11,7 +11,7 @@ use crate::harness::{Cluster, address, eventually};
 /// An election timeout longer than any test, so that the election timer never fires.
 const NEVER: Duration = Duration::from_mins(2);
 
-/// An election after proof of a dead leader completes within this much virtual time.
+/// The virtual time within which a successor must be elected after the leader crashes.
 const FAST_FAILOVER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A cluster whose election timeouts never expire during a test.
@@ -60,7 +60,7 @@ async fn a_crashed_leader_of_five_voters_is_replaced_before_the_election_timeout
 async fn a_leader_that_restarts_before_it_is_probed_is_replaced_at_once() {
     let mut cluster = cluster_without_election_timeouts(3).await;
     let (former, before) = cluster.leader().await;
-    // No connection is refused, so the only proof of the crash is the restarted process's response.
+    // The switch refuses no connection, so the only proof of the crash is the restarted process's response.
     cluster.switch.wait_for_listener(&address(former));
     cluster.crash(former).await;
     cluster.start(former).await.expect("it comes back");
@@ -163,7 +163,7 @@ async fn a_quorum_replaces_a_silent_leader_before_the_election_timeout() {
     let (_, after) = cluster.leader_among(|id| id != former).await;
     assert!(after.epoch > before.epoch);
     assert_eq!(after.cause, ElectionCause::Silence);
-    let took = cut_at.elapsed().as_millis(); // virtual time
+    let took = cut_at.elapsed().as_millis(); // in virtual time
     assert!((200..300).contains(&took), "{took} ms: 250 ms after the last heartbeat, and before any election timer");
     cluster.switch.heal();
     cluster.assert_converges(cluster.commit().await).await;

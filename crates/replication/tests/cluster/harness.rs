@@ -218,7 +218,7 @@ pub(crate) async fn propose(replica: &Replica, epoch: Epoch) -> Pending {
     replica.propose(&entry(epoch)).await.expect("the entry stands in line")
 }
 
-/// Polls `poll` until it returns `Some`. Panics after `TEST_TIMEOUT`.
+/// Calls `poll` repeatedly until it returns `Some`. Panics after `TEST_TIMEOUT`.
 pub(crate) async fn eventually<T>(what: &str, poll: impl AsyncFn() -> Option<T>) -> T {
     let polling = async {
         loop {

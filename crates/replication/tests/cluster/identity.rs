@@ -6,7 +6,7 @@ use antfarm_replication::{Failure, ReplicaConfig, StartError};
 use crate::harness::{Cluster, Storage, TEST_TIMEOUT, address, eventually, members, name};
 
 #[tokio::test(start_paused = true)]
-async fn a_member_that_lost_its_disk_is_refused_and_told_to_rejoin_under_a_new_id() {
+async fn a_member_that_lost_its_disk_is_refused_with_advice_to_rejoin_under_a_new_id() {
     let mut cluster = Cluster::running(3).await;
     let index = cluster.commit().await;
     cluster.assert_converges(index).await;

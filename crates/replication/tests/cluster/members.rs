@@ -100,7 +100,7 @@ async fn a_queen_removed_while_partitioned_stops_without_deposing_the_leader() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_member_that_joins_from_a_snapshot_knows_the_removed_ids() {
+async fn a_member_that_joined_from_a_snapshot_refuses_to_add_removed_ids_again() {
     let mut cluster = Cluster::new(1);
     cluster.configure = |config| {
         config.snapshot_floor_bytes = 1024;
@@ -180,7 +180,7 @@ async fn membership_changes_are_idempotent() {
     let (replica, change) = (cluster.replicas[&1].clone(), promote(2));
     let (one, two) = tokio::join!(replica.change_membership(&change), replica.change_membership(&change));
     let mut made = [one.map(|changed| changed.new), two.map(|changed| changed.new)];
-    made.sort_by_key(|new| *new == Ok(true)); // either may come first
+    made.sort_by_key(|new| *new == Ok(true)); // either request may commit first
     assert_eq!(made, [Ok(false), Ok(true)]);
     let elsewhere = Change::Add { id: MemberId(2), member: member(3) };
     let refused = cluster.change(elsewhere).await;

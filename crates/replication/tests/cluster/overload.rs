@@ -66,7 +66,7 @@ async fn entry_waits(replica: &antfarm_replication::Replica, epoch: antfarm_mode
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_slow_subscriber_is_told_how_many_outcomes_it_missed() {
+async fn a_slow_subscriber_receives_the_number_of_outcomes_that_it_missed() {
     let mut cluster = Cluster::new(1);
     cluster.configure = |config| config.outcomes_kept = 4;
     cluster.start_all().await;

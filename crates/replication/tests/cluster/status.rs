@@ -11,7 +11,7 @@ use crate::harness::{Cluster, TEST_TIMEOUT, eventually};
 const SILENT: Duration = Duration::from_secs(1);
 
 #[tokio::test(start_paused = true)]
-async fn only_the_leader_knows_when_a_quorum_last_answered() {
+async fn only_the_leader_reports_when_a_quorum_last_responded() {
     let cluster = Cluster::running(3).await;
     cluster.assert_converges(cluster.commit().await).await;
     let (leader, _) = cluster.leader().await;
@@ -26,7 +26,7 @@ async fn only_the_leader_knows_when_a_quorum_last_answered() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_follower_knows_how_long_the_leader_has_been_silent() {
+async fn a_follower_reports_the_time_since_the_leaders_last_message() {
     let mut cluster = Cluster::running(3).await;
     cluster.assert_converges(cluster.commit().await).await;
     let (leader, _) = cluster.leader().await;

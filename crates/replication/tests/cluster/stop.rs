@@ -32,7 +32,7 @@ async fn a_disk_failure_stops_the_leader_and_the_followers_elect_a_new_leader() 
     cluster.shutdown().await;
 }
 
-/// A cluster whose disks count as stalled after two seconds, which is ten maximum election timeouts.
+/// A cluster whose disk stall timeout is two seconds, which is ten maximum election timeouts.
 async fn cluster_with_short_stall_timeout() -> Cluster {
     let mut cluster = Cluster::new(3);
     cluster.configure = |config| {
@@ -87,7 +87,7 @@ async fn the_leader_steps_down_without_repeated_elections_when_all_disks_hang() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn operations_fail_with_stopped_after_shutdown() {
+async fn replica_operations_fail_with_a_stopped_error_after_shutdown() {
     let cluster = Cluster::running(1).await;
     let replica = cluster.replicas[&1].clone();
     let mut outcomes = replica.outcomes();

@@ -18,7 +18,7 @@ const BUFFER_BYTES: usize = 64 << 10;
 const WAITING_CONNECTIONS: usize = 16;
 const LISTENER_POLL_INTERVAL: Duration = Duration::from_millis(1);
 
-/// The network. Clones share it.
+/// The in-memory network that connects the test's members. Clones share the state.
 #[derive(Clone, Default)]
 pub(crate) struct Switch(Arc<Mutex<NetworkState>>);
 
@@ -38,7 +38,7 @@ struct NetworkState {
 }
 
 impl Switch {
-    /// The network as the member at `address` sees it.
+    /// The network interface for the member at `address`.
     pub(crate) fn at(&self, address: &str) -> Net {
         Net::new(Port { switch: self.clone(), address: address.to_owned() })
     }

@@ -22,7 +22,7 @@ pub(crate) struct VirtualTime {
 }
 
 impl VirtualTime {
-    /// Takes the seed from `ANTFARM_SEED`, or 0 if that is not set.
+    /// Creates the environment, with the seed from `ANTFARM_SEED`, or 0 if that variable is not set.
     pub(crate) fn new() -> Self {
         let seed = std::env::var("ANTFARM_SEED").map_or(0, |seed| seed.parse().expect("ANTFARM_SEED is a number"));
         println!("ANTFARM_SEED={seed}");

@@ -7,7 +7,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use crate::StorageError;
 use crate::disk::{Disk, DiskFile, DiskLock, DiskReader, DiskWriter};
 
-/// Called with the operation's name, as used in errors, and the path. An error fails the operation.
+/// A test's hook. It receives the operation's name, as used in errors, and the path. Returning an error fails the
+/// operation.
 type Hook = Arc<Mutex<dyn FnMut(&'static str, &Path) -> io::Result<()> + Send>>;
 
 /// A disk that calls a hook before the creations, writes, removals and syncs of the segment engine.

@@ -35,7 +35,8 @@ type FileNo = usize;
 struct Content {
     written: Vec<u8>,
     synced: Vec<u8>,
-    /// The range changed since the last sync. Outside it, `written` and `synced` agree up to the shorter length.
+    /// The byte range changed since the last sync. Outside this range, `written` and `synced` are equal up to the
+    /// shorter length.
     unsynced: Range<usize>,
 }
 
@@ -84,7 +85,7 @@ impl MemoryDisk {
         Self::default()
     }
 
-    /// Sets what [`Disk::space`] returns. Writes neither change it nor are limited by it.
+    /// Sets the value that [`Disk::space`] returns. Writes do not change that value and are not limited by it.
     pub fn report_space(&self, space: DiskSpace) {
         self.tree().space = Some(space);
     }

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use crate::StorageError;
 use crate::disk::{Disk, DiskSpace};
 
-/// The size of the reserve, unless that is more than a sixteenth of the disk.
+/// The maximum size of the reserve file. On a small disk, the file takes a sixteenth of the disk instead.
 const MAX_BYTES: u64 = 16 << 20;
 
-/// The file `reserve` in a data folder. It holds no data.
+/// A placeholder file named `reserve` in a data directory, which is deleted to free space when the disk fills up.
 pub struct Reserve {
     disk: Arc<dyn Disk>,
     path: PathBuf,
@@ -23,7 +23,8 @@ impl Reserve {
         Self { disk, path: folder.join("reserve"), allocated: false }
     }
 
-    /// Removes the reserve file if the disk's free space is less than half the reserve's size. Returns whether it did.
+    /// Removes the reserve file if the disk's free space is less than half the file's size. Returns whether the file
+    /// was removed.
     pub fn release_if_full(&mut self, space: DiskSpace) -> Result<bool, StorageError> {
         if space.free_bytes >= size(space) / 2 || !self.disk.exists(&self.path)? {
             return Ok(false);
@@ -61,7 +62,7 @@ mod tests {
     use crate::SystemDisk;
 
     #[test]
-    fn the_reserve_is_allocated_when_there_is_room_and_released_when_the_disk_is_full() {
+    fn the_space_reserve_file_is_allocated_when_there_is_room_and_deleted_when_the_disk_is_full() {
         let folder = tempfile::tempdir().expect("a temporary directory");
         let mut reserve = Reserve::new(Arc::new(SystemDisk), folder.path());
         let mut exists_at = |free_kib: u64| {

@@ -1,15 +1,15 @@
-//! The journal file format: a header (the mark), followed by records.
+//! The journal file format: a file header, followed by records.
 //!
 //! ```text
-//! mark     version u8  0 0 0  crc u32  synced u64                    crc is over version, zeros, synced
+//! header   version u8  0 0 0  crc u32  synced u64                    crc is over version, zeros, synced
 //! record   version u8  length u32  content crc u32  head crc u32  content
 //! ```
 //!
 //! Numbers are little-endian and checksums are CRC-32C. Both checksums of a record cover its file offset, which detects
 //! a moved record. The record header has its own checksum, so that a damaged length is not mistaken for a torn tail.
 //!
-//! The mark holds the offset up to which the file was synced. It is overwritten after each sync, within one sector, and
-//! becomes durable with the next sync. It may therefore lag behind the true offset, but never exceeds it.
+//! The file header holds the offset up to which the file was synced. The header is overwritten after each sync, within
+//! one sector, and becomes durable with the next sync. The stored offset may therefore lag, but is never too high.
 
 use std::path::Path;
 
@@ -21,7 +21,7 @@ const VERSION: u8 = 1;
 
 const HEAD_BYTES: usize = 1 + 4 + 4 + 4;
 
-/// The size of the file header (the mark), and so the offset of the first record.
+/// The size of the file header, which is also the offset of the first record.
 pub(super) const FILE_HEADER_BYTES: usize = 16;
 
 pub(super) const MAX_RECORD_BYTES: usize = 16 << 20;
@@ -62,12 +62,12 @@ pub(super) struct Decoded {
     pub(super) records: Vec<Vec<u8>>,
     /// The length of the header and the valid records. Any bytes after them are a torn tail, to be truncated.
     pub(super) valid_bytes: usize,
-    /// The synced offset stored in the header.
+    /// The offset up to which the file was synced, as stored in the header.
     pub(super) synced: u64,
 }
 
-/// Decodes a journal. Everything up to the synced offset must be intact. After it, the journal ends at the first
-/// invalid record, because a power loss can keep any part of unsynced data.
+/// Decodes a journal. Everything up to the synced offset must be intact. Beyond that offset, the journal ends at the
+/// first invalid record, because a power loss can keep any part of unsynced data.
 pub(super) fn decode(path: &Path, bytes: &[u8]) -> Result<Decoded, StorageError> {
     let synced = synced(bytes).map_err(|what| StorageError::damaged(path, what))?;
     let mut found = Decoded { records: Vec::new(), valid_bytes: FILE_HEADER_BYTES, synced };

@@ -47,7 +47,8 @@ fn fuzzed_journals_are_rejected_or_round_trip() {
         .sample(journal(&[b"one", b"", b"three"], 32))
         .sample([journal(&[b"one"], 16), vec![0; 40]].concat())
         .repaired_by(repair_checksums)
-        // Records are copied. An empty one takes 13 bytes of input and up to 3 × 24 in the growing `Vec`.
+        // The decoder copies each record. An empty record takes 13 bytes of input and up to 3 × 24 bytes in the growing
+        // `Vec`.
         .takes(7)
         .dense(|elements| journal(&vec![&b""[..]; elements], 16))
         .run(

@@ -9,8 +9,8 @@ use crate::error::StorageError;
 use crate::queue_length::QueueLength;
 use crate::view::View;
 
-/// The queue limit, at which callers block. It is about a second of writes on a slow disk, so only a barely working
-/// disk blocks them. That is intended, because consensus must not continue without a disk.
+/// The queue size at which callers block. It holds about a second of writes on a slow disk, so callers block only if
+/// the disk barely works. Blocking is intended, because consensus must not continue without a disk.
 pub(crate) const QUEUE_BYTES: usize = 64 << 20;
 
 /// Describes a write queue that holds `bytes`, for monitoring.
@@ -51,7 +51,7 @@ pub(crate) struct Group {
     bytes: usize,
 }
 
-/// What the writer is to do next.
+/// The writer's next task, as taken from the queue.
 pub(crate) enum Work {
     Group(Group),
     Nothing,

@@ -13,7 +13,7 @@ pub(crate) trait GroupWriter: Send + 'static {
     /// Writes the changes in order, makes them durable, and returns the number of this write.
     fn write(&mut self, changes: &[Change]) -> Result<u64, StorageError>;
 
-    /// Removes some purged data, and returns whether more may remain. No caller waits for this.
+    /// Removes some purged data, and returns whether more may remain. No durability callback waits for this removal.
     fn remove_purged(&mut self) -> Result<bool, StorageError>;
 }
 

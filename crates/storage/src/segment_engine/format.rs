@@ -21,7 +21,7 @@ use crate::error::{Damage, Item};
 /// The unit that a disk writes atomically. Record groups are aligned to it, so no write touches already synced data.
 pub(super) const SECTOR: usize = 512;
 
-/// Bytes before the first group of a segment.
+/// The size of the segment header, including its padding.
 pub(super) const SEGMENT_HEAD: usize = SECTOR;
 
 pub(super) const GROUP_HEAD: usize = 32;

@@ -23,7 +23,7 @@ fn read(bytes: &[u8]) -> Option<Vec<u8>> {
 }
 
 #[test]
-fn fuzzed_steps_of_segments_are_rejected_or_round_trip() {
+fn fuzzed_segment_operations_are_rejected_or_round_trip() {
     let steps = [
         Operation::Resume { start: Some(3), next: 1 << 40 },
         Operation::Resume { start: None, next: 0 },
@@ -33,17 +33,17 @@ fn fuzzed_steps_of_segments_are_rejected_or_round_trip() {
         Operation::Vote(b"vote"),
         Operation::Fact(Fact::Identity, b"ants"),
     ];
-    Target::new(FOLDER, "steps_of_segments").samples(steps.iter().map(written)).takes(3).run(read, |_, again| {
+    Target::new(FOLDER, "segment_operations").samples(steps.iter().map(written)).takes(3).run(read, |_, again| {
         assert_eq!(read(&again).as_ref(), Some(&again), "written, it is the same step");
     });
 }
 
 #[test]
-fn fuzzed_heads_and_records_of_segments_are_rejected_or_round_trip() {
+fn fuzzed_segment_headers_and_records_are_rejected_or_round_trip() {
     let group = GroupHead { position: POSITION, durable: 5, chain: PREVIOUS_CRC, length: 300 };
     let mut record = Vec::new();
     encode_record(&mut record, PREVIOUS_CRC, 2, &[b"con", b"tent"]);
-    Target::new(FOLDER, "heads_and_records_of_segments")
+    Target::new(FOLDER, "segment_headers_and_records")
         .sample(SegmentHead { position: POSITION, chain: PREVIOUS_CRC }.encode())
         .sample(group.encode())
         .sample(record)

@@ -31,7 +31,8 @@ impl Group {
         self.bytes.len()
     }
 
-    /// Returns the group padded to whole sectors, and its last record's checksum. `durable` goes into the header.
+    /// Finishes the group, with `durable` as the header's durable position. Returns the bytes padded to whole sectors,
+    /// and the last record's checksum.
     pub(super) fn close(mut self, durable: u64) -> (Vec<u8>, u32) {
         let length = u32::try_from(self.bytes.len() - GROUP_HEAD).expect("a group is far smaller than 4 GiB");
         let head = GroupHead { position: self.position, durable, chain: self.chain, length };

@@ -32,7 +32,7 @@ pub(super) struct SegmentFile {
 
 struct Segment {
     file: Arc<SegmentFile>,
-    /// The highest index ever appended to this segment.
+    /// The highest log index ever appended to this segment.
     last: Option<u64>,
 }
 
@@ -101,7 +101,8 @@ impl Locations {
         (from..to).map(located).collect()
     }
 
-    /// Unregisters and returns the oldest segment, if all its records are before `start` and it is not the last one.
+    /// Unregisters and returns the oldest segment, if all its records are before `start` and it is not the only
+    /// segment.
     pub(super) fn take_obsolete(&mut self, start: u64) -> Option<Arc<SegmentFile>> {
         let oldest = self.segments.first_entry()?;
         let is_obsolete = oldest.get().last.is_none_or(|last| last < start);
@@ -112,7 +113,8 @@ impl Locations {
     }
 }
 
-/// A record on disk. It keeps the segment file open, so it stays readable even if the segment is deleted.
+/// A handle to a record on disk. The handle keeps the segment file open, so the record stays readable even if the
+/// segment is deleted.
 pub(super) struct Located {
     pub(super) index: u64,
     location: Location,

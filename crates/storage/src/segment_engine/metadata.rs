@@ -17,7 +17,7 @@ pub(super) struct Metadata {
 }
 
 impl Metadata {
-    /// Applies the next operation.
+    /// Updates the metadata with the next operation in the log.
     pub(super) fn apply(&mut self, operation: &Operation<'_>) {
         match operation {
             Operation::Resume { start, next } => (self.start, self.next) = (*start, *next),

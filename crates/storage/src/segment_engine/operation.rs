@@ -6,10 +6,10 @@ use crate::engine::Fact;
 /// One operation on the log, stored as one segment record. Existing kinds must never change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Operation<'a> {
-    /// The first record of every segment: the log's start index, if it has one, and its next index. The vote and the
-    /// facts follow it, so the segment needs no metadata from earlier ones.
+    /// The first record of every segment. It holds the log's start index, if any, and its next index. The vote and the
+    /// metadata values follow, so the segment needs no metadata from earlier segments.
     Resume { start: Option<u64>, next: u64 },
-    /// Appends a log record. The very first one also sets the log's start index.
+    /// Appends a log record. The first append to a new log also sets the log's start index.
     Append { index: u64, payload: &'a [u8] },
     /// Removes the records from index `next` on.
     Truncate { next: u64 },
@@ -17,7 +17,7 @@ pub(super) enum Operation<'a> {
     Purge { start: u64 },
     /// Replaces the vote.
     Vote(&'a [u8]),
-    /// Replaces the value of a fact.
+    /// Replaces a small metadata value.
     Fact(Fact, &'a [u8]),
 }
 

@@ -29,13 +29,14 @@ pub(super) struct Recovered {
     pub(super) end: u64,
     /// The checksum of the log's last record.
     pub(super) chain: u32,
-    /// Whether the first `Resume` record has been applied.
+    /// Whether the `Resume` record at the start of the oldest segment has been applied.
     resumed: bool,
 }
 
 /// Reads the log in `folder` and syncs it.
 ///
-/// A killed process may have left unsynced writes that read like any others. They must be durable before they are used.
+/// A killed process may have left unsynced writes that are still readable. They must be made durable before they are
+/// used.
 pub(super) fn recover(disk: &dyn Disk, folder: &Path) -> Result<Recovered, StorageError> {
     let mut positions: Vec<_> = disk.list(folder)?.iter().filter_map(|name| locations::position_of(name)).collect();
     positions.sort_unstable();
@@ -69,7 +70,7 @@ pub(super) fn recover(disk: &dyn Disk, folder: &Path) -> Result<Recovered, Stora
 }
 
 impl Recovered {
-    /// Checks that `operation` is a valid next operation.
+    /// Checks that `operation` is consistent with the log recovered so far.
     fn check(&self, operation: &Operation<'_>) -> Result<(), Damage> {
         let metadata = &self.metadata;
         let first_index = metadata.start.unwrap_or(0);
@@ -91,8 +92,8 @@ impl Recovered {
         self.metadata.apply(operation);
         let first = self.view.bounds().first;
         match operation {
-            // Records before the oldest segment are gone. After the replay, `check_complete` verifies that they were
-            // purged.
+            // The records before the oldest segment were deleted. After the replay, `check_complete` verifies that a
+            // purge covers them.
             Operation::Resume { start, next } if !self.resumed => self.view = empty_view(start.map(|_| *next)),
             Operation::Append { index, payload } => {
                 let record = Record { index: *index, payload: Bytes::copy_from_slice(payload) };

@@ -89,7 +89,8 @@ impl<'a> Scan<'a> {
     /// Whether the unreadable data at the cursor can be a torn write: this is the last segment, and no later group
     /// header shows that the data was durable.
     ///
-    /// Damage to the last acknowledged write looks the same here. Only the `acknowledged` file detects it.
+    /// This check cannot distinguish a torn write from damage to the last acknowledged write. Only the `acknowledged`
+    /// file detects such damage.
     fn is_torn(&self) -> bool {
         let is_later = |(number, sector)| {
             let position = self.position + (number * SECTOR) as u64;

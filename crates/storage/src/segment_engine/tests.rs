@@ -27,7 +27,7 @@ fn open_on(disk: Arc<dyn Disk>) -> Result<QueuedEngine, StorageError> {
     SegmentEngine::open_by_hand(disk, Path::new(FOLDER), SMALL)
 }
 
-/// Queues a change with `change`, and writes it to the disk.
+/// Calls `change` to queue a change, writes the queue to the disk, and returns the result.
 fn write(engine: &QueuedEngine, change: impl FnOnce(&QueuedEngine, crate::OnDurable)) -> Result<(), StorageError> {
     let (done, answer) = callback();
     change(engine, done);

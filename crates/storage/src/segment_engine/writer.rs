@@ -20,8 +20,8 @@ pub(super) const SEGMENT_BYTES: u64 = 32 << 20;
 /// The size at which a group of records is closed and the write continues in a new group.
 const GROUP_BYTES: usize = 8 << 20;
 
-/// How many zero bytes are preallocated after the last group, at most one segment's size. If the file's blocks and
-/// length are already allocated, a sync has to write only data, not metadata.
+/// How many zero bytes are preallocated after the last group, unless the segment size is smaller. If the file's blocks
+/// and length are already allocated, a sync has to write only data, not metadata.
 const PREALLOCATED_BYTES: u64 = 256 << 10;
 
 pub(super) struct Writer {
@@ -35,7 +35,7 @@ pub(super) struct Writer {
     pub(super) end: u64,
     /// The checksum of the last record.
     pub(super) chain: u32,
-    /// The segment being written. Each process starts a new segment, and never writes to that of an earlier process.
+    /// The segment being written. Each process starts a new segment, and never writes to an earlier process's segment.
     pub(super) current: Option<Current>,
 }
 
@@ -46,8 +46,8 @@ pub(super) struct Current {
 }
 
 impl Writer {
-    /// Starts a segment at the end of the log. An existing file of that name is overwritten: if it held an acknowledged
-    /// write, recovery would have found a later end of the log.
+    /// Starts a segment at the end of the log. An existing file with the same name is safe to overwrite: had it held an
+    /// acknowledged write, recovery would have found a later end of the log.
     fn begin_segment(&mut self) -> Result<Current, StorageError> {
         let path = locations::path(&self.folder, self.end);
         drop(self.disk.create(&path)?);

@@ -1,12 +1,13 @@
-//! Keeps sled's file recoverable without its snapshots.
+//! Keeps sled's file recoverable without sled's snapshot files.
 //!
 //! Each segment header names a log position (LSN) that was stable when the segment was started. Without a snapshot,
-//! sled looks for the end of its log from the highest of them, the anchor. But on opening it erases every segment
-//! without live pages, even the anchor's. The next recovery then finds no log and erases the whole file.
+//! sled searches for the end of its log from the highest of these positions, the anchor. But on opening, sled erases
+//! every segment without live pages, even the anchor's. The next recovery then finds no log and erases the whole file.
 //!
-//! sled names its snapshot after the position that it recovered, before it erases anything. We move the anchor to that
-//! segment, which holds the latest writes. A power loss can tear that rewrite, but the segment's own position is the
-//! same in the old header and the new one, so the next start finds the segment and writes its header again.
+//! sled names its snapshot after the position that it recovered, before it erases anything. This module moves the
+//! anchor to the segment at that position, which holds the latest writes. A power loss can tear the rewritten header,
+//! but the segment's own position is the same in the old and the new header, so the next start finds the segment and
+//! writes its header again.
 
 use std::fs::File;
 use std::io;
@@ -21,7 +22,7 @@ const SEGMENT_BYTES: u32 = 512 << 10;
 
 const HEADER_BYTES: usize = 20;
 
-/// A segment header of sled 0.34: an inverted CRC-32, then both positions with their low 63 bits inverted.
+/// A segment header of sled 0.34: an inverted CRC-32, then `lsn` and `stable_lsn` with their low 63 bits inverted.
 #[derive(Debug, Clone, Copy)]
 struct Header {
     lsn: i64,
@@ -40,7 +41,7 @@ struct StoredHeader {
 pub(super) fn advance(folder: &Path) -> Result<(), StorageError> {
     let position = |name: &String| i64::from_str_radix(name.strip_prefix("snap.")?, 16).ok();
     let Some(recovered) = SystemDisk.list(folder)?.iter().filter_map(position).max() else { return Ok(()) };
-    SystemDisk.sync_folder(folder)?; // repairing a torn header needs the snapshot's name
+    SystemDisk.sync_folder(folder)?; // repairing a torn header needs the position in the snapshot's file name
     let path = folder.join("db");
     match File::options().read(true).write(true).open(&path).and_then(|file| advance_to(&file, recovered)) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(StorageError::io(&path, "updating", error)),
@@ -56,7 +57,7 @@ fn advance_to(file: &File, recovered: i64) -> io::Result<()> {
         last.max_by_key(|found| (found.header.lsn, found.is_valid))
         && headers.iter().filter(|found| found.is_valid).all(|found| found.header.stable_lsn.max(0) < lsn)
     {
-        file.sync_data()?; // the header must not claim more than is durable
+        file.sync_data()?; // sync first, because the new header declares the earlier data stable
         file.write_all_at(&Header { lsn, stable_lsn: lsn }.encode(), offset)?;
         file.sync_data()?;
     }

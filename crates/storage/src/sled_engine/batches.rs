@@ -8,12 +8,13 @@ use crate::sled_engine::value::{
     self, END_KEY, PIECE_BYTES, PieceHead, START_KEY, VOTE_KEY, WRITE_NUMBER_KEY, fact_key, piece_key,
 };
 
-/// A batch that reaches this size is closed at the next record boundary, where a crash is harmless.
+/// A batch that reaches this size is closed at the next record boundary, so that a crash between batches splits no
+/// record.
 const BATCH_BYTES: usize = 1 << 20;
 
-/// A batch is also closed at this many keys. sled applies a batch in random order, so a large one splits and merges
-/// leaves all over the tree. 190,000 removals took 7 s and 2 GB in one batch, but 3 s and no extra memory in batches of
-/// 1,000.
+/// A batch that reaches this many keys is closed at the next record boundary. sled applies a batch in random order, so
+/// a large batch splits and merges leaves all over the tree: 190,000 removals took 7 s and 2 GB in one batch, but 3 s
+/// and no extra memory in batches of 1,000.
 pub(super) const BATCH_KEYS: usize = 1000;
 
 /// Batches that must be applied in order.
@@ -34,7 +35,7 @@ pub(super) struct Batches {
     pub(super) puts: usize,
     /// The total size of the inserted keys and values.
     pub(super) bytes: u64,
-    /// Whether anything is removed.
+    /// Whether any batch removes a record.
     pub(super) removes: bool,
 }
 

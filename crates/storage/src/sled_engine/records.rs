@@ -1,4 +1,4 @@
-//! Reassembles and verifies log records from their pieces in sled.
+//! Reassembles and verifies log records, which sled stores in pieces of up to 4 KiB.
 
 use std::path::PathBuf;
 

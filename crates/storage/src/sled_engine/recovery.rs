@@ -35,7 +35,7 @@ pub(super) fn recover(store: &SledStore) -> Result<(View, u64), StorageError> {
         view.push_unchecked(record.payload, 0);
         view.evict(RECENT_BYTES, 0);
     }
-    // Databases written before `END_KEY` existed do not have it.
+    // `END_KEY` is optional, because older databases do not have it.
     let (found, end) = (view.bounds().next(), number(store, END_KEY)?);
     if let Some(end) = end.filter(|end| *end != found) {
         return Err(damaged(Damage::Hole { expected: found, found: end }));

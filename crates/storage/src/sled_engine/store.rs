@@ -24,7 +24,8 @@ pub(crate) type SyncFile = Box<dyn FnMut() -> io::Result<()> + Send>;
 pub(super) struct SledStore {
     db: sled::Db,
     folder: PathBuf,
-    // Drop order matters: first the database, then this field, which waits until it has closed, then the lock.
+    // Drop order matters: the database closes first, this guard waits until sled releases its file, and then the lock
+    // is released.
     _close_guard: CloseGuard,
     _lock: Box<dyn DiskLock>,
 }
@@ -49,7 +50,7 @@ impl CloseGuard {
 impl Drop for CloseGuard {
     fn drop(&mut self) {
         for _ in 0..Self::ATTEMPTS {
-            // sled holds a lock on this file for as long as it uses it.
+            // sled holds a lock on its data file until it has finished with the file.
             match self.file.try_lock() {
                 Err(TryLockError::WouldBlock) => std::thread::sleep(Self::PAUSE),
                 Ok(()) | Err(TryLockError::Error(_)) => break,
@@ -62,8 +63,8 @@ impl Drop for CloseGuard {
 impl SledStore {
     /// Opens or creates the database in `folder`, and syncs its files and directory.
     ///
-    /// sled never syncs its directory. A killed process may also have left unsynced writes that read like any others;
-    /// they must be durable before they are used.
+    /// sled never syncs its directory. A killed process may also have left unsynced writes that are still readable;
+    /// they must be made durable before they are used.
     pub(super) fn open(folder: &Path) -> Result<Self, StorageError> {
         SystemDisk.create_folders(folder)?;
         let lock = SystemDisk.lock(&folder.join("lock"))?;
@@ -80,7 +81,7 @@ impl SledStore {
             synced.map_err(|error| StorageError::io(&path, "syncing", error))?;
         }
         SystemDisk.sync_folder(folder)?;
-        anchor::advance(folder)?; // for a rollback: 0.1.0 deletes snapshots without moving the anchor
+        anchor::advance(folder)?; // needed after a rollback: Antfarm 0.1.0 deletes sled's snapshots without this step
         SystemDisk.sync_folder(folder_of(folder))?;
         Ok(Self { db, folder: folder.to_owned(), _close_guard: CloseGuard::of(folder)?, _lock: lock })
     }
@@ -121,7 +122,7 @@ impl SledStore {
         Records::new(self.db.range(&piece_key(start, 0)[..]..after), self.folder.clone())
     }
 
-    /// Deletes up to `keys` pieces of records before index `start`, and returns how many it deleted.
+    /// Deletes up to `keys` keys of the records before index `start`, and returns how many keys it deleted.
     pub(super) fn sweep(&self, start: u64, keys: usize) -> Result<usize, StorageError> {
         let before = self.db.range(LOG_PREFIX..&piece_key(start, 0)[..]).keys().take(keys);
         let mut batch = Batch::default();
@@ -134,7 +135,7 @@ impl SledStore {
         Ok(count)
     }
 
-    /// The stored records of `from..to`.
+    /// The stored records with indices in `from..to`.
     pub(super) fn records(&self, from: u64, to: u64) -> Records {
         Records::new(self.db.range(piece_key(from, 0)..piece_key(to, 0)), self.folder.clone())
     }

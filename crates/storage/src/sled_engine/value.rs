@@ -58,12 +58,12 @@ pub(super) fn piece_of(key: &[u8]) -> Option<(u64, u32)> {
     Some((u64::from_be_bytes(*index), u32::from_be_bytes(piece.try_into().ok()?)))
 }
 
-/// The number of pieces for a payload of this length. An empty payload takes one.
+/// The number of sled values (pieces) that a payload of this length is split into. An empty payload takes one piece.
 pub(super) fn pieces(length: u32) -> u32 {
     length.div_ceil(u32::try_from(PIECE_BYTES).expect("a small constant")).max(1)
 }
 
-/// The stored form of `content` under `key`.
+/// Encodes `content` as the value to store under `key`, with a version and a checksum.
 pub(super) fn encode(key: &[u8], content: &[u8]) -> Vec<u8> {
     let mut value = Vec::with_capacity(HEAD_BYTES + content.len());
     value.push(VERSION);

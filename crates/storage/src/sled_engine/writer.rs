@@ -11,8 +11,8 @@ use crate::sled_engine::batches::{BATCH_KEYS, Batches};
 use crate::sled_engine::store::SyncFile;
 use crate::sync_times::SyncTimer;
 
-/// How many purged keys are deleted between two group commits, or twice the keys that the last commit inserted if that
-/// is more.
+/// The minimum number of purged keys to delete between two group commits. After a large commit, the limit is twice the
+/// number of keys that the commit inserted.
 ///
 /// Each deletion takes sled about ten microseconds, which delays the next commit.
 const SWEEP_KEYS: usize = 128;
@@ -76,7 +76,7 @@ impl GroupWriter for Writer {
         Ok(number)
     }
 
-    /// Deletes some purged records. This needs no sync: any that a crash brings back are deleted again.
+    /// Deletes some purged records. No sync is needed, because records that reappear after a crash are deleted again.
     fn remove_purged(&mut self) -> Result<bool, StorageError> {
         let mut keys = std::mem::replace(&mut self.sweep_keys, SWEEP_KEYS);
         while self.unswept && keys > 0 {

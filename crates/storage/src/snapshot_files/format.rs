@@ -9,7 +9,7 @@
 //!
 //! Numbers are little-endian and checksums are CRC-32C. A missing or extra byte at the end counts as damage.
 
-/// Content bytes of every chunk but the last.
+/// The content size of every chunk except the last.
 pub(super) const CHUNK_BYTES: usize = 256 << 10;
 
 /// The current format version.

@@ -13,8 +13,8 @@ use crate::snapshot_files::{SnapshotFile, SnapshotFiles};
 /// A counter that gives concurrent writers of the same index different temporary files.
 static WRITER: AtomicU64 = AtomicU64::new(0);
 
-/// The file is synced after this many chunks (4 MiB). Log syncs wait behind data already given to the disk, and a whole
-/// snapshot could delay them beyond an election timeout.
+/// The file is synced every time this many chunks (4 MiB) have been written. Log syncs queue behind other data sent to
+/// the disk, so syncing a whole snapshot at once could delay them beyond an election timeout.
 const CHUNKS_PER_SYNC: u64 = 16;
 
 /// A snapshot that is being written. Dropping it before [`SnapshotWriter::finish`] removes its temporary file.
@@ -62,7 +62,8 @@ impl SnapshotWriter {
         Ok(())
     }
 
-    /// Makes the snapshot durable under its final name, replacing any with the same index, and deletes old ones.
+    /// Makes the snapshot durable under its final name, replacing any snapshot with the same index, and deletes old
+    /// snapshots.
     pub fn finish(mut self) -> Result<SnapshotFile, StorageError> {
         if !self.chunk.is_empty() {
             self.write_chunk()?;

@@ -1,4 +1,4 @@
-//! Tests that both disks behave alike, and that the memory disk loses unsynced data in a crash.
+//! Tests that `SystemDisk` and `MemoryDisk` behave alike, and that `MemoryDisk` loses unsynced data in a crash.
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -7,13 +7,13 @@ use std::path::Path;
 use antfarm_storage::{DataFolderLock, Disk, MemoryDisk, StorageError, SystemDisk, write_atomically};
 
 #[test]
-fn the_system_disk_meets_the_disk_contract() {
+fn the_system_disk_reads_writes_renames_removes_and_locks_files() {
     let folder = tempfile::tempdir().unwrap();
     check(&SystemDisk, folder.path());
 }
 
 #[test]
-fn the_memory_disk_meets_the_disk_contract() {
+fn the_memory_disk_reads_writes_renames_removes_and_locks_files() {
     let disk = MemoryDisk::new();
     disk.create_folders(Path::new("/root")).unwrap();
     check(&disk, Path::new("/root"));

@@ -55,7 +55,7 @@ fn opening_a_journal_makes_its_records_durable() {
 }
 
 #[test]
-fn a_tail_torn_at_any_byte_is_truncated() {
+fn a_journal_tail_torn_at_any_byte_is_truncated_on_open() {
     let (disk, whole, ends) = file_synced_up_to_the_first_record();
     for length in ends[0]..whole.len() {
         write(&disk, &whole[..length]);
@@ -89,7 +89,7 @@ fn a_journal_truncated_within_its_synced_part_is_refused() {
 }
 
 #[test]
-fn a_tail_of_zeros_is_truncated() {
+fn trailing_zeros_in_a_journal_are_truncated_on_open() {
     let (disk, mut whole, _) = small_file();
     whole.extend([0; 5000]);
     write(&disk, &whole);
@@ -98,7 +98,7 @@ fn a_tail_of_zeros_is_truncated() {
 }
 
 #[test]
-fn a_journal_keeps_its_golden_bytes() {
+fn journal_encoding_matches_the_golden_bytes() {
     let disk = disk();
     let (mut journal, _) = open(&disk);
     journal.append(b"one").unwrap();

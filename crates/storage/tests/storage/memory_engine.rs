@@ -1,4 +1,4 @@
-//! Tests that a `MemoryEngine` whose writes are held back makes them durable only when the test releases them.
+//! Tests that a `MemoryEngine` with delayed durability makes writes durable only when the test releases them.
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -11,7 +11,7 @@ use antfarm_storage::{Bounds, Fact, LogEngine, MemoryEngine, OnDurable, Record, 
 use bytes::Bytes;
 
 #[test]
-fn an_engine_that_holds_back_writes_acknowledges_them_only_when_released() {
+fn with_delayed_durability_writes_are_acknowledged_only_when_released() {
     let engine = MemoryEngine::held();
     let (first, answer) = callback();
     let (second, later) = callback();
@@ -39,7 +39,7 @@ fn the_queue_length_counts_changes_until_they_are_durable() {
 }
 
 #[test]
-fn a_restart_discards_writes_that_are_still_held_back() {
+fn a_restart_discards_writes_that_are_not_durable_yet() {
     let engine = MemoryEngine::held();
     engine.append(records(0..9), ignore());
     engine.purge_to(1, ignore());

@@ -12,7 +12,7 @@ use expect_test::expect;
 const META: &[u8] = b"who and when";
 
 #[test]
-fn a_snapshot_round_trips() {
+fn a_saved_snapshot_of_any_size_is_read_back_unchanged() {
     let (_disk, files) = open();
     assert_eq!(files.latest().unwrap(), None);
     for size in [0, 1, 1000, (256 << 10) - 1, 256 << 10, (256 << 10) + 1, 3 << 20] {
@@ -104,7 +104,7 @@ fn concurrent_writers_of_one_snapshot_index_do_not_interfere() {
 }
 
 #[test]
-fn oversized_metadata_is_refused() {
+fn oversized_snapshot_metadata_is_refused() {
     let (_disk, files) = open();
     let meta = vec![0; SnapshotWriter::MAX_META_BYTES + 1];
     assert!(matches!(files.begin(1, &meta), Err(StorageError::TooLarge { .. })));
@@ -144,7 +144,7 @@ fn flipping_any_bit_of_a_snapshot_is_detected() {
 }
 
 #[test]
-fn truncation_and_trailing_bytes_are_detected() {
+fn a_truncated_or_extended_snapshot_is_refused() {
     let (disk, files) = open();
     let saved = files.save(1, META, [b"a small state"]).unwrap();
     let whole = disk.read(&saved.path).unwrap();
@@ -155,7 +155,7 @@ fn truncation_and_trailing_bytes_are_detected() {
 }
 
 #[test]
-fn reordered_chunks_are_detected() {
+fn a_snapshot_with_reordered_chunks_is_refused() {
     const CHUNK: usize = 8 + (256 << 10);
     let (disk, files) = open();
     let saved = files.save(1, META, [content(512 << 10)]).unwrap();
@@ -166,7 +166,7 @@ fn reordered_chunks_are_detected() {
 }
 
 #[test]
-fn a_file_name_with_the_wrong_index_is_detected() {
+fn a_snapshot_whose_file_name_has_the_wrong_index_is_refused() {
     let (disk, files) = open();
     let saved = files.save(1, META, [b"one"]).unwrap();
     let bytes = disk.read(&saved.path).unwrap();

@@ -26,7 +26,7 @@ use crate::{ReplicaConfig, SystemRuntime};
 
 /// If this test fails, openraft has fixed the bug and `Installer` can be removed.
 #[tokio::test(start_paused = true)]
-async fn openraft_panics_if_installations_overlap() {
+async fn openraft_panics_if_two_snapshot_installations_overlap() {
     let (raft, files) = follower().await;
     let install = async |snapshot| raft.install_full_snapshot(leader(), snapshot).await;
     assert!(matches!(overlap(&raft, &files, install).await, Err(Fatal::Panicked)));
@@ -63,7 +63,7 @@ async fn overlap<T>(
     second.await
 }
 
-/// Polls a future until every task is idle, which is when the paused clock advances.
+/// Whether `future` is still pending once every task is idle, which is when the paused clock advances.
 async fn is_pending(future: impl Future) -> bool {
     tokio::time::timeout(std::time::Duration::from_millis(1), future).await.is_err()
 }

@@ -44,7 +44,7 @@ fn flip_bits(disk: &MemoryDisk) -> (u32, u32, u32) {
 }
 
 #[test]
-fn a_flipped_bit_is_either_detected_or_harmless() {
+fn a_flipped_bit_in_a_segment_is_either_detected_or_harmless() {
     let (refused, harmless, lost) = flip_bits(&log_with_history());
     assert!(refused > 1000 && harmless > 100, "{refused} refused, {harmless} harmless");
     assert_eq!(lost, 0);
@@ -178,7 +178,7 @@ fn a_newer_format_version_is_refused_and_not_mistaken_for_a_torn_write() {
 }
 
 #[test]
-fn a_missing_or_damaged_acknowledged_file_is_refused() {
+fn opening_fails_if_the_file_of_the_last_acknowledged_write_is_missing_or_damaged() {
     let disk = log_with_history();
     let acknowledged_path = Path::new(FOLDER).join("acknowledged");
     put(&disk, &acknowledged_path, &[1; 16]);

@@ -11,7 +11,7 @@ use crate::engine_tests::record;
 use crate::segment_engine::format::SECTOR;
 
 #[test]
-fn segments_keep_their_golden_bytes() {
+fn segment_encoding_matches_the_golden_bytes() {
     let disk = MemoryDisk::new();
     let engine = open(&disk).unwrap();
     let records = vec![record(0x0102, b"one"), record(0x0103, b"")];

@@ -41,7 +41,8 @@ fn torn(new_segment: bool) -> Torn {
 }
 
 impl Torn {
-    /// Asserts that with `left` as the segment file, the log recovers to its old or new content and accepts writes.
+    /// Asserts that if a crash leaves `left` as the segment file, the log recovers to its old or new content and
+    /// accepts writes.
     fn check(&self, left: &[u8], what: &str) {
         let disk = copy(&self.before);
         put(&disk, &self.path, left);
@@ -68,7 +69,8 @@ impl Torn {
 fn recovery_tolerates_any_missing_sectors_of_the_last_write() {
     for new_segment in [false, true] {
         let torn = torn(new_segment);
-        // Skip the sectors of preallocated zeros. `grown` below covers them: either all are present or none.
+        // Skip the sectors of preallocated zeros. The `grown` flag below tests them together: either all are present or
+        // none.
         let mut sectors = torn.sectors();
         let used = torn.new.iter().rposition(|byte| *byte != 0).unwrap() / SECTOR + 1;
         sectors.retain(|sector| *sector < used);

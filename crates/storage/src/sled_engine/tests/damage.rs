@@ -11,7 +11,7 @@ use crate::sled_engine::SledEngine;
 use crate::sled_engine::value::{START_KEY, VOTE_KEY, fact_key, piece_key};
 
 #[test]
-fn a_changed_bit_in_any_value_is_refused() {
+fn opening_fails_if_a_bit_is_flipped_in_any_stored_value() {
     for (key, item) in [
         (piece_key(3, 0).to_vec(), Item::Record(3)),
         (VOTE_KEY.to_vec(), Item::Vote),
@@ -35,7 +35,7 @@ fn a_changed_bit_in_any_value_is_refused() {
 }
 
 #[test]
-fn swapped_records_are_refused() {
+fn opening_fails_if_two_records_are_swapped() {
     let folder = written();
     tamper(&folder, |db| {
         let [third, fourth] = [3, 4].map(|index| db.get(piece_key(index, 0)).unwrap().unwrap());
@@ -46,7 +46,7 @@ fn swapped_records_are_refused() {
 }
 
 #[test]
-fn a_missing_record_is_refused() {
+fn opening_fails_if_a_record_is_missing() {
     let folder = written();
     tamper(&folder, |db| drop(db.remove(piece_key(3, 0)).unwrap()));
     assert_eq!(refusal(&folder), Damage::Hole { expected: 3, found: 4 });
@@ -59,7 +59,7 @@ fn a_missing_record_is_refused() {
 }
 
 #[test]
-fn a_record_with_a_missing_piece_is_refused() {
+fn opening_fails_if_part_of_a_large_record_is_missing() {
     for piece in 0..3 {
         let folder = folder();
         let engine = open(&folder);
@@ -71,7 +71,7 @@ fn a_record_with_a_missing_piece_is_refused() {
 }
 
 #[test]
-fn a_newer_format_version_is_refused() {
+fn opening_fails_if_a_value_has_a_newer_format_version() {
     let folder = written();
     tamper(&folder, |db| {
         let mut value = db.get(VOTE_KEY).unwrap().unwrap().to_vec();
@@ -97,7 +97,7 @@ fn acknowledged_writes_that_sled_lost_are_detected() {
 }
 
 #[test]
-fn a_missing_or_damaged_acknowledged_file_is_refused() {
+fn opening_fails_if_the_file_of_the_last_acknowledged_write_is_missing_or_damaged() {
     let folder = written();
     let acknowledged_path = folder.path().join("acknowledged");
     std::fs::write(&acknowledged_path, [1; 16]).unwrap();

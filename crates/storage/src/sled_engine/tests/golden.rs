@@ -9,7 +9,7 @@ use crate::engine::{Fact, LogEngine};
 use crate::sled_engine::store::CloseGuard;
 
 #[test]
-fn keys_and_values_keep_their_golden_bytes() {
+fn sled_key_and_value_encodings_match_the_golden_bytes() {
     let folder = folder();
     let engine = open(&folder);
     wait(|done| engine.append(vec![record(0x0102, b"one"), record(0x0103, b"")], done)).unwrap();

@@ -46,8 +46,8 @@ fn the_log_opens_after_a_power_cut_during_its_creation() {
     }
 }
 
-/// Rewriting one record leaves whole segments without a live page, including the segment from which sled's recovery
-/// starts.
+/// Repeatedly rewriting one record leaves whole sled segments without a live page, including the segment from which
+/// sled's recovery starts.
 #[test]
 fn reopening_repeatedly_without_writing_loses_no_records() {
     let folder = folder();

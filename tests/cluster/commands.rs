@@ -1,4 +1,4 @@
-//! The command line: its input, output and exit statuses.
+//! Tests of the command line: its input, output and exit statuses.
 
 mod bench;
 mod check;

@@ -23,7 +23,7 @@ fn example(file: &str) -> String {
     root().join("examples").join(file).to_str().expect("UTF-8").to_owned()
 }
 
-/// A cluster with the tools of the examples.
+/// Starts an `antfarm dev` cluster with the tools in `examples/tools.toml`.
 fn dev() -> Dev {
     let dev = Dev::start_exclusive(&["--tools", &example("tools.toml")]);
     wait_until("the tools of the examples", SHORT_TIMEOUT, || {
@@ -55,7 +55,7 @@ fn explained(dev: &Dev, node: &str) -> String {
 }
 
 #[test]
-fn every_example_is_valid_with_the_tools_beside_it() {
+fn every_example_graph_passes_check_with_the_example_tools() {
     let graphs = fs::read_dir(root().join("examples")).expect("a folder can be read");
     let graphs = graphs.map(|entry| entry.expect("an entry can be read").path());
     let graphs: Vec<PathBuf> = graphs.filter(|path| path.extension().is_some_and(|kind| kind == "yaml")).collect();
@@ -125,7 +125,7 @@ fn an_irrevocable_step_waits_for_an_operators_decision() {
     let graph = dev.scratch.write("irrevocable.yaml", &text);
     let _ = dev.command(&["submit", graph.to_str().expect("UTF-8")]).run().exits(0);
     let send = wait_until("a step that needs a decision", SHORT_TIMEOUT, || {
-        // Retry a failed request: other tests' deletions can stall the disk that all queens share.
+        // Retry a failed request, because file deletions by other tests can stall the disk that all queens share.
         let answer = run_node_show(&dev, "irrevocable/send");
         ensure!(answer.code == Some(0), "{}", answer.stderr);
         let send = answer.json();

@@ -1,4 +1,4 @@
-//! Late attempts have no effect: tests of `antfarm fence`, and of every recipe in `docs/fencing.md` as written.
+//! Tests that fencing blocks superseded attempts, with `antfarm fence` and with every recipe in `docs/fencing.md`.
 
 mod command;
 mod crash;

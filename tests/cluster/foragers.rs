@@ -1,4 +1,4 @@
-//! Foragers and their keepers, through crashes, pauses and restarts.
+//! Tests of foragers and their keepers under crashes, pauses and restarts.
 
 mod disconnect_grace;
 mod duplicate_name;

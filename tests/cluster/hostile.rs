@@ -1,4 +1,4 @@
-//! Malicious or broken input harms no other work. There is one file for each kind of sender.
+//! Malicious or malformed input does not affect other work. There is one file for each source of input.
 
 mod assignments;
 mod clients;

@@ -1,4 +1,4 @@
-//! Fixtures that the other topics share, and the guarantees of `testkit`.
+//! Fixtures that the other test modules share, and tests of `testkit` itself.
 
 pub(crate) mod dev_cluster;
 pub(crate) mod fixtures;

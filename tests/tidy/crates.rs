@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::repository::{Package, assert_no_violations, file, files, packages};
 use crate::scanner::production_code;
 
-/// The workspace crates that each crate may depend on, apart from its tests. There are no cycles.
+/// The workspace crates that each crate may depend on, excluding dev-dependencies. The table has no cycles.
 const MAY_DEPEND_ON: [(&str, &[&str]); 23] = [
     ("binary", &[]),
     ("fuzzing", &[]),
@@ -73,7 +73,7 @@ const MAY_DEPEND_ON: [(&str, &[&str]); 23] = [
     ),
 ];
 
-/// Libraries that only one crate may use.
+/// External libraries, each with the only crate that may use it.
 const ONLY_IN: [(&str, &str); 8] = [
     ("bincode", "binary"),
     ("openraft", "replication"),
@@ -91,7 +91,7 @@ const PURE: [&str; 7] = ["api", "binary", "calendar", "model", "protocol", "repo
 /// Libraries that a pure crate must not depend on.
 const IMPURE_LIBRARIES: [&str; 8] = ["axum", "hyper", "openraft", "rand", "rustix", "sled", "tokio", "tracing"];
 
-/// Names that a pure crate must not use.
+/// Types, modules and macros that a pure crate must not use.
 const IMPURE_NAMES: [&str; 9] =
     ["Instant", "SystemTime", "std::fs", "std::net", "std::thread", "std::env", "HashMap", "HashSet", "println!"];
 
@@ -159,7 +159,7 @@ fn simulated_crates_get_clocks_tasks_and_sockets_only_through_env_and_net() {
 fn only_the_queens_startup_code_imports_its_api_module() {
     let queen = packages().into_iter().find(|package| package.name == "queen").expect("it is in the workspace");
     let may_import = ["api/", "api.rs:", "queen.rs:"].map(|path| format!("crates/queen/src/{path}"));
-    // The bare word also matches grouped imports, such as `crate::{api, events}`.
+    // Search for the bare word `api`, so that grouped imports such as `crate::{api, events}` also match.
     let mut violations = uses_of(&queen, &["api"]);
     violations.retain(|place| !may_import.iter().any(|path| place.starts_with(path)));
     let in_root = violations.extract_if(.., |place| place.starts_with("crates/queen/src/lib.rs:")).count();
@@ -238,7 +238,7 @@ fn every_crate_has_the_workspace_lints() {
 }
 
 #[test]
-fn every_dependency_is_used() {
+fn every_declared_dependency_is_used_in_code() {
     let root: toml::Table = file("Cargo.toml").text.parse().expect("it is TOML");
     let declared = root["workspace"]["dependencies"].as_table().expect("it is a table");
     let packages = packages();
@@ -274,7 +274,7 @@ fn depends_on(package: &Package, name: &str) -> bool {
     package.dependencies().any(|(dependency, _)| dependency == name)
 }
 
-/// The places where a crate's production code uses one of `names`.
+/// The `file:line` locations at which a crate's production code uses one of `names`.
 fn uses_of(package: &Package, names: &[&str]) -> Vec<String> {
     let sources = package
         .sources()

@@ -27,7 +27,7 @@ const KEYWORDS: [&str; 10] = [
 /// Test-only crates, which are not searched for decoders.
 const NO_DECODERS: [&str; 2] = ["crates/testkit/", "crates/fuzzing/"];
 
-/// The table's rows: a file, and its fuzz targets or the reason why it has none.
+/// The rows of the decoder table: a file, and its fuzz targets or the reason why it has none.
 fn rows() -> Vec<(&'static str, &'static str)> {
     let rows = file(PAGE).text.lines().filter_map(|line| line.strip_prefix("| `crates/")).map(|line| {
         let mut cells = line.split(" | ");

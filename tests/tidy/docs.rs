@@ -32,7 +32,7 @@ const REQUIRED_FILES: [&str; 23] = [
 /// The line limit of the architecture page, so that it can be read in one sitting.
 const MAX_ARCHITECTURE_LINES: usize = 200;
 
-/// The lines in a page's fenced blocks that start like a command.
+/// The lines in a page's fenced blocks that start with `cargo`, `./` or `bash`.
 fn commands(page: &str) -> Vec<&'static str> {
     let mut is_inside = false;
     let mut commands = Vec::new();
@@ -71,13 +71,13 @@ fn ci_runs_the_test_command_of_the_readme() {
 }
 
 #[test]
-fn the_architecture_page_is_short() {
+fn the_architecture_page_has_at_most_200_lines() {
     let lines = file("docs/ARCHITECTURE.md").text.lines().count();
     assert!(lines <= MAX_ARCHITECTURE_LINES, "it has {lines} lines, and {MAX_ARCHITECTURE_LINES} are allowed");
 }
 
 #[test]
-fn links_between_pages_resolve() {
+fn every_relative_link_in_a_markdown_file_points_to_an_existing_path() {
     let pages = files().iter().filter(|file| file.has_extension("md"));
     let violations = pages.flat_map(|page| {
         let folder = root().join(&page.path);

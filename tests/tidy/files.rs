@@ -2,13 +2,13 @@
 
 use crate::repository::{File, assert_no_violations, files};
 
-/// The most lines that a file may have.
+/// The maximum number of lines in a source file.
 const MAX_LINES: usize = 500;
 
-/// Files that may be longer, with their limits. A limit here may only decrease.
+/// Files that may exceed `MAX_LINES`, with their own limits. These limits may only be lowered.
 const LINE_LIMIT_EXCEPTIONS: [(&str, usize); 0] = [];
 
-/// Markers of unfinished work. Each is split, so that this file does not match itself.
+/// Markers of unfinished work. Each is split with `concat!`, so that this file does not contain the marker.
 const UNFINISHED: [&str; 5] = [
     concat!("TO", "DO"),
     concat!("FIX", "ME"),

@@ -9,7 +9,7 @@ const PAGE: &str = "docs/incidents.md";
 /// The maximum number of rows that may give a reason instead of a test.
 const MAX_WITHOUT_A_TEST: usize = 10;
 
-/// The incident and the tests of each row.
+/// The first and last cell of each row in the table of incidents: the incident, and the tests that cover it.
 fn rows() -> Vec<(&'static str, &'static str)> {
     let cells = file(PAGE).text.lines().filter(|line| line.starts_with("| [")).map(|line| {
         let mut cells = line.trim_matches('|').split(" | ");
@@ -19,13 +19,13 @@ fn rows() -> Vec<(&'static str, &'static str)> {
     cells.collect()
 }
 
-/// The tests that a row names, as pairs of a file and a function.
+/// Parses a table cell into the tests that it names, as pairs of a file and a function.
 fn tests(cell: &'static str) -> Vec<(&'static str, &'static str)> {
     let quoted: Vec<&str> = cell.split('`').skip(1).step_by(2).collect();
     quoted.chunks(2).map(|pair| (pair[0], pair.get(1).copied().unwrap_or_default())).collect()
 }
 
-/// Whether a file has a test of that name.
+/// Whether the file at `path` has a test function called `name`.
 fn has_test(path: &str, name: &str) -> bool {
     let Some(file) = files().iter().find(|file| file.path == path) else { return false };
     let mut lines = file.text.lines().map(str::trim).peekable();
@@ -49,7 +49,7 @@ fn every_test_in_the_table_of_incidents_exists() {
 }
 
 #[test]
-fn every_incident_has_a_test_or_says_which_feature_it_would_need() {
+fn every_incident_has_a_test_or_a_stated_reason_for_having_none() {
     let rows = rows();
     let incidents: BTreeSet<&str> = rows.iter().map(|(incident, _)| *incident).collect();
     assert!(incidents.len() == rows.len() && rows.len() > 40, "{} rows, {} distinct", rows.len(), incidents.len());

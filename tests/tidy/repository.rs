@@ -38,7 +38,7 @@ impl File {
         Path::new(&self.path).extension().is_some_and(|found| found == extension)
     }
 
-    /// The file's lines without comments, numbered from 1. A `//` inside a string also counts as a comment.
+    /// The file's lines without comments, numbered from 1. A line is also cut at a `//` inside a string.
     pub(crate) fn code(&self) -> impl Iterator<Item = (usize, &str)> {
         let lines = self.text.lines().enumerate();
         lines.map(|(number, line)| (number + 1, line.split_once("//").map_or(line, |(code, _)| code)))

@@ -4,13 +4,14 @@ use crate::repository::File;
 
 /// The numbered lines of `file` without comments and test-only items.
 ///
-/// Relies on rustfmt: an item ends on a line with the indentation of its attribute, or when its last statement does.
+/// Relies on rustfmt's layout: an item ends at the first line that has its attribute's indentation and closing
+/// punctuation. An item without a body ends at its first semicolon.
 pub(crate) fn production_code(file: &File) -> impl Iterator<Item = (usize, &str)> {
     let mut test_item: Option<TestItem> = None;
     file.code().zip(file.text.lines()).filter_map(move |((number, code), line)| {
         let indent = line.len() - line.trim_start().len();
         if let Some(item) = &mut test_item {
-            // `code` is cut at `//`, even inside a string.
+            // Check the raw line too, because `code` is cut at any `//`, even one inside a string.
             let ends_with =
                 |marks: &[char]| !code.trim().is_empty() && (code.trim_end().ends_with(marks) || line.ends_with(marks));
             item.has_body |= ends_with(&['{']);

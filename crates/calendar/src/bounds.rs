@@ -1,4 +1,4 @@
-//! Reads the bounds of a range of times, which may be given in the schedule's time zone.
+//! Parses the start and end of a time range, which may be given in the schedule's time zone.
 
 use antfarm_model::{InvalidTime, WallTime};
 use jiff::fmt::temporal::Pieces;

@@ -9,7 +9,7 @@ use crate::InvalidCalendar;
 
 const MAX_EXPRESSION_BYTES: usize = 256;
 
-/// Appended as the year field, which bounds the search for an expression that never matches.
+/// The year field appended to every expression. It bounds the search when an expression never matches.
 const YEARS: &str = "1970-2200";
 
 /// 2100-01-01. An expression must match between this date and the end of [`YEARS`], so its validity does not depend on
@@ -25,7 +25,7 @@ const FIELDS: [(&str, &str); 6] = [
     ("day of week", "0-7 or SUN-SAT"),
 ];
 
-/// Parses an expression that matches at some time in `zone`.
+/// Parses a cron expression. Fails if the expression is malformed or never matches in `zone`.
 pub(crate) fn parse(expression: &str, zone: &TimeZone) -> Result<Cron, InvalidCalendar> {
     let cron = read(expression)
         .map_err(|reason| InvalidCalendar::Expression { expression: format!("{expression:.64}"), reason })?;
@@ -78,7 +78,8 @@ fn parse_fields(fields: [&str; 6]) -> Result<Cron, CronError> {
     parser.build().parse(&format!("{} {YEARS}", fields.join(" ")))
 }
 
-/// The parser's errors do not name the field, so each field is parsed alone.
+/// Builds an error message that names the first invalid field. The parser's errors omit the field, so each field is
+/// parsed alone.
 fn wrong_field(fields: [&str; 6]) -> Option<String> {
     FIELDS.into_iter().enumerate().find_map(|(index, (name, range))| {
         let mut alone = ["*"; 6];

@@ -53,9 +53,9 @@ pub enum InvalidCalendar {
     /// The cron expression is malformed.
     #[error("invalid cron expression {expression:?}: {reason}")]
     Expression {
-        /// The expression.
+        /// The expression, truncated to 64 characters.
         expression: String,
-        /// What is wrong with it.
+        /// Why the expression is invalid.
         reason: String,
     },
     /// No date has the expression's day and month, or daylight saving skips all of its times.
@@ -64,7 +64,7 @@ pub enum InvalidCalendar {
     /// The interval is zero or has a fraction of a second.
     #[error("must be a whole number of seconds and at least 1s, not {0}")]
     Interval(Span),
-    /// The database has no such zone.
+    /// The time zone database has no zone of this name.
     #[error("unknown time zone {name:?}{advice}")]
     Zone {
         /// The unknown zone name.
@@ -75,7 +75,7 @@ pub enum InvalidCalendar {
 }
 
 impl InvalidCalendar {
-    /// The field of the schedule file that is wrong.
+    /// The name of the schedule file's field that is invalid.
     pub fn field(&self) -> &'static str {
         match self {
             Self::Expression { .. } | Self::NeverMatches(_) => "cron",
@@ -102,7 +102,7 @@ impl Calendar {
         Ok(Self { rule, zone })
     }
 
-    /// The first time later than `after`. A cron expression has none after the year 2200.
+    /// The first scheduled time after `after`. A cron expression has no times after the year 2200.
     pub fn next_after(&self, after: WallTime) -> Option<ScheduledTime> {
         let at = match &self.rule {
             Rule::Cron(cron) => wall_time(&cron.find_next_occurrence(&self.zoned(after)?, false).ok()?)?,
@@ -111,7 +111,7 @@ impl Calendar {
         Some(self.localize(at))
     }
 
-    /// The last time that is not later than `until`.
+    /// The last scheduled time at or before `until`.
     pub fn last_until(&self, until: WallTime) -> Option<ScheduledTime> {
         let at = match &self.rule {
             Rule::Cron(cron) => wall_time(&cron.find_previous_occurrence(&self.zoned(until)?, true).ok()?)?,
@@ -120,12 +120,12 @@ impl Calendar {
         Some(self.localize(at))
     }
 
-    /// All times later than `after`, in order.
+    /// All scheduled times after `after`, in order.
     pub fn times_after(&self, after: WallTime) -> impl Iterator<Item = ScheduledTime> + '_ {
         std::iter::successors(self.next_after(after), |time| self.next_after(time.at))
     }
 
-    /// Pairs any instant with the UTC offset that the schedule's time zone has then.
+    /// Pairs an instant with the UTC offset of the schedule's time zone at that instant.
     pub fn localize(&self, at: WallTime) -> ScheduledTime {
         let offset = whole_second(at).map_or(0, |second| self.zone.to_offset(second).seconds());
         ScheduledTime { at, utc_offset_seconds: offset }

@@ -1,4 +1,4 @@
-//! The random choices that mutations make.
+//! Methods on the random number generator that mutations use.
 
 use std::ops::Range;
 
@@ -10,7 +10,7 @@ impl Random {
         self.in_range(0..end.max(1))
     }
 
-    /// True once in `times`, on average.
+    /// Returns true with a probability of 1 in `times`.
     pub(crate) fn once_in(&mut self, times: usize) -> bool {
         self.index(times) == 0
     }

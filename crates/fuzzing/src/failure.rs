@@ -14,7 +14,7 @@ pub(crate) enum Failure {
 }
 
 impl Failure {
-    /// Whether both failures are of the same kind. A minimized input must keep the kind.
+    /// Whether both failures are the same variant. Minimization keeps a shorter input only if it fails in the same way.
     pub(crate) fn is_same_kind(&self, other: &Self) -> bool {
         std::mem::discriminant(self) == std::mem::discriminant(other)
     }

@@ -15,7 +15,7 @@ thread_local! {
 ///
 /// A reallocation counts both the old and the new buffer, because both may exist at once.
 pub(crate) fn peak_bytes<T>(call: impl FnOnce() -> T) -> (Result<T, String>, usize) {
-    install_hook(); // installing allocates, which must not count towards the first measured call
+    install_hook(); // called first, so that the hook's own allocations are not measured
     let mut result = None;
     let counted = allocation_counter::measure(|| result = Some(catch_panic(call)));
     let result = result.expect("the call was made");

@@ -3,7 +3,7 @@
 /// The maximum number of candidates that one minimization tries.
 const MAX_TRIALS: usize = 3_000;
 
-/// Removes ranges from `input`, large ones first, as long as the rest `still_fails`.
+/// Returns a shortened `input` for which `still_fails` is true, by removing large ranges first and then smaller ones.
 pub(crate) fn minimize(input: &[u8], still_fails: impl Fn(&[u8]) -> bool) -> Vec<u8> {
     let mut best = input.to_vec();
     let mut piece = best.len().div_ceil(2);

@@ -5,7 +5,6 @@ use crate::random::Random;
 /// Mutated inputs are truncated to this length.
 pub(crate) const MAX_INPUT_BYTES: usize = 64 << 10;
 
-/// Boundary values of integer types.
 const BOUNDARY_VALUES: [u64; 16] = [
     0,
     1,

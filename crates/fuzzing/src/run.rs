@@ -17,13 +17,12 @@ use crate::target::{ALLOWANCE_BYTES, Target};
 /// The stack size of the decoding thread: half that of a tokio worker.
 const STACK_BYTES: usize = 1 << 20;
 
-/// An input that takes longer than this counts as a hang.
+/// The run aborts if decoding one input takes longer than this.
 const HANG_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// Interval between checks for a hang.
 const HANG_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Every prefix of a sample is tried, up to this length.
+/// The length limit for the sample prefixes that are tried as truncated inputs.
 const MAX_PREFIX_BYTES: usize = 2 << 10;
 
 /// The maximum length of a dense input, which is one built to need much memory per byte.
@@ -32,10 +31,10 @@ const MAX_DENSE_BYTES: usize = 512 << 10;
 /// The maximum number of accepted mutations kept for further mutation, in addition to the samples and the corpus.
 const MAX_KEPT_MUTATIONS: usize = 256;
 
-/// Longer accepted inputs are not mutated further, because they slow the run down.
+/// The maximum size of an accepted input that is kept for further mutation. Larger inputs would slow the run down.
 const MAX_KEPT_BYTES: usize = 4 << 10;
 
-/// One run of one target.
+/// The state of one fuzz run of one target.
 pub(crate) struct Run<'a, T> {
     target: Target,
     settings: Settings,
@@ -50,7 +49,7 @@ pub(crate) struct Run<'a, T> {
 struct Stats {
     cases: usize,
     accepted: usize,
-    /// The highest ratio of peak memory to input size, in tenths, not counting the fixed allowance.
+    /// The highest ratio of peak memory to input size, in tenths, after subtracting the size-independent allowance.
     tenths: usize,
 }
 

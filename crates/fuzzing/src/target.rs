@@ -67,7 +67,7 @@ impl Target {
         self
     }
 
-    /// Lets the decoder use `bytes` more regardless of its input size, for buffers that have their own limit.
+    /// Adds `bytes` to the decoder's memory limit regardless of the input size, for buffers that have their own limit.
     pub fn beside(mut self, bytes: usize) -> Self {
         self.extra_bytes = bytes;
         self

@@ -1,14 +1,15 @@
-//! The id of a drill, which also prefixes the names of its canaries.
+//! The id of a drill, which also prefixes the names of its canaries: the temporary graphs, foragers and tools that it
+//! creates.
 
 use std::fmt;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-/// A random number, written as `drill-` and 16 hexadecimal digits.
+/// A drill's id: a random number, written as `drill-` and 16 hexadecimal digits.
 ///
-/// The leader removes every graph, forager and tool named `ID.…` after the drill, so the form must not match a name
-/// that a user would choose.
+/// After the drill, the leader removes every graph, forager and tool whose name starts with this id and a dot. The
+/// format must therefore not match a name that a user would choose.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DrillId(pub u64);
 
@@ -23,7 +24,8 @@ impl DrillId {
         format!("{self}.")
     }
 
-    /// Whether `name` belongs to one of the drill's canaries.
+    /// Whether `name` starts with this drill's prefix, and so names one of the drill's temporary graphs, foragers or
+    /// tools.
     pub fn owns(self, name: &str) -> bool {
         name.split_once('.').is_some_and(|(id, _)| id.parse() == Ok(self))
     }

@@ -9,10 +9,10 @@ use serde::de::{Deserializer, Error, Visitor};
 use crate::Span;
 use crate::time::UNITS;
 
-/// The most characters of invalid input that an error quotes.
+/// The maximum number of characters of invalid input that an error quotes.
 const LONGEST_QUOTE: usize = 64;
 
-/// A text that is not a [`Span`]. The message gives the reason.
+/// The error for text that is not a valid [`Span`]. It holds the text, and its `Display` output gives the reason.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub struct InvalidSpan(pub String);
 
@@ -69,7 +69,8 @@ fn read_with_jiff(text: &str) -> Result<u64, Reason> {
     }
     refuse_ambiguous(text)?;
     let text = text.to_ascii_lowercase();
-    // jiff rejects fractional days, because calendar days vary in length. Our days are always 24 hours.
+    // jiff rejects fractional days, because calendar days vary in length. Here a day is always 24 hours, so parse the
+    // number as hours and multiply.
     let number = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
     let hours = match &text[number.len()..] {
         _ if !number.contains('.') || !is_number(number.trim_end()) => None,
@@ -155,7 +156,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_usual_spellings_are_read() {
+    fn common_duration_formats_are_parsed() {
         let ninety_minutes = [
             "90m",
             "0090m",
@@ -181,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn an_error_gives_the_reason() {
+    fn an_invalid_duration_is_refused_with_the_reason() {
         let texts =
             ["90", "1.5", "1,500s", "1:30", "5M", "1mo", "P1Y", "-5s", "5s ago", "1us", "3651d", "600w", "soon", ""];
         let errors = texts.map(|text| text.parse::<Span>().expect_err(text).to_string());

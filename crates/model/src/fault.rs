@@ -9,7 +9,7 @@ pub struct Fault {
     pub path: String,
     /// The 1-based line and column in the text, if known.
     pub position: Option<(u32, u32)>,
-    /// What is wrong, and what would be right.
+    /// A description of the error, usually with how to fix it.
     pub message: String,
 }
 

@@ -98,7 +98,7 @@ fn limits(bytes: &[u8]) -> Limits {
     if document::may_expand(bytes) { small } else { Limits::default() }
 }
 
-/// Returns the value, or formats each error and returns `None`.
+/// Returns the value, or `None` after formatting each error so that the error messages are fuzzed too.
 fn format_and_discard_errors<T>(read: Result<T, Vec<Fault>>) -> Option<T> {
     read.inspect_err(|errors| errors.iter().for_each(|error| drop(error.to_string()))).ok()
 }
@@ -194,7 +194,7 @@ fn parsed_json_keeps_its_values_when_reread_as_yaml() {
         );
 }
 
-/// The values of a tree, without their positions.
+/// Formats a tree's values without their positions, for comparing two trees.
 fn values(tree: &Tree<'_>) -> String {
     let text = |text: &str| format!("{text:?}");
     match &tree.value {
@@ -378,7 +378,7 @@ fn accepted_schedule_files_rebuild_the_same_graph() {
         .sample(format!(r#"{{"id": "s", "every": "1h", "catch_up": "all", "graph": {GRAPH}}}"#))
         .sample("id: s\ncron: '0 2 * * *'\ntimezone: UTC\noverlap: queue\nparams: {n: [1]}\ngraph:\n  params: {n: []}\n  nodes: {a: {tool: t, args: [{$param: n}, '{{ scheduled_date }}']}}\n")
         .tokens(TOKENS)
-        // The graph's tree is copied for the sample run.
+        // The factor is doubled, because validating a schedule copies its graph's tree.
         .takes(2 * VEC_GROWTH * size_of::<(Key<'_>, Tree<'_>)>() / 2)
         .beside(2 * ERRORS_BYTES + LOOK_AHEAD_BYTES)
         .run(read, |_, (schedule, workflow)| assert_eq!(schedule.workflow(time, &Limits::default()), Ok(workflow)));

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{ForEach, Labels, Name, NodeNo, Placeholder, Span, WallTime, When};
 
-/// What a failed node does to the rest of its graph.
+/// The policy for the rest of a graph when one of its nodes fails.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum OnFailure {
@@ -17,14 +17,14 @@ pub enum OnFailure {
     Continue,
 }
 
-/// What an expired node does to the rest of its graph.
+/// The policy for the rest of a graph when one of its nodes misses its deadline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum OnDeadline {
     /// The graph expires: running nodes are cancelled and waiting nodes are skipped.
     #[default]
     FailGraph,
-    /// The successors of the expired node are skipped; the graph expires at its end.
+    /// The successors of the expired node are skipped. The other nodes run, and the graph then ends as expired.
     SkipSuccessors,
     /// Successors that list the expired node only in `after` still run; those that need its result are skipped.
     Continue,
@@ -37,15 +37,15 @@ pub enum OnDeadline {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[doc(hidden)]
 pub struct GraphDefinition {
-    /// The name, which is also the submission's idempotency key.
+    /// The graph's name, which is also the submission's idempotency key.
     pub id: Name,
-    /// What a failed node does to the rest of the graph.
+    /// The policy for the rest of the graph when a node fails.
     pub on_failure: OnFailure,
-    /// What an expired node does to the rest of the graph.
+    /// The policy for the rest of the graph when a node misses its deadline.
     pub on_deadline: OnDeadline,
-    /// The most attempts of the graph that are open at one time; at least 1.
+    /// The maximum number of the graph's attempts that are assigned or running at once; at least 1.
     pub max_parallel: Option<u32>,
-    /// At least one node; no cycle among their dependencies.
+    /// The nodes. There is at least one, and their dependencies form no cycle.
     pub nodes: Vec<NodeDefinition>,
 }
 
@@ -53,25 +53,25 @@ pub struct GraphDefinition {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[doc(hidden)]
 pub struct NodeDefinition {
-    /// The name, unique in its graph.
+    /// The node's name, unique in its graph.
     pub id: Name,
     /// The tool that the node calls.
     pub tool: Name,
     /// The tool's arguments.
     pub args: Args,
-    /// The values that the scheduler puts into the arguments, sorted by offset.
+    /// The positions in `args` where the scheduler inserts `$item` or `$failures`, sorted by offset.
     pub placeholders: Vec<Placeholder>,
     /// The nodes that must succeed first, without duplicates. Dependencies in `args.references` are not repeated here.
     pub after: Vec<Dependency>,
-    /// The condition on the node's predecessors under which it runs.
+    /// Which outcomes of the node's predecessors allow the node to run.
     pub when: When,
-    /// After this moment the node expires.
+    /// The time at which the node expires if it has not finished.
     pub deadline: Option<WallTime>,
-    /// The deadline, counted from the submission or the latest retry.
+    /// The deadline, relative to the graph's submission or its latest retry.
     pub relative_deadline: Option<Span>,
-    /// Before this moment the node is not ready.
+    /// The earliest time at which the node may start.
     pub not_before: Option<WallTime>,
-    /// The earliest start, counted from the submission.
+    /// The earliest start, relative to the graph's submission.
     pub relative_not_before: Option<Span>,
     /// The time limit of an attempt. `None` uses the manifest's timeout.
     pub timeout: Option<Span>,
@@ -88,7 +88,7 @@ pub struct NodeDefinition {
 }
 
 impl NodeDefinition {
-    /// A node with the default for every other field.
+    /// A node with this id, tool and arguments, and defaults for all other fields.
     pub fn new(id: Name, tool: Name, args: Args) -> Self {
         Self {
             id,
@@ -120,12 +120,12 @@ impl NodeDefinition {
     }
 }
 
-/// A node that another one waits for, or one instance of an array node.
+/// The node, or the single instance of an array node, that another node waits for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Dependency {
-    /// The node.
+    /// The node that is waited for.
     pub node: NodeNo,
-    /// The instance, or `None` for all of them.
+    /// The index of the instance that is waited for, or `None` for all of the node's instances.
     pub index: Option<u32>,
 }
 

@@ -29,7 +29,8 @@ number!(
     NodeNo(u32)
 );
 number!(
-    /// The number of a forager name, assigned at its first registration. This defines the registry order.
+    /// The number of a forager name, assigned at its first registration. Registry-order placement prefers lower
+    /// numbers.
     ForagerNo(u32)
 );
 number!(
@@ -37,16 +38,16 @@ number!(
     ToolNo(u32)
 );
 number!(
-    /// One registration of a forager. It increases, and is never reused in a cluster.
+    /// The number of one registration of a forager process. Numbers increase, and are never reused in a cluster.
     Incarnation(u64)
 );
 number!(
-    /// The Raft term as sent to foragers, plus the base of the latest restore.
+    /// The leader's Raft term as sent to foragers. After a restore it is offset, so that it exceeds all earlier epochs.
     Epoch(u64)
 );
 number!(
-    /// A fencing token, which increases with each attempt of an instance. It is the log index of the entry that made
-    /// the assignment, offset to lie above the base of the latest restore.
+    /// A fencing token, which increases with each attempt of an instance. It is the log index of the assignment's
+    /// entry, offset after a restore so that it exceeds all earlier fences.
     Fence(u64)
 );
 number!(
@@ -81,7 +82,7 @@ pub enum InvalidName {
 }
 
 impl Name {
-    /// The longest name, in characters.
+    /// The maximum length of a name, in characters.
     pub const MAX_LENGTH: usize = 128;
 
     /// Validates `text` as a name.

@@ -8,9 +8,9 @@ use crate::{InvalidName, Name};
 /// The name of a node, or of one instance of an array node. Written `fan` or `fan[3]`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct InstanceName {
-    /// The node.
+    /// The node's name.
     pub node: Name,
-    /// The instance, or `None` for the whole node.
+    /// The instance's index, or `None` for the whole node.
     pub index: Option<u32>,
 }
 
@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_instance_name_round_trips() {
+    fn formatting_a_parsed_instance_name_returns_the_original_text() {
         for (text, index) in [("fan", None), ("fan[0]", Some(0)), ("a.b-c[4294967295]", Some(u32::MAX))] {
             let name: InstanceName = text.parse().expect("a valid name");
             assert_eq!(name.index, index);
@@ -64,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn only_canonical_indexes_are_accepted() {
+    fn an_instance_name_with_a_malformed_index_or_node_name_is_refused() {
         for text in
             ["fan[]", "fan[03]", "fan[+3]", "fan[-1]", "fan[4294967296]", "fan[3", "fan[3]x", "fan[3][4]", "fan[٣]"]
         {

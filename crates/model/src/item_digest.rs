@@ -6,14 +6,14 @@ use std::collections::BTreeMap;
 use serde_json::value::RawValue;
 use sha2::{Digest, Sha256};
 
-/// Values nested deeper than this are hashed as plain text. This bounds the cost, since each level rescans its
+/// The nesting depth beyond which values are hashed as plain text. This bounds the cost, since each level rescans its
 /// contents.
 const MAX_DEPTH: usize = 16;
 
 /// The first 128 bits of the SHA-256 of a JSON value.
 ///
-/// White space, the order of an object's keys and the escapes in a string make no difference. Numbers are compared as
-/// text, so that long ones lose no digits.
+/// Whitespace, key order and string escapes do not affect the digest. Numbers are hashed as text, so that large numbers
+/// lose no precision.
 pub fn item_digest(json: &str) -> [u8; 16] {
     let mut hash = Sha256::new();
     add_value(&mut hash, json.trim_ascii(), MAX_DEPTH);
@@ -69,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn different_values_have_different_digests() {
+    fn different_json_values_have_different_item_digests() {
         let deep = |leaf| format!("{}{leaf}{}", "[".repeat(100_000), "]".repeat(100_000));
         let (one, two) = (deep(1), deep(2));
         let values = [

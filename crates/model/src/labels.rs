@@ -7,10 +7,10 @@ use crate::Name;
 /// The labels of a forager, or those that a node requires.
 pub type Labels = BTreeMap<Name, String>;
 
-/// The most labels of a forager or a node.
+/// The maximum number of labels on a forager or a node.
 pub const MAX_LABELS: usize = 64;
 
-/// The longest value of a label, in bytes.
+/// The maximum length of a label's value, in bytes.
 pub const MAX_LABEL_BYTES: usize = 256;
 
 /// Whether the labels are within [`MAX_LABELS`] and [`MAX_LABEL_BYTES`].

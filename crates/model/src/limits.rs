@@ -5,15 +5,15 @@ use serde::{Deserialize, Serialize};
 /// Size limits. Input that exceeds one is refused with an error that names the limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Limits {
-    /// The text of a graph, in bytes.
+    /// The maximum size of a graph document, in bytes.
     pub graph_bytes: u64,
-    /// The number of nodes in a graph. A graph may have ten times as many instances.
+    /// The maximum number of nodes in a graph. A graph may have ten times as many instances.
     pub nodes: u32,
-    /// A Raft entry, in bytes.
+    /// The maximum size of a Raft log entry, in bytes.
     pub entry_bytes: u32,
-    /// A result, in bytes of JSON.
+    /// The maximum size of a result, in bytes of JSON.
     pub result_bytes: u32,
-    /// A frame between processes, in bytes.
+    /// The maximum size of a network frame between processes, in bytes.
     pub frame_bytes: u32,
 }
 
@@ -30,7 +30,7 @@ impl Default for Limits {
 }
 
 impl Limits {
-    /// The most instances that a graph may have in total.
+    /// The maximum total number of instances in a graph.
     pub fn instances(&self) -> u64 {
         u64::from(self.nodes) * 10
     }

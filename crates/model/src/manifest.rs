@@ -14,12 +14,12 @@ pub enum CostClass {
     Cpu,
     /// Waiting for disks and networks.
     Io,
-    /// A slow, expensive model call.
+    /// A slow, expensive call to a machine learning model.
     Model,
 }
 
 impl CostClass {
-    /// All classes, in the order of the round robin.
+    /// All classes, in the order in which the scheduler's round robin visits their queues.
     pub const ALL: [Self; 3] = [Self::Cpu, Self::Io, Self::Model];
 
     /// The position in [`CostClass::ALL`].
@@ -27,7 +27,7 @@ impl CostClass {
         self as usize
     }
 
-    /// The name in documents.
+    /// The class's name in a manifest, such as `cpu`.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Cpu => "cpu",
@@ -43,7 +43,7 @@ impl fmt::Display for CostClass {
     }
 }
 
-/// Whether a tool is safe to repeat. It decides what happens when an attempt's outcome is unknown.
+/// Whether a tool is safe to repeat, which determines whether an attempt with an unknown outcome is reissued.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum EffectClass {
@@ -60,12 +60,12 @@ pub enum EffectClass {
 }
 
 impl EffectClass {
-    /// Whether two attempts of one instance may be open at the same time.
+    /// Whether two attempts of one instance may run concurrently.
     pub const fn may_overlap(self) -> bool {
         matches!(self, Self::Pure | Self::Idempotent)
     }
 
-    /// The name in documents.
+    /// The class's name in a manifest, such as `guarded`.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Pure => "pure",
@@ -100,7 +100,7 @@ impl Default for Backoff {
 }
 
 impl Backoff {
-    /// The wait after the `failures`-th failure (from 1).
+    /// The wait before the next attempt, after `failures` failures (at least 1).
     pub fn after(&self, failures: u32) -> Span {
         let mut wait = self.initial.0.min(self.max.0);
         for _ in 1..failures {
@@ -140,7 +140,8 @@ impl Manifest {
     /// The retry count of a manifest that specifies none.
     pub const DEFAULT_RETRIES: u32 = 2;
 
-    /// A manifest with the defaults: `guarded`, 10 minutes, 2 retries, back-off from 1 s, doubling, to 1 minute.
+    /// A manifest with the defaults: `guarded`, a timeout of 10 minutes, 2 retries, and a backoff that doubles from 1 s
+    /// to 1 minute.
     pub fn new(name: Name, cost_class: CostClass) -> Self {
         Self {
             name,
@@ -152,7 +153,8 @@ impl Manifest {
         }
     }
 
-    /// The manifest of [`SHELL_TOOL`] until an operator declares another: `cpu`, `guarded`, one hour, no retries.
+    /// The default manifest of [`SHELL_TOOL`], which an operator may replace: `cpu`, `guarded`, a timeout of one hour
+    /// and no retries.
     pub fn shell() -> Self {
         let name = Name::new(SHELL_TOOL).expect("a valid name");
         Self { timeout: Span::from_secs(3_600), retries: 0, ..Self::new(name, CostClass::Cpu) }

@@ -10,7 +10,7 @@ use serde_json::value::RawValue;
 
 pub use index::PointerIndex;
 
-/// The most steps that a pointer may have.
+/// The maximum number of steps (slash-separated segments) in a pointer.
 pub const MAX_STEPS: usize = 64;
 
 /// Why a text is not a valid pointer.
@@ -22,7 +22,7 @@ pub enum InvalidPointer {
     /// A tilde is not followed by 0 or 1.
     #[error("in a JSON pointer '~' is allowed only in '~0' (for '~') and '~1' (for '/')")]
     BadEscape,
-    /// More than [`MAX_STEPS`] steps.
+    /// The pointer has more than [`MAX_STEPS`] steps.
     #[error("a JSON pointer has at most {MAX_STEPS} steps")]
     TooLong,
 }
@@ -52,7 +52,7 @@ pub fn find<'a>(json: &'a str, pointer: &str) -> Option<&'a str> {
     found.map(RawValue::get)
 }
 
-/// The number of items, if `json` is a list. Reads all of it.
+/// The number of items, if `json` is a list. Scans the whole text.
 pub fn list_len(json: &str) -> Option<usize> {
     serde_json::from_str::<Vec<IgnoredAny>>(json).ok().map(|items| items.len())
 }
@@ -64,7 +64,7 @@ pub(crate) fn split_first(pointer: &str) -> Option<(Cow<'_, str>, &str)> {
     Some((unescape(&steps[..end]), &steps[end..]))
 }
 
-/// An index as RFC 6901 writes it: decimal, without leading zeros.
+/// Parses a step as an array index, which RFC 6901 requires to be decimal without leading zeros.
 pub(crate) fn index(step: &str) -> Option<usize> {
     let canonical = step == "0" || (!step.starts_with('0') && step.bytes().all(|byte| byte.is_ascii_digit()));
     step.parse().ok().filter(|_| canonical)
@@ -74,7 +74,7 @@ fn unescape(step: &str) -> Cow<'_, str> {
     if step.contains('~') { Cow::Owned(step.replace("~1", "/").replace("~0", "~")) } else { Cow::Borrowed(step) }
 }
 
-/// The remaining steps, at least one, without the leading slash.
+/// The part of a pointer that is still to be followed: at least one step, without the leading slash.
 struct Steps<'p>(&'p str);
 
 impl Steps<'_> {
@@ -168,7 +168,7 @@ impl<'de> Visitor<'de> for Steps<'_> {
     }
 }
 
-/// A key of an object, borrowed where it has no escapes.
+/// Deserializes an object's key, borrowing it if it has no escapes.
 struct Key;
 
 impl<'de> DeserializeSeed<'de> for Key {
@@ -234,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn the_selected_value_keeps_its_exact_text() {
+    fn the_value_selected_by_a_pointer_keeps_its_exact_text() {
         let json = r#" {"x": {"n": 123456789012345678901234567890.10, "big": 1e999}} "#;
         assert_eq!(find(json, "/x/n"), Some("123456789012345678901234567890.10"));
         assert_eq!(find(json, "/x/big"), Some("1e999"));
@@ -242,13 +242,13 @@ mod tests {
     }
 
     #[test]
-    fn the_last_duplicate_key_wins() {
+    fn a_pointer_selects_the_last_of_duplicate_keys() {
         assert_eq!(find(r#"{"a": {"b": 1}, "a": 2}"#, "/a"), Some("2"));
         assert_eq!(find(r#"{"a": {"b": 1}, "a": 2}"#, "/a/b"), None);
     }
 
     #[test]
-    fn nothing_is_found_in_invalid_json() {
+    fn a_pointer_selects_nothing_in_invalid_json() {
         for json in ["", "{", r#"{"a": 1"#, r#"{"a": 1} x"#, "[1,]"] {
             assert_eq!(find(json, "/a"), None, "{json}");
             assert_eq!(find(json, "/0"), None, "{json}");
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn a_deep_value_is_found_without_recursion() {
+    fn a_value_nested_100000_levels_deep_is_selected_without_a_stack_overflow() {
         let json = format!(r#"{{"a": {}{}}}"#, "[".repeat(100_000), "]".repeat(100_000));
         assert_eq!(find(&json, "/a").map(str::len), Some(200_000));
         assert_eq!(find(&json, "/b"), None);

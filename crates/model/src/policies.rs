@@ -9,7 +9,7 @@ pub enum Order {
     /// The instance with the earliest deadline. Ties go to the earlier submission.
     #[default]
     Deadline,
-    /// An instance of the graph with the fewest open attempts in the class.
+    /// An instance from the graph that has the fewest assigned or running attempts in the cost class.
     Fair,
 }
 

@@ -1,4 +1,5 @@
-//! The parts of the program interface that graphs, queens and foragers share.
+//! Definitions for running programs that graphs, queens and foragers share: the shell tool, output formats and variable
+//! names.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,15 +7,17 @@ use serde::{Deserialize, Serialize};
 /// `{"run": COMMAND, "output": FORMAT, "env": ARGS}`, where `output` is omitted for [`OutputFormat::Log`].
 pub const SHELL_TOOL: &str = "antfarm.shell";
 
-/// The message prefix of a failure that a retry would only repeat. From feature level 2, such a failure is not retried.
+/// The message prefix of a failure that would recur on retry. From feature level 2, such a failure is not retried.
 ///
 /// A prefix is used because 0.1.0 queens and journals pass messages on unchanged, but would reject a new failure kind.
 pub const PERMANENT_FAILURE: &str = "permanent failure: ";
 
-/// The longest command-line argument, or `NAME=VALUE` in an environment, that Linux accepts (`MAX_ARG_STRLEN` less the NUL).
+/// The maximum length of a command-line argument or `NAME=VALUE` environment entry on Linux: `MAX_ARG_STRLEN` minus the
+/// NUL.
 pub const MAX_ARGUMENT_BYTES: usize = (128 << 10) - 1;
 
-/// How a program's standard output becomes its result. This type is sent to the keeper, so only append variants.
+/// How a program's standard output is converted to its result. This type is serialized to the keeper, so add new
+/// variants only at the end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
@@ -31,7 +34,7 @@ pub enum OutputFormat {
 }
 
 impl OutputFormat {
-    /// Each format with its name in documents.
+    /// Each format with its value in the `output` field.
     pub(crate) const NAMES: [(&str, Self); 4] =
         [("json", Self::Json), ("text", Self::Text), ("lines", Self::Lines), ("log", Self::Log)];
 }

@@ -3,7 +3,7 @@
 use crate::pointer::PointerIndex;
 use crate::{Args, NodeNo, Reference, pointer};
 
-/// Where results come from.
+/// Provides the results of nodes while arguments are rendered.
 pub trait Results {
     /// The number of instances, if the node is an array.
     fn array(&self, node: NodeNo) -> Option<u32>;
@@ -33,9 +33,9 @@ pub enum RenderError {
     /// The JSON pointer selects nothing in the node's result.
     #[error("the result of the node has nothing at {pointer:?}, which reference {reference} of the arguments names")]
     MissingPointer {
-        /// The position in [`Args::references`].
+        /// The index of the failing reference in [`Args::references`].
         reference: usize,
-        /// The node whose result it is.
+        /// The node whose result was searched.
         node: NodeNo,
         /// The JSON pointer.
         pointer: String,
@@ -43,11 +43,11 @@ pub enum RenderError {
     /// An instance has no result.
     #[error("instance {index} of the node has no result, which reference {reference} of the arguments names")]
     MissingResult {
-        /// The position in [`Args::references`].
+        /// The index of the failing reference in [`Args::references`].
         reference: usize,
-        /// The node.
+        /// The referenced node.
         node: NodeNo,
-        /// The instance.
+        /// The index of the instance that has no result.
         index: u32,
     },
     /// The rendered text would exceed the limit.
@@ -92,7 +92,8 @@ impl Reference {
     /// The text in [`Args::json`] that marks a reference.
     pub const PLACEHOLDER: &str = "null";
 
-    /// Looks up the value without copying it. `number` is the reference's position, which errors report.
+    /// Looks up the referenced value without copying it. `number` is the reference's index in the arguments, for error
+    /// messages.
     pub fn resolve<'a>(&self, number: usize, results: &'a impl Results) -> Result<Referent<'a>, RenderError> {
         let node = self.of.node;
         let pointer = self.pointer.as_deref().unwrap_or_default();

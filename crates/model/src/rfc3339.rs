@@ -34,7 +34,7 @@ impl FromStr for WallTime {
 }
 
 impl fmt::Display for WallTime {
-    /// Writes UTC, with milliseconds where there are any: `2026-12-01T06:00:00Z`.
+    /// Formats the time in UTC, as in `2026-12-01T06:00:00Z`, with milliseconds unless they are zero.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match i64::try_from(self.0).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok()) {
             Some(moment) => moment.fmt(f),
@@ -43,7 +43,7 @@ impl fmt::Display for WallTime {
     }
 }
 
-/// The most characters of invalid input that an error quotes.
+/// The maximum number of characters of invalid input that an error quotes.
 const LONGEST_QUOTE: usize = 64;
 
 const EXAMPLE: &str = "2026-12-01T06:00:00Z";
@@ -69,7 +69,8 @@ fn read(text: &str) -> Option<Timestamp> {
     }
     let spaced = || {
         let (moment, zone) = text.rsplit_once(' ')?;
-        // Other abbreviations are ambiguous, and RFC 2822 would read an unknown one as UTC.
+        // Accept only abbreviations of UTC: the others are ambiguous, and RFC 2822 treats an unknown abbreviation as
+        // UTC.
         let is_utc = ["Z", "UTC", "GMT"].iter().any(|name| zone.eq_ignore_ascii_case(name));
         let offset = if is_utc { "+0000" } else { Some(zone).filter(|zone| zone.starts_with(['+', '-']))? };
         let iso = format!("{moment}{offset}").parse().ok();
@@ -78,7 +79,7 @@ fn read(text: &str) -> Option<Timestamp> {
     text.parse().ok().or_else(spaced)
 }
 
-/// Why [`read`] failed.
+/// Explains why [`read`] could not parse `text`.
 fn reason(text: &str) -> String {
     let text = text.trim();
     let pieces = |text| Pieces::parse(text).ok().filter(|pieces| pieces.offset().is_none());
@@ -152,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn a_time_round_trips() {
+    fn formatting_a_parsed_utc_time_returns_the_original_text() {
         for text in ["1970-01-01T00:00:00Z", "2026-12-01T06:00:00Z", "9999-12-30T21:59:59.999Z"] {
             assert_eq!(text.parse::<WallTime>().map(|time| time.to_string()), Ok(text.to_owned()));
         }
@@ -160,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn an_error_gives_the_reason() {
+    fn an_invalid_time_is_refused_with_the_reason() {
         let wrong = [
             "",
             "2026-12-01",

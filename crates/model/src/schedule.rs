@@ -11,14 +11,14 @@ use crate::{Name, Span, WallTime};
 
 /// A graph that the cluster submits at fixed times.
 ///
-/// The cron expression and the time zone are only text here. The leader evaluates them.
+/// This type stores the cron expression and the time zone as unparsed text. The leader evaluates them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Schedule {
-    /// Has at most [`Self::MAX_ID_LENGTH`] characters.
+    /// The schedule's name, of at most [`Self::MAX_ID_LENGTH`] characters.
     pub id: Name,
     /// When the schedule runs.
     pub timing: Timing,
-    /// An IANA name, such as `Europe/Berlin` or `UTC`.
+    /// The time zone's IANA name, such as `Europe/Berlin` or `UTC`.
     pub timezone: Arc<str>,
     /// What happens when a run is due while an earlier one is unfinished.
     pub overlap: Overlap,
@@ -26,11 +26,11 @@ pub struct Schedule {
     pub catch_up: CatchUp,
     /// The graph document as JSON, with its parameters unresolved.
     pub graph: Arc<str>,
-    /// Values for the graph's parameters, as on a command line.
+    /// Values for the graph's parameters, as the text that `--param` would take.
     pub params: BTreeMap<String, String>,
 }
 
-/// The rule that yields a schedule's times. All of them are whole seconds.
+/// The rule that yields a schedule's times, which are always whole seconds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Timing {
     /// A cron expression, evaluated in the schedule's time zone.
@@ -66,17 +66,17 @@ pub enum CatchUp {
 /// The time of one run. It includes the UTC offset, so that building the run's graph needs no time zone database.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ScheduledTime {
-    /// The instant.
+    /// The instant at which the run is due.
     pub at: WallTime,
     /// The offset of the schedule's time zone from UTC at that instant; positive east of Greenwich.
     pub utc_offset_seconds: i32,
 }
 
 impl Schedule {
-    /// The longest id. The rest of a name is reserved for the time in [`Self::run_id`].
+    /// The maximum length of a schedule's id. It leaves room in a name for the time that [`Self::run_id`] appends.
     pub const MAX_ID_LENGTH: usize = 100;
 
-    /// The largest graph document and parameter values together, so that a schedule fits in one log entry.
+    /// The maximum combined size of the graph document and parameter values, so that a schedule fits in one log entry.
     pub const MAX_GRAPH_BYTES: usize = 256 << 10;
 
     /// The parameters that each run sets: the instant in UTC, the local date, and the local time with its offset.
@@ -87,7 +87,7 @@ impl Schedule {
         self.id_with("", at)
     }
 
-    /// The id of the graph that was triggered at `at`, such as `nightly-manual-20261201T093012.345Z`.
+    /// The id of the graph for a run triggered manually at `at`, such as `nightly-manual-20261201T093012.345Z`.
     pub fn manual_run_id(&self, at: WallTime) -> Name {
         self.id_with("manual-", at)
     }
@@ -100,20 +100,20 @@ impl Schedule {
 }
 
 impl Overlap {
-    /// All values, with their names in documents.
+    /// Each policy with its value in a schedule's `overlap` field.
     pub const NAMED: [(&'static str, Self); 3] = [("skip", Self::Skip), ("queue", Self::Queue), ("allow", Self::Allow)];
 
-    /// The name in documents.
+    /// The policy's value in a schedule's `overlap` field.
     pub const fn as_str(self) -> &'static str {
         Self::NAMED[self as usize].0
     }
 }
 
 impl CatchUp {
-    /// All values, with their names in documents.
+    /// Each policy with its value in a schedule's `catch_up` field.
     pub const NAMED: [(&'static str, Self); 3] = [("latest", Self::Latest), ("all", Self::All), ("none", Self::None)];
 
-    /// The name in documents.
+    /// The policy's value in a schedule's `catch_up` field.
     pub const fn as_str(self) -> &'static str {
         Self::NAMED[self as usize].0
     }
@@ -142,7 +142,7 @@ impl ScheduledTime {
     }
 }
 
-/// Saturates in the year 9999.
+/// Converts to a jiff timestamp, saturating at the largest one, in the year 9999.
 fn timestamp(at: WallTime) -> Timestamp {
     let last = Timestamp::MAX.as_second() * 1_000;
     Timestamp::from_millisecond(i64::try_from(at.0).map_or(last, |ms| ms.min(last))).expect("the instant is in range")

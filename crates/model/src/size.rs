@@ -16,7 +16,7 @@ pub struct Size(pub u64);
 #[error("invalid size {0:?}: {reason}", reason = reason(.0))]
 pub struct InvalidSize(String);
 
-/// The longest input that is parsed, in bytes, and the most characters that an error quotes.
+/// The maximum length of input that is parsed, in bytes. An error quotes at most this many characters.
 const LONGEST_TEXT: usize = 64;
 
 const UNITS: [(&str, u64); 4] = [("B", 1), ("KiB", 1 << 10), ("MiB", 1 << 20), ("GiB", 1 << 30)];
@@ -35,7 +35,7 @@ impl FromStr for Size {
     }
 }
 
-/// The number and the unit.
+/// Splits a size into its number and its unit.
 fn split(text: &str) -> (&str, &str) {
     let text = text.trim();
     let number = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
@@ -105,7 +105,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_size_round_trips() {
+    fn formatting_a_parsed_size_returns_the_original_text() {
         for (text, bytes) in [("0B", 0), ("1000B", 1000), ("64KiB", 64 << 10), ("32MiB", 32 << 20), ("3GiB", 3 << 30)] {
             assert_eq!(text.parse(), Ok(Size(bytes)));
             assert_eq!(Size(bytes).to_string(), text);
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn the_usual_spellings_are_read() {
+    fn sizes_with_decimal_or_binary_units_are_parsed() {
         let sizes =
             [("64MB", 64_000_000), ("64 mib", 64 << 20), ("64Mi", 64 << 20), ("1.5GiB", 3 << 29), ("2TiB", 2 << 40)];
         for (text, bytes) in sizes {
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn an_error_gives_the_reason() {
+    fn an_invalid_size_is_refused_with_the_reason() {
         let texts = ["12", "64M", "1.5 g", "1,5GiB", "-1B", "99999999999GiB", "MiB", ""];
         let errors = texts.map(|text| text.parse::<Size>().expect_err(text).to_string());
         expect![[r#"

@@ -2,16 +2,17 @@
 
 use crate::{Dependency, ForEach, GraphDefinition, NodeDefinition, NodeNo, Reference, Variable, labels_fit};
 
-/// Why a graph must not be used: it was not made by this library, or its bytes are damaged.
+/// A violated graph invariant, which means that the graph was not compiled by this library or that its stored bytes are
+/// corrupt.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Unsound {
-    /// There is no node, or a node without an instance.
+    /// The graph has no nodes, a node has no instances, or `max_parallel` is zero.
     #[error("the graph, or one of its nodes, is empty")]
     Empty,
-    /// There are more instances than can be numbered.
+    /// The total number of instances exceeds the hard limit.
     #[error("the graph has more than {} instances", GraphDefinition::MAX_INSTANCES)]
     TooManyInstances,
-    /// A node depends on a node or instance that does not exist.
+    /// A node depends on a node or instance that does not exist, or its `for_each` or `requires` is inconsistent.
     #[error("node {0} depends on a node that does not exist")]
     Dependency(NodeNo),
     /// A reference's offset does not point to a placeholder in the arguments.
@@ -26,7 +27,8 @@ impl GraphDefinition {
     /// The hard limit on a graph's instances, regardless of configuration.
     pub const MAX_INSTANCES: u32 = 1 << 28;
 
-    /// Checks the invariants that users of a graph rely on. Every parsed graph passes. O(n) in nodes and dependencies.
+    /// Checks the invariants that the scheduler relies on, in time linear in nodes and dependencies. Every parsed graph
+    /// passes.
     pub fn check_sound(&self) -> Result<(), Unsound> {
         if self.nodes.is_empty() || self.max_parallel == Some(0) || self.nodes.iter().any(|node| node.instances() == 0)
         {
@@ -53,7 +55,7 @@ impl GraphDefinition {
         node.is_some_and(|node| of.index.is_none_or(|index| index < node.instances()))
     }
 
-    /// Kahn's algorithm (Topological sorting of large networks, 1962).
+    /// Whether the dependencies form no cycle, by Kahn's algorithm (Topological sorting of large networks, 1962).
     fn is_acyclic(&self) -> bool {
         let mut waits_for = vec![0_usize; self.nodes.len()];
         let mut waited_for_by: Vec<Vec<usize>> = vec![Vec::new(); self.nodes.len()];

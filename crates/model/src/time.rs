@@ -1,4 +1,4 @@
-//! Time as data: the two clocks of the replicated state, and durations.
+//! Time types of the replicated state: wall-clock time, the cluster's elapsed time, and durations.
 
 use std::fmt;
 
@@ -28,8 +28,8 @@ impl WallTime {
 }
 
 impl Elapsed {
-    /// The highest value that the counter reaches, after hundreds of millions of years. It leaves room to add a span,
-    /// so a postponed event is never due immediately.
+    /// The value at which elapsed time saturates, after hundreds of millions of years. Adding a span to it does not
+    /// overflow, so a postponed event always lies in the future.
     pub const LAST: Self = Self(u64::MAX / 2);
 
     /// Adds `span`, saturating on overflow.
@@ -38,7 +38,7 @@ impl Elapsed {
         Self(self.0.saturating_add(span.0))
     }
 
-    /// The time since `earlier`, or zero if that is not earlier.
+    /// The time since `earlier`, or zero if `earlier` is later than `self`.
     #[must_use]
     pub fn since(self, earlier: Self) -> Span {
         Span(self.0.saturating_sub(earlier.0))

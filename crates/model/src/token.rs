@@ -6,18 +6,18 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-/// What a token may do. Each role includes the ones before it.
+/// A token's permissions. Each role includes the permissions of the weaker roles.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum TokenRole {
     /// May read everything except the list of tokens.
     Read,
-    /// May also submit and control graphs.
+    /// May read, and may submit and control graphs.
     Submit,
     /// May do everything.
     Operate,
 }
 
-/// The text that a client presents. It has no `Display`, and its `Debug` output is redacted.
+/// The secret that a client sends to authenticate. This type has no `Display`, and its `Debug` output is redacted.
 #[derive(Clone, PartialEq, Eq)]
 pub struct TokenSecret(String);
 
@@ -25,7 +25,7 @@ pub struct TokenSecret(String);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct TokenHash(pub [u8; 32]);
 
-/// The text is not a [`TokenHash`]. The error does not quote it, because it may be a secret.
+/// The error for text that is not a [`TokenHash`]. It does not quote the text, which may be a secret.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("a token's hash is 64 hexadecimal digits")]
 pub struct InvalidTokenHash;
@@ -34,7 +34,7 @@ impl TokenRole {
     /// Every role, from the weakest to the strongest.
     pub const ALL: [Self; 3] = [Self::Read, Self::Submit, Self::Operate];
 
-    /// The name in documents.
+    /// The role's name in the API and on the command line.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Read => "read",
@@ -50,7 +50,7 @@ impl TokenRole {
 }
 
 impl TokenSecret {
-    /// The start of every generated secret, by which secret scanners can find one.
+    /// The prefix of every generated secret, which lets secret scanners recognize leaked tokens.
     pub const PREFIX: &str = "aft_";
 
     /// A new secret. `bytes` must come from a cryptographically secure generator.
@@ -58,7 +58,7 @@ impl TokenSecret {
         Self(format!("{}{}", Self::PREFIX, Hex(&bytes)))
     }
 
-    /// The text, for an `Authorization` header or for the one time that it is shown.
+    /// The secret in plain text, for an `Authorization` header or for printing once when the token is created.
     pub fn expose(&self) -> &str {
         &self.0
     }
@@ -127,7 +127,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_hash_is_what_sha256sum_prints_for_the_whole_secret() {
+    fn a_token_hash_is_the_sha_256_of_the_secret_including_its_prefix() {
         let secret = TokenSecret::from_random([0xab; 32]);
         assert_eq!(secret.expose(), format!("aft_{}", "ab".repeat(32)));
         assert_eq!(secret.hash().to_string(), "036279b62375292648db9b82da5c2991012d9cdc6591e9faee479a6e98f9cef4");

@@ -7,18 +7,18 @@ use crate::Span;
 /// The limits in a tool's manifest. The default is no limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct ToolLimits {
-    /// The most attempts that are open at one time.
+    /// The maximum number of the tool's attempts that are assigned or running at once.
     pub max_concurrent: Option<u32>,
-    /// How often attempts start.
+    /// The limit on how often the tool's attempts start.
     pub rate: Option<Rate>,
 }
 
-/// `count` evenly spaced starts in each period.
+/// A rate limit that allows `count` evenly spaced attempt starts per period.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rate {
     /// The starts per period; at least 1.
     pub count: u32,
-    /// The period.
+    /// The period over which `count` starts are allowed.
     pub per: Span,
     /// How many attempts may start at once after an idle period; at least 1.
     pub burst: u32,
@@ -32,7 +32,7 @@ impl ToolLimits {
 }
 
 impl Rate {
-    /// The most starts in any window of one period.
+    /// The maximum number of starts in any time window of length `per`, including the burst.
     pub fn window_limit(&self) -> u64 {
         (u64::from(self.count) + u64::from(self.burst)).saturating_sub(1)
     }

@@ -3,12 +3,14 @@
 use crate::{Fault, GraphDefinition, NodeDefinition, Span, WallTime};
 
 impl GraphDefinition {
-    /// The most warnings that are reported for one graph.
+    /// The maximum number of warnings reported for one graph.
     pub const MAX_WARNINGS: usize = 20;
 
-    /// Returns up to [`Self::MAX_WARNINGS`] deadlines that the graph misses if every attempt uses its whole timeout
-    /// and none is retried. A node without its own timeout takes no time, and a node with a deadline ends by then.
-    /// O(nodes and dependencies).
+    /// Returns a warning for each deadline, up to [`Self::MAX_WARNINGS`], that the graph would miss if every attempt
+    /// used its whole timeout and none was retried.
+    ///
+    /// Assumes that a node without its own timeout takes no time, and that a node ends by its deadline. Takes time
+    /// linear in nodes and dependencies.
     pub fn warnings(&self, now: WallTime) -> Vec<Fault> {
         if self.nodes.iter().all(|node| node.deadline_from(now).is_none()) {
             return Vec::new();

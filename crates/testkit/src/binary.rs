@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
 
-/// The path of the `antfarm` binary: `ANTFARM_BIN` if it is set. Otherwise the first call in each process builds it,
-/// with that process's own profile and target directory.
+/// The path of the `antfarm` binary: `ANTFARM_BIN` if it is set. Otherwise the first call in each test process builds
+/// the binary, with the same Cargo profile and target directory as the test.
 pub fn binary() -> &'static Path {
     static BINARY: OnceLock<Option<PathBuf>> = OnceLock::new();
     let binary = BINARY.get_or_init(|| match std::env::var_os("ANTFARM_BIN") {
@@ -27,12 +27,13 @@ fn build() -> Option<PathBuf> {
         Some(profile) => profile,
     };
     let target = profile_folder.parent().expect("a profile is in the target directory");
-    // Naming the workspace and a test target selects the features of `cargo test`, including those of dev-dependencies,
-    // so nothing is compiled twice. Release profiles abort on panic and share nothing with tests.
+    // Building with `--workspace` and a test target selects the same Cargo features as `cargo test`, so no dependency
+    // is compiled twice. Release builds skip the test target: they abort on panic, so they share no artifacts with
+    // tests.
     let test_target: &[&str] = if profile == "dev" { &["--test", "tidy"] } else { &[] };
     let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    // Cargo sets these variables for the running test. ring's build script tracks them, so passing them on would
-    // rebuild ring and all its dependents, both now and in the next build without them.
+    // Remove the variables that Cargo set for the running test. ring's build script tracks them, so inheriting them
+    // would rebuild ring and all its dependents, in this build and in the next.
     let is_inherited = |name: &str| ["CARGO_PKG_", "CARGO_MANIFEST_"].iter().any(|prefix| name.starts_with(prefix));
     for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_str().is_some_and(is_inherited)) {
         cargo.env_remove(name);

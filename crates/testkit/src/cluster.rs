@@ -114,7 +114,7 @@ impl Queen {
         self.http
     }
 
-    /// `GET /v1/cluster` as this queen sees it.
+    /// The response of this queen to `GET /v1/cluster`.
     pub fn status(&self) -> anyhow::Result<Value> {
         self.http.get("/v1/cluster")?.ok()
     }
@@ -246,7 +246,7 @@ impl Cluster {
         Forager { data: self.scratch.path(&name), daemon: Daemon::new(name, "forager", path, &forager.binary()) }
     }
 
-    /// Prepares, but neither starts nor adds, a fourth queen that is configured to join the cluster.
+    /// Prepares a fourth queen that is configured to join the cluster. The caller must start it and add it as a member.
     pub fn late_queen(&self) -> Queen {
         let (id, name) = (JOINING_QUEEN, format!("queen-{JOINING_QUEEN}"));
         let join = self.queens.iter().map(|queen| self.ports.raft(queen.id));
@@ -293,7 +293,7 @@ impl Cluster {
         &self.scratch
     }
 
-    /// The ledger file in the cluster's temporary directory.
+    /// The ledger in the cluster's temporary directory: the file in which `append` nodes record their starts and ends.
     pub fn ledger(&self) -> Ledger {
         Ledger::at(&self.scratch.path("ledger"))
     }

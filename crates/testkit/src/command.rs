@@ -50,12 +50,12 @@ pub struct Finished {
 }
 
 impl Command {
-    /// `antfarm` with these arguments.
+    /// Prepares a command that runs the `antfarm` binary under test with these arguments.
     pub fn antfarm<A: AsRef<OsStr>>(arguments: impl IntoIterator<Item = A>) -> Self {
         Self::with_binary(binary(), arguments)
     }
 
-    /// Another build of `antfarm` with these arguments.
+    /// Prepares a command that runs any executable, such as another build of `antfarm`, with these arguments.
     pub fn with_binary<A: AsRef<OsStr>>(binary: &Path, arguments: impl IntoIterator<Item = A>) -> Self {
         let mut command = std::process::Command::new(binary);
         command
@@ -163,12 +163,13 @@ impl Running {
 
 impl Drop for Running {
     fn drop(&mut self) {
-        let _ = self.child.kill(); // usually it has already exited
+        let _ = self.child.kill(); // fails if the process has already exited
         let _ = self.child.wait();
     }
 }
 
-/// Reads a whole file without moving the file offset, which the child shares and may be writing at.
+/// Reads a whole file without moving the file offset, because the child process shares that offset and may still be
+/// writing.
 fn read(file: &File) -> String {
     let length = file.metadata().map_or(0, |metadata| metadata.len());
     let mut bytes = vec![0; usize::try_from(length).expect("an output fits into memory")];

@@ -110,14 +110,13 @@ impl Daemon {
         self.stop_by(Signal::TERM)
     }
 
-    /// Sends SIGHUP and waits until the process has handed over its work and exited.
+    /// Sends SIGHUP and waits for the process to exit. A forager then leaves its programs running under its keeper.
     pub fn hang_up(&self) -> ExitStatus {
         self.stop_by(Signal::HUP)
     }
 
-    /// Kills the process, if there is one.
     pub(crate) fn kill_if_running(&self) {
-        let _ = self.process.kill(); // it may have exited already
+        let _ = self.process.kill(); // the process may have exited already
     }
 
     fn stop_by(&self, signal: Signal) -> ExitStatus {

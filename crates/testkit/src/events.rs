@@ -24,7 +24,7 @@ pub struct Events {
 pub struct NoEvents {
     /// The HTTP status. It is 410 if the queen does not retain the events after the requested id.
     pub status: u16,
-    /// The problem document.
+    /// The response body: an HTTP problem details document.
     pub problem: String,
 }
 

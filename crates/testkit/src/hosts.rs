@@ -1,13 +1,13 @@
 //! Simulates separate machines with network namespaces, so that a test can partition and reconnect them.
 //!
 //! ```text
-//!  antfarm-PID-N-queen-1    antfarm-PID-N-queen-2    …      a network namespace for each machine,
+//!  antfarm-PID-N-host-a     antfarm-PID-N-host-b     …      a network namespace for each machine,
 //!      eth0 10.0.0.1            eth0 10.0.0.2               whose iptables rules drop partitioned traffic
 //!        │                        │
 //!      port1 ─────── bridge ──── port2 ───────────── …      antfarm-PID-N-switch
 //! ```
 //!
-//! The network is isolated from the real one. Every [`Hosts`] uses the addresses from 10.0.0.1 on, and two of them
+//! The network is isolated from the real one. Every [`Hosts`] uses the addresses from 10.0.0.1 on, and separate networks
 //! cannot reach each other. The machines have only IPv4. This needs root, `ip` and `iptables`, so tests that use it are
 //! marked as ignored.
 
@@ -37,9 +37,10 @@ pub struct Hosts {
     // Drop order matters: the machines' processes are killed before the switch is removed.
     machines: Vec<Machine>,
     _switch: Namespace,
-    /// The number of packets matched by iptables rules that have since been removed.
+    /// The total packet count of the iptables rules that have already been removed.
     dropped: AtomicU64,
-    /// Held while rules are changed or counted, so that a counter is not counted twice while its rule is removed.
+    /// Held while rules are changed or their counters are read, so that the packets of a rule being removed are not
+    /// counted twice.
     rules: Mutex<()>,
 }
 
@@ -72,7 +73,7 @@ impl Hosts {
             Ok(()) => Some(Self::new(names)),
             Err(why) => {
                 let test = std::thread::current().name().unwrap_or("a test").to_owned();
-                // A single write, so that other tests' output cannot interleave with it.
+                // Write the notice in one call, so that other tests' output cannot interleave with it.
                 let notice = format!("\nSKIPPED {test}: cannot create hosts: {why}\n");
                 let _ = std::io::stderr().write_all(notice.as_bytes());
                 None
@@ -106,8 +107,8 @@ impl Hosts {
         self.machine(name).namespace.command(program)
     }
 
-    /// Runs `run` in a machine's network namespace. Sockets that it opens stay on that machine, wherever they are used
-    /// afterwards. Only the network is affected.
+    /// Calls `run` in a machine's network namespace, without changing any other namespace. Sockets that `run` opens
+    /// stay on that machine, whichever thread uses them later.
     pub fn inside<T: Send>(&self, name: &str, run: impl FnOnce() -> T + Send) -> T {
         self.machine(name).namespace.inside(run)
     }
@@ -163,7 +164,7 @@ impl Hosts {
     }
 }
 
-/// Tries creating hosts, running a program and changing rules, to find out whether they work here.
+/// Checks that this machine can create hosts, run a program on one and change its iptables rules.
 fn probe() -> anyhow::Result<()> {
     ensure!(rustix::process::geteuid().is_root(), "network namespaces need root");
     let hosts = Hosts::build(&["left", "right"])?;

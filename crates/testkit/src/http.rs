@@ -12,7 +12,7 @@ use serde_json::Value;
 /// The timeout for connecting to a queen on loopback.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The default read timeout. It is longer than any wait that tests request from a queen.
+/// The default read timeout, which exceeds the longest long poll that a test requests from a queen.
 const READ_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The maximum size of a response body, in bytes.
@@ -33,7 +33,7 @@ pub struct Http {
 pub struct Answer {
     /// The status code.
     pub status: u16,
-    /// The headers, their names in lower case.
+    /// The headers, keyed by lowercase name.
     pub headers: BTreeMap<String, String>,
     /// The body.
     pub body: String,
@@ -51,12 +51,12 @@ impl Http {
         Self { timeout, ..self }
     }
 
-    /// `host:port`.
+    /// The queen's HTTP address.
     pub(crate) fn address(self) -> SocketAddr {
         self.address
     }
 
-    /// `http://host:port`.
+    /// The queen's base URL, as `http://host:port`.
     pub fn url(self) -> String {
         format!("http://{}", self.address)
     }

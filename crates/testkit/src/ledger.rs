@@ -9,7 +9,8 @@ use serde::Deserialize;
 /// An instance: its graph id, node name and index.
 pub type Instance = (String, String, u32);
 
-/// A ledger file. Running attempts may still be appending to it.
+/// A file in which attempts of the built-in `append` tool record their starts and ends. Running attempts may still be
+/// writing to it.
 #[derive(Debug, Clone)]
 pub struct Ledger {
     path: PathBuf,
@@ -110,7 +111,7 @@ impl Ledger {
         attempts.values().flatten().filter(|attempt| attempt.epoch > epoch).map(|attempt| attempt.started_at).min()
     }
 
-    /// Asserts that no attempt of `epoch` started after `at`, in Unix milliseconds (property S4).
+    /// Asserts that no attempt assigned in `epoch` started after `at`, in Unix milliseconds.
     pub fn nothing_started_in_epoch_after(&self, epoch: u64, at: u64) {
         let attempts = self.attempts();
         let late = attempts.iter().flat_map(|(instance, of)| of.iter().map(move |attempt| (instance, attempt)));
@@ -118,7 +119,7 @@ impl Ledger {
         assert!(late.is_empty(), "these were started in epoch {epoch} after {at}: {late:?}");
     }
 
-    /// Asserts that exactly these nodes of a graph started, each once, and that each ended (property S5).
+    /// Asserts that exactly these nodes of a graph started, each once, and that each ended.
     pub fn each_node_started_exactly_once<'n>(&self, graph: &str, nodes: impl IntoIterator<Item = &'n str>) {
         let attempts = self.attempts();
         let of_graph = attempts.iter().filter(|((of, _, _), _)| of == graph);
@@ -137,7 +138,7 @@ impl Ledger {
         );
     }
 
-    /// Asserts that no two attempts of an instance overlapped, and that their fences increase (properties S6 and S24).
+    /// Asserts that no two attempts of an instance overlapped, and that their fences increase.
     pub fn no_overlapping_attempts(&self) {
         for (instance, attempts) in self.attempts() {
             for pair in attempts.windows(2) {
@@ -149,7 +150,8 @@ impl Ledger {
         }
     }
 
-    /// Asserts that no child started before all its parents had ended (property S8). It compares lines, not clocks.
+    /// Asserts that no node started before all its dependencies in `edges` had ended. Compares ledger line numbers, not
+    /// timestamps.
     pub fn children_after_parents<'n>(&self, graph: &str, edges: impl IntoIterator<Item = (&'n str, &'n str)>) {
         let attempts = self.attempts();
         let of = |node: &str| &attempts[&(graph.to_owned(), node.to_owned(), 0)];
@@ -163,7 +165,8 @@ impl Ledger {
         }
     }
 
-    /// For each child, the milliseconds from the end of its last parent to its own start, in ascending order.
+    /// For each dependent node in `edges`, the milliseconds from the end of its last dependency to its own start, in
+    /// ascending order.
     pub fn ready_to_start_ms<'n>(&self, graph: &str, edges: impl IntoIterator<Item = (&'n str, &'n str)>) -> Vec<u64> {
         let attempts = self.attempts();
         let of =

@@ -1,9 +1,10 @@
-//! Machine-wide locks between test processes, which are released when their holder exits.
+//! Machine-wide locks between test processes. A lock is released when its holder exits.
 
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixListener};
 
-/// A named lock, held until it is dropped. It binds an abstract Unix socket address, so it leaves no file behind.
+/// A named lock, held until it is dropped. It is implemented by binding an abstract Unix socket address, so it leaves
+/// no file behind.
 #[derive(Debug)]
 pub(crate) struct Lock(#[expect(dead_code, reason = "that it listens is the lock")] UnixListener);
 

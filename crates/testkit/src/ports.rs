@@ -25,7 +25,7 @@ const TIMEOUT: Duration = Duration::from_mins(1);
 /// The number of queens that a cluster starts with.
 pub(crate) const MAX_QUEENS: u16 = 3;
 
-/// The id of a queen that is added later. A block has ports for one such queen.
+/// The id of a queen that joins after the cluster has started. Each block of ports has room for one such queen.
 pub(crate) const JOINING_QUEEN: u16 = MAX_QUEENS + 1;
 
 /// Ports for up to four queens, laid out as for `antfarm dev --base-port`. They are reserved until this is dropped.
@@ -68,8 +68,8 @@ impl Ports {
     }
 }
 
-/// Checks a port by binding without listening: a child forked by another thread holds the socket until `exec`, and must
-/// not block the port.
+/// Checks that a port is free by binding to it without listening. A child forked by another thread inherits the socket
+/// until `exec`, and a listening socket would keep the port busy meanwhile.
 fn check_free(address: SocketAddr) -> rustix::io::Result<()> {
     let socket = socket_with(AddressFamily::INET, SocketType::STREAM, SocketFlags::CLOEXEC, None)?;
     sockopt::set_socket_reuseaddr(&socket, true)?;

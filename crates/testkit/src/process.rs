@@ -19,7 +19,7 @@ const SIGNAL_TIMEOUT: Duration = Duration::from_secs(5);
 /// The interval between checks of the process state.
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
-/// A queen or a forager that can be started many times. Each start is called a life. Dropping it kills the process.
+/// A queen or forager process that can be restarted, with one log file per start. Dropping it kills the process.
 #[derive(Debug)]
 pub struct Process {
     name: String,
@@ -41,17 +41,17 @@ impl Process {
         &self.name
     }
 
-    /// The path of its configuration file.
+    /// The path of the process's configuration file.
     pub fn config(&self) -> &Path {
         &self.config
     }
 
-    /// The number of the current life: 1 after the first start, and 0 before it.
+    /// The number of times that the process has been started.
     pub fn life(&self) -> u32 {
         self.start_count.load(Ordering::Acquire)
     }
 
-    /// The path of the log file for one life.
+    /// The path of the log file for start number `life`, counted from 1.
     pub fn log(&self, life: u32) -> PathBuf {
         self.config.with_file_name(format!("{}.{life}.log", self.name))
     }
@@ -61,7 +61,7 @@ impl Process {
         self.start_with_log(command, &self.log(self.life() + 1))
     }
 
-    /// Like [`Process::start`], but appends to `log` instead of writing one log per life.
+    /// Like [`Process::start`], but appends to `log` instead of writing one log file per start.
     pub(crate) fn start_with_log(&self, mut command: Command, log: &Path) -> anyhow::Result<i32> {
         let mut child = self.child();
         ensure!(child.is_none(), "{} is already running", self.name);
@@ -140,6 +140,6 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        let _ = self.kill(); // it may have exited already
+        let _ = self.kill(); // the process may have exited already
     }
 }

@@ -13,7 +13,7 @@ use crate::wait_until;
 /// The timeout for a signal to take effect.
 const SIGNAL_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Whether a process with this pid is running. A zombie counts as running only if it still has other live threads.
+/// Whether a process with this pid is running. A zombie is treated as running only if it still has live threads.
 pub fn is_alive(pid: i32) -> bool {
     const THREADS: usize = 17;
     let has_other_threads = || field(pid, THREADS).is_some_and(|threads| threads != "0" && threads != "1");
@@ -32,7 +32,7 @@ pub fn processes_in(folder: &Path) -> Vec<i32> {
     all().filter(|pid| *pid != own && is_alive(*pid) && (named(*pid) || works(*pid))).collect()
 }
 
-/// The direct children of a process, in the order in which they were started, with their command lines.
+/// The pids and command lines of a process's live direct children, sorted by pid.
 pub fn child_processes(parent: i32) -> Vec<(i32, String)> {
     let mut pids: Vec<i32> = all().filter(|pid| field(*pid, 1).is_some_and(|of| of == parent.to_string())).collect();
     pids.sort_unstable();
@@ -110,7 +110,7 @@ fn all() -> impl Iterator<Item = i32> {
 /// A field of `/proc/PID/stat`. Field 0 is the one after the program name.
 fn field(pid: i32, number: usize) -> Option<String> {
     let stat = match fs::read(format!("/proc/{pid}/stat")) {
-        // `hidepid` denies access to the processes of other users.
+        // A missing process is not an error, nor is one of another user, to which `hidepid` denies access.
         Err(error) if matches!(Errno::from_io_error(&error), Some(Errno::NOENT | Errno::SRCH | Errno::PERM)) => {
             return None;
         }

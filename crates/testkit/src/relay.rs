@@ -11,7 +11,7 @@ use crate::Http;
 /// The size of the copy buffer.
 const BUFFER_BYTES: usize = 16 << 10;
 
-/// The end of an HTTP request line.
+/// The suffix by which an HTTP request line is recognized.
 const VERSION: &[u8] = b" HTTP/1.1\r\n";
 
 /// Forwards traffic between clients and one queen. Dropping it closes all its connections.
@@ -44,7 +44,7 @@ impl Relay {
         Self { address, traffic, accept_thread: Some(accept_thread) }
     }
 
-    /// `http://host:port`.
+    /// The relay's base URL, as `http://host:port`.
     pub fn url(&self) -> String {
         format!("http://{}", self.address)
     }
@@ -68,7 +68,7 @@ impl Drop for Relay {
             let _ = accept_thread.join(); // any panic has already been printed
         }
         for connection in lock(&self.traffic.connections).drain(..) {
-            let _ = connection.shutdown(Shutdown::Both); // it may be closed already
+            let _ = connection.shutdown(Shutdown::Both); // the connection may be closed already
         }
     }
 }
@@ -132,7 +132,7 @@ fn copy_stream(mut from: TcpStream, mut to: TcpStream, mut observe: impl FnMut(&
         }
     }
     for stream in [from, to] {
-        let _ = stream.shutdown(Shutdown::Both); // it may be closed already
+        let _ = stream.shutdown(Shutdown::Both); // the stream may be closed already
     }
 }
 

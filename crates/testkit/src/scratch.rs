@@ -24,7 +24,8 @@ pub fn temp_root() -> PathBuf {
     if is_usable && std::env::var_os("TMPDIR").is_none() { TMPFS.into() } else { std::env::temp_dir() }
 }
 
-/// A temporary directory. Dropping it kills the processes that run in it or name a path in it, and removes it.
+/// A temporary directory. Dropping it kills every process whose working directory or command line refers to the
+/// directory, and then removes the directory.
 #[derive(Debug)]
 pub struct Scratch(TempDir);
 

@@ -5,7 +5,7 @@ use std::sync::OnceLock;
 
 use crate::Random;
 
-/// The seed of this test process: `ANTFARM_SEED`, or else a random one. A wait that times out prints it.
+/// The seed of this test process: `ANTFARM_SEED`, or else a random number. Timeout messages include the seed.
 pub fn seed() -> u64 {
     static SEED: OnceLock<u64> = OnceLock::new();
     *SEED.get_or_init(|| match std::env::var("ANTFARM_SEED") {
@@ -15,7 +15,7 @@ pub fn seed() -> u64 {
 }
 
 impl Random {
-    /// Creates a test's generator from the process's [`seed`], which it prints, and the test's name.
+    /// Creates a generator from the process's [`seed`] and the test's name, and prints the seed.
     pub fn named(name: &str) -> Self {
         println!("{name}: ANTFARM_SEED={}", seed());
         Self::with_name(seed(), name)

@@ -8,7 +8,7 @@ use anyhow::Context;
 use crate::lock::Lock;
 use crate::wait_until;
 
-/// The number of clusters that may run at once. Most of them only wait for timers, so two cores are enough.
+/// The number of clusters that may run at once. Clusters mostly wait for timers, so two cores can run this many.
 const MAX_CLUSTERS: u32 = 8;
 
 /// How long to wait for a permit: long enough for all other tests to finish first.
@@ -30,8 +30,8 @@ impl Turn {
 
     /// Waits until no cluster runs, and keeps others from starting. For tests that saturate the CPU or measure time.
     ///
-    /// Such tests run last, and each holds a test thread until then: `RUST_TEST_THREADS` must leave enough for the
-    /// others.
+    /// Such tests run last, and each blocks a test thread while it waits, so `RUST_TEST_THREADS` must leave enough
+    /// threads for the other tests.
     pub fn exclusive() -> Self {
         static QUEUE: Mutex<()> = Mutex::new(());
         let _only_poller = QUEUE.lock();

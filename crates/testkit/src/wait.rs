@@ -7,7 +7,7 @@ use crate::seed;
 /// The minimum interval between two polls.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// Long waits poll less often, to leave the CPU to the processes under test.
+/// The maximum interval between two polls. Long waits poll less often, to leave the CPU to the processes under test.
 const MAX_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Polls `check` until it returns `Ok`, and returns the value.

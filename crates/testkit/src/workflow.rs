@@ -1,4 +1,4 @@
-//! Workflows in WfCommons WfFormat 1.5, generated or recorded.
+//! Loads workflow files in WfCommons WfFormat 1.5, either generated or recorded from real runs.
 
 mod generated;
 
@@ -71,7 +71,7 @@ impl Workflow {
         self.path.file_stem().and_then(|stem| stem.to_str()).expect("the file has a name in UTF-8")
     }
 
-    /// The path, for a command line.
+    /// The workflow file's path as a string, for a command line.
     pub fn file(&self) -> &str {
         self.path.to_str().expect("the file has a path in UTF-8")
     }

@@ -28,7 +28,7 @@ fn check_prints_the_node_and_instance_counts_of_a_valid_graph() {
 }
 
 #[test]
-fn a_missing_file_is_a_usage_error() {
+fn checking_a_missing_file_is_a_usage_error() {
     let checked = Command::antfarm(["check", "no-such-file.yaml"]).run().exits(2);
     assert!(checked.stderr.contains("no-such-file.yaml"), "{}", checked.stderr);
 }

@@ -41,7 +41,7 @@ fn a_dev_directory_keeps_the_storage_engine_that_it_was_created_with() {
 }
 
 #[test]
-fn the_shipped_example_runs_to_success_and_leaves_no_process_behind() {
+fn dev_exec_runs_the_wordcount_example_to_success_and_leaves_no_process_behind() {
     let (tools, graph) = (example("tools.toml"), example("wordcount.yaml"));
     let (tools, graph) = (tools.to_str().expect("UTF-8"), graph.to_str().expect("UTF-8"));
     let dev = Dev::start_exclusive(&["--tools", tools, "--exec", graph]);
@@ -134,7 +134,7 @@ fn no_program_outlives_a_killed_dev_even_if_its_forager_is_gone() {
 }
 
 #[test]
-fn an_invalid_graph_is_refused_before_any_process_starts() {
+fn dev_refuses_an_invalid_graph_before_any_process_starts() {
     let scratch = Scratch::new();
     let graph = scratch.write("faulty.yaml", "id: faulty\nnodes:\n  a: {tool: noop, after: [b]}\n");
     let refused = Command::antfarm(["dev", "--exec", graph.to_str().expect("UTF-8")]).run().exits(4);
@@ -142,7 +142,7 @@ fn an_invalid_graph_is_refused_before_any_process_starts() {
 }
 
 #[test]
-fn a_port_in_use_is_reported_with_a_remedy() {
+fn dev_reports_a_port_in_use_and_suggests_another_base_port() {
     let ports = Ports::take();
     let _taken = TcpListener::bind(ports.http(1)).expect("a free port");
     let refused = Command::antfarm(["dev", "--base-port", &ports.base().to_string()]).run().exits(2);

@@ -1,4 +1,4 @@
-//! Drills on a temporary cluster pass on a correct build, and fail on a faulty build or a missed time budget.
+//! Drills on a temporary cluster pass on a correct build, and fail on a build with deliberately planted bugs.
 
 use std::path::Path;
 use std::time::Duration;
@@ -44,7 +44,7 @@ fn all_drills_pass(engine: &str) {
 }
 
 #[test]
-fn every_drill_passes_on_sled() {
+fn every_drill_passes_on_the_sled_storage_engine() {
     all_drills_pass("sled");
 }
 
@@ -67,7 +67,7 @@ fn listing_drills_and_a_dry_run_need_no_cluster() {
 }
 
 #[test]
-fn a_bad_command_line_is_refused_before_any_cluster_is_contacted() {
+fn invalid_drill_arguments_are_refused_before_any_cluster_is_contacted() {
     for (arguments, cause) in [
         (&["lose-quorum"][..], "only with --local"),
         (&["lose-disk"], "only with --local"),

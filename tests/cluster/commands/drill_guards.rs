@@ -1,4 +1,4 @@
-//! A drill refuses an unsafe cluster, leaves users' work alone, and leaves nothing behind however it ends.
+//! A drill refuses an unhealthy cluster, does not disturb users' graphs, and cleans up however it ends.
 
 use antfarm_testkit::{Cluster, Finished, Running, wait_until};
 use anyhow::{Context, ensure};
@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 
 use crate::support::fixtures::GRAPH_TIMEOUT;
 
-/// Settings that enable drills. With them, load causes no elections, and a fault of 8 s outlasts a failover with a
-/// split vote.
+/// Queen settings that enable drills. The election timeouts are long enough that load causes no election, and short
+/// enough that a failover with a split vote ends within a drill's 8 s fault.
 const DRILL_SETTINGS: &str = r#"
 drills.enabled = true
 lease.ttl = "18s"
@@ -15,11 +15,11 @@ raft.election_timeout_min = "750ms"
 raft.election_timeout_max = "1500ms"
 "#;
 
-/// A script that runs until its file is removed, and records each start.
+/// A script that appends a line to the file named in its arguments, and runs until that file is removed.
 const WAITING_SCRIPT: &str =
     r#"file=$(tr -d '"'); echo start >> "$file"; while [ -e "$file" ]; do sleep 0.2; done; echo null"#;
 
-/// A cluster that allows faults, with a user's guarded program running.
+/// Starts a cluster that allows drills, and waits until a user's guarded program is running on it.
 fn busy_cluster() -> Cluster {
     let cluster = Cluster::spec().foragers(1).script("hold", WAITING_SCRIPT).queen_settings(DRILL_SETTINGS).start();
     cluster.put_tool("hold", r#"{"cost_class": "io", "effects": "guarded"}"#);
@@ -70,8 +70,8 @@ fn wait_until_healthy(cluster: &Cluster) {
     });
 }
 
-/// Waits until the cluster is healthy enough for the next drill, and checks that only the user's work remains and that
-/// it started once.
+/// Waits until the cluster is healthy enough for the next drill. Asserts that the drill left nothing behind, and that
+/// the user's program is still on its first attempt.
 fn assert_untouched(cluster: &Cluster) {
     wait_until_healthy(cluster);
     for list in ["graphs", "foragers", "tools"] {
@@ -111,7 +111,7 @@ fn a_confirmed_drill_is_recorded_and_fails_if_it_exceeds_its_time_budget() {
     let cluster = busy_cluster();
     let passed = cluster.command(&["drill", "run", "transfer", "--trials", "1"]).stdin("y\n").run().exits(0);
     assert!(passed.stdout.contains("PASSED"), "{}", passed.stdout);
-    // A write to a cut-off leader waits for an election timeout at least.
+    // A write to an isolated leader stalls for at least one election timeout, so the drill exceeds this budget.
     let report =
         drill(&cluster, &["isolate-leader", "--trials", "1", "--budget", "100ms", "--yes"]).finish().exits(1).json();
     assert_eq!(
@@ -158,7 +158,7 @@ fn a_drill_aborts_when_a_queen_fails_that_it_did_not_target() {
 }
 
 #[test]
-fn a_drill_of_short_trials_aborts_when_a_forager_stops_sending_heartbeats() {
+fn a_drill_of_repeated_leader_transfers_aborts_when_a_forager_stops_sending_heartbeats() {
     let cluster = busy_cluster();
     let running = drill(&cluster, &["transfer", "--trials", "1000", "--yes"]);
     wait_until("a trial", GRAPH_TIMEOUT, || {
@@ -171,7 +171,7 @@ fn a_drill_of_short_trials_aborts_when_a_forager_stops_sending_heartbeats() {
 }
 
 #[test]
-fn a_drill_that_expired_while_its_command_was_stopped_reports_no_false_violation() {
+fn a_drill_that_expires_while_its_process_is_paused_reports_an_error_but_no_violation() {
     let cluster = busy_cluster();
     let running = drill(&cluster, &["lose-follower", "--trials", "100", "--yes"]);
     wait_for_fault(&cluster);
@@ -187,7 +187,7 @@ fn a_drill_that_expired_while_its_command_was_stopped_reports_no_false_violation
 }
 
 #[test]
-fn the_kill_leader_drill_fails_clearly_if_nothing_restarts_the_queen() {
+fn the_kill_leader_drill_reports_an_error_if_nothing_restarts_the_queen() {
     let cluster = busy_cluster();
     let leader = cluster.leader();
     let error = error(drill(&cluster, &["kill-leader", "--recovery-timeout", "15s", "--yes"]).finish());
@@ -236,7 +236,7 @@ fn the_manual_drill_measures_a_failover_that_the_operator_causes() {
 }
 
 #[test]
-fn killing_a_drill_still_resumes_the_paused_leader_and_removes_the_canaries() {
+fn killing_a_drill_still_resumes_the_paused_leader_and_removes_the_drills_graphs() {
     let cluster = busy_cluster();
     let leader = cluster.leader();
     let mut running = drill(&cluster, &["pause-leader", "--yes"]);

@@ -10,7 +10,7 @@ fn ended(event: &Value) -> bool {
 }
 
 #[test]
-fn a_reader_resumes_its_stream_on_another_queen() {
+fn an_event_stream_resumes_on_another_queen_without_gaps_or_duplicates() {
     let cluster = Cluster::start();
     let start = cluster.leader().status().expect("it answers")["applied_index"].as_u64().expect("a log index");
     cluster.submit(&array("watched", "sleep", 50, &json!({"ms": 5})));

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::support::fixtures::{GRAPH_TIMEOUT, SHORT_TIMEOUT, array};
 
-/// The explanation of a node, once it has this reason.
+/// Waits until `node explain` gives `reason` for a node, and returns the explanation's text.
 pub(crate) fn wait_for_explanation(cluster: &Cluster, node: &str, reason: &str) -> String {
     wait_until(&format!("{node} to be explained as {reason}"), SHORT_TIMEOUT, || {
         let explained = cluster.antfarm(&["node", "explain", node, "--json"]).exits(0).json();
@@ -16,7 +16,7 @@ pub(crate) fn wait_for_explanation(cluster: &Cluster, node: &str, reason: &str) 
 }
 
 #[test]
-fn explain_names_what_a_node_waits_for() {
+fn node_explain_gives_the_reason_for_each_kind_of_waiting_node() {
     let cluster = Cluster::spec().foragers(1).slots(1).script("rare", "echo 1").start();
 
     let manifest = r#"{"cost_class": "model", "effects": "pure"}"#;
@@ -41,7 +41,7 @@ fn explain_names_what_a_node_waits_for() {
 }
 
 #[test]
-fn explain_names_the_failed_instance_of_a_failed_array() {
+fn node_explain_names_the_failed_instance_of_a_failed_array() {
     let script = r#"test "$ANTFARM_ARRAY_INDEX" != 1 && echo 1"#;
     let cluster = Cluster::spec().foragers(1).slots(1).script("second", script).start();
     cluster.put_tool("second", r#"{"cost_class": "cpu", "effects": "pure", "retries": 0}"#);
@@ -52,7 +52,7 @@ fn explain_names_the_failed_instance_of_a_failed_array() {
 }
 
 #[test]
-fn without_foragers_a_graph_explains_its_wait_and_runs_once_a_forager_starts() {
+fn a_node_is_explained_as_lacking_a_forager_and_runs_once_a_forager_starts() {
     let cluster = Cluster::spec().foragers(1).start();
     cluster.forager(1).stop();
     cluster.submit(&array("patient", "noop", 10, &json!({})));

@@ -1,9 +1,10 @@
-//! Graphs, tools files and configurations as people write them, and parameters from the command line and over HTTP.
+//! Tests of common mistakes in graphs, tools files and configurations, and of parameters on the command line and over
+//! HTTP.
 
 use antfarm_testkit::{Cluster, Command, Finished, Scratch};
 use serde_json::{Value, json};
 
-/// Writes a file and runs a command on its bare name, with the home directory `/ants`.
+/// Writes `text` to the file `name`, and runs `command` on that relative path with `HOME` set to `/ants`.
 fn run_on(command: &[&str], name: &str, text: &str) -> Finished {
     let scratch = Scratch::new();
     scratch.write(name, text);
@@ -165,7 +166,7 @@ fn resubmitting_the_same_parameters_creates_no_new_graph_unless_unique_is_set() 
 fn the_api_takes_parameters_reads_json_strictly_and_serves_the_schema() {
     let cluster = Cluster::spec().foragers(0).start();
     let graph = r#"{"id": "g-{{ day }}", "params": {"day": null}, "nodes": {"a": {"tool": "echo", "args": {"$param": "day"}}}}"#;
-    // Two of the three queens forward the query to the leader.
+    // Two of the three queens are followers, which must forward the query string to the leader.
     for queen in cluster.queens() {
         let answer = cluster.request(|_| queen.http().post("/v1/graphs?param.day=m%6Fn", graph)).expect("it responds");
         assert_eq!(answer.ok().expect("it is accepted")["id"], "g-mon");

@@ -1,9 +1,10 @@
-//! A command that finds no cluster soon prints what it is waiting for, and finally how to fix it.
+//! A command that cannot reach a cluster prints a notice while it waits, and on timeout prints how to start or select a
+//! cluster.
 
 use antfarm_testkit::{Command, Ports};
 
 #[test]
-fn a_command_without_a_cluster_says_how_to_start_or_name_one() {
+fn a_command_that_reaches_no_cluster_prints_how_to_start_or_select_one() {
     let ports = Ports::take();
     let server = format!("http://{}", ports.http(1));
     let ended = Command::antfarm(["graph", "list", "--server", &server, "--timeout", "2s"]).run().exits(3);

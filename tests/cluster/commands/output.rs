@@ -1,4 +1,4 @@
-//! What the command line does with closed pipes and with control characters in tool output.
+//! Tests of how the command line handles closed pipes, and control characters in tool output.
 
 use std::path::Path;
 
@@ -15,7 +15,7 @@ fn into_closed_pipe(cluster: &Cluster, arguments: &str) -> Finished {
 }
 
 #[test]
-fn a_closed_pipe_changes_neither_the_work_nor_the_exit_status() {
+fn a_closed_stdout_pipe_neither_aborts_a_command_nor_changes_its_exit_status() {
     let cluster = Cluster::spec().foragers(1).start();
     for id in ["a", "b"] {
         cluster.scratch().write(id, &single(id, "noop", &json!(null)).to_string());

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::support::fixtures::{GRAPH_TIMEOUT, SHORT_TIMEOUT, array, single};
 
-/// Waits until `cluster status --all` succeeds: a queen that answers late counts as unreachable.
+/// Retries `cluster status --all` until it succeeds, because the command reports a slow queen as unreachable.
 fn complete_status(cluster: &Cluster) -> Value {
     wait_until("all queens to be reachable", SHORT_TIMEOUT, || {
         let status = cluster.antfarm(&["cluster", "status", "--all", "--json"]);
@@ -30,7 +30,7 @@ fn all_replicas_converge_to_the_same_state() {
 }
 
 #[test]
-fn a_queen_reports_liveness_and_readiness() {
+fn a_queen_that_loses_its_peers_stays_live_but_reports_not_ready() {
     let cluster = Cluster::start();
     for queen in cluster.queens() {
         for path in ["/healthz", "/readyz", "/", "/openapi.json"] {
@@ -86,7 +86,7 @@ fn the_leaders_metrics_count_assignments_results_and_syncs() {
         ("antfarm_fsync_seconds_count", 3.0),
         ("antfarm_fsync_bytes_total", 100.0),
     ] {
-        // A result is counted after it becomes visible.
+        // A metric can be updated after the result is already visible, so poll the metric.
         wait_until(name, SHORT_TIMEOUT, || {
             let value = leader.metric(name)?;
             ensure!(value >= least, "it is {value}");
@@ -98,7 +98,7 @@ fn the_leaders_metrics_count_assignments_results_and_syncs() {
 }
 
 #[test]
-fn foragers_are_listed_and_can_be_drained() {
+fn a_drained_forager_is_listed_as_draining_and_gets_no_new_work() {
     let cluster = Cluster::spec().foragers(2).start();
     let _ = cluster.antfarm(&["forager", "drain", "forager-1"]).exits(0);
     let listed = cluster.antfarm(&["forager", "list", "--json"]).exits(0).json();
@@ -115,7 +115,7 @@ fn foragers_are_listed_and_can_be_drained() {
 }
 
 #[test]
-fn leadership_can_be_handed_over() {
+fn cluster_transfer_makes_the_chosen_follower_the_leader() {
     let cluster = Cluster::start();
     let (leader, next) = (cluster.leader(), cluster.followers()[0]);
     let _ = cluster.antfarm(&["cluster", "transfer", "--to", &next.id().to_string()]).exits(0);
@@ -123,7 +123,7 @@ fn leadership_can_be_handed_over() {
 }
 
 #[test]
-fn a_stopping_leader_transfers_leadership_first() {
+fn a_leader_stopped_with_sigterm_exits_cleanly_and_is_replaced() {
     let cluster = Cluster::start();
     let leader = cluster.leader();
     let status = leader.stop();

@@ -6,7 +6,7 @@ use serde_json::json;
 use crate::support::fixtures::single;
 
 #[test]
-fn a_graph_submitted_twice_exists_once() {
+fn submitting_the_same_graph_again_succeeds_without_creating_a_second_graph() {
     let cluster = Cluster::start();
     let graph = single("twice", "echo", &json!({"word": "ants"})).to_string();
     let statuses: Vec<u16> = cluster

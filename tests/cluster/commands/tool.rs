@@ -1,4 +1,4 @@
-//! Tools are declared by manifests, and a graph that uses an undeclared tool is refused.
+//! Tests of the `antfarm tool` commands, which manage tool manifests.
 
 use antfarm_testkit::Cluster;
 use serde_json::json;
@@ -6,7 +6,7 @@ use serde_json::json;
 use crate::support::fixtures::single;
 
 #[test]
-fn a_tool_is_declared_listed_changed_and_withdrawn() {
+fn an_applied_tool_is_listed_and_can_be_deleted_only_when_no_graph_uses_it() {
     let cluster = Cluster::start();
     let manifest = cluster.scratch().write("clean.manifest", "name = \"clean\"\ncost_class = \"model\"\nretries = 5\n");
     let _ = cluster.antfarm(&["tool", "apply", manifest.to_str().expect("UTF-8")]).exits(0);

@@ -11,7 +11,7 @@ use anyhow::ensure;
 use crate::support::dev_cluster::servers;
 use crate::support::fixtures::SHORT_TIMEOUT;
 
-/// The time limit for the whole page.
+/// The time limit for each command in the tutorial, including `antfarm dev`.
 const PAGE_TIMEOUT: Duration = Duration::from_mins(4);
 
 /// A wildcard in the page's expected output.
@@ -70,7 +70,7 @@ impl Reader {
     }
 }
 
-/// Whether all expected lines are among those that were printed, in their order.
+/// Checks that the expected lines occur in `printed` in order, possibly with other lines between them.
 fn check_output(expected: &[&str], printed: &str) -> anyhow::Result<()> {
     let mut lines = printed.lines();
     for line in expected {
@@ -92,7 +92,7 @@ fn matches_pattern(expected: &str, printed: &str) -> bool {
     rest.is_empty() || last == Some("")
 }
 
-/// The blocks of a page with their lines.
+/// Splits a Markdown page into its fenced code blocks, each with its kind and lines.
 fn blocks(page: &str) -> Vec<(Block, Vec<&str>)> {
     let mut blocks: Vec<(Block, Vec<&str>)> = Vec::new();
     let mut is_inside = false;
@@ -118,7 +118,7 @@ fn blocks(page: &str) -> Vec<(Block, Vec<&str>)> {
 fn the_first_hour_tutorial_works_as_written() {
     let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/first-hour.md");
     let page = fs::read_to_string(page).expect("the page");
-    // `dev` has the default election timeouts, and the page shows no election.
+    // Run with no other cluster: `dev` has short election timeouts, and an election would change the expected output.
     let turn = Turn::exclusive();
     let mut reader = Reader { dev: None, scratch: Scratch::new(), ports: Ports::take(), _turn: turn };
     let mut typed = 0;

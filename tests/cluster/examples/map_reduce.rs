@@ -1,4 +1,4 @@
-//! The map and reduce example counts the files that it finds, whatever their names and however few.
+//! The `map-reduce` example counts words correctly with unusual file names, and when no file matches.
 
 use serde_json::json;
 

@@ -1,4 +1,4 @@
-//! `antfarm fence` as tools use it.
+//! Tests of the `antfarm fence` command, called as a tool's script would call it.
 
 use std::time::Duration;
 
@@ -8,11 +8,11 @@ use serde_json::json;
 
 use crate::fence::fixtures::{Fences, KEY, text};
 
-/// The time limit for anything that needs only a few system calls.
+/// The time limit for a local command that does not block.
 const SHORT_TIMEOUT: Duration = Duration::from_secs(20);
 
 #[test]
-fn higher_and_equal_fences_pass_and_lower_ones_exit_with_76() {
+fn the_fence_command_admits_higher_and_equal_fences_and_exits_with_76_for_lower_ones() {
     let fences = Fences::new();
     for (fence, code) in [(5, 0), (5, 0), (9, 0), (8, 76), (5, 76), (9, 0), (u64::MAX, 0), (9, 76)] {
         let answer = fences.check(fence);
@@ -25,7 +25,7 @@ fn higher_and_equal_fences_pass_and_lower_ones_exit_with_76() {
 }
 
 #[test]
-fn inside_a_tool_the_key_and_fence_come_from_the_environment() {
+fn the_fence_command_reads_its_default_key_and_fence_from_the_attempts_environment() {
     let fences = Fences::new();
     let run = |node: &str, index: Option<&str>, fence: &str| {
         let command = Command::antfarm(["fence", "--json"]).env("ANTFARM_FENCE_DIR", &fences.dir());
@@ -99,7 +99,7 @@ fn no_fence_key_can_escape_the_fence_directory() {
 }
 
 #[test]
-fn a_fenced_command_keeps_its_input_output_and_exit_status() {
+fn a_command_run_under_a_fence_keeps_its_input_output_and_exit_status() {
     let fences = Fences::new();
     let run = fences.command(5, &[], &["sh", "-c", "tr a-z A-Z; exit 7"]).stdin("hello").run().exits(7);
     assert_eq!(run.stdout, "HELLO");
@@ -128,9 +128,9 @@ fn a_command_with_a_stale_fence_is_refused_without_waiting_for_a_running_newer_o
 }
 
 #[test]
-fn the_lock_is_held_until_the_commands_descendants_exit() {
+fn the_fence_lock_is_held_until_the_commands_descendants_exit() {
     let fences = Fences::new();
-    // The script changes to the test's directory, because cleanup kills every process that works there.
+    // The script changes to the test's directory, so that the directory's cleanup finds and kills its processes.
     let script = r#"cd "$1"; sleep 613 & echo runs; wait"#;
     let mut command = fences.command(5, &[], &["sh", "-c", script, "effect", &fences.dir()]).start();
     let child = wait_until("the command's child to run", SHORT_TIMEOUT, || {
@@ -185,7 +185,7 @@ fn effects_of_eight_concurrent_processes_occur_in_fence_order() {
     println!("{} of {} were admitted", effects.len(), PROCESSES * EACH);
 }
 
-/// Returns the fence of one effect, and asserts that no other effect interleaved with it.
+/// Parses the `begin` and `end` lines of one command and returns its fence. Panics if two commands interleaved.
 fn effect(lines: &[String]) -> u64 {
     let [begin, end] = lines else { panic!("half an effect: {lines:?}") };
     let of = |line: &str, word| line.strip_prefix(word).and_then(|fence| fence.parse::<u64>().ok());

@@ -1,4 +1,5 @@
-//! An admitted fence survives `kill -9` at any moment. Power cuts are tested separately, on an in-memory disk.
+//! A fence that `antfarm fence` has admitted stays recorded after `kill -9` at any moment. Power loss is tested
+//! separately, on an in-memory disk.
 
 use std::time::Instant;
 
@@ -9,13 +10,13 @@ use crate::fence::fixtures::{Fences, text};
 const ROUNDS: u64 = 60;
 
 #[test]
-fn an_admitted_fence_survives_a_kill_at_any_moment() {
+fn lower_fences_stay_refused_after_the_fence_command_is_killed_at_a_random_moment() {
     let fences = Fences::new();
     let log = text(fences.scratch.path("log"));
     let mut random = Random::named("when to kill");
     let mut killed_before_it_ran = 0;
-    // Kill within twice the duration of a whole call, so that on any machine about half of the kills precede its
-    // effect.
+    // Kill at a random time within twice the duration of one call, so that on any machine about half of the kills come
+    // before the command writes its line.
     let most_micros = 2 * fences.check(1).exits(0).took.as_micros();
     let most_micros = usize::try_from(most_micros).expect("it took less than a century");
     for fence in 1..=ROUNDS {

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use antfarm_testkit::{Command, Finished, Scratch};
 
-/// A key, for tests that need one.
+/// The fence key that tests use by default.
 pub(crate) const KEY: &str = "nightly/clean";
 
 /// A fence directory inside a scratch directory.
@@ -23,7 +23,7 @@ impl Fences {
         text(self.scratch.path("fences"))
     }
 
-    /// `antfarm fence` with a fence for [`KEY`], and with a command if one is given.
+    /// Prepares `antfarm fence` for [`KEY`] and `fence`. If `command` is not empty, it is run under the fence.
     pub(crate) fn command(&self, fence: u64, options: &[&str], command: &[&str]) -> Command {
         let fence = fence.to_string();
         let dir = self.dir();
@@ -41,7 +41,7 @@ impl Fences {
         self.command(fence, &[], &[]).run()
     }
 
-    /// The lines of a file that commands write to.
+    /// The lines of the file `name` in the scratch directory; empty if the file does not exist.
     pub(crate) fn lines(&self, name: &str) -> Vec<String> {
         let text = std::fs::read_to_string(self.scratch.path(name)).unwrap_or_default();
         text.lines().map(str::to_owned).collect()

@@ -24,8 +24,8 @@ const SHORT_LEASE_MS: u64 = 2_000;
 /// A lease long enough that no forager is lost.
 const LONG_LEASE_MS: u64 = 60_000;
 
-/// The tool on a cluster of two foragers. Each attempt blocks before and after its fence check, until the test releases
-/// it.
+/// A cluster of two foragers that runs the publishing tool from `docs/fencing.md`. Each attempt blocks before and after
+/// its fence check, until the test releases it.
 struct Publishing {
     cluster: Cluster,
     scratch: Scratch,
@@ -65,12 +65,13 @@ impl Publishing {
         })
     }
 
-    /// Releases an attempt that is blocked at `place`, which is `before` or `behind` the fence check.
+    /// Releases the attempt with this fence. `place` is `before` to let it reach the fence check, or `behind` to let it
+    /// continue afterwards.
     fn release(&self, place: &str, fence: &str) {
         self.scratch.write(&format!("{place}-{fence}"), "");
     }
 
-    /// Waits for `count` fence checks, and returns `FENCE STATUS` for each.
+    /// Waits for `count` fence checks, and returns the fence and exit status of each, separated by a space.
     fn wait_for_checks(&self, count: usize) -> Vec<String> {
         wait_until(&format!("{count} answers of the fence"), TIMEOUT, || {
             let answers = self.lines("answers");

@@ -1,4 +1,5 @@
-//! Tests the object store recipe against a mock with atomic conditional writes, and against moto's S3 implementation.
+//! Tests the object store recipe in `docs/fencing.md` against a mock with atomic conditional writes, and against moto's
+//! S3 server.
 
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
@@ -16,7 +17,7 @@ const POINTER: &str = "/reports/daily";
 /// A curl configuration that signs requests. The servers do not check the secret.
 const SIGNED: &str = "aws-sigv4 = \"aws:amz:us-east-1:s3\"\nuser = \"somebody:secret\"\n";
 
-/// The recipe's script, with a scratch directory and a curl configuration to run it.
+/// The `publish` script from `docs/fencing.md`, with a scratch directory and a curl configuration to run it.
 struct Publisher {
     script: String,
     scratch: Scratch,
@@ -63,7 +64,7 @@ fn a_lower_fence_publishes_nothing_and_an_equal_fence_may_publish_again() {
 
 #[test]
 #[ignore = "needs curl"]
-fn a_publisher_rereads_the_pointer_if_another_write_precedes_its_conditional_write() {
+fn a_publisher_rereads_the_stored_fence_if_another_write_precedes_its_conditional_write() {
     let publisher = Publisher::new("");
     let store = Store::start();
     store.objects().put(POINTER, b"3");
@@ -77,7 +78,7 @@ fn a_publisher_rereads_the_pointer_if_another_write_precedes_its_conditional_wri
 
 #[test]
 #[ignore = "needs curl"]
-fn a_publisher_that_loses_the_race_to_create_the_pointer_rereads_it() {
+fn a_publisher_that_loses_the_race_to_store_the_first_fence_rereads_it() {
     let publisher = Publisher::new("");
     let store = Store::start();
     store.objects().competing_write = Some((POINTER.to_owned(), "7".to_owned()));
@@ -87,7 +88,7 @@ fn a_publisher_that_loses_the_race_to_create_the_pointer_rereads_it() {
 
 #[test]
 #[ignore = "needs curl"]
-fn a_retry_after_a_lost_response_succeeds() {
+fn publishing_again_with_the_same_fence_succeeds_after_a_lost_response() {
     let publisher = Publisher::new("");
     let store = Store::start();
     store.objects().drop_response_for = Some(POINTER.to_owned());
@@ -99,7 +100,7 @@ fn a_retry_after_a_lost_response_succeeds() {
 
 #[test]
 #[ignore = "needs curl"]
-fn publishing_fails_and_changes_nothing_if_the_pointer_object_holds_no_fence() {
+fn publishing_fails_and_changes_nothing_if_the_stored_fence_is_not_a_number() {
     let publisher = Publisher::new("");
     let store = Store::start();
     for foreign in ["", "five", "-5", "<html></html>"] {
@@ -111,7 +112,7 @@ fn publishing_fails_and_changes_nothing_if_the_pointer_object_holds_no_fence() {
 
 #[test]
 #[ignore = "needs curl"]
-fn concurrent_publishers_never_lower_the_pointers_fence() {
+fn concurrent_publishers_never_lower_the_stored_fence() {
     const PROCESSES: usize = 4;
     const EACH: usize = 10;
     let publisher = Publisher::new("");
@@ -136,7 +137,7 @@ fn concurrent_publishers_never_lower_the_pointers_fence() {
     println!("{} published, {} were overtaken", pointers.len(), objects.refused);
 }
 
-/// A moto server, which is killed on drop.
+/// A moto server (a mock of S3), which is killed on drop.
 struct Moto {
     child: Child,
     url: String,

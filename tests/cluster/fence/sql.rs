@@ -1,4 +1,4 @@
-//! Tests the SQL recipes with the `sqlite3` command.
+//! Tests the SQL recipes in `docs/fencing.md` with the `sqlite3` command.
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
@@ -13,7 +13,7 @@ const BUSY_MS: u32 = 30_000;
 
 const PROCESSES: usize = 4;
 
-/// A database with the recipes' tables and data for them to change.
+/// A SQLite database with the tables from `docs/fencing.md`, and sample rows to update.
 struct Database {
     sqlite: PathBuf,
     file: PathBuf,
@@ -57,7 +57,8 @@ fn session(sqlite: &Path, file: &Path, text: &str) -> Vec<String> {
     String::from_utf8_lossy(&output.stdout).lines().map(str::to_owned).collect()
 }
 
-/// The SQL for an attempt's fenced overwrite, which stores its fence as the body.
+/// The SQL by which an attempt with `fence` overwrites the report. The new body is the fence, so that tests can see
+/// which attempt wrote it.
 fn overwrite(fence: u64) -> String {
     format!(
         ".parameter set :key \"'nightly/report'\"\n.parameter set :fence {fence}\n.parameter set :name \"'daily'\"\n\

@@ -12,7 +12,7 @@ use std::time::Duration;
 /// A client that sends nothing for this long is disconnected.
 const READ_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A store on a free loopback port. It stops on drop.
+/// A mock object store on a free loopback port. It stops on drop.
 pub(crate) struct Store {
     address: SocketAddr,
     shared: Arc<Shared>,
@@ -28,11 +28,11 @@ struct Shared {
 #[derive(Default)]
 pub(crate) struct Objects {
     by_path: BTreeMap<String, Vec<u8>>,
-    /// The accepted writes, in order.
+    /// The path and body of each accepted write, in order.
     pub(crate) written: Vec<(String, String)>,
-    /// How many writes were refused.
+    /// The number of writes refused with status 412.
     pub(crate) refused: usize,
-    /// A competing write, which is applied right after the next read of its path.
+    /// The path and body of a write that the store applies right after the next read of that path, to simulate a race.
     pub(crate) competing_write: Option<(String, String)>,
     /// The next write to this path is applied, but its response is dropped.
     pub(crate) drop_response_for: Option<String>,
@@ -116,7 +116,7 @@ impl Objects {
     }
 }
 
-/// A digest of the content and of nothing else, as in S3.
+/// Computes an `ETag` from the body alone, as S3 does.
 fn etag(body: &[u8]) -> String {
     let mut hasher = DefaultHasher::new();
     body.hash(&mut hasher);

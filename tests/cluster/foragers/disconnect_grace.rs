@@ -1,4 +1,4 @@
-//! Forager, keeper and sentry each enforce a disconnect grace.
+//! The forager, the keeper and the sentry each independently kill a guarded program when its `disconnect_grace` ends.
 
 use std::time::{Duration, Instant};
 
@@ -17,7 +17,7 @@ enum Supervisor {
 }
 
 #[test]
-fn each_supervising_process_alone_kills_a_program_after_its_disconnect_grace() {
+fn any_one_supervising_process_enforces_the_disconnect_grace_while_the_others_are_paused() {
     std::thread::scope(|scope| {
         for supervisor in [Supervisor::Forager, Supervisor::Keeper, Supervisor::Sentry] {
             scope.spawn(move || check(supervisor));
@@ -32,7 +32,7 @@ fn check(enforcer: Supervisor) {
     let submitted_at = Instant::now();
     submit(&cluster, "guarded");
     let pids = processes(&cluster, "guarded");
-    // The next forager process learns the grace from the keeper.
+    // Restart the forager, so that the new process must get the disconnect grace from the keeper.
     let forager = cluster.forager(1);
     let incarnation = || anyhow::Ok(cluster.get("/v1/foragers/forager-1")?.ok()?["incarnation"].as_u64());
     let former = wait_until("the incarnation", SHORT_TIMEOUT, incarnation);
@@ -60,7 +60,7 @@ fn disconnect_grace_is_omitted_from_responses_to_old_clients() {
     let cluster = Cluster::spec().foragers(0).start();
     cluster.put_tool("long", r#"{"cost_class": "io", "disconnect_grace": "5m"}"#);
     assert!(cluster.antfarm(&["--json", "tool", "show", "long"]).stdout.contains("disconnect_grace"));
-    // Like the 0.1.0 client, testkit does not identify itself.
+    // testkit sends no `User-Agent`, so the queen treats it as a 0.1.0 client.
     for path in ["/v1/tools", "/v1/tools/long"] {
         let tools = wait_until("the tools", SHORT_TIMEOUT, || cluster.get(path)?.ok()).to_string();
         assert!(tools.contains("\"long\"") && !tools.contains("disconnect_grace"), "{tools}");

@@ -10,7 +10,8 @@ const LEASE_MS: u64 = 5_000;
 
 const NODES: usize = 60;
 
-/// How soon the waiting forager registers once the name is free. It retries at least every two seconds.
+/// The time limit for the second forager to register once the name is free. A forager retries at least every two
+/// seconds.
 const REGISTRATION_LIMIT_MS: u64 = 2_500;
 
 #[test]

@@ -1,4 +1,4 @@
-//! A guarded attempt whose forager died is retried only once it has certainly stopped.
+//! A guarded attempt whose forager died is retried only after the attempt is known to have stopped.
 
 use antfarm_testkit::{Attempt, Cluster, Ledger, wait_until};
 use anyhow::{Context, ensure};
@@ -72,7 +72,7 @@ fn a_restarted_forager_reports_its_interrupted_attempts() {
 }
 
 #[test]
-fn a_drained_forager_finishes_its_attempts_and_gets_no_new_ones() {
+fn a_forager_stopped_with_sigterm_finishes_its_running_attempt_before_it_exits() {
     let cluster = cluster(LONG_LEASE_MS);
     let ledger = cluster.ledger();
     let first = running(&cluster, &ledger);

@@ -33,8 +33,8 @@ fn running(cluster: &Cluster, ledger: &Ledger, ms: u64) -> Attempt {
     })
 }
 
-/// Waits for the next attempt, and asserts that it began one lease after the leader's heartbeat timeout started.
-/// `timeout_start` is the time range in which that timeout started.
+/// Waits for the next attempt, and asserts that it started on another forager about one lease after `timeout_start`:
+/// the time range in which the leader began to wait for heartbeats.
 fn assert_reissued_in_time(ledger: &Ledger, first: &Attempt, timeout_start: Range<u64>) {
     let second = wait_until("another attempt", GRAPH_TIMEOUT, || {
         let attempts = ledger.attempts_of("guarded", "only");
@@ -85,7 +85,7 @@ fn a_new_leader_reissues_a_killed_foragers_attempt_one_lease_after_its_election(
 }
 
 #[test]
-fn a_forager_paused_for_two_leases_makes_no_late_write() {
+fn a_guarded_attempt_does_not_write_when_its_forager_resumes_from_a_pause_of_two_leases() {
     let cluster = cluster();
     let ledger = cluster.ledger();
     let first = running(&cluster, &ledger, 2 * LEASE_MS);

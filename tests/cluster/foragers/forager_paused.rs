@@ -5,7 +5,7 @@ use anyhow::ensure;
 
 use crate::support::fixtures::{GRAPH_TIMEOUT, append, array};
 
-/// The lease is short, because the test waits for it to expire.
+/// The lease duration, which is short because the test waits for it to expire.
 const LEASE_MS: u64 = 2_000;
 
 const HEARTBEAT_MS: u64 = 200;
@@ -13,10 +13,11 @@ const HEARTBEAT_MS: u64 = 200;
 /// Enough nodes to fill the slots of both foragers.
 const NODES: usize = 8;
 
-/// The required number of pauses during which the forager was sent work.
+/// The number of rounds in which the paused forager must receive an assignment.
 const PAUSES: usize = 3;
 
-/// The limit on tries. On a busy machine, the paused forager can become suspect before it is sent any work.
+/// The maximum number of rounds. Extra rounds are needed, because on a busy machine the paused forager can become
+/// suspect before it is assigned any work.
 const MAX_ROUNDS: usize = 20;
 
 fn wait_for_state(cluster: &Cluster, forager: &str, state: &str) {

@@ -12,16 +12,16 @@ use crate::support::forking_program::{
     with_forking_program,
 };
 
-/// The lease is short, because the tests wait for it to expire.
+/// The lease duration, which is short because the tests wait for it to expire.
 const LEASE: Duration = Duration::from_millis(4_500);
 
-/// Slack for polling on a loaded machine. The lease itself starts before the fault.
+/// Slack for polling on a loaded machine. The lease needs none, because its last renewal precedes the fault.
 const SLACK: Duration = Duration::from_millis(SLACK_MS);
 
-/// The time limit for a kill that does not wait for the lease.
+/// The time limit for a program's death in cases that do not wait for lease expiry.
 const PROMPT_KILL_LIMIT: Duration = Duration::from_millis(1_500);
 
-/// A cluster with the three programs running, and their pids.
+/// A cluster running one guarded, one pure and one irrevocable program, with the pids of each program's processes.
 struct Running {
     cluster: Cluster,
     guarded: Vec<i32>,
@@ -49,7 +49,7 @@ impl Running {
         [&self.guarded[..], &self.pure, &self.irrevocable].concat()
     }
 
-    /// Asserts that the processes die within `within`. Call it right after the fault.
+    /// Asserts that all of `pids` exit within the time limit. Call this right after injecting the fault.
     fn assert_exit_within(pids: &[i32], within: Duration) {
         let begun = Instant::now();
         wait_until("the end of a program with all that it started", within + SLACK, || ensure_all_exited(pids));

@@ -1,4 +1,4 @@
-//! A long attempt stays the same attempt: its assignment may be resent, but age alone never causes a second one.
+//! A long-running attempt's assignment may be resent, but running for a long time never causes a second attempt.
 
 use std::time::Duration;
 

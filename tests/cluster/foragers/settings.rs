@@ -1,4 +1,4 @@
-//! Foragers follow the queens' limits.
+//! Foragers use the size limits that are configured on the queens.
 
 use antfarm_testkit::Cluster;
 use serde_json::json;

@@ -13,22 +13,22 @@ use serde_json::{Value, json};
 use crate::support::fixtures::GRAPH_TIMEOUT;
 use pool::StubPool;
 
-/// Foragers with a running attempt. Half of the attempts are guarded and half are pure.
+/// The number of foragers with a running attempt. Half of the attempts are guarded and half are pure.
 const BUSY: usize = 500;
 
-/// Idle foragers, which would receive any reassigned work.
+/// The number of idle foragers, which would receive any reassigned work.
 const IDLE: usize = 10;
 
 const KILLS: usize = 20;
 
-/// A long lease, because a busy machine takes seconds to reconnect all stubs. With the defaults they would become
-/// suspect, and pure work could be reissued.
+/// A long lease and heartbeat interval, because a busy machine takes seconds to reconnect all stub foragers. With the
+/// defaults, stubs would become suspect and their pure attempts could be reissued.
 const LEASE: &str = "[lease]\nheartbeat = \"30s\"\nttl = \"2m\"\n";
 
-/// The stubs' tools, with their effect classes.
+/// The tools that the stub foragers offer, with their effect classes.
 const TOOLS: [(&str, &str); 2] = [("hold-guarded", "guarded"), ("hold-pure", "pure")];
 
-/// Waits until a leader with an epoch above `epoch` has adopted every forager.
+/// Waits until every stub forager is registered with a leader whose epoch is above `epoch`.
 fn wait_for_adoption_after(pool: &StubPool, epoch: u64) {
     wait_until("all foragers to have a new leader", GRAPH_TIMEOUT, || {
         let adopted = pool.adopted_after(epoch);
@@ -81,7 +81,7 @@ fn five_hundred_foragers_survive_twenty_leader_kills_without_a_reassignment() {
         let killed = Instant::now();
         leader.kill_and_restart();
         let next = leader_after(&cluster, epoch);
-        // Every other leader is killed while foragers are still reconnecting to it.
+        // Wait for the reconnections only after every second kill, so that the other kills interrupt them.
         if kill % 2 == 0 {
             wait_for_adoption_after(&pool, epoch);
             times.push(killed.elapsed().as_millis());

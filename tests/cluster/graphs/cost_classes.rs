@@ -1,4 +1,5 @@
-//! A flood of one cost class does not starve another: with two classes waiting, each gets every second assignment.
+//! A large backlog in one cost class does not starve another class: with two classes waiting, each gets every second
+//! assignment.
 
 use antfarm_testkit::{Cluster, Events};
 use serde_json::{Value, json};
@@ -7,12 +8,12 @@ use crate::support::fixtures::{SHORT_TIMEOUT, array};
 
 const SMALL_GRAPH_NODES: usize = 100;
 
-/// How many assignments the large graph may be ahead by. These were in flight when the small graph was submitted, so
-/// the forager's slots and prefetch bound them.
+/// How many more assignments the large graph may get than the small graph. It allows for assignments in flight at the
+/// small graph's submission, which the forager's slots and prefetch bound.
 const MAX_LEAD: usize = 16;
 
-/// A cluster with a fixed prefetch. An automatic prefetch grows with the machine's speed, and returns attempts when the
-/// machine stalls.
+/// Starts a cluster with a fixed prefetch, because automatic prefetch depends on the machine's speed and makes the
+/// assignment order unpredictable.
 fn cluster(prefetch: u32) -> Cluster {
     let spec = Cluster::spec().exclusive().foragers(1).slots(4).forager_settings(&format!("prefetch = {prefetch}\n"));
     let cluster = spec.script("think", "echo 1").start();
@@ -47,7 +48,7 @@ fn assert_assignments_alternate(cluster: &Cluster, few: &Value) {
 
     let begun = seen.iter().position(|event| event["graph"] == "few").expect("the few were submitted");
     let (mut few_assigned, mut flood_assigned) = (0, 0);
-    // An entry lists its assignments by graph, so the alternation is visible only between entries.
+    // A log entry's events are grouped by graph, so the counts are compared only at the end of each entry.
     for entry in seen[begun..].chunk_by(|one, next| one["index"] == next["index"]) {
         for event in entry.iter().filter(|event| event["type"] == "node" && event["state"] == "assigned") {
             let count = event["count"].as_u64().map_or(1, |count| usize::try_from(count).expect("a small number"));

@@ -1,13 +1,13 @@
-//! `for_each`, `when` and `antfarm graph retry` on real processes.
+//! Tests of `for_each`, `when` and `antfarm graph retry` on real processes.
 
 use antfarm_testkit::Cluster;
 use serde_json::json;
 
-/// Prints its arguments, its idempotency key and its fence.
+/// A script that prints its arguments, its idempotency key and its fence.
 const REPORT: &str = r#"printf '[%s,"%s",%s]' "$(cat)" "$ANTFARM_IDEMPOTENCY_KEY" "$ANTFARM_FENCE""#;
 
 #[test]
-fn a_failed_graph_alerts_and_its_retry_across_a_failover_repeats_no_irrevocable_node() {
+fn retrying_a_failed_graph_after_a_failover_does_not_repeat_its_irrevocable_node() {
     let upload = format!(r#"[ "$ANTFARM_ARRAY_INDEX/$ANTFARM_ATTEMPT" != 1/1 ] || exit 3; {REPORT}"#);
     let cluster = Cluster::spec().foragers(1).script("mail", REPORT).script("upload", &upload).start();
     cluster.put_tool("mail", r#"{"cost_class": "io", "effects": "irrevocable"}"#);

@@ -1,4 +1,5 @@
-//! A target that deduplicates by idempotency key gets every item once, although a retry changes the list.
+//! A receiver that deduplicates by idempotency key gets each `for_each` item once, even if a graph retry changes the
+//! list.
 
 use std::fs;
 
@@ -8,8 +9,8 @@ use serde_json::json;
 use crate::support::fixtures::GRAPH_TIMEOUT;
 
 #[test]
-fn a_retry_over_a_changed_list_sends_each_item_once_through_a_failover() {
-    // The arguments are `["directory","item"]`.
+fn a_graph_retry_with_a_changed_for_each_list_delivers_each_item_once_across_a_failover() {
+    // The `send` script takes `["directory","item"]`, and records the item only if its idempotency key is new.
     let send = r#"set -- $(tr '[",]' ' '); key=$(echo "$ANTFARM_IDEMPOTENCY_KEY" | tr / _)
         if mkdir "$1/$key"; then echo "$2" >> "$1/sent"; fi"#;
     let list = r#"cat "$(tr -d '"')""#;

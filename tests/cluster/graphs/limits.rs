@@ -1,4 +1,4 @@
-//! Limits hold for the whole cluster, with prefetch and through a failover.
+//! Concurrency and rate limits apply to the whole cluster, even with prefetch and across a failover.
 
 use std::fs;
 
@@ -27,7 +27,7 @@ fn apply(cluster: &Cluster, name: &str, limits: &str) {
 }
 
 #[test]
-fn limits_survive_a_failover_do_not_block_other_graphs_and_can_be_changed() {
+fn concurrency_and_rate_limits_survive_a_failover_block_no_other_graph_and_can_be_changed() {
     let spec = ["capped", "paced", "free"].iter().fold(Cluster::spec(), |spec, name| spec.script(name, WAIT_FOR_FILE));
     let cluster = spec.foragers(2).slots(4).forager_settings("prefetch = 4\n").start();
     let gate = cluster.scratch().path("gate");
@@ -40,7 +40,8 @@ fn limits_survive_a_failover_do_not_block_other_graphs_and_can_be_changed() {
     narrow["max_parallel"] = 1.into();
     cluster.submit(&narrow);
     let all_are_at_their_limit = |probe| {
-        // The probe is queued behind all waiting nodes, so the leader has considered them by the time it ends.
+        // Submit a probe graph. It is queued behind all waiting nodes, so when it has finished, the leader has
+        // considered all of them.
         cluster.submit(&single(probe, "sleep", &json!({"ms": 0})));
         cluster.wait_for_success(probe, SHORT_TIMEOUT);
         for (graph, count) in [("capped", 2), ("paced", 2), ("narrow", 1)] {
@@ -57,7 +58,8 @@ fn limits_survive_a_failover_do_not_block_other_graphs_and_can_be_changed() {
     let list = cluster.antfarm(&["tool", "list"]).exits(0).stdout;
     assert!(list.contains("2 of 2") && list.contains("1/d, burst 2"), "{list}");
     assert_eq!(cluster.antfarm(&["graph", "show", "narrow", "--json"]).exits(0).json()["max_parallel"], 1);
-    // Like the 0.1.0 client, which rejects unknown fields, testkit does not identify itself.
+    // testkit sends no `User-Agent`, so the queen treats it as a 0.1.0 client and omits fields that such a client
+    // would reject.
     let tools = wait_until("the tools", SHORT_TIMEOUT, || cluster.get("/v1/tools")?.ok()).to_string();
     assert!(["max_concurrent", "rate", "burst", "open_attempts"].iter().all(|key| !tools.contains(key)), "{tools}");
 
@@ -100,8 +102,8 @@ mod long_check {
     #[test]
     #[ignore = "long: measures time; needs curl and an idle machine"]
     fn forty_calls_stay_within_a_rate_of_five_a_second_through_a_leader_kill() {
-        // The rate limit covers program starts. Load curl now, or the first request would be delayed by much of the
-        // limit's margin.
+        // The rate limit applies to program starts. Warm the page cache with curl now, because a slow first start would
+        // bring its request too close to the following ones.
         assert!(Command::new("curl").arg("--version").output().expect("curl is installed").status.success());
         for prefetch in [0, 8] {
             let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");

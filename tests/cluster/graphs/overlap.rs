@@ -12,14 +12,14 @@ use crate::support::fixtures::{GRAPH_TIMEOUT, SHORT_TIMEOUT, single};
 
 const SHORT_LEASE: &str = "[lease]\nttl = \"2s\"\nheartbeat = \"200ms\"\n";
 
-/// Applies the schedule `s` and pauses it, so that only triggers start runs.
+/// Applies the schedule `s` and pauses it, so that it runs only when triggered manually.
 fn apply_schedule(cluster: &Cluster, node: &Value) {
     let schedule = json!({"id": "s", "every": "3650d", "overlap": "skip", "graph": {"nodes": {"only": node}}});
     let _ = cluster.command(&["schedule", "apply", "-"]).stdin(&schedule.to_string()).run().exits(0);
     let _ = cluster.antfarm(&["schedule", "pause", "s"]).exits(0);
 }
 
-/// Returns the id of the run's graph and its state.
+/// Triggers a run of the schedule `s`, and returns the run's graph id and state.
 fn trigger(cluster: &Cluster) -> (String, Value) {
     let run = cluster.antfarm(&["schedule", "trigger", "s", "--json"]).exits(0).json();
     (run["graph"].as_str().expect("a run has an id").to_owned(), run["state"].clone())

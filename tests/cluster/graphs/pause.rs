@@ -12,7 +12,8 @@ fn a_paused_graph_starts_nothing_until_it_is_resumed() {
     wait_for_lines(&ledger, 1);
     let _ = cluster.antfarm(&["graph", "pause", "pausing"]).exits(0);
     assert_eq!(cluster.graph("pausing").expect("it is there")["state"], "paused");
-    // Once another graph has used the slot, the paused graph has had its chance to start a node.
+    // Run another graph on the only slot. By the time it finishes, the paused graph would have started a node if it
+    // could.
     cluster.submit(&single("other", "append", &append(&ledger, 0)));
     cluster.wait_for_success("other", GRAPH_TIMEOUT);
     let started = ledger.attempts().keys().filter(|(graph, _, _)| graph == "pausing").count();

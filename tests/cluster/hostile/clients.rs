@@ -10,7 +10,8 @@ use serde_json::json;
 use crate::hostile::fixtures::{assert_cluster_survives, one_forager_spec};
 use crate::hostile::wire::{connect, read_to_close, send};
 
-/// Headers may take 10 s, and the queen notices an overrun at the next byte. The rest is slack for a loaded machine.
+/// The time limit for the queen to disconnect a client with incomplete headers. The queen allows 10 s; the rest is
+/// slack for a loaded machine.
 const HEADER_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// The interval between a slow client's bytes.
@@ -81,7 +82,8 @@ fn a_thousand_incomplete_headers_do_not_block_other_clients() {
 #[test]
 fn bodies_that_never_arrive_do_not_block_other_clients() {
     let cluster = cluster();
-    // Together they exceed the memory budget for bodies, and the small ones would fill any remainder.
+    // These announced body sizes together exceed the queen's memory budget for request bodies, and the small sizes
+    // would fill any remainder.
     let lengths = [33_000_000, 1_000_000, 100_000, 10_000, 1_000].into_iter().flat_map(|length| [length; 12]);
     let leader = cluster.leader();
     let mut silent = Vec::new();
@@ -129,7 +131,7 @@ fn malformed_requests_get_a_4xx_status() {
 }
 
 #[test]
-fn garbage_on_the_raft_port_disturbs_no_queen() {
+fn garbage_on_the_raft_port_closes_the_connection_and_causes_no_election_or_restart() {
     let cluster = cluster();
     let status = cluster.leader().status().expect("it answers");
     let members = status["members"].as_array().expect("a list").clone();

@@ -1,4 +1,4 @@
-//! The cluster under test, and the checks that an attack did not harm it.
+//! The cluster for the hostile-input tests, and the assertions that the input did not affect it.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -10,16 +10,17 @@ use serde_json::{Value, json};
 
 use crate::hostile::memory::peak_mib;
 
-/// The time limit for a few nodes, with slack for a loaded machine.
+/// The time limit for a graph of a few nodes, with slack for a loaded machine.
 pub(crate) const SHORT_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// The bound on a queen's peak memory under refused input. Parsing the largest document uses most of it.
+/// The limit on a queen's peak memory while it refuses input. Parsing a document of the maximum size uses most of this
+/// limit.
 const QUEEN_MIB: u64 = 1_024;
 
 /// The bound on a forager's peak memory, whatever its tools print.
 const FORAGER_MIB: u64 = 256;
 
-/// A cluster with one forager, whose queens hold no election under load alone.
+/// The builder for a cluster with one forager and testkit's long election timeouts.
 pub(crate) fn one_forager_spec() -> ClusterSpec {
     Cluster::spec().foragers(1)
 }
@@ -75,7 +76,7 @@ fn submit_well_behaved(cluster: &Cluster) -> String {
     id
 }
 
-/// Waits until a node has ended, and returns it with its attempts.
+/// Waits until a node has ended, and returns the node as the API shows it.
 pub(crate) fn wait_for_end(cluster: &Cluster, graph: &str, node: &str) -> Value {
     wait_until(&format!("the end of {graph}/{node}"), SHORT_TIMEOUT, || {
         let shown = cluster.get(&format!("/v1/graphs/{graph}/nodes/{node}"))?.ok()?;

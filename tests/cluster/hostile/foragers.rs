@@ -1,4 +1,5 @@
-//! Foragers that violate the protocol: queens close their sessions and verify their claims, and others are unaffected.
+//! Queens close the sessions of foragers that violate the protocol, and do not trust their reports. Other work is
+//! unaffected.
 
 use std::time::Duration;
 
@@ -13,13 +14,14 @@ use crate::hostile::wire;
 const JSON: &str = "antfarm.v1.json";
 const BINARY: &str = "antfarm.v1.bin";
 
-/// A session that breaks the rules ends within this time.
+/// The time limit for the queen to close a session that violates the protocol.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A silent session is closed after ten heartbeats of 300 ms. The rest is slack for a loaded machine.
+/// The time limit for the queen to close an idle session. The queen waits ten heartbeat intervals of 300 ms; the rest
+/// is slack for a loaded machine.
 const IDLE_CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A cluster that keeps sessions open although they send no heartbeats.
+/// Starts a cluster with a long heartbeat interval, so that sessions which send no heartbeats stay open during a test.
 pub(crate) fn cluster() -> Cluster {
     one_forager_spec().queen_settings("lease.heartbeat = \"10s\"\nlease.ttl = \"2m\"\n").start()
 }
@@ -33,7 +35,7 @@ fn hello(name: &str, tool: &str) -> Value {
     json!({"type": "forager.hello", "name": name, "epoch_seen": 0, "slots": 1, "tools": [tool]})
 }
 
-/// Registers a scripted forager, which is the only one with the tool that is named after it.
+/// Registers a scripted forager called `name`, and declares a tool of the same name that only this forager offers.
 pub(crate) fn registered(cluster: &Cluster, name: &str) -> Session {
     let leader = cluster.leader();
     let manifest = r#"{"cost_class": "model", "effects": "pure", "retries": 0}"#;
@@ -51,7 +53,7 @@ pub(crate) fn assigned(cluster: &Cluster, name: &str, session: &mut Session) -> 
 }
 
 #[test]
-fn a_session_that_sends_garbage_is_ended() {
+fn a_forager_session_that_sends_malformed_data_is_closed() {
     let cluster = short_lease_cluster();
     let mut random = Random::named("garbage of foragers");
     assert_cluster_survives(&cluster, || {
@@ -81,7 +83,7 @@ fn a_session_that_sends_garbage_is_ended() {
 }
 
 #[test]
-fn a_frame_that_is_too_large_ends_its_session_before_it_is_read() {
+fn an_oversized_frame_closes_its_forager_session_before_the_payload_is_read() {
     let cluster = cluster();
     assert_cluster_survives(&cluster, || {
         for length in [(4 << 20) + 1, 1 << 30, u64::MAX >> 1, u64::MAX] {
@@ -118,7 +120,7 @@ fn a_session_with_an_incomplete_frame_times_out() {
 }
 
 #[test]
-fn a_silent_session_is_closed() {
+fn a_forager_session_that_sends_nothing_is_closed() {
     let cluster = short_lease_cluster();
     assert_cluster_survives(&cluster, || {
         let sessions: Vec<Session> = cluster
@@ -172,7 +174,7 @@ fn a_forager_of_another_cluster_is_refused_with_the_reason() {
 }
 
 #[test]
-fn extreme_numbers_in_forager_messages_do_not_disturb_the_cluster() {
+fn extreme_numbers_in_forager_messages_cause_no_crash_or_election() {
     let cluster = cluster();
     assert_cluster_survives(&cluster, || {
         let mut session = registered(&cluster, "extreme");
@@ -203,7 +205,7 @@ fn extreme_numbers_in_forager_messages_do_not_disturb_the_cluster() {
 }
 
 #[test]
-fn a_forager_that_claims_a_higher_epoch_is_refused_and_deposes_nobody() {
+fn a_forager_that_claims_a_higher_epoch_is_refused_and_causes_no_election() {
     let cluster = cluster();
     assert_cluster_survives(&cluster, || {
         for epoch in [u64::from(u32::MAX), u64::MAX] {
@@ -258,7 +260,7 @@ fn results_of_unknown_attempts_are_discarded_without_a_log_entry() {
 }
 
 #[test]
-fn a_repeated_result_counts_once() {
+fn a_result_sent_many_times_completes_only_one_attempt() {
     let cluster = cluster();
     assert_cluster_survives(&cluster, || {
         let mut session = registered(&cluster, "parrot");

@@ -1,4 +1,5 @@
-//! Invalid, oversized and malicious graphs are refused with located errors, or run as written.
+//! Invalid, oversized and malicious graphs are refused with errors that locate the problem. Extreme but valid graphs
+//! run unchanged.
 
 use std::fmt::Write as _;
 
@@ -51,7 +52,7 @@ fn an_unknown_reference_is_reported_with_a_suggestion() {
 }
 
 #[test]
-fn an_unknown_tool_is_reported_with_how_to_declare_it() {
+fn an_unknown_tool_is_reported_with_the_command_that_declares_it() {
     let cluster = cluster();
     let text = r#"{"id": "g", "nodes": {"a": {"tool": "no-such-tool"}}}"#;
     assert_has_error(
@@ -61,7 +62,7 @@ fn an_unknown_tool_is_reported_with_how_to_declare_it() {
 }
 
 #[test]
-fn a_duplicate_node_id_is_reported_with_its_first_use() {
+fn a_duplicate_node_id_is_reported_with_the_position_of_its_first_use() {
     let cluster = cluster();
     let text = r#"{"id": "g", "nodes": [{"id": "x", "tool": "noop"}, {"id": "x", "tool": "noop"}]}"#;
     assert_has_error(&errors(&cluster, JSON, text.as_bytes()), &["nodes[1].id", "\"x\" is already used by nodes[0]"]);
@@ -115,7 +116,7 @@ fn an_id_of_129_characters_is_refused_and_one_of_128_runs() {
 }
 
 #[test]
-fn a_non_ascii_id_is_refused_with_the_offending_character() {
+fn an_id_with_non_ascii_or_other_invalid_characters_is_refused() {
     let cluster = cluster();
     for id in [
         "граф",
@@ -289,7 +290,7 @@ mod long_check {
         assert_cluster_survives_in_mib(MILLION_NODES_MIB, &cluster, || {
             let answer = post(cluster.leader(), NDJSON, lines.as_bytes());
             assert_eq!(answer.status, 201, "{}", answer.body);
-            // The scheduler's work budget makes these nodes ready over several log entries.
+            // The scheduler limits its work per log entry, so these nodes become ready over several entries.
             antfarm_testkit::wait_until("all nodes to be ready", crate::support::fixtures::GRAPH_TIMEOUT, || {
                 let nodes = &cluster.graph("many")?["nodes"];
                 anyhow::ensure!(nodes["ready"] == 1_000_000, "{nodes}");

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use crate::hostile::fixtures::{assert_cluster_survives, one_forager_spec, wait_for_end};
 
-/// A graph of few nodes ends within this time.
+/// The time limit for a graph of a few nodes.
 const GRAPH_TIMEOUT: Duration = Duration::from_mins(1);
 
 fn cluster() -> Cluster {

@@ -66,7 +66,7 @@ impl Session {
         self.send_raw(&frame(BINARY, bytes));
     }
 
-    /// Reads messages until one has this type.
+    /// Reads messages until one has the type `kind`, and returns that message.
     pub(crate) fn receive(&mut self, kind: &str) -> Value {
         self.try_receive(kind).unwrap_or_else(|error| panic!("no {kind} came: {error:#}"))
     }
@@ -123,7 +123,7 @@ impl Session {
     }
 }
 
-/// A whole frame as clients send it, masked with zeros.
+/// Builds a whole client-to-server WebSocket frame, with a masking key of zeros.
 fn frame(opcode: u8, payload: &[u8]) -> Vec<u8> {
     let mut frame = frame_head(opcode, payload.len() as u64);
     frame.extend_from_slice(payload);

@@ -1,4 +1,4 @@
-//! A misbehaving tool fails promptly with the reason, and leaves nothing behind.
+//! A misbehaving tool fails promptly with the reason, and leaves no process behind.
 
 use std::fs;
 use std::time::Instant;
@@ -46,7 +46,7 @@ fn run(cluster: &Cluster, tool: &str, args: &Value) -> (Value, Value) {
     })
 }
 
-/// Asserts that a tool fails with the kind `manner` and a message that contains `expected`.
+/// Asserts that a tool's attempt fails, with `manner` as its failure kind and a message that contains `expected`.
 fn assert_fails(cluster: &Cluster, tool: &str, manner: &str, expected: &str) {
     let (node, attempt) = run(cluster, tool, &json!({}));
     assert_eq!((&node["state"], &attempt["manner"]), (&json!("failed"), &json!(manner)), "{attempt}");
@@ -118,7 +118,7 @@ fn a_child_outside_the_process_group_does_not_delay_the_result() {
 #[test]
 fn a_tool_that_closes_its_standard_input_early_still_succeeds() {
     let cluster = cluster();
-    // More than a pipe holds, so that the forager is still writing when the tool closes its input.
+    // The arguments exceed the pipe buffer, so the forager is still writing them when the tool closes its input.
     let (node, _) = run(&cluster, "closed-input", &json!("x".repeat(300_000)));
     assert_eq!((&node["state"], &node["result"]), (&json!("succeeded"), &json!("done")), "{node}");
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use antfarm_testkit::{Answer, Queen};
 
-/// A queen responds or closes the connection within this time.
+/// The time limit for a queen to respond or close the connection.
 pub(crate) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// A connection to the HTTP port of a queen.
@@ -17,8 +17,8 @@ pub(crate) fn connect(queen: &Queen) -> TcpStream {
     stream
 }
 
-/// Posts any bytes with the content type `kind`. It reads while it writes, as browsers do, because a refusal may arrive
-/// before the whole body is sent.
+/// Posts any bytes as a graph with the content type `kind`. Reads the response while writing, because a refusal may
+/// arrive before the whole body is sent.
 pub(crate) fn post(queen: &Queen, kind: &str, body: &[u8]) -> Answer {
     let head = format!(
         "POST /v1/graphs HTTP/1.1\r\nhost: x\r\nconnection: close\r\ncontent-type: {kind}\r\ncontent-length: {}\r\n\r\n",
@@ -33,7 +33,7 @@ pub(crate) fn send(queen: &Queen, head: &[u8], body: &[u8]) -> Answer {
     let mut writer = stream.try_clone().expect("a connection can be shared");
     let bytes = std::thread::scope(|scope| {
         scope.spawn(move || {
-            let _ = writer.write_all(head).and_then(|()| writer.write_all(body)); // the queen may have closed
+            let _ = writer.write_all(head).and_then(|()| writer.write_all(body)); // the queen may close early
         });
         read_to_close(&mut stream)
     });

@@ -1,4 +1,5 @@
-//! Drills against the cluster of `docs/deploy.md`, run by an unprivileged user on another host, beside users' programs.
+//! Runs drills against the cluster of `docs/deploy.md`, as an unprivileged user on another host, while users' programs
+//! run.
 
 use std::time::Duration;
 
@@ -21,10 +22,11 @@ command = ["sh", "-c", "echo $ANTFARM_NODE >> /srv/$ANTFARM_NODE; while [ ! -e /
 
 const FORAGERS: [&str; 2] = ["forager-1", "forager-2"];
 
-/// Election timeouts that tolerate a loaded machine, and leave room for a split vote within a fault of 4 s.
+/// Election timeouts long enough for a loaded machine, and short enough that a failover with a split vote ends within a
+/// drill's 4 s fault.
 const ELECTION_TIMEOUTS: &str = "raft.election_timeout_min = \"300ms\"\nraft.election_timeout_max = \"600ms\"\n";
 
-/// The time for one trial of each drill.
+/// The time limit for running one trial of every drill.
 const TRIAL_TIMEOUT: Duration = Duration::from_mins(3);
 
 /// Installs the binary on the operator's host, and starts a guarded program on each forager.
@@ -76,9 +78,9 @@ fn start_drill(site: &Site, arguments: &str) {
     site.shell(OPERATOR, &format!("rm -f /srv/report.*; : >/srv/progress; {background}"));
 }
 
-/// Waits for a passed drill, and returns its report.
+/// Waits for the running drill to end, asserts that it passed, and returns its report.
 fn finish_drill(site: &Site, trials: u32) -> Value {
-    // Starting a shell on another host is slow, so poll there.
+    // Starting a shell on a simulated host is slow, so run the polling loop in one shell on that host.
     let is_done = "timeout 50 sh -c 'until [ -e /srv/report.done ]; do sleep 0.5; done'";
     wait_for(site, "the end of the drill", TRIAL_TIMEOUT * trials, is_done);
     println!("{}", site.shell(OPERATOR, "cat /srv/progress"));
@@ -98,7 +100,7 @@ fn finish_drill(site: &Site, trials: u32) -> Value {
     report
 }
 
-/// The operator cuts the leader's host off, and reconnects it after the failover.
+/// Runs the `manual` drill as an operator would: isolates the leader's host, and reconnects it after the failover.
 fn run_manual_drill(site: &Site, trials: u32) {
     start_drill(site, &format!("manual --trials {trials}"));
     for trial in 1..=trials {
@@ -128,7 +130,8 @@ fn every_drill_passes_from_another_host() {
     every_drill_passes(&Site::set_up_with(ELECTION_TIMEOUTS), 1);
 }
 
-/// A test build checks all invariants after each entry, so it cannot replay this test's log within the drill's timeout.
+/// Needs a release build: a test build checks all invariants after each log entry, so it cannot replay this test's log
+/// within the drill's timeout.
 #[test]
 #[ignore = "long: 15 minutes; needs root, iproute2, iptables and a release build in ANTFARM_BIN"]
 fn long_check_every_drill_passes_twenty_times() {

@@ -1,4 +1,5 @@
-//! An isolated follower cannot win an election, so it starts none, and the term is unchanged when it rejoins.
+//! An isolated follower fails its pre-vote and so starts no election. The term is therefore unchanged when the follower
+//! rejoins.
 
 use antfarm_testkit::wait_until;
 use anyhow::ensure;

@@ -10,10 +10,10 @@ use crate::machines::site::{SHORT_TIMEOUT, Site};
 
 const FORAGER: &str = "forager-2";
 
-/// The default lease of the guide's cluster.
+/// The default lease duration, which the cluster of `docs/deploy.md` uses.
 const LEASE_MS: u64 = 10_000;
 
-/// The last heartbeat before a partition may precede the start of the attempt by this much.
+/// The heartbeat interval. The lease can have started this long before the attempt did.
 const HEARTBEAT_MS: u64 = 1_000;
 
 /// The time limit for all work that a partition delays.

@@ -1,4 +1,4 @@
-//! When a forager is cut off from the leader only, its work stops with its lease and is reassigned.
+//! When a forager is partitioned from the leader only, its guarded attempts are killed at lease expiry and reassigned.
 
 use antfarm_testkit::wait_until;
 use anyhow::{Context, ensure};
@@ -7,13 +7,13 @@ use serde_json::json;
 use crate::machines::site::{SHORT_TIMEOUT, Site};
 use crate::support::fixtures::{SLACK_MS, now_ms};
 
-/// The default lease of the guide's cluster.
+/// The default lease duration, which the cluster of `docs/deploy.md` uses.
 const LEASE_MS: u64 = 10_000;
 
 /// The foragers' heartbeat interval.
 const HEARTBEAT_MS: u64 = 1_000;
 
-/// The slots of each of the guide's foragers.
+/// The number of slots of each forager in `docs/deploy.md`.
 const SLOTS: usize = 8;
 
 #[test]
@@ -27,8 +27,8 @@ fn guarded_work_cut_off_from_the_leader_is_killed_and_reassigned_within_a_second
         leader,
         &json!({"id": "g", "nodes": {"each": {"tool": "append", "array": {"count": 10}, "args": args}}}),
     );
-    // The forager that registered first fills its slots, and that can be either forager. The other has room to take
-    // over the work.
+    // The forager that registered first gets work until its slots are full, so find that one. The other forager has
+    // free slots to take over the work.
     let full = wait_until("the nodes to run", SHORT_TIMEOUT, || {
         let attempts: Vec<_> = ledger.attempts().into_values().flatten().collect();
         ensure!(attempts.len() == 10, "{} run", attempts.len());

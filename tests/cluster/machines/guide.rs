@@ -1,23 +1,23 @@
-//! `docs/deploy.md` as a list of shell blocks, which an operator runs on a workstation.
+//! Parses `docs/deploy.md` into the shell blocks that an operator runs on a workstation.
 
 use std::path::Path;
 
-/// One code block.
+/// One shell code block of the deployment guide.
 #[derive(Debug)]
 pub(crate) struct Step {
-    /// The heading above it.
+    /// The heading of the section that contains the block.
     pub(crate) section: String,
     pub(crate) lines: String,
 }
 
 impl Step {
-    /// Whether it changes the shell for later blocks, by defining a function or by sourcing a file.
+    /// Whether the block defines a function or sources a file, which later blocks depend on.
     pub(crate) fn is_definition(&self) -> bool {
         self.lines.starts_with(". ") || self.lines.lines().next().is_some_and(|first| first.ends_with("() {"))
     }
 }
 
-/// All steps, in the order of the page.
+/// All shell blocks of the deployment guide, in order.
 pub(crate) fn steps() -> Vec<Step> {
     let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/deploy.md");
     let page = std::fs::read_to_string(page).expect("the page is there");

@@ -7,7 +7,7 @@ use crate::machines::fixtures::append;
 use crate::machines::guide;
 use crate::machines::site::{QUEENS, SHORT_TIMEOUT, Site, WORKSTATION};
 
-/// The number and duration of the instances that run while everything is restarted.
+/// The number of instances that run while the guide restarts every daemon.
 const COUNT: usize = 160;
 const EACH_MS: u64 = 1_000;
 

@@ -76,7 +76,7 @@ fn assert_refuses_requests(site: &Site, queen: &str) {
     assert_eq!(ready.status, 503, "{}", ready.body);
 }
 
-/// Waits until work runs.
+/// Waits until the ledger shows that the graph's attempts are running.
 fn wait_for_work(ledger: &Ledger) {
     wait_until("work to run", SHORT_TIMEOUT, || {
         let lines = ledger.len();

@@ -9,7 +9,7 @@ use anyhow::ensure;
 use crate::machines::fixtures::append;
 use crate::machines::site::{QUEENS, SHORT_TIMEOUT, Site};
 
-/// How long connections are reset: many times the longest election timeout.
+/// How long connections are reset: about four times the longest election timeout.
 const RESET_DURATION: Duration = Duration::from_secs(5);
 
 const COUNT: usize = 60;

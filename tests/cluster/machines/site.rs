@@ -30,7 +30,7 @@ pub(crate) const QUEENS: [&str; 3] = ["queen-1", "queen-2", "queen-3"];
 /// The time limit for one step of the deployment guide, in seconds.
 const STEP_SECONDS: &str = "120";
 
-/// The time limit for anything that needs only a few messages.
+/// The time limit for an operation that takes only a few network round trips.
 pub(crate) const SHORT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The sections of the deployment guide that set up a running cluster.
@@ -39,7 +39,7 @@ const SETUP_SECTIONS: [&str; 2] = ["Configure", "Start"];
 /// Election timeouts longer than the defaults, so that only a network partition causes an election.
 const ELECTION_TIMEOUTS: &str = "raft.election_timeout_min = \"600ms\"\nraft.election_timeout_max = \"1200ms\"\n";
 
-/// The hosts and their files.
+/// The simulated hosts of one deployment, with their network and files.
 pub(crate) struct Site {
     // Drop order matters: killing each host's init process ends all its processes, before their resources are removed.
     _machines: Vec<Machine>,

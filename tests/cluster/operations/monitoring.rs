@@ -1,4 +1,5 @@
-//! Metrics keep their names, the files in `deploy/monitoring` match a real queen, and logs can be JSON.
+//! Metric names stay stable, the files in `deploy/monitoring` use only metrics that a queen exports, and JSON logs are
+//! valid.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -13,7 +14,7 @@ use crate::support::fixtures::{GRAPH_TIMEOUT, SHORT_TIMEOUT, array};
 /// The metric types and series that users rely on, recorded from a leader. None of them may disappear.
 const SERIES: &str = include_str!("monitoring/series.txt");
 
-/// Metrics that a healthy plaintext cluster may not export. The queen's unit tests cover the counters among them.
+/// Metrics that can be absent on a healthy cluster without TLS. The queen's unit tests cover the counters in this list.
 const OPTIONAL_METRICS: [&str; 5] = [
     "antfarm_certificate_expiry_seconds",
     "antfarm_elections_total",

@@ -1,5 +1,5 @@
-//! A host installed from the `.deb` or the tarball runs a graph, even if it was first set up with the single user
-//! `antfarm`.
+//! A host installed from the `.deb` or the tarball runs a graph, even if an older installation ran both daemons as the
+//! user `antfarm`.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! The binary as the first process of a PID namespace, as in a container.
+//! Tests of running the binary as PID 1 of a PID namespace, as in a container.
 
 use std::path::Path;
 
@@ -105,7 +105,7 @@ fn a_forager_as_pid_1_reloads_on_sighup_reaps_orphans_and_drains() {
     });
     started(2);
 
-    // After a container restart, the journal lists pids from the previous PID namespace.
+    // Restart the container. The new forager must cope with a journal whose pids belong to the previous PID namespace.
     kill(container.init);
     let _ = container.unshare.finish();
     let container = Container::start(&scratch, "forager");

@@ -48,7 +48,7 @@ fn get(cluster: &Cluster, path: &str) -> Value {
 }
 
 #[test]
-fn restoring_a_backup_twice_raises_the_fences_each_time_and_keeps_the_foragers() {
+fn restoring_one_backup_twice_raises_the_fences_each_time_and_the_forager_rejoins() {
     let spec = Cluster::spec().foragers(1).queen_settings(SHORT_LEASE);
     let cluster =
         spec.script("gate", "until [ -e \"$(tr -d '\"')\" ]; do exit 75; done; echo 1").script("pay", "echo 2").start();

@@ -1,4 +1,4 @@
-//! Rolling upgrades and rollbacks between each released binary and this one.
+//! Tests of rolling upgrades and rollbacks between each released binary and the current build.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -15,10 +15,10 @@ use crate::support::forking_program::{
     all_alive, processes, release_programs, starts, submit, with_ascii_forking_program,
 };
 
-/// The load stops by itself after this many graphs.
+/// The maximum number of graphs that the background load submits.
 const MAX_WRITES: usize = 20_000;
 
-/// The number of graphs submitted while a queen is down. They exceed what the log retains, so the queen needs a
+/// The number of graphs submitted while a queen is down. Their entries exceed the log's retention, so the queen needs a
 /// snapshot to catch up.
 const WRITES_PER_STEP: usize = 30;
 
@@ -198,7 +198,7 @@ impl Upgrade<'_> {
         });
     }
 
-    /// Restarts a queen from another binary and makes it the leader, so that each build leads the other.
+    /// Restarts a queen from `build` and makes it the leader, so that each build is tested as the leader of the other.
     fn replace(&self, queen: &Queen, build: &Path) {
         assert!(queen.stop().success());
         self.await_writes();

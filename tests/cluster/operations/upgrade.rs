@@ -1,4 +1,4 @@
-//! Feature levels as an operator sees them on a new cluster.
+//! Tests of a new cluster's feature level, and of removing a lost forager.
 
 use antfarm_testkit::{Cluster, wait_until};
 use anyhow::ensure;

@@ -15,7 +15,7 @@ use crate::support::fixtures::{GRAPH_TIMEOUT, SHORT_TIMEOUT};
 /// The engine and HTTP port of each queen.
 const QUEENS: [(&str, u16); 2] = [("segments", 7101), ("sled", 7102)];
 
-/// Held while a fixture's fixed addresses are in use, so that concurrent tests take turns.
+/// A port that a test binds as a lock, so that only one test at a time uses a fixture's fixed addresses.
 const LOCK_PORT: u16 = 7100;
 
 #[test]
@@ -159,7 +159,8 @@ impl Fixture {
         forager
     }
 
-    /// Retries each failed `for_each`, whose program returns its idempotency key, and triggers each schedule.
+    /// Checks that the fixture's level 2 state is still usable. Retries each graph with a failed `for_each` and checks
+    /// its idempotency key, then triggers each schedule.
     fn continue_level_2_work(&self) {
         for place in ["in-snapshot", "in-log"] {
             let graph = format!("failed-{place}");
@@ -220,7 +221,7 @@ impl Fixture {
     }
 }
 
-/// Asserts equality, except that objects may have gained fields.
+/// Asserts that `actual` equals `expected`, except that objects in `actual` may have additional fields.
 fn assert_contains(actual: &Value, expected: &Value) {
     match (actual, expected) {
         (Value::Object(actual), Value::Object(expected)) => {

@@ -12,7 +12,7 @@ fn run(cluster: &Cluster, line: &str) -> Finished {
     cluster.antfarm(&line.split(' ').collect::<Vec<_>>())
 }
 
-/// Waits until the forager is connected and returns the log.
+/// Runs `node logs` until the forager is connected and the command succeeds, and returns the log.
 fn log(cluster: &Cluster, arguments: &str) -> String {
     wait_until("the log", SHORT_TIMEOUT, || {
         let Finished { code, stdout, stderr, .. } = run(cluster, &format!("node logs {arguments}"));
@@ -54,8 +54,8 @@ fn logs_of_failed_attempts_survive_later_successes_and_restarts() {
 }
 
 #[test]
-fn following_a_log_prints_every_byte_once_across_a_failover_a_reload_and_a_retry() {
-    // The script writes more than one chunk of log, and then a line for each file that the test creates.
+fn following_a_log_prints_every_byte_once_across_a_failover_a_forager_restart_and_a_retry() {
+    // The script logs more than one chunk, and then one line each time the test creates a marker file.
     let script = r#"step() { until [ -e "$DIR/$1" ]; do sleep 0.01; done; echo "$1" >&2; }
         DIR=$(tr -d '"')
         if [ -e "$DIR/reloaded" ]; then printf 'second attempt' >&2; exit 0; fi

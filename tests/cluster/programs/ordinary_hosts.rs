@@ -37,7 +37,7 @@ fn a_forager_lowers_its_slots_to_fit_the_hard_open_file_limit_and_programs_keep_
 }
 
 #[test]
-fn read_only_working_directories_are_removed() {
+fn attempt_working_directories_are_removed_even_if_read_only() {
     let scratch = Scratch::new();
     let work = Path::new("forager-1/data/work");
     let leftover = format!("mkdir -p {0}/1/cache/mod; chmod -R a-w {0}/1", work.display());

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::support::fixtures::{GRAPH_TIMEOUT, SHORT_TIMEOUT, single};
 
-/// Each tool has the default of two retries.
+/// Tools that run standard programs. Their manifests keep the default of two retries.
 const TOOLS: &str = r#"
 [tools.text]
 command = ["echo", "loaded 5 rows"]
@@ -29,7 +29,7 @@ argv = ["{{ first }}", "{{ rest... }}"]
 output = "lines"
 "#;
 
-/// Prints a secret, and waits for the file `go`.
+/// A tool that logs a secret, waits for the file `go`, and then prints the secret as its result.
 const WAITING: &str = r#"
 [tools.wait]
 command = ["sh", "-c", "echo token $TOKEN >&2; until [ -e go ]; do sleep 0.02; done; echo plain $TOKEN"]
@@ -94,7 +94,7 @@ fn a_programs_output_and_exit_status_decide_whether_it_is_retried() {
 }
 
 #[test]
-fn masking_and_the_output_format_survive_a_restart_of_the_forager() {
+fn secret_masking_and_the_output_format_survive_a_forager_restart() {
     const SECRET: &str = "correct-horse-battery";
     let cluster = Cluster::spec().foragers(1).forager_settings(WAITING).start();
     cluster.scratch().write("token", SECRET);
@@ -111,7 +111,7 @@ fn masking_and_the_output_format_survive_a_restart_of_the_forager() {
 }
 
 #[test]
-fn a_single_yaml_file_runs_as_a_pipeline() {
+fn dev_exec_runs_a_graph_of_shell_commands_only_with_allow_shell() {
     let (_turn, ports, scratch) = (Turn::exclusive(), Ports::take(), Scratch::new());
     scratch.write("a $(b).csv", "1\n2\n");
     let graph = r#"

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use crate::support::fixtures::{GRAPH_TIMEOUT, single};
 
-/// Starts a cluster with these scripts as tools. A script is retried only if it requests a retry.
+/// Starts a cluster with these scripts as pure tools, each with two retries.
 fn cluster(scripts: &[(&str, &str)]) -> Cluster {
     let spec = scripts.iter().fold(Cluster::spec().foragers(1), |spec, (name, script)| spec.script(name, script));
     let cluster = spec.program("not-a-program", &["/etc/passwd"]).start();
@@ -48,7 +48,7 @@ fn a_program_receives_its_arguments_and_environment_and_returns_a_result() {
 }
 
 #[test]
-fn a_program_that_requests_a_retry_is_retried() {
+fn a_program_that_exits_with_status_75_is_retried_as_a_temporary_failure() {
     let counting = "cd \"$(dirname \"$(cat | tr -d '\\\"')\")\" && echo x >> tries && \
                     [ \"$(wc -l < tries)\" -ge 2 ] || exit 75; echo 1";
     let cluster = cluster(&[("moody", counting)]);
@@ -72,7 +72,7 @@ fn a_program_that_exits_with_status_76_is_reported_as_fenced() {
 }
 
 #[test]
-fn a_failure_includes_the_end_of_the_programs_log() {
+fn a_failure_message_includes_the_end_of_the_programs_log() {
     let cluster = cluster(&[("fails", "echo 'out of acorns' >&2; exit 3")]);
     let (node, attempts) = run(&cluster, "fails", &json!({}));
     assert_eq!(node["state"], "failed", "{node}");

@@ -1,4 +1,4 @@
-//! Secrets are masked in the encodings that real programs produce, and a result that masking changed is flagged.
+//! Secrets are masked in the encodings that real programs produce, and a result is flagged if masking changed it.
 
 mod two_builds;
 
@@ -122,7 +122,8 @@ fn the_masked_flag_and_on_masked_fail_survive_restarts_of_the_forager_and_the_qu
     for tool in ["lenient", "strict"] {
         start_waiting(&cluster, tool, tool, "go");
     }
-    // The keeper passes the result to a second forager process, whose journal passes it to a third.
+    // Restart the forager twice: the second process gets the result from the keeper, and the third reads it from the
+    // journal.
     assert!(forager.hang_up().success());
     cluster.queens().iter().for_each(|queen| queen.kill());
     scratch.write("go", "");

@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::operations::restore::{config, offline};
 use crate::support::fixtures::{GRAPH_TIMEOUT, SHORT_TIMEOUT, single};
 
-/// The same port on another loopback address.
+/// Replaces `127.0.0.1` with `127.0.0.2` in `address`.
 fn moved(address: &str) -> String {
     address.replace("127.0.0.1", "127.0.0.2")
 }

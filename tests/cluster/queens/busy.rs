@@ -1,7 +1,7 @@
 //! A busy leader keeps its leadership, because heartbeats and votes run on dedicated threads.
 //!
-//! No other cluster runs at the same time. Hundreds of programs competing with the queens for two cores would be a
-//! deployment problem; see `docs/deploy.md`.
+//! The test runs with no other cluster. It does not cover queens that are starved of CPU by other programs, which
+//! `docs/deploy.md` advises against.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
@@ -17,10 +17,10 @@ const GRAPH_TIMEOUT: Duration = Duration::from_mins(2);
 /// The number of nodes in the submission.
 const NODES: usize = 40_000;
 
-/// The number of clients that query each queen continuously. Together they outnumber a small machine's cores.
+/// The number of clients that query each queen continuously, chosen so that there are more clients than cores.
 const CLIENTS: usize = 4;
 
-/// The most expensive client request: a linearizable read of a page of the longest list.
+/// The most expensive read request: a linearizable read of 1,000 nodes of the large graph.
 const EXPENSIVE_READ: &str = "/v1/graphs/burst/nodes?limit=1000";
 
 fn burst() -> Value {
@@ -57,7 +57,7 @@ mod long_check {
                 });
             });
             let ended = work.join();
-            is_over.store(true, Ordering::Relaxed); // also after a failure, or the clients would never stop
+            is_over.store(true, Ordering::Relaxed); // set even if the work failed, so that the clients stop
             ended.expect("the burst succeeds");
         });
 

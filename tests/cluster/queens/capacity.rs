@@ -1,4 +1,4 @@
-//! Real queens under a memory limit and on small disks.
+//! Tests of queen processes under a memory limit and on full disks.
 
 use std::fs::File;
 use std::path::PathBuf;
@@ -15,7 +15,7 @@ const UNSHARED: &str = "ANTFARM_TEST_UNSHARED";
 
 #[test]
 #[ignore = "needs prlimit"]
-fn the_state_quota_shrinks_when_a_memory_limit_is_set_on_a_running_queen() {
+fn the_state_size_limit_shrinks_when_a_memory_limit_is_set_on_a_running_queen() {
     let cluster = Cluster::spec().foragers(0).start();
     for queen in cluster.queens() {
         run(Command::new("prlimit").arg(format!("--pid={}", queen.pid())).arg(format!("--data={}", 640 << 20)));
@@ -34,14 +34,20 @@ fn the_state_quota_shrinks_when_a_memory_limit_is_set_on_a_running_queen() {
 
 #[test]
 #[ignore = "needs root, unshare and mount"]
-fn full_disks_are_survived_with_segments() {
-    in_mount_namespace("queens::capacity::full_disks_are_survived_with_segments", || survive_full_disks("segments"));
+fn queens_on_segments_refuse_graphs_on_a_full_disk_and_recover_after_deletions() {
+    in_mount_namespace(
+        "queens::capacity::queens_on_segments_refuse_graphs_on_a_full_disk_and_recover_after_deletions",
+        || survive_full_disks("segments"),
+    );
 }
 
 #[test]
 #[ignore = "needs root, unshare and mount"]
-fn full_disks_are_survived_with_sled() {
-    in_mount_namespace("queens::capacity::full_disks_are_survived_with_sled", || survive_full_disks("sled"));
+fn queens_on_sled_refuse_graphs_on_a_full_disk_and_recover_after_deletions() {
+    in_mount_namespace(
+        "queens::capacity::queens_on_sled_refuse_graphs_on_a_full_disk_and_recover_after_deletions",
+        || survive_full_disks("sled"),
+    );
 }
 
 fn survive_full_disks(engine: &str) {
@@ -119,7 +125,7 @@ fn run(command: &mut Command) -> String {
     text
 }
 
-/// A small, empty file system over a folder.
+/// A tmpfs of 32 MiB, mounted over a directory until this value is dropped.
 struct Tmpfs(PathBuf);
 
 impl Tmpfs {

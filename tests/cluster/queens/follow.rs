@@ -8,10 +8,11 @@ use serde_json::{Value, json};
 
 use crate::support::fixtures::{GRAPH_TIMEOUT, SHORT_TIMEOUT, append, array, single, wait_for_lines};
 
-/// A client switches to another queen after 3 s without data. The rest of this limit is slack for a loaded machine.
+/// The time limit for leaving a stalled event stream. A client switches queens after 3 s without data; the rest is
+/// slack for a loaded machine.
 const SWITCH_LIMIT: Duration = Duration::from_secs(10);
 
-/// A cluster with few slots, so that graphs run slowly, and a relay in front of each queen.
+/// A cluster with a request-recording proxy in front of each queen. It has few slots, so that graphs run slowly.
 struct RelayedCluster {
     relays: Vec<Relay>,
     cluster: Cluster,
@@ -48,7 +49,7 @@ impl RelayedCluster {
         })
     }
 
-    /// The requests that all queens have received.
+    /// The requests that the proxies have forwarded to all queens.
     fn requests(&self) -> Vec<String> {
         self.relays.iter().flat_map(Relay::asked).collect()
     }
@@ -79,7 +80,7 @@ fn submit_wait_survives_the_loss_of_the_queen_that_streams_its_events_and_of_the
 }
 
 #[test]
-fn each_state_change_is_printed_once_and_in_order_across_a_failover() {
+fn graph_show_follow_prints_each_state_change_once_and_in_order_when_its_queen_dies() {
     let relayed = RelayedCluster::with_failovers();
     let (cluster, ledger) = (&relayed.cluster, relayed.cluster.ledger());
     let start = cluster.leader().status().expect("it answers")["applied_index"].as_u64().expect("a log index");
@@ -110,7 +111,7 @@ fn all_until_ended(mut events: Events) -> Vec<Value> {
     events.read_until(|event| event["finished"] == true).expect("the graph ended")
 }
 
-/// Applies `events` to the instance counts by state in `nodes`.
+/// Returns the per-state instance counts in `nodes`, updated by the state changes in `events`.
 fn apply_events(nodes: &Value, events: &[Value]) -> Value {
     let mut nodes = nodes.clone();
     for event in events.iter().filter(|event| event["type"] == "node") {
@@ -162,7 +163,7 @@ fn a_queen_without_a_quorum_closes_its_event_streams() {
 }
 
 #[test]
-fn a_waiting_client_does_not_poll() {
+fn graph_wait_streams_events_instead_of_polling() {
     let relayed = RelayedCluster::start();
     let (cluster, ledger) = (&relayed.cluster, relayed.cluster.ledger());
     cluster.submit(&single("quiet", "append", &append(&ledger, 7_000)));
@@ -195,7 +196,7 @@ fn waiting_for_a_finished_graph_returns_without_opening_an_event_stream() {
     let shown = relayed.start_command(&["graph", "show", "well", "--follow", "--json"]).finish().exits(0);
     assert_eq!(shown.json()["state"], "succeeded");
     let requests = relayed.requests();
-    // A client also asks the next queen if the first is slow, so the number of requests varies.
+    // A client repeats a request to the next queen if the first is slow, so the number of requests varies.
     assert!(
         requests.len() >= 4 && requests.iter().all(|request| request.starts_with("GET /v1/graphs/")),
         "{requests:?}"

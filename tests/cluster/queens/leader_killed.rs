@@ -10,7 +10,7 @@ use crate::support::fixtures::{
 /// How many times the leader is killed while a graph runs.
 const KILLS: usize = 10;
 
-/// The run time of each node: long enough that nodes are in every state at each kill.
+/// The run time of each node, long enough that every kill finds some nodes waiting, some assigned and some running.
 const NODE_MS: u64 = 100;
 
 #[test]
@@ -45,7 +45,8 @@ fn kills_during_one_graph(random: &mut Random, wanted: usize) -> usize {
             break;
         }
         kills.push(kill);
-        // A queen that restarts at once must not assume that it still leads. One that restarts later must catch up.
+        // Half of the time, wait for a new leader before the restart. This covers both a queen that restarts before the
+        // election and one that must catch up.
         if random.in_range(0..2) == 0 {
             cluster.leader();
         }

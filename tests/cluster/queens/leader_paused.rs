@@ -1,4 +1,4 @@
-//! Work that a paused leader had in flight has no effect after it resumes.
+//! After a paused leader resumes, no attempt that it had assigned in its old epoch starts.
 
 use std::time::{Duration, Instant};
 
@@ -9,11 +9,11 @@ use crate::support::fixtures::{
     MONTAGE, SHORT_TIMEOUT, assert_ran_once_in_order, now_ms, submit_workflow, wait_for_lines,
 };
 
-/// Far longer than an election takes, and shorter than a lease.
+/// How long the leader is paused: far longer than an election takes, and shorter than a lease.
 const PAUSE: Duration = Duration::from_secs(5);
 
 #[test]
-fn in_flight_work_of_a_paused_leader_has_no_effect() {
+fn a_leader_that_resumes_after_being_replaced_starts_no_attempt_in_its_old_epoch() {
     let mut random = Random::named("leader_paused");
     let cluster = Cluster::spec().default_timeouts().start();
     let workflow = Workflow::generate(MONTAGE, cluster.scratch());

@@ -8,7 +8,8 @@ use serde_json::{Value, json};
 
 use crate::support::fixtures::{GRAPH_TIMEOUT, SHORT_TIMEOUT, append};
 
-/// Election timeouts so long that any quick election must come from fast failover.
+/// Election timeouts so long that a quick election proves that the followers detected the leader's death without a
+/// timeout.
 const LONG_ELECTION_TIMEOUTS: &str =
     "raft.election_timeout_min = \"8s\"\nraft.election_timeout_max = \"10s\"\nlease.ttl = \"20s\"\n";
 

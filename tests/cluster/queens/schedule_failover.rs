@@ -32,7 +32,8 @@ fn check_failovers(engine: &str, failovers: usize) {
     start_ticking(&cluster);
 
     for failover in 0..failovers {
-        // Half of the faults come within milliseconds of a due time, while the run's log entry is being replicated.
+        // Inject half of the faults within 10 ms of a due time, while the scheduled run's log entry is being
+        // replicated.
         let offset = random.in_range(if failover % 4 < 2 { 0..10 } else { 0..1_000 });
         let leader = cluster.leader();
         wait_until_time(now_ms().next_multiple_of(1_000) + offset as u64);

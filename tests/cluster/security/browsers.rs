@@ -15,7 +15,7 @@ const READ: &str = "GET /v1/graphs HTTP/1.1";
 const UPGRADE: &str = "GET /v1/forager HTTP/1.1\r\nconnection: upgrade\r\nupgrade: websocket\r\n\
     sec-websocket-version: 13\r\nsec-websocket-key: AAAAAAAAAAAAAAAAAAAAAA==\r\nsec-websocket-protocol: antfarm.v1.json";
 
-/// The HTTP status of a request, retried during an election.
+/// Sends a request and returns its HTTP status, retrying during an election.
 fn status(queen: SocketAddr, request: &str, headers: &str) -> u16 {
     let body = if request == SUBMIT { single("g", "noop", &json!(null)).to_string() } else { String::new() };
     let request = format!("{request}\r\n{headers}\r\ncontent-length: {}\r\n\r\n{body}", body.len());

@@ -1,4 +1,4 @@
-//! With TLS, a certificate grants its role and name, and nothing else.
+//! With TLS, a certificate authorizes only the role (queen or forager) and the name that it was issued for.
 
 use antfarm_env::{Env, Identity, Net, SystemEnvironment, TcpNetwork};
 use antfarm_testkit::{Command, Http};
@@ -15,7 +15,7 @@ use crate::support::fixtures::{GRAPH_TIMEOUT, single};
 /// A framed Raft hello from member 3 of cluster `x` to member 1.
 const RAFT_HELLO: &[u8] = b"\x10\x01\x00ANTFQUEN\x01\x01x\x03\x01\x07\x02";
 
-/// A network that uses the TLS files in the directory `host`.
+/// A client network that connects with the CA, certificate and key in the directory `host`.
 fn network_of(dev: &Dev, host: &str, identity: &Identity) -> Net {
     let role = if matches!(identity, Identity::Queen(_)) { "queen" } else { "forager" };
     let [ca, cert, key] = ["ca.pem", "cert.pem", "key.pem"].map(|file| dev.scratch.path(host).join(role).join(file));
@@ -23,12 +23,12 @@ fn network_of(dev: &Dev, host: &str, identity: &Identity) -> Net {
     tls.expect("the files are valid").network(Net::new(TcpNetwork), false)
 }
 
-/// Sends bytes to queen 1's Raft port, and asserts that it closes the connection without a response.
+/// Sends a Raft hello to queen 1, and asserts that the queen closes the connection without a response and logs `cause`.
 async fn assert_raft_refuses(dev: &Dev, net: &Net, cause: &str) {
     let mut stream = net.connect(&dev.ports.raft(1).to_string()).await.expect("it connects");
     let length = u32::try_from(RAFT_HELLO.len()).expect("it is short");
     let frame = [&length.to_le_bytes()[..], &crc32c::crc32c(RAFT_HELLO).to_le_bytes(), RAFT_HELLO].concat();
-    let _ = stream.write_all(&frame).await; // it may be closed already
+    let _ = stream.write_all(&frame).await; // the queen may have closed the connection already
     assert!(stream.read_u8().await.is_err(), "{cause}");
     dev.wait_for_log("queen-1", cause, 1);
 }

@@ -1,4 +1,4 @@
-//! Certificates and the CA are replaced while the cluster works.
+//! Certificates and the CA are replaced while the cluster keeps running graphs.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 

@@ -1,4 +1,4 @@
-//! The token commands on `dev --secure`, and the places where a secret must not appear.
+//! Tests of the token commands on `dev --secure`, and that no secret appears in logs, files, output or environments.
 
 use std::path::Path;
 

@@ -10,7 +10,7 @@ use anyhow::ensure;
 
 use crate::support::fixtures::{GRAPH_TIMEOUT, SHORT_TIMEOUT};
 
-/// The time limit for a test's use of the cluster.
+/// The timeout of the `antfarm dev` command, which covers a whole test.
 const DEV_TIMEOUT: Duration = Duration::from_mins(4);
 
 /// A development cluster in a temporary folder. Dropping it kills its processes.
@@ -97,11 +97,12 @@ impl Dev {
         });
     }
 
-    /// Waits until all six children run and a queen is ready; returns their pids.
+    /// Waits until all three queens and three foragers run and a queen is ready, and returns the six pids.
     pub(crate) fn wait_until_ready(&self) -> Vec<i32> {
         wait_until("a development cluster that is ready", SHORT_TIMEOUT, || {
             let children = self.children();
-            // Between `fork` and `exec` a child has the command line of its parent.
+            // Count only children with `run` in their command line: between `fork` and `exec`, a child still has its
+            // parent's.
             ensure!(
                 children.iter().filter(|(_, line)| line.contains(" run ")).count() == 6,
                 "its children are {children:?}"

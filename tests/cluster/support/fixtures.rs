@@ -12,23 +12,23 @@ pub(crate) const MONTAGE: &str = "montage";
 /// The time limit for a graph of a few thousand nodes, including any failovers.
 pub(crate) const GRAPH_TIMEOUT: Duration = Duration::from_mins(2);
 
-/// The time limit for anything that needs only a few messages.
+/// The time limit for an operation that takes only a few network round trips.
 pub(crate) const SHORT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// How far a loaded machine may shift a timed event. Exact bounds are tested on virtual clocks, in the queen and forager crates.
 pub(crate) const SLACK_MS: u64 = 1_000;
 
-/// A graph of one array node.
+/// A graph with one array node, named `each`.
 pub(crate) fn array(id: &str, tool: &str, count: usize, args: &Value) -> Value {
     json!({"id": id, "nodes": {"each": {"tool": tool, "array": {"count": count}, "args": args}}})
 }
 
-/// A graph of one node.
+/// A graph with one node, named `only`.
 pub(crate) fn single(id: &str, tool: &str, args: &Value) -> Value {
     json!({"id": id, "nodes": {"only": {"tool": tool, "args": args}}})
 }
 
-/// The arguments of an `append` node that takes `ms`.
+/// The arguments of an `append` node that records its start and end in `ledger`, and runs for `ms` milliseconds.
 pub(crate) fn append(ledger: &Ledger, ms: u64) -> Value {
     json!({"path": ledger.path(), "ms": ms})
 }

@@ -1,5 +1,5 @@
-//! A test program that forks, ignores SIGTERM and records its own starts. One child hides from searches by process
-//! group, session, name or environment.
+//! A test program that forks, ignores SIGTERM and records its own starts. One of its children cannot be found by
+//! process group, session, name or environment.
 
 use std::path::PathBuf;
 
@@ -10,7 +10,7 @@ use serde_json::json;
 use crate::support::fixtures::{SHORT_TIMEOUT, single};
 
 /// The script records its start and any surviving processes of earlier attempts. It starts one child in its process
-/// group and one that hides, records all three pids, and exits when the file `go` exists.
+/// group and one detached child, records all three pids, and exits when the file `go` exists.
 const SCRIPT: &str = r#"
     trap '' TERM
     dir=$(cat | tr -d '"'); mine=$dir/$ANTFARM_GRAPH
@@ -29,15 +29,16 @@ const SCRIPT: &str = r#"
 /// The number of pids that each attempt records.
 const PROCESSES: usize = 3;
 
-/// The tools that run this program, each named after its effect class.
+/// The names of the tools that run the script. Each name is also that tool's effect class.
 pub(crate) const EFFECTS: [&str; 3] = ["guarded", "pure", "irrevocable"];
 
-/// A cluster in which each forager has the three tools.
+/// Starts a cluster in which every forager runs the script as a guarded, a pure and an irrevocable tool.
 pub(crate) fn with_forking_program(spec: ClusterSpec) -> Cluster {
     with_script(spec, SCRIPT)
 }
 
-/// Like `with_forking_program`, but with ASCII process names: a 0.1.0 keeper cannot kill a process whose name is not UTF-8.
+/// Like `with_forking_program`, but with ASCII process names, because a 0.1.0 keeper cannot kill a process whose name
+/// is not UTF-8.
 pub(crate) fn with_ascii_forking_program(spec: ClusterSpec) -> Cluster {
     with_script(spec, &SCRIPT.replace(r"\320", ""))
 }
@@ -56,7 +57,7 @@ pub(crate) fn submit(cluster: &Cluster, tool: &str) {
     cluster.submit(&single(tool, tool, &json!(cluster.scratch().folder())));
 }
 
-/// Waits until a program has started all its processes, and returns their pids, its own first.
+/// Waits until a tool's program has started both children, and returns all three pids, the program's first.
 pub(crate) fn processes(cluster: &Cluster, tool: &str) -> Vec<i32> {
     wait_until(&format!("the processes of {tool}"), SHORT_TIMEOUT, || {
         let pids = lines(cluster, &format!("{tool}.pids"));
@@ -66,7 +67,7 @@ pub(crate) fn processes(cluster: &Cluster, tool: &str) -> Vec<i32> {
     })
 }
 
-/// The sentry of a program.
+/// The pid of the sentry that supervises the process `program`.
 pub(crate) fn sentry(cluster: &Cluster, program: i32) -> i32 {
     let sentries = sentries_of(cluster.forager(1).data());
     let is_its = |sentry: &i32| antfarm_testkit::child_processes(*sentry).iter().any(|(pid, _)| *pid == program);
@@ -107,6 +108,6 @@ pub(crate) fn ensure_all_exited(pids: &[i32]) -> anyhow::Result<()> {
 
 fn lines(cluster: &Cluster, file: &str) -> Vec<i32> {
     let path: PathBuf = cluster.scratch().path(file);
-    let text = std::fs::read_to_string(path).unwrap_or_default(); // missing until the first write
+    let text = std::fs::read_to_string(path).unwrap_or_default(); // the file is missing until the first write
     text.lines().filter_map(|line| line.parse().ok()).collect()
 }

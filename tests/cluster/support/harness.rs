@@ -1,4 +1,4 @@
-//! The guarantees of `testkit` that keep the other tests independent of load.
+//! Tests of the `testkit` behavior that keeps other tests' results independent of machine load.
 
 use std::time::{Duration, Instant};
 
@@ -8,7 +8,7 @@ use anyhow::ensure;
 use crate::support::fixtures::SHORT_TIMEOUT;
 
 #[test]
-fn a_stall_longer_than_the_default_election_timeout_changes_no_leader() {
+fn a_test_cluster_keeps_its_leader_through_a_stall_longer_than_the_default_election_timeout() {
     let cluster = Cluster::spec().foragers(0).start();
     let leader = cluster.leader();
     let (epoch, began) = (leader.epoch(), Instant::now());

@@ -7,22 +7,23 @@ use super::{Position, Tree, Value, errors};
 /// The maximum nesting depth of lists and maps.
 pub const MAX_DEPTH: usize = 64;
 
-/// How many values (not counting keys) a document may have for each node that the limits allow.
+/// The number of values (excluding keys) that a document may contain per node of the node limit.
 pub const VALUES_PER_NODE: u64 = 8;
 
-/// The maximum number of values that aliases may add to a document. Parameters may add as many again.
+/// The maximum number of values that aliases may add to a document. Parameters have a separate budget of this size.
 const MAX_COPIED_VALUES: u64 = 500_000;
 
-/// The maximum bytes of keys and scalars that aliases may add to a document. Parameters may add as many again.
+/// The maximum bytes of keys and scalars that aliases may add to a document. Parameters have a separate budget of this
+/// size.
 const MAX_COPIED_BYTES: u64 = 32 << 20;
 
-/// Whether a document may use aliases or parameters, so that its size does not predict the cost of reading it.
+/// Whether a document might use aliases or parameters. If so, its size does not bound the cost of reading it.
 pub fn may_expand(bytes: &[u8]) -> bool {
     let has = |word: &[u8]| bytes.windows(word.len()).any(|window| window == word);
     (bytes.contains(&b'&') && bytes.contains(&b'*')) || has(b"$param")
 }
 
-/// Counts the values of a document against its bounds.
+/// Counts a document's values and expansions, and fails when they exceed the limits.
 #[derive(Clone)]
 pub(super) struct Bounds {
     values: u64,
@@ -136,7 +137,7 @@ pub(super) fn at(position: Position, message: String) -> Fault {
     Fault { position: Some(position), ..errors::document_error(message) }
 }
 
-/// Converts a 1-based line and column. Both fit in a `u32` unless the limits allow a huge document.
+/// Converts a 1-based line and column to a position, saturating at `u32::MAX`.
 pub(super) fn position(line: usize, column: usize) -> Position {
     let fit = |number| u32::try_from(number).unwrap_or(u32::MAX);
     (fit(line), fit(column))

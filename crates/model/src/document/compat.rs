@@ -7,7 +7,7 @@ use super::graph::{compile, read_graph};
 use super::{Format, NextTime, ReadOptions, ScheduleFile, Tree, expansion};
 use crate::{Fault, Graph, Limits, Name, Schedule, Workflow};
 
-/// Reads a graph: parses, expands, compiles and checks it. It does not check that the tools exist.
+/// Reads a graph: parses, expands, compiles and validates it. Does not check that the graph's tools exist.
 pub fn graph_with(bytes: &[u8], limits: &Limits, options: &ReadOptions) -> Result<Workflow, Vec<Fault>> {
     read_graph(bytes, limits, options).map(Workflow::from)
 }
@@ -27,7 +27,7 @@ pub fn parse_ndjson_graph(bytes: &[u8], limits: &Limits) -> Result<Graph, Vec<Fa
     graph_with(bytes, limits, &ReadOptions::new(Format::Ndjson)).and_then(plain)
 }
 
-/// Compiles and checks a graph that was parsed. Parameters have their defaults.
+/// Compiles and validates an already parsed graph, using the default value of each parameter.
 pub fn graph_from_tree(tree: &Tree<'_>, limits: &Limits) -> Result<Graph, Vec<Fault>> {
     let options = ReadOptions::default();
     let (mut tree, mut errors) = (tree.clone(), Errors::default());
@@ -37,7 +37,7 @@ pub fn graph_from_tree(tree: &Tree<'_>, limits: &Limits) -> Result<Graph, Vec<Fa
     compile(&tree, limits, errors).map(Workflow::from).and_then(plain)
 }
 
-/// Refuses what a [`Graph`] cannot express, instead of dropping it.
+/// Converts to a [`Graph`]. Fails if that would drop `for_each`, `when`, `requires`, `max_parallel` or a relative time.
 fn plain(Workflow { graph, controls, constraints }: Workflow) -> Result<Graph, Vec<Fault>> {
     let (path, problem) = match controls.keys().chain(constraints.requires.keys()).next() {
         Some(node) => {
@@ -50,9 +50,10 @@ fn plain(Workflow { graph, controls, constraints }: Workflow) -> Result<Graph, V
 }
 
 impl ScheduleFile<'_> {
-    /// Returns the schedule and the graph of its next run, or all errors. It does not check that the tools exist.
+    /// Returns the schedule and the graph of its next run, or all errors. Does not check that the graph's tools exist.
     ///
-    /// The file may omit `options.id` but not differ from it. `options.params` override the file's.
+    /// If `options.id` is set, the file's id must be absent or equal to it. `options.params` override the file's
+    /// `params`.
     pub fn check(
         &self,
         limits: &Limits,

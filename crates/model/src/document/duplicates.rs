@@ -30,7 +30,7 @@ pub(super) fn remove<'a>(entries: &mut Vec<(Key<'a>, Tree<'a>)>, path: &Path<'_>
     });
 }
 
-/// The positions of duplicates, each with the position of the first entry of that key.
+/// Maps the index of each duplicate entry to the index of the first entry with the same key.
 fn find(entries: &[(Key<'_>, Tree<'_>)]) -> BTreeMap<usize, usize> {
     let text = |index: usize| &*entries[index].0.text;
     let is_sorted = || (1..entries.len()).all(|index| text(index - 1) < text(index));

@@ -4,10 +4,10 @@ use crate::Fault;
 
 use super::{Position, path::Path};
 
-/// The most errors that are reported individually. Further ones are only counted.
+/// The maximum number of errors that are reported individually. Further errors are only counted.
 pub const MAX_FAULTS: usize = 100;
 
-/// Longer paths are truncated. The error's position still locates the value.
+/// The length at which an error's path is truncated. The error's line and column still locate the value.
 const LONGEST_PATH_BYTES: usize = 512;
 
 /// Collects errors. Messages beyond [`MAX_FAULTS`] are never formatted.

@@ -1,6 +1,7 @@
 //! Expands a document's tree for one submission: substitutes the parameters and determines the final id.
 //!
-//! The result has no `params` and no `x-` keys. Written as JSON and read again without options, it is the same graph.
+//! The expanded tree has no `params` and no `x-` keys. Serializing it as JSON and reading that without options yields
+//! the same graph.
 
 use std::borrow::Cow;
 use std::fmt::Write as _;
@@ -20,10 +21,11 @@ use super::{Key, Position, ReadOptions, Tree, Value, literal};
 
 const PARAM_KEY: &str = "$param";
 
-/// Fields that decide what runs and where. Whoever supplies a parameter must not control them.
+/// Fields that decide what runs and where. Parameters must not set these fields.
 const FIXED_FIELDS: [&str; 4] = ["id", "tool", "run", "pin"];
 
-/// Expands a graph's tree in place. Returns whether that succeeded; if not, the tree is not worth compiling.
+/// Expands a graph's tree in place. Returns `false` if expansion reported an error, and the tree should then not be
+/// compiled.
 pub(super) fn apply<'a>(tree: &mut Tree<'a>, limits: &Limits, options: &'a ReadOptions, errors: &mut Errors) -> bool {
     let position = tree.position;
     let Value::Map(entries) = &mut tree.value else { return true };
@@ -127,7 +129,7 @@ impl<'a> Expander<'_, 'a> {
         });
     }
 
-    /// Replaces `{$param: NAME}`.
+    /// Replaces a `{$param: NAME}` map with the parameter's value.
     fn substitute(&mut self, tree: &mut Tree<'a>, path: &Path<'_>, depth: usize) {
         let position = tree.position;
         let Value::Map(entries) = &tree.value else { return };
@@ -172,7 +174,7 @@ impl<'a> Expander<'_, 'a> {
         }
     }
 
-    /// Reports an error if `tree` uses a parameter, and returns whether it does.
+    /// Reports an error if `tree` is a `{$param: NAME}` map, and returns whether it is.
     fn refuse_param(&mut self, tree: &Tree<'_>, path: &Path<'_>, what: &str) -> bool {
         let is_param = is_param(tree);
         if is_param {
@@ -199,7 +201,8 @@ impl<'a> Expander<'_, 'a> {
         }
     }
 
-    /// Replaces each `{{ NAME }}`. Stops once the result is too long for a name.
+    /// Replaces each `{{ NAME }}` in a graph id with the parameter's value. Stops once the id exceeds the maximum name
+    /// length.
     fn fill(&mut self, template: &str, path: &Path<'_>, position: Position) -> String {
         let (mut id, mut rest) = (String::new(), template);
         while let Some((before, after)) = rest.split_once("{{") {

@@ -6,7 +6,7 @@ use super::place::Place;
 use super::quote::quote;
 use super::{Key, Tree, Value, suggestion};
 
-/// Other schedulers' names for our fields, used in suggestions.
+/// Other schedulers' names for Antfarm's fields, used for "did you mean" suggestions.
 const SYNONYMS: [(&[&str], &str); 9] = [
     (&["depends_on", "needs", "dependencies"], "after"),
     (&["env", "environment"], "args"),

@@ -22,18 +22,18 @@ use crate::{Fault, GraphDefinition, Limits, Name, OnDeadline, OnFailure, Span};
 use declared::Declarations;
 use node::Compiler;
 
-/// The most retries that a node or a manifest may specify.
+/// The maximum number of retries that a node or a manifest may specify.
 pub const MAX_RETRIES: u32 = 1_000;
 
-/// Reads a graph: parses, expands, compiles and checks it. It does not check that the tools exist.
+/// Reads a graph: parses, expands, compiles and validates it. Does not check that the graph's tools exist.
 #[doc(hidden)]
 pub fn read_graph(bytes: &[u8], limits: &Limits, options: &ReadOptions) -> Result<GraphDefinition, Vec<Fault>> {
     let (tree, errors) = expanded(bytes, limits, options)?;
     compile(&tree, limits, errors)
 }
 
-/// The tree that [`graph_with`](super::graph_with) compiles, with aliases, parameters and the id resolved. As JSON, it is the same graph
-/// without any options.
+/// Returns the tree that [`graph_with`](super::graph_with) compiles, with aliases, parameters and the id resolved.
+/// Serializing this tree as JSON and reading it without options yields the same graph.
 pub fn expand<'a>(bytes: &'a [u8], limits: &Limits, options: &'a ReadOptions) -> Result<Tree<'a>, Vec<Fault>> {
     let (tree, errors) = expanded(bytes, limits, options)?;
     if errors.is_empty() { Ok(tree) } else { Err(errors.finish()) }
@@ -89,7 +89,7 @@ pub(super) fn compile(tree: &Tree<'_>, limits: &Limits, mut errors: Errors) -> R
     }
 }
 
-/// The values for fields that a node omits.
+/// The graph's `defaults`, which apply to nodes that omit these fields.
 #[derive(Default, Clone, Copy)]
 struct Defaults {
     timeout: Option<Span>,
@@ -116,7 +116,6 @@ fn timeout(place: Place<'_, '_>, errors: &mut Errors) -> Option<Span> {
     Some(span)
 }
 
-/// Reads a retry count.
 fn retries(place: Place<'_, '_>, errors: &mut Errors) -> Option<u32> {
     place.whole_number(0..=MAX_RETRIES, errors)
 }

@@ -13,7 +13,8 @@ use super::{Key, Position, Tree, Value, duplicates, json_string};
 pub(super) enum Dialect {
     /// No extensions.
     Strict,
-    /// Accepts trailing commas and `#` comments. Unlike the rest of YAML, these cannot turn a typo into a valid value.
+    /// Accepts trailing commas and `#` comments. Unlike other YAML syntax, these two extensions cannot turn a typo into
+    /// a valid value.
     Tolerant,
 }
 
@@ -52,7 +53,8 @@ struct Reader<'a, 'r> {
     at: usize,
     line: usize,
     line_start: usize,
-    /// UTF-8 continuation bytes so far in this line, which do not count as columns.
+    /// The number of UTF-8 continuation bytes so far in this line. They are subtracted so that columns count
+    /// characters.
     continuation_bytes: usize,
     dialect: Dialect,
     bounds: &'r mut Bounds,
@@ -201,7 +203,7 @@ impl<'a> Reader<'a, '_> {
         }
     }
 
-    /// Advances to `end` within the current line, and keeps the column in characters.
+    /// Advances to the byte offset `end` in the current line, and counts the UTF-8 continuation bytes passed.
     fn advance(&mut self, end: usize) {
         let passed = &self.text.as_bytes()[self.at..end];
         self.continuation_bytes += passed.iter().filter(|byte| *byte & 0xC0 == 0x80).count();

@@ -1,7 +1,7 @@
 //! The escape `{$ref: {$literal: VALUE}}`, which passes `VALUE` as data even if it contains special keys.
 //!
-//! The escape is a form of `$ref` because any other map was valid data before the escape existed. It is part of the
-//! tree, so it survives when a client expands a document and submits it as JSON.
+//! The escape uses `$ref` for backward compatibility: a map with any other key was already valid data. The escape stays
+//! in the tree, so it survives when a client expands a document and submits it as JSON.
 
 use std::borrow::Cow;
 
@@ -16,7 +16,7 @@ pub(super) const SPECIAL_KEYS: [&str; 3] = ["$ref", "$item", "$failures"];
 /// The hint appended to an error about a `$ref` that may have been meant as data.
 pub(super) const HINT: &str = "to pass a $ref key on as data, wrap its map: {$ref: {$literal: {$ref: ...}}}";
 
-/// The value that `tree` escapes, if it is a literal.
+/// Returns `VALUE` if `tree` is `{$ref: {$literal: VALUE}}`.
 pub(super) fn content<'t, 'a>(tree: &'t Tree<'a>) -> Option<&'t Tree<'a>> {
     only(only(tree, OUTER_KEY)?, INNER_KEY)
 }

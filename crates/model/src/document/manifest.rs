@@ -124,7 +124,7 @@ impl TryFrom<ManifestDocument> for Manifest {
     }
 }
 
-/// The longest disconnect grace.
+/// The maximum value of a tool's `disconnect_grace`.
 const MAX_GRACE: Span = Span::from_secs(24 * 3_600);
 
 /// Validates `disconnect_grace` for a tool of this effect class. Zero is the same as no grace.

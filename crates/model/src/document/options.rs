@@ -1,16 +1,16 @@
-//! What a caller can specify about a graph document besides its text.
+//! Options for reading a graph document: its format, id and parameter values.
 
 use std::collections::BTreeMap;
 
 use crate::Name;
 
-/// How to read a graph document. The default detects the format and changes nothing.
+/// Options for reading a graph document. The default detects the format, and overrides no id or parameter.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ReadOptions {
     /// The format of the text.
     pub format: Format,
-    /// Replaces the document's id, which may then be absent.
+    /// Overrides the document's id. If this is set, the document need not have an id.
     pub id: Option<Name>,
     /// Appended to the id after a `-`. The id is shortened if the result would be too long for a name.
     pub id_suffix: Option<Name>,

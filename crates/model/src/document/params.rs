@@ -1,4 +1,4 @@
-//! Parameters: their declarations in `params`, and the values that a submission gives them.
+//! Combines a graph's `params` declarations with the values that a submission supplies.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -19,10 +19,10 @@ const PATH: Path<'static> = Path::Key(&Path::Root, "params");
 /// Declares a parameter that has a type but no default: `{$required: number}`.
 const REQUIRED_KEY: &str = "$required";
 
-/// The start of the message about a required parameter.
+/// The prefix of the error message for a required parameter that has no value.
 pub(super) const REQUIRED: &str = "is required and has no value";
 
-/// The most names that a message lists.
+/// The maximum number of declared names that an unknown-parameter error lists.
 const MAX_LISTED: usize = 20;
 
 /// The parameters of one submission. A parameter is `None` if an error was reported for its declaration or value.
@@ -85,7 +85,7 @@ impl<'a> Params<'a> {
         params
     }
 
-    /// Looks up the parameter that the document uses at `position`.
+    /// Looks up a parameter by name, and reports an error at `position` if it is not declared.
     pub(super) fn find(
         &self,
         name: &str,
@@ -100,7 +100,8 @@ impl<'a> Params<'a> {
         param?.as_ref()
     }
 
-    /// The position of the first `{{ NAME }}` that names a declared parameter, and that parameter.
+    /// Finds the first `{{ NAME }}` in `text` that names a declared parameter. Returns its byte range and the
+    /// parameter.
     pub(super) fn first_in(&self, text: &str) -> Option<(Range<usize>, Option<&Param<'a>>)> {
         text.match_indices('{').find_map(|(start, _)| {
             let inside = text[start..].strip_prefix("{{")?.trim_start_matches(' ');
@@ -183,7 +184,8 @@ impl Type {
         }
     }
 
-    /// Parses a supplied value. The value is not in the document, so all of its parts get `position`.
+    /// Parses a supplied value as this type. The value has no position in the document, so all of its parts get
+    /// `position`.
     fn read<'a>(self, text: &'a str, position: Position, limits: &Limits) -> Result<Tree<'a>, String> {
         let expected = match self {
             Self::String => return Ok(Tree { value: Value::String(Cow::Borrowed(text)), position }),

@@ -13,7 +13,7 @@ pub(super) enum Path<'p> {
     Index(&'p Self, usize),
 }
 
-/// The most characters of a key that are shown, which is enough for any valid name.
+/// The maximum number of characters of a key that a path shows. Any valid name fits.
 const LONGEST_KEY: usize = crate::Name::MAX_LENGTH;
 
 impl fmt::Display for Path<'_> {
@@ -50,7 +50,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_key_is_truncated() {
+    fn a_long_key_is_truncated_in_a_formatted_path() {
         let key = "k".repeat(10_000_000);
         assert!(Path::Key(&Path::Root, &key).to_string().len() < 200);
     }

@@ -9,7 +9,7 @@ use super::path::Path;
 use super::quote::quote;
 use super::{Tree, Value, suggestion};
 
-/// A value and its path. Each reader returns the value, or records an error and returns `None`.
+/// A document value with its path. Each method returns the typed value, or records an error and returns `None`.
 #[derive(Clone, Copy)]
 pub(super) struct Place<'t, 'p> {
     pub(super) tree: &'t Tree<'t>,

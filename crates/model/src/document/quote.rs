@@ -1,6 +1,6 @@
 //! Quotes text from a document in error messages.
 
-/// The most characters of a text that a message quotes.
+/// The maximum number of characters that an error message quotes from a document.
 pub(super) const LONGEST_QUOTE: usize = 64;
 
 /// Quotes `text`, escapes unprintable characters and truncates it to `longest` characters.

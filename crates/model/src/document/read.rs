@@ -7,21 +7,21 @@ use super::errors::Errors;
 use super::json::Dialect;
 use super::{Format, Tree, json, ndjson, yaml};
 
-/// A document that was read to its end.
+/// The result of parsing a whole document, with any recoverable errors.
 pub(super) struct Parsed<'a> {
-    /// The parsed tree. Of duplicate keys, it keeps the first.
+    /// The parsed tree. It keeps only the first occurrence of a duplicate key.
     pub(super) tree: Tree<'a>,
-    /// The errors in the text.
+    /// The recoverable errors that parsing found, such as duplicate keys.
     pub(super) errors: Errors,
     /// Whether the tree faithfully represents the text, so that checking it yields meaningful errors.
     pub(super) is_faithful: bool,
 }
 
-/// Why a document could not be read to its end.
+/// An error that stops parsing before the end of the document.
 pub(super) enum ParseError {
     /// The text has a syntax error.
     Syntax(Fault),
-    /// The text is too large.
+    /// The document exceeds a limit on values, nesting depth or alias expansion.
     Limit(Fault),
 }
 
@@ -33,10 +33,10 @@ impl ParseError {
     }
 }
 
-/// Reads a JSON or YAML document, as [`Format::Detect`] does.
+/// Parses a JSON or YAML document, selecting the parser as [`Format::Detect`] does.
 ///
-/// JSON is RFC 8259. YAML is 1.2 with its core schema and merge keys: one document, and only numbers that JSON has too.
-/// Reports only errors in the text: syntax, duplicate keys and exceeded limits.
+/// JSON follows RFC 8259. YAML follows version 1.2 with its core schema and merge keys, limited to one document and to
+/// numbers that JSON can represent. Reports only syntax errors, duplicate keys and exceeded limits.
 pub fn parse<'a>(bytes: &'a [u8], limits: &Limits) -> Result<Tree<'a>, Vec<Fault>> {
     let reading = read(bytes, limits, Format::Detect).map_err(|error| vec![error])?;
     if reading.errors.is_empty() { Ok(reading.tree) } else { Err(reading.errors.finish()) }

@@ -48,7 +48,7 @@ fn declare(graph: &mut Tree<'_>, name: &'static str) {
     }
 }
 
-/// The value of `name`, which is inserted if it is absent. Returns `None` if `tree` is not a map.
+/// Returns the map entry `name`, inserting `default` if it is absent. Returns `None` if `tree` is not a map.
 fn entry<'t, 'a>(tree: &'t mut Tree<'a>, name: &'static str, default: Value<'a>) -> Option<&'t mut Tree<'a>> {
     let position = tree.position;
     let Value::Map(entries) = &mut tree.value else { return None };

@@ -12,7 +12,7 @@ use crate::{CatchUp, Fault, GraphDefinition, Limits, Name, Overlap, Schedule, Sc
 
 const FIELDS: [&str; 8] = ["id", "cron", "every", "timezone", "overlap", "catch_up", "params", "graph"];
 
-/// A parsed schedule file. Its `graph` may still be a path.
+/// A parsed schedule file. Its `graph` field holds either the graph or the path of a graph file.
 pub struct ScheduleFile<'a> {
     tree: Tree<'a>,
 }
@@ -78,9 +78,10 @@ impl<'a> ScheduleFile<'a> {
         Ok(())
     }
 
-    /// Returns the schedule and the graph of its next run, or all errors. It does not check that the tools exist.
+    /// Returns the schedule and the graph of its next run, or all errors. Does not check that the graph's tools exist.
     ///
-    /// The file may omit `options.id` but not differ from it. `options.params` override the file's.
+    /// If `options.id` is set, the file's id must be absent or equal to it. `options.params` override the file's
+    /// `params`.
     #[doc(hidden)]
     pub fn compile(
         &self,
@@ -249,7 +250,7 @@ mod tests {
     use crate::WallTime;
     use crate::Workflow;
 
-    /// 2026-11-30T23:30:00Z, which is already December in this zone.
+    /// 2026-11-30T23:30:00Z at UTC+1, so that the local date differs from the UTC date.
     const TIME: ScheduledTime = ScheduledTime { at: WallTime(1_796_081_400_000), utc_offset_seconds: 3_600 };
 
     fn read(text: &str) -> Result<(Schedule, Workflow), Vec<Fault>> {
@@ -286,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn all_errors_are_reported_with_their_lines() {
+    fn all_errors_in_a_schedule_file_are_reported_with_their_lines() {
         let texts = [
             "id: a\ncron: '@daily'\nevery: 5\ntimezone: Mars\noverlap: que\ncatchup: all\nparams: {scheduled_time: x, y: 1}\n\
              graph:\n  params: {day: {$required: string}}\n  nodes: {a: {tool: t}}",

@@ -1,6 +1,6 @@
 //! Suggests a known word for a misspelled one.
 
-/// Longer words get no suggestion.
+/// The maximum length of a word for which a suggestion is computed.
 const LONGEST_WORD: usize = 32;
 
 /// The closest known word, if it is within one edit per three characters.

@@ -6,7 +6,7 @@ use crate::{Fault, Rate, Span, ToolLimits};
 
 use super::quote::quote;
 
-/// The largest `max_concurrent`, `max_parallel`, `burst`, and count of a rate.
+/// The maximum value of `max_concurrent`, `max_parallel`, `burst` and a rate's count.
 pub const MAX_LIMIT: u32 = 1_000_000;
 
 const MAX_PERIOD: Span = Span::from_secs(31 * 24 * 3_600);
@@ -16,8 +16,8 @@ const MAX_RATE_BYTES: usize = 64;
 
 const EXPECTED: &str = "expected a count and a period, such as 5/s, 100/min or 1/2s";
 
-/// Checks the limits of a manifest. Each value is given as text, so that one of the wrong type is reported like any
-/// other invalid one.
+/// Validates a manifest's `max_concurrent`, `rate` and `burst`. The values are passed as text, so that a wrong type is
+/// reported in the same way as an out-of-range value.
 pub fn tool_limits(
     max_concurrent: Option<&str>,
     rate: Option<&str>,

@@ -7,7 +7,8 @@ use super::json_string;
 /// A line and a column, both 1-based. Columns count characters.
 pub type Position = (u32, u32);
 
-/// A value and where it begins. Its depth is at most [`MAX_DEPTH`](super::MAX_DEPTH), so it may be walked recursively.
+/// A value and its position in the text. The nesting depth is at most [`MAX_DEPTH`](super::MAX_DEPTH), so recursive
+/// traversal is safe.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Tree<'a> {
     /// The value.
@@ -23,7 +24,7 @@ pub enum Value<'a> {
     Null,
     /// `true` or `false`.
     Bool(bool),
-    /// A number as JSON text: digits beyond 2^53 and trailing zeros survive.
+    /// A number, kept as JSON text so that precision beyond 2^53 and trailing zeros are preserved.
     Number(Cow<'a, str>),
     /// A string, with its escapes decoded.
     String(Cow<'a, str>),
@@ -43,7 +44,7 @@ pub struct Key<'a> {
 }
 
 impl Tree<'_> {
-    /// Appends the tree as JSON without spaces. Maps keep their order and numbers their digits.
+    /// Appends the tree as compact JSON, preserving key order and the exact text of numbers.
     pub fn write_json(&self, json: &mut String) {
         match &self.value {
             Value::Null => json.push_str("null"),
@@ -73,7 +74,7 @@ impl Tree<'_> {
 }
 
 impl Value<'_> {
-    /// The type's name with its article, for error messages.
+    /// The type's name for error messages, such as `a list`.
     pub(super) fn kind(&self) -> &'static str {
         match self {
             Self::Null => "null",

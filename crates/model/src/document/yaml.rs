@@ -17,7 +17,7 @@ use super::{Key, Position, Tree, Value, duplicates, yaml_merge, yaml_scalar};
 /// YAML's limit on the characters of a key that is not marked with `?`.
 const LONGEST_SIMPLE_KEY: usize = 1024;
 
-/// What `!!` stands for in a tag.
+/// The tag prefix that `!!` abbreviates.
 const TAG_NAMESPACE: &str = "tag:yaml.org,2002:";
 
 /// Reads a text that is one YAML document. Empty documents before and after it are ignored.
@@ -77,7 +77,8 @@ fn read_with(text: &str, bounds: Bounds, options: Options) -> Result<Parsed<'_>,
     }
 }
 
-/// The parser's options. Its depth limits exceed ours, so that our error is the one reported.
+/// The YAML parser's options. Its depth limits exceed `MAX_DEPTH`, so that this crate's own depth error is reported
+/// first.
 fn options(is_strict: bool) -> Options {
     granit_parser::options! {
         strict_indentation: is_strict,
@@ -165,7 +166,7 @@ impl<'a> Reader<'a> {
             &["map"]
         };
         let name = tag.suffix_in_namespace(TAG_NAMESPACE);
-        // A bare `!` only turns off the resolution of plain scalars.
+        // A bare `!` tag only prevents a plain scalar from being resolved as a number, boolean or null.
         let found = supported.iter().find(|known| name.as_deref() == Some(known) || tag.original() == "!");
         if found.is_none() {
             self.refuse(path, position, || {
@@ -256,7 +257,7 @@ impl<'a> Reader<'a> {
         Ok(Cow::Owned(format!("key at {}:{}", position.0, position.1)))
     }
 
-    /// Records an error after which the tree does not faithfully represent the text.
+    /// Records an error, and marks the tree as not faithfully representing the text.
     fn refuse(&mut self, path: &Path<'_>, position: Position, message: impl FnOnce() -> String) {
         self.is_faithful = false;
         self.errors.add(path, position, message);

@@ -6,8 +6,8 @@ use super::{Key, Tree, Value};
 
 type Entry<'a> = (Key<'a>, Tree<'a>);
 
-/// Inserts the entries of `source`, a map or a list of maps, at `index`. The map's own keys win, then earlier sources.
-/// Returns `None` if `source` is anything else.
+/// Inserts the entries of `source`, a map or a list of maps, at `index`. Existing keys take precedence over merged
+/// ones, and earlier sources over later ones. Returns `None` if `source` has any other type.
 pub(super) fn merge<'a>(entries: &mut Vec<Entry<'a>>, index: usize, source: Tree<'a>) -> Option<()> {
     let sources = if let Value::List(items) = source.value { items } else { vec![source] };
     let mut seen: BTreeSet<_> = entries.iter().map(|(key, _)| key.text.clone()).collect();

@@ -82,7 +82,6 @@ fn number(text: &str) -> Result<Option<String>, &'static str> {
     }))
 }
 
-/// Rejects YAML numbers that JSON cannot represent.
 fn refuse_non_json_number(text: &str, unsigned: &str) -> Result<(), &'static str> {
     if matches!(unsigned, ".inf" | ".Inf" | ".INF") || matches!(text, ".nan" | ".NaN" | ".NAN") {
         return Err("JSON has no infinite numbers and no NaN; quote it to make it a string");
@@ -155,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_that_json_does_not_have_are_refused() {
+    fn infinite_nan_non_decimal_and_zero_prefixed_numbers_are_refused() {
         for text in [".inf", "-.Inf", "+.INF", ".nan", "0x1F", "0o17", "007", "-01.5"] {
             assert!(resolve(Cow::Borrowed(text)).is_err(), "{text}");
         }

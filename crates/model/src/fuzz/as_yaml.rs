@@ -1,10 +1,9 @@
-//! A tree as YAML in block style, with every text in double quotes.
+//! Serializes a tree as block-style YAML, with every string in double quotes.
 
 use std::fmt::Write as _;
 
 use crate::document::{Tree, Value};
 
-/// The tree as a YAML document.
 pub(super) fn to_yaml(tree: &Tree<'_>) -> String {
     let mut yaml = String::new();
     write(&mut yaml, tree, 0);

@@ -11,9 +11,9 @@ use super::{MAX_STEPS, check, find, split_first};
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct PointerIndex {
     root: Span,
-    /// Sorted by the position at which the array or object starts.
+    /// The start offset and member table of each large array or object, sorted by offset.
     tables: Vec<(u32, Table)>,
-    /// The decoded keys of all tables.
+    /// The decoded keys of all indexed objects, concatenated.
     keys: String,
 }
 
@@ -49,7 +49,7 @@ impl PointerIndex {
         (!(duplicates && undecodable)).then_some(Self { root, tables, keys })
     }
 
-    /// Returns the same as [`find`] for the text that was indexed, in O(log n) per step of the pointer.
+    /// Returns the same value as [`find`] on the indexed text, in O(log n) per step of the pointer.
     pub fn find<'a>(&self, json: &'a str, mut pointer: &str) -> Option<&'a str> {
         if pointer.is_empty() {
             return find(json, pointer);
@@ -99,7 +99,7 @@ impl Span {
 struct Scanner<'a> {
     json: &'a str,
     at: usize,
-    /// The members of all open containers. In an object, keys and values alternate.
+    /// The members read so far of all enclosing arrays and objects. In an object, keys and values alternate.
     open: Vec<Span>,
     tables: Vec<(u32, Table)>,
     keys: String,
@@ -145,7 +145,8 @@ impl Scanner<'_> {
         self.open.truncate(first);
     }
 
-    /// Returns `None` if a key cannot be decoded. No pointer leads into such an object.
+    /// Builds the sorted table for the object whose members start at `open[first]`. Returns `None` if a key cannot be
+    /// decoded, since no pointer can select a member of such an object.
     fn object(&mut self, first: usize) -> Option<Table> {
         let mut members = Vec::with_capacity((self.open.len() - first) / 2);
         for pair in self.open[first..].chunks(2) {
@@ -159,7 +160,7 @@ impl Scanner<'_> {
         Some(Table::Object(members.into()))
     }
 
-    /// Skips a container that is deeper than any pointer, without recursion.
+    /// Skips, without recursion, an array or object that is nested deeper than any pointer can reach.
     fn skip_container(&mut self) {
         let mut depth = 1;
         self.at += 1;
@@ -241,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn deep_nesting_is_indexed_as_far_as_a_pointer_reaches() {
+    fn deeply_nested_json_is_indexed_down_to_the_maximum_pointer_length() {
         let json = format!("{}\"]\"{}", "[".repeat(100_000), "]".repeat(100_000));
         let index = PointerIndex::new(&json).expect("it has no keys");
         assert_eq!(index.find(&json, &"/0".repeat(MAX_STEPS)).map(str::len), Some(json.len() - 2 * MAX_STEPS));

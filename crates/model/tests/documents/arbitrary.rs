@@ -24,7 +24,7 @@ fn any_json() -> impl Strategy<Value = Value> {
     })
 }
 
-/// Texts made of JSON and YAML syntax characters.
+/// Generates random sequences of JSON and YAML tokens.
 fn any_syntax() -> impl Strategy<Value = String> {
     let pieces = [
         "{", "}", "[", "]", ":", ": ", ",", "- ", "? ", "\"", "'", "\\", "\\u", "d800", "\n", "\n  ", "\r\n", "\t",
@@ -34,7 +34,7 @@ fn any_syntax() -> impl Strategy<Value = String> {
     prop::collection::vec(prop::sample::select(pieces.to_vec()), 0..40).prop_map(|pieces| pieces.concat())
 }
 
-/// A graph document of a few nodes that wait for earlier ones.
+/// Generates a graph document of up to nine nodes, in which each node but the first depends on an earlier one.
 fn any_graph() -> impl Strategy<Value = String> {
     let node = (any_json(), 0..5_u32, any::<prop::sample::Index>(), prop::option::of(0..1000_u32), any::<bool>());
     prop::collection::vec(node, 1..10).prop_map(|nodes| {
@@ -85,8 +85,8 @@ proptest! {
     }
 
     #[test]
-    fn both_readers_accept_the_same_json(text in any_syntax()) {
-        // Invalid JSON may be valid YAML, so only one direction can be checked.
+    fn any_json_that_serde_json_accepts_is_parsed_unless_it_has_duplicate_keys(text in any_syntax()) {
+        // Text that `serde_json` rejects may still be valid YAML, so only text that it accepts is checked.
         if serde_json::from_str::<&serde_json::value::RawValue>(&text).is_ok() {
             let read = document::parse(text.as_bytes(), &Limits::default());
             prop_assert!(read.is_ok() || super::lines(&read.expect_err("not read")).contains("duplicate key"));
@@ -119,7 +119,7 @@ proptest! {
     }
 
     #[test]
-    fn a_span_round_trips(milliseconds in 0..=antfarm_model::Span::MAX.0) {
+    fn formatting_and_parsing_any_duration_returns_the_same_value(milliseconds in 0..=antfarm_model::Span::MAX.0) {
         let span = antfarm_model::Span(milliseconds);
         prop_assert_eq!(span.to_string().parse(), Ok(span));
     }

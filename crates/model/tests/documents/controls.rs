@@ -1,4 +1,4 @@
-//! `for_each`, `when` and relative times.
+//! Tests of parsing `for_each`, `when` and relative times.
 
 use antfarm_model::document::{self, ReadOptions};
 use antfarm_model::{Limits, NodeNo, Span, WallTime, Workflow};

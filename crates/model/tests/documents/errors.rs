@@ -124,7 +124,7 @@ fn names_with_invalid_characters_or_length_are_refused() {
 }
 
 #[test]
-fn wrong_types_are_reported() {
+fn fields_with_the_wrong_type_are_reported_with_the_expected_type() {
     check(
         "id: 3
 nodes:
@@ -210,7 +210,7 @@ nodes:
 }
 
 #[test]
-fn array_sizes_are_limited() {
+fn array_counts_outside_the_instance_limit_are_refused() {
     check(
         "id: g
 nodes:
@@ -234,7 +234,7 @@ nodes:
 }
 
 #[test]
-fn one_cycle_is_reported_per_component() {
+fn one_cycle_is_reported_per_strongly_connected_component() {
     check(
         "id: g
 nodes:
@@ -253,7 +253,7 @@ nodes:
 }
 
 #[test]
-fn a_long_cycle_is_truncated_in_its_error() {
+fn the_error_for_a_long_cycle_lists_only_its_first_ten_nodes() {
     let nodes: Vec<String> =
         (0..100_000).map(|n| format!("n{n}: {{tool: t, after: [n{}]}}", (n + 1) % 100_000)).collect();
     check(
@@ -265,7 +265,7 @@ fn a_long_cycle_is_truncated_in_its_error() {
 }
 
 #[test]
-fn a_long_chain_is_not_a_cycle() {
+fn a_chain_of_100000_nodes_is_not_reported_as_a_cycle() {
     let nodes: Vec<String> = (1..100_000).map(|n| format!("n{n}: {{tool: t, after: [n{}]}}", n - 1)).collect();
     super::accept(&format!("id: g\nnodes:\n  {}\n  n0: {{tool: t}}", nodes.join("\n  ")));
 }
@@ -302,7 +302,7 @@ fn a_node_larger_than_half_a_raft_entry_is_refused() {
 }
 
 #[test]
-fn errors_truncate_long_input() {
+fn error_messages_truncate_the_input_that_they_quote() {
     let long = "x".repeat(100_000);
     let node = format!(
         r#"{{"tool": "{long}", "timeout": "{long}", "deadline": "{long}", "retries": 1{}, "after": ["{long}"], "{long}": 1, "args": {{"$ref": "{long}"}}}}"#,

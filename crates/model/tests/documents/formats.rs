@@ -23,7 +23,7 @@ fn malformed_json_is_read_as_yaml_only_if_it_is_declared_to_be_yaml() {
 }
 
 #[test]
-fn declared_json_is_strict() {
+fn comments_trailing_commas_and_yaml_are_refused_if_the_format_is_declared_as_json() {
     let texts = ["{\"a\": 1,}", "{\"a\": 1 # one\n}", "a: 1", "{a: 1}"];
     for text in texts {
         assert_eq!(read(text, Format::Detect), r#"{"a":1}"#);

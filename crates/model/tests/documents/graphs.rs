@@ -49,7 +49,7 @@ fn the_example_graph_compiles_to_the_expected_nodes() {
 }
 
 #[test]
-fn yaml_and_json_of_the_same_graph_are_equal() {
+fn yaml_and_json_documents_of_one_graph_compile_to_equal_graphs_and_digests() {
     let (yaml, json) = (accept(EXAMPLE), accept(SAME_AS_JSON));
     assert_eq!(yaml, json);
     assert_eq!(yaml.digest(), json.digest());
@@ -96,7 +96,7 @@ fn every_change_to_a_graph_changes_its_digest() {
 }
 
 #[test]
-fn references_are_sorted_and_have_the_right_offsets() {
+fn references_record_the_offsets_of_their_null_placeholders_in_order() {
     let graph = accept(
         r#"{"id": "g", "nodes": {
             "b": {"tool": "t", "args": ["null", {"$ref": "a"}, null, {"k\n": {"$ref": "fan[2]#/x~1y"}, "é": [{"$ref": "fan"}]}]},
@@ -118,7 +118,7 @@ fn references_are_sorted_and_have_the_right_offsets() {
 }
 
 #[test]
-fn after_drops_duplicate_and_implied_dependencies() {
+fn the_after_field_drops_duplicates_and_dependencies_implied_by_references() {
     let graph = accept(
         "id: g
 nodes:
@@ -162,7 +162,7 @@ fn compiling_a_parsed_tree_gives_the_same_graph_as_reading_the_text() {
 }
 
 #[test]
-fn arguments_are_rendered_with_results() {
+fn rendering_a_parsed_nodes_arguments_replaces_references_with_results() {
     struct Answers(Graph);
     impl antfarm_model::Results for Answers {
         fn array(&self, node: NodeNo) -> Option<u32> {

@@ -11,7 +11,7 @@ fn check(text: &str, expected: &expect_test::Expect) {
 }
 
 #[test]
-fn key_order_and_digits_are_preserved() {
+fn parsing_json_preserves_key_order_and_the_exact_text_of_numbers() {
     check(
         r#" {"z": [1, -0, 9007199254740993, 1.10, 1E400, 123456789012345678901234567890], "a": null, "b": [true, false, {}, []]} "#,
         &expect![[
@@ -21,7 +21,7 @@ fn key_order_and_digits_are_preserved() {
 }
 
 #[test]
-fn escapes_are_decoded() {
+fn json_string_escapes_and_surrogate_pairs_are_decoded() {
     check(
         r#"{"a\"\\\/\b\f\n\r\t": "\u0041\u00e9\u20AC\uD83D\uDE00 \u0000 é€😀"}"#,
         &expect![[r#"{"a\"\\/\b\f\n\r\t":"Aé€😀 \u0000 é€😀"}"#]],
@@ -77,7 +77,7 @@ fn every_duplicate_key_is_reported() {
 }
 
 #[test]
-fn a_duplicate_is_found_among_many_keys() {
+fn a_duplicate_key_is_reported_in_a_map_of_a_hundred_unsorted_keys() {
     let keys: Vec<String> = (0..100).rev().map(|number| format!("\"k{number}\": 1")).collect();
     check(
         &format!("{{{}}}", keys.join(",")).replace("k7\"", "k70\""),
@@ -86,7 +86,7 @@ fn a_duplicate_is_found_among_many_keys() {
 }
 
 #[test]
-fn nesting_depth_is_limited() {
+fn json_nested_more_than_64_levels_deep_is_refused() {
     let nested = |depth: usize| format!("{}{}", "[".repeat(depth), "]".repeat(depth));
     let deepest = nested(65);
     let tree = document::parse(deepest.as_bytes(), &Limits::default()).expect("64 lists around the last one");

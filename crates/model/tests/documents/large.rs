@@ -7,7 +7,7 @@ use antfarm_model::{Limits, document};
 use super::lines;
 
 #[test]
-fn a_hundred_thousand_nodes_are_read_in_every_format() {
+fn a_graph_of_100000_nodes_parses_identically_from_json_yaml_and_ndjson() {
     let (mut json, mut yaml, mut ndjson) =
         (String::from("{\"id\":\"g\",\"nodes\":{"), String::from("id: g\nnodes:\n"), String::from("{\"id\":\"g\"}\n"));
     for n in 0..100_000_u32 {
@@ -28,7 +28,7 @@ fn a_hundred_thousand_nodes_are_read_in_every_format() {
 }
 
 #[test]
-fn pathological_repetition_is_handled_quickly() {
+fn a_megabyte_of_one_repeated_token_neither_panics_nor_hangs_the_parser() {
     let limits = Limits::default();
     let megabyte = |piece: &str| piece.repeat((1 << 20) / piece.len());
     for piece in [

@@ -1,4 +1,4 @@
-//! The limits of tools, `max_parallel` and `requires`.
+//! Tests of parsing tool limits, `max_parallel` and `requires`.
 
 use std::collections::BTreeSet;
 

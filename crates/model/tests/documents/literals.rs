@@ -5,7 +5,7 @@ use expect_test::expect;
 use super::{accept, check};
 
 #[test]
-fn nothing_inside_a_literal_is_a_reference() {
+fn ref_keys_inside_the_literal_escape_are_kept_as_data() {
     let graph = accept(
         r##"id: g
 nodes:

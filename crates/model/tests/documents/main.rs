@@ -35,7 +35,7 @@ fn check(text: &str, expected: &Expect) {
     }
 }
 
-/// Compares a tree, written as JSON, or its errors with `expected`.
+/// Parses a document, and compares `expected` with the tree as JSON or with the parse errors.
 fn check_tree(bytes: &[u8], expected: &Expect) {
     match document::parse(bytes, &Limits::default()) {
         Ok(tree) => expected.assert_eq(&json(&tree)),
@@ -48,7 +48,7 @@ fn lines(errors: &[Fault]) -> String {
     lines.join("\n")
 }
 
-/// The tree as JSON; maps keep their order.
+/// Serializes a tree as JSON, preserving key order.
 fn json(tree: &Tree<'_>) -> String {
     let quote = |text: &str| serde_json::to_string(text).expect("every text is a JSON string");
     let list = |parts: Vec<String>| parts.join(",");

@@ -1,4 +1,4 @@
-//! Manifests as documents.
+//! Tests of parsing and validating tool manifests.
 
 use antfarm_model::document::ManifestDocument;
 use antfarm_model::{CostClass, EffectClass, Manifest, Name};
@@ -16,7 +16,7 @@ fn check(json: &str, expected: &Expect) {
 }
 
 #[test]
-fn omitted_fields_get_defaults() {
+fn omitted_manifest_fields_get_their_defaults() {
     let manifest = Manifest::new(Name::new("resize").expect("a valid name"), CostClass::Io);
     assert_eq!(manifest.effects, EffectClass::Guarded);
     assert_eq!(read(r#"{"name": "resize", "cost_class": "io"}"#), Ok(manifest.clone()));
@@ -25,7 +25,7 @@ fn omitted_fields_get_defaults() {
 }
 
 #[test]
-fn a_manifest_round_trips() {
+fn built_in_manifests_round_trip_through_json() {
     for manifest in Manifest::built_in() {
         let json = serde_json::to_string(&ManifestDocument::from(&manifest)).expect("a document is JSON");
         assert_eq!(read(&json), Ok(manifest));
@@ -33,7 +33,7 @@ fn a_manifest_round_trips() {
 }
 
 #[test]
-fn all_invalid_values_are_reported_together() {
+fn all_invalid_manifest_values_are_reported_together() {
     check(
         r#"{"name": "a b", "cost_class": "cpu", "timeout": "0s", "retries": 1001, "backoff": {"initial": "2m", "factor_percent": 99}}"#,
         &expect![[r#"
@@ -54,7 +54,7 @@ fn all_invalid_values_are_reported_together() {
 }
 
 #[test]
-fn unknown_fields_and_classes_are_refused() {
+fn a_manifest_with_an_unknown_field_or_a_missing_or_unknown_cost_class_is_refused() {
     check(
         r#"{"name": "a", "cost_class": "gpu"}"#,
         &expect!["unknown variant `gpu`, expected one of `cpu`, `io`, `model` at line 1 column 33"],

@@ -21,7 +21,7 @@ fn an_ndjson_graph_equals_the_same_graph_in_yaml() {
 }
 
 #[test]
-fn every_invalid_line_is_reported() {
+fn every_invalid_ndjson_line_is_reported() {
     check(
         "{\"id\": \"g\"}\n{\"id\": \"a\" \"tool\": \"noop\"}\n{\"id\": \"b\", \"tool\": \"noop\"}\n{\"id\": \"c\", \"tool\": \"noop\"} 1\n{\"id\": \"d\", \"id\": \"e\"}\nx\n",
         &expect![[r#"
@@ -33,7 +33,7 @@ fn every_invalid_line_is_reported() {
 }
 
 #[test]
-fn node_errors_have_their_line_number() {
+fn errors_in_ndjson_nodes_are_reported_with_their_line_number() {
     check(
         "{\"id\": \"g\"}\n{\"id\": \"a\", \"tool\": 1}\n{\"tool\": \"noop\"}\n{\"id\": \"a\", \"tool\": \"noop\"}\n[]\n",
         &expect![[r#"
@@ -45,7 +45,7 @@ fn node_errors_have_their_line_number() {
 }
 
 #[test]
-fn the_first_line_must_be_the_graph_without_nodes() {
+fn the_first_ndjson_line_must_be_a_graph_without_nodes() {
     check("", &expect!["1:1: the document is empty; its first line must be the graph without nodes"]);
     check("[]\n", &expect!["1:1: the first line must be the graph without nodes, a map, not a list"]);
     check("{\"id\": \"g\"}\n", &expect!["1:1: nodes: a graph has at least one node"]);

@@ -1,4 +1,4 @@
-//! Parameters, and ids that differ from run to run.
+//! Tests of graph parameters, and of graph ids that are built from parameters or a suffix.
 
 use antfarm_model::document::{self, ReadOptions};
 use antfarm_model::{Graph, Limits, Name, Span};
@@ -100,7 +100,7 @@ fn special_keys_in_a_parameter_value_are_not_interpreted() {
 }
 
 #[test]
-fn a_parameter_can_be_the_list_of_for_each_and_a_relative_deadline() {
+fn a_parameter_can_supply_a_for_each_list_or_a_relative_deadline() {
     let text = "{id: g, params: {l: [], d: 1h}, nodes: {a: {tool: t, for_each: {$param: l}, deadline: {$param: d}}}}";
     let written_out = "{id: g, nodes: {a: {tool: t, for_each: [1, {$ref: {$literal: {$ref: a}}}], deadline: 2h}}}";
     let read = |text: &str, params| document::graph_with(text.as_bytes(), &Limits::default(), &options(params));
@@ -109,7 +109,7 @@ fn a_parameter_can_be_the_list_of_for_each_and_a_relative_deadline() {
 }
 
 #[test]
-fn a_parameter_cannot_choose_what_runs_or_where() {
+fn a_parameter_cannot_set_a_tool_command_pin_reference_or_code_loading_variable() {
     check(
         "id: g
 params: {p: t, node: {tool: t}}

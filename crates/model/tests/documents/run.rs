@@ -1,4 +1,4 @@
-//! Nodes with `run`.
+//! Tests of nodes that run a shell command with `run`.
 
 use antfarm_model::SHELL_TOOL;
 use expect_test::expect;

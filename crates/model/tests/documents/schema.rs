@@ -17,7 +17,8 @@ fn schedule_schema() -> Value {
     serde_json::from_str(&document::schedule_schema()).expect("the schema is JSON")
 }
 
-/// The list at the end of the parser's message about a document with one unknown field or word.
+/// Parses an invalid graph, and returns the known fields or values that its error message lists after the text
+/// `before`.
 fn listed_by_parser(text: &str, before: &str) -> BTreeSet<String> {
     let errors = lines(&document::graph(text.as_bytes(), &Limits::default()).expect_err(text));
     let list = errors.lines().find_map(|line| line.split_once(before)).expect(&errors).1;
@@ -57,7 +58,7 @@ fn the_schema_and_the_parser_accept_the_same_enum_values() {
 }
 
 #[test]
-fn the_examples_match_the_schema() {
+fn every_example_yaml_file_is_valid_against_its_json_schema() {
     let examples = yaml_files(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples"));
     assert!(examples.len() >= 5, "{examples:?}");
     for path in examples {

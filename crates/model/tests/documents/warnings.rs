@@ -14,7 +14,7 @@ fn check(nodes: &str, expected: &Expect) {
 }
 
 #[test]
-fn a_path_whose_timeouts_exceed_the_deadline_gets_a_warning() {
+fn a_dependency_chain_whose_timeouts_exceed_the_deadline_gets_a_warning() {
     check(
         "
   fetch: {tool: t, timeout: 10m}
@@ -54,7 +54,7 @@ fn a_late_not_before_or_a_past_deadline_gets_a_warning() {
 }
 
 #[test]
-fn a_node_delays_its_successors_only_until_its_deadline() {
+fn deadline_warnings_assume_that_a_predecessor_ends_by_its_own_deadline() {
     check(
         "
   a: {tool: t, timeout: 10h, deadline: 2030-01-01T00:10:00Z}

@@ -48,7 +48,7 @@ fn an_alias_resolves_to_the_latest_anchor_of_that_name() {
 }
 
 #[test]
-fn a_maps_own_keys_win_over_merged_ones_and_earlier_merges_over_later_ones() {
+fn explicit_keys_override_yaml_merges_and_earlier_merges_override_later_ones() {
     check(
         "a: &a {x: 1, y: 1}\nb: &b {y: 2, z: 2}\nc: {w: 3, <<: [*a, *b], x: 3}\nd: {!!merge <<: *a}\n",
         &expect![[r#"{"a":{"x":1,"y":1},"b":{"y":2,"z":2},"c":{"w":3,"y":1,"z":2,"x":3},"d":{"x":1,"y":1}}"#]],
@@ -62,7 +62,7 @@ fn a_maps_own_keys_win_over_merged_ones_and_earlier_merges_over_later_ones() {
 }
 
 #[test]
-fn a_quoted_merge_key_is_data() {
+fn a_quoted_yaml_merge_key_is_an_ordinary_key() {
     check("a: {'<<': {x: 1}}\nb: {!!str <<: 1}\nc: <<\n", &expect![[r#"{"a":{"<<":{"x":1}},"b":{"<<":1},"c":"<<"}"#]]);
 }
 
@@ -130,7 +130,7 @@ fn a_missing_space_after_the_ref_key_is_an_error_unless_quoted() {
 }
 
 #[test]
-fn a_bracket_may_close_at_the_indentation_of_its_key() {
+fn a_closing_bracket_indented_like_its_key_is_accepted() {
     check(
         "a:\n  b: {\n    c: [\n      1,\n    ],\n  }\nd: [\n  2\n]\n",
         &expect![[r#"{"a":{"b":{"c":[1]}},"d":[2]}"#]],
@@ -151,7 +151,7 @@ fn non_string_keys_are_refused() {
 }
 
 #[test]
-fn numbers_that_json_does_not_have_are_refused() {
+fn infinite_hexadecimal_and_zero_prefixed_numbers_are_refused() {
     check(
         "a: .inf\nb: 0x10\nc: 007\n",
         &expect![[r#"
@@ -172,7 +172,7 @@ fn every_duplicate_key_is_reported() {
 }
 
 #[test]
-fn exactly_one_document_is_required() {
+fn a_yaml_stream_without_exactly_one_non_empty_document_is_refused() {
     check("", &expect!["1:1: the document is empty"]);
     check("# nothing\n", &expect!["2:1: the document is empty"]);
     check("a: 1\n---\nb: 2\n", &expect!["2:1: a second YAML document begins here; only one is accepted"]);
@@ -218,7 +218,7 @@ fn syntax_errors_are_reported_with_their_position() {
 }
 
 #[test]
-fn nesting_depth_is_limited() {
+fn yaml_nested_more_than_64_levels_deep_is_refused() {
     let too_deep = |text: &str, place: &str| {
         let errors = document::parse(text.as_bytes(), &Limits::default()).map(|_| ()).map_err(|errors| lines(&errors));
         let message = "lists and maps are nested more than 64 deep; flatten the document";

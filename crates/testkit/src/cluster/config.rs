@@ -12,8 +12,8 @@ use crate::Ports;
 /// An election timeout longer than any stall of a process on a loaded machine.
 const LONG_ELECTION_TIMEOUT_MS: u64 = 3_000;
 
-/// Adds long election timeouts to queen settings that have none. They are capped at half of `lease.ttl`, the most that
-/// a queen accepts.
+/// Adds long election timeouts to queen settings that specify none. The timeouts are capped at half of `lease.ttl`,
+/// because a queen refuses longer ones.
 pub(super) fn with_long_election_timeouts(settings: &str) -> String {
     if settings.contains("election_timeout") {
         return settings.to_owned();

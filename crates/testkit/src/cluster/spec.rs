@@ -34,16 +34,17 @@ impl ClusterSpec {
         }
     }
 
-    /// The executable that the initial queens and foragers start from, in place of [`binary`](crate::binary()).
+    /// Sets the executable of the initial queens and foragers, in place of [`binary`](crate::binary()).
     #[must_use]
     pub fn binary(mut self, binary: &Path) -> Self {
         self.binary = Some(binary.to_owned());
         self
     }
 
-    /// Keeps the product's election timeouts, for a test of failover. The test must tolerate an election at any time.
+    /// Keeps the product's default election timeouts, for a failover test. The test must tolerate an election at any
+    /// time.
     ///
-    /// Without this, the timeouts are 2 to 3 s, or the longest that `lease.ttl` allows, unless the queen settings set
+    /// Otherwise the timeouts are 2 to 3 s, or the longest that `lease.ttl` allows, unless the queen settings specify
     /// them.
     #[must_use]
     pub fn default_timeouts(mut self) -> Self {
@@ -51,7 +52,8 @@ impl ClusterSpec {
         self
     }
 
-    /// Runs no other cluster at the same time; see [`Turn::exclusive`](crate::Turn::exclusive).
+    /// Makes the cluster run alone, with no other test cluster at the same time; see
+    /// [`Turn::exclusive`](crate::Turn::exclusive).
     #[must_use]
     pub fn exclusive(mut self) -> Self {
         self.exclusive = true;

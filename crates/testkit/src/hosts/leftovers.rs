@@ -1,4 +1,5 @@
-//! Removes the network namespaces that killed tests left behind, which it recognizes by the pid in their names.
+//! Removes the network namespaces that killed tests left behind. A namespace's name contains the pid of the test that
+//! owns it.
 
 use std::fs;
 

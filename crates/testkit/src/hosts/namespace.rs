@@ -13,7 +13,8 @@ use crate::kill;
 /// The directory in which `ip` registers named namespaces.
 pub(super) const FOLDER: &str = "/var/run/netns";
 
-/// The maximum number of rounds of killing a namespace's processes. One is not enough, because they may be forking.
+/// The maximum number of rounds of killing a namespace's processes. One round is not enough, because the processes may
+/// be forking.
 const MAX_KILL_ROUNDS: usize = 20;
 
 /// A named network namespace. Dropping it kills its processes, and removes it with its links and rules.
@@ -29,7 +30,7 @@ impl Namespace {
         Ok(namespace)
     }
 
-    /// Takes ownership of an existing namespace, so that dropping it removes it.
+    /// Takes ownership of an existing namespace, which is removed when the returned value is dropped.
     pub(super) fn adopt(name: String) -> Self {
         Self(name)
     }

@@ -8,7 +8,7 @@ use crate::wait_until;
 
 const SHORT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A timeout long enough for a packet between namespaces, and short enough to wait out for a dropped one.
+/// How long to wait for a packet: long enough for delivery, and short enough to keep tests with dropped packets fast.
 const PACKET_TIMEOUT: Duration = Duration::from_millis(300);
 
 const PORT: u16 = 7_101;

@@ -7,7 +7,7 @@ use serde_json::json;
 use super::*;
 use crate::Scratch;
 
-/// A line of graph `g`: event, node, fence, epoch, time.
+/// A ledger line for the graph `g`: event, node, fence, epoch and time.
 type LedgerLine<'a> = (&'a str, &'a str, u64, u64, u64);
 
 const VALID: [LedgerLine<'_>; 6] = [
@@ -56,7 +56,7 @@ fn a_valid_ledger_passes_every_check() {
 }
 
 #[test]
-fn a_second_start_is_found() {
+fn a_node_that_starts_twice_is_detected() {
     let twice = [&VALID[..], &[("start", "b", 9, 2, 300), ("end", "b", 9, 2, 310)]].concat();
     assert!(panic_message(&twice, check_started_once).contains("g/b[0] was started 2 times"));
     assert!(panic_message(&[&VALID[..], &VALID[2..3]].concat(), check_started_once).contains("line 6 of the ledger"));

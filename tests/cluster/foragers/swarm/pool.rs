@@ -10,25 +10,25 @@ use tokio::sync::watch;
 use super::session;
 use super::stub::Stub;
 
-/// A command from the test to all stubs.
+/// The behavior that the test currently requires of all stub foragers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Phase {
     /// Keep attempts running.
     Hold,
     /// Finish all attempts with a result.
     Finish,
-    /// The test is over.
+    /// Close all sessions, because the test is over.
     Exit,
 }
 
-/// The stubs' observations.
+/// What the stub foragers have recorded, for the test's assertions.
 #[derive(Debug, Default)]
 pub(super) struct Observations {
     /// How often each instance was started, by graph, node and index.
     pub(super) starts: BTreeMap<String, u32>,
-    /// The epoch of the leader that most recently adopted each stub.
+    /// For each stub, the epoch of the latest leader that it registered with.
     pub(super) adopted: BTreeMap<usize, u64>,
-    /// Events that must never happen to a well-behaved forager.
+    /// Descriptions of events that a healthy forager must never see, such as a cancellation or an expired lease.
     pub(super) violations: Vec<String>,
 }
 
@@ -42,7 +42,7 @@ impl SharedObservations {
     }
 }
 
-/// The running stubs. Dropping this value stops them.
+/// The running stub foragers. Dropping the pool stops them.
 pub(super) struct StubPool {
     phase: watch::Sender<Phase>,
     observations: SharedObservations,
@@ -65,7 +65,7 @@ impl StubPool {
         self.observations.lock().starts.clone()
     }
 
-    /// How many stubs were adopted by a leader of a higher epoch.
+    /// The number of stubs that are registered with a leader whose epoch is above `epoch`.
     pub(super) fn adopted_after(&self, epoch: u64) -> usize {
         self.observations.lock().adopted.values().filter(|adopted| **adopted > epoch).count()
     }
@@ -85,7 +85,7 @@ impl Drop for StubPool {
     fn drop(&mut self) {
         self.phase.send_replace(Phase::Exit);
         if let Some(thread) = self.thread.take() {
-            let _ = thread.join(); // a panic shows in the observations
+            let _ = thread.join(); // ignores a panic of the thread, which has already been printed
         }
     }
 }

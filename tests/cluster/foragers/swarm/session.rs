@@ -1,4 +1,4 @@
-//! A stub's session with one queen, which reconnects whenever it ends.
+//! Maintains a stub forager's session with one queen, and reconnects whenever the session ends.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -22,7 +22,7 @@ const HEARTBEAT: Duration = Duration::from_secs(1);
 /// The wait between connection attempts.
 const RECONNECT_DELAY: Duration = Duration::from_millis(100);
 
-/// Keeps a session until the test is over.
+/// Connects to one queen, and reconnects after every disconnection until the test is over.
 pub(super) async fn keep_connected(stub: Rc<Stub>, address: String, mut phases: watch::Receiver<Phase>) {
     while *phases.borrow_and_update() != Phase::Exit {
         if let Some(socket) = connect(&address).await {
@@ -47,7 +47,7 @@ async fn exchange_messages(
 ) -> Option<()> {
     let mut session = SessionState::default();
     if *phases.borrow() == Phase::Finish {
-        stub.finish(&session); // the order to finish came while this session was down
+        stub.finish(&session); // the phase changed to `Finish` while this session was down
     }
     let mut beat = interval(HEARTBEAT);
     beat.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -73,7 +73,7 @@ async fn exchange_messages(
     }
 }
 
-/// The messages of a frame.
+/// Parses a text frame, which holds one message or a list of messages.
 fn parse(text: &str) -> Option<Vec<Value>> {
     let frame: Value = serde_json::from_str(text).ok()?;
     Some(if let Value::Array(messages) = frame { messages } else { vec![frame] })

@@ -1,4 +1,4 @@
-//! A stub forager that holds its attempts until the test orders it to finish.
+//! A stub forager that keeps its attempts running until the test makes it finish them.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
@@ -16,11 +16,11 @@ pub(super) struct SessionState {
     pending_heartbeats: VecDeque<(u64, Instant)>,
     /// The epoch for which the stub last sent a hello in this session.
     hello_epoch: Option<u64>,
-    /// Whether the queen is a leader that has adopted the stub.
+    /// Whether this session's queen is the leader and has registered the stub.
     leads: bool,
 }
 
-/// One forager.
+/// A simulated forager with one slot, shared by its sessions with all queens.
 #[derive(Debug)]
 pub(super) struct Stub {
     id: usize,
@@ -125,7 +125,7 @@ impl Stub {
         if registered.is_some() {
             replies.push(self.heartbeat(session));
             if self.state.borrow().finishes {
-                replies.extend(self.end_all()); // there was no leader when the order to finish came
+                replies.extend(self.end_all()); // there was no leader when the phase changed to `Finish`
             }
         }
         replies
@@ -162,7 +162,8 @@ impl Stub {
         std::iter::once(accept).chain(end).collect()
     }
 
-    /// Starts finishing attempts. Returns the results to send, if this session is with the leader.
+    /// Makes the stub finish all current and future attempts. Returns the results to send, if this session is with the
+    /// leader.
     pub(super) fn finish(&self, session: &SessionState) -> Vec<Value> {
         self.state.borrow_mut().finishes = true;
         if session.leads { self.end_all() } else { Vec::new() }

@@ -1,4 +1,5 @@
-//! Prepares what the guide assumes: each host's directories, a workstation, and stand-ins for systemctl, ssh and scp.
+//! Prepares the environment that `docs/deploy.md` assumes: each host's directories, a workstation, and stand-ins for
+//! systemctl, ssh and scp.
 
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
@@ -9,7 +10,8 @@ use antfarm_testkit::{Hosts, Scratch, binary};
 
 use super::{HOSTS, WORKSTATION};
 
-/// A host's private directories. The rest of the file system is this machine's, with an overlay on `/usr`.
+/// The directories of which each host has its own copy. All other paths come from the real machine, with an overlay on
+/// `/usr`.
 pub(super) const PRIVATE_FOLDERS: [&str; 5] = ["etc", "usr/local/bin", "var/lib", "var/log", "var/tmp"];
 
 /// The directory that all hosts share, like a network file system. It holds the ledger.

@@ -13,8 +13,8 @@ pub(super) struct Machine {
 }
 
 impl Machine {
-    /// Starts the host's init process in new namespaces. Init reads from a pipe, so it exits when the test process
-    /// does.
+    /// Starts the host's init process in new namespaces. Init blocks on a pipe from the test process, so it exits when
+    /// the test process does.
     pub(super) fn boot(name: &'static str, hosts: &Hosts, scratch: &Scratch) -> Self {
         let mut command = hosts.command(name, "unshare");
         command.args(["--mount", "--uts", "--pid", "--fork", "--kill-child", "--mount-proc", "sh", "-eu", "-c"]);

@@ -1,5 +1,5 @@
-//! Tests of attempts that ran between a backup and its restore: foragers report them, irrevocable ones may finish, and
-//! the operator decides their outcomes and resumes the graphs.
+//! Tests of attempts that ran between a backup and its restore. Foragers report these attempts, irrevocable attempts
+//! may finish, and the operator decides their outcomes and resumes the graphs.
 
 use std::fs;
 
@@ -82,7 +82,7 @@ fn await_metrics(cluster: &Cluster, expected: [f64; 2]) {
     });
 }
 
-/// The fields of each item of a list, joined by spaces.
+/// Formats each item of a JSON list as the values of its `fields`, joined by spaces.
 fn rows(list: &Value, fields: &[&str]) -> Vec<String> {
     let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     let row = |item: &Value| fields.iter().map(|field| text(&item[field])).collect::<Vec<_>>().join(" ");
@@ -105,7 +105,7 @@ fn decide_all(cluster: &Cluster, arguments: &[&str]) -> Vec<String> {
 }
 
 #[test]
-fn a_report_for_one_item_does_not_decide_a_for_each_whose_list_is_not_in_the_backup() {
+fn after_a_restore_one_reported_item_does_not_decide_a_for_each_whose_list_is_not_in_the_backup() {
     let cluster = start(Cluster::spec().foragers(1).slots(1).queen_settings(SHORT_LEASE));
     let pay = json!({"tool": "pay", "for_each": {"$ref": "list"}, "args": {"$item": ""}});
     cluster.submit(&json!({"id": "g", "nodes": {"list": step(&cluster, "list", "items", &[]), "pay": pay}}));
@@ -162,7 +162,7 @@ fn after_a_restore_reported_attempts_are_matched_to_for_each_items_by_their_argu
 }
 
 #[test]
-fn a_restore_lets_irrevocable_programs_of_lost_graphs_finish_and_cancels_other_programs() {
+fn a_restore_lets_irrevocable_programs_of_graphs_not_in_the_backup_finish_and_cancels_the_others() {
     let cluster = start(Cluster::spec().foragers(1).slots(2).queen_settings(SHORT_LEASE));
     assert!(cluster.antfarm(&["cluster", "review"]).exits(4).stderr.contains("never restored"));
     back_up(&cluster);
@@ -227,7 +227,7 @@ fn results_lost_by_a_restore_are_reported_by_a_restarted_forager_and_decided_in_
 }
 
 #[test]
-fn waiving_a_deadline_that_passed_during_a_restore_pause_starts_no_undo_step() {
+fn waiving_a_deadline_that_passed_after_a_restore_does_not_run_the_failure_handler() {
     let cluster = start(Cluster::spec().foragers(1).queen_settings(SHORT_LEASE));
     let (mut work, mut undo) = (step(&cluster, "step", "work", &[]), step(&cluster, "step", "undo", &["work"]));
     (work["deadline"], undo["when"]) = (json!("8s"), json!("failure"));

@@ -1,6 +1,7 @@
 //! Measures backup, restore and recovery of a large state while a client keeps writing.
 //!
-//! `ANTFARM_OPEN_NODES` changes the size from a million nodes. Run with `--nocapture` to see the figures.
+//! `ANTFARM_OPEN_NODES` sets the number of nodes, which defaults to a million. Run with `--nocapture` to see the
+//! figures.
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -96,7 +97,7 @@ fn timed<T>(what: &str, step: impl FnOnce() -> T) -> T {
     result
 }
 
-/// Starts the queens, checks the new cluster, and returns the acknowledged writes that it lacks.
+/// Starts the queens, checks the restored cluster, and returns the acknowledged writes that were lost.
 fn start_and_compare<'a>(cluster: &Cluster, nodes: usize, writes: &'a [Write]) -> Vec<&'a Write> {
     let highest_fence = cluster.ledger().attempts().values().flatten().map(|attempt| attempt.fence).max();
     timed("from starting the queens to the first write", || {

@@ -8,7 +8,7 @@ use crate::operations::two_builds::V0_1_1;
 const STRICT: &str = "on_masked = \"fail\"";
 const COMMENTED: &str = "# strict";
 
-/// Replaces the forager's process, and leaves its keeper running.
+/// Restarts the forager with the old or the current build, and leaves its keeper running.
 fn replace_forager(cluster: &Cluster, is_old: bool) {
     assert!(cluster.forager(1).hang_up().success());
     start_forager(cluster, is_old);

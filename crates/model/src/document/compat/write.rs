@@ -120,14 +120,15 @@ fn number(json: &mut String, before: &str, number: Option<impl Display>, behind:
     }
 }
 
-/// Escapes the `$ref` keys of canonical JSON as literals. Returns the texts to insert, by rising byte offset.
+/// Returns the insertions, as ascending byte offsets and texts, that wrap each outermost map with a `$ref` key in the
+/// `$literal` escape.
 fn insertions(json: &str) -> Vec<(usize, &'static str)> {
     const KEY: &str = "\"$ref\":";
     let mut insertions = Vec::new();
     if !json.contains(KEY) {
         return insertions;
     }
-    // The start of each open map, and whether it has the key.
+    // For each enclosing map: its start offset, and whether it has a `$ref` key.
     let mut open: Vec<(usize, bool)> = Vec::new();
     let (mut in_string, mut is_escaped) = (false, false);
     for (at, byte) in json.bytes().enumerate() {

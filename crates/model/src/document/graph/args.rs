@@ -14,7 +14,7 @@ const REFERENCE_KEY: &str = "$ref";
 /// A special key such as `$item`, the variable that it denotes, and whether the current node may use that variable.
 pub(super) type SpecialKey = (&'static str, Variable, bool);
 
-/// Writes the arguments of one node.
+/// Compiles one node's arguments to canonical JSON.
 pub(super) struct ArgsCompiler<'c, 't, 'p> {
     json: String,
     references: Vec<Reference>,

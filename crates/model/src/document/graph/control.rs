@@ -15,7 +15,7 @@ use crate::{Dependency, ForEach, Limits, NodeDefinition, NodeNo, Span, WallTime,
 /// The maximum size of a literal `for_each` list, which must fit in one snapshot record.
 const MAX_LIST_BYTES: usize = 16 << 20;
 
-/// A deadline or an earliest start.
+/// The value of `deadline` or `not_before`: an absolute time, or a duration from the submission.
 #[derive(Clone, Copy)]
 pub(super) enum Moment {
     At(WallTime),
@@ -119,7 +119,7 @@ pub(super) fn attach_finalizers(nodes: &mut [NodeDefinition], limits: &Limits) -
             unvisited.extend(&successors[no.0 as usize]);
         }
     }
-    // A conditional node also waits for its indirect predecessors, so depending on the sink nodes is enough.
+    // A conditional node also waits for its indirect predecessors, so a finalizer need only depend on the sink nodes.
     let is_last =
         |(no, next): &(NodeNo, &Vec<NodeNo>)| !excluded.contains(no) && next.iter().all(|no| excluded.contains(no));
     let last: Vec<Dependency> =

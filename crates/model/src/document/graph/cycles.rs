@@ -26,7 +26,7 @@ fn dependencies(node: &NodeDefinition) -> impl Iterator<Item = usize> {
     references.chain(node.after.iter().copied()).map(|dependency| dependency.node.0 as usize)
 }
 
-/// A node that the search has reached.
+/// The state of a visited node in Tarjan's algorithm.
 #[derive(Clone, Copy)]
 struct Visited {
     /// Tarjan's low-link: the earliest visited node that is known to be reachable from this one.

@@ -1,4 +1,5 @@
-//! The nodes of a document by name and number, before any is compiled.
+//! The compiler's first pass, which records each node's name, number and instance count so that nodes can refer to
+//! later ones.
 
 use std::collections::BTreeMap;
 
@@ -11,12 +12,14 @@ use crate::{Limits, NodeNo};
 use crate::document::fields::Fields;
 use crate::document::quote::quote;
 
-/// Graphs up to this many nodes get suggestions for unknown names. In larger ones the search would be too slow.
+/// The maximum node count of a graph whose errors suggest similar node names. In larger graphs the search would be too
+/// slow.
 const SUGGESTION_NODES: usize = 1_000;
 
-/// What other nodes need to know about a node to refer to it.
+/// A node's name, position and instance count, recorded before any node is compiled.
 pub(super) struct Declared<'t> {
-    /// The name as written, which may be invalid. `None` if it is missing, which has been reported.
+    /// The name as written, which may be invalid. `None` if the name is missing, in which case an error was already
+    /// reported.
     pub(super) name: Option<&'t str>,
     /// The position of the name.
     pub(super) position: Position,
@@ -98,7 +101,7 @@ impl<'t, 'p> Declarations<'t, 'p> {
         self.is_list
     }
 
-    /// Calls `with` with the path of a node.
+    /// Builds the document path of a node, and passes it to the callback.
     pub(super) fn with_path<R>(&self, node: usize, with: impl FnOnce(&Path<'_>) -> R) -> R {
         match self.nodes[node].name {
             Some(name) if !self.is_list => with(&Path::Key(self.path, name)),
@@ -140,7 +143,7 @@ impl<'t, 'p> Declarations<'t, 'p> {
         }
     }
 
-    /// Adds the next node.
+    /// Declares the next node, and reports an error if its name is already used.
     fn add(
         &mut self,
         name: Option<&'t str>,
@@ -178,7 +181,7 @@ impl<'t, 'p> Declarations<'t, 'p> {
     }
 }
 
-/// Reads `array` of a node, or the length of its `for_each`.
+/// Determines a node's instance count from its `array` or `for_each` field.
 fn size(node: Place<'_, '_>, limits: &Limits, errors: &mut Errors) -> Size {
     let Value::Map(entries) = &node.tree.value else { return Size::Plain };
     let field = |name| entries.iter().find(|(key, _)| key.text == name).map(|(_, tree)| tree);

@@ -35,12 +35,14 @@ const FIELDS: [&str; 15] = [
     "requires",
 ];
 
-/// A stored node may take at most 1/N of a Raft entry, so that a graph can be replicated in chunks of whole nodes.
+/// The number of maximum-size nodes that fit in one Raft entry. Limiting a node's size lets a graph be replicated in
+/// chunks of whole nodes.
 const NODES_PER_ENTRY: usize = 2;
 
 /// Compiles the nodes of a graph.
 ///
-/// Invalid values get placeholders, so that the rest can be checked. A graph with errors never leaves this module.
+/// Invalid values are replaced by dummy values, so that the remaining fields can be checked. A graph with errors is
+/// never returned to the caller.
 pub(super) struct Compiler<'c, 't, 'p> {
     declared: &'c Declarations<'t, 'p>,
     defaults: Defaults,
@@ -196,7 +198,7 @@ fn name<'t>(place: Place<'t, '_>, names: &mut BTreeMap<&'t str, Name>, errors: &
     Some(name)
 }
 
-/// Reads the name of a node or instance, or a list of them.
+/// Reads a node's `after` field: one node or instance name, or a list of names.
 fn after(place: Place<'_, '_>, resolver: Resolver<'_, '_, '_>, errors: &mut Errors) -> Option<Vec<Dependency>> {
     if let Value::String(name) = &place.tree.value {
         return Some(vec![resolver.dependency(place, name, errors)?]);

@@ -1,4 +1,4 @@
-//! Names of nodes and instances in a document, resolved against its declarations.
+//! Resolves the node and instance names in `after` and `$ref` to node numbers.
 
 use std::sync::Arc;
 
@@ -13,12 +13,12 @@ use super::declared::{Declarations, Size};
 #[derive(Clone, Copy)]
 pub(super) struct Resolver<'c, 't, 'p> {
     pub(super) declared: &'c Declarations<'t, 'p>,
-    /// The node whose dependencies are read.
+    /// The node that contains the names being resolved.
     pub(super) of: NodeNo,
 }
 
 impl Resolver<'_, '_, '_> {
-    /// Resolves the text of a reference: `fan`, `fan[3]`, `fan#/x`, `fan[3]#/x`.
+    /// Resolves a `$ref` of the form `NODE` or `NODE[INDEX]`, optionally followed by `#` and a JSON pointer.
     pub(super) fn reference(
         self,
         place: Place<'_, '_>,
@@ -34,7 +34,7 @@ impl Resolver<'_, '_, '_> {
         Some((dependency?, (!pointer.is_empty()).then(|| pointer.into())))
     }
 
-    /// Resolves `fan` or `fan[3]`.
+    /// Resolves a dependency of the form `NODE` or `NODE[INDEX]`.
     pub(super) fn dependency(self, place: Place<'_, '_>, text: &str, errors: &mut Errors) -> Option<Dependency> {
         // Most texts are exactly the name of a declared node, and need no parsing.
         let (node, index) = match self.declared.find(text) {

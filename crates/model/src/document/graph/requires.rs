@@ -6,7 +6,7 @@ use crate::document::path::Path;
 use crate::document::place::Place;
 use crate::{Labels, MAX_LABEL_BYTES, MAX_LABELS, Name};
 
-/// `None` if the node requires nothing.
+/// Reads a node's `requires` field. Returns `None` if the field has no valid label.
 pub(super) fn read(place: Place<'_, '_>, errors: &mut Errors) -> Option<Labels> {
     let Value::Map(entries) = &place.tree.value else {
         place.wrong_type(errors, "a map of labels, such as {gpu: a100}");

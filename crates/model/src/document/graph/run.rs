@@ -1,4 +1,4 @@
-//! A node with `run` is a call of the shell tool, whose arguments hold the command and the node's own `args`.
+//! Compiles a node with `run` to a call of the shell tool, whose arguments hold the command and the node's own `args`.
 
 use crate::document::errors::Errors;
 use crate::document::fields::Fields;
@@ -7,8 +7,8 @@ use crate::document::place::Place;
 use crate::document::{Value, json_string};
 use crate::{Args, MAX_ARGUMENT_BYTES, OutputFormat, Placeholder, SHELL_TOOL, check_variable_name};
 
-/// Environment variables that decide which code a shell or an interpreter loads. Names that start with `LD_` also
-/// count.
+/// Environment variables that decide which code a shell or an interpreter loads. Names that start with `LD_` are
+/// treated the same way.
 const CODE_VARIABLES: [&str; 12] = [
     "PATH",
     "IFS",
@@ -70,7 +70,8 @@ impl<'t> Run<'t> {
     }
 }
 
-/// Turns the JSON that [`Run::wrap`] wrote back into the node's fields, without braces.
+/// The inverse of [`Run::wrap`]: converts the shell tool's arguments to the node's JSON fields, without the enclosing
+/// braces.
 pub(in crate::document) fn node_fields(json: &str) -> Option<String> {
     // `ENV_KEY` cannot occur inside the command, because quotes are escaped there.
     let (head, args) = json.strip_prefix('{')?.strip_suffix('}')?.split_once(ENV_KEY)?;

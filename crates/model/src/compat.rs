@@ -12,36 +12,36 @@ use crate::{
 /// A checked task graph. The order of `nodes` is the submission order; a [`NodeNo`] is a position in it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Graph {
-    /// The name, which is also the submission's idempotency key.
+    /// The graph's name, which is also the submission's idempotency key.
     pub id: Name,
-    /// What a failed node does to the rest of the graph.
+    /// The policy for the rest of the graph when a node fails.
     pub on_failure: OnFailure,
-    /// What an expired node does to the rest of the graph.
+    /// The policy for the rest of the graph when a node misses its deadline.
     pub on_deadline: OnDeadline,
-    /// At least one node; no cycle among their dependencies.
+    /// The nodes. There is at least one, and their dependencies form no cycle.
     pub nodes: Vec<Node>,
 }
 
-/// A vertex: one call of a tool, or an array of them.
+/// A node of a graph: one call of a tool, or an array of calls.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Node {
-    /// The name, unique in its graph.
+    /// The node's name, unique in its graph.
     pub id: Name,
-    /// The tool that it calls.
+    /// The tool that the node calls.
     pub tool: Name,
     /// The tool's arguments.
     pub args: Args,
-    /// Nodes that must have succeeded before, without duplicates; those of `args.references` are not repeated here.
+    /// The nodes that must succeed first, without duplicates. Dependencies in `args.references` are not repeated here.
     pub after: Vec<Dependency>,
-    /// After this moment the node expires.
+    /// The time at which the node expires if it has not finished.
     pub deadline: Option<WallTime>,
-    /// Before this moment the node is not ready.
+    /// The earliest time at which the node may start.
     pub not_before: Option<WallTime>,
-    /// The time limit of an attempt. `None` uses the manifest's.
+    /// The time limit of an attempt. `None` uses the manifest's timeout.
     pub timeout: Option<Span>,
-    /// The number of retries after the first attempt. `None` uses the manifest's.
+    /// The number of retries after the first attempt. `None` uses the manifest's value.
     pub retries: Option<u32>,
-    /// The only forager that may run it.
+    /// The only forager that may run the node.
     pub pin: Option<Name>,
     /// The number of instances, at least 1, if the node is an array.
     pub array: Option<u32>,
@@ -54,12 +54,12 @@ impl Node {
     }
 }
 
-/// A checked graph and the controls of its nodes.
+/// A [`Graph`] with the fields that it cannot hold: `for_each`, `when`, relative times, `requires` and `max_parallel`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Workflow {
     /// The nodes and their dependencies.
     pub graph: Graph,
-    /// Only nodes whose controls differ from the default have an entry.
+    /// Each node's `for_each`, `when` and relative times. Nodes that use none of these have no entry.
     pub controls: BTreeMap<NodeNo, Control>,
     /// The graph's `max_parallel` and its nodes' `requires`.
     pub constraints: Constraints,
@@ -119,7 +119,7 @@ impl Graph {
     /// The hard limit on a graph's instances, regardless of configuration.
     pub const MAX_INSTANCES: u32 = GraphDefinition::MAX_INSTANCES;
 
-    /// The most warnings that are reported for one graph.
+    /// The maximum number of warnings reported for one graph.
     pub const MAX_WARNINGS: usize = GraphDefinition::MAX_WARNINGS;
 
     /// See [`GraphDefinition::digest`].

@@ -5,32 +5,33 @@ use std::sync::Arc;
 
 use crate::{Dependency, GraphDefinition, Labels, NodeDefinition, NodeNo, Span, Unsound};
 
-/// The fields of a node that determine when and how often it runs. Few nodes have any, so they are stored apart.
+/// The fields of a node that determine when and how often it runs. Few nodes set any of them, so they are stored
+/// separately from the nodes.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Control {
-    /// The condition on the node's predecessors under which it runs.
+    /// Which outcomes of the node's predecessors allow the node to run.
     pub when: When,
     /// The list to iterate over. The node gets one instance per item.
     pub for_each: Option<ForEach>,
-    /// The values that the scheduler puts into the arguments, sorted by offset.
+    /// The positions in the node's arguments where the scheduler inserts `$item` or `$failures`, sorted by offset.
     pub placeholders: Vec<Placeholder>,
-    /// The deadline, counted from the submission or the latest retry.
+    /// The deadline, relative to the graph's submission or its latest retry.
     pub deadline: Option<Span>,
-    /// The earliest start, counted from the submission.
+    /// The earliest start, relative to the graph's submission.
     pub not_before: Option<Span>,
 }
 
 /// How many of a graph's instances may run at once, and where.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Constraints {
-    /// The most attempts of the graph that are open at one time; at least 1.
+    /// The maximum number of the graph's attempts that are assigned or running at once; at least 1.
     pub max_parallel: Option<u32>,
     /// The labels that a forager needs to run a node. None of the sets is empty.
     pub requires: BTreeMap<NodeNo, Arc<Labels>>,
 }
 
 impl Constraints {
-    /// Whether nothing is constrained.
+    /// Whether the graph has neither `max_parallel` nor `requires`.
     pub fn is_empty(&self) -> bool {
         self.max_parallel.is_none() && self.requires.is_empty()
     }
@@ -48,10 +49,10 @@ pub enum When {
     Always,
 }
 
-/// The source of a node's items.
+/// The source of a node's `for_each` items.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ForEach {
-    /// The items as JSON. Unless there are none, the node is an array of that length.
+    /// A literal list, with each item as JSON. If the list is not empty, the node is an array of the same length.
     List(Vec<Arc<str>>),
     /// A list in a result. The node depends on `of`, and becomes an array when the list is known.
     Result {
@@ -69,25 +70,25 @@ pub struct Placeholder {
     pub at: u32,
     /// The variable whose value is inserted.
     pub variable: Variable,
-    /// The JSON pointer to a part of the value; empty for all of it.
+    /// The JSON pointer to a part of the variable's value; empty for the whole value.
     pub pointer: Arc<str>,
 }
 
-/// What a [`Placeholder`] stands for.
+/// The variable whose value fills a [`Placeholder`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Variable {
     /// `$item`: the instance's item of the `for_each` list.
     Item,
-    /// `$failures`: the first failures before a conditional node.
+    /// `$failures`: the first ten failures among the predecessors of a node with `when`.
     Failures,
 }
 
 impl When {
-    /// All values, with their names in documents.
+    /// Each condition with its value in a node's `when` field.
     pub const NAMED: [(&'static str, Self); 3] =
         [("success", Self::Success), ("failure", Self::Failure), ("always", Self::Always)];
 
-    /// The name in documents.
+    /// The condition's value in a node's `when` field.
     pub const fn as_str(self) -> &'static str {
         Self::NAMED[self as usize].0
     }
@@ -130,7 +131,8 @@ impl GraphDefinition {
         (0..).map(NodeNo).zip(&self.nodes)
     }
 
-    /// Adds controls and constraints to a graph that has none. Fails if one is empty or names no node.
+    /// Adds controls and constraints to a graph that has none. Fails if a control has only default values, or if an
+    /// entry refers to a node that does not exist.
     pub fn with(mut self, controls: BTreeMap<NodeNo, Control>, constraints: Constraints) -> Result<Self, Unsound> {
         for (no, control) in controls {
             let node = self.nodes.get_mut(no.0 as usize).filter(|_| control != Control::default());
@@ -149,7 +151,7 @@ impl Control {
         self.for_each.as_ref()?.source()
     }
 
-    /// An upper bound of its stored size, and about its size in memory.
+    /// An upper bound on the stored size of these fields in bytes, which also approximates their size in memory.
     pub fn bytes(&self) -> usize {
         const OVERHEAD: usize = 48;
         let list = match &self.for_each {

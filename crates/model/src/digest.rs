@@ -16,41 +16,41 @@ impl GraphDefinition {
         if self.max_parallel.is_none() && count == 0 {
             return inner;
         }
-        let mut form = Form(Sha256::new_with_prefix(b"antfarm graph 3\n"));
-        form.0.update(inner);
-        form.optional(self.max_parallel.map(u64::from), Form::number);
-        form.number(count as u64);
+        let mut encoder = Encoder(Sha256::new_with_prefix(b"antfarm graph 3\n"));
+        encoder.0.update(inner);
+        encoder.optional(self.max_parallel.map(u64::from), Encoder::number);
+        encoder.number(count as u64);
         for (no, labels) in requires {
-            form.number(u64::from(no.0));
-            form.number(labels.len() as u64);
+            encoder.number(u64::from(no.0));
+            encoder.number(labels.len() as u64);
             for (name, value) in labels.iter() {
-                form.text(name.as_str());
-                form.text(value);
+                encoder.text(name.as_str());
+                encoder.text(value);
             }
         }
-        form.0.finalize().into()
+        encoder.0.finalize().into()
     }
 
-    /// The digest of the fields that every release has. The full digest adds each newer field unless it has its default
-    /// value.
+    /// The digest of only the fields that release 0.1.0 has. The full digest builds on it, and adds newer fields only
+    /// if they differ from their defaults.
     fn plain_digest(&self) -> [u8; 32] {
         let Self { id, on_failure, on_deadline, max_parallel: _, nodes } = self;
-        let mut form = Form(Sha256::new_with_prefix(b"antfarm graph 1\n"));
-        form.text(id.as_str());
-        form.number(match on_failure {
+        let mut encoder = Encoder(Sha256::new_with_prefix(b"antfarm graph 1\n"));
+        encoder.text(id.as_str());
+        encoder.number(match on_failure {
             OnFailure::FailGraph => 0,
             OnFailure::Continue => 1,
         });
-        form.number(match on_deadline {
+        encoder.number(match on_deadline {
             OnDeadline::FailGraph => 0,
             OnDeadline::SkipSuccessors => 1,
             OnDeadline::Continue => 2,
         });
-        form.number(nodes.len() as u64);
+        encoder.number(nodes.len() as u64);
         for node in nodes {
-            form.node(node);
+            encoder.node(node);
         }
-        form.0.finalize().into()
+        encoder.0.finalize().into()
     }
 
     fn digest_with_controls(&self) -> [u8; 32] {
@@ -59,20 +59,20 @@ impl GraphDefinition {
         if count == 0 {
             return self.plain_digest();
         }
-        let mut form = Form(Sha256::new_with_prefix(b"antfarm graph 2\n"));
-        form.0.update(self.plain_digest());
-        form.number(count as u64);
+        let mut encoder = Encoder(Sha256::new_with_prefix(b"antfarm graph 2\n"));
+        encoder.0.update(self.plain_digest());
+        encoder.number(count as u64);
         for (no, node) in controlled {
-            form.number(u64::from(no.0));
-            form.control(node);
+            encoder.number(u64::from(no.0));
+            encoder.control(node);
         }
-        form.0.finalize().into()
+        encoder.0.finalize().into()
     }
 }
 
-struct Form(Sha256);
+struct Encoder(Sha256);
 
-impl Form {
+impl Encoder {
     fn node(&mut self, node: &NodeDefinition) {
         let NodeDefinition {
             id,

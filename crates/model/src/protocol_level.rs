@@ -2,9 +2,10 @@
 
 use std::fmt;
 
-/// Selects the messages of one forager connection. Both sides use the lower of the levels that they support.
+/// The protocol version of one connection between a queen and a forager. Both sides use the lower of the levels that
+/// they support.
 ///
-/// It is independent of the cluster's [`FeatureLevel`](crate::FeatureLevel).
+/// The protocol level is independent of the cluster's [`FeatureLevel`](crate::FeatureLevel).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ProtocolLevel(pub u16);
 

@@ -7,9 +7,9 @@
 //!      port1 ─────── bridge ──── port2 ───────────── …      antfarm-PID-N-switch
 //! ```
 //!
-//! The network is isolated from the real one. Every [`Hosts`] uses the addresses from 10.0.0.1 on, and separate networks
-//! cannot reach each other. The machines have only IPv4. This needs root, `ip` and `iptables`, so tests that use it are
-//! marked as ignored.
+//! The network is isolated from the real one. Every [`Hosts`] uses the addresses from 10.0.0.1 on, and separate
+//! networks cannot reach each other. The machines have only IPv4. Creating them needs root, `ip` and `iptables`, so
+//! tests that use this module are marked as ignored.
 
 mod leftovers;
 mod namespace;

@@ -25,7 +25,6 @@ pub struct Process {
     name: String,
     role: &'static str,
     config: PathBuf,
-    /// The number of times that the process was started.
     start_count: AtomicU32,
     child: Mutex<Option<Child>>,
 }

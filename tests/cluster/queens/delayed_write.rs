@@ -48,7 +48,8 @@ fn a_delayed_copy_of_a_tool_apply_request_does_not_undo_a_later_apply() {
                 let mut requests = listener.incoming().flatten().map(|stream| (read_request(&stream), stream));
                 requests.find(|(request, stream)| {
                     if request.starts_with("GET") {
-                        let _ = { stream }.write_all(exchange(&address, request).as_bytes()); // the client may have left
+                        // Ignore a write error, because the client may have disconnected.
+                        let _ = { stream }.write_all(exchange(&address, request).as_bytes());
                     }
                     !request.starts_with("GET")
                 })

@@ -34,7 +34,8 @@ pub use request::RequestCommand;
 pub use restore::{Activation, PassedDeadlines, RestoreCommand};
 pub use schedule::ScheduleCommand;
 
-/// One change to the state. Names are resolved to numbers before proposal, unless they may not have a number yet.
+/// One change to the state. Commands refer to graphs and foragers by number, and by name only where a number may not
+/// exist yet.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Command {
     /// Declares a tool without a disconnect grace or limits.
@@ -172,14 +173,15 @@ pub enum Command {
     Configure(Box<Settings>),
     /// Lowers the work budget, so that simulations reach the backlog with small graphs. Needs feature level 2.
     SetWorkBudget {
-        /// Clamped to between 1 and [`State::DEFAULT_WORK_BUDGET`](crate::State::DEFAULT_WORK_BUDGET).
+        /// The new budget, clamped to between 1 and [`State::DEFAULT_WORK_BUDGET`](crate::State::DEFAULT_WORK_BUDGET).
         units: u32,
     },
     /// A command about a forager's lease. Needs feature level 2.
     Lease(LeaseCommand),
     /// Sets the cluster's unique id to these random bits, unless it has one. Needs feature level 2.
     SetClusterUid([u64; 2]),
-    /// Moves the cluster's wall clock back to the entry's time, for the whole entry. Needs feature level 2.
+    /// Sets the cluster's wall clock back to the entry's time, before any of the entry's timers and commands. Needs
+    /// feature level 2.
     RewindWall,
     /// Gives a restored cluster its unique id and its range of epochs and fences, once. Needs feature level 2.
     Activate(Activation),
@@ -187,7 +189,7 @@ pub enum Command {
     Drill(DrillCommand),
     /// A command about tokens, revoked foragers or authorship. Needs feature level 2.
     Access(AccessCommand),
-    /// Runs a finished graph again, keeping what succeeded. Needs feature level 2.
+    /// Runs a finished graph again, keeping the results of succeeded instances. Needs feature level 2.
     RetryGraph(Retry),
     /// Changes a schedule or starts one of its runs. Needs feature level 2.
     Schedule(ScheduleCommand),
@@ -254,7 +256,7 @@ pub struct Decision {
     pub fence: Fence,
     /// How to resolve the instance.
     pub verdict: Verdict,
-    /// Who decided.
+    /// The operator who decided.
     pub by: Arc<str>,
     /// The operator's reason.
     pub why: Arc<str>,
@@ -288,7 +290,7 @@ impl Verdict {
     }
 }
 
-/// What a forager process sends when it registers.
+/// The registration that a forager process sends.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Registration {
     /// The forager's name.
@@ -392,7 +394,7 @@ pub struct Retry {
 /// A manifest with limits, for [`Command::PutLimitedTool`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct LimitedTool {
-    /// The rest of the manifest.
+    /// The tool's manifest.
     pub manifest: Manifest,
     /// The tool's disconnect grace.
     pub grace: Option<Span>,

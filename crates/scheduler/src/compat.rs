@@ -68,7 +68,8 @@ impl Command {
 }
 
 impl AttemptOutcome {
-    /// The typed form of a failure whose message marks it as permanent, as in the forager protocol and the stored formats.
+    /// Converts a failure whose message prefix marks it as permanent to `FailedPermanently`; `None` for any other
+    /// outcome. The forager protocol and the stored formats use the prefix.
     #[doc(hidden)]
     pub fn upgraded(&self) -> Option<Self> {
         let Self::Failed { kind, message } = self else { return None };

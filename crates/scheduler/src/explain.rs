@@ -115,7 +115,7 @@ impl View<'_> {
     fn unresolved(&self) -> Vec<String> {
         let Some(node) = self.graph.shape().node(self.id.node) else { return Vec::new() };
         let settled = |node, index| {
-            let states = [InstanceState::Succeeded, InstanceState::Expired]; // `on_deadline: continue`
+            let states = [InstanceState::Succeeded, InstanceState::Expired]; // see `on_deadline: continue`
             self.graph.instance(node, index).is_some_and(|one| states.contains(&one.state))
         };
         let is_conditional = self.graph.shape().when(self.id.node) != When::Success;

@@ -1,4 +1,4 @@
-//! The records that snapshots store. They know nothing of commands, indexes or stored formats.
+//! The records that snapshots store. They do not depend on commands, indexes or stored formats.
 
 mod access;
 mod arguments;

@@ -27,12 +27,12 @@ impl Step<'_> {
         let mut any = false;
         let mut left = *attempts;
         while left.instances.len > 0 {
-            // Successes of identical instances are applied in bulk, unless a successor depends on individual instances:
-            // then one success can affect the next instance. All other outcomes are applied one by one.
+            // Successes of identical instances are applied in bulk, unless a successor depends on individual instances,
+            // because then one success can affect the next instance. All other outcomes are applied one by one.
             let alike = if succeeded && !is_awaited_singly && !overdue { self.count_equal(&left, forager) } else { 1 };
             let run = Attempts { instances: left.instances.take_first(alike), ..left };
             if overdue && self.state.holder(&run.first()) == Some(forager) {
-                self.expire(&run.instances); // a late result must not overtake a deferred expiry
+                self.expire(&run.instances); // the expiry may still be in the backlog; apply it before the result
             }
             any |= self.end_equal(run, forager, outcome, irrevocable)
                 || ((irrevocable || planted(Bug::LateResultTaken)) && self.take_late(run.first(), forager, outcome));
@@ -168,8 +168,8 @@ impl Step<'_> {
     /// Handles a late report for an attempt from before a restore. Accepts only a success: after any other outcome, the
     /// previous cluster may have retried.
     fn take_restored(&mut self, id: AttemptId, forager: ForagerNo, outcome: &AttemptOutcome) -> bool {
-        // Feature level 2 accepted one item's result as that of the whole node. Keep that rule at level 2, so that
-        // its logs replay unchanged.
+        // Feature level 2 accepted the result of one `for_each` item as the result of the whole node. Keep that rule at
+        // level 2, so that its logs replay unchanged.
         let accepts =
             if self.is_restored(id.instance.graph) { State::accepts_late_result } else { State::awaits_decision_about };
         if outcome.result().is_none() || !accepts(self.state, &id) {

@@ -68,7 +68,8 @@ impl Step<'_> {
         self.finish_graph(id.graph);
     }
 
-    /// Applies the `fail_graph` policy. A graph with conditional nodes goes on to run them.
+    /// Applies the `fail_graph` policy. A graph with conditional nodes is halted instead of stopped, so that those
+    /// nodes still run.
     fn fail_graph(&mut self, shape: &Shape, by: InstanceId, fate: GraphState) {
         if shape.has_conditions() {
             let halt = self.halt_graph(by);
@@ -105,8 +106,8 @@ impl Step<'_> {
         }
     }
 
-    /// Whether the graph's state or the node's deadline forbids another attempt. If so, cancels or expires the
-    /// instance.
+    /// Cancels or expires the instance if its graph's state or its deadline forbids another attempt. Returns whether
+    /// another attempt is forbidden.
     pub(super) fn is_over(&mut self, id: InstanceId) -> bool {
         let Some(graph) = self.state.graph(id.graph) else { return true };
         let deadline = graph.shape().node(id.node).and_then(|node| node.deadline).filter(|_| !graph.holds_deadlines());
@@ -152,7 +153,8 @@ impl Step<'_> {
     }
 }
 
-/// The task that skips an instance's dependents: all of them, or with `only_results` those that need its result.
+/// The task that skips an instance's dependents. With `only_results`, it skips only those that need the instance's
+/// result.
 fn skip_task(shape: &Shape, InstanceId { node, index, .. }: InstanceId, only_results: bool) -> Option<Task> {
     shape.has_successors(node).then_some(Task::SkipDependents { node, index, only_results })
 }

@@ -8,7 +8,7 @@ use crate::levels::Rule;
 use crate::state::{Activated, AttemptId, InstanceId, InstanceState, LeaseTerms, Predecessor, ToolUse};
 
 impl State {
-    /// Identifies the latest restore; `None` if the cluster was never restored.
+    /// The random seed that identifies the latest restore; `None` if the cluster was never restored.
     pub fn restore_seed(&self) -> Option<[u64; 2]> {
         self.core.restore.map(|restore| restore.seed)
     }
@@ -18,12 +18,13 @@ impl State {
         self.core.restore.is_some_and(|restore| restore.activated.is_none())
     }
 
-    /// The base of the latest restore: all epochs and fences issued since then exceed this number.
+    /// The number from which the latest restore restarted epochs and fences. All those issued since then exceed it.
     pub fn restore_base(&self) -> Option<u64> {
         self.activated().map(|activated| activated.base)
     }
 
-    /// When the restored cluster started, or a later time if the plan's `fence_above` has raised the base.
+    /// The activation time of the restored cluster, derived from `restore_base`. It is later than the real time if the
+    /// plan's `fence_above` raised the base.
     pub(crate) fn restored_at(&self) -> Option<WallTime> {
         self.restore_base().map(|base| WallTime(base / 1_000))
     }
@@ -45,7 +46,8 @@ impl State {
         self.activated().map(|activated| activated.leases_end)
     }
 
-    /// Whether the attempt is a previous cluster's and its tool is irrevocable; `None` if the state lacks its node.
+    /// Whether the attempt belongs to a previous cluster and its tool is irrevocable; `None` if the attempt's node is
+    /// unknown.
     #[doc(hidden)]
     pub fn is_previous_irrevocable(&self, attempt: &AttemptId) -> Option<bool> {
         if !self.precedes_restore(attempt.fence) {
@@ -55,14 +57,15 @@ impl State {
         shape.node(node).map(|_| shape.is_irrevocable(node))
     }
 
-    /// Whether a result of a closed attempt can still count, because its instance waits for a decision about it.
+    /// Whether a late result of a closed attempt would be accepted, because the instance still needs a decision about
+    /// that attempt.
     pub fn accepts_late_result(&self, attempt: &AttemptId) -> bool {
         let is_same_item = || self.graph(attempt.instance.graph).is_some_and(|graph| graph.had_same_item(attempt));
         self.awaits_decision_about(attempt) && (is_same_item() || planted(Bug::ReportSettlesUnknownList))
     }
 
-    /// Whether the attempt's instance needs a decision about this attempt. All attempts from before a restore count as
-    /// the same attempt.
+    /// Whether the attempt's instance needs a decision about this attempt. Attempts from before a restore are not
+    /// distinguished from each other.
     pub(crate) fn awaits_decision_about(&self, attempt: &AttemptId) -> bool {
         let is_about =
             |fence| fence == attempt.fence || [fence, attempt.fence].map(|it| self.precedes_restore(it)) == [true; 2];
@@ -83,8 +86,8 @@ impl State {
         self.previous_cluster_wait(self.longest_grace(tool), now)
     }
 
-    /// The longer of a graph's copy of a tool's disconnect grace and the tool's current grace, which graphs submitted
-    /// after the backup may have used.
+    /// The disconnect grace that the previous cluster may have used for a tool: the longer of the graph's copy and the
+    /// tool's current value. Graphs submitted after the backup may have used the current value.
     pub(crate) fn longest_grace(&self, used: &ToolUse) -> Span {
         let tool = self.core.tools.get(&used.tool).filter(|_| self.follows(Rule::RestoreAwaitsToolGrace));
         used.disconnect_grace.max(tool.and_then(|tool| tool.disconnect_grace)).unwrap_or_default()

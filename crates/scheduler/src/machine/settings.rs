@@ -7,7 +7,8 @@ use crate::levels::Rule;
 use crate::state::{ClusterUid, GraphRecord, Settings};
 
 impl State {
-    /// The settings in force, or `None` if no leader has stored any. Each queen then uses its own.
+    /// The replicated settings. `None` if no leader has stored any, in which case each queen uses its local
+    /// configuration.
     pub fn settings(&self) -> Option<Settings> {
         self.core.settings
     }

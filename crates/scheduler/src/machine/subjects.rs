@@ -18,8 +18,8 @@ pub struct Subjects {
 }
 
 impl Subjects {
-    /// Looks up the graphs and foragers that `events` refer to. The result is the same on every replica if the events'
-    /// entry was the last applied.
+    /// Looks up the graphs and foragers that `events` refer to. The result is the same on every replica if this is
+    /// called right after applying the entry that emitted the events.
     pub fn of(state: &State, events: &[Event]) -> Self {
         let mut subjects = Self::default();
         for (graph, forager) in events.iter().map(numbers) {

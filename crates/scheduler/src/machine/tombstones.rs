@@ -6,7 +6,8 @@ use super::State;
 use crate::state::GraphSummary;
 
 impl State {
-    /// The digest that a submission under this id must have to count as a duplicate.
+    /// The digest of the existing or recently removed graph with this id. A submission with the same digest is a
+    /// duplicate.
     pub fn submitted_digest(&self, id: &str) -> Option<[u8; 32]> {
         let removed = || Some(self.removed_graph(&Name::new(id).ok()?)?.digest);
         self.graph_named(id).map(|graph| graph.digest).or_else(removed)

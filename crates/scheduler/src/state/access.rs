@@ -1,4 +1,4 @@
-//! Who may use the cluster: API tokens and revoked foragers.
+//! The access control state: API tokens and revoked foragers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -51,7 +51,7 @@ impl Token {
     /// Maximum number of revoked bootstrap tokens. They are never dropped, because a configuration may still hold them.
     pub const MAX_BOOTSTRAP: usize = 256;
 
-    /// The token of `auth.bootstrap_token_sha256`.
+    /// The record for the bootstrap token, which `auth.bootstrap_token_sha256` configures.
     pub fn bootstrap() -> Self {
         let name = Name::new(Self::BOOTSTRAP).expect("it is a valid name");
         Self { name, role: TokenRole::Operate, expires_at: None, created: None, revoked: None }

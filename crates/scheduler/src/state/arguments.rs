@@ -39,7 +39,7 @@ impl GraphRecord {
             .is_some_and(|control| control.placeholders.iter().any(|one| one.variable == Variable::Item))
     }
 
-    /// The value of `$failures`.
+    /// The value of `$failures` for a node: its upstream failures, as JSON.
     fn failures_before(&self, node: NodeNo) -> String {
         let gate = self.gates.get(node.0 as usize);
         let mut json = String::from("[");
@@ -70,7 +70,8 @@ impl<'a, R: Results> Template<'a, R> {
         let placeholders = &self.control.placeholders;
         let has_failures = placeholders.iter().any(|one| one.variable == Variable::Failures);
         let failures = if has_failures { self.record.failures_before(self.node) } else { String::new() };
-        // A conditional node gets null for a missing result, and the placeholder text is already null.
+        // A conditional node gets `null` for a missing result. The template already holds `null` at each reference, so
+        // such references are left out.
         let exists = |reference: &Reference| !self.is_optional() || !self.lacks_result(reference);
         let mut references = self.spec.references().filter(exists).peekable();
         let item = index.map(|index| self.item(index));
@@ -143,7 +144,7 @@ impl<'a, R: Results> Template<'a, R> {
     }
 }
 
-/// A view of results that returns null for a missing one, if `enabled`.
+/// A view of results that returns `null` for a missing result, if `enabled`.
 struct OrNull<'a, R> {
     results: &'a R,
     enabled: bool,

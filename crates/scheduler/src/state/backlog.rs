@@ -10,9 +10,9 @@ use crate::collections::{allocated, of_map};
 /// The unfinished tasks of all graphs. Empty at feature level 1.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Backlog {
-    /// Work units for each phase of an entry.
+    /// The work budget of each phase of an entry: timers, commands and backlog.
     pub(crate) budget: u32,
-    /// The round robin continues after this graph.
+    /// The graph that was served last. The round robin continues after it.
     pub(crate) served: GraphNo,
     /// Each graph's tasks, in execution order. No queue is empty, and a stopped graph has no queue.
     pub(crate) tasks: BTreeMap<GraphNo, Arc<VecDeque<Task>>>,
@@ -25,11 +25,11 @@ pub(crate) enum Task {
     Roots { next: u32 },
     /// Fires a range of the graph's deadlines and `not_before` times.
     Schedule { next: u32, end: u32 },
-    /// Expires the nodes that share one `Kind`, and with it one deadline.
+    /// Expires the nodes of one `Kind`, which all have the same deadline.
     Deadline { kind: u32, next: u32 },
-    /// Decrements the dependency counts of successors. `Release` follows.
+    /// Decrements the dependency counts of a settled instance's successors, then continues as `Release`.
     Settle { settled: Settled, next: u32 },
-    /// Resolves the successors whose count has reached zero.
+    /// Resolves the successors whose dependency count has reached zero.
     Release { settled: Settled, next: u32 },
     /// Checks the references of a node. `bytes` is the length of the values found so far.
     CheckArguments { node: NodeNo, next: u32, bytes: u32 },
@@ -37,13 +37,15 @@ pub(crate) enum Task {
     Sweep { node: NodeNo, next: u32, change: Change },
     /// Starts skipping the dependents of an instance that has no result.
     SkipDependents { node: NodeNo, index: u32, only_results: bool },
-    /// Skips these successors and their descendants, depth first. `next` counts from the end of the list.
+    /// Skips the successors that `edges` selects and their descendants, depth first. `next` counts from the end of the
+    /// successor list.
     Skip { node: NodeNo, edges: Edges, only_results: bool, next: u32 },
-    /// Checks the arguments of each instance of a `for_each` node. `bytes` is their length without the items.
+    /// Checks the arguments of each instance of a `for_each` node. `bytes` is the length of the arguments without the
+    /// items.
     CheckItems { node: NodeNo, next: u32, bytes: u32 },
-    /// Passes the opening of a node's gate on to its successors.
+    /// Notifies a node's successors that its gate has opened.
     OpenGate { node: NodeNo, next: u32 },
-    /// Skips the nodes of a failing graph, except the `when` handlers that still run.
+    /// Skips the nodes of a failing graph, except the handlers (see `Shape::is_handler`).
     Halt { next: u32 },
 }
 
@@ -67,7 +69,7 @@ pub(crate) enum Change {
     Halt,
 }
 
-/// A selection of a node's successors, by what they wait for.
+/// Selects a node's successors: all of them, those that wait for the whole node, or those that wait for one instance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Edges {
     Any,
@@ -75,15 +77,16 @@ pub(crate) enum Edges {
     Instance(u32),
 }
 
-/// Records which work a graph has already done, so that it need not be repeated.
+/// Records which work a graph has already done, so that the work need not be repeated.
 ///
-/// Repeating that work changes nothing but the budget spent. Feature level 1 has no budget and does not store this
-/// record, so replicas may differ in it there. Raising the level resets it.
+/// Repeating the work would only waste budget. Feature level 1 has no budget and does not store this record, so
+/// replicas may have different checkpoints at that level. Raising the level resets all checkpoints.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Checkpoint {
     /// How many of the graph's deadlines and `not_before` times have fired or are queued in a task.
     pub(crate) fired: u32,
-    /// Array nodes whose many successors have already been skipped, each with the `only_results` value that was used.
+    /// Array nodes whose successors have already been skipped, each with the `only_results` value that was used. Only
+    /// nodes with many successors are recorded.
     pub(crate) skipped: BTreeSet<(NodeNo, bool)>,
 }
 

@@ -9,7 +9,8 @@ use serde::{Deserialize, Serialize};
 pub struct ClusterUid {
     /// 128 random bits, displayed as 32 hexadecimal digits.
     pub bits: [u64; 2],
-    /// Whether the cluster had the id before its first write. If so, no forager can have served it without the id.
+    /// Whether the id was set during bootstrap, before the first write. If so, every forager that has served the
+    /// cluster has seen the id.
     pub from_bootstrap: bool,
 }
 

@@ -1,5 +1,5 @@
-//! The record of the latest drill. It admits one drill at a time, and identifies the canaries (test graphs, foragers
-//! and tools) to remove afterwards.
+//! The record of the latest drill. It ensures that one drill runs at a time, and identifies the canaries (test graphs,
+//! foragers and tools) to remove afterwards.
 
 use std::sync::Arc;
 
@@ -33,7 +33,7 @@ pub enum DrillOutcome {
 }
 
 impl Drill {
-    /// How long the id of a drill's removed graph stays reserved: long enough for resent submissions, without filling
-    /// the state.
+    /// How long the id of a drill's removed graph stays reserved: long enough to deduplicate resent submissions, and
+    /// short enough to keep the state small.
     pub const DEDUPE_WINDOW: Span = Span::from_secs(60);
 }

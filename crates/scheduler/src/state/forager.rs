@@ -89,7 +89,7 @@ impl Attempt {
     }
 }
 
-/// Everything that the state holds about a forager. It dereferences to the part that the public API shows.
+/// The full record of a forager. It dereferences to the public part, `Forager`.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct ForagerRecord {
     pub(crate) forager: Forager,
@@ -200,8 +200,8 @@ impl Forager {
         number.is_some() && number == self.process
     }
 
-    /// Whether a process may register under this name: it is the registered process, it holds the current
-    /// incarnation's journal, or that incarnation is gone. Two processes thus never share a name.
+    /// Whether a process may register under this name: it is the registered process, it holds the current incarnation's
+    /// journal, or that incarnation is lost and has no open attempts. Two processes thus never share a name.
     pub fn may_be_followed_by(&self, process: Option<u64>, former: Option<Incarnation>) -> bool {
         self.is_gone() || self.is_process(process) || former == Some(self.incarnation)
     }
@@ -245,14 +245,14 @@ impl Forager {
         self.open.iter_mut().find_map(|attempts| attempts.get_mut(id))
     }
 
-    /// The forager's open attempts of a graph, class by class.
+    /// The forager's open attempts of a graph, grouped by cost class.
     pub(crate) fn attempts_of(&self, graph: GraphNo) -> impl Iterator<Item = &AttemptId> {
         let first = |graph| AttemptId { instance: InstanceId { graph, node: NodeNo(0), index: 0 }, fence: Fence(0) };
         let all = first(graph)..first(GraphNo(graph.0.saturating_add(1)));
         self.open.iter().flat_map(move |attempts| attempts.range(all.clone())).map(|(id, _)| id)
     }
 
-    /// All of the forager's open attempts, class by class.
+    /// All of the forager's open attempts, grouped by cost class.
     pub fn attempts(&self) -> impl Iterator<Item = (&AttemptId, &Attempt)> {
         self.open.iter().flatten()
     }

@@ -12,7 +12,8 @@ use crate::collections::{Chunked, allocated};
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Gate {
-    /// The node's instances that have not ended, plus its dependencies whose gates are closed.
+    /// The number of the node's instances that have not ended, plus the number of its dependencies whose gates are
+    /// closed.
     pub(crate) pending: u32,
     /// The first instances that failed or expired, in this node or upstream of it.
     pub(crate) failures: Vec<(NodeNo, u32)>,

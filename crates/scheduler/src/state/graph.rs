@@ -62,7 +62,8 @@ pub enum GraphPhase {
     Running,
     /// No instances are assigned until the graph is resumed.
     Paused,
-    /// The graph's final state is fixed, and is never `Running` or `Paused`. Remaining attempts are being cancelled.
+    /// The graph's final state is decided; the value is never `Running` or `Paused`. Remaining attempts are being
+    /// cancelled.
     Stopped(GraphState),
 }
 
@@ -76,7 +77,7 @@ impl Counts {
         self.0[state as usize]
     }
 
-    /// The number of all instances.
+    /// The total number of instances.
     pub fn total(&self) -> u32 {
         self.0.iter().sum()
     }
@@ -123,8 +124,8 @@ pub struct GraphRecord {
     pub digest: [u8; 32],
     /// The graph's lifecycle phase.
     pub phase: GraphPhase,
-    /// The instance whose failure or expiry ended the graph early, if any. If the graph is not stopped, it is *halted*:
-    /// only its [handlers](Shape::is_handler) still run.
+    /// The instance whose failure or expiry ended the graph early, if any. If this is set but `phase` is not `Stopped`,
+    /// the graph is *halted*: only its [handlers](Shape::is_handler) still run.
     pub stopped_by: Option<InstanceId>,
     pub(crate) shape: Arc<Shape>,
     pub(crate) counts: Counts,
@@ -136,7 +137,7 @@ pub struct GraphRecord {
     /// entry in `instances`.
     pub(crate) expanded: SharedMap<NodeNo, Chunked<Instance>>,
     pub(crate) gates: Chunked<Gate>,
-    /// The current run number: 1, plus the number of retries of the graph.
+    /// The current run number. It starts at 1, and each retry of the graph increments it.
     pub(crate) run: u32,
     /// Whether idempotency keys derive from `for_each` items, as decided at submission: see [`Self::has_item_keys`].
     pub(crate) item_keys: bool,
@@ -208,8 +209,8 @@ impl GraphRecord {
         }
     }
 
-    /// The number of instances of a node, or 0 if there is no such node. A `for_each` node has one while its list is
-    /// unknown or empty.
+    /// The number of instances of a node, or 0 if there is no such node. A `for_each` node has one instance while its
+    /// list is unknown or empty.
     pub fn instance_count(&self, node: NodeNo) -> u32 {
         self.expanded_len(node).unwrap_or_else(|| self.shape.instances(node))
     }
@@ -223,7 +224,7 @@ impl GraphRecord {
         self.expanded.get(&node).and_then(|instances| u32::try_from(instances.len()).ok())
     }
 
-    /// 1 for the first run, and one more for each retry of the graph.
+    /// The current run number. It starts at 1, and each retry of the graph increments it.
     pub fn run(&self) -> u32 {
         self.run
     }
@@ -327,7 +328,8 @@ impl GraphRecord {
         self.item_keys && self.expanded.get(&node).is_some() && !planted(Bug::KeyFollowsIndex)
     }
 
-    /// Whether a node must not run on a forager that derives keys from indexes. A pure tool has no effect to deduplicate.
+    /// Whether the node needs a forager that supports item keys. A pure tool does not, because it has no effect to
+    /// deduplicate.
     #[doc(hidden)]
     pub fn needs_item_keys(&self, node: NodeNo) -> bool {
         self.has_item_keys(node) && self.shape.tool(node).effects != EffectClass::Pure

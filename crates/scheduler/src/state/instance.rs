@@ -180,7 +180,7 @@ pub struct ClosedAttempt {
 pub struct Decided {
     /// The operator's verdict.
     pub verdict: VerdictKind,
-    /// Who decided.
+    /// The operator who decided.
     pub by: Arc<str>,
     /// The operator's reason.
     pub why: Arc<str>,
@@ -199,7 +199,8 @@ impl OlderAttempts {
     }
 }
 
-/// One instance: its state and, once it has one, its history. It dereferences to the history ([`AttemptHistory`]).
+/// One instance: its state and, after its first attempt or result, its history. It dereferences to the history
+/// ([`AttemptHistory`]).
 ///
 /// Most instances of a large graph are waiting and have no history, so they take only 16 bytes.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -208,8 +209,8 @@ pub struct Instance {
     /// [`GraphRecord::state_of`](crate::GraphRecord::state_of).
     pub state: InstanceState,
     pub(crate) history: Option<Arc<AttemptHistory>>,
-    /// Whether masking a secret changed the instance's result. The closed attempts cannot show this, because several of
-    /// them may have succeeded.
+    /// Whether masking a secret changed the instance's result. This cannot be derived from the closed attempts, because
+    /// several may have succeeded and only the first result is kept.
     #[serde(default)]
     pub(crate) masked: bool,
 }
@@ -223,7 +224,7 @@ pub struct AttemptHistory {
     pub failures: u32,
     /// How many consecutive foragers were lost or died while the instance ran.
     pub losses: u32,
-    /// When the instance's retry backoff ends, if it is in one.
+    /// When the instance's current retry backoff ends, if any.
     pub held_until: Option<Elapsed>,
     /// The open attempts: at most one, or two if the tool's effect class allows overlap.
     pub open: Vec<OpenAttempt>,
@@ -264,7 +265,7 @@ impl Instance {
     /// Maximum number of closed attempts that are kept individually.
     pub const MAX_CLOSED: usize = 16;
 
-    /// The result as JSON, if it succeeded.
+    /// The result as JSON, if the instance succeeded.
     pub fn result(&self) -> Option<&Arc<str>> {
         if self.state == InstanceState::Succeeded { self.text.as_ref() } else { None }
     }
@@ -275,12 +276,12 @@ impl Instance {
         self.masked
     }
 
-    /// Mutable access to the history. This allocates one if needed, so call it only to make a change.
+    /// Mutable access to the history. This allocates a history if there is none, so call it only to make a change.
     pub fn history_mut(&mut self) -> &mut AttemptHistory {
         Arc::make_mut(self.history.get_or_insert_default())
     }
 
-    /// Memory use of its history in bytes.
+    /// Memory use of the instance's history in bytes.
     pub(crate) fn history_bytes(&self) -> usize {
         self.history.as_deref().map_or(0, AttemptHistory::bytes)
     }

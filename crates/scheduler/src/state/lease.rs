@@ -1,6 +1,6 @@
 //! Lease arithmetic: the longest lease that a leader may grant, and when every granted lease has certainly expired.
 //!
-//! Every instant is an argument, so tests can check both sides of each inequality. `DESIGN.md` has the proof.
+//! No function reads a clock, so tests can check the exact boundaries. `DESIGN.md` has the safety proof.
 
 use std::time::Duration;
 
@@ -16,18 +16,19 @@ pub struct LeaseTerms {
 }
 
 impl LeaseTerms {
-    /// The lease duration that a leader may grant at `now`; the forager counts it from an earlier instant. The lease
-    /// ends at most `ttl` after `quorum_asked_at`, when the leader sent the last message that a quorum acknowledged.
-    /// Both instants are from the leader's clock that keeps running during system suspend. Rounded down to whole
-    /// milliseconds.
+    /// The lease duration that a leader may grant at `now`, rounded down to whole milliseconds. The lease ends at most
+    /// `ttl` after `quorum_asked_at`, when the leader sent the last message that a quorum acknowledged. The forager
+    /// counts the duration from its heartbeat, which precedes `now`.
+    ///
+    /// Both instants must come from a clock that keeps running during system suspend.
     pub fn grant(self, now: Duration, quorum_asked_at: Duration) -> Option<Span> {
         let left = (quorum_asked_at + self.ttl.to_std()).checked_sub(now)?;
         let millis = u64::try_from(left.as_millis()).unwrap_or(u64::MAX);
         (millis > 0).then(|| self.ttl.min(Span(millis)))
     }
 
-    /// How long a leader waits before it treats a lease as expired: `ttl` plus the drift allowance, rounded up. This
-    /// holds even if the leader has the fastest allowed clock and the forager the slowest.
+    /// How long a leader waits before it treats a lease as expired: `ttl` plus the drift allowance, rounded up. This is
+    /// safe even if the leader has the fastest allowed clock and the forager the slowest.
     pub fn patience(self) -> Span {
         Span(self.ttl.0.saturating_add(self.ttl.0.saturating_mul(self.drift_percent.into()).div_ceil(100)))
     }

@@ -1,18 +1,18 @@
 //! The replicated state of a tool's limits, and how many attempts they permit.
 //!
-//! A rate limit is enforced twice. The generic cell rate algorithm spaces out assignments. Their delivery can be
-//! delayed, though, so a sliding window also counts each attempt from its assignment until one period after its start
-//! is known.
+//! A rate limit is enforced twice. The generic cell rate algorithm (GCRA) spaces out assignments. Delayed assignments
+//! could still start in a burst, so a sliding window also counts each attempt from its assignment until one period
+//! after its start is reported.
 
 use antfarm_model::{Elapsed, Rate, Span, ToolLimits};
 use antfarm_planted::{Bug, planted};
 
-/// An assignment may be this late without delaying the following ones, in microseconds.
+/// How late an assignment may be, in microseconds, without delaying later assignments.
 const SLACK_US: u64 = 5_000;
 
-/// The cap on the margin, a tenth of a period, by which a start stays longer in the sliding window. The margin is
-/// needed because programs vary in how soon they send their request, and the remote server counts requests rather than
-/// starts.
+/// A start stays in the sliding window for one period plus a margin: a tenth of the period, but at most this long. The
+/// margin is needed because the remote server counts requests, and programs send theirs at varying delays after they
+/// start.
 const MAX_MARGIN: Span = Span(100);
 
 /// The window divides a period into this many parts. Starts within the same part share one entry.
@@ -30,15 +30,17 @@ pub struct ToolUsage {
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Limiter {
     pub(crate) limits: ToolLimits,
-    /// When the next assignment is due without a burst, in microseconds of elapsed time.
+    /// The theoretical arrival time of GCRA: when the next assignment is due without a burst, in microseconds of the
+    /// monotonic clock.
     pub(crate) due_us: u64,
-    /// Recent starts, oldest first: the time of the last one in each part of the period, and their number.
+    /// Recent starts, oldest first. Each element covers `1 / WINDOW_PARTS` of the period, and holds the time of its
+    /// last start and its number of starts.
     pub(crate) starts: Vec<(Elapsed, u32)>,
 }
 
 impl Limiter {
-    /// Replaces the limits. Recent starts count against the new rate, and the next assignment is spaced from the last
-    /// by the new rate.
+    /// Replaces the limits. Recent starts still count against the new rate, and the next assignment waits at most one
+    /// interval of the new rate.
     pub(crate) fn set(&mut self, limits: ToolLimits, now: Elapsed) {
         match limits.rate {
             Some(rate) if self.limits.rate != Some(rate) => {

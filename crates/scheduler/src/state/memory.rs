@@ -14,7 +14,7 @@ use super::shape::Shape;
 use super::tombstone::GraphSummary;
 use crate::collections::{COUNTERS, allocated, of_entries, of_map, of_set, of_shared, of_text};
 
-/// Memory use of the stored state in bytes. O(chunks + reserved ids), plus the changes since the last call.
+/// Memory use of the stored state in bytes. O(chunks + tombstones), plus the chunks changed since the last call.
 pub(crate) fn of_core(core: &Core) -> usize {
     let graphs: usize = core.graphs.values().map(|graph| graph.bytes()).sum();
     let foragers: usize = core.foragers.values().map(|forager| of_forager(forager)).sum();

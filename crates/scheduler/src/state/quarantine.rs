@@ -16,7 +16,7 @@ use super::kinds::RejectReason;
 const REJECT_WAIT: Span = Span(100);
 const REJECT_WAIT_MAX: Span = Span(10_000);
 
-/// Maximum number of backoffs per forager. Beyond that, the one that ends first is dropped.
+/// Maximum number of backoffs per forager. Beyond this limit, the backoff that ends first is dropped.
 const MAX_BACKOFFS: usize = 64;
 
 /// A forager is quarantined after rejecting work from this many consecutive assignments.
@@ -107,7 +107,7 @@ impl Penalties {
         self.backoffs.remove(&(graph, node));
     }
 
-    /// Records the reported end of an attempt. This shows that the forager does work, so the rejection count is reset.
+    /// Records the reported end of an attempt. The forager evidently accepts work, so the rejection count is reset.
     pub(crate) fn note_end(&mut self) {
         self.rejects = 0;
     }
@@ -175,14 +175,14 @@ impl Penalties {
         Some(until)
     }
 
-    /// Lifts an expired quarantine. The next rejection then starts a longer one.
+    /// Lifts an expired quarantine. A single further rejection then starts a longer quarantine.
     pub(crate) fn release(&mut self, now: Elapsed) {
         if self.quarantined_until.take_if(|until| *until <= now).is_some() {
             self.rejects = REJECTS - 1;
         }
     }
 
-    /// Lifts a tool's expired quarantine. The next quick failure then starts a longer one.
+    /// Lifts a tool's expired quarantine. A single further quick failure then starts a longer quarantine.
     pub(crate) fn release_tool(&mut self, tool: ToolNo, now: Elapsed) {
         if let Some(record) = self.tools.get_mut(&tool)
             && record.quarantined_until.take_if(|until| *until <= now).is_some()

@@ -40,7 +40,7 @@ pub enum Reply {
         /// Whether this command created or changed the schedule.
         changed: bool,
     },
-    /// The manual run is queued or has left the queue.
+    /// The manual run was queued, by this command or an earlier one.
     Triggered {
         /// The run.
         run: Run,

@@ -37,7 +37,7 @@ pub struct Request {
 }
 
 impl Request {
-    /// The longest time for which a request whose id has a log position is stored.
+    /// How long a request whose id has a log position is stored, at most.
     pub const POSITIONED_FOR: Span = Span::from_secs(3_600);
 
     /// The maximum number of stored requests whose ids have a log position.
@@ -49,7 +49,8 @@ impl Request {
     /// The maximum number of stored requests with a caller-chosen idempotency key.
     pub const MAX_KEYED: usize = 100_000;
 
-    /// Identifies a request by its key and the name of its token. `content` is its request line and its body.
+    /// Builds a request from its idempotency key and the name of the sender's token. `content` is the HTTP request line
+    /// and the body.
     pub fn new(position: Option<u64>, token: Option<&Name>, key: &str, content: [&[u8]; 2]) -> Self {
         let key = hash_pair([token.map_or("", Name::as_str).as_bytes(), key.as_bytes()]);
         Self { id: RequestId { position, key }, fingerprint: hash_pair(content) }
@@ -122,7 +123,8 @@ pub(crate) struct Requests {
     keyed: SharedMap<RequestId, Remembered>,
     /// The keys of `keyed` in the order in which they expire.
     expiry: SharedMap<(Elapsed, RequestId), ()>,
-    /// The XOR of every request's [`Remembered::digest`], so that a digest of the state need not read them.
+    /// The XOR of every request's [`Remembered::digest`], so that computing the state digest need not read the
+    /// requests.
     digest: u128,
     /// The sum of every request's [`Remembered::owned_bytes`].
     owned_bytes: usize,

@@ -1,7 +1,8 @@
-//! What a cluster records about its latest restore from a backup or recovery from lost disks.
+//! The record of a cluster's latest restore from a backup or recovery from lost disks.
 //!
-//! A restore has two steps. [`State::into_restored`](crate::State::into_restored) runs offline, and gives the same state on every queen. The first
-//! leader then commits an [`Activation`](crate::Activation), which holds what only one queen can choose: the time and the unique id.
+//! A restore has two steps. [`State::into_restored`](crate::State::into_restored) runs offline, and gives the same
+//! state on every queen. The first leader then commits an [`Activation`](crate::Activation) with the non-deterministic
+//! inputs: the time and the unique id.
 
 mod graph;
 
@@ -22,24 +23,24 @@ pub(crate) struct Restore {
     pub(crate) predecessor: Option<Predecessor>,
 }
 
-/// What a restored cluster knows about the cluster that it replaced.
+/// Facts about the cluster that a restored cluster replaced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Predecessor {
-    /// Attempts from this fence on were assigned after the backup.
+    /// The first fence that the backup lacks: attempts from this fence on were assigned after the backup.
     pub first_lost: Fence,
-    /// No attempt with a lower fence was open in the backup.
+    /// The lowest fence of any attempt that was open in the backup, or `first_lost` if none was open.
     pub oldest_open: Fence,
     /// The time of the last entry in the backup.
     pub written_at: WallTime,
     /// The longest lease that the replaced cluster is known or assumed to have granted, without the drift allowance.
     pub lease: Span,
-    /// When the new cluster was activated. The predecessor granted no lease after that.
+    /// When the new cluster was activated. The replaced cluster is assumed to have granted no lease after this time.
     pub(crate) replaced_at: Elapsed,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Activated {
-    /// Epochs, fences and graph numbers count from here.
+    /// The number from which epochs, fences and graph numbers restart.
     pub(crate) base: u64,
     pub(crate) index: LogIndex,
     /// When the last lease of the previous cluster ends.
@@ -51,7 +52,7 @@ pub(crate) struct Activated {
 pub struct RestorePlan {
     /// Identifies the restore until the cluster has its unique id.
     pub seed: [u64; 2],
-    /// Epochs and fences will exceed this, whatever the clocks read. At most [`RestorePlan::MAX_FENCE_ABOVE`].
+    /// Epochs and fences will exceed this number, regardless of the clocks. At most [`RestorePlan::MAX_FENCE_ABOVE`].
     pub fence_above: u64,
 }
 

@@ -1,7 +1,7 @@
-//! Indexes of a graph's results, which make the cost of a reference independent of the size of what it refers to.
+//! Indexes of a graph's results, so that the cost of resolving a reference does not depend on the size of the result.
 //!
-//! They are a function of the results: built when a result is applied, and rebuilt when a snapshot is loaded. All
-//! replicas therefore have the same indexes, and work-budget costs may depend on them.
+//! The indexes depend only on the results: they are updated when a result is applied, and rebuilt when a snapshot is
+//! loaded. All replicas therefore have the same indexes, and work-budget costs may depend on them.
 
 use std::sync::Arc;
 
@@ -19,8 +19,8 @@ pub(crate) struct ResultIndex {
     pointers: SharedMap<(NodeNo, u32), Arc<PointerIndex>>,
     /// For each array node that is referenced as a list: the number of its results, and their total length.
     lists: SharedMap<NodeNo, (u32, usize)>,
-    /// The most recently indexed result. One `End` can give the same result to thousands of instances, which then share
-    /// its index.
+    /// The most recently indexed result, with its pointer index. One `End` can give the same result to thousands of
+    /// instances, which then share that index.
     last: Option<(Arc<str>, Option<Arc<PointerIndex>>)>,
     pointer_bytes: usize,
     /// The number of results that were changed by masking a secret.
@@ -80,7 +80,7 @@ impl ResultIndex {
     }
 }
 
-/// Ignores which indexes share memory, which depends on the order of the results.
+/// Ignores `last` and `pointer_bytes`, which depend on the order in which the results arrived.
 impl PartialEq for ResultIndex {
     fn eq(&self, other: &Self) -> bool {
         self.pointers == other.pointers && self.lists == other.lists && self.masked == other.masked

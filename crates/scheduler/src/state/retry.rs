@@ -39,7 +39,7 @@ impl GraphRecord {
             let Inherited { requested, outdated, follows_rerun, .. } = inherited[node.0 as usize];
             let requested = requested || from == Some(node);
             let all = requested || outdated || (follows_rerun && shape.when(node) != When::Success);
-            // A skipped `when` handler counts as done: re-evaluating its condition is no reason to rerun downstream
+            // Treat a skipped handler as done: re-evaluating its `when` condition is no reason to rerun downstream
             // handlers.
             let is_done = |one: &Instance| {
                 one.state == InstanceState::Succeeded || (one.state == InstanceState::Skipped && shape.is_handler(node))

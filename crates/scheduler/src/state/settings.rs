@@ -16,9 +16,9 @@ pub struct Settings {
     pub poison_limit: u32,
     /// The size limit of a node's arguments, after references are resolved.
     pub args_bytes: u32,
-    /// Which ready instance gets the next slot.
+    /// The policy that chooses which ready instance gets the next slot.
     pub order: Order,
-    /// Which forager gets a ready instance.
+    /// The policy that chooses the forager for a ready instance.
     pub placement: Placement,
 }
 
@@ -30,7 +30,7 @@ impl Settings {
     pub const MAX_ARGS_BYTES: u32 = 64 << 20;
 }
 
-/// The settings that decisions depend on. Commands carry the values that `apply` needs.
+/// The settings that `decide` reads. Where `apply` needs one of these values, the command carries it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Policy {
     /// The interval between a forager's heartbeats.

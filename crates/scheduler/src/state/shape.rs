@@ -75,7 +75,7 @@ pub struct GraphSpec {
 }
 
 /// The immutable part of a submitted graph, stored in columns: one buffer for all node names, one for all arguments,
-/// and so on. A node is a row; [`NodeSpec`] reads one.
+/// and so on. Each node is a row, and [`NodeSpec`] is a view of one row.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Shape {
     graph: GraphSpec,
@@ -133,7 +133,7 @@ impl Shape {
         (0..).map(NodeNo).take(self.node_count()).map(|no| (no, NodeSpec::new(self, no)))
     }
 
-    /// The node with that name. O(log n).
+    /// Looks up a node by name. O(log n).
     pub fn node_named(&self, name: &str) -> Option<NodeNo> {
         let id = |no: &NodeNo| self.names.get(no.0 as usize);
         let place = self.by_name.binary_search_by(|no| id(no).cmp(name)).ok()?;
@@ -181,12 +181,12 @@ impl Shape {
         (0..).zip(&self.kinds).filter_map(|(number, kind)| Some((number, kind.deadline_from(self.anchor)?)))
     }
 
-    /// The nodes of a kind that has a deadline.
+    /// The nodes of a `Kind`; empty unless that kind has a deadline.
     pub(crate) fn with_deadline(&self, kind: u32) -> &[NodeNo] {
         self.with_deadline.get(kind as usize)
     }
 
-    /// A node's `for_each`, `when` and relative times, if it has any.
+    /// A node's `for_each`, `when` and relative times; `None` if it uses none of them.
     pub fn control(&self, node: NodeNo) -> Option<&Control> {
         self.controls.get(&node)
     }
@@ -269,7 +269,7 @@ impl Shape {
         self.dependencies[node.0 as usize]
     }
 
-    /// Whether anything waits for a node, or for an instance of it.
+    /// Whether any node depends on this node or on one of its instances.
     pub(crate) fn has_successors(&self, node: NodeNo) -> bool {
         !self.successors.get(node.0 as usize).is_empty()
     }

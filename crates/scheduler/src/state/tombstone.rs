@@ -1,4 +1,4 @@
-//! What remains of a removed graph while its id stays reserved.
+//! The record of a removed graph, kept while its id stays reserved.
 
 use std::sync::Arc;
 

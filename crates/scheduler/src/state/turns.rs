@@ -5,7 +5,7 @@ use antfarm_model::CostClass;
 /// The cost classes, least recently served first.
 ///
 /// If k classes have assignable work, each gets at least one in k of the assignments that it could use: a class that is
-/// passed over moves forward, and only the served class moves to the back.
+/// not served moves forward, and only the served class moves to the back.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Turns(pub(crate) [CostClass; CostClass::ALL.len()]);
 

@@ -52,8 +52,8 @@ impl Entry {
 }
 
 impl State {
-    /// Checks that the cluster's level allows a command. The leader calls this before it proposes, because older members
-    /// stop at an entry that they cannot read. `apply` checks again.
+    /// Checks that the cluster's feature level allows a command. The leader calls this before it proposes, because
+    /// older members stop at an entry that they cannot read. `apply` checks again.
     pub fn permits(&self, command: &Command) -> Result<(), Refusal> {
         let (needed, current) = (command.feature_level(), self.feature_level());
         if needed <= current || matches!(command, Command::RaiseFeatureLevel { .. }) {

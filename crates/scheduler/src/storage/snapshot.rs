@@ -88,7 +88,7 @@ pub(crate) enum Record {
     GraphEnd,
     End,
     RemovedMembers(BTreeSet<MemberId>),
-    /// Follows the header from level 2 on.
+    /// The cluster's feature level. From level 2 on, this record follows the header.
     FeatureLevel(FeatureLevel),
     Settings {
         settings: Settings,
@@ -99,12 +99,12 @@ pub(crate) enum Record {
     Restore(Restore),
     ClusterUid(ClusterUid),
     Drill(Drill),
-    /// Follows the graphs.
+    /// A part of the schedules. These records follow those of the graphs.
     Schedules(SchedulesRecord),
     Access(AccessRecord),
     Requests(RequestsRecord),
     Limiter(ToolNo, Arc<Limiter>),
-    /// Precedes `GraphEnd`.
+    /// Extra data of the current graph. These records precede its `GraphEnd`.
     Workflow(WorkflowRecord),
     /// A tombstone with a summary.
     RemovedGraph {
@@ -119,7 +119,7 @@ impl Snapshot {
         Self(core)
     }
 
-    /// The last entry that it contains.
+    /// The position of the last log entry that the snapshot includes.
     pub fn position(&self) -> Position {
         self.0.applied
     }
@@ -214,7 +214,7 @@ impl State {
             complete = matches!(record, Record::End);
             count = number;
             if matches!(record, Record::Lease(_) | Record::Access(_)) {
-                additions.push((number, record)); // loaded later, because they precede their graphs
+                additions.push((number, record)); // deferred: these records precede the graphs that they extend
             } else {
                 take(&mut core, &mut partial, record).ok_or(LoadError::OutOfPlace { number })?;
             }
@@ -232,7 +232,7 @@ impl State {
         }
     }
 
-    /// A copy that later entries do not change. O(chunks).
+    /// Takes a snapshot, which later entries do not change. O(chunks).
     pub fn snapshot(&self) -> Snapshot {
         Snapshot::new(self.core.clone())
     }

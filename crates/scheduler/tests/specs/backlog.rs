@@ -24,12 +24,13 @@ fn cluster(budget: Option<u32>) -> Cluster {
     cluster
 }
 
-/// The time this many seconds after the start.
+/// An RFC 3339 timestamp, this many seconds after the test cluster's initial time.
 fn after(seconds: u32) -> String {
     format!("1970-01-01T00:{}:{:02}Z", (1_000 + seconds) / 60, (1_000 + seconds) % 60)
 }
 
-/// A graph with the node `a` and `count` others. `head` and `a` are further fields of the graph and of `a`.
+/// The text of a graph with the node `a` and `count` other nodes. The arguments `head` and `a` hold extra fields for
+/// the graph and for node `a`.
 fn graph(head: &str, a: &str, count: u32, fields: impl Fn(u32) -> String) -> String {
     let nodes: Vec<_> = (0..count).map(|at| format!("n{at}: {{tool: noop, {}}}", fields(at))).collect();
     format!("{{id: g, {head} nodes: {{a: {{tool: noop, {a}}}, {}}}}}", nodes.join(", "))
@@ -200,7 +201,8 @@ fn random_graph(nodes: &[RandomNode], continues: bool) -> String {
     })
 }
 
-/// Runs a graph in rounds, and returns the state after each. `failures` has a bit for each position in a batch of results.
+/// Runs a graph in five rounds, and returns the rendered state after each. In every round, open attempt number n fails
+/// if bit n of `failures` is set.
 fn rounds(budget: Option<u32>, text: &str, failures: u64) -> Vec<String> {
     let mut cluster = cluster(budget);
     cluster.submit(text).expect("it is valid");

@@ -96,7 +96,7 @@ fn a_node_is_not_ready_before_its_not_before_time() {
 }
 
 #[test]
-fn the_wall_clock_of_the_state_never_goes_back() {
+fn an_entry_with_an_earlier_time_does_not_set_the_wall_clock_back() {
     let mut cluster = cluster();
     cluster.advance_time(Span(10));
     let before = cluster.state.wall();

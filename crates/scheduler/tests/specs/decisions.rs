@@ -161,7 +161,7 @@ fn a_retry_decision_is_refused_until_the_attempt_is_known_to_have_stopped() {
 }
 
 #[test]
-fn a_decision_about_an_instance_that_needs_none_is_refused() {
+fn a_decision_is_refused_if_the_instance_does_not_need_one() {
     let (mut cluster, forager, attempt) = cluster("");
     assert_eq!(cluster.decide(attempt, retry(true)), Err(Refusal::NothingToDecide));
     cluster.succeed(forager, attempt, "1").expect("open");

@@ -8,7 +8,7 @@ use antfarm_scheduler::{Command, Draft, Drafts, Entry, GraphSource, LoadError, O
 
 use crate::cluster::Cluster;
 
-/// Graphs with every kind of root, including one with a past `not_before` time and one with a future one.
+/// Graphs that cover every kind of root node, including `not_before` times in the past and in the future.
 const GRAPHS: &[&str] = &[
     "{id: plain, nodes: {a: {tool: work}, b: {tool: work, after: [a]}}}",
     "{id: fan, nodes: {n: {tool: work, array: {count: 1000}}, m: {tool: more, array: {count: 700}, after: [n]}}}",

@@ -67,7 +67,7 @@ fn a_new_leader_waits_a_full_lease_after_its_election_before_declaring_a_forager
 }
 
 #[test]
-fn a_suspect_forager_is_trusted_after_its_next_heartbeat() {
+fn a_suspect_forager_is_no_longer_suspect_after_its_next_heartbeat() {
     let (mut cluster, one, two) = cluster(EffectClass::Guarded);
     assert_eq!(silence(&mut cluster, two, Span(3_001)), ["suspect"]);
     cluster.heartbeat(one);

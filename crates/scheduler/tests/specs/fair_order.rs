@@ -78,7 +78,7 @@ fn a_stream_of_graphs_with_deadlines_cannot_starve_a_graph_without_one() {
 }
 
 #[test]
-fn deadlines_order_the_nodes_of_one_graph() {
+fn under_fair_order_the_nodes_of_one_graph_still_run_in_deadline_order() {
     let mut cluster = cluster(1);
     let nodes = "a: {tool: work}, b: {tool: call, deadline: 2h}, c: {tool: work, deadline: 1h}";
     cluster.submit(&format!("{{id: g, nodes: {{{nodes}}}}}")).expect("it is valid");

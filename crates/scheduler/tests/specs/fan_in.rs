@@ -20,7 +20,7 @@ pub(crate) fn limit_arguments(args_bytes: u32) -> Command {
     Command::Configure(Box::new(settings))
 }
 
-/// A level 2 cluster in which the node `all` refers to this many results of 1 MB.
+/// A cluster at feature level 2 in which the node `all` refers to `count` results of 1 MB each.
 fn fan_in(count: u32, limit: Option<u32>) -> Cluster {
     let mut cluster = Cluster::new();
     cluster.apply_one(Command::RaiseFeatureLevel { level: FeatureLevel::V2 }).expect("accepted");

@@ -17,7 +17,7 @@ fn reason(pipeline: &Pipeline, index: u32) -> String {
 }
 
 #[test]
-fn each_instance_gets_its_item_and_the_results_come_in_order() {
+fn each_for_each_instance_gets_its_item_and_results_are_listed_in_item_order() {
     let mut pipeline = Pipeline::new(MAP);
     pipeline.succeed("list", r#"{"dir": "d", "files": [{"name": "a"}, {"name": "b"}]}"#);
     assert_eq!(pipeline.running(), [r#"map[0] ["a","d",{"name": "a"}]"#, r#"map[1] ["b","d",{"name": "b"}]"#]);

@@ -1,4 +1,4 @@
-//! Fuzzes the decoders of log entries and snapshots. Whatever decodes must apply and leave a valid state.
+//! Fuzzes the decoders of log entries and snapshots. Any input that decodes must apply and leave a valid state.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use crate::golden;
 
 const FOLDER: &str = env!("CARGO_MANIFEST_DIR");
 
-/// Peak memory factor of a growing list: the old buffer, plus a new one of twice its size.
+/// The peak memory of a growing `Vec`, as a multiple of its contents: the old buffer, plus a new one of twice the size.
 const GROWTH: usize = 3;
 
 /// Larger graphs are too slow to fuzz, because each instance has a record.

@@ -74,7 +74,7 @@ fn retrying_an_irrevocable_node_needs_confirmation_only_if_its_side_effect_may_h
 }
 
 #[test]
-fn after_a_restore_every_irrevocable_node_of_an_older_graph_needs_confirmation() {
+fn after_a_restore_retrying_any_irrevocable_node_of_an_older_graph_needs_confirmation() {
     let mut pipeline = Pipeline::new("nodes: {a: {tool: work}, b: {tool: pay, after: [a]}}");
     let cluster = &mut pipeline.fail("a").cluster;
     let old = std::mem::replace(&mut cluster.state, antfarm_scheduler::State::new(0));
@@ -200,7 +200,7 @@ fn check_open_attempts(pipeline: &Pipeline) {
     }
 }
 
-/// Ends attempts as `choices` dictates, then with successes, until the graph is idle.
+/// Ends attempts with the outcomes that `choices` selects, then with successes, until the graph has finished.
 fn finish(pipeline: &mut Pipeline, choices: &mut impl Iterator<Item = u8>) {
     loop {
         let is_busy = pipeline.step();

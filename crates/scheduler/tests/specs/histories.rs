@@ -42,7 +42,7 @@ enum Action {
     Restart,
     /// Raises the feature level by one.
     Upgrade,
-    /// Upgrades to level 2, and sets a work budget that even these graphs exceed.
+    /// Upgrades to feature level 2, and sets a work budget so low that even these small graphs exceed it.
     Budget(u32),
     Rewind(u16),
     RemoveForager(u8),
@@ -214,7 +214,7 @@ impl History {
     /// Registers healthy foragers, resolves all pending decisions, and checks that every graph then finishes.
     fn heal(&mut self) {
         for who in 0..4 {
-            self.register(12 + who, true, false); // with all tools
+            self.register(12 + who, true, false); // 12 to 15 select all tools
             let all: Vec<ForagerNo> = self.cluster.state.foragers().map(|forager| forager.no).collect();
             self.apply(all.into_iter().map(|forager| Command::Undrain { forager }).collect());
         }

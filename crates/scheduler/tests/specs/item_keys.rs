@@ -1,4 +1,5 @@
-//! The idempotency key of a `for_each` instance follows its item, in graphs submitted at feature level 3.
+//! In graphs submitted at feature level 3, the idempotency key of a `for_each` instance depends on its item, not its
+//! index.
 
 use std::collections::BTreeSet;
 

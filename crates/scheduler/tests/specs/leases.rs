@@ -155,7 +155,7 @@ struct DriftingClock {
 }
 
 impl DriftingClock {
-    /// The clock's reading at the real time `real_time`. Both are in microseconds.
+    /// The clock's reading at `real_time`. Both are in microseconds.
     fn at(self, real_time: u64) -> u64 {
         let passed = u128::from(real_time) * u128::from(1_000_000 + self.fast_ppm) / 1_000_000;
         self.began + u64::try_from(passed).expect("histories are short")

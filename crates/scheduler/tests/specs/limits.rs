@@ -124,7 +124,7 @@ fn a_rate_limit_spaces_assignments_evenly() {
 }
 
 #[test]
-fn a_burst_is_assigned_at_once_and_does_not_grow_while_idle() {
+fn a_rate_limit_allows_its_burst_at_once_and_idle_time_does_not_increase_the_burst() {
     let mut cluster = cluster(9, 0);
     cluster.limit("call", per_second(2, 3));
     cluster.advance_time(Span(60_000));

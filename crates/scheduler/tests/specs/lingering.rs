@@ -111,7 +111,7 @@ fn a_lost_attempt_counts_against_limits_after_its_graph_is_cancelled_and_its_for
 }
 
 #[test]
-fn a_lost_program_counts_against_a_limit_that_is_set_later() {
+fn a_lost_irrevocable_attempt_counts_against_a_limit_that_is_set_later() {
     let (mut cluster, _) = lost("pay", FeatureLevel::V3);
     cluster.limit("pay", ToolLimits::default());
     cluster.limit("pay", concurrency(1));
@@ -129,7 +129,7 @@ fn a_lost_attempt_counts_against_limits_only_from_feature_level_3() {
 }
 
 #[test]
-fn a_lost_program_counts_against_max_parallel() {
+fn a_lost_irrevocable_attempt_counts_against_max_parallel() {
     let mut cluster = limited(FeatureLevel::V3);
     cluster.submit("{id: g, max_parallel: 1, nodes: {a: {tool: pay}, b: {tool: work}}}").expect("it is valid");
     let attempt = cluster.lose_first();
@@ -151,7 +151,7 @@ fn a_lost_guarded_attempt_of_a_cancelled_graph_counts_against_limits_until_its_g
 }
 
 #[test]
-fn explain_names_the_program_that_may_still_run() {
+fn explain_names_the_lost_attempt_that_still_occupies_a_limit() {
     expect![[r"
         tool_at_limit: the tool pay is at its max_concurrent of 1; g/a[0] may still run on forager f and needs a decision
           → its forager reports the end, or `antfarm node decide 'g/a[0]' retry|succeed|fail --fence 11 --why TEXT` (retry also needs --assume-ended)
@@ -160,7 +160,7 @@ fn explain_names_the_program_that_may_still_run() {
     "]].assert_eq(&["pay", "call"].map(|tool| lost(tool, FeatureLevel::V3).0.explain("h", "a")).concat());
 }
 
-/// A schedule of one node whose first run has been submitted.
+/// A cluster with a schedule for a one-node graph, whose first run has been submitted.
 fn scheduled(tool: &str, overlap: Overlap, level: FeatureLevel) -> Cluster {
     let mut cluster = limited(level);
     let graph = format!(r#"{{"nodes":{{"a":{{"tool":"{tool}"}}}}}}"#).into();
@@ -231,7 +231,7 @@ fn a_blocked_schedule_reports_which_program_may_still_be_running() {
     .assert_eq(&named.join("\n"));
 }
 
-/// A schedule whose first run was cancelled and whose second run is unfinished.
+/// A cluster with a schedule whose first run was cancelled and whose second run is unfinished.
 fn second_run(overlap: Overlap, level: FeatureLevel) -> Cluster {
     let mut cluster = scheduled("work", overlap, level);
     cluster.apply_one(Command::CancelGraph { graph: FIRST }).expect("it runs");

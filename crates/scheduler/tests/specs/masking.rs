@@ -78,7 +78,7 @@ fn only_the_winning_attempt_sets_the_masked_flag() {
 }
 
 #[test]
-fn level_2_refuses_a_masked_result() {
+fn a_masked_result_is_refused_at_feature_level_2() {
     let mut pipeline = Pipeline::new("nodes: {a: {tool: work}}");
     let refusal = Refusal::UpgradeRequired { needed: FeatureLevel::V3, current: FeatureLevel::V2 };
     assert_eq!(pipeline.cluster.end(FORAGER, pipeline.attempt("a"), masked("1")), Err(refusal));

@@ -70,7 +70,7 @@ fn freed_bytes(Cluster { state, .. }: Cluster) -> u64 {
 }
 
 #[test]
-fn the_reported_size_is_close_to_the_allocated_size() {
+fn the_reported_state_size_is_close_to_the_allocated_size() {
     let percent = |cluster: Cluster| reported_bytes(&cluster) * 100 / freed_bytes(cluster);
     let percents = [
         ("listed nodes", percent(listed_nodes())),

@@ -34,7 +34,7 @@ fn leave(process: u64, unconfirmed: Vec<AttemptId>) -> Command {
     Command::Lease(LeaseCommand::Leave { name: name("f"), process, unconfirmed })
 }
 
-/// A cluster with one level 1 forager, and with `nodes` submitted but not assigned.
+/// A cluster with one forager of protocol level 1, and with `nodes` submitted but not assigned.
 fn cluster_with(nodes: &str) -> (Cluster, ForagerNo) {
     let mut cluster = Cluster::new();
     cluster.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V2 }, put_long(GRACE)]);
@@ -80,7 +80,7 @@ fn a_disconnect_grace_requires_feature_level_2() {
 }
 
 #[test]
-fn a_level_1_forager_is_not_assigned_tools_with_a_disconnect_grace() {
+fn a_forager_with_protocol_level_1_is_not_assigned_tools_with_a_disconnect_grace() {
     let (mut cluster, forager) = cluster_with("a: {tool: long}, b: {tool: append}");
     assert_eq!(cluster.work(), ["g/b to f"]);
     assert!(cluster.explain("g", "a").contains("too old"));
@@ -166,7 +166,7 @@ fn outages_neither_add_to_nor_reset_the_poison_count() {
 }
 
 #[test]
-fn a_bounded_number_of_losses_do_not_count_as_poison_if_the_same_forager_process_returns() {
+fn losses_do_not_count_as_poison_if_the_same_forager_process_returns_up_to_a_limit() {
     for (restarts, expected) in [(true, 3), (false, Instance::MAX_CLOSED as u64 + 2)] {
         let (mut cluster, forager) = cluster_with("a: {tool: append}");
         for round in 1..=expected {

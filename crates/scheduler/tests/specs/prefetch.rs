@@ -35,7 +35,7 @@ fn slots_are_filled_before_anything_is_prefetched() {
 }
 
 #[test]
-fn the_prefetch_depth_also_extends_a_class_limit() {
+fn a_forager_also_prefetches_beyond_the_slot_limit_of_a_cost_class() {
     let (mut cluster, _) = cluster([0, 0]);
     let mut registration = Registration { prefetch: 2, ..Cluster::registration("three", 4, &["count"]) };
     registration.class_slots[CostClass::Cpu.index()] = Some(1);
@@ -114,7 +114,7 @@ fn work_is_not_recalled_once_started_or_while_other_work_is_ready() {
     assert_eq!(recalls(&cluster.state, &cluster.liveness), []);
 }
 
-/// Foragers with one slot each and the tools `short` and `long`.
+/// A cluster with the named foragers, each with one slot and the tools `short` and `long`.
 fn automatic(names: &[&str]) -> (Cluster, Vec<ForagerNo>) {
     let mut cluster = Cluster::new();
     cluster.apply_one(Command::RaiseFeatureLevel { level: FeatureLevel::V2 }).expect("it is supported");
@@ -134,7 +134,7 @@ fn offer(cluster: &mut Cluster, forager: ForagerNo, depth: u32, tools: &[&str]) 
 }
 
 #[test]
-fn a_prefetch_offer_applies_only_to_the_offering_forager_until_withdrawn() {
+fn automatic_prefetch_applies_only_to_the_forager_that_enabled_it_and_ends_at_depth_zero() {
     let (mut cluster, foragers) = automatic(&["one", "two"]);
     offer(&mut cluster, foragers[1], 2, &["short", "unknown"]);
     submit(&mut cluster, "g", "short", 9);

@@ -8,7 +8,7 @@ use crate::cluster::{Cluster, name};
 const RAISE: Command = Command::RaiseFeatureLevel { level: FeatureLevel::V2 };
 
 #[test]
-fn unusable_output_and_permanent_failures_are_retried_only_at_level_1() {
+fn unusable_output_and_permanent_failures_are_retried_only_at_feature_level_1() {
     let cases = [
         (EffectClass::Pure, FailureKind::BadResult, "no", true),
         (EffectClass::Guarded, FailureKind::ResultTooLarge, "no", true),
@@ -37,7 +37,7 @@ fn unusable_output_and_permanent_failures_are_retried_only_at_level_1() {
 }
 
 #[test]
-fn the_shell_tool_has_a_default_manifest_from_level_2() {
+fn the_shell_tool_has_a_default_manifest_from_feature_level_2() {
     const GRAPH: &str = "{id: g, nodes: {a: {run: make}}}";
     let mut cluster = Cluster::new();
     assert_eq!(cluster.submit(GRAPH), Err(Refusal::UnknownTools(vec![name(SHELL_TOOL)])));

@@ -39,7 +39,7 @@ fn is_quarantined_for(cluster: &mut Cluster, forager: ForagerNo, seconds: u64) {
 }
 
 #[test]
-fn rejections_from_one_assignment_count_once() {
+fn several_rejections_from_one_assignment_count_once_towards_quarantine() {
     let (mut cluster, forager) = cluster();
     cluster.work();
     assert_eq!(cluster.open(forager).len(), 4);

@@ -39,7 +39,7 @@ fn states(cluster: &Cluster) -> String {
 }
 
 #[test]
-fn a_part_of_a_range_is_started_and_ended_without_the_rest() {
+fn some_attempts_of_a_range_can_start_and_end_while_the_others_stay_assigned() {
     let (mut cluster, forager, fence) = cluster();
     let attempts = range(&cluster, fence, 2, 5);
     assert_eq!(cluster.apply_one(Command::Started { forager, attempts }), Ok(Reply::Done));

@@ -14,7 +14,7 @@ fn cluster() -> Cluster {
 }
 
 #[test]
-fn children_wait_for_their_parents() {
+fn a_node_becomes_ready_only_after_its_dependencies_succeed() {
     let mut cluster = cluster();
     let text = "{id: g, nodes: {c: {tool: work, after: [b]}, b: {tool: work, args: {$ref: a}}, a: {tool: work}}}";
     cluster.submit(text).expect("accepted");
@@ -53,7 +53,7 @@ fn a_node_that_refers_to_one_array_instance_waits_only_for_that_instance() {
 }
 
 #[test]
-fn a_pointer_that_matches_nothing_fails_the_node_with_a_message() {
+fn a_json_pointer_that_matches_nothing_fails_the_node_with_a_message() {
     let mut cluster = cluster();
     cluster.submit(
         r#"{"id": "g", "nodes": {"a": {"tool": "work"}, "b": {"tool": "work", "args": {"x": {"$ref": "a#/rows/0"}}}}}"#,
@@ -97,7 +97,7 @@ fn oversized_arguments_fail_the_node_with_a_message() {
 }
 
 #[test]
-fn a_large_graph_of_chains_runs_to_its_end() {
+fn a_large_graph_of_dependency_chains_runs_to_completion() {
     let mut cluster = cluster();
     let nodes: Vec<String> = (0..500)
         .map(|n| {

@@ -4,16 +4,17 @@
 use antfarm_model::LogIndex;
 use antfarm_scheduler::{Entry, LoadError, Position, State};
 
-/// A log entry's term, its payload unless it is blank, and the first bytes of the state digest after it.
+/// A log entry's term, its payload (`None` for an empty Raft entry), and the first bytes of the state digest after
+/// applying it.
 type Step = (u64, Option<Vec<u8>>, [u8; 4]);
 
 #[test]
-fn entries_and_snapshots_of_0_1_0_keep_their_bytes_and_meaning() {
+fn histories_recorded_by_release_0_1_0_replay_to_the_same_bytes_and_states() {
     replay(include_bytes!("../../../../tests/fixtures/0.1.0/histories.bin"), 30);
 }
 
 #[test]
-fn entries_and_snapshots_of_0_1_1_keep_their_bytes_and_meaning() {
+fn histories_recorded_by_release_0_1_1_replay_to_the_same_bytes_and_states() {
     replay(include_bytes!("../../../../tests/fixtures/0.1.1/histories.bin"), 156);
 }
 

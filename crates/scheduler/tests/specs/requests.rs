@@ -77,7 +77,7 @@ fn a_duplicate_request_in_the_same_entry_skips_only_its_own_commands() {
 }
 
 #[test]
-fn a_logged_refusal_blocks_later_duplicates_but_does_not_overwrite_a_success() {
+fn a_recorded_request_failure_blocks_later_duplicates_but_does_not_overwrite_a_success() {
     let mut cluster = upgraded();
     let error = Arc::new(RequestError { kind: "conflict".into(), detail: "no".into() });
     let refuse = |request| record(RequestCommand::Finish { request, error: Some(Arc::clone(&error)) });
@@ -91,7 +91,7 @@ fn a_logged_refusal_blocks_later_duplicates_but_does_not_overwrite_a_success() {
 }
 
 #[test]
-fn after_its_record_expires_a_positioned_key_is_refused_and_a_caller_chosen_key_is_new() {
+fn after_expiry_a_request_id_with_a_position_is_refused_and_a_caller_chosen_key_counts_as_new() {
     let mut cluster = upgraded();
     let (old, key) = (positioned(&cluster, 1), request(None, 1));
     cluster.apply(vec![finish(old), finish(key)]);
@@ -110,7 +110,7 @@ fn after_its_record_expires_a_positioned_key_is_refused_and_a_caller_chosen_key_
 }
 
 #[test]
-fn a_lagging_replica_does_not_treat_a_key_with_a_future_position_as_expired() {
+fn a_lagging_replica_does_not_treat_a_request_id_with_a_future_position_as_expired() {
     let cluster = upgraded();
     let ahead = request(cluster.state.request_position().map(|now| now + 1), 1);
     assert_eq!(cluster.state.request(&ahead), Ok(None));
@@ -132,7 +132,7 @@ fn the_state_digest_covers_each_stored_request_answer() {
 }
 
 #[test]
-fn a_full_request_table_evicts_the_oldest_positioned_key_and_refuses_new_caller_chosen_keys() {
+fn a_full_request_table_evicts_the_oldest_id_with_a_position_but_refuses_new_caller_chosen_keys() {
     let mut cluster = upgraded();
     let oldest = positioned(&cluster, 0);
     cluster.apply(vec![finish(oldest)]);

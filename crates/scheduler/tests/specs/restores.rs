@@ -19,7 +19,7 @@ const LEASE: Span = Span(10_000);
 const NOW: u64 = 1_800_000_000_000;
 const RETRY: Verdict = Verdict::Retry { assume_ended: true };
 
-/// A level 1 cluster with a graph of `nodes`, whose ready nodes are assigned.
+/// A cluster at feature level 1 with a graph of `nodes`, whose ready nodes are assigned.
 fn running(nodes: &str) -> (Cluster, ForagerNo) {
     running_at(FeatureLevel::V1, nodes)
 }
@@ -136,7 +136,7 @@ fn a_restore_keeps_half_of_the_unique_cluster_id_and_ignores_a_second_activation
 }
 
 #[test]
-fn open_graphs_are_paused_and_every_unfinished_irrevocable_instance_needs_a_decision() {
+fn a_restore_pauses_open_graphs_and_every_unfinished_irrevocable_instance_needs_a_decision() {
     let (old, _) = running(
         "a: {tool: note}, started: {tool: pay}, later: {tool: pay, args: {$ref: a}}, \
          many: {tool: pay, after: [a], array: {count: 600}}",
@@ -157,7 +157,7 @@ fn open_graphs_are_paused_and_every_unfinished_irrevocable_instance_needs_a_deci
 }
 
 #[test]
-fn an_instance_decided_as_retry_is_skipped_if_its_dependency_has_failed() {
+fn after_a_restore_a_retry_decision_skips_an_instance_whose_dependency_has_failed() {
     let (old, _) = running("a: {tool: pay}, b: {tool: pay, after: [a]}");
     let mut cluster = restored(&old, NOW, 0);
     decide(&mut cluster, "a", Verdict::Fail).expect("it needs one");

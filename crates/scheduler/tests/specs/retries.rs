@@ -64,7 +64,7 @@ fn an_attempt_that_exceeds_its_timeout_is_cancelled_and_counts_as_a_failure() {
 }
 
 #[test]
-fn a_result_that_overtakes_a_timeout_cancellation_is_accepted() {
+fn a_result_that_arrives_after_a_timeout_cancellation_is_accepted() {
     let mut cluster = cluster();
     cluster.submit("{id: g, nodes: {a: {tool: work, timeout: 5s}}}").expect("accepted");
     let forager = cluster.state.forager_named("f").expect("registered").no;

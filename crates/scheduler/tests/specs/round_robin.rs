@@ -1,5 +1,5 @@
-//! With k cost classes waiting, each gets at least every k-th assignment that it can use; within a class deadlines come
-//! first, then the order of submission.
+//! If k cost classes have work, each gets at least one in k of the assignments that it can use. Within a class,
+//! instances run in order of deadline, then submission.
 
 use antfarm_model::{CostClass, EffectClass, ForagerNo};
 use antfarm_scheduler::{AttemptId, AttemptOutcome, Command, InFlight};
@@ -34,7 +34,7 @@ fn a_flood_of_io_nodes_does_not_starve_the_model_cost_class() {
 }
 
 #[test]
-fn every_window_of_k_assignments_serves_every_class_that_waits() {
+fn each_of_k_waiting_cost_classes_is_served_within_any_k_consecutive_assignments() {
     let mut cluster = cluster_with_classes();
     cluster.forager("f", 30, &["count", "fetch", "ask"]);
     for (graph, tool) in [("a", "count"), ("b", "fetch"), ("c", "ask")] {
@@ -139,7 +139,7 @@ fn a_pinned_node_waits_for_its_forager() {
 }
 
 #[test]
-fn class_slot_limits_are_respected() {
+fn a_forager_gets_no_more_attempts_of_a_cost_class_than_its_class_slots() {
     let mut cluster = cluster_with_classes();
     let mut registration = Cluster::registration("f", 5, &["count", "ask"]);
     registration.class_slots[CostClass::Model.index()] = Some(1);
@@ -261,14 +261,14 @@ fn queued_work_goes_to_foragers_that_join_later() {
 }
 
 #[test]
-fn deadline_order_holds_across_tools() {
+fn instances_are_assigned_in_deadline_order_across_different_tools() {
     let mut cluster = Cluster::new();
     let tools: Vec<String> = (0..30).map(|tool| format!("tool-{tool}")).collect();
     let names: Vec<&str> = tools.iter().map(String::as_str).collect();
     for tool in &names {
         cluster.tool(tool, CostClass::Io, EffectClass::Pure);
     }
-    // In deadline order, each node's tool number is seven above the previous one's. No forager offers every third tool.
+    // Interleave the tools: node n has the n-th deadline and uses tool 7n mod 30. The forager lacks every third tool.
     let deadline = |node: usize| format!("2030-01-01T00:{:02}:{:02}Z", node / 60, node % 60);
     let node = |node: usize| format!("n{node}: {{tool: tool-{}, deadline: \"{}\"}}", node * 7 % 30, deadline(node));
     let nodes: Vec<String> = (0..90).rev().map(node).collect();

@@ -13,7 +13,7 @@ fn cluster(overlap: Overlap) -> Cluster {
 }
 
 impl Cluster {
-    /// A backfill of these seconds since 1970.
+    /// A command that backfills these times, given in seconds since 1970.
     pub(crate) fn backfill(&self, seconds: impl IntoIterator<Item = u64>) -> Command {
         let times = seconds.into_iter().map(|second| WallTime(second * 1_000)).collect();
         Command::Schedule(ScheduleCommand::Backfill { id: name("s"), version: self.schedule().version(), times })

@@ -37,7 +37,8 @@ pub(crate) fn on_s(command: fn(antfarm_model::Name) -> ScheduleCommand) -> Comma
     Command::Schedule(command(name("s")))
 }
 
-/// In these tests a cron expression is a number of seconds, so the scheduler cannot count its times by division.
+/// The next scheduled time. In these tests a cron expression is an interval in seconds, so that they cover the code
+/// path for cron schedules, which cannot count times by division.
 fn next_after(schedule: &Schedule, after: WallTime) -> Option<WallTime> {
     let interval = match &schedule.timing {
         Timing::Every(interval) => interval.0,
@@ -59,7 +60,7 @@ impl Cluster {
         self.state.schedule(&name("s")).expect("it was applied")
     }
 
-    /// What the leader would propose now.
+    /// The schedule commands that the leader would propose now.
     pub(crate) fn schedule_commands(&self) -> Vec<Command> {
         let pending = self.state.due_schedules(self.now.wall).chain(self.state.startable_schedules()).next();
         pending.iter().flat_map(|pending| commands(pending, self.now.wall)).map(Command::Schedule).collect()

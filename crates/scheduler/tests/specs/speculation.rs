@@ -7,7 +7,7 @@ use antfarm_scheduler::{
 
 use crate::cluster::Cluster;
 
-/// The number of the only proposal.
+/// The proposal number that these tests use.
 const PROPOSAL: u64 = 1;
 
 fn cluster(slots: u32) -> (Cluster, ForagerNo) {

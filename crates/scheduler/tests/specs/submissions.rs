@@ -28,7 +28,7 @@ fn resubmitting_a_graph_returns_the_existing_one() {
 }
 
 #[test]
-fn another_graph_under_the_same_id_is_a_conflict() {
+fn submitting_a_different_graph_with_an_existing_id_is_a_conflict() {
     let mut cluster = cluster();
     cluster.submit("{id: g, nodes: {a: {tool: work}}}").expect("accepted");
     assert_eq!(cluster.submit("{id: g, nodes: {b: {tool: work}}}"), Err(Refusal::GraphConflict(name("g"))));

@@ -17,8 +17,8 @@ fn cluster() -> (Cluster, ForagerNo, ForagerNo) {
     (cluster, broken, good)
 }
 
-/// Fails every attempt on the broken forager `broken` until it gets no more, and returns those attempts. The other
-/// forager's attempts stay open.
+/// Fails every attempt on the forager `broken` until it gets no more, and returns those attempts. The other forager's
+/// attempts stay open.
 fn fail_until_idle(cluster: &mut Cluster, broken: ForagerNo) -> Vec<AttemptId> {
     let mut failed = Vec::new();
     loop {

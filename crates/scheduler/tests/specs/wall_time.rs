@@ -1,4 +1,4 @@
-//! The wall clock goes back only with `RewindWall`, which leaves the elapsed clock unchanged.
+//! The wall clock moves backwards only with `RewindWall`, which leaves the monotonic clock unchanged.
 
 use antfarm_model::{CostClass, EffectClass, FeatureLevel, Span, WallTime};
 use antfarm_scheduler::{Command, InstanceState, LoadError, State, Verdict};
@@ -9,7 +9,7 @@ const RAISE: Command = Command::RaiseFeatureLevel { level: FeatureLevel::V2 };
 const YEAR: Span = Span::from_secs(365 * 86_400);
 
 #[test]
-fn wall_time_goes_back_only_with_the_rewind_command_at_feature_level_2() {
+fn the_wall_clock_moves_backwards_only_with_the_rewind_command_at_feature_level_2() {
     let mut cluster = Cluster::new();
     let today = cluster.now.wall;
     cluster.advance_time(YEAR);

@@ -9,7 +9,7 @@ use crate::state::ids::{AttemptId, InstanceId};
 use crate::state::instance::{ClosedAttempt, InstanceState};
 use crate::state::shape::Scheduled;
 
-/// The most indexes or nodes in one snapshot record.
+/// Maximum number of instance indexes or nodes in one snapshot record.
 const PER_RECORD: usize = 65_536;
 
 /// The extra state of a graph from before a restore. Exists only from feature level 3 on.
@@ -17,11 +17,11 @@ const PER_RECORD: usize = 65_536;
 pub(crate) struct RestoredGraph {
     /// Why the graph is paused; `None` once it is resumed.
     pub(crate) pause: Option<RestorePause>,
-    /// The instances that succeeded before their node could have started. Their successors are released once the node
-    /// may start.
+    /// The instances that were reported or decided as succeeded while their node still waited for a dependency or
+    /// `not_before`. Their successors are released once that wait ends.
     pub(crate) unreleased: SharedMap<NodeNo, SharedMap<u32, ()>>,
-    /// For each irrevocable `for_each` node whose list was computed after a restore, the fence of that entry. An earlier
-    /// attempt may have had another item at the same index.
+    /// For each irrevocable `for_each` node whose list was computed after a restore, the fence of the log entry that
+    /// computed the list. An attempt with a lower fence may have had a different item at the same index.
     pub(crate) listed_at: SharedMap<NodeNo, Fence>,
 }
 
@@ -49,8 +49,8 @@ impl GraphRecord {
         self.restored.as_ref()?.pause.filter(|_| self.phase == GraphPhase::Paused)
     }
 
-    /// Whether the graph's deadlines are suspended until an operator resumes it. The previous cluster may have met
-    /// them, so they must not trigger conditional nodes such as a rollback.
+    /// Whether the graph's deadlines are suspended until an operator resumes the graph. The previous cluster may have
+    /// met those deadlines, so they must not trigger conditional nodes such as a rollback.
     pub(crate) fn holds_deadlines(&self) -> bool {
         self.restore_pause().is_some() && self.shape.has_conditions()
     }
@@ -84,14 +84,15 @@ impl GraphRecord {
         self.had_list_before(*node, *fence) && (self.expanded.get(node).is_none() || is_on_record())
     }
 
-    /// Whether the node's present list, if it has one, is older than an attempt with this fence.
+    /// Whether the node's current `for_each` list already existed when the attempt with this fence was assigned. Always
+    /// `true` for other nodes.
     #[doc(hidden)]
     pub fn had_list_before(&self, node: NodeNo, fence: Fence) -> bool {
         let listed_at = self.restored.as_ref().and_then(|restored| restored.listed_at.get(&node));
         !self.lacks_list(node) && listed_at.is_none_or(|listed_at| fence >= *listed_at)
     }
 
-    /// The instances that need a decision, in order. O(runs of equal instances), plus the instances returned.
+    /// The instances that need a decision, in order. O(ranges of identical instances), plus the instances returned.
     #[doc(hidden)]
     pub fn undecided(&self) -> impl Iterator<Item = InstanceId> {
         let any = self.counts.of(InstanceState::NeedsDecision) > 0;

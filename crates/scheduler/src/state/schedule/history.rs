@@ -12,14 +12,14 @@ use crate::state::graph::GraphState;
 pub struct Run {
     /// The scheduled time, or the time of the trigger.
     pub time: WallTime,
-    /// What requested the run.
+    /// The origin of the run.
     pub kind: RunKind,
 }
 
-/// What requested a run.
+/// The origin of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RunKind {
-    /// The schedule's timing.
+    /// A time in the schedule's cron expression or interval.
     Scheduled,
     /// A backfill. The graph has the id that the scheduled run would have had.
     Backfill,
@@ -45,7 +45,7 @@ pub struct Times {
 pub struct RunRecord {
     /// The scheduled times of the runs. Only skipped runs form ranges.
     pub times: Times,
-    /// What requested the runs.
+    /// The origin of the runs.
     pub kind: RunKind,
     /// The outcome that the runs share.
     pub outcome: RunOutcome,
@@ -78,7 +78,7 @@ pub enum SkipReason {
     Overlap,
     /// The queue had no room.
     QueueFull,
-    /// The cluster was unavailable at that time, and `catch_up` excludes it.
+    /// The cluster was unavailable at the scheduled time, and the `catch_up` policy does not run missed times this old.
     Missed,
     /// The schedule was paused.
     Paused,
@@ -167,8 +167,8 @@ impl SkipReason {
     }
 }
 
-/// Advances a schedule's cursor if its version and cursor are unchanged (compare-and-set). Every scheduled time before
-/// `next` is either skipped or due.
+/// A command that advances a schedule's cursor, provided that the version and cursor are unchanged (compare-and-set).
+/// It lists every scheduled time between the cursor and `next` as either skipped or due.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Advance {
     pub(crate) id: Name,

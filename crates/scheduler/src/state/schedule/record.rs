@@ -1,4 +1,4 @@
-//! The stored state of one schedule, and the transitions that concern it alone.
+//! The stored state of one schedule, and the transitions that need no other state.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -31,8 +31,8 @@ pub struct ScheduleRecord {
     pub(crate) totals: RunTotals,
     /// The latest trigger requests, with the times of their runs.
     pub(crate) triggers: VecDeque<(u64, WallTime)>,
-    /// Sorted intervals `(after, last]` in which every scheduled time has had a graph. They are kept after the graphs'
-    /// ids are released.
+    /// Sorted intervals `(after, last]` in which every scheduled time has had a graph. They outlive the graphs and
+    /// their ids, so that a backfill does not repeat those times.
     pub(crate) covered: Vec<(WallTime, WallTime)>,
     pub(crate) digest: Memo<[u8; 32]>,
 }
@@ -71,10 +71,10 @@ impl ScheduleRecord {
     /// Maximum number of queued scheduled runs. `catch_up: all` runs at most this many after an outage.
     pub const MAX_QUEUED: usize = 100;
 
-    /// Maximum number of queued backfill runs, and so of times in one backfill.
+    /// Maximum number of queued backfill runs, which also limits the size of one backfill.
     pub const MAX_BACKFILL: usize = 1_000;
 
-    /// Maximum number of queued manual runs, and of remembered trigger requests.
+    /// Maximum number of queued manual runs, and of trigger requests stored for deduplication.
     pub const MAX_TRIGGERS: usize = 100;
 
     /// Maximum number of history entries.
@@ -87,7 +87,7 @@ impl ScheduleRecord {
         &self.definition
     }
 
-    /// 1, plus the number of changes of the definition.
+    /// The revision number. It starts at 1, and each change of the definition increments it.
     pub fn revision(&self) -> u64 {
         self.revision
     }
@@ -131,7 +131,7 @@ impl ScheduleRecord {
         }
     }
 
-    /// The runs that wait, in the order in which they will start.
+    /// The queued runs, in the order in which they will start.
     pub fn queue(&self) -> impl ExactSizeIterator<Item = Run> {
         self.queue.iter().map(|queued| queued.run)
     }
@@ -188,7 +188,7 @@ impl ScheduleRecord {
         if (&old.timing, &old.timezone) == (&self.definition.timing, &self.definition.timezone) {
             return;
         }
-        // Forget which intervals have run: the new timing may add scheduled times inside them.
+        // Discard the covered intervals: the new timing may add scheduled times inside them.
         self.covered.clear();
         self.queue.iter_mut().for_each(|queued| *queued = Queued::alone(queued.run));
         if self.due_at().is_some_and(|due| due <= now) {
@@ -219,8 +219,8 @@ impl ScheduleRecord {
             } else if self.queued(RunKind::Scheduled) >= Self::MAX_QUEUED {
                 skipped.push(run.with(RunOutcome::Skipped(SkipReason::QueueFull)));
             } else {
-                // With `overlap: skip`, queue ahead of backfills. Waiting behind a long backfill would get the
-                // following runs skipped.
+                // With `overlap: skip`, queue ahead of backfills. Otherwise this run could wait behind a long backfill
+                // and cause the next scheduled runs to be skipped.
                 let ahead = self.queue().take_while(|queued| !skips || queued.kind != RunKind::Backfill).count();
                 self.queue
                     .insert(ahead, if self.former.is_some() { Queued::alone(run) } else { Queued { run, after } });

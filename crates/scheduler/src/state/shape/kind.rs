@@ -24,7 +24,7 @@ pub(super) struct Kind {
     pub(super) relative_not_before: Option<Span>,
 }
 
-/// The times from which a graph's relative times count.
+/// The reference times for a graph's relative deadlines and `not_before` times.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Anchor {
     pub(crate) submitted_at: WallTime,
@@ -51,8 +51,8 @@ impl Kind {
         }
     }
 
-    /// The inverse of [`Kind::new`] for the fields of a node's snapshot record. `Control` values and labels have
-    /// records of their own.
+    /// Copies into `node` the fields that a node's snapshot record stores; the inverse of [`Kind::new`]. `Control`
+    /// values and labels are stored in separate records.
     pub(super) fn stored_with(&self, node: NodeDefinition) -> NodeDefinition {
         let Self { deadline, not_before, timeout, retries, array, .. } = *self;
         NodeDefinition { deadline, not_before, timeout, retries, array, pin: self.pin.clone(), ..node }

@@ -77,7 +77,7 @@ fn handlers(shape: &Shape) -> BTreeSet<NodeNo> {
 }
 
 impl Shape {
-    /// Sets the times from which relative times count. O(kinds), plus sorting the schedule.
+    /// Sets the reference times for relative deadlines and `not_before` times. O(kinds), plus sorting those times.
     pub(crate) fn set_anchor(&mut self, anchor: Anchor) {
         self.anchor = anchor;
         if anchor.retried_at.or(anchor.waived_until).is_none() && !self.has_relative_times() {
@@ -93,7 +93,7 @@ impl Shape {
         self.lookups.schedule = schedule;
     }
 
-    /// Whether a node has `when: failure` or `always`.
+    /// Whether any node has `when: failure` or `when: always`.
     pub(crate) fn has_conditions(&self) -> bool {
         !self.lookups.handlers.is_empty()
     }
@@ -108,7 +108,7 @@ impl Shape {
         &self.lookups.schedule
     }
 
-    /// Whether a reference with a JSON pointer names the node.
+    /// Whether any reference selects a part of this node's result with a JSON pointer.
     pub(crate) fn is_pointed_into(&self, node: NodeNo) -> bool {
         self.lookups.pointed_into.binary_search(&node).is_ok()
     }

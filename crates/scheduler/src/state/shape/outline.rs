@@ -11,7 +11,8 @@ use super::{GraphSpec, Shape, ToolUse};
 #[derive(Debug)]
 pub(crate) struct Outline(Shape);
 
-/// Identifies a node's queue: the index of its tool in the graph, its pin, its required labels and its deadline.
+/// Identifies a node's ready-queue bucket: the index of its tool in the graph, its pin, its required labels and its
+/// deadline.
 pub(crate) type QueueKey = (u32, Option<Name>, Option<Arc<Labels>>, Option<WallTime>);
 
 impl Outline {
@@ -34,7 +35,7 @@ impl Outline {
         self.0.kind_of[node.0 as usize]
     }
 
-    /// The queue in which the nodes of a kind wait.
+    /// The ready-queue bucket for the nodes of a `Kind`.
     pub(crate) fn queue_of(&self, kind: u32) -> QueueKey {
         let kind = &self.0.kinds[kind as usize];
         (kind.tool, kind.pin.clone(), kind.requires.clone(), kind.deadline)

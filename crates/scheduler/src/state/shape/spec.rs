@@ -14,11 +14,11 @@ pub struct NodeSpec<'a> {
     no: NodeNo,
     /// The name, unique in its graph.
     pub id: &'a str,
-    /// The tool that it calls.
+    /// The tool that the node calls.
     pub tool: &'a Name,
-    /// After this moment the node expires.
+    /// The time at which the node expires.
     pub deadline: Option<WallTime>,
-    /// Before this moment the node is not ready.
+    /// The earliest time at which the node may become ready.
     pub not_before: Option<WallTime>,
     /// The attempt timeout; `None` uses the manifest's.
     pub timeout: Option<Span>,

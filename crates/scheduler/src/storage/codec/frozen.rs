@@ -23,12 +23,12 @@ pub(super) trait Frozen<Live> {
     fn thaw(self) -> Live;
 }
 
-/// Declares a stored struct or enum. The order of fields and variants is the format.
+/// Declares a stored struct or enum. The order of fields and variants defines the format.
 ///
 /// A tuple variant names its value: `Failed(kind: FailureKindV1)`. If the in-memory type has grown, list the additions
-/// after `except`: the patterns of an enum's variants, or the names of a struct's fields. This format cannot express
-/// such a variant, and expresses such a field only at its default value. Fields listed after `apart` are stored by
-/// another record, and skipped here.
+/// after `except`: patterns for an enum's variants, or names for a struct's fields. The stored type cannot express such
+/// a variant, and expresses such a field only at its default value. Fields listed after `apart` are skipped, because
+/// another record stores them.
 macro_rules! frozen {
     (
         struct $frozen:ident for $live:ident { $($field:ident: $type:ty),* $(,)? }

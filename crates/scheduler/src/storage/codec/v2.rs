@@ -48,7 +48,8 @@ pub(super) struct SettingsV2 {
     poison_limit: u32,
 }
 
-/// `args_bytes`, `order` and `placement`. They are stored beside the settings unless they equal [`IMPLIED`].
+/// `args_bytes`, `order` and `placement`. They are stored next to the other settings unless they equal the defaults in
+/// [`IMPLIED`].
 type MoreSettingsV2 = (u32, limits::OrderV2, limits::PlacementV2);
 
 const IMPLIED: (u32, Order, Placement) = (16 << 20, Order::Deadline, Placement::RegistryOrder);
@@ -96,7 +97,7 @@ stored_enum! {
     }
 }
 
-/// The commands that version 2 did not add: those of version 1, then the newer ones.
+/// A pattern that matches every command outside version 2: those of version 1 and of later versions.
 macro_rules! other_commands {
     () => {
         Command::PutTool(_)
@@ -204,7 +205,7 @@ stored_enum! {
     }
 }
 
-/// The records that version 2 did not add: those of version 1, then the newer ones.
+/// A pattern that matches every record outside version 2: those of version 1 and of later versions.
 macro_rules! other_records {
     () => {
         Record::Header { .. }

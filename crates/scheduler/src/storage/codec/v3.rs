@@ -14,7 +14,7 @@ use super::v2::CommandV2;
 use crate::command::{AttemptOutcome, Command, Entry};
 use crate::storage::snapshot::{Record, WorkflowRecord};
 
-/// The commands that versions 1 and 2 do not have. A new command is listed here, and stored below.
+/// A pattern that matches the commands added after version 2. List a new command here, and add its stored form below.
 macro_rules! commands_after_v2 {
     () => {
         Command::Request(_) | Command::Restore(_) | Command::DefineTool(_)

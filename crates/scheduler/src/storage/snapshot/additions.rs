@@ -1,4 +1,5 @@
-//! The snapshot records that add fields to a tool, a forager or a graph, whose own records are frozen in format version 1.
+//! The snapshot records that add newer fields to a tool, a forager or a graph. The main records of those types are
+//! frozen in format version 1.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -19,7 +19,7 @@ pub(crate) enum BacklogRecord {
 }
 
 impl BacklogRecord {
-    /// The records for everything that differs from its default.
+    /// The backlog's snapshot records. Values that equal their defaults are omitted.
     pub(crate) fn all(core: &Core) -> impl Iterator<Item = Self> + Send + '_ {
         let Backlog { budget, served, .. } = core.backlog;
         let header = (core.backlog != Backlog::default()).then_some(Self::Header { budget, served });

@@ -47,7 +47,7 @@ pub(crate) enum WorkflowRecord {
 }
 
 impl WorkflowRecord {
-    /// The records that extend a graph's head.
+    /// The records that add newer fields to a graph's `GraphHead`.
     pub(super) fn of_head(graph: &GraphRecord) -> impl Iterator<Item = Self> {
         let retried = graph.shape.anchor().retried_at.map(|at| Self::Retried { run: graph.run, at });
         retried.into_iter().chain(graph.item_keys.then_some(Self::ItemKeys))
@@ -126,7 +126,7 @@ fn size_of_instance(instance: &Instance) -> usize {
     16 + instance.history_bytes()
 }
 
-/// The records that follow the head of a graph that is being read.
+/// Accumulates the records that follow a `GraphHead` while a snapshot is loaded.
 #[derive(Default)]
 pub(super) struct GraphBody {
     pub(super) nodes: Vec<NodeDefinition>,
@@ -159,7 +159,7 @@ impl GraphBody {
         }
     }
 
-    /// Returns `None` if the records do not fit together.
+    /// Builds the graph from its records. Returns `None` if they are inconsistent.
     pub(super) fn complete(self, head: GraphHead, core: &Core) -> Option<GraphRecord> {
         let Self { nodes, progress, instances, controls, constraints, retried, expanded, gates, item_keys, .. } = self;
         let (restored, waived_until) = RestoredGraph::load(self.restored);

@@ -47,7 +47,7 @@ fn explain_reports_an_irrevocable_attempt_of_a_cancelled_graph_as_being_cancelle
 }
 
 #[test]
-fn the_explanation_of_a_silent_forager_depends_on_the_effect_class() {
+fn explain_describes_an_attempt_on_an_unresponsive_forager_according_to_its_effect_class() {
     let (mut cluster, one, two) = cluster();
     cluster.apply_one(Command::Drain { forager: two }).expect("it is there");
     let mut text = String::new();

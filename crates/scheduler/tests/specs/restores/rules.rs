@@ -1,4 +1,5 @@
-//! A restored graph keeps its lists, its dependency order and its deadlines, whatever is reported or decided.
+//! A restored graph respects its `for_each` lists, dependency order and deadlines, regardless of late reports and
+//! operator decisions.
 
 use antfarm_model::{FeatureLevel, ForagerNo, GraphNo, LogIndex, Span};
 use antfarm_scheduler::InstanceState::{Expired, NeedsDecision, Ready, Skipped, Succeeded, Waiting};

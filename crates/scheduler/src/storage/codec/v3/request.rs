@@ -1,4 +1,4 @@
-//! The stored forms of request commands and remembered requests.
+//! The stored forms of request commands and of the requests kept for deduplication.
 
 use std::sync::Arc;
 

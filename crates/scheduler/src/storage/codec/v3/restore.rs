@@ -1,4 +1,4 @@
-//! The stored forms of what feature level 3 adds to a restore.
+//! The stored forms of the restore commands and records that feature level 3 adds.
 
 use crate::command::{PassedDeadlines, RestoreCommand};
 use crate::state::{Predecessor, Restore, RestorePause, RestoredRecord};

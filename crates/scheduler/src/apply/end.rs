@@ -35,7 +35,8 @@ impl Step<'_> {
                 self.expire(&run.instances); // the expiry may still be in the backlog; apply it before the result
             }
             any |= self.end_equal(run, forager, outcome, irrevocable)
-                || ((irrevocable || planted(Bug::LateResultTaken)) && self.take_late(run.first(), forager, outcome));
+                || ((irrevocable || planted(Bug::LateResultTaken))
+                    && self.accept_late_report(run.first(), forager, outcome));
         }
         if any { Ok(Reply::Done) } else { Err(Refusal::UnknownAttempt) }
     }
@@ -57,7 +58,7 @@ impl Step<'_> {
         if matches!(outcome, AttemptOutcome::Interrupted) {
             let open = self.state.holder(&id) == Some(forager);
             self.note_interruption(id, forager);
-            self.close_without_end(id, forager, Ending::Interrupted);
+            self.close_with_unknown_outcome(id, forager, Ending::Interrupted);
             return open;
         }
         let message = stored_message(outcome);
@@ -67,7 +68,7 @@ impl Step<'_> {
         if self.instance(id.instance).is_some_and(|instance| instance.state.is_final()) {
             self.finish_graph(id.instance.graph);
         } else if outcome.result().is_some() {
-            self.take_result(&attempts, forager, outcome);
+            self.store_result(&attempts, forager, outcome);
         } else if let AttemptOutcome::Cancelled { started } = *outcome {
             self.follow_cancellation(id, started, &attempt, irrevocable);
         } else if let Some(message) = &message
@@ -79,7 +80,7 @@ impl Step<'_> {
     }
 
     /// Stores the result of a successful outcome in the attempts' instances, which must be identical and not final.
-    fn take_result(&mut self, attempts: &Attempts, forager: ForagerNo, outcome: &AttemptOutcome) {
+    fn store_result(&mut self, attempts: &Attempts, forager: ForagerNo, outcome: &AttemptOutcome) {
         let (Attempts { instances, fence }, Some(result)) = (attempts, outcome.result()) else { return };
         if matches!(outcome, AttemptOutcome::SucceededMasked { .. })
             && let Some(graph) = self.graph_mut(instances.graph)
@@ -141,9 +142,9 @@ impl Step<'_> {
     }
 
     /// Accepts a late report for an irrevocable attempt with an unknown outcome, unless an operator has decided it.
-    fn take_late(&mut self, id: AttemptId, forager: ForagerNo, outcome: &AttemptOutcome) -> bool {
+    fn accept_late_report(&mut self, id: AttemptId, forager: ForagerNo, outcome: &AttemptOutcome) -> bool {
         if self.state.precedes_restore(id.fence) {
-            return self.take_restored(id, forager, outcome);
+            return self.accept_pre_restore_report(id, forager, outcome);
         }
         let Some(instance) = self.instance_mut(id.instance) else { return false };
         let undecided = instance.state == InstanceState::NeedsDecision
@@ -159,7 +160,7 @@ impl Step<'_> {
         } else if matches!(outcome, AttemptOutcome::Cancelled { started: false }) {
             self.requeue(id.instance);
         } else {
-            self.take_result(&id.into(), forager, outcome);
+            self.store_result(&id.into(), forager, outcome);
         }
         self.recount_unproven(&Instances::one(id.instance));
         true
@@ -167,7 +168,7 @@ impl Step<'_> {
 
     /// Handles a late report for an attempt from before a restore. Accepts only a success: after any other outcome, the
     /// previous cluster may have retried.
-    fn take_restored(&mut self, id: AttemptId, forager: ForagerNo, outcome: &AttemptOutcome) -> bool {
+    fn accept_pre_restore_report(&mut self, id: AttemptId, forager: ForagerNo, outcome: &AttemptOutcome) -> bool {
         // Feature level 2 accepted the result of one `for_each` item as the result of the whole node. Keep that rule at
         // level 2, so that its logs replay unchanged.
         let accepts =
@@ -179,7 +180,7 @@ impl Step<'_> {
         {
             (last.fence, last.forager, last.ending) = (id.fence, forager, ending_of(outcome, None));
         }
-        self.take_result(&id.into(), forager, outcome);
+        self.store_result(&id.into(), forager, outcome);
         true
     }
 }

@@ -24,7 +24,7 @@ impl Step<'_> {
     pub(super) fn cancel_removal(&mut self, forager: ForagerNo) {
         let before = self.change_forager(forager, |record| record.forget_at.take());
         if let Some(Some(at)) = before {
-            self.state.index.timers.forget_elapsed(at, Timer::Forget(forager));
+            self.state.index.timers.cancel_elapsed(at, Timer::Forget(forager));
         }
     }
 

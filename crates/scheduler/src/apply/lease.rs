@@ -62,7 +62,7 @@ impl Step<'_> {
     fn interrupt(&mut self, forager: ForagerNo, id: AttemptId) -> Answer {
         self.close(&id.into(), forager, |_| (Ending::Interrupted, Some(Failure::LeaseExpired.text())))
             .ok_or(Refusal::UnknownAttempt)?;
-        self.follow_unknown_end(id, Ending::Interrupted, u32::MAX);
+        self.handle_unknown_outcome(id, Ending::Interrupted, u32::MAX);
         Ok(Reply::Done)
     }
 

@@ -28,7 +28,7 @@ impl Step<'_> {
         let is_over = |id: &AttemptId| self.state.disconnect_grace(id.instance).is_none_or(|grace| grace <= up_to);
         let over: Vec<AttemptId> = record.attempts().map(|(id, _)| *id).filter(is_over).collect();
         for id in over {
-            self.close_without_end(id, forager, Ending::Lost);
+            self.close_with_unknown_outcome(id, forager, Ending::Lost);
         }
         if self.forager(forager)?.is_gone() {
             self.change_forager(forager, |record| record.absence = None);
@@ -59,7 +59,7 @@ impl Step<'_> {
     }
 
     /// Closes a lost or interrupted attempt. The effect class determines the instance's next state.
-    pub(super) fn close_without_end(&mut self, id: AttemptId, forager: ForagerNo, ending: Ending) {
+    pub(super) fn close_with_unknown_outcome(&mut self, id: AttemptId, forager: ForagerNo, ending: Ending) {
         let Some(attempt) = self.close(&id.into(), forager, |_| (ending, None)) else { return };
         if attempt.started_at.is_some()
             && let Some(instance) = self.instance_mut(id.instance)
@@ -67,11 +67,11 @@ impl Step<'_> {
             instance.history_mut().losses += 1;
         }
         let poison_limit = self.forager(forager).map_or(u32::MAX, |record| record.poison_limit);
-        self.follow_unknown_end(id, ending, poison_limit);
+        self.handle_unknown_outcome(id, ending, poison_limit);
     }
 
     /// Requeues or fails an instance, or requests a decision, after its attempt was closed as lost or interrupted.
-    pub(super) fn follow_unknown_end(&mut self, id: AttemptId, ending: Ending, poison_limit: u32) {
+    pub(super) fn handle_unknown_outcome(&mut self, id: AttemptId, ending: Ending, poison_limit: u32) {
         let Some(shape) = self.shape(id.instance.graph) else { return };
         let Some(instance) = self.instance(id.instance) else { return };
         let (losses, state, open) = (instance.losses, instance.state, instance.open.clone());

@@ -70,12 +70,12 @@ impl Step<'_> {
 
     /// Applies the `fail_graph` policy. A graph with conditional nodes is halted instead of stopped, so that those
     /// nodes still run.
-    fn fail_graph(&mut self, shape: &Shape, by: InstanceId, fate: GraphState) {
+    fn fail_graph(&mut self, shape: &Shape, by: InstanceId, final_state: GraphState) {
         if shape.has_conditions() {
             let halt = self.halt_graph(by);
             self.spawn(by.graph, [skip_task(shape, by, false), halt]);
         } else {
-            self.stop_graph(by.graph, fate, Some(by));
+            self.stop_graph(by.graph, final_state, Some(by));
         }
     }
 
@@ -90,7 +90,7 @@ impl Step<'_> {
         let failures = history.failures;
         if retryable && failures <= shape.retries(id.node) {
             let wait = shape.tool(id.node).backoff.after(failures);
-            self.hold(id, now.plus(wait));
+            self.start_backoff(id, now.plus(wait));
         } else {
             self.fail(id, why);
         }
@@ -98,7 +98,7 @@ impl Step<'_> {
 
     /// Makes an instance ready again, unless its graph has stopped or its deadline has passed.
     pub(super) fn requeue(&mut self, id: InstanceId) {
-        if !self.is_over(id) {
+        if !self.cancel_or_expire(id) {
             self.set(id, InstanceState::Ready, None);
             if let Some(instance) = self.instance_mut(id) {
                 instance.history_mut().text = None;
@@ -108,7 +108,7 @@ impl Step<'_> {
 
     /// Cancels or expires the instance if its graph's state or its deadline forbids another attempt. Returns whether
     /// another attempt is forbidden.
-    pub(super) fn is_over(&mut self, id: InstanceId) -> bool {
+    pub(super) fn cancel_or_expire(&mut self, id: InstanceId) -> bool {
         let Some(graph) = self.state.graph(id.graph) else { return true };
         let deadline = graph.shape().node(id.node).and_then(|node| node.deadline).filter(|_| !graph.holds_deadlines());
         if graph.forbids_start(id.node) {
@@ -131,15 +131,15 @@ impl Step<'_> {
         self.set(id, InstanceState::NeedsDecision, None);
     }
 
-    fn hold(&mut self, id: InstanceId, until: Elapsed) {
-        if self.is_over(id) {
+    fn start_backoff(&mut self, id: InstanceId, until: Elapsed) {
+        if self.cancel_or_expire(id) {
             return;
         }
         self.set(id, InstanceState::Waiting, None);
         if let Some(instance) = self.instance_mut(id) {
             instance.history_mut().held_until = Some(until);
         }
-        self.state.index.timers.at_elapsed(until, Timer::Hold(id));
+        self.state.index.timers.at_elapsed(until, Timer::Backoff(id));
     }
 
     /// Cancels the open attempts of identical instances.

@@ -85,7 +85,7 @@ impl Step<'_> {
         }
         let before = self.change_forager(forager, |record| std::mem::take(&mut record.standing));
         if let Some(until) = before.and_then(|before| before.quarantined_until) {
-            self.state.index.timers.forget_elapsed(until, Timer::Quarantine(forager));
+            self.state.index.timers.cancel_elapsed(until, Timer::Quarantine(forager));
         }
     }
 
@@ -96,7 +96,7 @@ impl Step<'_> {
         }
         let before = self.change_forager(forager, |record| record.standing.forget_tool(tool));
         if let Some(Some(until)) = before {
-            self.state.index.timers.forget_elapsed(until, Timer::ToolQuarantine(forager, tool));
+            self.state.index.timers.cancel_elapsed(until, Timer::ToolQuarantine(forager, tool));
         }
     }
 

@@ -110,7 +110,7 @@ impl Step<'_> {
             let open: Vec<_> = record.attempts().map(|(id, _)| *id).collect();
             let known: BTreeSet<_> = registration.known.iter().collect();
             for id in open.into_iter().filter(|id| !known.contains(id)) {
-                self.close_without_end(id, forager, Ending::Interrupted);
+                self.close_with_unknown_outcome(id, forager, Ending::Interrupted);
             }
         }
         Ok(forager)

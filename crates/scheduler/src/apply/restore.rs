@@ -163,7 +163,7 @@ impl Step<'_> {
                 self.forager(forager).into_iter().flat_map(|record| record.attempts().map(|(id, _)| *id)).collect();
             for id in open {
                 self.close(&id.into(), forager, |_| (Ending::Lost, None));
-                self.follow_unknown_end(id, Ending::Lost, u32::MAX);
+                self.handle_unknown_outcome(id, Ending::Lost, u32::MAX);
             }
         }
     }

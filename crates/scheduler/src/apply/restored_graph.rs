@@ -63,7 +63,7 @@ impl Step<'_> {
         if self.may_start(id.graph, id.node) && !progress.skipped && (is_literal || self.has_valid_arguments(id)) {
             return self.requeue(id);
         }
-        if self.is_over(id) {
+        if self.cancel_or_expire(id) {
             return;
         }
         self.set_equal(&Instances::one(id), InstanceState::Waiting, None, |instance| {

@@ -285,7 +285,7 @@ impl<'a> Step<'a> {
         let (ending, message) = how(&attempt);
         if let Some(started_at) = attempt.started_at {
             let timeout_at = started_at.plus(shape.timeout(instances.node));
-            attempts.iter().for_each(|id| self.state.index.timers.forget_elapsed(timeout_at, Timer::Timeout(id)));
+            attempts.iter().for_each(|id| self.state.index.timers.cancel_elapsed(timeout_at, Timer::Timeout(id)));
         } else {
             self.meter_start(&shape, &instances, !matches!(ending, Ending::Rejected(_) | Ending::Returned));
         }

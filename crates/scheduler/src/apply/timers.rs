@@ -24,8 +24,8 @@ impl Step<'_> {
     fn fire(&mut self, timer: Timer) {
         match timer {
             Timer::Deadline(graph) | Timer::NotBefore(graph) => self.fire_schedule(graph),
-            Timer::Hold(id) if self.is_active(id.graph) => self.end_backoff(id),
-            Timer::Hold(_) => {}
+            Timer::Backoff(id) if self.is_active(id.graph) => self.end_backoff(id),
+            Timer::Backoff(_) => {}
             Timer::Timeout(id) => {
                 if let Some(forager) = self.state.holder(&id) {
                     self.cancel_attempt(id, forager, CancelReason::Timeout);

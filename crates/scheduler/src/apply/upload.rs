@@ -33,7 +33,7 @@ impl Step<'_> {
             kept.parts.insert(part, Arc::clone(bytes));
             if extends {
                 let timers = &mut self.state.index.timers;
-                timers.forget_elapsed(std::mem::replace(&mut kept.dropped_at, dropped_at), Timer::Upload(upload));
+                timers.cancel_elapsed(std::mem::replace(&mut kept.dropped_at, dropped_at), Timer::Upload(upload));
                 timers.at_elapsed(dropped_at, Timer::Upload(upload));
             }
         }

@@ -18,7 +18,7 @@ pub(crate) enum Timer {
     /// A graph's next `not_before` time.
     NotBefore(GraphNo),
     /// The end of a retry backoff.
-    Hold(InstanceId),
+    Backoff(InstanceId),
     /// The timeout of a running attempt.
     Timeout(AttemptId),
     /// The end of a forager's quarantine.
@@ -58,11 +58,11 @@ impl Timers {
     }
 
     fn set_of(&mut self, timer: &Timer) -> &mut BTreeSet<(Elapsed, Timer)> {
-        if matches!(timer, Timer::Hold(_)) { &mut self.backoffs } else { &mut self.elapsed }
+        if matches!(timer, Timer::Backoff(_)) { &mut self.backoffs } else { &mut self.elapsed }
     }
 
     /// Cancels a timer on the monotonic clock.
-    pub(crate) fn forget_elapsed(&mut self, moment: Elapsed, timer: Timer) {
+    pub(crate) fn cancel_elapsed(&mut self, moment: Elapsed, timer: Timer) {
         self.set_of(&timer).remove(&(moment, timer));
     }
 
@@ -114,7 +114,7 @@ impl Timers {
         self.set_schedule(graph);
         for (id, instance) in graph.each_instance() {
             if let (InstanceState::Waiting, Some(until)) = (instance.state, instance.held_until) {
-                self.at_elapsed(until, Timer::Hold(id));
+                self.at_elapsed(until, Timer::Backoff(id));
             }
         }
     }

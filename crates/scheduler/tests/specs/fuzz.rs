@@ -92,7 +92,7 @@ fn is_large(command: &Command) -> bool {
 }
 
 #[test]
-fn entries_of_the_log() {
+fn fuzzed_log_entries_are_rejected_or_round_trip_and_apply_safely() {
     let cluster = framed(&golden::cluster().state);
     Target::new(FOLDER, "entries_of_the_log")
         .samples(commands().into_iter().map(|command| entry(vec![command]).encode()))
@@ -114,7 +114,7 @@ fn entries_of_the_log() {
 }
 
 #[test]
-fn graphs_of_the_log() {
+fn fuzzed_graph_submissions_are_refused_or_leave_a_valid_state() {
     let sample = document::graph(GRAPH.as_bytes(), &Limits::default()).expect("a good graph");
     let one = Node { args: Args { json: "".into(), references: Vec::new() }, ..sample.nodes[0].clone() };
     let graph = move |elements| Graph { nodes: vec![one.clone(); elements], ..sample.clone() };
@@ -138,7 +138,7 @@ fn graphs_of_the_log() {
 }
 
 #[test]
-fn records_of_snapshots() {
+fn fuzzed_snapshots_are_rejected_or_load_without_panicking() {
     Target::new(FOLDER, "records_of_snapshots")
         .sample(framed(&golden::cluster().state))
         .sample(framed(&State::new(1)))

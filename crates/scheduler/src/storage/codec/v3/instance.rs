@@ -7,10 +7,10 @@ use crate::storage::codec::frozen::{Frozen, frozen, unwrapped};
 use crate::storage::codec::v1::snapshot::{AttemptTimesV1, DecidedV1, InstanceStateV1, OpenAttemptV1};
 use crate::storage::codec::v1::values::{FailureKindV1, RejectReasonV1};
 
-frozen! { struct InstanceV3 for Instance { state: InstanceStateV1, history: Option<Box<StoryV3>>, masked: bool } }
+frozen! { struct InstanceV3 for Instance { state: InstanceStateV1, history: Option<Box<AttemptHistoryV3>>, masked: bool } }
 
 frozen! {
-    struct StoryV3 for AttemptHistory {
+    struct AttemptHistoryV3 for AttemptHistory {
         attempts: u32,
         failures: u32,
         losses: u32,

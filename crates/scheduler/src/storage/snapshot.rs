@@ -141,17 +141,25 @@ impl Snapshot {
     }
 }
 
-fn records(core: &Core) -> impl Iterator<Item = Record> + Send + '_ {
-    let graphs = core.graphs.values().flat_map(|graph| graph_records(graph));
-    leading_records(core)
-        .chain(core.requests.records().map(Record::Requests))
-        .chain(graphs)
-        .chain(BacklogRecord::all(core).map(Record::Backlog))
-        .chain(SchedulesRecord::all(core).map(Record::Schedules))
-        .chain([Record::End])
+/// Boxed, because a long chain of iterator adapters is slow to compile in every crate that uses it.
+type Records<'a> = Box<dyn Iterator<Item = Record> + Send + 'a>;
+
+fn concat<'a, const N: usize>(parts: [Records<'a>; N]) -> Records<'a> {
+    Box::new(parts.into_iter().flatten())
 }
 
-fn leading_records(core: &Core) -> impl Iterator<Item = Record> + Send + '_ {
+fn records(core: &Core) -> Records<'_> {
+    concat([
+        leading_records(core),
+        Box::new(core.requests.records().map(Record::Requests)),
+        Box::new(core.graphs.values().flat_map(|graph| graph_records(graph))),
+        Box::new(BacklogRecord::all(core).map(Record::Backlog)),
+        Box::new(SchedulesRecord::all(core).map(Record::Schedules)),
+        Box::new(std::iter::once(Record::End)),
+    ])
+}
+
+fn leading_records(core: &Core) -> Records<'_> {
     let Core { generation, applied, wall, elapsed, turns, next_graph, next_tool, next_forager, .. } = *core;
     let header = Record::Header { generation, applied, wall, elapsed, turns, next_graph, next_tool, next_forager };
     let tools = core.tools.iter().map(|(no, tool)| Record::Tool {
@@ -179,20 +187,19 @@ fn leading_records(core: &Core) -> impl Iterator<Item = Record> + Send + '_ {
     let removed = (!core.removed_members.is_empty()).then(|| Record::RemovedMembers(core.removed_members.clone()));
     let level = (core.feature_level > FeatureLevel::V1).then_some(Record::FeatureLevel(core.feature_level));
     let settings = core.settings.map(|settings| Record::Settings { settings, lease_horizon: core.lease_horizon });
-    std::iter::once(header)
-        .chain(level)
-        .chain(settings)
-        .chain(core.restore.map(Record::Restore))
-        .chain(core.cluster_uid.map(Record::ClusterUid))
-        .chain(core.drill.clone().map(Record::Drill))
-        .chain(tools)
-        .chain(core.tools.iter().filter_map(|(no, tool)| Some(Record::Limiter(*no, tool.limiter.clone()?))))
-        .chain(foragers)
-        .chain(uploads)
-        .chain(tombstones)
-        .chain(removed)
-        .chain(LeaseRecord::all(core).map(Record::Lease))
-        .chain(AccessRecord::all(core).map(Record::Access))
+    let (restore, uid) = (core.restore.map(Record::Restore), core.cluster_uid.map(Record::ClusterUid));
+    let singles = [Some(header), level, settings, restore, uid, core.drill.clone().map(Record::Drill)];
+    concat([
+        Box::new(singles.into_iter().flatten()),
+        Box::new(tools),
+        Box::new(core.tools.iter().filter_map(|(no, tool)| Some(Record::Limiter(*no, tool.limiter.clone()?)))),
+        Box::new(foragers),
+        Box::new(uploads),
+        Box::new(tombstones),
+        Box::new(removed.into_iter()),
+        Box::new(LeaseRecord::all(core).map(Record::Lease)),
+        Box::new(AccessRecord::all(core).map(Record::Access)),
+    ])
 }
 
 impl State {

@@ -8,7 +8,7 @@ use antfarm_model::{
     OnFailure, WallTime, label_bytes,
 };
 
-use super::Record;
+use super::{Record, Records, concat};
 use crate::collections::{Chunked, SharedMap};
 use crate::state::{
     Anchor, Checkpoint, Core, Counts, Gate, GraphPhase, GraphRecord, Instance, InstanceId, NodeProgress, RestoredGraph,
@@ -58,18 +58,20 @@ impl WorkflowRecord {
     }
 }
 
-pub(super) fn graph_records(graph: &GraphRecord) -> impl Iterator<Item = Record> + Send + '_ {
+pub(super) fn graph_records(graph: &GraphRecord) -> Records<'_> {
     let expanded = graph.expanded.iter().flat_map(|(&node, all)| {
         pieces(all.iter().cloned(), size_of_instance).map(move |instances| WorkflowRecord::Expanded { node, instances })
     });
     let gates = pieces(graph.gates.iter().cloned(), |gate| 8 + 10 * gate.failures.len()).map(WorkflowRecord::Gates);
-    std::iter::once(Record::Graph(GraphHead::of(graph)))
-        .chain(node_records(&graph.shape))
-        .chain(pieces(graph.progress.iter().copied(), |_| size_of::<NodeProgress>()).map(Record::Progress))
-        .chain(pieces(graph.instances.iter().cloned(), size_of_instance).map(Record::Instances))
-        .chain(WorkflowRecord::of_head(graph).chain(expanded).chain(gates).map(Record::Workflow))
-        .chain(WorkflowRecord::restored(graph))
-        .chain(std::iter::once(Record::GraphEnd))
+    concat([
+        Box::new(std::iter::once(Record::Graph(GraphHead::of(graph)))),
+        Box::new(node_records(&graph.shape)),
+        Box::new(pieces(graph.progress.iter().copied(), |_| size_of::<NodeProgress>()).map(Record::Progress)),
+        Box::new(pieces(graph.instances.iter().cloned(), size_of_instance).map(Record::Instances)),
+        Box::new(WorkflowRecord::of_head(graph).chain(expanded).chain(gates).map(Record::Workflow)),
+        Box::new(WorkflowRecord::restored(graph)),
+        Box::new(std::iter::once(Record::GraphEnd)),
+    ])
 }
 
 pub(super) fn node_records(shape: &Shape) -> impl Iterator<Item = Record> + Send + '_ {

@@ -1,6 +1,7 @@
 //! The messages that protocol levels above 1 add. Each is one JSON text frame, under either WebSocket subprotocol.
 
 use antfarm_model::{Epoch, Labels, Name, ProtocolLevel, labels_fit};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::attempt::AttemptRef;
@@ -232,42 +233,32 @@ impl Extension {
         let extension = match name.as_str() {
             "queen.limits" => Self::Limits(serde_json::from_slice(frame).ok()?),
             "task.grace" => Self::Grace(serde_json::from_slice(frame).ok()?),
-            "forager.goodbye" => {
-                let goodbye: Option<Goodbye> = serde_json::from_slice(frame).ok();
-                Self::Goodbye(goodbye.filter(|goodbye| goodbye.ended.len() <= MAX_ATTEMPTS)?)
-            }
-            "forager.labels" => {
-                let sent: Option<ForagerLabels> = serde_json::from_slice(frame).ok();
-                Self::Labels(sent.filter(|sent| labels_fit(&sent.labels))?)
-            }
-            "forager.prefetch" => {
-                let offer: Option<Prefetch> = serde_json::from_slice(frame).ok();
-                Self::Prefetch(
-                    offer.filter(|offer| offer.depth <= Prefetch::MAX_DEPTH && offer.tools.len() <= MAX_NAMES)?,
-                )
-            }
-            "queen.args" => {
-                let part: Option<ArgsPart> = serde_json::from_slice(frame).ok();
-                Self::ArgsPart(part.filter(|part| part.total <= LARGEST_ARGS_BYTES)?)
-            }
+            "forager.goodbye" => Self::Goodbye(parse_if(frame, |sent: &Goodbye| sent.ended.len() <= MAX_ATTEMPTS)?),
+            "forager.labels" => Self::Labels(parse_if(frame, |sent: &ForagerLabels| labels_fit(&sent.labels))?),
+            "forager.prefetch" => Self::Prefetch(parse_if(frame, |offer: &Prefetch| {
+                offer.depth <= Prefetch::MAX_DEPTH && offer.tools.len() <= MAX_NAMES
+            })?),
+            "queen.args" => Self::ArgsPart(parse_if(frame, |part: &ArgsPart| part.total <= LARGEST_ARGS_BYTES)?),
             "task.masked_result" => Self::MaskedResult(serde_json::from_slice(frame).ok()?),
-            "task.keys" => Self::Keys(serde_json::from_slice(frame).ok().filter(AttemptKeys::is_valid)?),
+            "task.keys" => Self::Keys(parse_if(frame, AttemptKeys::is_valid)?),
             "task.args" => Self::UseArgs(serde_json::from_slice(frame).ok()?),
             "task.log_read" => Self::LogRead(serde_json::from_slice(frame).ok()?),
             "task.log_chunk" => {
-                let chunk: Option<LogChunk> = serde_json::from_slice(frame).ok();
-                Self::LogChunk(chunk.filter(|chunk| chunk.text.len() <= 3 * LARGEST_LOG_BYTES)?)
+                Self::LogChunk(parse_if(frame, |chunk: &LogChunk| chunk.text.len() <= 3 * LARGEST_LOG_BYTES)?)
             }
             "queen.history_read" => Self::HistoryRead(serde_json::from_slice(frame).ok()?),
-            "forager.history_chunk" => {
-                let chunk: Option<HistoryChunk> = serde_json::from_slice(frame).ok();
-                Self::HistoryChunk(chunk.filter(|chunk| chunk.attempts.len() <= HistoryChunk::MAX_ATTEMPTS)?)
-            }
+            "forager.history_chunk" => Self::HistoryChunk(parse_if(frame, |chunk: &HistoryChunk| {
+                chunk.attempts.len() <= HistoryChunk::MAX_ATTEMPTS
+            })?),
             "forager.lease" => Self::LongestLease(serde_json::from_slice(frame).ok()?),
             _ => return None,
         };
         (extension.since() <= level).then_some(extension)
     }
+}
+
+fn parse_if<T: DeserializeOwned>(frame: &[u8], is_valid: impl FnOnce(&T) -> bool) -> Option<T> {
+    serde_json::from_slice(frame).ok().filter(is_valid)
 }
 
 #[cfg(test)]

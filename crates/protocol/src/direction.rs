@@ -77,7 +77,7 @@ impl Direction for ForagerMessage {
 
     fn to_binary(messages: &[Self]) -> (Vec<u8>, usize) {
         let (wire_form, count) = ForagerMessageV1::from_leading_range(messages);
-        (wire::encode_message(&wire_form), count)
+        (antfarm_binary::encode(&wire_form), count)
     }
 
     fn of_binary(bytes: &[u8], room: usize, messages: &mut Vec<Self>) -> Result<usize, DecodeError> {
@@ -115,7 +115,7 @@ impl Direction for QueenMessage {
 
     fn to_binary(messages: &[Self]) -> (Vec<u8>, usize) {
         let (wire_form, count) = QueenMessageV1::from_leading_range(messages);
-        (wire::encode_message(&wire_form), count)
+        (antfarm_binary::encode(&wire_form), count)
     }
 
     fn of_binary(bytes: &[u8], room: usize, messages: &mut Vec<Self>) -> Result<usize, DecodeError> {

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use serde::de::{DeserializeSeed, Error as _, SeqAccess, Visitor};
+use serde::de::{Error as _, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
@@ -19,7 +19,7 @@ pub(crate) fn decode<D: Direction>(frame: &[u8]) -> Result<Vec<D>, DecodeError> 
     if several {
         let mut messages = Messages { read: Vec::new(), refused: None };
         let mut reader = serde_json::Deserializer::from_slice(frame);
-        let syntax = (&mut messages).deserialize(&mut reader).and_then(|()| reader.end());
+        let syntax = reader.deserialize_seq(&mut messages).and_then(|()| reader.end());
         match (messages.refused, syntax) {
             (Some(refused), _) => Err(refused),
             (None, Err(error)) => Err(invalid(&error)),
@@ -60,14 +60,6 @@ impl<D: Direction> Messages<D> {
         Bounded::check("messages in a frame", self.read.len() + 1, MAX_MESSAGES).map_err(DecodeError::Unbounded)?;
         self.read.push(one(message.get())?);
         Ok(())
-    }
-}
-
-impl<'de, D: Direction> DeserializeSeed<'de> for &mut Messages<D> {
-    type Value = ();
-
-    fn deserialize<T: Deserializer<'de>>(self, deserializer: T) -> Result<(), T::Error> {
-        deserializer.deserialize_seq(self)
     }
 }
 

@@ -7,7 +7,6 @@ pub(crate) mod forager;
 pub(crate) mod queen;
 mod values;
 
-use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::bounds::MAX_MESSAGES;
@@ -20,11 +19,6 @@ const HEADER_BYTES: usize = 3;
 pub(crate) fn header<D: Direction>() -> [u8; HEADER_BYTES] {
     let [low, high] = VERSION.to_le_bytes();
     [D::KIND, low, high]
-}
-
-/// Encodes a wire message.
-pub(crate) fn encode_message(message: &impl Serialize) -> Vec<u8> {
-    antfarm_binary::encode(message)
 }
 
 /// Decodes a wire message from the start of `bytes`, and returns it with the number of bytes consumed.

@@ -124,3 +124,23 @@ impl Direction for QueenMessage {
         Ok(consumed)
     }
 }
+
+/// Implements the conversion from each body type to the message variant that holds it.
+macro_rules! from_body {
+    ($message:ident: $($body:ident => $variant:ident),*) => {$(
+        impl From<$body> for $message {
+            fn from(body: $body) -> Self {
+                Self::$variant(body)
+            }
+        }
+    )*};
+}
+
+from_body!(
+    ForagerMessage: Hello => Hello, Heartbeat => Heartbeat, Accept => Accept, Reject => Reject, TaskResult => Result,
+    Cancelled => Cancelled, Returned => Returned, Log => Log
+);
+from_body!(
+    QueenMessage: Welcome => Welcome, HeartbeatAck => HeartbeatAck, Assign => Assign, Cancel => Cancel,
+    Confirmed => Confirmed, LogRequest => LogRequest, Refused => Refused, Recall => Recall
+);

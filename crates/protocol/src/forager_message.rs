@@ -162,18 +162,3 @@ impl ForagerMessage {
         }
     }
 }
-
-macro_rules! from_body {
-    ($($body:ident => $variant:ident),*) => {$(
-        impl From<$body> for ForagerMessage {
-            fn from(body: $body) -> Self {
-                Self::$variant(body)
-            }
-        }
-    )*};
-}
-
-from_body!(
-    Hello => Hello, Heartbeat => Heartbeat, Accept => Accept, Reject => Reject, TaskResult => Result,
-    Cancelled => Cancelled, Returned => Returned, Log => Log
-);

@@ -220,15 +220,3 @@ impl QueenMessage {
         }
     }
 }
-
-macro_rules! from_body {
-    ($($body:ident),*) => {$(
-        impl From<$body> for QueenMessage {
-            fn from(body: $body) -> Self {
-                Self::$body(body)
-            }
-        }
-    )*};
-}
-
-from_body!(Welcome, HeartbeatAck, Assign, Cancel, Confirmed, LogRequest, Refused, Recall);

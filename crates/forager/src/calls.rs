@@ -1,6 +1,7 @@
 //! Counts tool calls, so that a client can verify that every submitted instance ran exactly once.
 
 use antfarm_model::{GraphNo, NodeNo};
+use antfarm_protocol::splitmix64;
 
 /// The number of tool calls, and an order-independent digest of their instances.
 ///
@@ -27,14 +28,6 @@ impl Calls {
         self.number += others.number;
         self.digest = self.digest.wrapping_add(others.digest);
     }
-}
-
-/// The SplitMix64 finalizer (Steele, Lea and Flood, 2014), a bijection that decorrelates adjacent inputs.
-const fn splitmix64(number: u64) -> u64 {
-    let number = number.wrapping_add(0x9e37_79b9_7f4a_7c15);
-    let number = (number ^ (number >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    let number = (number ^ (number >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    number ^ (number >> 31)
 }
 
 #[cfg(test)]

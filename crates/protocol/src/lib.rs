@@ -48,4 +48,4 @@ pub use queen_message::{
     Assign, Cancel, CancelReason, Confirmed, HeartbeatAck, LogRequest, MemberAddress, QueenMessage, Recall, Refused,
     Welcome, Work,
 };
-pub use running_digest::RunningDigest;
+pub use running_digest::{RunningDigest, splitmix64};

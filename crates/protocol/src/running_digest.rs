@@ -31,7 +31,9 @@ impl<'a> FromIterator<&'a AttemptRef> for RunningDigest {
     }
 }
 
-const fn splitmix64(number: u64) -> u64 {
+/// The SplitMix64 finalizer (Steele, Lea and Flood, 2014), a bijection that decorrelates adjacent inputs.
+#[doc(hidden)]
+pub const fn splitmix64(number: u64) -> u64 {
     let number = number.wrapping_add(0x9e37_79b9_7f4a_7c15);
     let number = (number ^ (number >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     let number = (number ^ (number >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);

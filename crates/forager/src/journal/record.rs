@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use antfarm_model::{CostClass, EffectClass, Fence, GraphNo, Incarnation, NodeNo};
-use antfarm_protocol::{AttemptRef, MAX_ATTEMPTS};
+use antfarm_protocol::{AttemptRef, MAX_ATTEMPTS, wire_enum};
 use serde::{Deserialize, Serialize};
 
 use crate::journal::Registration;
@@ -42,28 +42,8 @@ const MASKED: Record = Record::Confirmed(Vec::new());
 /// A stored attempt: its graph, node, index and fence.
 type AttemptV1 = (u64, u32, u32, u64);
 
-/// Defines the stable stored form of a fieldless enum, with conversions in both directions.
-macro_rules! stored_enum {
-    ($name:ident = $stored:ident { $($variant:ident),* }) => {
-        #[derive(Serialize, Deserialize)]
-        enum $stored { $($variant),* }
-
-        impl From<$name> for $stored {
-            fn from(value: $name) -> Self {
-                match value { $($name::$variant => Self::$variant),* }
-            }
-        }
-
-        impl From<$stored> for $name {
-            fn from(value: $stored) -> Self {
-                match value { $($stored::$variant => Self::$variant),* }
-            }
-        }
-    };
-}
-
-stored_enum!(CostClass = ClassV1 { Cpu, Io, Model });
-stored_enum!(EffectClass = EffectsV1 { Pure, Idempotent, Guarded, Irrevocable });
+wire_enum!(CostClass = ClassV1 { Cpu, Io, Model });
+wire_enum!(EffectClass = EffectsV1 { Pure, Idempotent, Guarded, Irrevocable });
 
 #[derive(Serialize, Deserialize)]
 enum RecordV1 {

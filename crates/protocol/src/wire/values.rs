@@ -13,7 +13,10 @@ use crate::json_text::JsonText;
 use crate::outcome::{FailureKind, Outcome};
 use crate::queen_message::CancelReason;
 
-/// Defines the stable wire type of a fieldless enum, with conversions in both directions.
+/// Defines the stable wire or stored type of a fieldless enum, with conversions in both directions. The caller must
+/// import serde's `Serialize` and `Deserialize`.
+#[doc(hidden)]
+#[macro_export]
 macro_rules! wire_enum {
     ($name:ident = $wire_form:ident { $($variant:ident),* }) => {
         #[derive(Debug, Clone, Copy, Serialize, Deserialize)]

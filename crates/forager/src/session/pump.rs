@@ -1,5 +1,6 @@
 //! Moves messages between a WebSocket and the event loop.
 
+use std::convert::Infallible;
 use std::time::Duration;
 
 use antfarm_model::ProtocolLevel;
@@ -66,61 +67,44 @@ pub(super) async fn pump(
     mut extensions: mpsc::Receiver<Extension>,
 ) -> CloseReason {
     let (mut sink, mut stream) = socket.split();
-    let reason = tokio::select! {
-        reason = receive(&mut stream, pump) => reason,
-        reason = send(&mut sink, &mut queue, &mut extensions, pump) => reason,
+    let Err(reason) = tokio::select! {
+        ended = receive(&mut stream, pump) => ended,
+        ended = send(&mut sink, &mut queue, &mut extensions, pump) => ended,
     };
     // The close handshake is best effort.
     let _ = tokio::time::timeout(CLOSE_TIMEOUT, sink.close()).await;
     reason
 }
 
-async fn receive(stream: &mut SplitStream<Socket>, pump: Pump<'_>) -> CloseReason {
+async fn receive(stream: &mut SplitStream<Socket>, pump: Pump<'_>) -> Result<Infallible, CloseReason> {
     let Pump { session, level, watchdog, context: &Context { ref events, frame_bytes, .. } } = pump;
     let mut timeout = FIRST_READ_TIMEOUT;
     let mut arguments = LargeArguments::default();
     loop {
-        let frame = match tokio::time::timeout(timeout, stream.next()).await {
-            Err(_) => return CloseReason::TimedOut,
-            Ok(None) => return CloseReason::ByQueen,
-            Ok(Some(Err(error))) => return error.into(),
-            Ok(Some(Ok(frame))) => frame,
-        };
+        let next = tokio::time::timeout(timeout, stream.next()).await.map_err(|_| CloseReason::TimedOut)?;
+        let frame = next.ok_or(CloseReason::ByQueen)??;
         if let Message::Text(text) = &frame
             && let Some(extension) = Extension::decode_at(text.as_bytes(), level)
         {
-            let taken = if let Extension::ArgsPart(part) = &extension {
-                arguments.add(part).map_err(CloseReason::from)
+            if let Extension::ArgsPart(part) = &extension {
+                arguments.add(part)?;
             } else if let Extension::UseArgs(announcement) = &extension {
-                arguments.expect(announcement.attempt).map_err(CloseReason::from)
+                arguments.expect(announcement.attempt)?;
             } else {
-                events.send(Event::Extension { session, extension }).await.map_err(|_| CloseReason::ByEventLoop)
-            };
-            if let Err(reason) = taken {
-                return reason;
+                events.send(Event::Extension { session, extension }).await.map_err(|_| CloseReason::ByEventLoop)?;
             }
             continue;
         }
         let mut messages = match frame {
-            Message::Binary(bytes) => match Codec::Binary.decode(&bytes, frame_bytes) {
-                Ok(messages) => messages,
-                Err(error) => return error.into(),
-            },
-            Message::Text(text) => match Codec::Json.decode(text.as_bytes(), frame_bytes) {
-                Ok(messages) => messages,
-                Err(error) => return error.into(),
-            },
-            Message::Close(_) => return CloseReason::ByQueen,
+            Message::Binary(bytes) => Codec::Binary.decode(&bytes, frame_bytes)?,
+            Message::Text(text) => Codec::Json.decode(text.as_bytes(), frame_bytes)?,
+            Message::Close(_) => return Err(CloseReason::ByQueen),
             Message::Ping(_) | Message::Pong(_) | Message::Frame(_) => continue,
         };
-        if let Err(error) = arguments.fill_in(&mut messages) {
-            return error.into();
-        }
+        arguments.fill_in(&mut messages)?;
         timeout = READ_TIMEOUT;
         watchdog.received(&messages);
-        if events.send(Event::Received { session, messages }).await.is_err() {
-            return CloseReason::ByEventLoop;
-        }
+        events.send(Event::Received { session, messages }).await.map_err(|_| CloseReason::ByEventLoop)?;
     }
 }
 
@@ -129,12 +113,10 @@ async fn send(
     queue: &mut mpsc::Receiver<Queued>,
     extensions: &mut mpsc::Receiver<Extension>,
     Pump { level, watchdog, context, .. }: Pump<'_>,
-) -> CloseReason {
+) -> Result<Infallible, CloseReason> {
     let (mut queued, mut messages) = (Vec::new(), Vec::new());
-    if let Some(labels) = context.labels.as_ref().filter(|labels| labels.since() <= level)
-        && let Err(error) = sink.send(Message::text(labels.encode())).await
-    {
-        return error.into();
+    if let Some(labels) = context.labels.as_ref().filter(|labels| labels.since() <= level) {
+        sink.send(Message::text(labels.encode())).await?;
     }
     loop {
         let encoded = tokio::select! {
@@ -150,13 +132,7 @@ async fn send(
                 Ok(vec![Frame::Text(extension.encode())])
             }
         };
-        let frames = match encoded {
-            Ok(frames) => frames,
-            Err(error) => {
-                tracing::error!(%error, "cannot encode a message; this is a bug");
-                return error.into();
-            }
-        };
+        let frames = encoded.inspect_err(|error| tracing::error!(%error, "cannot encode a message; this is a bug"))?;
         watchdog.begin_write(&messages, frames.iter().map(|frame| frame.as_bytes().len()).sum());
         messages.clear();
         for frame in frames {
@@ -164,9 +140,7 @@ async fn send(
                 Frame::Binary(bytes) => Message::Binary(bytes.into()),
                 Frame::Text(text) => Message::Text(text.into()),
             };
-            if let Err(error) = sink.send(message).await {
-                return error.into();
-            }
+            sink.send(message).await?;
         }
         watchdog.end_write();
     }
@@ -178,7 +152,7 @@ async fn send(
         // could lose the goodbye message.
         tokio::time::sleep(CLOSE_TIMEOUT).await;
     }
-    CloseReason::ByEventLoop
+    Err(CloseReason::ByEventLoop)
 }
 
 /// Encodes the `queued` messages as frames, in order, and moves the messages to `messages`.

@@ -4,7 +4,6 @@
 //! exited.
 
 mod backoff;
-mod group;
 mod leftovers;
 mod mark;
 pub(crate) mod open_files;
@@ -15,7 +14,6 @@ mod search;
 mod tree;
 
 pub(crate) use backoff::Backoff;
-pub(crate) use group::Group;
 pub(crate) use leftovers::{Leftover, kill_leftovers};
 pub use mark::{InvalidProcessMark, ProcessMark};
 pub(crate) use pinned::PinnedProcess;

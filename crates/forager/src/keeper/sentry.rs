@@ -15,14 +15,14 @@ use std::time::Duration;
 
 use antfarm_env::SystemClocks;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use rustix::process::{Pid, PidfdFlags, getpid, pidfd_open, set_child_subreaper, setsid};
+use rustix::process::{Pid, PidfdFlags, Signal, getpid, kill_process_group, pidfd_open, set_child_subreaper, setsid};
 
 use crate::attempt::Exit;
 use crate::keeper::descriptors::Control;
 use crate::keeper::frame::{FrameBuffer, encode};
 use crate::keeper::protocol::{SentryEvent, SentryRequest};
 use crate::keeper::{Deadlines, Suspension};
-use crate::process::{Backoff, Group, ProcessMark, kill_descendants, open_files};
+use crate::process::{Backoff, ProcessMark, kill_descendants, open_files};
 use oom::OomScore;
 use program::Program;
 use reap::Children;
@@ -128,16 +128,15 @@ impl Supervisor<'_> {
     /// Waits for the program to exit, or kills it at its deadline. Then kills and reaps all its descendants.
     fn run(mut self) -> (Exit, bool) {
         let mut children = Children::of(self.program);
-        let group = Group::of(self.id());
         // Without a pidfd the sentry cannot wait for the program, so the program is killed at once.
         if let Ok(ended) = pidfd_open(self.program, PidfdFlags::empty()) {
-            self.wait(&ended, &mut children, group);
+            self.wait(&ended, &mut children);
         } else {
             self.stopped = true;
         }
         // One signal kills the whole process group. The group id cannot be reused while the program is unreaped.
         if !children.program_has_ended() {
-            group.inspect(|group| group.kill());
+            self.signal_group(Signal::KILL);
         }
         let own = getpid().as_raw_nonzero().get().cast_unsigned();
         let mut backoff = Backoff::new();
@@ -149,7 +148,7 @@ impl Supervisor<'_> {
     }
 
     /// Waits until the program has exited, or its kill deadline has passed.
-    fn wait(&mut self, ended: &OwnedFd, children: &mut Children, group: Option<Group>) {
+    fn wait(&mut self, ended: &OwnedFd, children: &mut Children) {
         while !children.program_has_ended() {
             let now = SystemClocks::boot_time();
             if self.guarded && self.suspension.detect(now, SystemClocks::monotonic()) {
@@ -157,7 +156,7 @@ impl Supervisor<'_> {
             }
             if now >= self.deadlines.stop_at && !self.stopped {
                 self.stopped = true;
-                group.inspect(|group| group.terminate());
+                self.signal_group(Signal::TERM);
             }
             if now >= self.deadlines.kill_at {
                 return;
@@ -182,15 +181,17 @@ impl Supervisor<'_> {
         }
     }
 
-    fn id(&self) -> u32 {
-        self.program.as_raw_nonzero().get().cast_unsigned()
+    /// Signals the program's process group. The program must be unreaped; otherwise the group id may have been reused.
+    fn signal_group(&self, signal: Signal) {
+        // Errors are ignored, because a later scan for descendants finds any process that this signal misses.
+        let _ = kill_process_group(self.program, signal);
     }
 
     /// Reports the program's start to the keeper, once. A dead keeper is noticed later, as a closed connection.
     fn report_start(&mut self) {
         if !std::mem::replace(&mut self.is_start_reported, true) {
             // The program is not reaped yet, so the pid still refers to it.
-            let id = self.id();
+            let id = self.program.as_raw_nonzero().get().cast_unsigned();
             let mark = ProcessMark::of(id).unwrap_or(ProcessMark { id, started_ticks: ProcessMark::UNKNOWN_START });
             let _ = send(self.control, &SentryEvent::Started(mark));
         }

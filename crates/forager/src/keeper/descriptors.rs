@@ -51,6 +51,10 @@ impl Control {
     pub(super) fn set_blocking(&mut self, is_blocking: bool) {
         self.flags.set(RecvFlags::DONTWAIT, !is_blocking);
     }
+
+    pub(super) fn write_all(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.stream.write_all(bytes)
+    }
 }
 
 impl Read for Control {
@@ -64,16 +68,6 @@ impl Read for Control {
             }
         }
         Ok(received.bytes)
-    }
-}
-
-impl Write for Control {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.stream.write(bytes)
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        self.stream.flush()
     }
 }
 

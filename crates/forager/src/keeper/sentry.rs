@@ -8,7 +8,7 @@ mod program;
 mod reap;
 mod timer;
 
-use std::io::{self, Write};
+use std::io;
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::time::Duration;

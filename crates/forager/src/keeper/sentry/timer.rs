@@ -4,9 +4,9 @@ use std::io;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::time::Duration;
 
-use rustix::time::{
-    Itimerspec, TimerfdClockId, TimerfdFlags, TimerfdTimerFlags, Timespec, timerfd_create, timerfd_settime,
-};
+use rustix::time::{Itimerspec, TimerfdClockId, TimerfdFlags, TimerfdTimerFlags, timerfd_create, timerfd_settime};
+
+use super::timespec;
 
 /// A `timerfd`, for use with `poll`.
 pub(super) struct Timer(OwnedFd);
@@ -21,12 +21,7 @@ impl Timer {
     pub(super) fn set(&self, after: Duration) {
         // A zero value would disarm the timer.
         let after = after.max(Duration::from_nanos(1));
-        let zero = Timespec { tv_sec: 0, tv_nsec: 0 };
-        let it_value = Timespec {
-            tv_sec: i64::try_from(after.as_secs()).unwrap_or(i64::MAX),
-            tv_nsec: after.subsec_nanos().into(),
-        };
-        let value = Itimerspec { it_interval: zero, it_value };
+        let value = Itimerspec { it_interval: timespec(Duration::ZERO), it_value: timespec(after) };
         // `timerfd_settime` fails only for invalid values. The sentry's periodic check would still enforce the
         // deadline.
         let _ = timerfd_settime(&self.0, TimerfdTimerFlags::empty(), &value);
@@ -41,7 +36,7 @@ impl AsFd for Timer {
 
 #[cfg(test)]
 mod tests {
-    use rustix::event::{PollFd, PollFlags, poll};
+    use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
     use super::*;
 

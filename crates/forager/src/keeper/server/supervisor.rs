@@ -94,12 +94,13 @@ pub(super) async fn supervise(work: Work) {
     let (mut next, mut sentry) = (Some(work), None);
     while let Some((start, context)) = next {
         let (sentries, idle_sentries, mark) = (context.sentries.clone(), context.idle_sentries.clone(), context.mark);
-        sentry = supervise_one(start, context, sentry).await;
-        let Some(reusable) = &mut sentry else { return };
+        let Some(mut reusable) = supervise_one(start, context, sentry.take()).await else { return };
         next = idle_sentries.wait(mark).await;
         // A sentry that died while idle had no program, so it left no orphans.
         if next.is_none() || reusable.child.try_wait().is_ok_and(|ended| ended.is_some()) {
-            shut_down_idle(sentry.take(), &sentries).await;
+            shut_down(reusable, false, &sentries).await;
+        } else {
+            sentry = Some(reusable);
         }
     }
 }
@@ -146,8 +147,12 @@ async fn run(start: Start, context: Context, dir: &Path, sentry: Option<Sentry>)
             last.as_ref().is_some_and(|last| !last.stopped) && schedule.allows(context.env.boot_time());
         let is_reusable =
             was_not_stopped && !sentry.has_partial_request && !matches!(context.mark, SentryMark::Attempt(_));
-        let reusable =
-            if is_reusable { Some(sentry) } else { shut_down(sentry, last.is_none(), &context.sentries).await };
+        let reusable = if is_reusable {
+            Some(sentry)
+        } else {
+            shut_down(sentry, last.is_none(), &context.sentries).await;
+            None
+        };
         // Start the timeout for draining the pipes. Sending fails if they have already been read to the end.
         let _ = gone.send(());
         (last, reusable)
@@ -267,16 +272,9 @@ async fn send_start(
     control.write_all(&frame[sent..]).await
 }
 
-/// Shuts down an idle sentry.
-async fn shut_down_idle(sentry: Option<Sentry>, sentries: &Sentries) {
-    if let Some(sentry) = sentry {
-        shut_down(sentry, false, sentries).await;
-    }
-}
-
 /// Waits for a sentry to exit, killing it if necessary. If the sentry sent no final report (`is_lost`), also kills the
 /// orphans that it left.
-async fn shut_down(sentry: Sentry, is_lost: bool, sentries: &Sentries) -> Option<Sentry> {
+async fn shut_down(sentry: Sentry, is_lost: bool, sentries: &Sentries) {
     let Sentry { mut child, id, control, .. } = sentry;
     // Closing the connection makes the sentry exit.
     drop(control);
@@ -288,5 +286,4 @@ async fn shut_down(sentry: Sentry, is_lost: bool, sentries: &Sentries) -> Option
     if is_lost {
         sentries.kill_orphans().await;
     }
-    None
 }

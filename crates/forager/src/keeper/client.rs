@@ -11,6 +11,7 @@ use std::time::Duration;
 use antfarm_env::Env;
 use antfarm_model::Span;
 use antfarm_protocol::{AttemptRef, MAX_ATTEMPTS};
+use futures_util::future::OptionFuture;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
@@ -208,14 +209,9 @@ impl Client {
         let has_guarded = is_connected && shortest.is_some();
         let deadlines = self.lease.borrow().extended(shortest.unwrap_or_default().to_std());
         let due_in = deadlines.kill_at.saturating_sub(self.context.env.boot_time());
-        let event = async {
-            match &mut self.connection {
-                Some(connection) => connection.channel.next().await,
-                None => std::future::pending().await,
-            }
-        };
+        let event = OptionFuture::from(self.connection.as_mut().map(|connection| connection.channel.next()));
         tokio::select! {
-            event = event => Input::Event(event),
+            Some(event) = event => Input::Event(event),
             Ok(()) = self.lease.changed() => Input::Lease,
             command = self.commands.recv() => Input::Command(command),
             () = tokio::time::sleep(due_in), if has_guarded => Input::KillDeadline,

@@ -19,7 +19,7 @@ use antfarm_env::{Env, Stream};
 use antfarm_model::Span;
 use antfarm_protocol::{AttemptRef, MAX_ATTEMPTS};
 use antfarm_storage::{DataFolderLock, StorageError, SystemDisk};
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, OptionFuture};
 use rustix::process::{getpid, set_child_subreaper, setsid};
 use tokio::sync::mpsc;
 
@@ -89,7 +89,7 @@ async fn run(env: Env, data: PathBuf, exit_with: Option<ProcessMark>) -> Result<
     );
     tokio::select! {
         () = server.serve(listener) => Ok(()),
-        () = ended(parent) => Ok(()),
+        Some(()) = OptionFuture::from(parent.as_ref().map(PinnedProcess::ended)) => Ok(()),
     }
 }
 
@@ -101,14 +101,6 @@ pub(super) async fn run_simulated_keeper(
 ) {
     let listener = Listener::in_memory(&env, connections);
     Server::new(env, Backend::Simulated(simulator)).serve(listener).await;
-}
-
-/// Waits until the process has exited, or forever if there is none.
-async fn ended(parent: Option<PinnedProcess>) {
-    match parent {
-        Some(parent) => parent.ended().await,
-        None => std::future::pending().await,
-    }
 }
 
 /// How the keeper runs attempts.
@@ -192,16 +184,11 @@ impl Server {
     async fn next(&mut self, listener: &mut Listener) -> Input {
         let timeout =
             self.exit_batch.due_in(self.env.monotonic()).map_or(CHECK_INTERVAL, |due_in| due_in.min(CHECK_INTERVAL));
-        let request = async {
-            match &mut self.forager {
-                Some(forager) => forager.next().await,
-                None => std::future::pending().await,
-            }
-        };
+        let request = OptionFuture::from(self.forager.as_mut().map(Channel::next));
         tokio::select! {
             Some((forager, environment)) = listener.next() => Input::Attached(forager, environment),
             Some((attempt, report)) = self.reports_in.recv() => Input::Reported(attempt, report),
-            request = request => Input::Request(request),
+            Some(request) = request => Input::Request(request),
             () = tokio::time::sleep(timeout) => Input::Time,
         }
     }

@@ -347,11 +347,8 @@ impl Server {
                 entry.ended = Some(ended);
                 let now = self.env.monotonic();
                 let took = now.saturating_sub(entry.received_at);
-                if was_stopped || !self.attempts.values().any(Attempt::is_running) {
-                    self.exit_batch.add_at_once(attempt, now);
-                } else {
-                    self.exit_batch.add(attempt, took, now);
-                }
+                let is_urgent = was_stopped || !self.attempts.values().any(Attempt::is_running);
+                self.exit_batch.add(attempt, if is_urgent { Duration::ZERO } else { took }, now);
             }
         }
     }

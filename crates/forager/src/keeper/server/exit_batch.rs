@@ -24,20 +24,11 @@ pub(super) struct ExitBatch {
 }
 
 impl ExitBatch {
-    /// Adds an attempt that ran for `run_time`, and whose report may be delayed.
+    /// Adds an attempt that ran for `run_time`. A run time of zero makes the batch due immediately.
     pub(super) fn add(&mut self, attempt: AttemptRef, run_time: Duration, now: Duration) {
-        self.send_by(now.saturating_add((run_time / RUN_TIME_DIVISOR).min(MAX_DELAY)));
-        self.attempts.push(attempt);
-    }
-
-    /// Adds an attempt, and makes the batch due immediately.
-    pub(super) fn add_at_once(&mut self, attempt: AttemptRef, now: Duration) {
-        self.send_by(now);
-        self.attempts.push(attempt);
-    }
-
-    fn send_by(&mut self, at: Duration) {
+        let at = now.saturating_add((run_time / RUN_TIME_DIVISOR).min(MAX_DELAY));
         self.due_at = if self.attempts.is_empty() { at } else { self.due_at.min(at) };
+        self.attempts.push(attempt);
     }
 
     /// The time until the batch is due, or `None` if it is empty.
@@ -84,7 +75,7 @@ mod tests {
         assert_eq!(exit_batch.due_in(ms(1_010)), None);
         exit_batch.add(attempt(4), Duration::from_hours(1), ms(2_000));
         assert_eq!(exit_batch.due_in(ms(2_000)), Some(MAX_DELAY));
-        exit_batch.add_at_once(attempt(5), ms(2_001));
+        exit_batch.add(attempt(5), Duration::ZERO, ms(2_001));
         assert_eq!(exit_batch.due_in(ms(2_001)), Some(ms(0)));
     }
 }

@@ -6,8 +6,8 @@ use std::path::Path;
 use antfarm_protocol::{AttemptRef, Outcome};
 
 use crate::error::StartError;
-use crate::journal::{Journal, JournalState, OpenAttempt};
-use crate::keeper::{Connection, KeeperError, KeeperKind};
+use crate::journal::{Journal, JournalState};
+use crate::keeper::{Connection, KeeperKind};
 use crate::process::Leftover;
 use crate::report::Report;
 
@@ -20,14 +20,16 @@ pub(crate) async fn recover(
     data: &Path,
     rebooted: bool,
 ) -> Result<(), StartError> {
-    let at_keeper = keeper_attempts(found);
-    let open = std::mem::take(&mut journaled.open);
-    let (open, lost): (BTreeMap<_, _>, BTreeMap<_, _>) =
-        open.into_iter().partition(|(attempt, _)| at_keeper.contains(attempt));
-    journaled.open = open;
+    let at_keeper: BTreeSet<_> =
+        found.iter().flat_map(|found| &found.inventory.attempts).map(|entry| entry.attempt).collect();
+    let lost: BTreeMap<_, _> = journaled.open.extract_if(.., |attempt, _| !at_keeper.contains(attempt)).collect();
     // After a reboot no process remains, and the journaled pids belong to unrelated processes.
     if !rebooted {
-        kill_lost(keeper_kind, &lost, found.is_none().then_some(data)).await?;
+        let left: Vec<_> = lost.values().map(|open| Leftover { mark: open.mark, program: open.process }).collect();
+        let processes = keeper_kind.kill_leftovers(&left, found.is_none().then_some(data)).await?;
+        if processes > 0 {
+            tracing::warn!(processes, "killed processes left running by a previous forager process");
+        }
     }
     if !lost.is_empty() {
         tracing::warn!(attempts = lost.len(), "attempts of a previous forager process were interrupted");
@@ -44,21 +46,4 @@ pub(crate) async fn recover(
 pub(crate) fn unjournaled(journaled: &JournalState, found: Option<&Connection>) -> Vec<AttemptRef> {
     let running = found.iter().flat_map(|found| &found.inventory.attempts).filter(|entry| !entry.has_ended);
     running.map(|entry| entry.attempt).filter(|attempt| !journaled.open.contains_key(attempt)).collect()
-}
-
-fn keeper_attempts(found: Option<&Connection>) -> BTreeSet<AttemptRef> {
-    found.iter().flat_map(|found| &found.inventory.attempts).map(|entry| entry.attempt).collect()
-}
-
-async fn kill_lost(
-    keeper_kind: &KeeperKind,
-    lost: &BTreeMap<AttemptRef, OpenAttempt>,
-    dead_keeper_dir: Option<&Path>,
-) -> Result<(), KeeperError> {
-    let left: Vec<_> = lost.values().map(|open| Leftover { mark: open.mark, program: open.process }).collect();
-    let processes = keeper_kind.kill_leftovers(&left, dead_keeper_dir).await?;
-    if processes > 0 {
-        tracing::warn!(processes, "killed processes left running by a previous forager process");
-    }
-    Ok(())
 }

@@ -31,9 +31,6 @@ pub(crate) struct Leftover {
 ///
 /// Returns the largest number of processes found in one round.
 pub(crate) async fn kill_leftovers(attempts: &[Leftover]) -> Result<usize, KeeperError> {
-    if attempts.is_empty() {
-        return Ok(0);
-    }
     let marks: BTreeSet<u64> = attempts.iter().map(|attempt| attempt.mark).collect();
     let (mut most, mut left, mut search) = (0, Ok(0), Search::new());
     for round in 0..MAX_ROUNDS {

@@ -25,6 +25,7 @@ const WAIT_WINDOWS: u32 = 4;
 const PAUSE: Duration = Duration::from_secs(5);
 
 /// Adapts the prefetch depth, and the tools to prefetch, to recent run times. All times are on the monotonic clock.
+#[derive(Default)]
 pub(super) struct Prefetcher {
     slots: u32,
     offer: Prefetch,
@@ -48,20 +49,7 @@ pub(super) struct Prefetcher {
 
 impl Prefetcher {
     pub(super) fn new(slots: u32, now: Duration) -> Self {
-        Self {
-            slots,
-            offer: Prefetch::default(),
-            sent: None,
-            has_offered: false,
-            previous_depth: 0,
-            window: MIN_WINDOW,
-            window_start: now,
-            runs: BTreeMap::new(),
-            short_runs: 0,
-            timed: None,
-            latency: None,
-            paused_until: Duration::ZERO,
-        }
+        Self { slots, window: MIN_WINDOW, window_start: now, ..Self::default() }
     }
 
     /// Passes the prefetch offer to `send` unless the leader already has it. `send` returns whether it succeeded.

@@ -71,13 +71,9 @@ pub(super) async fn append(job: &Job, context: &Context) -> Outcome {
     let ended = if args.guard {
         end_guarded(job, context, &args.path).await
     } else {
-        write(job, context, &args.path, "end").map(|()| None)
+        write(job, context, &args.path, "end").map(|()| succeeded())
     };
-    match ended {
-        Ok(None) => succeeded(),
-        Ok(Some(refused)) => refused,
-        Err(error) => failed(FailureKind::Exit, error.to_string()),
-    }
+    ended.unwrap_or_else(|error| failed(FailureKind::Exit, error.to_string()))
 }
 
 /// Whether the file is below one of the directories, once `..` and symbolic links are resolved.
@@ -91,11 +87,9 @@ fn is_below(path: &Path, directories: &[PathBuf]) -> bool {
     resolved.is_some_and(|path| directories.any(|directory| path.starts_with(directory)))
 }
 
-async fn end_guarded(job: &Job, context: &Context, path: &Path) -> Result<Option<Outcome>, StorageError> {
+async fn end_guarded(job: &Job, context: &Context, path: &Path) -> Result<Outcome, StorageError> {
     let _lock = match lock(context.disk.as_ref(), path).await {
-        Err(error @ StorageError::Locked { .. }) => {
-            return Ok(Some(failed(FailureKind::Temporary, error.to_string())));
-        }
+        Err(error @ StorageError::Locked { .. }) => return Ok(failed(FailureKind::Temporary, error.to_string())),
         lock => lock?,
     };
     let ledger = context.disk.read(path)?;
@@ -104,9 +98,9 @@ async fn end_guarded(job: &Job, context: &Context, path: &Path) -> Result<Option
             "refused by the fence: the ledger has fencing token {higher}, and this attempt has {}",
             job.assign.attempt.fence
         );
-        return Ok(Some(failed(FailureKind::Fenced, message)));
+        return Ok(failed(FailureKind::Fenced, message));
     }
-    write(job, context, path, "end").map(|()| None)
+    write(job, context, path, "end").map(|()| succeeded())
 }
 
 async fn lock(disk: &dyn Disk, path: &Path) -> Result<Box<dyn DiskLock>, StorageError> {

@@ -22,11 +22,6 @@ pub(crate) async fn remove_tree(path: &Path) {
     }
 }
 
-/// Gives the owner full access to a directory. Fails on a symbolic link.
-pub(crate) fn make_writable(path: &Path) -> io::Result<()> {
-    Directory::open(path)?.make_writable()
-}
-
 /// Removes a tree without recursion and with at most three descriptors, because a program can make it arbitrarily deep.
 fn remove(path: &Path) -> io::Result<()> {
     if unlink(path)? {
@@ -84,6 +79,7 @@ impl Directory {
         Ok((directory, names))
     }
 
+    /// Gives the owner full access.
     fn make_writable(&self) -> io::Result<()> {
         let mode = self.0.metadata()?.mode();
         if mode & OWNER_ACCESS == OWNER_ACCESS {
@@ -107,7 +103,7 @@ pub(crate) async fn prepare_work_dir(dir: &Path, has_keeper: bool) -> io::Result
     tokio::fs::create_dir_all(dir).await?;
     // A program may have changed the directory's mode. If this cannot undo that, creating a working directory reports
     // the error later.
-    let _ = make_writable(dir);
+    let _ = Directory::open(dir).and_then(|directory| directory.make_writable());
     if has_keeper {
         return Ok(());
     }

@@ -25,11 +25,6 @@ impl Default for ForagerLogs {
 }
 
 impl ForagerLogs {
-    /// Whether all values are the defaults. The section is then not printed, so that 0.1.0 can read the file.
-    pub(super) fn is_default(&self) -> bool {
-        *self == Self::default()
-    }
-
     pub(crate) fn retention(self) -> Retention {
         Retention { max_bytes: self.max_bytes.0, max_age: self.max_age.to_std() }
     }

@@ -8,7 +8,7 @@ use antfarm_tls::Files;
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
-use super::program::ProgramsDocument;
+use super::program::{ProgramsDocument, is_default};
 use super::{ConfigError, ForagerConfig, ForagerLogs, ProgramOptions};
 
 const KEYS: [&str; 5] = ["allow_shell", "shell_cwd", "append_dirs", "logs", "tls"];
@@ -37,7 +37,7 @@ pub struct ForagerOptions {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub append_dirs: Option<Vec<PathBuf>>,
     /// The size and age limits of the attempt logs on disk.
-    #[serde(skip_serializing_if = "ForagerLogs::is_default")]
+    #[serde(skip_serializing_if = "is_default")] // so that 0.1.0 can read a file with the default limits
     pub logs: ForagerLogs,
     /// The `[tls]` section. TLS is enabled if it is present.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -248,13 +248,9 @@ fn send_attach(
 ) -> Result<Channel<KeeperEvent>, KeeperError> {
     environment.extend(CString::new(KeeperLevel::LATEST.to_string()).map(|level| (LEVEL_VARIABLE.into(), level)));
     let mut channel = Channel::open(env, stream);
-    match channel.send(&KeeperRequest::Attach { environment }) {
-        Ok(()) => Ok(channel),
-        Err(error) => {
-            let source = io::Error::other(error);
-            Err(KeeperError::Kernel { what: "send its environment to the keeper", source })
-        }
-    }
+    let sent = channel.send(&KeeperRequest::Attach { environment }).map_err(io::Error::other);
+    sent.map_err(|source| KeeperError::Kernel { what: "send its environment to the keeper", source })?;
+    Ok(channel)
 }
 
 /// Reads the attempts and the lease that the keeper reports on attach. Returns `None` if the connection closes first.

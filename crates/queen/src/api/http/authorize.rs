@@ -12,7 +12,7 @@ use std::time::Duration;
 use antfarm_api::{Access, Operation};
 use antfarm_env::{Identity, Peer};
 use antfarm_model::{MemberId, TokenRole};
-use axum::extract::{MatchedPath, Request, State};
+use axum::extract::{MatchedPath, Request};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, header};
 use axum::middleware::Next;
@@ -36,7 +36,7 @@ const INSUFFICIENT_ROLE: HeaderValue =
 pub(crate) struct RefusalLog(Mutex<BTreeMap<&'static str, (Duration, u64)>>);
 
 /// Middleware for the whole router. A request that matches no operation needs a token too.
-pub(crate) async fn authorize(State(api): State<Api>, request: Request, next: Next) -> Response {
+pub(crate) async fn authorize(api: Api, request: Request, next: Next) -> Response {
     let (mut parts, body) = request.into_parts();
     if let Access::Token(needed) = operation_of(&parts).map_or(Access::Token(TokenRole::Read), Operation::access)
         && !api.is_peer_status_request(&parts)
@@ -53,7 +53,7 @@ pub(crate) async fn authorize(State(api): State<Api>, request: Request, next: Ne
 
 /// Wraps a handler, so that its [`Api`] knows the caller and attributes every proposal to it.
 pub(crate) fn as_caller(operation: Operation, handler: Handler) -> Handler {
-    Handler::new(move |State(api): State<Api>, request: Request| run(api, operation, handler, request))
+    Handler::new(move |api: Api, request: Request| run(api, operation, handler, request))
 }
 
 async fn run(api: Api, operation: Operation, handler: Handler, request: Request) -> Response {

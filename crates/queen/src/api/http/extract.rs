@@ -1,14 +1,34 @@
-//! Parses query strings and JSON bodies into the API's request types.
+//! Extracts the arguments of handlers: the API's state, query strings and JSON bodies.
 
+use std::convert::Infallible;
 use std::fmt::Display;
 
-use antfarm_api::requests::{CommonQuery, GraphFilter, Page};
+use antfarm_api::requests::{CommonQuery, GraphFilter, NoQuery, Page};
 use axum::extract::{FromRequestParts, Query};
 use axum::http::Uri;
 use axum::http::request::Parts;
 use serde::de::DeserializeOwned;
 
 use super::problem::Problem;
+use crate::api::Api;
+
+/// Passes a handler the state that it runs with.
+impl FromRequestParts<Api> for Api {
+    type Rejection = Infallible;
+
+    async fn from_request_parts(_: &mut Parts, api: &Api) -> Result<Self, Infallible> {
+        Ok(api.clone())
+    }
+}
+
+/// Refuses every query parameter except `consistency`.
+impl FromRequestParts<Api> for NoQuery {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, _: &Api) -> Result<Self, Problem> {
+        query(&without_consistency(&parts.uri)?)
+    }
+}
 
 /// Extracts a request's query string into `T`, which should have `deny_unknown_fields`.
 pub(crate) struct Params<T>(pub(crate) T);

@@ -13,11 +13,10 @@ use antfarm_api::{InvalidRequestKey, Operation, RequestKey, headers};
 use antfarm_model::Epoch;
 use antfarm_planted::{Bug, planted};
 use antfarm_scheduler::{
-    Command, Refusal, Reply, Request as IdentifiedRequest, RequestAnswer, RequestCommand, RequestError,
-    State as Scheduler,
+    Command, Refusal, Reply, Request as IdentifiedRequest, RequestAnswer, RequestCommand, RequestError, State,
 };
 use axum::body::{Body, to_bytes};
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
@@ -51,7 +50,7 @@ struct Call {
 
 /// Wraps the handler of a write operation, so that each request takes effect at most once.
 pub(crate) fn at_most_once(operation: Operation, handler: Handler) -> Handler {
-    Handler::new(async move |State(api): State<Api>, request: Request| {
+    Handler::new(async move |api: Api, request: Request| {
         let (parts, body) = request.into_parts();
         // No limit is needed here, because `at_leader` has already enforced the route's limit.
         let body = to_bytes(body, usize::MAX).await.map_err(|error| Problem::bad_request(error.to_string()))?;
@@ -83,7 +82,7 @@ impl Api {
     }
 
     pub(crate) fn request_position(&self) -> Option<u64> {
-        self.shared.replica.read(Scheduler::request_position)
+        self.shared.replica.read(State::request_position)
     }
 
     pub(crate) fn new_key(&self, position: u64) -> RequestKey {

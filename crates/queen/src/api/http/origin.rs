@@ -6,7 +6,7 @@
 
 use std::net::IpAddr;
 
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::header::{self, HOST, ORIGIN};
 use axum::http::{HeaderName, HeaderValue, Method, StatusCode};
 use axum::middleware::Next;
@@ -23,11 +23,7 @@ const PREFLIGHT: [(HeaderName, &str); 3] = [
 ];
 
 /// Middleware that checks `Host` and `Origin` on every route, including the WebSocket upgrade.
-pub(crate) async fn refuse_cross_origin(
-    State(api): State<Api>,
-    mut request: Request,
-    next: Next,
-) -> Result<Response, Problem> {
+pub(crate) async fn refuse_cross_origin(api: Api, mut request: Request, next: Next) -> Result<Response, Problem> {
     let headers = request.headers_mut();
     // A missing `Host` is allowed: browsers always send one, but HTTP/1.0 health checks may not.
     if !headers.get_all(HOST).iter().all(|host| host.to_str().is_ok_and(|host| api.allows_host(host))) {

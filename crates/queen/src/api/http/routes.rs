@@ -2,7 +2,7 @@
 
 use antfarm_api::{Access, OPENAPI, Operation};
 use axum::Router;
-use axum::extract::{DefaultBodyLimit, Request, State};
+use axum::extract::{DefaultBodyLimit, Request};
 use axum::http::{HeaderValue, Method, header};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
@@ -36,7 +36,7 @@ pub(crate) fn router(api: Api) -> Router {
         let needs_token = api.shared.options.auth_enabled && matches!(operation.access(), Access::Token(_));
         let handler = if needs_token { as_caller(operation, handler) } else { handler };
         let method = MethodFilter::try_from(operation.method()).expect("operations use standard methods");
-        let handler = on(method, move |State(api): State<Api>, request: Request| handler.run(api, request));
+        let handler = on(method, move |api: Api, request: Request| handler.run(api, request));
         let handler = match route {
             Some(route) => handler.layer(from_fn_with_state((api.clone(), operation, route), at_leader)),
             None => handler,
@@ -146,7 +146,7 @@ async fn graph_schema() -> impl IntoResponse {
 /// Middleware that makes every error a problem document, counts errors, and adds the `Antfarm-Index` header.
 ///
 /// For a read, the index is taken before the handler runs. For a write, it is taken afterwards.
-async fn finish_response(State(api): State<Api>, request: Request, next: Next) -> Response {
+async fn finish_response(api: Api, request: Request, next: Next) -> Response {
     let applied = || api.shared.replica.read(|state| state.applied().index);
     let before = (request.method() == Method::GET).then(applied);
     let is_probe = request.uri().path() == Operation::Readiness.path();

@@ -14,7 +14,6 @@ use antfarm_api::views::{ByClass, ClusterStatus, ClusterView, PositionView, Tran
 use antfarm_model::MemberId;
 use antfarm_replication::TransferError;
 use axum::Json;
-use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 
@@ -24,7 +23,7 @@ use crate::api::http::problem::{Kind, Problem};
 use crate::settings;
 
 /// Returns the cluster status. It is never forwarded, so that clients can compare replicas.
-pub(crate) async fn show(State(api): State<Api>, Params(query): Params<ClusterQuery>) -> Response {
+pub(crate) async fn show(api: Api, Params(query): Params<ClusterQuery>) -> Response {
     let status = api.shared.replica.status();
     if query.scope == Scope::Member {
         return Json(api.local_status(&status)).into_response();
@@ -54,16 +53,12 @@ pub(crate) async fn show(State(api): State<Api>, Params(query): Params<ClusterQu
         .into_response()
 }
 
-pub(crate) async fn position(State(api): State<Api>, _: Params<NoQuery>) -> Json<PositionView> {
+pub(crate) async fn position(api: Api, _: NoQuery) -> Json<PositionView> {
     Json(PositionView { position: api.request_position().map(|position| position.to_string()) })
 }
 
 /// Transfers leadership. Runs on the leader.
-pub(crate) async fn transfer(
-    State(api): State<Api>,
-    _: Params<NoQuery>,
-    body: Bytes,
-) -> Result<Json<Transferred>, Problem> {
+pub(crate) async fn transfer(api: Api, _: NoQuery, body: Bytes) -> Result<Json<Transferred>, Problem> {
     let TransferRequest { to, from } = json(&body)?;
     let (to, from) = (to.map(MemberId), from.map(MemberId));
     let own = api.shared.config.id;

@@ -2,7 +2,6 @@
 
 use std::fmt::Write as _;
 
-use axum::extract::State;
 use axum::http::{HeaderMap, HeaderValue, header};
 use axum::response::{Html, IntoResponse, Response};
 
@@ -14,7 +13,7 @@ const PAGE_GZIP: &[u8] = include_bytes!("../../../assets/dashboard.html.gz");
 /// The content security policy. It ends in `connect-src 'self'`, so that the members' addresses can be appended.
 const POLICY: &str = include_str!("../../../assets/dashboard.csp");
 
-pub(crate) async fn show(State(api): State<Api>, request: HeaderMap) -> Response {
+pub(crate) async fn show(api: Api, request: HeaderMap) -> Response {
     let mut policy = POLICY.trim_end().to_owned();
     let members = api.shared.replica.members().borrow().clone();
     for source in members.values().filter_map(|member| host_source(&member.http)) {

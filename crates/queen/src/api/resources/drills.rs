@@ -10,11 +10,11 @@ use antfarm_api::views::{DrillStatus, DrillView};
 use antfarm_model::{DrillId, Span};
 use antfarm_scheduler::{Command, DrillCommand, DrillOutcome, ForagerState, Refusal};
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use bytes::Bytes;
 
 use crate::api::Api;
-use crate::api::http::extract::{Params, json};
+use crate::api::http::extract::json;
 use crate::api::http::problem::Problem;
 use crate::convert::ToApi;
 
@@ -30,7 +30,7 @@ const MAX_MISSING_FORAGERS: usize = 16;
 /// A forager is reported as missing after this many intervals without a heartbeat.
 const MISSED_HEARTBEATS: u32 = 3;
 
-pub(crate) async fn show(State(api): State<Api>, _: Params<NoQuery>) -> Json<DrillStatus> {
+pub(crate) async fn show(api: Api, _: NoQuery) -> Json<DrillStatus> {
     let (shared, status) = (&api.shared, api.shared.replica.status());
     let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
     Json(DrillStatus {
@@ -49,12 +49,7 @@ pub(crate) async fn show(State(api): State<Api>, _: Params<NoQuery>) -> Json<Dri
     })
 }
 
-pub(crate) async fn put(
-    State(api): State<Api>,
-    Path(id): Path<String>,
-    _: Params<NoQuery>,
-    body: Bytes,
-) -> Result<Json<DrillView>, Problem> {
+pub(crate) async fn put(api: Api, Path(id): Path<String>, _: NoQuery, body: Bytes) -> Result<Json<DrillView>, Problem> {
     let (id, DrillRequest { plan }) = (drill_id(&id)?, json(&body)?);
     let ttl = Span::from_secs((TTL + api.expected_failover()).as_secs());
     let command = match plan {
@@ -67,12 +62,7 @@ pub(crate) async fn put(
     api.change_drill(id, command).await
 }
 
-pub(crate) async fn end(
-    State(api): State<Api>,
-    Path(id): Path<String>,
-    _: Params<NoQuery>,
-    body: Bytes,
-) -> Result<Json<DrillView>, Problem> {
+pub(crate) async fn end(api: Api, Path(id): Path<String>, _: NoQuery, body: Bytes) -> Result<Json<DrillView>, Problem> {
     let (id, EndDrillRequest { state }) = (drill_id(&id)?, json(&body)?);
     let outcomes = [DrillOutcome::Passed, DrillOutcome::Failed, DrillOutcome::Aborted];
     let outcome = outcomes.into_iter().find(|outcome| outcome.to_api() == state);

@@ -6,7 +6,6 @@ use std::time::Duration;
 use antfarm_api::requests::EventsQuery;
 use antfarm_model::LogIndex;
 use axum::body::Body;
-use axum::extract::State;
 use axum::http::{HeaderMap, HeaderName, header};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
@@ -43,7 +42,7 @@ struct EventStream {
 
 /// Streams the events after `Last-Event-ID` or `?since=`, or by default after the latest entry.
 pub(crate) async fn stream(
-    State(api): State<Api>,
+    api: Api,
     headers: HeaderMap,
     Params(from): Params<EventsQuery>,
 ) -> Result<Response, Problem> {

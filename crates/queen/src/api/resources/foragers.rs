@@ -9,9 +9,9 @@ use antfarm_api::views::{
     RevokedForagerList, ToolQuarantineView,
 };
 use antfarm_model::{Elapsed, ForagerNo, Name};
-use antfarm_scheduler::{AccessCommand, Command, Forager, Liveness, Now, Penalties, Stamp, State as Scheduler};
+use antfarm_scheduler::{AccessCommand, Command, Forager, Liveness, Now, Penalties, Stamp, State};
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use axum::http::StatusCode;
 
 use crate::api::Api;
@@ -23,10 +23,7 @@ use crate::convert::{ToApi, label_map, rfc3339};
 const MAX_ATTEMPTS: usize = 1_000;
 
 /// Lists foragers in registration order. The `after` cursor is a forager name.
-pub(crate) async fn list(
-    State(api): State<Api>,
-    Params(page): Params<Page>,
-) -> Result<Json<ForagerDetailsPage>, Problem> {
+pub(crate) async fn list(api: Api, Params(page): Params<Page>) -> Result<Json<ForagerDetailsPage>, Problem> {
     let limit = page_limit(&page)?;
     let liveness = api.published_liveness();
     let (foragers, next) = api.shared.replica.read(|state| {
@@ -45,65 +42,40 @@ pub(crate) async fn list(
     Ok(Json(ForagerDetailsPage { foragers, next }))
 }
 
-pub(crate) async fn show(
-    State(api): State<Api>,
-    Path(name): Path<String>,
-    _: Params<NoQuery>,
-) -> Result<Json<ForagerDetails>, Problem> {
+pub(crate) async fn show(api: Api, Path(name): Path<String>, _: NoQuery) -> Result<Json<ForagerDetails>, Problem> {
     api.forager_view(&name).map(Json)
 }
 
-pub(crate) async fn drain(
-    state: State<Api>,
-    name: Path<String>,
-    query: Params<NoQuery>,
-) -> Result<Json<ForagerDetails>, Problem> {
-    change(state, name, query, |forager| Command::Drain { forager }).await
+pub(crate) async fn drain(api: Api, Path(name): Path<String>, _: NoQuery) -> Result<Json<ForagerDetails>, Problem> {
+    change(&api, &name, |forager| Command::Drain { forager }).await
 }
 
-pub(crate) async fn undrain(
-    state: State<Api>,
-    name: Path<String>,
-    query: Params<NoQuery>,
-) -> Result<Json<ForagerDetails>, Problem> {
-    change(state, name, query, |forager| Command::Undrain { forager }).await
+pub(crate) async fn undrain(api: Api, Path(name): Path<String>, _: NoQuery) -> Result<Json<ForagerDetails>, Problem> {
+    change(&api, &name, |forager| Command::Undrain { forager }).await
 }
 
-pub(crate) async fn remove(
-    State(api): State<Api>,
-    Path(name): Path<String>,
-    _: Params<NoQuery>,
-) -> Result<StatusCode, Problem> {
+pub(crate) async fn remove(api: Api, Path(name): Path<String>, _: NoQuery) -> Result<StatusCode, Problem> {
     let forager = api.shared.replica.read(|state| find(state, &name).map(|forager| forager.no))?;
     api.propose(Command::RemoveForager { forager }).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
-pub(crate) async fn revoke(
-    State(api): State<Api>,
-    Path(name): Path<String>,
-    _: Params<NoQuery>,
-) -> Result<Json<RevokedForager>, Problem> {
+pub(crate) async fn revoke(api: Api, Path(name): Path<String>, _: NoQuery) -> Result<Json<RevokedForager>, Problem> {
     let name = Name::new(&name).map_err(|error| Problem::bad_request(format!("invalid forager name: {error}")))?;
     api.propose(Command::Access(AccessCommand::RevokeForager(name.clone()))).await?;
     let view = api.shared.replica.read(|state| state.revoked_foragers().get_key_value(&name).map(revoked_view));
     view.map(Json).ok_or_else(Problem::outcome_unknown)
 }
 
-pub(crate) async fn list_revoked(State(api): State<Api>, _: Params<NoQuery>) -> Json<RevokedForagerList> {
+pub(crate) async fn list_revoked(api: Api, _: NoQuery) -> Json<RevokedForagerList> {
     let revoked = api.shared.replica.read(|state| state.revoked_foragers().iter().map(revoked_view).collect());
     Json(RevokedForagerList { revoked })
 }
 
-async fn change(
-    State(api): State<Api>,
-    Path(name): Path<String>,
-    _: Params<NoQuery>,
-    command: fn(ForagerNo) -> Command,
-) -> Result<Json<ForagerDetails>, Problem> {
-    let forager = api.shared.replica.read(|state| find(state, &name).map(|forager| forager.no))?;
+async fn change(api: &Api, name: &str, command: fn(ForagerNo) -> Command) -> Result<Json<ForagerDetails>, Problem> {
+    let forager = api.shared.replica.read(|state| find(state, name).map(|forager| forager.no))?;
     api.propose(command(forager)).await?;
-    api.forager_view(&name).map(Json)
+    api.forager_view(name).map(Json)
 }
 
 impl Api {
@@ -135,7 +107,7 @@ impl Api {
     }
 }
 
-fn find<'a>(state: &'a Scheduler, name: &str) -> Result<&'a Forager, Problem> {
+fn find<'a>(state: &'a State, name: &str) -> Result<&'a Forager, Problem> {
     state.forager_named(name).ok_or_else(|| {
         if state.is_forager_revoked(name) {
             return Problem::not_found(format!("the forager name {name} is revoked, and not registered"));
@@ -146,11 +118,11 @@ fn find<'a>(state: &'a Scheduler, name: &str) -> Result<&'a Forager, Problem> {
     })
 }
 
-fn details(state: &Scheduler, forager: &Forager, liveness: Option<&(Liveness, Now)>) -> ForagerDetails {
+fn details(state: &State, forager: &Forager, liveness: Option<&(Liveness, Now)>) -> ForagerDetails {
     ForagerDetails { forager: view(state, forager, liveness), labels: label_map(state.forager_labels(forager.no)) }
 }
 
-pub(crate) fn shown_state(state: &Scheduler, forager: &Forager) -> ForagerState {
+pub(crate) fn shown_state(state: &State, forager: &Forager) -> ForagerState {
     if state.is_forager_revoked(forager.name.as_str()) {
         ForagerState::Revoked
     } else {
@@ -162,7 +134,7 @@ fn revoked_view((name, Stamp { at, by }): (&Name, &Stamp)) -> RevokedForager {
     RevokedForager { name: name.to_string(), revoked_at: rfc3339(*at), revoked_by: by.as_ref().map(Name::to_string) }
 }
 
-fn view(state: &Scheduler, forager: &Forager, liveness: Option<&(Liveness, Now)>) -> ForagerView {
+fn view(state: &State, forager: &Forager, liveness: Option<&(Liveness, Now)>) -> ForagerView {
     let elapsed = liveness.map_or_else(|| state.elapsed(), |(_, now)| now.elapsed);
     let penalties = &forager.standing;
     let contact = liveness.and_then(|(liveness, now)| Some((liveness.contacts.get(&forager.no)?, now)));
@@ -194,7 +166,7 @@ fn view(state: &Scheduler, forager: &Forager, liveness: Option<&(Liveness, Now)>
     }
 }
 
-fn tool_quarantines(state: &Scheduler, penalties: &Penalties, now: Elapsed) -> Vec<ToolQuarantineView> {
+fn tool_quarantines(state: &State, penalties: &Penalties, now: Elapsed) -> Vec<ToolQuarantineView> {
     let quarantined = penalties.tools().filter_map(|(tool, penalties)| {
         let left_ms = penalties.quarantined_until?.since(now).0;
         Some(ToolQuarantineView { tool: state.tool_name(tool)?.to_string(), left_ms, failures: penalties.failures })
@@ -202,7 +174,7 @@ fn tool_quarantines(state: &Scheduler, penalties: &Penalties, now: Elapsed) -> V
     quarantined.collect()
 }
 
-fn backoffs(state: &Scheduler, penalties: &Penalties, now: Elapsed) -> Vec<BackoffView> {
+fn backoffs(state: &State, penalties: &Penalties, now: Elapsed) -> Vec<BackoffView> {
     let waiting = penalties.backoffs(now).filter_map(|(graph, node, until)| {
         let shape = state.graph(graph)?.shape();
         let (graph, node) = (shape.graph().id.to_string(), shape.node(node)?.id.to_string());

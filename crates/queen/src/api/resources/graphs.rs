@@ -17,7 +17,7 @@ use antfarm_api::views::{GraphDetails, GraphPage, GraphReport, GraphView};
 use antfarm_model::{GraphNo, Span};
 use antfarm_scheduler::{Command, Drill, GraphRecord};
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use axum::http::{StatusCode, Uri};
 use tokio::time::timeout;
 
@@ -35,7 +35,7 @@ pub(crate) const MAX_WAIT: Span = Span::from_secs(60);
 const MAX_SEARCHED: usize = 10_000;
 
 /// Lists graphs by submission time. The `after` cursor is a graph's sequence number.
-pub(crate) async fn list(State(api): State<Api>, uri: Uri) -> Result<Json<GraphPage>, Problem> {
+pub(crate) async fn list(api: Api, uri: Uri) -> Result<Json<GraphPage>, Problem> {
     let (page, filter) = graph_query(&uri)?;
     let limit = page_limit(&page)?;
     let wanted = state_filter(&page, GraphState::ALL)?;
@@ -70,7 +70,7 @@ fn contains_ignoring_case(id: &str, part: &str) -> bool {
 
 /// Returns a graph. With `?wait=30s`, first waits up to that long for it to finish.
 pub(crate) async fn show(
-    State(api): State<Api>,
+    api: Api,
     Path(id): Path<String>,
     Params(query): Params<GraphQuery>,
 ) -> Result<Indexed<GraphReport>, Problem> {
@@ -88,28 +88,16 @@ pub(crate) async fn show(
     Ok(Indexed { at, view })
 }
 
-pub(crate) async fn cancel(
-    state: State<Api>,
-    id: Path<String>,
-    query: Params<NoQuery>,
-) -> Result<Indexed<GraphView>, Problem> {
-    change(state, id, query, |graph| Command::CancelGraph { graph }).await
+pub(crate) async fn cancel(api: Api, Path(id): Path<String>, _: NoQuery) -> Result<Indexed<GraphView>, Problem> {
+    change(&api, &id, |graph| Command::CancelGraph { graph }).await
 }
 
-pub(crate) async fn pause(
-    state: State<Api>,
-    id: Path<String>,
-    query: Params<NoQuery>,
-) -> Result<Indexed<GraphView>, Problem> {
-    change(state, id, query, |graph| Command::PauseGraph { graph }).await
+pub(crate) async fn pause(api: Api, Path(id): Path<String>, _: NoQuery) -> Result<Indexed<GraphView>, Problem> {
+    change(&api, &id, |graph| Command::PauseGraph { graph }).await
 }
 
 /// Removes a finished graph. Its id stays reserved for the deduplication window.
-pub(crate) async fn delete(
-    State(api): State<Api>,
-    Path(id): Path<String>,
-    _: Params<NoQuery>,
-) -> Result<StatusCode, Problem> {
+pub(crate) async fn delete(api: Api, Path(id): Path<String>, _: NoQuery) -> Result<StatusCode, Problem> {
     let graph = api.graph_number(&id)?;
     let is_canary = api.shared.replica.read(|state| state.drill().is_some_and(|drill| drill.id.owns(&id)));
     let dedupe_window =
@@ -118,15 +106,10 @@ pub(crate) async fn delete(
     Ok(StatusCode::NO_CONTENT)
 }
 
-async fn change(
-    State(api): State<Api>,
-    Path(id): Path<String>,
-    _: Params<NoQuery>,
-    command: fn(GraphNo) -> Command,
-) -> Result<Indexed<GraphView>, Problem> {
-    let graph = api.graph_number(&id)?;
+async fn change(api: &Api, id: &str, command: fn(GraphNo) -> Command) -> Result<Indexed<GraphView>, Problem> {
+    let graph = api.graph_number(id)?;
     api.propose(command(graph)).await?;
-    api.graph_view(&id).await
+    api.graph_view(id).await
 }
 
 impl Api {

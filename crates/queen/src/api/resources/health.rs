@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use antfarm_replication::Leadership;
-use axum::extract::State;
 use axum::http::header;
 use axum::response::IntoResponse;
 use tokio::time::timeout;
@@ -23,7 +22,7 @@ pub(crate) async fn alive() -> &'static str {
 ///
 /// Other alarms do not affect readiness. A memory or disk shortage affects all queens at once, and clients must still
 /// reach one of them to delete graphs.
-pub(crate) async fn ready(State(api): State<Api>) -> Result<&'static str, Problem> {
+pub(crate) async fn ready(api: Api) -> Result<&'static str, Problem> {
     let not_ready = |detail: String| Problem::new(Kind::NotReady, detail);
     let replica = &api.shared.replica;
     let leadership = *replica.leadership().borrow();
@@ -75,7 +74,7 @@ impl Api {
 }
 
 /// Returns the metrics in the Prometheus text format.
-pub(crate) async fn metrics(State(api): State<Api>) -> impl IntoResponse {
+pub(crate) async fn metrics(api: Api) -> impl IntoResponse {
     let shared = &api.shared;
     let (snapshot, indexes) = shared.replica.read(|state| (state.snapshot(), state.index_bytes()));
     let state_bytes = shared.env.blocking(move || snapshot.bytes()).await + indexes;

@@ -13,7 +13,7 @@ use antfarm_api::views::NodePage;
 use antfarm_model::Name;
 use antfarm_scheduler::InstanceId;
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use axum::response::{IntoResponse as _, Response};
 
 use crate::api::Api;
@@ -24,7 +24,7 @@ use crate::convert::ToApi;
 
 /// Lists nodes in submission order, with one item per array node. With `?state=`, lists individual instances.
 pub(crate) async fn list(
-    State(api): State<Api>,
+    api: Api,
     Path(id): Path<String>,
     Params(page): Params<Page>,
 ) -> Result<Json<NodePage>, Problem> {
@@ -60,11 +60,7 @@ fn key(node_ref: NodeRef) -> (u32, u32) {
     (node_ref.node.0, node_ref.index.unwrap_or(u32::MAX))
 }
 
-pub(crate) async fn show(
-    State(api): State<Api>,
-    Path((id, node)): Path<(String, String)>,
-    _: Params<NoQuery>,
-) -> Result<Response, Problem> {
+pub(crate) async fn show(api: Api, Path((id, node)): Path<(String, String)>, _: NoQuery) -> Result<Response, Problem> {
     let snapshot = api.snapshot(&id)?;
     let node_ref = snapshot.node_ref(&node)?;
     let instance = InstanceId { graph: snapshot.graph.no, node: node_ref.node, index: node_ref.index.unwrap_or(0) };

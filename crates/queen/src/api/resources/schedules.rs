@@ -12,7 +12,7 @@ use antfarm_model::document::{self, Format, ReadOptions, ScheduleFile};
 use antfarm_model::{Fault, Limits, Name, SHELL_TOOL, Schedule, ScheduledTime, Timing, WallTime};
 use antfarm_scheduler::{Command, Refusal, Reply, RunKind, ScheduleCommand};
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use axum::http::{HeaderMap, StatusCode, header};
 use bytes::Bytes;
 
@@ -26,7 +26,7 @@ use crate::capacity::watermarks::Demand;
 use crate::leader::schedules::build_graph;
 
 /// Lists schedules by id. The `after` cursor is a schedule id.
-pub(crate) async fn list(State(api): State<Api>, Params(page): Params<Page>) -> Result<Json<SchedulePage>, Problem> {
+pub(crate) async fn list(api: Api, Params(page): Params<Page>) -> Result<Json<SchedulePage>, Problem> {
     let limit = page_limit(&page)?;
     let paused = state_filter(&page, ScheduleFilter::ALL)?.map(|filter| filter == ScheduleFilter::Paused);
     let (shown, has_more) = api.shared.replica.read(|state| {
@@ -44,19 +44,15 @@ pub(crate) async fn list(State(api): State<Api>, Params(page): Params<Page>) -> 
     Ok(Json(SchedulePage { schedules, next }))
 }
 
-pub(crate) async fn show(
-    State(api): State<Api>,
-    Path(id): Path<String>,
-    _: Params<NoQuery>,
-) -> Result<Json<ScheduleReport>, Problem> {
+pub(crate) async fn show(api: Api, Path(id): Path<String>, _: NoQuery) -> Result<Json<ScheduleReport>, Problem> {
     Ok(Json(api.schedule(&schedule_id(&id)?)?.report(api.wall_time())))
 }
 
 /// Creates a schedule (201) or replaces an existing one (200).
 pub(crate) async fn put(
-    State(api): State<Api>,
+    api: Api,
     Path(id): Path<String>,
-    _: Params<NoQuery>,
+    _: NoQuery,
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<(StatusCode, Json<AppliedSchedule>), Problem> {
@@ -91,27 +87,15 @@ pub(crate) async fn put(
     Ok((if created { StatusCode::CREATED } else { StatusCode::OK }, Json(applied)))
 }
 
-pub(crate) async fn pause(
-    State(api): State<Api>,
-    Path(id): Path<String>,
-    _: Params<NoQuery>,
-) -> Result<Json<ScheduleView>, Problem> {
+pub(crate) async fn pause(api: Api, Path(id): Path<String>, _: NoQuery) -> Result<Json<ScheduleView>, Problem> {
     api.change_schedule(&id, ScheduleCommand::Pause).await
 }
 
-pub(crate) async fn resume(
-    State(api): State<Api>,
-    Path(id): Path<String>,
-    _: Params<NoQuery>,
-) -> Result<Json<ScheduleView>, Problem> {
+pub(crate) async fn resume(api: Api, Path(id): Path<String>, _: NoQuery) -> Result<Json<ScheduleView>, Problem> {
     api.change_schedule(&id, ScheduleCommand::Resume).await
 }
 
-pub(crate) async fn delete(
-    State(api): State<Api>,
-    Path(id): Path<String>,
-    _: Params<NoQuery>,
-) -> Result<StatusCode, Problem> {
+pub(crate) async fn delete(api: Api, Path(id): Path<String>, _: NoQuery) -> Result<StatusCode, Problem> {
     api.propose(Command::Schedule(ScheduleCommand::Delete(schedule_id(&id)?))).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -6,28 +6,24 @@ use antfarm_api::views::{TokenList, TokenView};
 use antfarm_model::{Name, Span, TokenHash, TokenRole, TokenSecret, WallTime};
 use antfarm_scheduler::{AccessCommand, Command, Refusal, Stamp, Token};
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use axum::http::{HeaderMap, StatusCode};
 use bytes::Bytes;
 
 use crate::api::Api;
 use crate::api::http::authenticate::bearer_token_hash;
-use crate::api::http::extract::{Params, json};
+use crate::api::http::extract::json;
 use crate::api::http::indexed::Indexed;
 use crate::api::http::problem::Problem;
 use crate::convert::rfc3339;
 
 /// Returns the caller's token. The token is checked even without `auth.enabled`, because followers with authentication
 /// enabled use this route to validate tokens.
-pub(crate) async fn show_own(
-    State(api): State<Api>,
-    headers: HeaderMap,
-    _: Params<NoQuery>,
-) -> Result<Indexed<TokenView>, Problem> {
+pub(crate) async fn show_own(api: Api, headers: HeaderMap, _: NoQuery) -> Result<Indexed<TokenView>, Problem> {
     api.own_token(bearer_token_hash(&headers)?)
 }
 
-pub(crate) async fn list(State(api): State<Api>, _: Params<NoQuery>) -> Json<TokenList> {
+pub(crate) async fn list(api: Api, _: NoQuery) -> Json<TokenList> {
     let mut tokens: Vec<TokenView> = api.shared.replica.read(|state| {
         let bootstrap = api.bootstrap_token.filter(|hash| state.token(hash).is_none()).map(|_| Token::bootstrap());
         let now = api.token_time(state);
@@ -38,9 +34,9 @@ pub(crate) async fn list(State(api): State<Api>, _: Params<NoQuery>) -> Json<Tok
 }
 
 pub(crate) async fn create(
-    State(api): State<Api>,
+    api: Api,
     Path(name): Path<String>,
-    _: Params<NoQuery>,
+    _: NoQuery,
     body: Bytes,
 ) -> Result<(StatusCode, Json<TokenView>), Problem> {
     let (name, TokenRequest { role, sha256, expires_in }) = (token_name(&name)?, json(&body)?);
@@ -57,11 +53,7 @@ pub(crate) async fn create(
     Ok((status, Json(stored().ok_or_else(Problem::outcome_unknown)?)))
 }
 
-pub(crate) async fn revoke(
-    State(api): State<Api>,
-    Path(name): Path<String>,
-    _: Params<NoQuery>,
-) -> Result<StatusCode, Problem> {
+pub(crate) async fn revoke(api: Api, Path(name): Path<String>, _: NoQuery) -> Result<StatusCode, Problem> {
     let name = token_name(&name)?;
     let command = match api.bootstrap_token {
         Some(hash) if name.as_str() == Token::BOOTSTRAP => AccessCommand::RevokeBootstrapToken(hash),

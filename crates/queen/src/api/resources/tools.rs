@@ -4,9 +4,9 @@ use antfarm_api::requests::{NoQuery, Page};
 use antfarm_api::views::{ToolDefinition, ToolDefinitionPage};
 use antfarm_model::document::{ManifestDocument, disconnect_grace, tool_limits};
 use antfarm_model::{Fault, Manifest, SHELL_TOOL};
-use antfarm_scheduler::{Command, State as Scheduler, Tool};
+use antfarm_scheduler::{Command, State, Tool};
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use axum::http::{HeaderMap, StatusCode, header};
 use bytes::Bytes;
 use serde_json::{Map, Value};
@@ -18,7 +18,7 @@ use crate::api::http::problem::Problem;
 
 /// Lists manifests by name. The `after` cursor is a tool name.
 pub(crate) async fn list(
-    State(api): State<Api>,
+    api: Api,
     Params(page): Params<Page>,
     headers: HeaderMap,
 ) -> Result<Json<ToolDefinitionPage>, Problem> {
@@ -37,9 +37,9 @@ pub(crate) async fn list(
 }
 
 pub(crate) async fn show(
-    State(api): State<Api>,
+    api: Api,
     Path(name): Path<String>,
-    _: Params<NoQuery>,
+    _: NoQuery,
     headers: HeaderMap,
 ) -> Result<Json<ToolDefinition>, Problem> {
     let manifest =
@@ -54,9 +54,9 @@ pub(crate) async fn show(
 /// Declares a tool, or changes its manifest for graphs that are submitted later. Limits apply to running graphs too.
 /// The body may leave the name out.
 pub(crate) async fn put(
-    State(api): State<Api>,
+    api: Api,
     Path(name): Path<String>,
-    _: Params<NoQuery>,
+    _: NoQuery,
     body: Bytes,
 ) -> Result<Json<ToolDefinition>, Problem> {
     let tool = tool(&name, json(&body)?)?;
@@ -66,18 +66,14 @@ pub(crate) async fn put(
 }
 
 /// Deletes a manifest. Refused while any stored graph uses the tool.
-pub(crate) async fn delete(
-    State(api): State<Api>,
-    Path(name): Path<String>,
-    _: Params<NoQuery>,
-) -> Result<StatusCode, Problem> {
+pub(crate) async fn delete(api: Api, Path(name): Path<String>, _: NoQuery) -> Result<StatusCode, Problem> {
     api.propose(Command::DeleteTool { name: path_name(&name)? }).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
 /// Builds a tool's view. The 0.1.0 client rejects unknown manifest fields, so it gets only the fields that it knows.
 /// That client is identified by the absence of all of `User-Agent`, `Accept` and `Accept-Encoding`.
-fn definition(state: &Scheduler, manifest: &Manifest, headers: &HeaderMap) -> ToolDefinition {
+fn definition(state: &State, manifest: &Manifest, headers: &HeaderMap) -> ToolDefinition {
     let takes_new_fields =
         [header::USER_AGENT, header::ACCEPT, header::ACCEPT_ENCODING].iter().any(|name| headers.contains_key(name));
     if !takes_new_fields {

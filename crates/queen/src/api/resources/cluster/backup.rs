@@ -7,14 +7,12 @@ use antfarm_api::requests::NoQuery;
 use antfarm_model::WallTime;
 use antfarm_replication::backup;
 use axum::body::Body;
-use axum::extract::State;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use futures_util::stream;
 use tokio::sync::mpsc;
 
 use crate::api::Api;
-use crate::api::http::extract::Params;
 use crate::api::http::problem::{Kind, Problem};
 
 /// Maximum number of concurrent backups on one queen. Each keeps one version of the state in memory.
@@ -26,7 +24,7 @@ const SEND_TIMEOUT: Duration = Duration::from_mins(1);
 /// Number of encoded chunks buffered for the client.
 const CHUNKS_AHEAD: usize = 2;
 
-pub(crate) async fn get(State(api): State<Api>, _: Params<NoQuery>) -> Result<Response, Problem> {
+pub(crate) async fn get(api: Api, _: NoQuery) -> Result<Response, Problem> {
     let permit = api.backups.clone().try_acquire_owned();
     let permit =
         permit.map_err(|_| Problem::overloaded("too many backups are in progress; try again when one ends"))?;

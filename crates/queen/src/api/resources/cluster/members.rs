@@ -5,7 +5,7 @@ use antfarm_api::views::ChangedMember;
 use antfarm_model::MemberId;
 use antfarm_replication::{Change, ChangeError, Changed, Member};
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
@@ -15,7 +15,7 @@ use crate::api::http::extract::{Params, json};
 use crate::api::http::problem::{Kind, Problem};
 
 /// Adds a learner, or promotes one to voter.
-pub(crate) async fn put(State(api): State<Api>, _: Params<NoQuery>, body: Bytes) -> Result<Response, Problem> {
+pub(crate) async fn put(api: Api, _: NoQuery, body: Bytes) -> Result<Response, Problem> {
     let MemberRequest { id, http, raft, voter } = json(&body)?;
     let id = nonzero_id(id)?;
     let addresses = match (http, raft) {
@@ -42,9 +42,9 @@ pub(crate) async fn put(State(api): State<Api>, _: Params<NoQuery>, body: Bytes)
 
 /// Changes the addresses of a member.
 pub(crate) async fn relocate(
-    State(api): State<Api>,
+    api: Api,
     Path(id): Path<String>,
-    _: Params<NoQuery>,
+    _: NoQuery,
     body: Bytes,
 ) -> Result<Json<ChangedMember>, Problem> {
     let (id, MoveMemberRequest { http, raft }) = (id_in_path(&id)?, json(&body)?);
@@ -59,7 +59,7 @@ pub(crate) async fn relocate(
 
 /// Removes a member.
 pub(crate) async fn delete(
-    State(api): State<Api>,
+    api: Api,
     Path(id): Path<String>,
     Params(removal): Params<RemoveMemberQuery>,
 ) -> Result<StatusCode, Problem> {

@@ -4,13 +4,11 @@ use antfarm_api::requests::NoQuery;
 use antfarm_api::views::{ByClass, History, MemberOverview, Overview};
 use antfarm_api::{ForagerState, Role, TokenRole};
 use axum::Json;
-use axum::extract::State;
 
 use crate::api::Api;
-use crate::api::http::extract::Params;
 use crate::api::resources::foragers::shown_state;
 
-pub(crate) async fn show(State(api): State<Api>, _: Params<NoQuery>) -> Json<Overview> {
+pub(crate) async fn show(api: Api, _: NoQuery) -> Json<Overview> {
     let (shared, status) = (&api.shared, api.shared.replica.status());
     let leader = api.shared.confirmed_leader(&status);
     let (epoch, ready, open_attempts) = shared.replica.read(|state| {
@@ -65,7 +63,7 @@ pub(crate) async fn show(State(api): State<Api>, _: Params<NoQuery>) -> Json<Ove
     })
 }
 
-pub(crate) async fn history(State(api): State<Api>, _: Params<NoQuery>) -> Json<History> {
+pub(crate) async fn history(api: Api, _: NoQuery) -> Json<History> {
     Json(api.shared.history.current())
 }
 

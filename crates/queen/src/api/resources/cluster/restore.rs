@@ -9,7 +9,6 @@ use antfarm_model::{Fence, ForagerNo, GraphNo, Name, WallTime};
 use antfarm_protocol::{HistoryRead, PastAttempt};
 use antfarm_scheduler::{AttemptId, GraphRecord, InstanceState, RestorePause};
 use axum::Json;
-use axum::extract::State;
 use futures_util::StreamExt as _;
 
 use crate::api::Api;
@@ -31,10 +30,7 @@ enum ForagerReport {
     Missing,
 }
 
-pub(crate) async fn show(
-    State(api): State<Api>,
-    Params(query): Params<RestoreQuery>,
-) -> Result<Json<RestoreReview>, Problem> {
+pub(crate) async fn show(api: Api, Params(query): Params<RestoreQuery>) -> Result<Json<RestoreReview>, Problem> {
     let replica = &api.shared.replica;
     let base =
         replica.restore_base().ok_or_else(|| Problem::conflict("this cluster was never restored or recovered"))?;

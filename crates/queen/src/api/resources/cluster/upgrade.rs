@@ -5,15 +5,13 @@ use antfarm_api::views::Upgraded;
 use antfarm_model::FeatureLevel;
 use antfarm_replication::SupportedLevels;
 use axum::Json;
-use axum::extract::State;
 
 use crate::api::Api;
-use crate::api::http::extract::Params;
 use crate::api::http::problem::Problem;
 
 /// Raises the feature level. Runs on the leader. If a learner with an older build joins after the version check, it
 /// halts at the new entry; it has no vote, so the quorum is unaffected.
-pub(crate) async fn post(State(api): State<Api>, _: Params<NoQuery>) -> Result<Json<Upgraded>, Problem> {
+pub(crate) async fn post(api: Api, _: NoQuery) -> Result<Json<Upgraded>, Problem> {
     let previous = api.shared.replica.read(antfarm_scheduler::State::feature_level);
     let level = target(previous, &api.shared.replica.supported_levels().await)?;
     let level = if api.earlier_reply().is_some() { previous } else { level };

@@ -9,14 +9,14 @@ use antfarm_model::{DrillId, MemberId};
 use antfarm_scheduler::Refusal;
 use axum::Json;
 use axum::body::Body;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use axum::http::{HeaderMap, StatusCode};
 use futures_util::future::join_all;
 use tokio::time::Instant;
 
 use super::drill_id;
 use crate::api::Api;
-use crate::api::http::extract::{Params, json};
+use crate::api::http::extract::json;
 use crate::api::http::problem::{Kind, Problem};
 
 const MAX_BODY_BYTES: u64 = 4 << 10;
@@ -25,9 +25,9 @@ const MAX_BODY_BYTES: u64 = 4 << 10;
 const PEER_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(crate) async fn inject(
-    State(api): State<Api>,
+    api: Api,
     Path(id): Path<String>,
-    _: Params<NoQuery>,
+    _: NoQuery,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Json<FaultView>, Problem> {
@@ -54,11 +54,7 @@ pub(crate) async fn inject(
     fault.or_else(repeated).map(Json).ok_or_else(conflict)
 }
 
-pub(crate) async fn heal(
-    State(api): State<Api>,
-    Path(id): Path<String>,
-    _: Params<NoQuery>,
-) -> Result<StatusCode, Problem> {
+pub(crate) async fn heal(api: Api, Path(id): Path<String>, _: NoQuery) -> Result<StatusCode, Problem> {
     api.shared.faults.heal(drill_id(&id)?);
     Ok(StatusCode::NO_CONTENT)
 }

@@ -3,7 +3,7 @@
 use antfarm_env::Peer;
 use antfarm_model::TokenRole;
 use axum::Extension;
-use axum::extract::{State, WebSocketUpgrade};
+use axum::extract::WebSocketUpgrade;
 use axum::http::HeaderMap;
 use axum::response::{IntoResponse, Response};
 
@@ -12,7 +12,7 @@ use crate::api::http::problem::{Kind, Problem};
 use crate::sessions::{self, PermittedName};
 
 pub(crate) async fn open(
-    State(api): State<Api>,
+    api: Api,
     peer: Option<Extension<Peer>>,
     headers: HeaderMap,
     upgrade: WebSocketUpgrade,

@@ -4,7 +4,7 @@ use antfarm_api::Deadlines;
 use antfarm_api::requests::ResumeQuery;
 use antfarm_api::views::GraphView;
 use antfarm_scheduler::{Command, PassedDeadlines, RestoreCommand};
-use axum::extract::{Path, State};
+use axum::extract::Path;
 
 use crate::api::Api;
 use crate::api::http::extract::Params;
@@ -12,7 +12,7 @@ use crate::api::http::indexed::Indexed;
 use crate::api::http::problem::Problem;
 
 pub(crate) async fn post(
-    State(api): State<Api>,
+    api: Api,
     Path(id): Path<String>,
     Params(query): Params<ResumeQuery>,
 ) -> Result<Indexed<GraphView>, Problem> {

@@ -3,19 +3,19 @@
 use antfarm_api::requests::{NoQuery, RetryRequest};
 use antfarm_api::views::RetriedGraph;
 use antfarm_scheduler::{Command, Reply, Retry};
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use bytes::Bytes;
 
 use super::snapshot::GraphSnapshot;
 use crate::api::Api;
-use crate::api::http::extract::{Params, json};
+use crate::api::http::extract::json;
 use crate::api::http::indexed::Indexed;
 use crate::api::http::problem::Problem;
 
 pub(crate) async fn post(
-    State(api): State<Api>,
+    api: Api,
     Path(id): Path<String>,
-    _: Params<NoQuery>,
+    _: NoQuery,
     body: Bytes,
 ) -> Result<Indexed<RetriedGraph>, Problem> {
     let request: RetryRequest = if body.is_empty() { RetryRequest::default() } else { json(&body)? };

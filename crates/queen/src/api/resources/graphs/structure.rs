@@ -3,31 +3,22 @@
 use antfarm_api::requests::NoQuery;
 use antfarm_api::views::{Progress, StateRange, Structure, StructureNode};
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use axum::response::{IntoResponse, Response};
 
 use super::snapshot::GraphSnapshot;
 use crate::api::Api;
-use crate::api::http::extract::Params;
 use crate::api::http::indexed::Indexed;
 use crate::api::http::problem::Problem;
 use crate::convert::ToApi;
 
-pub(crate) async fn show(
-    State(api): State<Api>,
-    Path(id): Path<String>,
-    _: Params<NoQuery>,
-) -> Result<Response, Problem> {
+pub(crate) async fn show(api: Api, Path(id): Path<String>, _: NoQuery) -> Result<Response, Problem> {
     let snapshot = api.snapshot(&id)?;
     // Always use a blocking thread, because even a graph with few instances can have many edges.
     Ok(api.shared.env.blocking(move || Json(structure(&snapshot)).into_response()).await)
 }
 
-pub(crate) async fn progress(
-    State(api): State<Api>,
-    Path(id): Path<String>,
-    _: Params<NoQuery>,
-) -> Result<Indexed<Progress>, Problem> {
+pub(crate) async fn progress(api: Api, Path(id): Path<String>, _: NoQuery) -> Result<Indexed<Progress>, Problem> {
     let snapshot = api.snapshot(&id)?;
     let (at, number) = (snapshot.at, snapshot.graph.no.0);
     Ok(Indexed { at, view: Progress { number, ranges: api.build_view(snapshot, ranges).await } })

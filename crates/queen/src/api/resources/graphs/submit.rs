@@ -9,7 +9,6 @@ use antfarm_model::document::{self, Format, ReadOptions, Tree, Value};
 use antfarm_model::{Fault, GraphDefinition, Labels, Limits, Name, SHELL_TOOL, ToolNo, WallTime};
 use antfarm_planted::{Bug, planted};
 use antfarm_scheduler::{ForagerState, GraphSource};
-use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
@@ -29,7 +28,7 @@ const MAX_CHECKED_REQUIREMENTS: usize = 16;
 
 /// Submits a graph. Returns 201 if it is new, and 200 for an identical resubmission.
 pub(crate) async fn submit(
-    State(api): State<Api>,
+    api: Api,
     headers: HeaderMap,
     Params(query): Params<Vec<(String, String)>>,
     body: Bytes,

@@ -7,9 +7,9 @@ use antfarm_api::AttemptState;
 use antfarm_api::requests::TimelineQuery;
 use antfarm_api::views::{Timeline, TimelineAttempt, TimelineEpoch, TimelineForager};
 use antfarm_model::{Epoch, Fence, ForagerNo, GraphNo, WallTime};
-use antfarm_scheduler::{Instance, State as Scheduler};
+use antfarm_scheduler::{Instance, State};
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 
 use super::snapshot::{GraphSnapshot, NodeRef};
 use crate::api::Api;
@@ -22,7 +22,7 @@ use crate::convert::ToApi;
 type Assignments = BTreeMap<Fence, (Epoch, WallTime)>;
 
 pub(crate) async fn show(
-    State(api): State<Api>,
+    api: Api,
     Path(id): Path<String>,
     Params(query): Params<TimelineQuery>,
 ) -> Result<Json<Timeline>, Problem> {
@@ -48,7 +48,7 @@ pub(crate) async fn show(
     Ok(Json(view.await))
 }
 
-fn assignments(state: &Scheduler, graph: GraphNo) -> Assignments {
+fn assignments(state: &State, graph: GraphNo) -> Assignments {
     let mut assignments = Assignments::new();
     for (id, forager) in state.open_attempts(graph) {
         if !assignments.contains_key(&id.fence)

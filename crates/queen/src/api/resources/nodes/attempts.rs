@@ -5,10 +5,9 @@ use antfarm_api::requests::NoQuery;
 use antfarm_api::views::{AttemptPage, AttemptView, DecidedView, OlderView};
 use antfarm_scheduler::{AttemptId, AttemptTimes, ClosedAttempt, Decided, Ending, InstanceId};
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 
 use crate::api::Api;
-use crate::api::http::extract::Params;
 use crate::api::http::problem::Problem;
 use crate::api::resources::graphs::snapshot::GraphSnapshot;
 use crate::convert::{ToApi, rfc3339};
@@ -16,9 +15,9 @@ use crate::metrics::label;
 
 /// Lists the retained attempts of one instance, oldest first.
 pub(crate) async fn list(
-    State(api): State<Api>,
+    api: Api,
     Path((id, node)): Path<(String, String)>,
-    _: Params<NoQuery>,
+    _: NoQuery,
 ) -> Result<Json<AttemptPage>, Problem> {
     let snapshot = api.snapshot(&id)?;
     let id = snapshot.instance_id(&node)?;

@@ -8,11 +8,11 @@ use antfarm_api::views::{DecidedNode, JsonText};
 use antfarm_model::Fence;
 use antfarm_scheduler::{Command, Decision, Reply, Verdict};
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use bytes::Bytes;
 
 use crate::api::Api;
-use crate::api::http::extract::{Params, json};
+use crate::api::http::extract::json;
 use crate::api::http::problem::Problem;
 use crate::config::Size;
 
@@ -21,9 +21,9 @@ const MAX_TEXT_BYTES: usize = 1_024;
 
 /// Resolves an instance in `needs_decision`.
 pub(crate) async fn post(
-    State(api): State<Api>,
+    api: Api,
     Path((id, node)): Path<(String, String)>,
-    _: Params<NoQuery>,
+    _: NoQuery,
     body: Bytes,
 ) -> Result<Json<DecidedNode>, Problem> {
     let request: DecideRequest = json(&body)?;

@@ -5,11 +5,10 @@ use antfarm_api::requests::NoQuery;
 use antfarm_api::views::{ExplanationView, ObstacleView};
 use antfarm_scheduler::{Instance, InstanceId, InstanceState, Obstacle, explain, explain_dependencies};
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 
 use super::wording::for_display;
 use crate::api::Api;
-use crate::api::http::extract::Params;
 use crate::api::http::problem::Problem;
 use crate::api::resources::graphs::snapshot::NodeRef;
 use crate::convert::{ToApi, rfc3339};
@@ -25,9 +24,9 @@ const AVOID_MASKING: &str = "if the result was not meant to hold the secret, use
 /// Explains an instance. For a whole array node, picks the first unfinished instance, or else the first that failed or
 /// expired, or else the first with a masked result.
 pub(crate) async fn show(
-    State(api): State<Api>,
+    api: Api,
     Path((id, node)): Path<(String, String)>,
-    _: Params<NoQuery>,
+    _: NoQuery,
 ) -> Result<Json<ExplanationView>, Problem> {
     let snapshot = api.snapshot(&id)?;
     let node_ref = snapshot.node_ref(&node)?;

@@ -7,7 +7,7 @@ use antfarm_model::{Fence, ForagerNo};
 use antfarm_protocol::{LARGEST_LOG_BYTES, LogChunk};
 use antfarm_scheduler::AttemptId;
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 
 use crate::api::Api;
 use crate::api::http::extract::Params;
@@ -16,9 +16,9 @@ use crate::sessions::ForagerLog;
 
 /// Returns the whole log as text.
 pub(crate) async fn show(
-    State(api): State<Api>,
+    api: Api,
     Path((id, node, fence)): Path<(String, String, u64)>,
-    _: Params<NoQuery>,
+    _: NoQuery,
 ) -> Result<String, Problem> {
     let source = api.log_source(&id, &node, fence)?;
     let (mut log, mut offset) = (String::new(), 0);
@@ -38,7 +38,7 @@ pub(crate) async fn show(
 
 /// Returns the chunk of the log that starts at the `offset` parameter.
 pub(crate) async fn read(
-    State(api): State<Api>,
+    api: Api,
     Path((id, node, fence)): Path<(String, String, u64)>,
     Params(query): Params<LogQuery>,
 ) -> Result<Json<LogChunkView>, Problem> {

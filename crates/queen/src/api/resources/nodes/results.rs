@@ -4,7 +4,7 @@ use antfarm_api::requests::{NoQuery, Page};
 use antfarm_api::views::{JsonText, ResultPage, ResultView};
 use antfarm_scheduler::InstanceState;
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 
@@ -17,11 +17,7 @@ use crate::api::resources::graphs::snapshot::{GraphSnapshot, NodeRef};
 const MAX_BYTES: usize = 8 << 20;
 
 /// Returns a result unchanged. For a whole array node, returns a list of the results in index order.
-pub(crate) async fn show(
-    State(api): State<Api>,
-    Path((id, node)): Path<(String, String)>,
-    _: Params<NoQuery>,
-) -> Result<Response, Problem> {
+pub(crate) async fn show(api: Api, Path((id, node)): Path<(String, String)>, _: NoQuery) -> Result<Response, Problem> {
     let snapshot = api.snapshot(&id)?;
     let node_ref = snapshot.node_ref(&node)?;
     let json = api.build_view(snapshot, move |snapshot| result(snapshot, node_ref)).await?;
@@ -61,7 +57,7 @@ fn result(snapshot: &GraphSnapshot, node_ref: NodeRef) -> Result<String, Problem
 
 /// Lists a graph's results in node order. The `after` cursor is an instance name.
 pub(crate) async fn list(
-    State(api): State<Api>,
+    api: Api,
     Path(id): Path<String>,
     Params(page): Params<Page>,
 ) -> Result<Json<ResultPage>, Problem> {

@@ -8,22 +8,22 @@ use antfarm_calendar::Calendar;
 use antfarm_model::{Overlap, ScheduledTime, WallTime};
 use antfarm_scheduler::{Command, Reply, ScheduleCommand, ScheduleRecord};
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use bytes::Bytes;
 use tokio::time::{Instant, timeout_at};
 
 use super::schedule_id;
 use crate::api::Api;
-use crate::api::http::extract::{Params, json};
+use crate::api::http::extract::json;
 use crate::api::http::problem::Problem;
 
 /// How long a trigger waits for its run to start, so that the client can read the graph immediately.
 const START_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(crate) async fn trigger(
-    State(api): State<Api>,
+    api: Api,
     Path(id): Path<String>,
-    _: Params<NoQuery>,
+    _: NoQuery,
     body: Bytes,
 ) -> Result<Json<TriggeredRun>, Problem> {
     let (id, TriggerRequest { request_id }) = (schedule_id(&id)?, json(&body)?);
@@ -43,9 +43,9 @@ pub(crate) async fn trigger(
 }
 
 pub(crate) async fn backfill(
-    State(api): State<Api>,
+    api: Api,
     Path(id): Path<String>,
-    _: Params<NoQuery>,
+    _: NoQuery,
     body: Bytes,
 ) -> Result<Json<Backfilled>, Problem> {
     let (id, request): (_, BackfillRequest) = (schedule_id(&id)?, json(&body)?);

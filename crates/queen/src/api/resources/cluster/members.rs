@@ -23,20 +23,18 @@ pub(crate) async fn put(api: Api, _: NoQuery, body: Bytes) -> Result<Response, P
         (None, None) if voter => None,
         _ => return Err(Problem::bad_request("http and raft must be given together (host:port)")),
     };
-    if voter {
-        api.check_addresses(id, addresses.as_ref())?;
-        let changed = api.change(Change::Promote { id }).await?;
-        return api.changed_response(id, changed);
-    }
-    let Some(member) = addresses else {
-        return Err(Problem::bad_request("http and raft are missing: give the queen's addresses (host:port)"));
+    let change = match addresses {
+        Some(member) if !voter => {
+            let checked = api.shared.replica.check_not_foreign(&member.raft).await;
+            checked.map_err(|foreign| Problem::conflict(foreign.to_string()))?;
+            Change::Add { id, member }
+        }
+        Some(_) | None => {
+            api.check_addresses(id, addresses.as_ref())?;
+            Change::Promote { id }
+        }
     };
-    api.shared
-        .replica
-        .check_not_foreign(&member.raft)
-        .await
-        .map_err(|foreign| Problem::conflict(foreign.to_string()))?;
-    let changed = api.change(Change::Add { id, member }).await?;
+    let changed = api.change(change).await?;
     api.changed_response(id, changed)
 }
 

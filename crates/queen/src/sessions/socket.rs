@@ -132,37 +132,27 @@ async fn receive(
                     return;
                 }
             }
-            // A send below fails only if the leader task has ended, so its error is ignored.
-            Err(error) => match Extension::decode_at(frame, level) {
-                Some(Extension::LogChunk(chunk)) => {
-                    let permit = shared.sessions.reserve(frame.len()).await;
-                    let _ = shared.sessions.events.send(SessionEvent::LogChunk(id, chunk, permit)).await;
-                }
-                Some(Extension::MaskedResult(result)) => {
-                    let permit = shared.sessions.reserve(frame.len()).await;
-                    let _ = shared.sessions.events.send(SessionEvent::MaskedResult(id, result, permit)).await;
-                }
-                Some(Extension::HistoryChunk(chunk)) => {
-                    let permit = shared.sessions.reserve(frame.len()).await;
-                    let _ = shared.sessions.events.send(SessionEvent::HistoryChunk(id, chunk, permit)).await;
-                }
-                Some(Extension::LongestLease(lease)) => {
-                    let _ = shared.sessions.events.send(SessionEvent::LongestLease(id, lease)).await;
-                }
-                Some(Extension::Labels(sent)) => {
-                    let _ = shared.sessions.events.send(SessionEvent::Labels(id, sent.labels)).await;
-                }
-                Some(Extension::Prefetch(offer)) => {
-                    let _ = shared.sessions.events.send(SessionEvent::Prefetch(id, offer)).await;
-                }
-                Some(Extension::Goodbye(goodbye)) => {
-                    if name.allows(&goodbye.name, shared) {
-                        let _ = shared.sessions.events.send(SessionEvent::Goodbye(id, goodbye)).await;
+            Err(error) => {
+                let sessions = &shared.sessions;
+                let reserve = || sessions.reserve(frame.len());
+                // A send below fails only if the leader task has ended, so its error is ignored.
+                let event = match Extension::decode_at(frame, level) {
+                    Some(Extension::LogChunk(chunk)) => SessionEvent::LogChunk(id, chunk, reserve().await),
+                    Some(Extension::MaskedResult(result)) => SessionEvent::MaskedResult(id, result, reserve().await),
+                    Some(Extension::HistoryChunk(chunk)) => SessionEvent::HistoryChunk(id, chunk, reserve().await),
+                    Some(Extension::LongestLease(lease)) => SessionEvent::LongestLease(id, lease),
+                    Some(Extension::Labels(sent)) => SessionEvent::Labels(id, sent.labels),
+                    Some(Extension::Prefetch(offer)) => SessionEvent::Prefetch(id, offer),
+                    Some(Extension::Goodbye(goodbye)) => {
+                        if name.allows(&goodbye.name, shared) {
+                            let _ = sessions.events.send(SessionEvent::Goodbye(id, goodbye)).await;
+                        }
+                        return;
                     }
-                    return;
-                }
-                _ => return tracing::warn!(%error, "cannot decode a frame from a forager; closing the session"),
-            },
+                    _ => return tracing::warn!(%error, "cannot decode a frame from a forager; closing the session"),
+                };
+                let _ = sessions.events.send(event).await;
+            }
         }
     }
 }

@@ -50,39 +50,30 @@ fn in_bounds<T: std::str::FromStr + PartialOrd>(text: &str, min: &str, max: &str
 
 fn times(config: &QueenConfig, errors: &mut Vec<String>) {
     let (raft, lease) = (&config.raft, &config.lease);
-    let mut refuse = |wrong: bool, error: String| {
-        if wrong {
-            errors.push(error);
-        }
-    };
-    refuse(
-        raft.election_timeout_min.0 < 3 * raft.heartbeat.0,
-        format!(
+    if raft.election_timeout_min.0 < 3 * raft.heartbeat.0 {
+        errors.push(format!(
             "raft.election_timeout_min ({}) must be at least three times raft.heartbeat ({}), or a single late heartbeat starts an election",
             raft.election_timeout_min, raft.heartbeat
-        ),
-    );
-    refuse(
-        raft.election_timeout_max <= raft.election_timeout_min,
-        format!(
+        ));
+    }
+    if raft.election_timeout_max <= raft.election_timeout_min {
+        errors.push(format!(
             "raft.election_timeout_max ({}) must be longer than raft.election_timeout_min ({}), or elections may end in split votes",
             raft.election_timeout_max, raft.election_timeout_min
-        ),
-    );
-    refuse(
-        lease.ttl.0 < 3 * lease.heartbeat.0,
-        format!(
+        ));
+    }
+    if lease.ttl.0 < 3 * lease.heartbeat.0 {
+        errors.push(format!(
             "lease.ttl ({}) must be at least three times lease.heartbeat ({}), or a single lost message can expire leases",
             lease.ttl, lease.heartbeat
-        ),
-    );
-    refuse(
-        lease.ttl.0 < 2 * raft.election_timeout_max.0,
-        format!(
+        ));
+    }
+    if lease.ttl.0 < 2 * raft.election_timeout_max.0 {
+        errors.push(format!(
             "lease.ttl ({}) must be at least twice raft.election_timeout_max ({}), or an election can expire leases",
             lease.ttl, raft.election_timeout_max
-        ),
-    );
+        ));
+    }
 }
 
 fn sizes(config: &QueenConfig, errors: &mut Vec<String>) {

@@ -4,7 +4,6 @@
 //! `gauges.rs` reads the other metrics at each scrape.
 
 mod gauges;
-pub(crate) mod label;
 mod page;
 pub(crate) mod ready_age;
 mod schedules;
@@ -22,6 +21,7 @@ use prometheus::{Histogram, HistogramOpts, IntCounter, IntCounterVec, Opts, Regi
 
 use page::Page;
 
+use crate::convert::ToApi;
 use crate::shared::Shared;
 
 /// The epoch before any election, in which no queen leads.
@@ -171,12 +171,12 @@ impl Metrics {
 
     /// Counts attempts that a forager rejected.
     pub(crate) fn rejected(&self, reason: RejectReason, number: u64) {
-        self.0.rejects.with_label_values(&[label::reject(reason)]).inc_by(number);
+        self.0.rejects.with_label_values(&[reason.as_str()]).inc_by(number);
     }
 
     /// Counts an instance that was reassigned after its previous attempt ended with `ending`.
     pub(crate) fn reissued_after(&self, ending: Ending) {
-        self.0.reissues.with_label_values(&[label::ending(ending)]).inc();
+        self.0.reissues.with_label_values(&[ending.to_api().as_str()]).inc();
     }
 
     /// Counts an instance that was reassigned while its attempt on an unresponsive forager was still open.

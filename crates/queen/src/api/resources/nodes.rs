@@ -4,6 +4,7 @@ pub(crate) mod attempts;
 pub(crate) mod decide;
 pub(crate) mod explain;
 pub(crate) mod logs;
+mod manner;
 pub(crate) mod results;
 pub(crate) mod wording;
 

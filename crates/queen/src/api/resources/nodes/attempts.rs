@@ -7,11 +7,11 @@ use antfarm_scheduler::{AttemptId, AttemptTimes, ClosedAttempt, Decided, Ending,
 use axum::Json;
 use axum::extract::Path;
 
+use super::manner::manner;
 use crate::api::Api;
 use crate::api::http::problem::Problem;
 use crate::api::resources::graphs::snapshot::GraphSnapshot;
 use crate::convert::{ToApi, rfc3339};
-use crate::metrics::label;
 
 /// Lists the retained attempts of one instance, oldest first.
 pub(crate) async fn list(
@@ -27,7 +27,7 @@ pub(crate) async fn list(
     let older = instance.older.as_deref().map(|older| {
         let view = |(ending, count): (Ending, u32)| OlderView {
             state: ending.to_api().into(),
-            manner: label::manner(ending).map(str::to_owned),
+            manner: manner(ending).map(str::to_owned),
             count,
         };
         older.endings().map(view).collect()
@@ -45,7 +45,7 @@ fn closed(snapshot: &GraphSnapshot, attempt: &ClosedAttempt) -> AttemptView {
         epoch: attempt.epoch.0,
         forager: snapshot.forager(attempt.forager),
         state: attempt.ending.to_api().into(),
-        manner: label::manner(attempt.ending).map(str::to_owned),
+        manner: manner(attempt.ending).map(str::to_owned),
         assigned_at: rfc3339(assigned_at),
         started_at: started_at.map(rfc3339),
         closed_at: Some(rfc3339(attempt.closed_at)),

@@ -2,8 +2,6 @@
 
 use std::fmt::Write as _;
 
-use antfarm_model::WallTime;
-
 /// An internal enum that has a counterpart in the API.
 pub(crate) trait ToApi {
     type Api;
@@ -54,11 +52,6 @@ to_api! {
         Unknown, LacksTool, Lost, Suspect, NotConnected, Draining, Quarantined, ToolQuarantined, BacksOff, HasAttempt,
         Full, Stopped, Outdated, LacksLabels
     }
-}
-
-/// Formats a time as RFC 3339.
-pub(crate) fn rfc3339(time: WallTime) -> String {
-    time.to_string()
 }
 
 /// Formats bytes as lowercase hexadecimal.

@@ -17,7 +17,7 @@ use axum::http::StatusCode;
 use crate::api::Api;
 use crate::api::http::extract::{Params, page_limit};
 use crate::api::http::problem::Problem;
-use crate::convert::{ToApi, label_map, rfc3339};
+use crate::convert::{ToApi, label_map};
 
 /// Maximum number of open attempts listed for a forager.
 const MAX_ATTEMPTS: usize = 1_000;
@@ -131,7 +131,7 @@ pub(crate) fn shown_state(state: &State, forager: &Forager) -> ForagerState {
 }
 
 fn revoked_view((name, Stamp { at, by }): (&Name, &Stamp)) -> RevokedForager {
-    RevokedForager { name: name.to_string(), revoked_at: rfc3339(*at), revoked_by: by.as_ref().map(Name::to_string) }
+    RevokedForager { name: name.to_string(), revoked_at: at.to_string(), revoked_by: by.as_ref().map(Name::to_string) }
 }
 
 fn view(state: &State, forager: &Forager, liveness: Option<&(Liveness, Now)>) -> ForagerView {

@@ -15,7 +15,6 @@ use crate::api::http::authenticate::bearer_token_hash;
 use crate::api::http::extract::json;
 use crate::api::http::indexed::Indexed;
 use crate::api::http::problem::Problem;
-use crate::convert::rfc3339;
 
 /// Returns the caller's token. The token is checked even without `auth.enabled`, because followers with authentication
 /// enabled use this route to validate tokens.
@@ -91,7 +90,7 @@ fn ttl(text: &str) -> Result<Span, Problem> {
 }
 
 fn view(token: &Token, now: WallTime) -> TokenView {
-    let at = |stamp: Option<&Stamp>| stamp.map(|stamp| rfc3339(stamp.at));
+    let at = |stamp: Option<&Stamp>| stamp.map(|stamp| stamp.at.to_string());
     let by = |stamp: Option<&Stamp>| stamp?.by.as_ref().map(Name::to_string);
     let (created, revoked) = (token.created.as_ref(), token.revoked.as_ref());
     TokenView {
@@ -102,7 +101,7 @@ fn view(token: &Token, now: WallTime) -> TokenView {
             None if token.is_expired(now) => TokenState::Expired,
             None => TokenState::Active,
         },
-        expires_at: token.expires_at.map(rfc3339),
+        expires_at: token.expires_at.map(|at| at.to_string()),
         created_at: at(created),
         created_by: by(created),
         revoked_at: at(revoked),

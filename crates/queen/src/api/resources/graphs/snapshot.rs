@@ -11,7 +11,7 @@ use antfarm_scheduler::{GraphRecord, GraphSummary, Instance, InstanceId, Instanc
 use crate::api::Api;
 use crate::api::http::problem::Problem;
 use crate::api::resources::nodes::wording::for_display;
-use crate::convert::{ToApi, hex, label_map, rfc3339};
+use crate::convert::{ToApi, hex, label_map};
 
 /// Views of graphs with more instances than this are built on a blocking thread.
 const MAX_INLINE: u32 = 20_000;
@@ -156,8 +156,8 @@ impl GraphSnapshot {
             failures: instance.map_or(0, |instance| instance.failures),
             forager: open.map(|open| self.forager(open.forager)),
             fence: open.map(|open| open.fence.0),
-            deadline: spec.deadline.map(rfc3339),
-            not_before: spec.not_before.map(rfc3339),
+            deadline: spec.deadline.map(|at| at.to_string()),
+            not_before: spec.not_before.map(|at| at.to_string()),
             timeout: shape.timeout(node_ref.node).to_string(),
             retries: shape.retries(node_ref.node),
             pin: spec.pin.map(ToString::to_string),
@@ -273,8 +273,8 @@ pub(crate) fn summary_view(id: &Name, graph: &GraphSummary) -> GraphView {
     GraphView {
         id: id.to_string(),
         state: graph.state.to_api().into(),
-        submitted_at: rfc3339(graph.submitted_at),
-        finished_at: graph.finished_at.map(rfc3339),
+        submitted_at: graph.submitted_at.to_string(),
+        finished_at: graph.finished_at.map(|at| at.to_string()),
         nodes,
         number: graph.no.0,
         digest: hex(&graph.digest),

@@ -11,7 +11,7 @@ use super::manner::manner;
 use crate::api::Api;
 use crate::api::http::problem::Problem;
 use crate::api::resources::graphs::snapshot::GraphSnapshot;
-use crate::convert::{ToApi, rfc3339};
+use crate::convert::ToApi;
 
 /// Lists the retained attempts of one instance, oldest first.
 pub(crate) async fn list(
@@ -46,9 +46,9 @@ fn closed(snapshot: &GraphSnapshot, attempt: &ClosedAttempt) -> AttemptView {
         forager: snapshot.forager(attempt.forager),
         state: attempt.ending.to_api().into(),
         manner: manner(attempt.ending).map(str::to_owned),
-        assigned_at: rfc3339(assigned_at),
-        started_at: started_at.map(rfc3339),
-        closed_at: Some(rfc3339(attempt.closed_at)),
+        assigned_at: assigned_at.to_string(),
+        started_at: started_at.map(|at| at.to_string()),
+        closed_at: Some(attempt.closed_at.to_string()),
         message: attempt.message.as_deref().map(str::to_owned),
         decided: attempt.decided.as_deref().map(decided),
     }
@@ -56,7 +56,7 @@ fn closed(snapshot: &GraphSnapshot, attempt: &ClosedAttempt) -> AttemptView {
 
 fn decided(decided: &Decided) -> DecidedView {
     let Decided { verdict, by, why, at } = decided;
-    DecidedView { verdict: verdict.to_api().into(), by: by.to_string(), why: why.to_string(), at: rfc3339(*at) }
+    DecidedView { verdict: verdict.to_api().into(), by: by.to_string(), why: why.to_string(), at: at.to_string() }
 }
 
 impl Api {
@@ -71,8 +71,8 @@ impl Api {
                     forager: snapshot.forager(open.forager),
                     state: AttemptState::Open.into(),
                     manner: None,
-                    assigned_at: rfc3339(attempt.times.assigned_at),
-                    started_at: attempt.times.started_at.map(rfc3339),
+                    assigned_at: attempt.times.assigned_at.to_string(),
+                    started_at: attempt.times.started_at.map(|at| at.to_string()),
                     closed_at: None,
                     message: None,
                     decided: None,

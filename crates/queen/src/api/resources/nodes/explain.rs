@@ -11,7 +11,7 @@ use super::wording::for_display;
 use crate::api::Api;
 use crate::api::http::problem::Problem;
 use crate::api::resources::graphs::snapshot::NodeRef;
-use crate::convert::{ToApi, rfc3339};
+use crate::convert::ToApi;
 
 const NO_FORAGERS: &str = "If foragers are running, read their logs: they refuse the queens of another cluster, including \
     queens that all restarted without their data";
@@ -61,7 +61,7 @@ pub(crate) async fn show(
         reason: explained.reason.to_api().into(),
         explanation: for_display(&explained.to_string()),
         change: explained.change(),
-        deadline: explained.deadline.map(rfc3339),
+        deadline: explained.deadline.map(|at| at.to_string()),
         foragers: foragers.collect(),
     };
     if explained.reason.to_api() == Reason::NoForagerWithTool

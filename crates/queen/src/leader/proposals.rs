@@ -1,18 +1,15 @@
 //! Batches commands into log entries, and tracks each entry until it is applied.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::future::Future;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_model::{ForagerNo, Name};
 use antfarm_protocol::AttemptRef;
 use antfarm_replication::{Pending, ProposeError};
-use antfarm_scheduler::{
-    AttemptOutcome, Command, DrillCommand, GraphSource, LeaseCommand, Outcome, RequestCommand, RequestError,
-};
+use antfarm_scheduler::{Command, DrillCommand, GraphSource, LeaseCommand, Outcome, RequestCommand, RequestError};
 use futures_util::StreamExt as _;
+use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use tokio::sync::oneshot;
 
@@ -23,7 +20,7 @@ use crate::sessions::SessionId;
 const MAX_PENDING: usize = 2;
 
 /// Upper bound on the encoded size of a command, without its variable-length fields.
-const COMMAND_BYTES: usize = 128;
+pub(super) const COMMAND_BYTES: usize = 128;
 
 /// A group of commands that must go into the same log entry.
 pub(super) struct Item {
@@ -67,7 +64,7 @@ struct Proposal {
     proposed_at: Duration,
 }
 
-type Settling = Pin<Box<dyn Future<Output = (u64, Result<Arc<Outcome>, ProposeError>)> + Send>>;
+type Settling = BoxFuture<'static, (u64, Result<Arc<Outcome>, ProposeError>)>;
 
 /// Queued items, and the entries that are proposed but not applied yet.
 #[derive(Default)]
@@ -168,14 +165,9 @@ impl Proposals {
 
 fn size_of_command(command: &Command) -> usize {
     let text = match command {
-        Command::End {
-            outcome: AttemptOutcome::Succeeded { result } | AttemptOutcome::SucceededMasked { result },
-            ..
-        } => result.len(),
-        Command::End {
-            outcome: AttemptOutcome::Failed { message, .. } | AttemptOutcome::FailedPermanently { message, .. },
-            ..
-        } => message.len(),
+        Command::End { outcome, .. } => {
+            outcome.result().or(outcome.failure().map(|(_, message)| message)).map_or(0, |text| text.len())
+        }
         Command::Upload { bytes, .. } | Command::Submit(GraphSource::Inline(bytes)) => bytes.len(),
         Command::Register(registration) => registration.known.len() * 32 + registration.tools.len() * 130,
         Command::Decide(_) => 1 << 17,
@@ -218,8 +210,7 @@ fn size_of_command(command: &Command) -> usize {
         | Command::Assign { .. }
         | Command::Started { .. }
         | Command::Reject { .. }
-        | Command::Return { .. }
-        | Command::End { outcome: AttemptOutcome::Cancelled { .. } | AttemptOutcome::Interrupted, .. } => 0,
+        | Command::Return { .. } => 0,
     };
     COMMAND_BYTES + text
 }
@@ -227,6 +218,7 @@ fn size_of_command(command: &Command) -> usize {
 #[cfg(test)]
 mod tests {
     use antfarm_model::{Fence, GraphNo, Incarnation, NodeNo};
+    use antfarm_scheduler::AttemptOutcome;
 
     use super::*;
     use crate::leader::convert;

@@ -15,6 +15,7 @@ use tokio::sync::{Notify, oneshot};
 use tokio::time::sleep;
 
 use super::context::Context;
+use super::proposals::COMMAND_BYTES;
 use crate::capacity::Reservation;
 use crate::capacity::watermarks::{Demand, format_size};
 
@@ -26,9 +27,6 @@ const MAX_SLEEP: Duration = Duration::from_secs(1);
 
 /// The delay after a failed proposal, and between tries to start runs while the cluster is out of capacity.
 const RETRY_DELAY: Duration = Duration::from_millis(250);
-
-/// An upper bound on the encoded size of a command, besides [`ScheduleCommand::size`].
-const COMMAND_BYTES: usize = 128;
 
 /// A handle to the task that fires schedules. Dropping it stops the task.
 pub(super) struct Schedules {

@@ -112,13 +112,9 @@ fn register<C: Collector + Clone + 'static>(registry: &Registry, collector: prom
 }
 
 impl Metrics {
-    /// Counts a leadership that this queen started.
-    pub(crate) fn leader_changed(&self) {
-        self.0.leader_changes.inc();
-    }
-
-    /// Counts an election that this queen won, by its cause.
+    /// Counts a leadership that this queen started, and the cause of its election.
     pub(crate) fn elected(&self, cause: ElectionCause) {
+        self.0.leader_changes.inc();
         self.0.elections.with_label_values(&[cause.as_str()]).inc();
     }
 

@@ -1,6 +1,6 @@
 //! Updates the metrics counters from events.
 
-use antfarm_scheduler::{Event, Instance, InstanceId, InstanceState, ScheduleEvent, State};
+use antfarm_scheduler::{Event, InstanceState, ScheduleEvent, State};
 
 use crate::metrics::Metrics;
 
@@ -18,7 +18,7 @@ pub(super) fn count(state: &State, events: &[Event], metrics: &Metrics) {
             InstanceState::Assigned => {
                 let Some(graph) = state.graph(instances.graph) else { continue };
                 metrics.assigned(graph.shape().tool(instances.node).class, instances.len.into());
-                for instance in instances.iter().filter_map(|id| find(state, id)) {
+                for (_, instance) in instances.iter().filter_map(|id| state.instance(id)) {
                     if instance.open.len() > 1 {
                         metrics.reissued_from_suspect();
                     } else if let Some(former) = instance.closed.last() {
@@ -34,8 +34,4 @@ pub(super) fn count(state: &State, events: &[Event], metrics: &Metrics) {
             InstanceState::Waiting | InstanceState::Ready | InstanceState::Running | InstanceState::Skipped => {}
         }
     }
-}
-
-fn find(state: &State, id: InstanceId) -> Option<&Instance> {
-    state.instance(id).map(|(_, instance)| instance)
 }

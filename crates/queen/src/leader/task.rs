@@ -180,7 +180,6 @@ impl Task {
         match Context::establish(&self.shared, epoch, led_before).await {
             Ok(context) => {
                 tracing::info!(epoch = epoch.0, %cause, "became leader");
-                self.shared.metrics.leader_changed();
                 self.shared.metrics.elected(cause);
                 self.shared.metrics.set_leader_epoch(Some(epoch));
                 self.leadership = Some(Leadership::new(context));

@@ -1,12 +1,11 @@
 //! The components that all tasks of one queen share.
 
-use std::sync::{Arc, RwLock};
+use std::sync::{Arc, PoisonError, RwLock};
 
 use antfarm_env::{Env, Net};
 use antfarm_model::FeatureLevel;
 use antfarm_replication::Replica;
-use antfarm_scheduler::Command;
-use antfarm_scheduler::{Liveness, Now};
+use antfarm_scheduler::{Command, Liveness, Now};
 use antfarm_storage::LogEngine;
 use antfarm_tls::Tls;
 
@@ -54,6 +53,11 @@ impl Shared {
     /// every cluster above level 1 has such an id.
     pub(crate) fn commands_to_raise(&self, level: FeatureLevel) -> [Command; 2] {
         [Command::RaiseFeatureLevel { level }, Command::SetClusterUid([self.env.random(), self.env.random()])]
+    }
+
+    /// The latest forager liveness that the leader task published, with the time of publication. `None` on a follower.
+    pub(crate) fn published_liveness(&self) -> Option<(Liveness, Now)> {
+        self.liveness.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     pub(crate) fn new(parts: Parts) -> Self {

@@ -1,7 +1,6 @@
 //! Finds ready work that stays unassigned despite free slots, and instances that need a decision.
 
 use std::collections::BTreeMap;
-use std::sync::PoisonError;
 use std::time::Duration;
 
 use antfarm_model::{CostClass, GraphNo, LogIndex};
@@ -49,8 +48,7 @@ pub(super) async fn run(shared: &Shared) {
 }
 
 fn scan(shared: &Shared, is_assigning: bool) -> WorkScan {
-    let liveness = shared.liveness.read().unwrap_or_else(PoisonError::into_inner).clone();
-    let Some((liveness, now)) = liveness else { return WorkScan::default() };
+    let Some((liveness, now)) = shared.published_liveness() else { return WorkScan::default() };
     let (policy, is_blocked) = (shared.settings.current().policy, shared.capacity.blocking_shortage().is_some());
     let before = shared.alarms.alarm_state().work.unassigned.clone();
     shared.replica.read(|state| {

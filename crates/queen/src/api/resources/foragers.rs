@@ -25,7 +25,7 @@ const MAX_ATTEMPTS: usize = 1_000;
 /// Lists foragers in registration order. The `after` cursor is a forager name.
 pub(crate) async fn list(api: Api, Params(page): Params<Page>) -> Result<Json<ForagerDetailsPage>, Problem> {
     let limit = page_limit(&page)?;
-    let liveness = api.published_liveness();
+    let liveness = api.shared.published_liveness();
     let (foragers, next) = api.shared.replica.read(|state| {
         let all: Box<dyn Iterator<Item = &Forager>> = match &page.after {
             Some(after) => Box::new(state.foragers_after(find(state, after)?.no)),
@@ -80,7 +80,7 @@ async fn change(api: &Api, name: &str, command: fn(ForagerNo) -> Command) -> Res
 
 impl Api {
     fn forager_view(&self, name: &str) -> Result<ForagerDetails, Problem> {
-        let liveness = self.published_liveness();
+        let liveness = self.shared.published_liveness();
         self.shared.replica.read(|state| {
             let forager = find(state, name)?;
             let attempts = forager.attempts().take(MAX_ATTEMPTS).map(|(id, attempt)| {
@@ -99,11 +99,6 @@ impl Api {
             details.forager.attempts = Some(attempts.collect());
             Ok(details)
         })
-    }
-
-    /// The latest forager liveness that the leader task published, with the time of publication. `None` on a follower.
-    pub(crate) fn published_liveness(&self) -> Option<(Liveness, Now)> {
-        self.shared.liveness.read().unwrap_or_else(std::sync::PoisonError::into_inner).clone()
     }
 }
 

@@ -118,7 +118,7 @@ impl Api {
 
     /// The leader's wall time, or this queen's own clock during a stale read on a follower.
     fn wall_time(&self) -> WallTime {
-        self.published_liveness().map_or_else(|| WallTime(self.shared.env.wall_ms()), |(_, now)| now.wall)
+        self.shared.published_liveness().map_or_else(|| WallTime(self.shared.env.wall_ms()), |(_, now)| now.wall)
     }
 }
 

@@ -34,7 +34,7 @@ pub(crate) async fn show(api: Api, Params(query): Params<RestoreQuery>) -> Resul
     let replica = &api.shared.replica;
     let base =
         replica.restore_base().ok_or_else(|| Problem::conflict("this cluster was never restored or recovered"))?;
-    let (_, now) = api.published_liveness().ok_or_else(Problem::no_leader)?;
+    let (_, now) = api.shared.published_liveness().ok_or_else(Problem::no_leader)?;
     let (predecessor, lease_wait, graphs, foragers) = replica.read(|state| {
         let is_wanted = |graph: &&GraphRecord| {
             (graph.restore_pause().is_some() || graph.counts().of(InstanceState::NeedsDecision) > 0)

@@ -43,9 +43,8 @@ pub(crate) async fn submit(
         return Err(Problem::new(Kind::OutOfCapacity, detail));
     }
     let known = api.known_tools();
-    let now = api
-        .published_liveness()
-        .map_or_else(|| api.shared.replica.read(antfarm_scheduler::State::wall), |(_, now)| now.wall);
+    let published = api.shared.published_liveness().map(|(_, now)| now.wall);
+    let now = published.unwrap_or_else(|| api.shared.replica.read(antfarm_scheduler::State::wall));
     let read = {
         let (body, replica) = (body.clone(), api.shared.replica.clone());
         move || read(&body, &options, &limits, &known, now, &|graph| was_removed(&replica, graph))

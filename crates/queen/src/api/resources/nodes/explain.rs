@@ -30,7 +30,7 @@ pub(crate) async fn show(
 ) -> Result<Json<ExplanationView>, Problem> {
     let snapshot = api.snapshot(&id)?;
     let node_ref = snapshot.node_ref(&node)?;
-    let (liveness, now) = api.published_liveness().ok_or_else(Problem::no_leader)?;
+    let (liveness, now) = api.shared.published_liveness().ok_or_else(Problem::no_leader)?;
     let (instance, name, found, is_masked) = api
         .build_view(snapshot, move |snapshot| {
             let graph = &snapshot.graph;

@@ -131,10 +131,7 @@ impl Api {
     async fn authenticate_at_leader(&self, headers: &HeaderMap, hash: TokenHash) -> Result<Caller, Unauthenticated> {
         let check_failed = |problem: Problem| Unauthenticated::CheckFailed(problem.into_response());
         let _permit = self.token_lookups.try_acquire().map_err(|_| {
-            check_failed(Problem::new(
-                Kind::NotReady,
-                "too many unknown tokens are being checked: try again in a moment",
-            ))
+            check_failed(Problem::not_ready("too many unknown tokens are being checked: try again in a moment"))
         })?;
         let (mut request, ()) =
             Request::get(Operation::ShowOwnToken.path()).body(()).expect("the path is a URI").into_parts();
@@ -146,7 +143,7 @@ impl Api {
             self.run_or_forward(request, &Bytes::new(), (LeaderCheck::Current, Resend::Harmless), run_locally).await;
         match response.status() {
             StatusCode::OK => {
-                let unreadable = Problem::new(Kind::NotReady, "cannot read the leader's check of the token");
+                let unreadable = Problem::not_ready("cannot read the leader's check of the token");
                 parse_caller(response, hash).await.ok_or_else(|| check_failed(unreadable))
             }
             // A leader of version 0.1.0 has no such route, and no tokens.

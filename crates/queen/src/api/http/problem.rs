@@ -49,6 +49,10 @@ impl Problem {
         Self::new(Kind::Overloaded, detail)
     }
 
+    pub(crate) fn not_ready(detail: impl Into<String>) -> Self {
+        Self::new(Kind::NotReady, detail)
+    }
+
     /// The problem for an invalid document. It lists every error.
     pub(crate) fn invalid(errors: Vec<Fault>) -> Self {
         let detail = match errors.as_slice() {

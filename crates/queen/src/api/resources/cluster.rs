@@ -79,7 +79,7 @@ pub(crate) async fn transfer(api: Api, _: NoQuery, body: Bytes) -> Result<Json<T
         Err(TransferError::NotLeader { .. }) => Err(Problem::no_leader()),
         Err(error @ TransferError::NoSuchVoter) => Err(Problem::conflict(error.to_string())),
         Err(error @ (TransferError::NotTaken(_) | TransferError::Stopped)) => {
-            Err(Problem::new(Kind::NotReady, format!("{error}: check the cluster status, then try again")))
+            Err(Problem::not_ready(format!("{error}: check the cluster status, then try again")))
         }
     }
 }

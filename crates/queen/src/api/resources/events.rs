@@ -57,8 +57,7 @@ pub(crate) async fn stream(
             None => from.since,
         };
     if !api.shared.is_receiving_commits() {
-        return Err(Problem::new(
-            Kind::NotReady,
+        return Err(Problem::not_ready(
             "this queen has lost contact with the others and would miss events: try another queen",
         ));
     }

@@ -8,7 +8,7 @@ use axum::response::IntoResponse;
 use tokio::time::timeout;
 
 use crate::api::Api;
-use crate::api::http::problem::{Kind, Problem};
+use crate::api::http::problem::Problem;
 
 /// How long a readiness check waits for this queen to apply the committed entries.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
@@ -23,17 +23,16 @@ pub(crate) async fn alive() -> &'static str {
 /// Other alarms do not affect readiness. A memory or disk shortage affects all queens at once, and clients must still
 /// reach one of them to delete graphs.
 pub(crate) async fn ready(api: Api) -> Result<&'static str, Problem> {
-    let not_ready = |detail: String| Problem::new(Kind::NotReady, detail);
     let replica = &api.shared.replica;
     let leadership = *replica.leadership().borrow();
     let leads = match leadership {
         Leadership::Leading { .. } => true,
         Leadership::Following { leader: Some(_) } if api.shared.is_receiving_commits() => false,
         Leadership::Following { leader: Some(_) } => {
-            return Err(not_ready("this queen has had no recent contact with the leader".into()));
+            return Err(Problem::not_ready("this queen has had no recent contact with the leader"));
         }
         Leadership::Following { leader: None } if !api.is_member() => {
-            return Err(not_ready(format!(
+            return Err(Problem::not_ready(format!(
                 "this queen is not a member of the cluster yet: `antfarm cluster add --id {} --http {} --raft {}` \
                  adds it",
                 api.shared.config.id,
@@ -42,16 +41,16 @@ pub(crate) async fn ready(api: Api) -> Result<&'static str, Problem> {
             )));
         }
         Leadership::Following { leader: None } => {
-            return Err(not_ready(
-                "this queen knows no leader: an election is in progress, or a majority is unavailable".into(),
+            return Err(Problem::not_ready(
+                "this queen knows no leader: an election is in progress, or a majority is unavailable",
             ));
         }
     };
     if leads && !api.shared.is_confirmed_leader() {
-        return Err(not_ready("this queen is the leader, but no majority has responded recently".into()));
+        return Err(Problem::not_ready("this queen is the leader, but no majority has responded recently"));
     }
     if let Some(alarm) = api.shared.alarms.stall() {
-        return Err(not_ready(format!("commits are stalled: {}", alarm.message)));
+        return Err(Problem::not_ready(format!("commits are stalled: {}", alarm.message)));
     }
     let committed = replica.status().commit_index;
     let mut applied = replica.applied();
@@ -61,7 +60,9 @@ pub(crate) async fn ready(api: Api) -> Result<&'static str, Problem> {
         Ok("ready\n")
     } else {
         let applied = replica.read(|state| state.applied().index);
-        Err(not_ready(format!("this queen has applied {applied} of {committed} committed entries: it is catching up")))
+        Err(Problem::not_ready(format!(
+            "this queen has applied {applied} of {committed} committed entries: it is catching up"
+        )))
     }
 }
 

@@ -13,7 +13,7 @@ use futures_util::stream;
 use tokio::sync::mpsc;
 
 use crate::api::Api;
-use crate::api::http::problem::{Kind, Problem};
+use crate::api::http::problem::Problem;
 
 /// Maximum number of concurrent backups on one queen. Each keeps one version of the state in memory.
 pub(crate) const MAX_BACKUPS: usize = 2;
@@ -31,7 +31,7 @@ pub(crate) async fn get(api: Api, _: NoQuery) -> Result<Response, Problem> {
     let snapshot = api.shared.replica.read(antfarm_scheduler::State::snapshot);
     let index = snapshot.position().index;
     if index.0 == 0 {
-        return Err(Problem::new(Kind::NotReady, "this queen has no state yet: try another queen"));
+        return Err(Problem::not_ready("this queen has no state yet: try another queen"));
     }
     let (env, cluster) = (api.shared.env.clone(), api.shared.config.cluster_id.clone());
     let (sender, mut chunks) = mpsc::channel(CHUNKS_AHEAD);

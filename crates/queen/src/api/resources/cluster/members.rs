@@ -141,7 +141,7 @@ impl From<ChangeError> for Problem {
             ChangeError::Unknown(_) => Self::not_found(detail),
             ChangeError::NotCaughtUp { .. } | ChangeError::NotReachable(_) => Self::new(Kind::NotCaughtUp, detail),
             ChangeError::NoQuorumLeft { .. } | ChangeError::LastVoter(_) => Self::new(Kind::QuorumAtRisk, detail),
-            ChangeError::NotHandedOver(_) | ChangeError::Stopped => Self::new(Kind::NotReady, detail),
+            ChangeError::NotHandedOver(_) | ChangeError::Stopped => Self::not_ready(detail),
             ChangeError::OutcomeUnknown => Self::new(Kind::OutcomeUnknown, detail),
         }
     }

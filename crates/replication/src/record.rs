@@ -38,7 +38,7 @@ pub(crate) fn encode_entry(entry: &RaftEntry) -> Bytes {
 
 /// Decodes an entry that [`encode_entry`] encoded and that is stored at `index`.
 pub(crate) fn decode_entry(index: u64, bytes: &Bytes) -> io::Result<RaftEntry> {
-    let malformed = |what: &str| io::Error::new(io::ErrorKind::InvalidData, format!("log entry {index} {what}"));
+    let malformed = |what: &str| invalid(format!("log entry {index} {what}"));
     let Some((header, _)) = bytes.split_first_chunk::<HEADER_BYTES>() else {
         return Err(malformed("is shorter than its header: it is damaged"));
     };
@@ -136,7 +136,7 @@ fn decode_membership(bytes: &[u8]) -> io::Result<Membership> {
     Membership::try_from(configuration)
 }
 
-pub(crate) fn invalid(error: impl std::error::Error + Send + Sync + 'static) -> io::Error {
+pub(crate) fn invalid(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, error)
 }
 

@@ -133,8 +133,7 @@ impl Records {
     }
 
     fn truncated(&self) -> io::Error {
-        let text = format!("the snapshot is truncated inside a record, after {} bytes", self.bytes);
-        io::Error::new(io::ErrorKind::InvalidData, text)
+        invalid(format!("the snapshot is truncated inside a record, after {} bytes", self.bytes))
     }
 }
 

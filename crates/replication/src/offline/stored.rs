@@ -115,7 +115,7 @@ fn replay(state: &mut State, membership: &mut Membership, entry: RaftEntry) -> i
     let is_initial = position.index.0 == 0;
     if !is_initial && (position.index.0 != applied.index.0 + 1 || position.term < applied.term) {
         let text = format!("log entry {} does not follow entry {}: a file is missing", position.index, applied.index);
-        return Err(io::Error::new(io::ErrorKind::InvalidData, text));
+        return Err(invalid(text));
     }
     match entry.payload {
         EntryPayload::Membership(next) => {

@@ -7,7 +7,7 @@ use openraft::raft::{
     VoteRequest, VoteResponse,
 };
 
-use crate::record::{decode_entry, encode_entry};
+use crate::record::{decode_entry, encode_entry, invalid};
 use crate::transport::wire::{
     AppendResponseV1, AppendV1, TransferResponseV1, TransferV1, VoteRequestV1, VoteResponseV1,
 };
@@ -46,8 +46,7 @@ fn check_consecutive(request: &AppendV1) -> io::Result<()> {
     if request.entries.is_empty() || u128::from(request.first_index) == expected {
         return Ok(());
     }
-    let message = format!("a batch of entries starts at index {} instead of {expected}", request.first_index);
-    Err(io::Error::new(io::ErrorKind::InvalidData, message))
+    Err(invalid(format!("a batch of entries starts at index {} instead of {expected}", request.first_index)))
 }
 
 /// Drops a commit index from a later term than the request's own.

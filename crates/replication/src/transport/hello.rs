@@ -21,6 +21,7 @@ use tokio::io::{ReadHalf, WriteHalf};
 use crate::codec::{self, Kind};
 use crate::identity::{self, DiskRefused};
 use crate::lineage::LineageV2;
+use crate::record::invalid;
 use crate::transport::frame::{FrameReader, write_frame};
 use crate::transport::peers::Context;
 use crate::transport::wire::{Purpose, Request, Response};
@@ -346,10 +347,6 @@ impl From<DiskRefused> for HandshakeError {
     fn from(refused: DiskRefused) -> Self {
         Self::Refused(refused.into())
     }
-}
-
-fn invalid(error: impl std::error::Error + Send + Sync + 'static) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, error)
 }
 
 #[cfg(test)]

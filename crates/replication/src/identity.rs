@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use antfarm_env::Env;
 use antfarm_model::{MemberId, Name};
-use antfarm_storage::{Fact, LogEngine, OnDurable, StorageError};
+use antfarm_storage::{Fact, LogEngine, OnDurable};
 use serde::{Deserialize, Serialize};
 
 use crate::codec::{self, CodecError, Kind};
@@ -17,6 +17,7 @@ use crate::config::ReplicaConfig;
 use crate::error::StartError;
 use crate::log_store::durable;
 use crate::membership::Removed;
+use crate::transport::Refusal;
 
 /// The identity stored in a data directory.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,21 +69,6 @@ pub(crate) struct PeerDisks {
 /// of unknown member ids.
 const MAX_RECORDED_DISKS: usize = 64;
 
-/// Why a peer's disk id was refused.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum DiskRefused {
-    #[error("member {0} came back with another disk; remove it and add it under a new member id")]
-    Changed(MemberId),
-    #[error("member {0} was removed from the cluster, and its id is never used again")]
-    Removed(MemberId),
-    #[error("cannot read the recorded disk identity of member {0}")]
-    Unreadable(MemberId),
-    #[error("more than {MAX_RECORDED_DISKS} members have connected")]
-    TooMany,
-    #[error(transparent)]
-    Storage(#[from] StorageError),
-}
-
 impl PeerDisks {
     pub(crate) fn new(engine: Arc<dyn LogEngine>, removed: Removed) -> Self {
         Self { engine, removed, seen: Mutex::default() }
@@ -94,36 +80,36 @@ impl PeerDisks {
     }
 
     /// Refuses a removed member or a changed disk id, without recording the id.
-    pub(crate) fn verify(&self, member: MemberId, disk: u64) -> Result<(), DiskRefused> {
+    pub(crate) fn verify(&self, member: MemberId, disk: u64) -> Result<(), Refusal> {
         if self.removed.contains(member) {
-            Err(DiskRefused::Removed(member))
+            Err(Refusal::Removed(member))
         } else if self.recorded(member).is_some_and(|recorded| recorded != disk) {
-            Err(DiskRefused::Changed(member))
+            Err(Refusal::OtherDisk(member))
         } else {
             Ok(())
         }
     }
 
     /// Refuses a removed member or a changed disk id. A member's first disk id is durably recorded before this returns.
-    pub(crate) async fn check(&self, member: MemberId, disk: u64) -> Result<(), DiskRefused> {
+    pub(crate) async fn check(&self, member: MemberId, disk: u64) -> Result<(), Refusal> {
         self.verify(member, disk)?;
         if self.seen().get(&member) == Some(&disk) {
             return Ok(());
         }
         let mut noted = Ok(());
-        durable(|on_durable| noted = self.record_disk(member, disk, on_durable)).await?;
+        durable(|on_durable| noted = self.record_disk(member, disk, on_durable)).await.map_err(|_| Refusal::Busy)?;
         noted?;
         self.seen().insert(member, disk);
         Ok(())
     }
 
     /// Queues a write of the member's disk id, unless a different id is already recorded.
-    fn record_disk(&self, member: MemberId, disk: u64, on_durable: OnDurable) -> Result<(), DiskRefused> {
+    fn record_disk(&self, member: MemberId, disk: u64, on_durable: OnDurable) -> Result<(), Refusal> {
         let seen = self.seen();
         let noted = match self.engine.fact(Fact::PeerDisk(member.0)) {
-            None if seen.len() >= MAX_RECORDED_DISKS => Err(DiskRefused::TooMany),
+            None if seen.len() >= MAX_RECORDED_DISKS => Err(Refusal::Busy),
             None => Ok(disk),
-            Some(bytes) => codec::decode(Kind::PeerDisk, &bytes).map_err(|_| DiskRefused::Unreadable(member)),
+            Some(bytes) => codec::decode(Kind::PeerDisk, &bytes).map_err(|_| Refusal::Busy),
         };
         match noted {
             Ok(noted) if noted == disk => {
@@ -132,7 +118,7 @@ impl PeerDisks {
             }
             refused => {
                 on_durable(Ok(()));
-                refused.and(Err(DiskRefused::Changed(member)))
+                refused.and(Err(Refusal::OtherDisk(member)))
             }
         }
     }

@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use tokio::io::{ReadHalf, WriteHalf};
 
 use crate::codec::{self, Kind};
-use crate::identity::{self, DiskRefused};
+use crate::identity;
 use crate::lineage::LineageV2;
 use crate::record::invalid;
 use crate::transport::frame::{FrameReader, write_frame};
@@ -169,7 +169,7 @@ impl Dial<'_> {
         if self.to != ANY_MEMBER && member != self.to {
             return Err(HandshakeError::Refused(Refusal::OtherMember { ours: member, asked: self.to }));
         }
-        self.context.disks.check(member, disk).await?;
+        self.context.disks.check(member, disk).await.map_err(HandshakeError::Refused)?;
         connection.reader.set_max_bytes(self.context.frame_bytes);
         Ok(connection)
     }
@@ -208,7 +208,8 @@ impl Dial<'_> {
                 let ours = lineage.describe(identity, disks, member);
                 let is_foreign = ours.is_foreign_to(&theirs, [identity.member, member]);
                 if !is_foreign && refusal.is_none() {
-                    disks.verify(member, disk)?; // a refused empty peer must not bind itself to this cluster
+                    // A refused empty peer must not bind itself to this cluster.
+                    disks.verify(member, disk).map_err(HandshakeError::Refused)?;
                 }
                 connection.send(Kind::Lineage, &ours).await?;
                 if is_foreign {
@@ -247,7 +248,7 @@ pub(super) async fn receive(
     let refusal = if hello.from == member {
         Some(Refusal::OtherDisk(member))
     } else {
-        disks.verify(hello.from, hello.disk).err().map(Refusal::from)
+        disks.verify(hello.from, hello.disk).err()
     };
     if hello.protocol == PROTOCOL {
         let welcome = refusal.clone().map_or(WelcomeV1::Welcome { member, disk }, WelcomeV1::Refused);
@@ -265,7 +266,7 @@ pub(super) async fn receive(
     if let Some(refusal) = refusal {
         return Err(HandshakeError::Refused(refusal));
     }
-    disks.check(hello.from, hello.disk).await?;
+    disks.check(hello.from, hello.disk).await.map_err(HandshakeError::Refused)?;
     if hello.purpose == Purpose::Append {
         // Record the leader as a known member now, because the membership entry that added it may arrive late.
         lineage.set_source(hello.from);
@@ -330,22 +331,6 @@ impl Connection {
             return Err(io::ErrorKind::InvalidData.into());
         };
         Ok(status.initialised)
-    }
-}
-
-impl From<DiskRefused> for Refusal {
-    fn from(refused: DiskRefused) -> Self {
-        match refused {
-            DiskRefused::Changed(member) => Self::OtherDisk(member),
-            DiskRefused::Removed(member) => Self::Removed(member),
-            DiskRefused::Unreadable(_) | DiskRefused::TooMany | DiskRefused::Storage(_) => Self::Busy,
-        }
-    }
-}
-
-impl From<DiskRefused> for HandshakeError {
-    fn from(refused: DiskRefused) -> Self {
-        Self::Refused(refused.into())
     }
 }
 

@@ -77,7 +77,6 @@ async fn assemble(
         identity,
         disks: PeerDisks::new(engine.clone(), removed.clone()),
         removed: removed.clone(),
-        frame_bytes: transport::MAX_FRAME_BYTES,
         tasks: tasks.clone(),
         refusals: watch::Sender::new(None),
         leader_contact: LeaderContact::new(env.clone()),

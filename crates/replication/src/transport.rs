@@ -34,7 +34,6 @@ mod wire;
 
 pub use foreign::ForeignQueen;
 pub(crate) use foreign::check_not_foreign;
-pub(crate) use frame::MAX_FRAME_BYTES;
 pub(crate) use gate::Gate;
 pub(crate) use hello::Refusal;
 pub(crate) use installer::Installer;

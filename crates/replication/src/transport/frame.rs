@@ -9,7 +9,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 /// The longest frame accepted from a peer: the highest value that `limits.frame_bytes` may have. The local setting does
 /// not apply, because the sender's setting may differ, and its log may hold entries from before a limit was lowered.
-pub(crate) const MAX_FRAME_BYTES: usize = 128 << 20;
+pub(super) const MAX_FRAME_BYTES: usize = 128 << 20;
 
 const HEADER_BYTES: usize = 8;
 

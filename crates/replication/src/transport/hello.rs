@@ -22,7 +22,7 @@ use crate::codec::{self, Kind};
 use crate::identity;
 use crate::lineage::LineageV2;
 use crate::record::invalid;
-use crate::transport::frame::{FrameReader, write_frame};
+use crate::transport::frame::{FrameReader, MAX_FRAME_BYTES, write_frame};
 use crate::transport::peers::Context;
 use crate::transport::wire::{Purpose, Request, Response};
 
@@ -170,7 +170,7 @@ impl Dial<'_> {
             return Err(HandshakeError::Refused(Refusal::OtherMember { ours: member, asked: self.to }));
         }
         self.context.disks.check(member, disk).await.map_err(HandshakeError::Refused)?;
-        connection.reader.set_max_bytes(self.context.frame_bytes);
+        connection.reader.set_max_bytes(MAX_FRAME_BYTES);
         Ok(connection)
     }
 
@@ -271,7 +271,7 @@ pub(super) async fn receive(
         // Record the leader as a known member now, because the membership entry that added it may arrive late.
         lineage.set_source(hello.from);
     }
-    connection.reader.set_max_bytes(context.frame_bytes);
+    connection.reader.set_max_bytes(MAX_FRAME_BYTES);
     Ok((hello.from, hello.purpose, connection))
 }
 
@@ -325,9 +325,14 @@ impl Connection {
         codec::decode(kind, &self.reader.next().await?).map_err(invalid)
     }
 
+    /// Sends a request and reads the next response.
+    pub(super) async fn call(&mut self, request: &Request) -> io::Result<Response> {
+        self.send(Kind::Request, request).await?;
+        self.receive(Kind::Response).await
+    }
+
     async fn peer_has_log(&mut self) -> io::Result<bool> {
-        self.send(Kind::Request, &Request::Status).await?;
-        let Response::Status(status) = self.receive(Kind::Response).await? else {
+        let Response::Status(status) = self.call(&Request::Status).await? else {
             return Err(io::ErrorKind::InvalidData.into());
         };
         Ok(status.initialised)

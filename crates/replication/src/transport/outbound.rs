@@ -328,7 +328,6 @@ mod tests {
             identity: Identity { cluster, member: MemberId(member), disk: member },
             disks: PeerDisks::new(Arc::new(MemoryEngine::new()), removed.clone()),
             removed,
-            frame_bytes: 1 << 10,
             tasks: Tasks::new(env.clone()),
             refusals: watch::Sender::new(None),
             leader_contact: LeaderContact::new(env.clone()),

@@ -31,7 +31,6 @@ pub(crate) struct Context {
     pub(crate) identity: Identity,
     pub(crate) disks: PeerDisks,
     pub(crate) removed: Removed,
-    pub(crate) frame_bytes: usize,
     pub(crate) tasks: Tasks,
     pub(crate) refusals: Refusals,
     pub(crate) leader_contact: LeaderContact,

@@ -6,9 +6,6 @@ use std::time::Duration;
 use antfarm_model::MemberId;
 use tokio::time::timeout;
 
-use crate::codec::{self, Kind};
-use crate::record::invalid;
-use crate::transport::frame::write_frame;
 use crate::transport::hello::{self, HandshakeError};
 use crate::transport::peers::Context;
 use crate::transport::wire::{Purpose, Request, Response};
@@ -84,6 +81,5 @@ pub(super) async fn call_once(
     request: &Request,
 ) -> Result<Response, HandshakeError> {
     let mut connection = hello::connect(context, address, member, Purpose::Probe, request.protocol()).await?;
-    write_frame(&mut connection.writer, &codec::encode(Kind::Request, request)).await?;
-    Ok(codec::decode(Kind::Response, &connection.reader.next().await?).map_err(invalid)?)
+    Ok(connection.call(request).await?)
 }

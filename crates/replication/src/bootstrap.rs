@@ -12,11 +12,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_model::MemberId;
+use openraft::Raft;
+use openraft::errors::{InitializeError, RaftError};
 
 use crate::error::Failure;
 use crate::levels::agree_on_initial;
 use crate::member::Member;
+use crate::state_machine::StateMachine;
 use crate::transport::{Context, JoinResponse, Peers, Purpose, Refusal, Request, Response, StatusV1, try_join};
+use crate::types::Types;
 
 const STATUS_TIMEOUT: Duration = Duration::from_millis(500);
 
@@ -25,15 +29,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Interval between a joining replica's polls of its `join` addresses.
 const JOIN_POLL_INTERVAL: Duration = Duration::from_millis(500);
-
-/// The Raft operations that bootstrapping and joining need.
-pub(crate) trait Initialise: Send + Sync {
-    /// Whether the replica has a Raft configuration or a vote. Returns `None` if the replica has stopped.
-    fn is_initialised(&self) -> impl Future<Output = Option<bool>> + Send;
-
-    /// Initialises a cluster of `members`. It is not an error if the cluster is already initialised.
-    fn initialise(&self, members: BTreeMap<MemberId, Member>) -> impl Future<Output = ()> + Send;
-}
 
 pub(crate) struct Bootstrap {
     pub(crate) context: Arc<Context>,
@@ -52,9 +47,9 @@ pub(crate) struct Joining {
 impl Joining {
     /// Polls the `join` addresses until the replica is initialised or has stopped. Fails if the cluster refuses the
     /// replica.
-    pub(crate) async fn run(self, replica: &impl Initialise) -> Result<(), Failure> {
+    pub(crate) async fn run(self, raft: &Raft<Types, StateMachine>) -> Result<(), Failure> {
         let mut has_warned = false;
-        while replica.is_initialised().await == Some(false) {
+        while matches!(raft.is_initialized().await, Ok(false)) {
             let mut silent = Vec::new();
             for address in &self.addresses {
                 match try_join(&self.context, address).await {
@@ -78,8 +73,8 @@ impl Joining {
 impl Bootstrap {
     /// Polls the other initial members until the replica is initialised or has stopped. Fails if a peer refuses the
     /// replica.
-    pub(crate) async fn run(self, replica: &impl Initialise) -> Result<(), Failure> {
-        while replica.is_initialised().await == Some(false) {
+    pub(crate) async fn run(self, raft: &Raft<Types, StateMachine>) -> Result<(), Failure> {
+        while matches!(raft.is_initialized().await, Ok(false)) {
             let statuses = self.request_statuses().await;
             if let Some((member, refusal)) = self.context.refusals.borrow().clone() {
                 let is_removed = refusal == Refusal::Removed(self.member);
@@ -95,11 +90,20 @@ impl Bootstrap {
                     feature_level = level.0,
                     "all initial members are empty; bootstrapping the cluster"
                 );
-                replica.initialise(self.initial_members.clone()).await;
+                self.initialise(raft).await;
             }
             tokio::time::sleep(POLL_INTERVAL + self.context.env.jitter(POLL_INTERVAL)).await;
         }
         Ok(())
+    }
+
+    /// Initialises a cluster of the initial members. It is not an error if the cluster is already initialised.
+    async fn initialise(&self, raft: &Raft<Types, StateMachine>) {
+        let members: BTreeMap<u64, Member> = self.initial_members.iter().map(|(id, at)| (id.0, at.clone())).collect();
+        match raft.initialize(members).await {
+            Ok(()) | Err(RaftError::APIError(InitializeError::NotAllowed(_))) => {}
+            Err(error) => tracing::error!(%error, "the cluster could not be initialised"),
+        }
     }
 
     fn is_first(&self) -> bool {

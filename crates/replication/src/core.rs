@@ -13,12 +13,11 @@ use antfarm_storage::{LogEngine, QueueLength};
 use bytes::Bytes;
 use futures_util::future::join_all;
 use openraft::async_runtime::watch::WatchReceiver;
-use openraft::errors::{ClientWriteError, ForwardToLeader, InitializeError, LinearizableReadError, RaftError};
+use openraft::errors::{ClientWriteError, ForwardToLeader, LinearizableReadError, RaftError};
 use openraft::impls::OneshotResponder;
 use openraft::{LinearizerOption, Raft, ReadPolicy};
 use tokio::sync::{Semaphore, watch};
 
-use crate::bootstrap::Initialise;
 use crate::config::ReplicaConfig;
 use crate::drafts::Drafting;
 use crate::durations::Durations;
@@ -349,20 +348,6 @@ impl RaftCore {
         match tokio::time::timeout(within, taken).await {
             Ok(Ok(_)) => Ok(to),
             Ok(Err(_)) | Err(_) => Err(TransferError::NotTaken(to)),
-        }
-    }
-}
-
-impl Initialise for Raft<Types, StateMachine> {
-    async fn is_initialised(&self) -> Option<bool> {
-        self.is_initialized().await.ok()
-    }
-
-    async fn initialise(&self, members: BTreeMap<MemberId, Member>) {
-        let members: BTreeMap<u64, Member> = members.into_iter().map(|(id, member)| (id.0, member)).collect();
-        match self.initialize(members).await {
-            Ok(()) | Err(RaftError::APIError(InitializeError::NotAllowed(_))) => {}
-            Err(error) => tracing::error!(%error, "the cluster could not be initialised"),
         }
     }
 }

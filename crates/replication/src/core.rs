@@ -6,7 +6,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_model::{FeatureLevel, LogIndex, MemberId, Span, WallTime};
+use antfarm_model::{LogIndex, MemberId, Span, WallTime};
 use antfarm_planted::{Bug, planted};
 use antfarm_scheduler::{Entry, Outcome};
 use antfarm_storage::{LogEngine, QueueLength};
@@ -26,13 +26,11 @@ use crate::failover::Campaigns;
 use crate::feed::Feed;
 use crate::levels::{self, SupportedLevels};
 use crate::member::Member;
-use crate::membership::{Change, Changed, Removed};
+use crate::membership::{Change, Changed};
 use crate::metrics::Metrics;
 use crate::replica::ConfirmedLeadership;
 use crate::state_machine::StateMachine;
 use crate::status::{Leadership, ReplicaStatus};
-use crate::tasks::Tasks;
-use crate::timing::Timing;
 use crate::transport::{Context, Peers, Purpose, Request, Response};
 use crate::types::{Payload, Types};
 
@@ -62,8 +60,6 @@ pub(crate) trait Core: Send + Sync {
     fn drafted(&self, upload: u64) -> BoxFuture<'_, ()>;
     fn propose<'a>(&'a self, entry: &'a Entry) -> BoxFuture<'a, Result<Proposal, ProposeError>>;
     fn quorum_acked(&self) -> Option<Duration>;
-    fn leader_heard(&self) -> Option<Duration>;
-    fn timing(&self) -> &Timing;
     fn status(&self) -> ReplicaStatus;
     fn queues(&self) -> [QueueLength; 3];
     fn wall_clocks(&self, within: Duration) -> BoxFuture<'_, BTreeMap<MemberId, Option<WallTime>>>;
@@ -72,8 +68,6 @@ pub(crate) trait Core: Send + Sync {
     fn shutdown(&self) -> BoxFuture<'_, ()>;
     fn supported_levels(&self) -> BoxFuture<'_, SupportedLevels>;
     fn context(&self) -> &Context;
-    fn max_level(&self) -> FeatureLevel;
-    fn initial_level(&self) -> FeatureLevel;
     fn has_failed(&self) -> bool;
     fn failed(&self) -> BoxFuture<'_, Failure>;
 }
@@ -87,7 +81,6 @@ pub(crate) struct RaftCore {
     pub(crate) engine: Arc<dyn LogEngine>,
     pub(crate) peers: Arc<Peers>,
     pub(crate) context: Arc<Context>,
-    pub(crate) tasks: Tasks,
     pub(crate) leadership: watch::Sender<Leadership>,
     pub(crate) members: watch::Sender<BTreeMap<MemberId, Member>>,
     pub(crate) failure: watch::Sender<Option<Failure>>,
@@ -96,7 +89,6 @@ pub(crate) struct RaftCore {
     pub(crate) snapshots: Durations,
     pub(crate) stalls: Durations,
     pub(crate) drafting: Drafting,
-    pub(crate) removed: Removed,
 }
 
 impl Core for RaftCore {
@@ -145,14 +137,6 @@ impl Core for RaftCore {
         self.metrics.quorum_acked()
     }
 
-    fn leader_heard(&self) -> Option<Duration> {
-        self.context.leader_contact.ago()
-    }
-
-    fn timing(&self) -> &Timing {
-        &self.context.timing
-    }
-
     fn status(&self) -> ReplicaStatus {
         let status = self.metrics.status();
         let leader = status.leader.filter(|leader| *leader != self.config.member || self.seems_to_lead());
@@ -188,7 +172,7 @@ impl Core for RaftCore {
 
     fn shutdown(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {
-            self.tasks.stop().await;
+            self.context.tasks.stop().await;
             if let Err(error) = self.raft.shutdown().await {
                 tracing::warn!(%error, "the consensus task did not shut down cleanly");
             }
@@ -205,14 +189,6 @@ impl Core for RaftCore {
 
     fn context(&self) -> &Context {
         &self.context
-    }
-
-    fn max_level(&self) -> FeatureLevel {
-        self.context.levels.supported
-    }
-
-    fn initial_level(&self) -> FeatureLevel {
-        self.context.levels.initial()
     }
 
     fn has_failed(&self) -> bool {

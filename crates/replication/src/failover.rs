@@ -86,17 +86,16 @@ pub(crate) struct Failover {
 }
 
 impl Failover {
-    /// Creates the failover task. `spacing` is the minimum time between two fast-failover elections.
+    /// Creates the failover task. Its elections are at least the maximum election timeout apart.
     pub(crate) fn new(
         context: Arc<Context>,
         peers: Arc<Peers>,
         raft: Raft<Types, StateMachine>,
         received_reports: mpsc::Receiver<(MemberId, FailureReportV1)>,
         campaigns: Campaigns,
-        spacing: Duration,
     ) -> Self {
         let member = context.identity.member.0;
-        let election = Election::new(member, spacing);
+        let election = Election::new(member, context.timing.election_max);
         Self {
             context,
             peers,

@@ -146,25 +146,25 @@ impl Replica {
 
     /// The time since this member, as a follower, last accepted a message from a leader. `None` if it never has.
     pub fn leader_heard(&self) -> Option<Duration> {
-        self.core.leader_heard()
+        self.core.context().leader_contact.ago()
     }
 
     /// Whether this member is the presumed leader, but no quorum has responded for a second plus measured latency. Use
     /// this only to decide when to stop waiting; leases must use [`Replica::quorum_acked`].
     pub fn has_lost_quorum(&self) -> bool {
         let leads = matches!(*self.leadership().borrow(), Leadership::Leading { .. });
-        leads && !self.core.timing().has_quorum()
+        leads && !self.core.context().timing.has_quorum()
     }
 
     /// The measured latency, to be added to timeouts that wait for other members.
     pub fn latency(&self) -> Latency {
-        self.core.timing().latency()
+        self.core.context().timing.latency()
     }
 
     /// The timeout for a short request to `member` that starts now. Resolves after `base` plus three round trips, or up
     /// to about 4 s later while the member keeps sending on its Raft connections.
     pub async fn peer_timeout(&self, member: MemberId, base: Duration) {
-        self.core.timing().peer_timeout(member, base).await;
+        self.core.context().timing.peer_timeout(member, base).await;
     }
 
     /// The current status, for display and metrics.
@@ -199,7 +199,7 @@ impl Replica {
 
     /// The highest feature level that this replica supports.
     pub fn max_level(&self) -> FeatureLevel {
-        self.core.max_level()
+        self.core.context().levels.supported
     }
 
     /// Asks every voter and learner for the highest feature level that it supports.
@@ -210,7 +210,7 @@ impl Replica {
     /// The feature level that the leader of a new cluster must commit before anything else. `None` once the cluster has
     /// that level or has been written to: from then on only an operator raises the level.
     pub fn pending_initial_level(&self) -> Option<FeatureLevel> {
-        let level = self.core.initial_level();
+        let level = self.core.context().levels.initial();
         self.read(|state| state.wall() == WallTime::default() && state.feature_level() < level).then_some(level)
     }
 

@@ -94,7 +94,7 @@ async fn assemble(
     let log = LogStore::open(engine.clone(), env, config.entries_bytes()).map_err(|error| stored(&error))?;
     let (env, floor, supported) = (context.env.clone(), config.snapshot_floor_bytes, context.levels.supported);
     let machine =
-        StateMachine::new(feed.clone(), files.clone(), env, floor, removed.clone(), context.lineage.clone(), supported);
+        StateMachine::new(feed.clone(), files.clone(), env, floor, removed, context.lineage.clone(), supported);
     let (snapshots, stalls, drafting) = (machine.snapshots(), machine.stalls(), machine.drafting());
     let (compaction, checkpoints) = (machine.compaction.clone(), machine.checkpoints.clone());
     let log = log.timed_by(context.timing.last_sync.clone());
@@ -114,7 +114,6 @@ async fn assemble(
         engine: engine.clone(),
         peers,
         context: context.clone(),
-        tasks: tasks.clone(),
         leadership: watch::Sender::new(Leadership::Following { leader: None }),
         members,
         failure,
@@ -123,21 +122,14 @@ async fn assemble(
         snapshots,
         stalls,
         drafting,
-        removed,
         config,
     };
     let hints = (core.leadership.clone(), core.members.clone());
     tasks.spawn(watch_metrics(metrics, disk_stalled.subscribe(), hints, core.failure.clone()));
     tasks.spawn(disk_watch.clone().run(core.config.disk_stall_limit(), disk_stalled.clone()));
     let (failure_reports, received_reports) = mpsc::channel(failover::MAX_QUEUED_REPORTS);
-    let failover = Failover::new(
-        context.clone(),
-        core.peers.clone(),
-        raft.clone(),
-        received_reports,
-        core.campaigns.clone(),
-        core.config.election_timeout_max,
-    );
+    let failover =
+        Failover::new(context.clone(), core.peers.clone(), raft.clone(), received_reports, core.campaigns.clone());
     tasks.spawn(failover.run());
     let voter = Arc::new(Voter::new(context.clone(), raft.clone()));
     tasks.spawn(Timer::new(context.clone(), raft.clone(), voter.clone()).run());
@@ -164,9 +156,9 @@ async fn assemble(
 
 /// Spawns the tasks that bootstrap or join the cluster if necessary, and that detect this member's removal.
 fn spawn_membership_tasks(core: &RaftCore) {
-    let (member, removed, failure) = (core.config.member, core.removed.clone(), core.failure.clone());
+    let (member, removed, failure) = (core.config.member, core.context.removed.clone(), core.failure.clone());
     let refusals = core.context.refusals.clone();
-    core.tasks.spawn(async move {
+    core.context.tasks.spawn(async move {
         failure.send_replace(Some(wait_for_removal(member, removed, refusals).await));
     });
     let joining = Joining { context: core.context.clone(), addresses: core.config.join.clone() };
@@ -177,7 +169,7 @@ fn spawn_membership_tasks(core: &RaftCore) {
         peers: core.peers.clone(),
     };
     let (raft, failure) = (core.raft.clone(), core.failure.clone());
-    core.tasks.spawn(async move {
+    core.context.tasks.spawn(async move {
         let begun = if joining.addresses.is_empty() { bootstrap.run(&raft).await } else { joining.run(&raft).await };
         if let Err(refused) = begun {
             failure.send_replace(Some(refused));

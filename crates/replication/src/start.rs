@@ -95,7 +95,7 @@ async fn assemble(
     let (env, floor, supported) = (context.env.clone(), config.snapshot_floor_bytes, context.levels.supported);
     let machine =
         StateMachine::new(feed.clone(), files.clone(), env, floor, removed, context.lineage.clone(), supported);
-    let (snapshots, stalls, drafting) = (machine.snapshots(), machine.stalls(), machine.drafting());
+    let (snapshots, stalls, drafting) = (machine.snapshots.clone(), machine.stalls.clone(), machine.drafting.clone());
     let (compaction, checkpoints) = (machine.compaction.clone(), machine.checkpoints.clone());
     let log = log.timed_by(context.timing.last_sync.clone());
     let raft = Raft::<Types, _>::build(config.member.0, raft_config, network, log, machine);

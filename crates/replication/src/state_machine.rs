@@ -29,7 +29,7 @@ const SLOW_OPERATION: Duration = Duration::from_millis(20);
 /// The state machine of a replica.
 pub(crate) struct StateMachine {
     feed: Feed,
-    drafting: Drafting,
+    pub(crate) drafting: Drafting,
     files: SnapshotFiles,
     env: Env,
     floor_bytes: u64,
@@ -42,9 +42,10 @@ pub(crate) struct StateMachine {
     since_snapshot: u64,
     pub(crate) compaction: Compaction,
     pub(crate) checkpoints: Checkpoints,
-    snapshots: Durations,
+    /// How long each snapshot took to write.
+    pub(crate) snapshots: Durations,
     /// How long the state machine was blocked by applying each entry and by copying the state for snapshots.
-    stalls: Durations,
+    pub(crate) stalls: Durations,
 }
 
 impl StateMachine {
@@ -75,21 +76,6 @@ impl StateMachine {
             snapshots: Durations::default(),
             stalls: Durations::default(),
         }
-    }
-
-    /// A handle to the snapshot write times, for the status.
-    pub(crate) fn snapshots(&self) -> Durations {
-        self.snapshots.clone()
-    }
-
-    /// A handle to the durations of the state machine's stalls, for the status.
-    pub(crate) fn stalls(&self) -> Durations {
-        self.stalls.clone()
-    }
-
-    /// A handle to the graphs that are compiled in advance, for callers that wait until a graph is ready.
-    pub(crate) fn drafting(&self) -> Drafting {
-        self.drafting.clone()
     }
 
     async fn apply_one(

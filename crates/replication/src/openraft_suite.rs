@@ -44,7 +44,7 @@ fn build(engine: Arc<dyn LogEngine>) -> Result<(LogStore, SuiteAdapter), Storage
         files.clone(),
         env,
         SNAPSHOT_FLOOR_BYTES,
-        Removed::new(),
+        Removed::default(),
         crate::lineage::Lineage::default(),
         antfarm_model::FeatureLevel::LATEST,
     );

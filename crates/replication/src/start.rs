@@ -70,7 +70,7 @@ async fn assemble(
     let identity = Identity::establish(engine.as_ref(), &config, &env).await?;
     let files = SnapshotFiles::open(disk, snapshots)?;
     let feed = Feed::new(State::new(config.generation), config.outcomes_kept);
-    let (tasks, removed) = (Tasks::new(env.clone()), Removed::new());
+    let (tasks, removed) = (Tasks::new(env.clone()), Removed::default());
     let context = Arc::new(Context {
         env: env.clone(),
         net: net.clone(),
@@ -80,7 +80,7 @@ async fn assemble(
         tasks: tasks.clone(),
         refusals: watch::Sender::new(None),
         leader_contact: LeaderContact::new(env.clone()),
-        links: Links::new(),
+        links: Links::default(),
         timing: Timing::new(env.clone(), &config),
         levels: Levels::new(max_level, engine.clone()),
         lineage: Lineage::default(),

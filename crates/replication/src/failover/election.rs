@@ -55,7 +55,7 @@ struct Report {
 }
 
 /// The failure reports that one member has collected, including its own.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Election {
     member: u64,
     /// The minimum time between two fast-failover elections. It equals the maximum election timeout.
@@ -95,20 +95,7 @@ impl View {
 
 impl Election {
     pub(super) fn new(member: u64, spacing: Duration) -> Self {
-        let (detected, last_reported, seen, reports) = (None, None, None, BTreeMap::new());
-        let (latency, is_silent) = (Duration::ZERO, false);
-        Self {
-            member,
-            spacing,
-            latency,
-            detected,
-            is_silent,
-            last_reported,
-            seen,
-            reports,
-            quorum: None,
-            campaigned: None,
-        }
+        Self { member, spacing, ..Self::default() }
     }
 
     /// Sets the measured latency, which lengthens the delay between candidates.

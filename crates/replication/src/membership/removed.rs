@@ -11,14 +11,10 @@ use crate::transport::{Refusal, Refusals};
 /// The ids of the removed members. Clones share the set.
 ///
 /// This copies the set in the replicated state, so that readers do not wait for `apply`.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Removed(watch::Sender<BTreeSet<MemberId>>);
 
 impl Removed {
-    pub(crate) fn new() -> Self {
-        Self(watch::Sender::new(BTreeSet::new()))
-    }
-
     /// Replaces the set with `removed`, which comes from the replicated state.
     pub(crate) fn update(&self, removed: &BTreeSet<MemberId>) {
         self.0.send_if_modified(|known| {

@@ -7,9 +7,10 @@ use antfarm_model::MemberId;
 use tokio::sync::watch;
 
 /// The connections with all peers, in both directions. Clones share the state.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(crate) struct Links(Arc<Inner>);
 
+#[derive(Default)]
 struct Inner {
     /// The connection state of each peer that has completed a handshake.
     peers: Mutex<BTreeMap<MemberId, Peer>>,
@@ -40,10 +41,6 @@ pub(super) struct Link {
 }
 
 impl Links {
-    pub(crate) fn new() -> Self {
-        Self(Arc::new(Inner { peers: Mutex::default(), changed: watch::Sender::new(()) }))
-    }
-
     /// Notifies when the last connection with a peer breaks, and when the peer is connected again.
     pub(crate) fn changes(&self) -> watch::Receiver<()> {
         self.0.changed.subscribe()
@@ -111,7 +108,7 @@ mod tests {
 
     #[test]
     fn a_peer_counts_as_disconnected_only_when_its_last_connection_is_lost() {
-        let links = Links::new();
+        let links = Links::default();
         let (control, heartbeat) = (links.open(PEER), links.open(PEER));
         control.broke();
         assert_eq!(link_state(&links), (true, 0));
@@ -123,7 +120,7 @@ mod tests {
 
     #[test]
     fn closing_a_connection_locally_is_not_counted_as_a_lost_connection() {
-        let links = Links::new();
+        let links = Links::default();
         drop(links.open(PEER));
         assert_eq!(link_state(&links), (false, 0));
     }

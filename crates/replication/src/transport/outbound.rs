@@ -318,7 +318,7 @@ mod tests {
     }
 
     fn context(member: u64, net: Net) -> Arc<Context> {
-        let (env, removed) = (Env::new(SystemEnvironment::current()), Removed::new());
+        let (env, removed) = (Env::new(SystemEnvironment::current()), Removed::default());
         let cluster = Name::new("ants").expect("it is a name");
         let config = crate::ReplicaConfig::new(cluster.clone(), MemberId(member), String::new(), [].into());
         Arc::new(Context {
@@ -331,7 +331,7 @@ mod tests {
             tasks: Tasks::new(env.clone()),
             refusals: watch::Sender::new(None),
             leader_contact: LeaderContact::new(env.clone()),
-            links: Links::new(),
+            links: Links::default(),
             lineage: crate::lineage::Lineage::default(),
             regressions: crate::regressions::Regressions::default(),
             env,

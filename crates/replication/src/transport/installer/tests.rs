@@ -83,7 +83,7 @@ fn entries(last: u64) -> impl Iterator<Item = RaftEntry> {
 fn machine() -> (StateMachine, SnapshotFiles) {
     let files = SnapshotFiles::open(Arc::new(MemoryDisk::new()), Path::new("/snapshots")).expect("it is in memory");
     let (feed, level) = (Feed::new(State::new(0), 16), FeatureLevel::LATEST);
-    (StateMachine::new(feed, files.clone(), env(), u64::MAX, Removed::new(), Lineage::default(), level), files)
+    (StateMachine::new(feed, files.clone(), env(), u64::MAX, Removed::default(), Lineage::default(), level), files)
 }
 
 /// A follower with 100 uncommitted entries from the previous leader.

@@ -1,8 +1,6 @@
 //! Implements the operations of `Replica` on openraft, behind a trait object.
 
 use std::collections::BTreeMap;
-use std::future::Future;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,7 +9,7 @@ use antfarm_planted::{Bug, planted};
 use antfarm_scheduler::{Entry, Outcome};
 use antfarm_storage::{LogEngine, QueueLength};
 use bytes::Bytes;
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ClientWriteError, ForwardToLeader, LinearizableReadError, RaftError};
 use openraft::impls::OneshotResponder;
@@ -33,8 +31,6 @@ use crate::state_machine::StateMachine;
 use crate::status::{Leadership, ReplicaStatus};
 use crate::transport::{Context, Peers, Purpose, Request, Response};
 use crate::types::{Payload, Types};
-
-pub(crate) type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// A proposal in flight. Resolves to its outcome.
 pub(crate) type Proposal = BoxFuture<'static, Result<Arc<Outcome>, ProposeError>>;

@@ -13,10 +13,10 @@ use antfarm_env::Env;
 use antfarm_model::{FeatureLevel, MemberId, Name, Span};
 use antfarm_scheduler::{RestorePlan, State};
 use antfarm_storage::{Fact, LogEngine, SnapshotFiles, StorageError};
+use futures_util::future::BoxFuture;
 use sha2::{Digest, Sha256};
 
 use crate::codec::{self, Kind};
-use crate::core::BoxFuture;
 use crate::identity::Identity;
 use crate::log_store::durable;
 use crate::member::Member;

@@ -8,12 +8,13 @@ use antfarm_env::{Env, Net};
 use antfarm_model::{FeatureLevel, MemberId};
 use antfarm_scheduler::State;
 use antfarm_storage::{Disk, LogEngine, SnapshotFiles};
+use futures_util::future::BoxFuture;
 use openraft::Raft;
 use tokio::sync::{Semaphore, mpsc, watch};
 
 use crate::bootstrap::{Bootstrap, Joining};
 use crate::config::ReplicaConfig;
-use crate::core::{BoxFuture, RaftCore, watch_metrics};
+use crate::core::{RaftCore, watch_metrics};
 use crate::disk_watch::DiskWatch;
 use crate::election::{Timer, Voter};
 use crate::error::StartError;

@@ -6,10 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use antfarm_model::MemberId;
 use antfarm_storage::{Fact, Record};
+use futures_util::future::BoxFuture;
 use openraft::EntryPayload;
 
 use super::{OfflineError, Store};
-use crate::core::BoxFuture;
 use crate::log_store::durable;
 use crate::member::Member;
 use crate::record::encode_entry;

@@ -7,12 +7,11 @@ use antfarm_env::Net;
 use antfarm_model::{FeatureLevel, LogIndex, MemberId, Name};
 use antfarm_scheduler::{Entry, Position, State};
 use antfarm_storage::Fact;
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use openraft::EntryPayload;
 
 use super::{OfflineError, PeerState, Store};
 use crate::codec::{self, Kind};
-use crate::core::BoxFuture;
 use crate::identity::Identity;
 use crate::member::Member;
 use crate::record::{decode_entry, decode_log_id, invalid};

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use tokio::time::timeout;
 
-use crate::core::BoxFuture;
 use crate::transport::hello::{self, HandshakeError, Refusal};
 use crate::transport::peers::Context;
 

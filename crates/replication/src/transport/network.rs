@@ -80,8 +80,11 @@ impl RaftNetworkFactory<Types> for NetworkFactory {
 }
 
 impl Network {
-    async fn call(&self, purpose: Purpose, request: &Request, within: Duration) -> Result<Response, CallError> {
-        self.peers.call(self.target, &self.address, purpose, request, within).await
+    /// Sends a request on the control connection.
+    async fn call_control(&self, request: &Request, action: RPCTypes) -> Result<Response, RPCError<Types>> {
+        let within = CONTROL_TIMEOUT.max(self.context.timing.election_min);
+        let answer = self.peers.call(self.target, &self.address, Purpose::Control, request, within).await;
+        answer.map_err(|error| self.error(&error, action, within))
     }
 
     fn error(&self, error: &CallError, action: RPCTypes, within: Duration) -> RPCError<Types> {
@@ -121,7 +124,7 @@ impl Network {
         // Snapshot chunks reset the follower's election timer as heartbeats do, so a leader without a quorum must pause
         // the chunks too.
         self.gate.wait_until_open(self.target).await;
-        let answer = self.call(Purpose::Snapshot, &request, TRANSFER_TIMEOUT).await;
+        let answer = self.peers.call(self.target, &self.address, Purpose::Snapshot, &request, TRANSFER_TIMEOUT).await;
         answer.map_err(|error| self.error(&error, RPCTypes::InstallSnapshot, TRANSFER_TIMEOUT).into())
     }
 }
@@ -157,17 +160,12 @@ impl RaftNetworkV2<Types> for Network {
         rpc: VoteRequest<Types>,
         _option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        let within = CONTROL_TIMEOUT.max(self.context.timing.election_min);
-        match self.call(Purpose::Control, &Request::Vote(convert::vote_to_wire(&rpc)), within).await {
-            Ok(Response::Vote(answer)) => {
-                if answer.granted {
-                    self.context.timing.record_following(self.target);
-                }
-                Ok(convert::vote_response_from_wire(answer))
-            }
-            Ok(_) => Err(unexpected()),
-            Err(error) => Err(self.error(&error, RPCTypes::Vote, within)),
+        let response = self.call_control(&Request::Vote(convert::vote_to_wire(&rpc)), RPCTypes::Vote).await?;
+        let Response::Vote(answer) = response else { return Err(unexpected()) };
+        if answer.granted {
+            self.context.timing.record_following(self.target);
         }
+        Ok(convert::vote_response_from_wire(answer))
     }
 
     async fn pre_vote(
@@ -175,12 +173,9 @@ impl RaftNetworkV2<Types> for Network {
         rpc: VoteRequest<Types>,
         _option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        let within = CONTROL_TIMEOUT.max(self.context.timing.election_min);
-        match self.call(Purpose::Control, &Request::PreVote(convert::vote_to_wire(&rpc)), within).await {
-            Ok(Response::Vote(answer)) => Ok(convert::vote_response_from_wire(answer)),
-            Ok(_) => Err(unexpected()),
-            Err(error) => Err(self.error(&error, RPCTypes::Vote, within)),
-        }
+        let response = self.call_control(&Request::PreVote(convert::vote_to_wire(&rpc)), RPCTypes::Vote).await?;
+        let Response::Vote(answer) = response else { return Err(unexpected()) };
+        Ok(convert::vote_response_from_wire(answer))
     }
 
     async fn full_snapshot(
@@ -202,12 +197,10 @@ impl RaftNetworkV2<Types> for Network {
         rpc: TransferLeaderRequest<Types>,
         _option: RPCOption,
     ) -> Result<TransferLeaderResponse<Types>, RPCError<Types>> {
-        let within = CONTROL_TIMEOUT.max(self.context.timing.election_min);
-        match self.call(Purpose::Control, &Request::Transfer(convert::transfer_to_wire(&rpc)), within).await {
-            Ok(Response::Transfer(answer)) => Ok(convert::transfer_response_from_wire(answer)),
-            Ok(_) => Err(unexpected()),
-            Err(error) => Err(self.error(&error, RPCTypes::TransferLeader, within)),
-        }
+        let request = Request::Transfer(convert::transfer_to_wire(&rpc));
+        let response = self.call_control(&request, RPCTypes::TransferLeader).await?;
+        let Response::Transfer(answer) = response else { return Err(unexpected()) };
+        Ok(convert::transfer_response_from_wire(answer))
     }
 }
 

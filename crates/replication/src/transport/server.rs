@@ -1,6 +1,7 @@
 //! Accepts peer connections, and handles the requests on each connection in order.
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::io;
 use std::pin::pin;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -136,7 +137,7 @@ impl Handler {
                 Some(self.context.links.open(member))
             }
         };
-        if self.serve_requests(member, purpose, connection, &mut replaced).await == ClosedBy::Peer
+        if self.serve_requests(member, purpose, connection, &mut replaced).await == Err(ClosedBy::Peer)
             && let Some(link) = link
         {
             link.broke();
@@ -149,26 +150,22 @@ impl Handler {
         purpose: Purpose,
         mut connection: Connection,
         replaced: &mut oneshot::Receiver<()>,
-    ) -> ClosedBy {
+    ) -> Result<Infallible, ClosedBy> {
         let mut incoming = None;
         loop {
             let frame = tokio::select! {
                 biased;
-                Ok(()) | Err(_) = &mut *replaced => return ClosedBy::ThisSide,
-                frame = self.receive(member, purpose, &mut connection) => frame,
-            };
-            let frame = match frame {
-                Ok(frame) => frame,
-                Err(end) => return end,
+                Ok(()) | Err(_) = &mut *replaced => return Err(ClosedBy::ThisSide),
+                frame = self.receive(member, purpose, &mut connection) => frame?,
             };
             if self.context.removed.contains(member) {
-                return ClosedBy::ThisSide; // the peer's next handshake is refused with the reason
+                return Err(ClosedBy::ThisSide); // the peer's next handshake is refused with the reason
             }
             let request = match codec::decode(Kind::Request, &frame) {
                 Ok(request) => request,
                 Err(error) => {
                     tracing::warn!(%member, %error, "cannot decode a request from a peer");
-                    return ClosedBy::ThisSide;
+                    return Err(ClosedBy::ThisSide);
                 }
             };
             let installs = matches!(request, Request::SnapshotEnd(_));
@@ -178,9 +175,7 @@ impl Handler {
                     biased;
                     answer = &mut answer => break answer,
                     () = sleep(PROGRESS_INTERVAL), if installs || (purpose != Purpose::Probe && !*self.disk_stalled.borrow()) => {
-                        if let Err(end) = reply(&mut connection.writer, &Response::Progress).await {
-                            return end;
-                        }
+                        reply(&mut connection.writer, &Response::Progress).await?;
                     }
                 }
             };
@@ -188,9 +183,7 @@ impl Handler {
                 tracing::warn!(%member, %error, "a request from a peer failed");
                 Response::Failed
             });
-            if let Err(end) = reply(&mut connection.writer, &response).await {
-                return end;
-            }
+            reply(&mut connection.writer, &response).await?;
         }
     }
 

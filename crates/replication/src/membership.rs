@@ -147,17 +147,13 @@ impl RaftCore {
     /// Checks that a quorum remains after an address change. The moved member counts only if it already responds at its
     /// new address.
     async fn check_move(&self, next: &Membership, id: MemberId, member: &Member) -> Result<(), ChangeError> {
-        let mut silent: BTreeSet<MemberId> = &next.voter_ids().map(MemberId).collect() - &self.responding(next).await;
+        let mut reachable = self.responding(next).await;
         if is_at(&self.context, id, &member.raft).await {
-            silent.remove(&id);
-        } else if next.voter_ids().any(|voter| voter == id.0) {
-            silent.insert(id);
+            reachable.insert(id);
+        } else {
+            reachable.remove(&id);
         }
-        let voters = next.voter_ids().count();
-        if voters - silent.len() > voters / 2 {
-            return Ok(());
-        }
-        Err(ChangeError::NoQuorumLeft { voters, silent: silent.into_iter().collect() })
+        require_quorum(next, &reachable)
     }
 
     /// Waits until a configuration is committed and applied. Returns true if it already was.
@@ -208,16 +204,11 @@ impl RaftCore {
 
     /// Checks that a quorum of the voters in `next` responds, and that the member `required`, if any, responds too.
     async fn check_quorum(&self, next: &Membership, required: Option<MemberId>) -> Result<(), ChangeError> {
-        let voters: BTreeSet<MemberId> = next.voter_ids().map(MemberId).collect();
         let reachable = self.responding(next).await;
         if let Some(id) = required.filter(|id| !reachable.contains(id)) {
             return Err(ChangeError::NotReachable(id));
         }
-        if reachable.len() > voters.len() / 2 {
-            return Ok(());
-        }
-        let silent = voters.difference(&reachable).copied().collect();
-        Err(ChangeError::NoQuorumLeft { voters: voters.len(), silent })
+        require_quorum(next, &reachable)
     }
 
     /// The voters of a configuration that respond.
@@ -319,4 +310,11 @@ impl RaftCore {
             }
         })
     }
+}
+
+/// Fails unless a majority of the voters in `next` is in `reachable`.
+fn require_quorum(next: &Membership, reachable: &BTreeSet<MemberId>) -> Result<(), ChangeError> {
+    let voters = next.voter_ids().count();
+    let silent: Vec<MemberId> = next.voter_ids().map(MemberId).filter(|id| !reachable.contains(id)).collect();
+    if voters - silent.len() > voters / 2 { Ok(()) } else { Err(ChangeError::NoQuorumLeft { voters, silent }) }
 }

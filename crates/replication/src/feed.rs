@@ -48,20 +48,10 @@ pub enum Gap {
 }
 
 impl Outcomes {
-    /// Waits for the next outcome. The stream continues after [`Gap::Lagged`] and [`Gap::Installed`].
+    /// Waits for the next outcome. Also returns the time that the leader stamped on the entry, and the state of the
+    /// graphs and foragers that the events refer to, as of that entry.
     ///
-    /// Cancel safe: dropping the future loses no outcome.
-    pub async fn next(&mut self) -> Result<Arc<Outcome>, Gap> {
-        self.next_with_time().await.map(|(outcome, _)| outcome)
-    }
-
-    /// Like [`next`](Self::next), with the time that the leader stamped on the entry.
-    pub async fn next_with_time(&mut self) -> Result<(Arc<Outcome>, WallTime), Gap> {
-        self.next_with_subjects().await.map(|(outcome, wall, _)| (outcome, wall))
-    }
-
-    /// Like [`next_with_time`](Self::next_with_time), but also returns the state of the graphs and foragers that the
-    /// events refer to, as of that entry.
+    /// The stream continues after [`Gap::Lagged`] and [`Gap::Installed`]. Cancel safe.
     #[doc(hidden)]
     pub async fn next_with_subjects(&mut self) -> Result<(Arc<Outcome>, WallTime, Arc<Subjects>), Gap> {
         match self.0.recv().await {

@@ -79,17 +79,8 @@ impl Store {
     ///
     /// Queens that restore the same state into the same [`NewCluster`] form one cluster. Its other voters may start
     /// empty.
-    pub fn restore<'a>(
-        &'a self,
-        state: State,
-        cluster: &'a NewCluster,
-        env: &'a Env,
-    ) -> BoxFuture<'a, Result<State, OfflineError>> {
-        self.restore_assuming(state, cluster, Span(0), env)
-    }
-
-    /// Like [`Store::restore`], but assumes that the previous cluster granted leases of up to `lease`, which must be
-    /// equal on all queens.
+    ///
+    /// Assumes that the previous cluster granted leases of up to `lease`, which must be equal on all queens.
     #[doc(hidden)]
     pub fn restore_assuming<'a>(
         &'a self,

@@ -61,19 +61,8 @@ impl Replica {
     /// exist yet: it is initialised in the background, once all initial members report that they are empty.
     /// `snapshots` is the snapshot directory on `disk`. `R` spawns the consensus tasks and supplies their random
     /// numbers; timers and channels are always tokio's.
-    pub async fn start<R: AsyncRuntime>(
-        config: ReplicaConfig,
-        env: Env,
-        net: Net,
-        engine: Arc<dyn LogEngine>,
-        disk: Arc<dyn Disk>,
-        snapshots: &Path,
-    ) -> Result<Self, StartError> {
-        Self::start_with_max_level::<R>(config, env, net, engine, disk, snapshots, FeatureLevel::LATEST).await
-    }
-
-    /// Like [`Replica::start`], but behaves as a build that supports only feature levels up to `max_level`. For upgrade
-    /// tests.
+    ///
+    /// The replica supports feature levels up to `max_level`. Only upgrade tests pass less than the latest level.
     pub async fn start_with_max_level<R: AsyncRuntime>(
         config: ReplicaConfig,
         env: Env,

@@ -38,7 +38,7 @@ use crate::transport::{self, Context, Gate, Handler, LeaderContact, Links, Netwo
 use crate::types::Types;
 use crate::watched_engine::WatchedEngine;
 
-/// Starts a replica. See [`Replica::start`] for the guarantees.
+/// Starts a replica. See [`Replica::start_with_max_level`] for the guarantees.
 ///
 /// Boxed, not generic and never inlined, so that openraft is compiled in this crate only.
 #[inline(never)]

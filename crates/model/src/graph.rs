@@ -115,8 +115,14 @@ impl NodeDefinition {
         self.array.unwrap_or(1)
     }
 
+    /// The node's references, then its `after`. The order decides which of several shortest cycles an error lists.
     pub(crate) fn dependencies(&self) -> impl Iterator<Item = Dependency> {
-        self.after.iter().copied().chain(self.args.references.iter().map(|reference| reference.of))
+        self.args.references.iter().map(|reference| reference.of).chain(self.after.iter().copied())
+    }
+
+    /// The positions in the graph of the nodes that this node waits for.
+    pub(crate) fn predecessors(&self) -> impl Iterator<Item = usize> {
+        self.dependencies().map(|of| of.node.0 as usize)
     }
 }
 

@@ -38,7 +38,7 @@ impl GraphDefinition {
         if instances > u64::from(Self::MAX_INSTANCES) {
             return Err(Unsound::TooManyInstances);
         }
-        for (no, node) in (0..).map(NodeNo).zip(&self.nodes) {
+        for (no, node) in self.numbered() {
             let has_bad_labels = node.requires.as_ref().is_some_and(|labels| labels.is_empty() || !labels_fit(labels));
             if node.dependencies().any(|of| !self.has(of)) || !list_fits(node) || has_bad_labels {
                 return Err(Unsound::Dependency(no));
@@ -60,9 +60,9 @@ impl GraphDefinition {
         let mut waits_for = vec![0_usize; self.nodes.len()];
         let mut waited_for_by: Vec<Vec<usize>> = vec![Vec::new(); self.nodes.len()];
         for (no, node) in self.nodes.iter().enumerate() {
-            for of in node.dependencies() {
+            for of in node.predecessors() {
                 waits_for[no] += 1;
-                waited_for_by[of.node.0 as usize].push(no);
+                waited_for_by[of].push(no);
             }
         }
         let mut free: Vec<usize> = (0..self.nodes.len()).filter(|no| waits_for[*no] == 0).collect();

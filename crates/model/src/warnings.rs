@@ -43,7 +43,7 @@ impl LatestEnds {
             let mut next = (!std::mem::replace(&mut entered[root], true)).then_some(root);
             loop {
                 if let Some(place) = next.take() {
-                    path.push((place, dependencies(&nodes[place])));
+                    path.push((place, nodes[place].predecessors()));
                 }
                 let Some((place, rest)) = path.last_mut() else { break };
                 let place = *place;
@@ -62,7 +62,7 @@ impl LatestEnds {
 
     /// The worst-case start time of a node: after its dependencies and its `not_before`.
     fn start(&self, node: &NodeDefinition, now: WallTime) -> WallTime {
-        let ended = dependencies(node).filter_map(|dependency| self.0[dependency]);
+        let ended = node.predecessors().filter_map(|dependency| self.0[dependency]);
         ended.chain(node.relative_not_before.map(|span| now.plus(span)).or(node.not_before)).fold(now, WallTime::max)
     }
 
@@ -82,9 +82,4 @@ impl LatestEnds {
             )
         })
     }
-}
-
-fn dependencies(node: &NodeDefinition) -> impl Iterator<Item = usize> {
-    let references = node.args.references.iter().map(|reference| reference.of);
-    references.chain(node.after.iter().copied()).map(|dependency| dependency.node.0 as usize)
 }

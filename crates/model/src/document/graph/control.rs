@@ -111,7 +111,7 @@ pub(super) fn attach_finalizers(nodes: &mut [NodeDefinition], limits: &Limits) -
     }
     let mut successors: Vec<Vec<NodeNo>> = vec![Vec::new(); nodes.len()];
     for (no, node) in (0..).map(NodeNo).zip(&*nodes) {
-        node.dependencies().for_each(|of| successors[of.node.0 as usize].push(no));
+        node.predecessors().for_each(|of| successors[of].push(no));
     }
     let (mut excluded, mut unvisited) = (BTreeSet::new(), finalizers.clone());
     while let Some(no) = unvisited.pop() {

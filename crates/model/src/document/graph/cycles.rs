@@ -20,12 +20,6 @@ pub(super) fn check(nodes: &[NodeDefinition], declared: &Declarations<'_, '_>, e
     }
 }
 
-/// The nodes that a node waits for.
-fn dependencies(node: &NodeDefinition) -> impl Iterator<Item = usize> {
-    let references = node.args.references.iter().map(|reference| reference.of);
-    references.chain(node.after.iter().copied()).map(|dependency| dependency.node.0 as usize)
-}
-
 /// The state of a visited node in Tarjan's algorithm.
 #[derive(Clone, Copy)]
 struct Visited {
@@ -50,7 +44,7 @@ fn components(nodes: &[NodeDefinition]) -> Vec<Vec<usize>> {
             if let Some(node) = next.take() {
                 visited[node] = Some(Visited { low: arrivals, on_stack: true });
                 open.push(node);
-                path.push((node, arrivals, dependencies(&nodes[node])));
+                path.push((node, arrivals, nodes[node].predecessors()));
                 arrivals += 1;
             }
             let Some((node, arrival, rest)) = path.last_mut() else { break };
@@ -96,7 +90,7 @@ fn cycle(nodes: &[NodeDefinition], component: &[usize]) -> Vec<usize> {
     let mut came_from = BTreeMap::new();
     let mut queue = VecDeque::from([first]);
     while let Some(node) = queue.pop_front() {
-        for dependency in dependencies(&nodes[node]).filter(|other| component.binary_search(other).is_ok()) {
+        for dependency in nodes[node].predecessors().filter(|other| component.binary_search(other).is_ok()) {
             if dependency == first {
                 let mut cycle = vec![node];
                 while let Some(before) = came_from.get(&cycle[cycle.len() - 1]) {

@@ -47,7 +47,7 @@ pub fn find<'a>(json: &'a str, pointer: &str) -> Option<&'a str> {
     }
     check(pointer).ok()?;
     let mut reader = serde_json::Deserializer::from_str(json);
-    let found = Steps(&pointer[1..]).deserialize(&mut reader).ok()?;
+    let found = Rest(pointer).deserialize(&mut reader).ok()?;
     reader.end().ok()?;
     found.map(RawValue::get)
 }
@@ -74,41 +74,28 @@ fn unescape(step: &str) -> Cow<'_, str> {
     if step.contains('~') { Cow::Owned(step.replace("~1", "/").replace("~0", "~")) } else { Cow::Borrowed(step) }
 }
 
-/// The part of a pointer that is still to be followed: at least one step, without the leading slash.
-struct Steps<'p>(&'p str);
-
-impl Steps<'_> {
-    fn first(&self) -> (Cow<'_, str>, Option<Self>) {
-        match self.0.split_once('/') {
-            Some((first, rest)) => (unescape(first), Some(Self(rest))),
-            None => (unescape(self.0), None),
-        }
-    }
-}
-
-/// Deserializes the value that a step selected: returns it if no steps remain, and otherwise descends into it.
-struct Rest<'p>(Option<Steps<'p>>);
+/// The part of a pointer that is still to be followed. Deserializes to the value that this part selects.
+#[derive(Clone, Copy)]
+struct Rest<'p>(&'p str);
 
 impl<'de> DeserializeSeed<'de> for Rest<'_> {
     type Value = Option<&'de RawValue>;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Self::Value, D::Error> {
-        match self.0 {
-            Some(steps) => steps.deserialize(deserializer),
+        match split_first(self.0) {
+            Some((wanted, rest)) => deserializer.deserialize_any(Step { wanted, rest: Self(rest) }),
             None => serde::Deserialize::deserialize(deserializer).map(Some),
         }
     }
 }
 
-impl<'de> DeserializeSeed<'de> for Steps<'_> {
-    type Value = Option<&'de RawValue>;
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Self::Value, D::Error> {
-        deserializer.deserialize_any(self)
-    }
+/// Selects the member `wanted` of an array or object, and follows `rest` from there.
+struct Step<'p> {
+    wanted: Cow<'p, str>,
+    rest: Rest<'p>,
 }
 
-impl<'de> Visitor<'de> for Steps<'_> {
+impl<'de> Visitor<'de> for Step<'_> {
     type Value = Option<&'de RawValue>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -116,11 +103,10 @@ impl<'de> Visitor<'de> for Steps<'_> {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
-        let (wanted, _) = self.first();
         let mut found = None;
         while let Some(key) = map.next_key_seed(Key)? {
-            if key == wanted {
-                found = map.next_value_seed(Rest(self.first().1))?;
+            if key == self.wanted {
+                found = map.next_value_seed(self.rest)?;
             } else {
                 map.next_value::<IgnoredAny>()?;
             }
@@ -129,15 +115,14 @@ impl<'de> Visitor<'de> for Steps<'_> {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<Self::Value, A::Error> {
-        let (step, rest) = self.first();
         let mut found = None;
-        if let Some(wanted) = index(&step) {
+        if let Some(wanted) = index(&self.wanted) {
             for _ in 0..wanted {
                 if list.next_element::<IgnoredAny>()?.is_none() {
                     return Ok(None);
                 }
             }
-            found = list.next_element_seed(Rest(rest))?.flatten();
+            found = list.next_element_seed(self.rest)?.flatten();
         }
         while list.next_element::<IgnoredAny>()?.is_some() {}
         Ok(found)

@@ -21,31 +21,24 @@ pub(super) enum Dialect {
 /// Reads a text that is one JSON value.
 pub(super) fn read(text: &str, mut bounds: Bounds, dialect: Dialect) -> Result<Parsed<'_>, ParseError> {
     let mut errors = Errors::default();
-    let reader = Reader {
-        text,
-        at: 0,
-        line: 1,
-        line_start: 0,
-        continuation_bytes: 0,
-        dialect,
-        bounds: &mut bounds,
-        errors: &mut errors,
-    };
-    let tree = reader.whole(&Path::Root, 0)?;
+    let tree = read_value(text, dialect, &Path::Root, 0, 1, &mut bounds, &mut errors)?;
     Ok(Parsed { tree, errors, is_faithful: true })
 }
 
-/// Reads one JSON value that is part of a larger document: at `path`, `depth` levels deep, on line `line`.
+/// Reads one JSON value that may be part of a larger document: at `path`, `depth` levels deep, on line `line`.
 pub(super) fn read_value<'a>(
     text: &'a str,
+    dialect: Dialect,
     path: &Path<'_>,
     depth: usize,
     line: usize,
     bounds: &mut Bounds,
     errors: &mut Errors,
 ) -> Result<Tree<'a>, ParseError> {
-    Reader { text, at: 0, line, line_start: 0, continuation_bytes: 0, dialect: Dialect::Strict, bounds, errors }
-        .whole(path, depth)
+    let mut reader = Reader { text, at: 0, line, line_start: 0, continuation_bytes: 0, dialect, bounds, errors };
+    let tree = reader.value(path, depth)?;
+    reader.skip_space();
+    if reader.at < text.len() { Err(reader.unexpected("the end of the document")) } else { Ok(tree) }
 }
 
 struct Reader<'a, 'r> {
@@ -62,12 +55,6 @@ struct Reader<'a, 'r> {
 }
 
 impl<'a> Reader<'a, '_> {
-    fn whole(mut self, path: &Path<'_>, depth: usize) -> Result<Tree<'a>, ParseError> {
-        let tree = self.value(path, depth)?;
-        self.skip_space();
-        if self.at < self.text.len() { Err(self.unexpected("the end of the document")) } else { Ok(tree) }
-    }
-
     fn value(&mut self, path: &Path<'_>, depth: usize) -> Result<Tree<'a>, ParseError> {
         self.skip_space();
         let position = self.position();
@@ -89,11 +76,8 @@ impl<'a> Reader<'a, '_> {
         self.at += 1;
         let mut entries = Vec::new();
         self.skip_space();
-        if self.take(b'}') {
-            return Ok(Value::Map(entries));
-        }
-        loop {
-            self.skip_space();
+        let mut is_closed = self.take(b'}');
+        while !is_closed {
             let position = self.position();
             if self.next() != Some(b'"') {
                 return Err(self.unexpected("a key in double quotes"));
@@ -105,16 +89,7 @@ impl<'a> Reader<'a, '_> {
             }
             let value = self.value(&Path::Key(path, &key.text), depth + 1)?;
             entries.push((key, value));
-            self.skip_space();
-            if self.take(b'}') {
-                break;
-            }
-            if !self.take(b',') {
-                return Err(self.unexpected("',' or '}'"));
-            }
-            if self.closes_after_comma(b'}') {
-                break;
-            }
+            is_closed = self.after_member(b'}')?;
         }
         duplicates::remove(&mut entries, path, self.errors);
         Ok(Value::Map(entries))
@@ -124,27 +99,25 @@ impl<'a> Reader<'a, '_> {
         self.at += 1;
         let mut items = Vec::new();
         self.skip_space();
-        if self.take(b']') {
-            return Ok(Value::List(items));
-        }
-        loop {
+        let mut is_closed = self.take(b']');
+        while !is_closed {
             items.push(self.value(&Path::Index(path, items.len()), depth + 1)?);
-            self.skip_space();
-            if self.take(b']') {
-                return Ok(Value::List(items));
-            }
-            if !self.take(b',') {
-                return Err(self.unexpected("',' or ']'"));
-            }
-            if self.closes_after_comma(b']') {
-                return Ok(Value::List(items));
-            }
+            is_closed = self.after_member(b']')?;
         }
+        Ok(Value::List(items))
     }
 
-    fn closes_after_comma(&mut self, bracket: u8) -> bool {
+    /// Reads the closing `bracket`, or a comma and the space after it. Returns whether the map or list has ended.
+    fn after_member(&mut self, bracket: u8) -> Result<bool, ParseError> {
         self.skip_space();
-        self.dialect == Dialect::Tolerant && self.take(bracket)
+        if self.take(bracket) {
+            return Ok(true);
+        }
+        if !self.take(b',') {
+            return Err(self.unexpected(&format!("',' or '{}'", char::from(bracket))));
+        }
+        self.skip_space();
+        Ok(self.dialect == Dialect::Tolerant && self.take(bracket))
     }
 
     fn string(&mut self) -> Result<Cow<'a, str>, ParseError> {

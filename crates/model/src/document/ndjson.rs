@@ -65,7 +65,7 @@ impl Reader {
         path: &Path<'_>,
         depth: usize,
     ) -> Result<Option<Tree<'a>>, Fault> {
-        match json::read_value(text, path, depth, line, &mut self.bounds, &mut self.errors) {
+        match json::read_value(text, json::Dialect::Strict, path, depth, line, &mut self.bounds, &mut self.errors) {
             Ok(tree) => Ok(Some(tree)),
             Err(ParseError::Limit(error)) => Err(error),
             Err(ParseError::Syntax(error)) => {

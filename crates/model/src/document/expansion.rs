@@ -68,7 +68,7 @@ impl<'a> Expander<'_, 'a> {
             if self.refuse_param(node, path, "a whole node") {
                 return;
             }
-            let has_run = has_key(node, "run");
+            let has_run = node.field("run").is_some();
             for_each_child(node, path, |field, value, path| match field {
                 Some("run") if matches!(&value.value, Value::String(text) if self.params.first_in(text).is_some()) => {
                     self.errors.add(path, value.position, || {
@@ -236,11 +236,7 @@ fn push_part(id: &mut String, value: &str) {
 }
 
 fn is_param(tree: &Tree<'_>) -> bool {
-    has_key(tree, PARAM_KEY)
-}
-
-fn has_key(tree: &Tree<'_>, name: &str) -> bool {
-    matches!(&tree.value, Value::Map(entries) if entries.iter().any(|(key, _)| key.text == name))
+    tree.field(PARAM_KEY).is_some()
 }
 
 /// Visits the values of a map with their keys, or the items of a list.

@@ -4,7 +4,7 @@ use super::errors::Errors;
 use super::path::Path;
 use super::place::Place;
 use super::quote::quote;
-use super::{Key, Tree, Value, suggestion};
+use super::{Value, suggestion};
 
 /// Other schedulers' names for Antfarm's fields, used for "did you mean" suggestions.
 const SYNONYMS: [(&[&str], &str); 9] = [
@@ -22,7 +22,6 @@ const SYNONYMS: [(&[&str], &str); 9] = [
 /// The fields of a map. Unknown keys have already been reported as errors.
 pub(super) struct Fields<'t, 'p> {
     place: Place<'t, 'p>,
-    entries: &'t [(Key<'t>, Tree<'t>)],
 }
 
 impl<'t, 'p> Fields<'t, 'p> {
@@ -47,7 +46,7 @@ impl<'t, 'p> Fields<'t, 'p> {
                 format!("unknown field {}{ending}", quote(&key.text))
             });
         }
-        Some(Self { place, entries })
+        Some(Self { place })
     }
 
     /// Reads an optional field.
@@ -57,7 +56,7 @@ impl<'t, 'p> Fields<'t, 'p> {
         errors: &mut Errors,
         read: impl FnOnce(Place<'t, '_>, &mut Errors) -> Option<T>,
     ) -> Option<T> {
-        let (_, tree) = self.entries.iter().find(|(key, _)| key.text == field)?;
+        let tree = self.place.tree.field(field)?;
         read(Place { tree, path: &Path::Key(self.place.path, field) }, errors)
     }
 
@@ -68,7 +67,7 @@ impl<'t, 'p> Fields<'t, 'p> {
         errors: &mut Errors,
         read: impl FnOnce(Place<'t, '_>, &mut Errors) -> Option<T>,
     ) -> Option<T> {
-        if !self.entries.iter().any(|(key, _)| key.text == field) {
+        if self.place.tree.field(field).is_none() {
             self.place.report(errors, || format!("is missing the required field {field}"));
         }
         self.optional(field, errors, read)

@@ -18,13 +18,7 @@ pub(super) const HINT: &str = "to pass a $ref key on as data, wrap its map: {$re
 
 /// Returns `VALUE` if `tree` is `{$ref: {$literal: VALUE}}`.
 pub(super) fn content<'t, 'a>(tree: &'t Tree<'a>) -> Option<&'t Tree<'a>> {
-    only(only(tree, OUTER_KEY)?, INNER_KEY)
-}
-
-fn only<'t, 'a>(tree: &'t Tree<'a>, name: &str) -> Option<&'t Tree<'a>> {
-    let Value::Map(entries) = &tree.value else { return None };
-    let [(key, value)] = entries.as_slice() else { return None };
-    (key.text == name).then_some(value)
+    tree.only_field(OUTER_KEY)?.only_field(INNER_KEY)
 }
 
 /// Escapes the outermost maps that have a special key, so that the whole tree is read as data.

@@ -146,16 +146,9 @@ fn value<'a>(
     errors: &mut Errors,
 ) -> Option<Tree<'a>> {
     let (path, position) = (Path::Key(&PATH, name), declaration.position);
-    let (kind, is_required) = match &declaration.value {
-        Value::Map(entries) if entries.len() == 1 && entries[0].0.text == REQUIRED_KEY => {
-            (Place { tree: &entries[0].1, path: &Path::Key(&path, REQUIRED_KEY) }.one_of(&TYPES, errors)?, true)
-        }
-        default @ (Value::Null
-        | Value::Bool(_)
-        | Value::Number(_)
-        | Value::String(_)
-        | Value::List(_)
-        | Value::Map(_)) => Type::of(default).map_or((Type::String, true), |kind| (kind, false)),
+    let (kind, is_required) = match declaration.only_field(REQUIRED_KEY) {
+        Some(tree) => (Place { tree, path: &Path::Key(&path, REQUIRED_KEY) }.one_of(&TYPES, errors)?, true),
+        None => Type::of(&declaration.value).map_or((Type::String, true), |kind| (kind, false)),
     };
     match given {
         Some(text) => {

@@ -25,7 +25,7 @@ impl<'a> ScheduleFile<'a> {
     pub fn is_schedule(bytes: &[u8], limits: &Limits, format: Format) -> bool {
         match read::read(bytes, limits, format) {
             Ok(read::Parsed { tree, .. }) => {
-                let has = |key| field(&tree, key).is_some();
+                let has = |key| tree.field(key).is_some();
                 !has("nodes") && (has("cron") || has("every") || (has("graph") && has("id")))
             }
             Err(_) => cron_line(bytes).is_some(),
@@ -54,7 +54,7 @@ impl<'a> ScheduleFile<'a> {
 
     /// The value of `graph`.
     pub fn graph(&self) -> Option<&Tree<'a>> {
-        field(&self.tree, "graph")
+        self.tree.field("graph")
     }
 
     /// The value of `graph`, if it is a path.
@@ -91,7 +91,7 @@ impl<'a> ScheduleFile<'a> {
     ) -> Result<(Schedule, GraphDefinition), Vec<Fault>> {
         let mut errors = Errors::default();
         let place = Place { tree: &self.tree, path: &Path::Root };
-        if field(&self.tree, "nodes").is_some() && self.graph().is_none() {
+        if self.tree.field("nodes").is_some() && self.graph().is_none() {
             self.report(
                 "nodes",
                 &mut errors,
@@ -164,7 +164,7 @@ impl<'a> ScheduleFile<'a> {
     }
 
     fn timing(&self, fields: &Fields<'_, '_>, errors: &mut Errors) -> Option<Timing> {
-        match (field(&self.tree, "cron"), field(&self.tree, "every")) {
+        match (self.tree.field("cron"), self.tree.field("every")) {
             (Some(_), Some(_)) => self.report("every", errors, "cannot be combined with cron".to_owned()),
             (None, None) => errors.add(&Path::Root, self.tree.position, || {
                 "needs cron or every, such as cron: \"0 2 * * *\" or every: 15m".to_owned()
@@ -177,7 +177,7 @@ impl<'a> ScheduleFile<'a> {
     }
 
     fn report(&self, name: &str, errors: &mut Errors, message: String) {
-        let position = field(&self.tree, name).unwrap_or(&self.tree).position;
+        let position = self.tree.field(name).unwrap_or(&self.tree).position;
         errors.add(&Path::Key(&Path::Root, name), position, || message);
     }
 }
@@ -185,11 +185,6 @@ impl<'a> ScheduleFile<'a> {
 fn parse<'a>(bytes: &'a [u8], limits: &Limits, format: Format) -> Result<Tree<'a>, Vec<Fault>> {
     let reading = read::read(bytes, limits, format).map_err(|error| vec![error])?;
     if reading.errors.is_empty() { Ok(reading.tree) } else { Err(reading.errors.finish()) }
-}
-
-fn field<'t, 'a>(tree: &'t Tree<'a>, name: &str) -> Option<&'t Tree<'a>> {
-    let Value::Map(entries) = &tree.value else { return None };
-    entries.iter().find(|(key, _)| key.text == name).map(|(_, value)| value)
 }
 
 fn text<'t>(place: Place<'t, '_>, errors: &mut Errors) -> Option<&'t str> {

@@ -44,6 +44,19 @@ pub struct Key<'a> {
 }
 
 impl Tree<'_> {
+    /// The value of the key `name`, if this is a map that has the key.
+    pub(super) fn field(&self, name: &str) -> Option<&Self> {
+        let Value::Map(entries) = &self.value else { return None };
+        entries.iter().find(|(key, _)| key.text == name).map(|(_, value)| value)
+    }
+
+    /// Like [`Self::field`], but only if the map has no other key.
+    pub(super) fn only_field(&self, name: &str) -> Option<&Self> {
+        let Value::Map(entries) = &self.value else { return None };
+        let [(key, value)] = entries.as_slice() else { return None };
+        (key.text == name).then_some(value)
+    }
+
     /// Appends the tree as compact JSON, preserving key order and the exact text of numbers.
     pub fn write_json(&self, json: &mut String) {
         match &self.value {

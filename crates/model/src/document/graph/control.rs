@@ -87,9 +87,7 @@ pub(super) fn for_each(place: Place<'_, '_>, resolver: Resolver<'_, '_, '_>, err
             }
             Some(ForEach::List(items))
         }
-        Value::Map(entries)
-            if entries.iter().any(|(key, _)| key.text == "$ref") && literal::content(place.tree).is_none() =>
-        {
+        Value::Map(_) if place.tree.field("$ref").is_some() && literal::content(place.tree).is_none() => {
             let reference = ArgsCompiler::compile(place, resolver, &[], errors).0.references.pop()?;
             Some(ForEach::Result { of: reference.of, pointer: reference.pointer.unwrap_or_default() })
         }

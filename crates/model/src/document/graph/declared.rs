@@ -93,8 +93,7 @@ impl<'t, 'p> Declarations<'t, 'p> {
 
     /// Whether any node has this field.
     pub(super) fn has_field(&self, field: &str) -> bool {
-        let has = |tree: &Tree<'_>| matches!(&tree.value, Value::Map(entries) if entries.iter().any(|(key, _)| key.text == field));
-        self.nodes.iter().any(|node| has(node.tree))
+        self.nodes.iter().any(|node| node.tree.field(field).is_some())
     }
 
     pub(super) fn is_list(&self) -> bool {
@@ -126,21 +125,15 @@ impl<'t, 'p> Declarations<'t, 'p> {
 
     fn add_item(&mut self, tree: &'t Tree<'t>, limits: &Limits, errors: &mut Errors) {
         let path = Path::Index(self.path, self.nodes.len());
-        let id = match &tree.value {
-            Value::Map(entries) => entries.iter().find(|(key, _)| key.text == "id"),
-            // No error here: compiling the node later reports that it is not a map.
-            Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::List(_) => {
-                return self.add(None, tree.position, tree, limits, errors);
-            }
-        };
-        if let Some((_, id)) = id {
-            let path = Path::Key(&path, "id");
-            let text = Place { tree: id, path: &path }.text(errors);
-            self.add(text, id.position, tree, limits, errors);
-        } else {
-            errors.add(&path, tree.position, || "has no id, which is required for a node in a list".to_owned());
-            self.add(None, tree.position, tree, limits, errors);
+        if let Some(id) = tree.field("id") {
+            let text = Place { tree: id, path: &Path::Key(&path, "id") }.text(errors);
+            return self.add(text, id.position, tree, limits, errors);
         }
+        // Compiling the node later reports an error if it is not a map.
+        if matches!(tree.value, Value::Map(_)) {
+            errors.add(&path, tree.position, || "has no id, which is required for a node in a list".to_owned());
+        }
+        self.add(None, tree.position, tree, limits, errors);
     }
 
     /// Declares the next node, and reports an error if its name is already used.
@@ -183,9 +176,7 @@ impl<'t, 'p> Declarations<'t, 'p> {
 
 /// Determines a node's instance count from its `array` or `for_each` field.
 fn size(node: Place<'_, '_>, limits: &Limits, errors: &mut Errors) -> Size {
-    let Value::Map(entries) = &node.tree.value else { return Size::Plain };
-    let field = |name| entries.iter().find(|(key, _)| key.text == name).map(|(_, tree)| tree);
-    let tree = match (field("array"), field("for_each").map(|list| &list.value)) {
+    let tree = match (node.tree.field("array"), node.tree.field("for_each").map(|list| &list.value)) {
         (None, None) => return Size::Plain,
         (None, Some(Value::List(items))) if !items.is_empty() => {
             return u32::try_from(items.len()).map_or(Size::Invalid, Size::Array);

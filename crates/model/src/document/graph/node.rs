@@ -122,8 +122,8 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
         node.for_each = fields
             .optional("for_each", errors, |place, errors| control::for_each(place, resolver, errors))
             .map(Box::new);
-        let mut has = |variable| match variable {
-            Variable::Item => fields.optional("for_each", errors, |_, _| Some(())).is_some(),
+        let has = |variable| match variable {
+            Variable::Item => this.tree.field("for_each").is_some(),
             Variable::Failures => node.when != When::Success,
         };
         let specials: Vec<_> = self.variables.iter().map(|&(name, variable)| (name, variable, has(variable))).collect();

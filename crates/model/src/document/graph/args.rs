@@ -42,11 +42,7 @@ impl<'c, 't, 'p> ArgsCompiler<'c, 't, 'p> {
             return content.write_json(&mut self.json);
         }
         match &place.tree.value {
-            Value::Null => self.json.push_str("null"),
-            Value::Bool(true) => self.json.push_str("true"),
-            Value::Bool(false) => self.json.push_str("false"),
-            Value::Number(text) => self.json.push_str(text),
-            Value::String(text) => json_string::write(&mut self.json, text),
+            Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => place.tree.write_json(&mut self.json),
             Value::List(items) => self.list(items, place.path),
             Value::Map(entries) => match entries.iter().find(|(key, _)| key.text == REFERENCE_KEY) {
                 Some((_, target)) => self.reference(target, entries.len(), place),

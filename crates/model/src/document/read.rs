@@ -38,7 +38,12 @@ impl ParseError {
 /// JSON follows RFC 8259. YAML follows version 1.2 with its core schema and merge keys, limited to one document and to
 /// numbers that JSON can represent. Reports only syntax errors, duplicate keys and exceeded limits.
 pub fn parse<'a>(bytes: &'a [u8], limits: &Limits) -> Result<Tree<'a>, Vec<Fault>> {
-    let reading = read(bytes, limits, Format::Detect).map_err(|error| vec![error])?;
+    parse_as(bytes, limits, Format::Detect)
+}
+
+/// Like [`parse`], for a document in this format.
+pub(super) fn parse_as<'a>(bytes: &'a [u8], limits: &Limits, format: Format) -> Result<Tree<'a>, Vec<Fault>> {
+    let reading = read(bytes, limits, format).map_err(|error| vec![error])?;
     if reading.errors.is_empty() { Ok(reading.tree) } else { Err(reading.errors.finish()) }
 }
 

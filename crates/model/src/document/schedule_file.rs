@@ -34,7 +34,7 @@ impl<'a> ScheduleFile<'a> {
 
     /// Parses JSON or YAML, without validating the schedule's fields.
     pub fn parse(bytes: &'a [u8], limits: &Limits, format: Format) -> Result<Self, Vec<Fault>> {
-        let mut tree = parse(bytes, limits, format).map_err(|mut errors| {
+        let mut tree = read::parse_as(bytes, limits, format).map_err(|mut errors| {
             let line = cron_line(bytes);
             for error in errors.iter_mut().filter(|error| line.is_some() && error.position.unzip().0 == line) {
                 error.message.push_str("; in YAML, put a cron expression in quotes");
@@ -64,7 +64,7 @@ impl<'a> ScheduleFile<'a> {
 
     /// Replaces `graph` with the content of a graph file. Returns the errors from parsing that file.
     pub fn set_graph(&mut self, bytes: &'a [u8], limits: &Limits, format: Format) -> Result<(), Vec<Fault>> {
-        let graph = parse(bytes, limits, format)?;
+        let graph = read::parse_as(bytes, limits, format)?;
         if !matches!(graph.value, Value::Map(_)) {
             let mut errors = Errors::default();
             Place { tree: &graph, path: &Path::Root }.wrong_type(&mut errors, "a graph");
@@ -180,11 +180,6 @@ impl<'a> ScheduleFile<'a> {
         let position = self.tree.field(name).unwrap_or(&self.tree).position;
         errors.add(&Path::Key(&Path::Root, name), position, || message);
     }
-}
-
-fn parse<'a>(bytes: &'a [u8], limits: &Limits, format: Format) -> Result<Tree<'a>, Vec<Fault>> {
-    let reading = read::read(bytes, limits, format).map_err(|error| vec![error])?;
-    if reading.errors.is_empty() { Ok(reading.tree) } else { Err(reading.errors.finish()) }
 }
 
 fn text<'t>(place: Place<'t, '_>, errors: &mut Errors) -> Option<&'t str> {

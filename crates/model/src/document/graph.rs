@@ -110,8 +110,7 @@ impl Defaults {
 fn timeout(place: Place<'_, '_>, errors: &mut Errors) -> Option<Span> {
     let span = parsed::<Span>(place, errors)?;
     if span.0 == 0 {
-        place.report(errors, || "must be greater than zero; omit it to use the tool's timeout".to_owned());
-        return None;
+        return place.reject(errors, || "must be greater than zero; omit it to use the tool's timeout".to_owned());
     }
     Some(span)
 }

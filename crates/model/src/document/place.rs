@@ -7,7 +7,7 @@ use std::str::FromStr;
 use super::errors::Errors;
 use super::path::Path;
 use super::quote::quote;
-use super::{Tree, Value, suggestion};
+use super::{Key, Tree, Value, suggestion};
 
 /// A document value with its path. Each method returns the typed value, or records an error and returns `None`.
 #[derive(Clone, Copy)]
@@ -19,6 +19,21 @@ pub(super) struct Place<'t, 'p> {
 impl<'t> Place<'t, '_> {
     pub(super) fn report(self, errors: &mut Errors, message: impl FnOnce() -> String) {
         errors.add(self.path, self.tree.position, message);
+    }
+
+    /// Reports an error and returns `None`.
+    pub(super) fn reject<T>(self, errors: &mut Errors, message: impl FnOnce() -> String) -> Option<T> {
+        self.report(errors, message);
+        None
+    }
+
+    /// Reads a map. `expected` describes the map in the error for any other type.
+    pub(super) fn entries(self, expected: &str, errors: &mut Errors) -> Option<&'t [(Key<'t>, Tree<'t>)]> {
+        let Value::Map(entries) = &self.tree.value else {
+            self.wrong_type(errors, expected);
+            return None;
+        };
+        Some(entries.as_slice())
     }
 
     /// Reads a string.
@@ -77,13 +92,11 @@ pub(super) fn parsed<T: FromStr<Err: Display>>(place: Place<'_, '_>, errors: &mu
     if let Value::Number(text) = &place.tree.value
         && let Err(why) = text.parse::<T>()
     {
-        place.report(errors, || why.to_string());
-        return None;
+        return place.reject(errors, || why.to_string());
     }
     let text = place.text(errors)?;
     if text.len() > LONGEST_TEXT {
-        place.report(errors, || format!("must have at most {LONGEST_TEXT} bytes, not {}", text.len()));
-        return None;
+        return place.reject(errors, || format!("must have at most {LONGEST_TEXT} bytes, not {}", text.len()));
     }
     text.parse().map_err(|why: T::Err| place.report(errors, || why.to_string())).ok()
 }

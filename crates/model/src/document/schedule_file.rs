@@ -193,10 +193,7 @@ fn cron_line(bytes: &[u8]) -> Option<u32> {
 
 /// Reads the schedule's `params`, converting each value to the text that `--param` would take.
 fn param_values(place: Place<'_, '_>, errors: &mut Errors) -> Option<BTreeMap<String, String>> {
-    let Value::Map(entries) = &place.tree.value else {
-        place.wrong_type(errors, "a map from parameter name to value");
-        return None;
-    };
+    let entries = place.entries("a map from parameter name to value", errors)?;
     let values = entries.iter().map(|(key, tree)| {
         let mut text = String::new();
         match &tree.value {
@@ -213,8 +210,8 @@ fn graph_text(place: Place<'_, '_>, params: &BTreeMap<String, String>, errors: &
     match &place.tree.value {
         Value::Map(_) => {}
         Value::String(_) => {
-            place.report(errors, || "must be the graph itself; only the `antfarm` command reads a path".to_owned());
-            return None;
+            return place
+                .reject(errors, || "must be the graph itself; only the `antfarm` command reads a path".to_owned());
         }
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::List(_) => {
             place.wrong_type(errors, "a graph or the path of a graph file");
@@ -226,8 +223,7 @@ fn graph_text(place: Place<'_, '_>, params: &BTreeMap<String, String>, errors: &
     let bytes = json.len() + params.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>();
     if bytes > Schedule::MAX_GRAPH_BYTES {
         let most = Schedule::MAX_GRAPH_BYTES;
-        place.report(errors, || format!("has {bytes} bytes as JSON with its params; a schedule allows {most}"));
-        return None;
+        return place.reject(errors, || format!("has {bytes} bytes as JSON with its params; a schedule allows {most}"));
     }
     Some(json)
 }

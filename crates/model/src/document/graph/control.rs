@@ -30,8 +30,8 @@ impl Moment {
             return None;
         };
         if text.contains(':') && text.trim().chars().all(|c| c.is_ascii_digit() || matches!(c, ':' | '.')) {
-            place.report(errors, || format!("{} could be a time of day or a duration; write {EXPECTED}", quote(text)));
-            return None;
+            return place
+                .reject(errors, || format!("{} could be a time of day or a duration; write {EXPECTED}", quote(text)));
         }
         if let Ok(moment) = text.parse().map(Self::At).or_else(|_| text.parse().map(Self::After)) {
             return Some(moment);
@@ -64,8 +64,7 @@ impl Moment {
             (Self::After(start), Some(Self::After(deadline))) if start >= deadline => deadline.to_string(),
             _ => return Some(start),
         };
-        place.report(errors, || format!("is not before the deadline, {too_late}, so the node could never run"));
-        None
+        place.reject(errors, || format!("is not before the deadline, {too_late}, so the node could never run"))
     }
 }
 

@@ -69,8 +69,7 @@ impl<'t, 'p> Declarations<'t, 'p> {
         if count > limit as usize {
             let message =
                 || format!("has {count} nodes; a graph has at most {limit}. Use array nodes, or split the graph");
-            place.report(errors, message);
-            return None;
+            return place.reject(errors, message);
         }
         let mut declared =
             Self { nodes: Vec::with_capacity(count), by_name: BTreeMap::new(), path: place.path, is_list };

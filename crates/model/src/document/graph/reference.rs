@@ -28,8 +28,7 @@ impl Resolver<'_, '_, '_> {
         let (name, pointer) = text.split_once('#').unwrap_or((text, ""));
         let dependency = self.dependency(place, name, errors);
         if let Err(why) = pointer::check(pointer) {
-            place.report(errors, || format!("{}: {why}", quote(text)));
-            return None;
+            return place.reject(errors, || format!("{}: {why}", quote(text)));
         }
         Some((dependency?, (!pointer.is_empty()).then(|| pointer.into())))
     }
@@ -42,50 +41,34 @@ impl Resolver<'_, '_, '_> {
             None => self.parse(place, text, errors)?,
         };
         if node == self.of {
-            place.report(errors, || format!("{} is the node itself, which cannot wait for itself", quote(text)));
-            return None;
+            return place
+                .reject(errors, || format!("{} is the node itself, which cannot wait for itself", quote(text)));
         }
         match (index, self.declared.nodes[node.0 as usize].size) {
             (Some(_), Size::Plain) => {
-                place.report(errors, || format!("{} is not an instance: the node is not an array", quote(text)));
-                None
+                place.reject(errors, || format!("{} is not an instance: the node is not an array", quote(text)))
             }
-            (Some(index), Size::Dynamic) => {
-                place.report(errors, || {
-                    let name = text.split('[').next().unwrap_or_default();
-                    format!("{} may not exist, because the node has for_each; refer to {name}#/{index}", quote(text))
-                });
-                None
-            }
-            (Some(index), Size::Array(count)) if index >= count => {
-                place.report(errors, || {
-                    format!("{} is not an instance: the array's last index is {}", quote(text), count - 1)
-                });
-                None
-            }
+            (Some(index), Size::Dynamic) => place.reject(errors, || {
+                let name = text.split('[').next().unwrap_or_default();
+                format!("{} may not exist, because the node has for_each; refer to {name}#/{index}", quote(text))
+            }),
+            (Some(index), Size::Array(count)) if index >= count => place.reject(errors, || {
+                format!("{} is not an instance: the array's last index is {}", quote(text), count - 1)
+            }),
             _ => Some(Dependency { node, index }),
         }
     }
 
     fn parse(self, place: Place<'_, '_>, text: &str, errors: &mut Errors) -> Option<(NodeNo, Option<u32>)> {
-        let name: InstanceName = match text.parse() {
+        let InstanceName { node: name, index } = match text.parse::<InstanceName>() {
             Ok(name) => name,
-            Err(why) => {
-                place.report(errors, || format!("{} is not a valid node name: {why}", quote(text)));
-                return None;
-            }
+            Err(why) => return place.reject(errors, || format!("{} is not a valid node name: {why}", quote(text))),
         };
-        let node = self.declared.find(name.node.as_str());
-        if node.is_none() {
-            let message = || {
-                format!(
-                    "no node is named {}{}",
-                    quote(name.node.as_str()),
-                    self.declared.suggestion(name.node.as_str())
-                )
-            };
-            place.report(errors, message);
-        }
-        Some((node?, name.index))
+        let name = name.as_str();
+        let Some(node) = self.declared.find(name) else {
+            let message = || format!("no node is named {}{}", quote(name), self.declared.suggestion(name));
+            return place.reject(errors, message);
+        };
+        Some((node, index))
     }
 }

@@ -8,13 +8,9 @@ use crate::{Labels, MAX_LABEL_BYTES, MAX_LABELS, Name};
 
 /// Reads a node's `requires` field. Returns `None` if the field has no valid label.
 pub(super) fn read(place: Place<'_, '_>, errors: &mut Errors) -> Option<Labels> {
-    let Value::Map(entries) = &place.tree.value else {
-        place.wrong_type(errors, "a map of labels, such as {gpu: a100}");
-        return None;
-    };
+    let entries = place.entries("a map of labels, such as {gpu: a100}", errors)?;
     if entries.len() > MAX_LABELS {
-        place.report(errors, || format!("has {} labels; at most {MAX_LABELS} are allowed", entries.len()));
-        return None;
+        return place.reject(errors, || format!("has {} labels; at most {MAX_LABELS} are allowed", entries.len()));
     }
     let mut labels = Labels::new();
     for (key, tree) in entries {
@@ -33,13 +29,11 @@ pub(super) fn read(place: Place<'_, '_>, errors: &mut Errors) -> Option<Labels> 
 /// quoted.
 fn value(place: Place<'_, '_>, errors: &mut Errors) -> Option<String> {
     if let Value::Bool(value) = place.tree.value {
-        place.report(errors, || format!("must be a string; put it in quotes: \"{value}\""));
-        return None;
+        return place.reject(errors, || format!("must be a string; put it in quotes: \"{value}\""));
     }
     let text = place.text(errors)?;
     if text.len() > MAX_LABEL_BYTES {
-        place.report(errors, || format!("must have at most {MAX_LABEL_BYTES} bytes, not {}", text.len()));
-        return None;
+        return place.reject(errors, || format!("must have at most {MAX_LABEL_BYTES} bytes, not {}", text.len()));
     }
     Some(text.to_owned())
 }

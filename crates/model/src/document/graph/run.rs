@@ -101,16 +101,12 @@ fn command<'t>(place: Place<'t, '_>, errors: &mut Errors) -> Option<&'t str> {
         Value::Bool(word) => format!("must be a string; put it in quotes: \"{word}\""),
         Value::String(_) | Value::Null | Value::Number(_) | Value::List(_) => return place.text(errors),
     };
-    place.report(errors, || problem);
-    None
+    place.reject(errors, || problem)
 }
 
 /// Checks a `run` node's variables. Their names must be literal, so that only the graph's author chooses which are set.
 fn check_variables(place: Place<'_, '_>, errors: &mut Errors) -> Option<()> {
-    let Value::Map(entries) = &place.tree.value else {
-        place.wrong_type(errors, "a map of environment variables in a node with run");
-        return None;
-    };
+    let entries = place.entries("a map of environment variables in a node with run", errors)?;
     for (key, tree) in entries {
         let (name, path) = (&*key.text, Path::Key(place.path, &key.text));
         if name.starts_with('$') {

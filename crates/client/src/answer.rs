@@ -2,7 +2,9 @@
 
 use antfarm_api::Problem;
 use bytes::Bytes;
+use http_body_util::{BodyExt, Collected, Limited};
 use hyper::StatusCode;
+use hyper::body::Incoming;
 use serde::de::DeserializeOwned;
 
 use crate::error::ClientError;
@@ -41,17 +43,17 @@ impl Answer {
     /// The problem document (RFC 9457) of an error response, or `None` on success. An error body in another format is
     /// wrapped in a problem document.
     pub(crate) fn problem(&self) -> Option<Problem> {
-        if self.status.is_success() {
-            return None;
-        }
-        let stated = serde_json::from_slice::<Problem>(&self.body).ok();
-        Some(stated.unwrap_or_else(|| Problem {
+        (!self.status.is_success()).then(|| self.body_as_problem())
+    }
+
+    fn body_as_problem(&self) -> Problem {
+        serde_json::from_slice(&self.body).unwrap_or_else(|_| Problem {
             r#type: "about:blank".to_owned(),
             title: self.status.to_string(),
             status: self.status.as_u16(),
             detail: self.text().chars().take(MAX_QUOTE).map(|c| if c.is_whitespace() { ' ' } else { c }).collect(),
             faults: Vec::new(),
-        }))
+        })
     }
 
     /// Describes a 502, 503 or 504 that came from a proxy instead of a queen.
@@ -65,6 +67,19 @@ impl Answer {
         ClientError::NotUnderstood { server: self.server.clone(), why: why.to_owned() }
     }
 }
+
+/// Reads the error response to a streaming request. Fails with [`ClientError::NoLeader`] if it came from a proxy.
+pub(crate) async fn read_problem(server: &str, status: StatusCode, body: Incoming) -> Result<Problem, ClientError> {
+    let body = Limited::new(body, MAX_PROBLEM_BYTES).collect().await.map(Collected::to_bytes).unwrap_or_default();
+    let answer = Answer { server: server.to_owned(), status, index: None, leader: None, body };
+    match answer.gateway_error() {
+        Some(why) => Err(ClientError::NoLeader(format!("{server}: {why}"))),
+        None => Ok(answer.body_as_problem()),
+    }
+}
+
+/// Maximum size of the error response to a streaming request.
+const MAX_PROBLEM_BYTES: usize = 64 << 10;
 
 /// Maximum number of characters quoted from an error body that is not a problem document.
 const MAX_QUOTE: usize = 200;

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use antfarm_api::{Operation, Problem, ProblemType};
 use bytes::Bytes;
-use http_body_util::{BodyExt, Collected, Limited};
+use http_body_util::BodyExt;
 use hyper::StatusCode;
 use hyper::body::Incoming;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::answer::Answer;
+use crate::answer::read_problem;
 use crate::client::Client;
 use crate::error::ClientError;
 use crate::search::ROUND_PAUSE;
@@ -17,8 +17,6 @@ use crate::transport::Ask;
 
 /// How long a queen has to start its response before the client tries the next one.
 const BEGIN_TIMEOUT: Duration = Duration::from_secs(5);
-
-const MAX_PROBLEM_BYTES: usize = 64 << 10;
 
 /// A backup that is being downloaded. Only its checksum proves that it is complete.
 #[derive(Debug)]
@@ -63,16 +61,9 @@ impl Client {
             let detail = "the queen that responded cannot take backups: start the new version on every queen";
             return Err(ClientError::Refused(Problem::new(ProblemType::FeatureLevelTooLow, detail.to_owned())));
         }
-        let body = Limited::new(body, MAX_PROBLEM_BYTES).collect().await.map(Collected::to_bytes).unwrap_or_default();
-        let answer = Answer { server: server.to_owned(), status: parts.status, index: None, leader: None, body };
-        Err(match (answer.gateway_error(), answer.problem()) {
-            (Some(why), _) => unavailable(&why),
-            (None, Some(problem)) if parts.status == StatusCode::SERVICE_UNAVAILABLE => unavailable(&problem.detail),
-            (None, Some(problem)) => ClientError::Refused(problem),
-            (None, None) => {
-                ClientError::NotUnderstood { server: server.to_owned(), why: "it sent no backup".to_owned() }
-            }
-        })
+        let problem = read_problem(server, parts.status, body).await?;
+        let is_unavailable = parts.status == StatusCode::SERVICE_UNAVAILABLE;
+        Err(if is_unavailable { unavailable(&problem.detail) } else { ClientError::Refused(problem) })
     }
 }
 

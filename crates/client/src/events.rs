@@ -11,7 +11,7 @@ use serde_json::Value;
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 
 use crate::address::with_query;
-use crate::answer::Answer;
+use crate::answer::read_problem;
 use crate::client::Client;
 use crate::error::ClientError;
 use crate::sse::{Message, Parser};
@@ -30,9 +30,6 @@ const ROUND_PAUSE: Duration = Duration::from_millis(200);
 /// How long to keep retrying after one queen has refused permanently while another is not ready. The unready queen may
 /// still have the events that the first queen has discarded.
 const RETRY_AFTER_REFUSAL: Duration = Duration::from_secs(5);
-
-/// Maximum size of an error response.
-const MAX_PROBLEM_BYTES: usize = 64 << 10;
 
 /// Maximum number of events in one log entry. This is the capacity of a queen's whole event buffer.
 const MAX_ENTRY_EVENTS: usize = 65_536;
@@ -245,18 +242,7 @@ impl EventStream {
             let received_at = Instant::now();
             return Ok(Connection { body, parser: Parser::default(), partial: Vec::new(), received_at });
         }
-        let body = http_body_util::Limited::new(body, MAX_PROBLEM_BYTES).collect().await;
-        let body = body.map(http_body_util::Collected::to_bytes).unwrap_or_default();
-        let answer = Answer { server: server.clone(), status: parts.status, index: None, leader: None, body };
-        if let Some(why) = answer.gateway_error() {
-            return Err(ClientError::NoLeader(format!("{server}: {why}")));
-        }
-        match answer.problem() {
-            Some(problem) => Err(ClientError::Refused(problem)),
-            None => {
-                Err(ClientError::NotUnderstood { server: server.clone(), why: "it did not start a stream".to_owned() })
-            }
-        }
+        Err(ClientError::Refused(read_problem(server, parts.status, body).await?))
     }
 }
 

@@ -29,7 +29,7 @@ use crate::views::{
     NodePage, NodeView, ResultPage, RetriedGraph, Transferred, Upgraded,
 };
 
-pub(crate) const JSON: &str = "application/json";
+const JSON: &str = "application/json";
 
 /// A client of one cluster. Clones share their connections and their preferred queen.
 #[derive(Debug, Clone)]
@@ -159,7 +159,11 @@ impl Client {
         path: String,
         body: &impl Serialize,
     ) -> Result<T, ClientError> {
-        self.ask(&Ask::change(Method::POST, path).with_body(encode(body), JSON)).await?.json()
+        self.ask(&Ask::post(path, encode(body), JSON)).await?.json()
+    }
+
+    pub(crate) async fn put<T: DeserializeOwned>(&self, path: String, body: &impl Serialize) -> Result<T, ClientError> {
+        self.ask(&Ask::change(Method::PUT, path).with_body(encode(body), JSON)).await?.json()
     }
 
     pub(crate) async fn delete(&self, path: String) -> Result<(), ClientError> {
@@ -171,8 +175,7 @@ impl Client {
     /// Submits a graph; `kind` is the media type of the document: `application/json`, `application/yaml` or
     /// `application/x-ndjson`.
     pub async fn submit(&self, document: impl Into<Bytes>, kind: &'static str) -> Result<Submitted, ClientError> {
-        let answer =
-            self.ask(&Ask::change(Method::POST, Operation::SubmitGraph.path()).with_body(document, kind)).await?;
+        let answer = self.ask(&Ask::post(Operation::SubmitGraph.path(), document, kind)).await?;
         Ok(Submitted {
             new: answer.status == StatusCode::CREATED,
             graph: answer.json()?,
@@ -374,8 +377,7 @@ impl Client {
     /// Changes the addresses of a member.
     pub async fn move_member(&self, id: u64, http: &str, raft: &str) -> Result<ChangedMember, ClientError> {
         let request = antfarm_api::requests::MoveMemberRequest { http: http.to_owned(), raft: raft.to_owned() };
-        let ask = Ask::change(Method::PUT, path(Operation::MoveMember, &[&id.to_string()]));
-        self.ask(&ask.with_body(encode(&request), JSON)).await?.json()
+        self.put(path(Operation::MoveMember, &[&id.to_string()]), &request).await
     }
 
     /// Promotes a learner to voter. The learner must have caught up with the committed log.
@@ -404,7 +406,7 @@ pub(crate) fn paged(Page { after, limit, state }: &Page, path: &str) -> String {
     with_query(path, &[("state", state.clone()), ("after", after.clone()), ("limit", limit)])
 }
 
-pub(crate) fn encode(body: &impl Serialize) -> Vec<u8> {
+fn encode(body: &impl Serialize) -> Vec<u8> {
     serde_json::to_vec(body).expect("request bodies serialize to JSON")
 }
 

@@ -4,12 +4,11 @@ use antfarm_api::requests::{DrillRequest, EndDrillRequest, FaultRequest};
 use antfarm_api::views::{DrillStatus, DrillView, FaultView};
 use antfarm_api::{DrillState, Operation};
 use antfarm_model::DrillId;
-use hyper::{Method, StatusCode};
+use hyper::StatusCode;
 
 use crate::address::path;
-use crate::client::{Client, JSON, encode};
+use crate::client::Client;
 use crate::error::ClientError;
-use crate::transport::Ask;
 
 impl Client {
     /// The responding queen's readiness for a drill.
@@ -44,7 +43,6 @@ impl Client {
     }
 
     async fn put_drill(&self, id: DrillId, plan: Option<String>) -> Result<DrillView, ClientError> {
-        let ask = Ask::change(Method::PUT, path(Operation::PutDrill, &[&id.to_string()]));
-        self.ask(&ask.with_body(encode(&DrillRequest { plan }), JSON)).await?.json()
+        self.put(path(Operation::PutDrill, &[&id.to_string()]), &DrillRequest { plan }).await
     }
 }

@@ -4,13 +4,11 @@ use antfarm_api::Operation;
 use antfarm_api::requests::TokenRequest;
 use antfarm_api::views::{GraphDetails, GraphReport, RevokedForager, RevokedForagerList, TokenList, TokenView};
 use antfarm_model::{Span, TokenHash, TokenRole};
-use hyper::Method;
 use serde_json::json;
 
 use crate::address::path;
-use crate::client::{Client, JSON, encode};
+use crate::client::Client;
 use crate::error::ClientError;
-use crate::transport::Ask;
 
 impl Client {
     /// Creates a token for the secret with this hash; see [`TokenSecret`](antfarm_model::TokenSecret). After an unknown
@@ -27,8 +25,7 @@ impl Client {
             sha256: hash.to_string(),
             expires_in: expires_in.map(|span| span.to_string()),
         };
-        let ask = Ask::change(Method::PUT, path(Operation::CreateToken, &[name])).with_body(encode(&request), JSON);
-        self.ask(&ask).await.map_err(or_unknown_route)?.json()
+        self.put(path(Operation::CreateToken, &[name]), &request).await.map_err(or_unknown_route)
     }
 
     /// All tokens by name, including expired and revoked ones.

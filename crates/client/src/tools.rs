@@ -4,13 +4,11 @@ use antfarm_api::Operation;
 use antfarm_api::requests::Page;
 use antfarm_model::EffectClass;
 use antfarm_model::document::ManifestDocument;
-use hyper::Method;
 use serde_json::{Map, Value, json};
 
 use crate::address::path;
-use crate::client::{Client, JSON, encode, paged};
+use crate::client::{Client, paged};
 use crate::error::ClientError;
-use crate::transport::Ask;
 use crate::views::{ToolDefinition, ToolDefinitionPage, ToolPage, ToolView};
 
 impl Client {
@@ -43,8 +41,7 @@ impl Client {
         }
         let Value::Object(fields) = json!(manifest) else { unreachable!("a struct is an object") };
         tool.extend(fields);
-        let ask = Ask::change(Method::PUT, path(Operation::PutTool, &[&manifest.name])).with_body(encode(&tool), JSON);
-        self.ask(&ask).await?.json().map(|ToolView(manifest)| manifest)
+        self.put(path(Operation::PutTool, &[&manifest.name]), &tool).await.map(|ToolView(manifest)| manifest)
     }
 
     /// Like [`tools`](Self::tools), with all fields of each manifest.
@@ -59,8 +56,7 @@ impl Client {
 
     /// Declares a tool, or replaces all fields of its manifest. Limits that `tool` lacks are removed.
     pub async fn define_tool(&self, tool: &ToolDefinition) -> Result<ToolDefinition, ClientError> {
-        let address = path(Operation::PutTool, &[&tool.manifest.name]);
-        self.ask(&Ask::change(Method::PUT, address).with_body(encode(tool), JSON)).await?.json()
+        self.put(path(Operation::PutTool, &[&tool.manifest.name]), tool).await
     }
 
     /// Deletes a tool's manifest.

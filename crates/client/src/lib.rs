@@ -9,6 +9,7 @@ mod address;
 mod answer;
 mod backup;
 mod client;
+mod compat;
 mod connect;
 mod drills;
 mod error;

@@ -3,7 +3,7 @@
 use antfarm_api::Operation;
 use antfarm_api::requests::{BackfillRequest, Page, TriggerRequest};
 use antfarm_api::views::{
-    AppliedSchedule, Backfilled, BlockerView, ScheduleDetails, SchedulePage, ScheduleReport, ScheduleView, TriggeredRun,
+    AppliedSchedule, Backfilled, BlockerView, SchedulePage, ScheduleReport, ScheduleView, TriggeredRun,
 };
 use bytes::Bytes;
 use hyper::{Method, StatusCode};
@@ -32,12 +32,7 @@ impl Client {
         self.read(paged(page, Operation::ListSchedules.path())).await.map_err(or_unknown_route)
     }
 
-    /// Returns a schedule with its graph and recent runs.
-    pub async fn schedule(&self, id: &str) -> Result<ScheduleDetails, ClientError> {
-        self.read(path(Operation::ShowSchedule, &[id])).await.map_err(or_unknown_route)
-    }
-
-    /// Like [`Client::schedule`], with the runs that block the next one.
+    /// Returns a schedule with its graph, its recent runs and the runs that block the next one.
     pub async fn schedule_report(&self, id: &str) -> Result<ScheduleReport, ClientError> {
         // The `blocked_by` field. It is decoded separately, because serde cannot flatten the raw JSON of the graph.
         #[derive(serde::Deserialize)]
@@ -78,7 +73,7 @@ impl Client {
 
 /// Turns a 404 for an unknown route into an upgrade hint. A 404 for an unknown schedule is recognized by its text and
 /// left unchanged.
-fn or_unknown_route(error: ClientError) -> ClientError {
+pub(crate) fn or_unknown_route(error: ClientError) -> ClientError {
     let is_about_schedule = matches!(&error, ClientError::Refused(problem) if problem.detail.contains("no schedule"));
     if is_about_schedule { error } else { error.or_old_queen(StatusCode::NOT_FOUND.as_u16()) }
 }

@@ -9,19 +9,9 @@ use serde_json::{Map, Value, json};
 use crate::address::path;
 use crate::client::{Client, paged};
 use crate::error::ClientError;
-use crate::views::{ToolDefinition, ToolDefinitionPage, ToolPage, ToolView};
+use crate::views::{ToolDefinition, ToolDefinitionPage, ToolView};
 
 impl Client {
-    /// Lists tool manifests by name.
-    pub async fn tools(&self, page: &Page) -> Result<ToolPage, ClientError> {
-        self.read(paged(page, Operation::ListTools.path())).await
-    }
-
-    /// Returns a tool's manifest.
-    pub async fn tool(&self, name: &str) -> Result<ManifestDocument, ClientError> {
-        self.read(path(Operation::ShowTool, &[name])).await.map(|ToolView(manifest)| manifest)
-    }
-
     /// Declares a tool, or changes its manifest for graphs that are submitted later.
     ///
     /// An existing tool keeps what a [`ManifestDocument`] cannot hold: its limits, and its disconnect grace if it stays
@@ -44,12 +34,12 @@ impl Client {
         self.put(path(Operation::PutTool, &[&manifest.name]), &tool).await.map(|ToolView(manifest)| manifest)
     }
 
-    /// Like [`tools`](Self::tools), with all fields of each manifest.
+    /// Lists tools by name, with all fields of each manifest.
     pub async fn tool_definitions(&self, page: &Page) -> Result<ToolDefinitionPage, ClientError> {
         self.read(paged(page, Operation::ListTools.path())).await
     }
 
-    /// Like [`tool`](Self::tool), with all fields of the manifest.
+    /// Returns all fields of a tool's manifest.
     pub async fn tool_definition(&self, name: &str) -> Result<ToolDefinition, ClientError> {
         self.read(path(Operation::ShowTool, &[name])).await
     }

@@ -77,9 +77,6 @@ impl<'a> Search<'a> {
 
     /// Tries queen `first`, then the others. Returns the final response, which may be a problem, and its queen's index.
     pub(crate) async fn run(mut self, first: usize) -> Result<(Answer, usize), ClientError> {
-        if self.servers.is_empty() {
-            return Err(ClientError::NoServer);
-        }
         loop {
             let found = if self.body_bytes() > LARGE_BODY_BYTES {
                 self.large_round(first).await

@@ -22,6 +22,7 @@ const PLAIN_INTERVAL: Duration = Duration::from_secs(2);
 #[derive(Clone)]
 pub struct Console(Arc<Settings>);
 
+#[derive(Default)]
 struct Settings {
     json: bool,
     quiet: bool,
@@ -43,13 +44,7 @@ impl Console {
     /// A console that follows `--json` and `--quiet`.
     pub fn new(json: bool, quiet: bool) -> Self {
         let is_terminal = io::stderr().is_terminal();
-        Self(Arc::new(Settings {
-            json,
-            quiet,
-            is_terminal,
-            progress: Mutex::default(),
-            is_closed: AtomicBool::new(false),
-        }))
+        Self(Arc::new(Settings { json, quiet, is_terminal, ..Settings::default() }))
     }
 
     /// Whether results are JSON.

@@ -74,12 +74,7 @@ pub fn fields(fields: &[(&str, String)]) -> String {
 
 /// Joins the texts, with a line break after each.
 pub fn lines(texts: impl IntoIterator<Item = String>) -> String {
-    let mut lines = String::new();
-    for text in texts {
-        lines.push_str(&text);
-        lines.push('\n');
-    }
-    lines
+    texts.into_iter().map(|text| text + "\n").collect()
 }
 
 /// Truncates `text` to at most `most` characters. Truncated text ends with `…`.

@@ -209,19 +209,13 @@ impl Report {
             )
         });
         format!(
-            "{trials} × {} of the leader of {queens} queens, at {RATE} nodes per second, {open} open\n\
+            "{trials} × {mode} of the leader of {queens} queens, at {RATE} nodes per second, {open} open\n\
              to the first assignment  median {:.1} ms, p99 {:.1} ms, max {:.1} ms\n\
              a client's longest gap   median {:.1} ms, p99 {:.1} ms, max {:.1} ms\n\
              {fleet}foragers wrongly lost    {wrongly_lost}\n\
              attempts started again   {restarted}\n\
              terms                    {terms}\n",
-            mode.as_str(),
-            spread.median_ms,
-            spread.p99_ms,
-            spread.max_ms,
-            write_gap.median_ms,
-            write_gap.p99_ms,
-            write_gap.max_ms,
+            spread.median_ms, spread.p99_ms, spread.max_ms, write_gap.median_ms, write_gap.p99_ms, write_gap.max_ms,
         )
     }
 }

@@ -1,5 +1,6 @@
 //! Injects and repairs leader faults.
 
+use std::fmt;
 use std::time::Duration;
 
 use antfarm_env::SystemClocks;
@@ -25,17 +26,13 @@ pub(super) enum Mode {
     Transfer,
 }
 
-impl Mode {
-    pub(super) fn as_str(self) -> &'static str {
-        match self {
-            Self::Kill => "kill",
-            Self::Pause => "pause",
-            Self::Isolate => "isolate",
-            Self::Stop => "stop",
-            Self::Transfer => "transfer",
-        }
+impl fmt::Display for Mode {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.to_possible_value().map_or(Ok(()), |value| f.write_str(value.get_name()))
     }
+}
 
+impl Mode {
     /// Injects the fault into the leader, and returns the `CLOCK_MONOTONIC` time just before the injection.
     pub(super) async fn inject(self, cluster: &Cluster, leader: u64) -> anyhow::Result<Duration> {
         let at = SystemClocks::monotonic();

@@ -1,6 +1,6 @@
 //! The workloads: a given number of nodes in one of several patterns.
 
-use std::fmt::Write as _;
+use std::fmt::{self, Write as _};
 
 use antfarm_cli_support::Tool;
 use antfarm_forager::Calls;
@@ -47,6 +47,12 @@ pub(super) struct Document {
     instances: u32,
 }
 
+impl fmt::Display for Pattern {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.to_possible_value().map_or(Ok(()), |value| f.write_str(value.get_name()))
+    }
+}
+
 impl Pattern {
     /// The default node count, which is large enough for a meaningful result.
     pub(super) fn nodes(self) -> u32 {
@@ -70,17 +76,6 @@ impl Pattern {
     /// The number of concurrent submissions.
     pub(super) fn clients(self) -> usize {
         if self == Self::Requests { 64 } else { 4 }
-    }
-
-    pub(super) fn as_str(self) -> &'static str {
-        match self {
-            Self::Array => "array",
-            Self::Listed => "listed",
-            Self::Chains => "chains",
-            Self::Program => "program",
-            Self::Guarded => "guarded",
-            Self::Requests => "requests",
-        }
     }
 
     /// The tools that foragers need for this pattern, besides the built-in ones.
@@ -110,7 +105,7 @@ impl Pattern {
 
     fn document(self, id: String, nodes: u32) -> Document {
         let mut body = format!("{{\"id\":\"{id}\"}}\n");
-        let mut line = |node: std::fmt::Arguments<'_>| writeln!(body, "{{{node}}}").expect("a String takes all");
+        let mut line = |node: fmt::Arguments<'_>| writeln!(body, "{{{node}}}").expect("a String takes all");
         let (nodes, instances) = match self {
             Self::Array | Self::Program | Self::Guarded => {
                 let tool = if self == Self::Array { "noop" } else { PROGRAM };

@@ -18,6 +18,7 @@ use serde::Serialize;
 use super::range::Range;
 use features::{Comparison, Features};
 use fixture::Size;
+pub(super) use fixture::{name, registration};
 pub(super) use memory::linked;
 use snapshot::Costs;
 

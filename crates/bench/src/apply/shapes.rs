@@ -7,7 +7,8 @@ use antfarm_model::{Args, Dependency, GraphNo, Node, NodeNo, Reference, Span, Wa
 use antfarm_scheduler::InstanceState::{Cancelled, Expired, Failed, Ready, Skipped};
 use antfarm_scheduler::{AttemptOutcome, Command, FailureKind, InstanceId, Retry};
 
-use super::trial::{Shape, Trial, name};
+use super::trial::{Shape, Trial};
+use crate::core::name;
 
 pub(super) const ALL: &[(&str, Shape)] = &[
     ("pointer fan-out", pointer_fan_out),

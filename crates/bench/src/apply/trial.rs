@@ -4,15 +4,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_model::document::{self, ReadOptions};
-use antfarm_model::{
-    FeatureLevel, ForagerNo, Graph, GraphNo, Limits, LogIndex, Name, Node, OnDeadline, OnFailure, Span,
-};
+use antfarm_model::{FeatureLevel, ForagerNo, Graph, GraphNo, Limits, LogIndex, Node, OnDeadline, OnFailure, Span};
 use antfarm_scheduler::{
     AttemptId, AttemptOutcome, Command, Draft, Drafts, Entry, GraphSource, InstanceId, InstanceState, Instances, Now,
-    Position, Registration, State,
+    Position, State,
 };
 use rustix::time::{ClockId, clock_gettime};
 use serde::Serialize;
+
+use crate::core::{name, registration};
 
 /// A benchmark case: submits graphs with the given total number of nodes, and triggers the work to measure.
 pub(super) type Shape = fn(&mut Trial, u32);
@@ -54,18 +54,7 @@ impl Trial {
                 Command::SetWorkBudget { units },
             ]);
         }
-        trial.apply(vec![Command::Register(Registration {
-            name: name("forager"),
-            process: None,
-            former: None,
-            known: Vec::new(),
-            rebooted: false,
-            slots: nodes,
-            class_slots: [None; 3],
-            prefetch: 0,
-            tools: vec![name("noop")],
-            poison_limit: 3,
-        })]);
+        trial.apply(vec![registration("forager", nodes, vec![name("noop")])]);
         trial.measured = Measured::default();
         shape(&mut trial, nodes);
         let active = trial.state.graphs_from(GraphNo(0)).filter(|graph| graph.finished_at.is_none());
@@ -171,8 +160,4 @@ impl Trial {
 
 fn thread_time() -> Duration {
     clock_gettime(ClockId::ThreadCPUTime).try_into().expect("CPU time is not negative")
-}
-
-pub(super) fn name(text: &str) -> Name {
-    Name::new(text).expect("it is a valid name")
 }

@@ -134,19 +134,7 @@ impl Fixture {
     }
 
     pub(super) fn register_with_slots(&mut self, number: u32, slots: u32, tools: Vec<Name>) {
-        let registration = Registration {
-            name: name(&format!("forager-{number}")),
-            process: None,
-            former: None,
-            known: Vec::new(),
-            rebooted: false,
-            slots,
-            class_slots: [None; 3],
-            prefetch: 0,
-            tools,
-            poison_limit: 3,
-        };
-        let replies = self.apply(vec![Command::Register(registration)]);
+        let replies = self.apply(vec![registration(&format!("forager-{number}"), slots, tools)]);
         let [Reply::Registered { forager, incarnation }] = replies[..] else { unreachable!("the name is free") };
         let contact = Contact { incarnation, heard_at: self.now().elapsed, broken_at: None, draining: false };
         self.liveness.contacts.insert(forager, contact);
@@ -206,6 +194,22 @@ pub(super) fn independent(id: &str, nodes: u32, tools: &[String]) -> String {
     text
 }
 
-pub(super) fn name(text: &str) -> Name {
+/// The command that registers a new forager.
+pub(crate) fn registration(forager: &str, slots: u32, tools: Vec<Name>) -> Command {
+    Command::Register(Registration {
+        name: name(forager),
+        process: None,
+        former: None,
+        known: Vec::new(),
+        rebooted: false,
+        slots,
+        class_slots: [None; 3],
+        prefetch: 0,
+        tools,
+        poison_limit: 3,
+    })
+}
+
+pub(crate) fn name(text: &str) -> Name {
     Name::new(text).expect("it has the form of a name")
 }

@@ -32,8 +32,8 @@ pub(super) struct Cluster {
     pub(super) env: Env,
     pub(super) client: Client,
     pub(super) sightings: Sightings,
-    /// One client per queen.
-    each: Vec<Client>,
+    /// One client per queen, in order of member id from 1.
+    pub(super) each: Vec<Client>,
     queens: Vec<(Spec, Option<Running>)>,
     foragers: Vec<(Spec, Running)>,
     relays: Option<Relays>,
@@ -122,15 +122,9 @@ impl Cluster {
         Ok(Self { client: layout.client(global)?, env, sightings, each, queens, foragers, relays, ledgers, folder })
     }
 
-    /// One client per queen, in order of member id from 1.
-    pub(super) fn each(&self) -> &[Client] {
-        &self.each
-    }
-
     /// A client that connects only to the queen with this member id.
     pub(super) fn client_of(&self, queen: u64) -> anyhow::Result<Client> {
-        let index = usize::try_from(queen).ok().and_then(|queen| queen.checked_sub(1));
-        Ok(index.and_then(|index| self.each.get(index)).context("it is one of the queens")?.clone())
+        Ok(self.each[self.index(queen)?].clone())
     }
 
     /// The pids of all queens.
@@ -189,7 +183,7 @@ impl Cluster {
     }
 
     pub(super) fn signal(&self, queen: u64, signal: Signal) -> anyhow::Result<()> {
-        self.queen(queen)?.1.as_ref().context("the queen is not running")?.signal(signal)
+        self.queens[self.index(queen)?].1.as_ref().context("the queen is not running")?.signal(signal)
     }
 
     /// Isolates a queen from the other queens, or ends the isolation if `queen` is `None`. Requires `Shape::relayed`.
@@ -200,9 +194,8 @@ impl Cluster {
 
     /// Waits until a queen's process has ended, and starts it again.
     pub(super) async fn restart(&mut self, queen: u64) -> anyhow::Result<()> {
-        let index =
-            usize::try_from(queen).ok().and_then(|queen| queen.checked_sub(1)).context("members count from 1")?;
-        let (spec, running) = self.queens.get_mut(index).context("it is one of the queens")?;
+        let index = self.index(queen)?;
+        let (spec, running) = &mut self.queens[index];
         if let Some(mut running) = running.take() {
             running.wait().await;
         }
@@ -218,9 +211,9 @@ impl Cluster {
         Logs { queens, foragers, _folder: self.folder }
     }
 
-    fn queen(&self, queen: u64) -> anyhow::Result<&(Spec, Option<Running>)> {
-        let index = usize::try_from(queen).ok().and_then(|queen| queen.checked_sub(1));
-        index.and_then(|index| self.queens.get(index)).context("it is one of the queens")
+    /// The position in `queens` and `each` of the queen with this member id.
+    fn index(&self, queen: u64) -> anyhow::Result<usize> {
+        (1..).take(self.queens.len()).position(|member: u64| member == queen).context("it is one of the queens")
     }
 }
 

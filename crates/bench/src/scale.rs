@@ -126,7 +126,7 @@ impl Report {
 /// The value of a metric on each queen.
 async fn of_each(cluster: &Cluster, metric: &str) -> anyhow::Result<Vec<f64>> {
     let mut values = Vec::new();
-    for client in cluster.each() {
+    for client in &cluster.each {
         values.push(value(&metrics(client).await?, metric)?);
     }
     Ok(values)

@@ -31,7 +31,7 @@ impl Usage {
         // The daemons are children of this process, so subtract their time.
         let client = times.of(std::process::id().cast_signed()).saturating_sub(queens + foragers);
         let (mut fsyncs, mut fsynced_bytes) = (0.0, 0.0);
-        for client in cluster.each() {
+        for client in &cluster.each {
             let page = metrics(client).await?;
             fsyncs += value(&page, "antfarm_fsync_seconds_count")?;
             fsynced_bytes += value(&page, "antfarm_fsync_bytes_total")?;

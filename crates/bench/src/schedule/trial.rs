@@ -1,7 +1,7 @@
 //! One run on a new cluster: warms up, measures the work, and checks the number of tool calls.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -220,15 +220,11 @@ async fn wait_for_all(client: &Client, submitted: &[Submitted]) -> anyhow::Resul
 fn count(logs: &[PathBuf]) -> anyhow::Result<Calls> {
     let mut all = Calls::default();
     for log in logs {
-        all.add(counted(log)?);
+        let text = fs::read_to_string(log).with_context(|| format!("cannot read {}", log.display()))?;
+        let calls = text.lines().rev().find_map(parse_calls);
+        all.add(calls.with_context(|| format!("{} has no count of tool calls", log.display()))?);
     }
     Ok(all)
-}
-
-fn counted(log: &Path) -> anyhow::Result<Calls> {
-    let text = fs::read_to_string(log).with_context(|| format!("cannot read {}", log.display()))?;
-    let calls = text.lines().rev().find_map(parse_calls);
-    calls.with_context(|| format!("{} has no count of tool calls", log.display()))
 }
 
 /// Parses the call count in the last line of a forager's log.

@@ -11,7 +11,7 @@ use antfarm_cli_support::{Global, connection, runtime};
 use antfarm_client::Client;
 use antfarm_env::{Env, SystemEnvironment};
 use antfarm_model::Span;
-use anyhow::{Context, ensure};
+use anyhow::Context;
 use clap::{Args, ValueEnum};
 use serde_json::json;
 
@@ -140,7 +140,6 @@ impl RunArgs {
         let local = Local::start(&Env::new(SystemEnvironment::current()), self.engine, global, console, &interrupts)?;
         let started = wait::until("the temporary cluster did not start", LOCAL_START_TIMEOUT, async || {
             let queens = Queens::discover(&local.client, global).await?;
-            ensure!(!queens.cluster.cluster.members.is_empty(), "it has no members yet");
             plan.check(&queens).await.map(|healthy| (queens, healthy))
         });
         let queens = tokio::select! {

@@ -19,7 +19,7 @@ pub struct Sighting {
     /// The arrival time, on the monotonic clock.
     pub at: Duration,
     pub(crate) epoch: u64,
-    term: u64,
+    pub(crate) term: u64,
     pub(crate) kind: Kind,
 }
 
@@ -35,12 +35,6 @@ pub(crate) enum Kind {
     AcceptedStale {
         seen: u64,
     },
-}
-
-impl Sighting {
-    pub(crate) fn term(&self) -> u64 {
-        self.term
-    }
 }
 
 /// Collects the assignments and rejected messages that several foragers log.
@@ -82,7 +76,7 @@ impl Sightings {
 
     /// Waits for the first assignment from a term higher than `term`.
     pub async fn above(&self, term: u64) -> Sighting {
-        self.first(|sighting| sighting.kind == Kind::FirstAssignment && sighting.term() > term).await
+        self.first(|sighting| sighting.kind == Kind::FirstAssignment && sighting.term > term).await
     }
 
     /// Waits for the first observed message that satisfies `matches`.

@@ -117,8 +117,8 @@ fn epoch_marks(outcome: &Outcome) -> Vec<Mark> {
     let Some((old, _)) = outcome.leaders.first() else { return Vec::new() };
     let mut starts = vec![(outcome.time.start, *old)];
     for sighting in outcome.sightings.iter().filter(|sighting| sighting.kind == Kind::FirstAssignment) {
-        if starts.iter().all(|(_, term)| *term < sighting.term()) {
-            starts.push((sighting.at, sighting.term()));
+        if starts.iter().all(|(_, term)| *term < sighting.term) {
+            starts.push((sighting.at, sighting.term));
         }
     }
     let marks = starts.iter().enumerate().map(|(position, (start, term))| {

@@ -8,7 +8,9 @@ pub(crate) mod pid_1;
 pub(crate) mod process_fault;
 
 use std::io::Read;
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::time::Duration;
 
 pub(crate) use antfarm_cli_support::runtime::block_on;
@@ -235,6 +237,13 @@ impl Orphaned {
             None => std::future::pending().await,
         }
     }
+}
+
+/// A command that runs `program` with this process's name and arguments.
+fn same_command_line(program: &Path) -> Command {
+    let (mut command, mut arguments) = (Command::new(program), std::env::args_os());
+    command.arg0(arguments.next().unwrap_or_default()).args(arguments);
+    command
 }
 
 /// Raises the soft open-file limit to the hard limit, and returns the resulting limit.

@@ -5,7 +5,8 @@
 //! pages only if it is configured to at process start.
 
 use std::os::unix::process::CommandExt;
-use std::process::Command;
+
+use crate::daemon::same_command_line;
 
 /// The variable from which jemalloc reads its settings at process start.
 const SETTINGS: &str = "_RJEM_MALLOC_CONF";
@@ -21,9 +22,6 @@ pub(crate) fn enable() {
         return;
     }
     let Ok(program) = std::env::current_exe() else { return };
-    let mut arguments = std::env::args_os();
-    let mut again = Command::new(program);
-    again.arg0(arguments.next().unwrap_or_default()).args(arguments).env(SETTINGS, ALLOCATOR_OPTIONS);
     // `exec` returns only on failure. The queen then runs with normal pages, which only slows a failover.
-    let _ = again.exec();
+    let _ = same_command_line(&program).env(SETTINGS, ALLOCATOR_OPTIONS).exec();
 }

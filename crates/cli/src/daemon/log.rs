@@ -2,7 +2,6 @@
 
 use std::io::{self, IsTerminal, Write};
 use std::os::unix::process::CommandExt;
-use std::process::Command;
 
 use antfarm_cli_support::logging::{LOG, LOG_FORMAT, LOG_MONOTONIC};
 use antfarm_env::SystemClocks;
@@ -13,6 +12,7 @@ use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
 
 use crate::daemon::log_fields::EscapedFields;
+use crate::daemon::same_command_line;
 use crate::escape;
 use crate::exit::Exit;
 
@@ -74,10 +74,9 @@ impl LogArgs {
         if std::env::var_os(LOG_FORMAT).unwrap_or_else(|| "text".into()) == name {
             return Ok(());
         }
-        let mut arguments = std::env::args_os();
-        let mut again = Command::new(std::env::current_exe().context("cannot find this program in /proc")?);
-        again.arg0(arguments.next().unwrap_or_default()).args(arguments).env(LOG_FORMAT, name);
-        Err(again.exec()).context("cannot execute this program with the log format in its environment")
+        let program = std::env::current_exe().context("cannot find this program in /proc")?;
+        let error = same_command_line(&program).env(LOG_FORMAT, name).exec();
+        Err(error).context("cannot execute this program with the log format in its environment")
     }
 }
 

@@ -3,8 +3,7 @@
 //! The kernel discards signals that PID 1 does not handle, even its own SIGSTOP and SIGKILL, and makes it the parent of
 //! every orphan. A daemon cannot reap those itself without taking the exit statuses of the children that it waits for.
 
-use std::os::unix::process::CommandExt;
-use std::process::{Command, ExitCode};
+use std::process::ExitCode;
 
 use anyhow::Context;
 use nix::libc::SI_KERNEL;
@@ -12,6 +11,8 @@ use nix::sys::signal::{SigSet, Signal, kill};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
 use nix::unistd::{Pid, getppid};
 use rustix::process::{WaitOptions, wait};
+
+use crate::daemon::same_command_line;
 
 const HANDLED: [Signal; 7] = [
     Signal::SIGCHLD,
@@ -70,10 +71,8 @@ fn is_forager() -> bool {
 }
 
 fn spawn() -> anyhow::Result<Pid> {
-    let mut arguments = std::env::args_os();
-    let name = arguments.next().unwrap_or_default();
-    let program = std::env::current_exe().unwrap_or_else(|_| name.clone().into());
-    let child = Command::new(&program).arg0(name).args(arguments).spawn();
+    let program = std::env::current_exe().unwrap_or_else(|_| std::env::args_os().next().unwrap_or_default().into());
+    let child = same_command_line(&program).spawn();
     let child = child.with_context(|| format!("cannot start {} as a child of PID 1", program.display()))?;
     Ok(Pid::from_raw(child.id().cast_signed()))
 }

@@ -1,7 +1,6 @@
 //! Carries out the drill faults that affect a queen's whole process.
 
 use std::os::unix::process::CommandExt;
-use std::process::Command;
 use std::time::Duration;
 
 use anyhow::Context;
@@ -9,6 +8,8 @@ use nix::sys::signal::{SigEvent, SigevNotify, Signal, raise};
 use nix::sys::timer::{Expiration, Timer, TimerSetTimeFlags};
 use nix::time::ClockId;
 use tokio::signal::unix::{SignalKind, signal};
+
+use crate::daemon::same_command_line;
 
 /// How often SIGCONT is repeated, in case the first one came before the process had stopped.
 const RESUME_INTERVAL: Duration = Duration::from_millis(100);
@@ -33,9 +34,7 @@ pub(crate) fn pause(duration: Duration) -> anyhow::Result<()> {
 
 /// Replaces the process with a new run of the same command line. Returns only on failure.
 pub(crate) fn restart() -> anyhow::Error {
-    let mut arguments = std::env::args_os();
-    let name = arguments.next().unwrap_or_default();
     // If the binary was replaced, its path no longer exists, but `/proc/self/exe` still refers to the running image.
     let program = std::env::current_exe().ok().filter(|path| path.exists()).unwrap_or_else(|| "/proc/self/exe".into());
-    anyhow::Error::new(Command::new(program).arg0(name).args(arguments).exec()).context("cannot restart the queen")
+    anyhow::Error::new(same_command_line(&program).exec()).context("cannot restart the queen")
 }

@@ -1,8 +1,10 @@
 //! `antfarm graph show`: prints one graph, and optionally its nodes.
 
+use antfarm_client::api::InstanceState;
 use antfarm_client::views::{GraphReport, GraphView, NodeView};
 use antfarm_client::{Client, GraphWatch, Page, Seen};
 use clap::Args;
+use clap::builder::PossibleValuesParser;
 use serde_json::json;
 
 use crate::commands::events::describe;
@@ -15,20 +17,6 @@ use crate::table::{self, Table};
 
 /// The maximum number of nodes to list. Users can narrow a longer list with `--state`.
 const MAX_NODES: usize = 10_000;
-
-/// The states of an instance.
-const NODE_STATES: [&str; 10] = [
-    "waiting",
-    "ready",
-    "assigned",
-    "running",
-    "succeeded",
-    "failed",
-    "expired",
-    "cancelled",
-    "skipped",
-    "needs_decision",
-];
 
 /// Show one graph
 ///
@@ -46,7 +34,8 @@ pub(super) struct Show {
     #[arg(long)]
     nodes: bool,
     /// List the instances in this state
-    #[arg(long, value_name = "STATE", value_parser = NODE_STATES)]
+    #[arg(long, value_name = "STATE")]
+    #[arg(value_parser = PossibleValuesParser::new(InstanceState::ALL.iter().copied().map(InstanceState::as_str)))]
     state: Option<String>,
     /// Print changes until the graph finishes
     #[arg(long)]
@@ -107,20 +96,9 @@ fn summary(graph: &GraphView, report: Option<&GraphReport>) -> String {
     let submitted_by = details.and_then(|details| details.submitted_by.as_deref());
     let run = details.filter(|details| details.run > 1).map(|details| format!(" (run {})", details.run));
     let nodes = &graph.nodes;
-    let states = [
-        ("waiting", nodes.waiting),
-        ("ready", nodes.ready),
-        ("assigned", nodes.assigned),
-        ("running", nodes.running),
-        ("succeeded", nodes.succeeded),
-        ("failed", nodes.failed),
-        ("expired", nodes.expired),
-        ("cancelled", nodes.cancelled),
-        ("skipped", nodes.skipped),
-        ("needs_decision", nodes.needs_decision),
-    ];
+    let states = InstanceState::ALL.iter().map(|state| (state, nodes.of(*state)));
     let counts: Vec<String> =
-        states.iter().filter(|(_, count)| *count > 0).map(|(state, count)| format!("{count} {state}")).collect();
+        states.filter(|(_, count)| *count > 0).map(|(state, count)| format!("{count} {state}")).collect();
     let finished = match (&graph.finished_at, outcome::seconds(graph)) {
         (Some(at), Some(seconds)) => format!("{at}, after {seconds:.1} s"),
         (Some(at), None) => at.clone(),

@@ -25,7 +25,6 @@ const LOCK_POLL: Duration = Duration::from_millis(10);
 #[derive(Debug)]
 pub(crate) struct Fences {
     folder: PathBuf,
-    disk: SystemDisk,
 }
 
 /// The result of checking a fence against a key's record.
@@ -40,11 +39,10 @@ pub(crate) enum Entry {
 impl Fences {
     /// Creates the directory durably. An existing fence directory is left unchanged.
     pub(crate) fn init(folder: &Path) -> Result<(), FenceError> {
-        let disk = SystemDisk;
-        disk.create_folders(folder)?;
+        SystemDisk.create_folders(folder)?;
         let mark = folder.join(MARKER);
-        if !disk.exists(&mark)? {
-            write_atomically(&disk, &mark, format!("{MARKER_HEAD}{MARKER_REST}").as_bytes())?;
+        if !SystemDisk.exists(&mark)? {
+            write_atomically(&SystemDisk, &mark, format!("{MARKER_HEAD}{MARKER_REST}").as_bytes())?;
         }
         Ok(())
     }
@@ -53,9 +51,7 @@ impl Fences {
     pub(crate) fn open(folder: &Path) -> Result<Self, FenceError> {
         let mark = folder.join(MARKER);
         match SystemDisk.read(&mark) {
-            Ok(text) if text.starts_with(MARKER_HEAD.as_bytes()) => {
-                Ok(Self { folder: folder.to_owned(), disk: SystemDisk })
-            }
+            Ok(text) if text.starts_with(MARKER_HEAD.as_bytes()) => Ok(Self { folder: folder.to_owned() }),
             Ok(_) => Err(FenceError::Damaged { path: mark, why: "its format is not supported by this version" }),
             Err(error) if error.is_not_found() => Err(FenceError::NoFences { folder: folder.to_owned() }),
             Err(error) => Err(error.into()),
@@ -69,12 +65,12 @@ impl Fences {
         let lock = self.folder.join(format!("{}.lock", key.file_stem()));
         let deadline = Instant::now() + wait.to_std();
         loop {
-            if let Some(higher) = register::highest(&self.disk, &record, key)?.filter(|highest| *highest > fence) {
+            if let Some(higher) = register::highest(&SystemDisk, &record, key)?.filter(|highest| *highest > fence) {
                 return Ok(Entry::Stale(higher));
             }
             let taken = KeyLock::try_take(&lock).map_err(|source| FenceError::Lock { path: lock.clone(), source })?;
             if let Some(lock) = taken {
-                return Ok(match register::admit(&self.disk, &record, key, fence)? {
+                return Ok(match register::admit(&SystemDisk, &record, key, fence)? {
                     Admission::Admitted => Entry::Admitted(lock),
                     Admission::Stale(higher) => Entry::Stale(higher),
                 });

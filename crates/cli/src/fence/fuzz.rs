@@ -5,13 +5,13 @@ use antfarm_model::Fence;
 use sha2::{Digest, Sha256};
 
 use super::Key;
-use super::record::{decode, encode, hex};
+use super::record::{decode, encode};
 
 /// Recomputes a mutated record's checksum, so that the fuzzer gets past the checksum test.
 fn repair_checksum(bytes: &mut Vec<u8>) {
     let end = bytes.windows(7).rposition(|window| window == b"sha256 ").unwrap_or(bytes.len());
     bytes.truncate(end);
-    let line = format!("sha256 {}\n", hex(&Sha256::digest(&*bytes)));
+    let line = format!("sha256 {:x}\n", Sha256::digest(&*bytes));
     bytes.extend_from_slice(line.as_bytes());
 }
 

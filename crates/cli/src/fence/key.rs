@@ -4,8 +4,6 @@ use std::fmt::{self, Write as _};
 
 use sha2::{Digest, Sha256};
 
-use crate::fence::record::hex;
-
 /// The key of a fence.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Key(Vec<u8>);
@@ -31,7 +29,7 @@ impl Key {
     /// The stem of the key's file names. It is a digest, because a key may be longer than a file name, differ from
     /// another only in case, or contain `/` and `..`.
     pub(super) fn file_stem(&self) -> String {
-        hex(&Sha256::digest(&self.0))
+        format!("{:x}", Sha256::digest(&self.0))
     }
 }
 

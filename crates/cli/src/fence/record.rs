@@ -1,7 +1,5 @@
 //! The record file of a key: four lines of text, the last of which is a checksum of the others.
 
-use std::fmt::Write as _;
-
 use antfarm_model::Fence;
 use sha2::{Digest, Sha256};
 
@@ -16,8 +14,8 @@ pub(super) const MAX_BYTES: usize = 3 * Key::MAX_BYTES + 256;
 /// The record of a key whose highest fence is `fence`.
 pub(super) fn encode(key: &Key, fence: Fence) -> String {
     let checksummed = format!("{HEAD}\nkey {key}\nfence {fence}\n");
-    let digest = hex(&Sha256::digest(&checksummed));
-    format!("{checksummed}sha256 {digest}\n")
+    let digest = Sha256::digest(&checksummed);
+    format!("{checksummed}sha256 {digest:x}\n")
 }
 
 /// Returns the fence in a record of `key`, or the reason why the record is invalid.
@@ -39,14 +37,6 @@ pub(super) fn decode(key: &Key, bytes: &[u8]) -> Result<Fence, &'static str> {
     }
     // Comparing the whole text rejects any addition, omission or alternative spelling.
     if encode(key, Fence(fence)) == text { Ok(Fence(fence)) } else { Err("its checksum is wrong") }
-}
-
-/// Encodes bytes as lowercase hexadecimal.
-pub(super) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        let _ = write!(text, "{byte:02x}"); // cannot fail
-        text
-    })
 }
 
 #[cfg(test)]

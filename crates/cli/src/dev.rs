@@ -111,17 +111,16 @@ impl Dev {
         let scheduling = self.scheduling.scheduling(self.foragers)?;
         submissions.iter().try_for_each(|submission| check_requires(&scheduling, submission))?;
         let backup = self.restore.as_deref().map(LoadedBackup::read).transpose()?;
-        let folder = Folder::open(self.dir.as_deref())?;
+        let (dir, _temporary) = create_directory(self.dir.as_deref())?;
         let layout = Layout {
-            dir: folder.path().canonicalize().context("cannot resolve the path of the cluster's directory")?,
+            dir: dir.canonicalize().context("cannot resolve the path of the cluster's directory")?,
             queens: self.queens,
             foragers: self.foragers,
             slots: self.slots,
             prefetch: self.prefetch,
             base_port: self.base_port,
-            relayed: false,
             engine: self.engine,
-            secure: self.secure || ClusterDir(folder.path().to_owned()).client_env().exists(),
+            secure: self.secure || ClusterDir(dir).client_env().exists(),
             scheduling,
             ..Layout::default()
         };
@@ -200,29 +199,14 @@ impl Dev {
     }
 }
 
-/// The cluster's directory: either `--dir`, which is kept, or a temporary directory.
-enum Folder {
-    Kept(PathBuf),
-    Temporary(TempDir),
-}
-
-impl Folder {
-    fn open(dir: Option<&Path>) -> anyhow::Result<Self> {
-        let Some(dir) = dir else {
-            let temporary = tempfile::Builder::new().prefix("antfarm-dev-").tempdir();
-            return Ok(Self::Temporary(
-                temporary.context("cannot create a temporary directory; specify one with --dir")?,
-            ));
-        };
-        let unusable = |why| Stop::usage(format!("--dir: cannot create the directory {}: {why}", dir.display()));
-        std::fs::create_dir_all(dir).map_err(unusable)?;
-        Ok(Self::Kept(dir.to_owned()))
-    }
-
-    fn path(&self) -> &Path {
-        match self {
-            Self::Kept(path) => path,
-            Self::Temporary(folder) => folder.path(),
-        }
-    }
+/// Creates the cluster's directory: `--dir`, which is kept, or a temporary one that lasts as long as the returned guard.
+fn create_directory(dir: Option<&Path>) -> anyhow::Result<(PathBuf, Option<TempDir>)> {
+    let Some(dir) = dir else {
+        let temporary = tempfile::Builder::new().prefix("antfarm-dev-").tempdir();
+        let temporary = temporary.context("cannot create a temporary directory; specify one with --dir")?;
+        return Ok((temporary.path().to_owned(), Some(temporary)));
+    };
+    let unusable = |why| Stop::usage(format!("--dir: cannot create the directory {}: {why}", dir.display()));
+    std::fs::create_dir_all(dir).map_err(unusable)?;
+    Ok((dir.to_owned(), None))
 }

@@ -52,14 +52,6 @@ impl Run {
     }
 }
 
-/// The event that makes the forager daemon exit.
-enum StopCause {
-    Stopped,
-    Drain,
-    HandOver,
-    Orphaned,
-}
-
 async fn serve(
     config: (ForagerConfig, ForagerOptions),
     keeper: KeeperCommand,
@@ -76,19 +68,14 @@ async fn serve(
     tracing::info!("forager started");
     let status = forager.watch();
     let mut wait_until_stopped = pin!(wait_until_stopped(status.clone()));
-    let ending = tokio::select! {
-        () = &mut wait_until_stopped => StopCause::Stopped,
-        () = interrupts.reach(1) => StopCause::Drain,
-        _ = hangup.recv() => StopCause::HandOver,
-        () = orphaned.wait() => StopCause::Orphaned,
-    };
-    match ending {
-        StopCause::Stopped | StopCause::Orphaned => forager.stop(),
-        StopCause::HandOver => {
+    tokio::select! {
+        () = &mut wait_until_stopped => forager.stop(),
+        () = orphaned.wait() => forager.stop(),
+        _ = hangup.recv() => {
             tracing::info!("exiting for a restart; the keeper keeps programs running");
             forager.hand_over();
         }
-        StopCause::Drain => {
+        () = interrupts.reach(1) => {
             tracing::info!("draining; send another signal to stop immediately");
             forager.drain();
             tokio::select! {

@@ -49,12 +49,7 @@ impl Check {
             let source = Source::read(file)?;
             let options = self.params.options(file)?;
             let (report, lines) = match check(&source.bytes, &options, known.as_ref(), now()) {
-                Ok(valid_graph) => {
-                    for warning in &valid_graph.warnings {
-                        console.notice(&format!("antfarm: warning: {}: {warning}", source.name));
-                    }
-                    valid(&source.name, &valid_graph)
-                }
+                Ok(valid_graph) => valid(&source.name, &valid_graph, console),
                 Err(_) if ScheduleFile::is_schedule(&source.bytes, &Limits::default(), options.format) => {
                     let source = ScheduleSource::new(file, source, options);
                     check_schedule(&source, known.as_ref(), console).unwrap_or_else(|errors| {
@@ -142,11 +137,8 @@ fn check_schedule(
     let calendar = antfarm_calendar::Calendar::of(&schedule).expect("the schedule was checked");
     let times: Vec<_> = calendar.times_after(now).take(5).collect();
     let valid_graph = ValidGraph::of(&graph, times.first().map_or(now, |time| time.at));
-    for warning in &valid_graph.warnings {
-        console.notice(&format!("antfarm: warning: {}: {warning}", source.name()));
-    }
     let times: Vec<String> = times.into_iter().map(antfarm_model::ScheduledTime::local_time).collect();
-    let (mut report, line) = valid(source.name(), &valid_graph);
+    let (mut report, line) = valid(source.name(), &valid_graph, console);
     report["next"] = json!(times);
     Ok((report, line + &table::fields(&[("  next", times.join("\n"))])))
 }
@@ -190,7 +182,12 @@ fn field<'t>(tree: &'t Tree<'_>, name: &str) -> Option<&'t Tree<'t>> {
     entries.iter().find(|(Key { text, .. }, _)| text == name).map(|(_, value)| value)
 }
 
-fn valid(name: &str, ValidGraph { nodes, instances, warnings }: &ValidGraph) -> (serde_json::Value, String) {
+/// Prints the warnings of a valid file, and returns its report as JSON and as text.
+fn valid(name: &str, graph: &ValidGraph, console: &Console) -> (serde_json::Value, String) {
+    let ValidGraph { nodes, instances, warnings } = graph;
+    for warning in warnings {
+        console.notice(&format!("antfarm: warning: {name}: {warning}"));
+    }
     let warnings: Vec<serde_json::Value> =
         warnings.iter().map(|warning| json!({"path": warning.path, "message": warning.message})).collect();
     let report = json!({

@@ -14,6 +14,7 @@ use crate::cli::Global;
 use crate::connection;
 use crate::console::Console;
 use crate::exit::{Exit, Stop};
+use crate::output::words::or_dash;
 use crate::table::{self, Table};
 
 /// Create, list and revoke API tokens
@@ -126,10 +127,7 @@ async fn list(client: &Client, console: &Console) -> anyhow::Result<Exit> {
     let tokens = client.tokens().await?;
     let mut table = Table::new(&["token", "role", "state", "expires", "created", "revoked"]);
     for token in &tokens {
-        let revoked = token
-            .revoked_at
-            .as_ref()
-            .map_or_else(|| "-".to_owned(), |at| time_and_author(at, token.revoked_by.as_deref()));
+        let revoked = or_dash(token.revoked_at.as_ref().map(|at| time_and_author(at, token.revoked_by.as_deref())));
         table.row([token.name.clone(), token.role.into(), token.state.into(), expiry(token), creation(token), revoked]);
     }
     console.result(&json!({"tokens": tokens}), || table.render())?;

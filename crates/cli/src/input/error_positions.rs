@@ -14,8 +14,7 @@ pub(crate) fn with_positions(file: &str, tree: Option<&Tree<'_>>, error: ClientE
     }
     let line = |fault: &Fault| {
         let at = tree.and_then(|tree| position(tree, &fault.path));
-        let at = at.map_or_else(String::new, |(line, column)| format!("{line}:{column}: "));
-        let at = if at.is_empty() { " ".to_owned() } else { at };
+        let at = at.map_or_else(|| " ".to_owned(), |(line, column)| format!("{line}:{column}: "));
         format!("\n  {file}:{at}{}: {}", fault.path, fault.message)
     };
     let lines: String = problem.faults.iter().map(line).collect();

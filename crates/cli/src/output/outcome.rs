@@ -5,7 +5,7 @@ use antfarm_model::WallTime;
 use serde::Serialize;
 
 use crate::exit::Exit;
-use crate::output::excerpt;
+use crate::output::{excerpt, words};
 
 /// A graph that has finished.
 #[derive(Debug, Clone, Serialize)]
@@ -40,10 +40,8 @@ pub(crate) fn summary(Finished { graph, masked_results }: &Finished) -> String {
 
 /// A line that names the first instances in whose results a secret was masked.
 pub(crate) fn masking(MaskedResults { count, first }: &MaskedResults) -> String {
-    let more = count.saturating_sub(first.len());
-    let more = if more > 0 { format!(" and {more} more") } else { String::new() };
     let results = if *count == 1 { "result" } else { "results" };
-    format!("  masking changed the {results} of {}{more}: a secret was replaced by ***\n", first.join(", "))
+    format!("  masking changed the {results} of {}: a secret was replaced by ***\n", words::listed(first, *count))
 }
 
 /// Lists the first instances that failed, expired or need a decision, each with its reason.

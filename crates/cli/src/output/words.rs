@@ -28,6 +28,12 @@ pub(crate) fn labels(labels: &std::collections::BTreeMap<String, String>) -> Opt
     (!pairs.is_empty()).then(|| crate::escape::line(&pairs.join(", ")))
 }
 
+/// Lists the first names of `total`, such as `a, b and 3 more`.
+pub(crate) fn listed(first: &[String], total: usize) -> String {
+    let more = total.saturating_sub(first.len());
+    if more > 0 { format!("{} and {more} more", first.join(", ")) } else { first.join(", ") }
+}
+
 /// The value as text, or `-` if there is none.
 pub(crate) fn or_dash(value: Option<impl ToString>) -> String {
     value.map_or_else(|| "-".to_owned(), |value| value.to_string())

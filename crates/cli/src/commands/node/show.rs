@@ -67,19 +67,11 @@ fn summary(NodeDetails { node, requirements }: &NodeDetails) -> String {
     optional("requires", words::labels(&requirements.requires));
     optional("not before", node.not_before.clone());
     optional("deadline", node.deadline.clone());
-    optional(
-        "needs",
-        node.needs.as_ref().filter(|needs| !needs.is_empty()).map(|needs| listed(needs, node.needs_count)),
-    );
+    let needs = node.needs.as_ref().filter(|needs| !needs.is_empty());
+    optional("needs", needs.map(|needs| words::listed(needs, node.needs_count.unwrap_or(0))));
     optional("args", node.args.as_ref().map(|args| shortened(&args.to_string(), MAX_JSON_CHARS)));
     optional("result", node.result.as_ref().map(|result| shortened(&result.to_string(), MAX_JSON_CHARS)));
     table::fields(&rows)
-}
-
-fn listed(needs: &[String], count: Option<usize>) -> String {
-    let more = count.unwrap_or(0).saturating_sub(needs.len());
-    let more = if more > 0 { format!(" and {more} more") } else { String::new() };
-    format!("{}{more}", needs.join(", "))
 }
 
 fn listing(page: &AttemptPage) -> String {

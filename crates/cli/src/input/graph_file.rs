@@ -124,7 +124,7 @@ impl Submission {
     /// Validates a graph and builds the request body. The body is the expanded graph, so the cluster needs neither the
     /// options nor support for parameters and aliases.
     fn checked(name: &str, bytes: &[u8], options: ReadOptions) -> anyhow::Result<Self> {
-        let invalid = |errors: Vec<Fault>| invalid_error(name, &lines(&errors));
+        let invalid = |errors: Vec<Fault>| invalid_error(name, &errors);
         let graph = document::read_graph(bytes, &LOCAL_LIMITS, &options).map_err(invalid)?;
         let tree = document::expand(bytes, &LOCAL_LIMITS, &options).map_err(invalid)?;
         let json = body::json(&tree);
@@ -140,11 +140,7 @@ fn stem(path: &Path) -> Option<Name> {
     Name::new(&wfformat::sanitized(&stem.to_string_lossy())).ok()
 }
 
-fn lines(errors: &[Fault]) -> Vec<String> {
-    errors.iter().map(ToString::to_string).collect()
-}
-
-fn invalid_error(name: &str, errors: &[String]) -> anyhow::Error {
+fn invalid_error(name: &str, errors: &[impl std::fmt::Display]) -> anyhow::Error {
     let errors: Vec<String> = errors.iter().map(|error| format!("  {name}:{error}")).collect();
     Stop::refused(format!("{name} was not submitted: it is not a valid graph\n{}", errors.join("\n")))
 }

@@ -53,7 +53,7 @@ impl Conversion {
     }
 
     fn graph_id(&self, document: &Document) -> String {
-        self.id.as_ref().map_or_else(|| names::sanitized(document.name()), ToString::to_string)
+        self.id.as_ref().map_or_else(|| names::sanitized(&document.name), ToString::to_string)
     }
 
     /// A node's duration in milliseconds. At time scale zero, the task needs no recorded runtime.

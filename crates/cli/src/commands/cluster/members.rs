@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use antfarm_client::Client;
-use antfarm_client::views::{ClusterView, MemberView};
+use antfarm_client::views::MemberView;
 use clap::Args;
 use serde_json::json;
 use tokio::time::Instant;
@@ -121,7 +121,7 @@ impl Add {
             if goal == 0 {
                 goal = super::committed(&cluster);
             }
-            let progress = JoinProgress::of(member(&cluster, self.id), goal);
+            let progress = JoinProgress::of(cluster.members.iter().find(|member| member.id == self.id), goal);
             if progress.has_caught_up() || began.elapsed() >= timeout {
                 return Ok(progress);
             }
@@ -148,10 +148,6 @@ impl Remove {
         console.result(&json!({"id": self.id, "removed": true}), || format!("queen {} is removed\n", self.id))?;
         Ok(Exit::Done)
     }
-}
-
-fn member(cluster: &ClusterView, id: u64) -> Option<&MemberView> {
-    cluster.members.iter().find(|member| member.id == id)
 }
 
 /// The progress of a newly added queen.

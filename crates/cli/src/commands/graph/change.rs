@@ -1,7 +1,7 @@
 //! `antfarm graph cancel`, `pause` and `delete`: the commands that stop or remove graphs.
 
-use antfarm_client::Client;
 use antfarm_client::views::GraphView;
+use antfarm_client::{Client, ClientError};
 use clap::Args;
 use serde_json::json;
 
@@ -66,14 +66,11 @@ impl Delete {
     }
 }
 
-pub(super) async fn each<E>(
+pub(super) async fn each(
     ids: &[String],
     console: &Console,
-    change: impl AsyncFn(&str) -> Result<GraphView, E>,
-) -> anyhow::Result<Exit>
-where
-    E: std::error::Error + Send + Sync + 'static,
-{
+    change: impl AsyncFn(&str) -> Result<GraphView, ClientError>,
+) -> anyhow::Result<Exit> {
     let mut graphs = Vec::new();
     for id in ids {
         graphs.push(change(id).await?);

@@ -11,7 +11,7 @@ use super::Task;
 #[derive(Deserialize)]
 pub(super) struct Document {
     #[serde(default)]
-    name: String,
+    pub(super) name: String,
     workflow: Workflow,
 }
 
@@ -64,10 +64,6 @@ pub(crate) fn is_wfformat(bytes: &[u8]) -> bool {
 impl Document {
     pub(super) fn read(bytes: &[u8]) -> Result<Self, String> {
         serde_json::from_slice(bytes).map_err(|why| format!("not a WfFormat 1.5 document: {why}"))
-    }
-
-    pub(super) fn name(&self) -> &str {
-        &self.name
     }
 
     /// The tasks in document order, or all errors in their links.

@@ -199,7 +199,7 @@ impl Dev {
     }
 }
 
-/// Creates the cluster's directory: `--dir`, which is kept, or a temporary one that lasts as long as the returned guard.
+/// Creates the cluster's directory: `--dir`, which is kept, or a temporary one that the returned guard removes.
 fn create_directory(dir: Option<&Path>) -> anyhow::Result<(PathBuf, Option<TempDir>)> {
     let Some(dir) = dir else {
         let temporary = tempfile::Builder::new().prefix("antfarm-dev-").tempdir();

@@ -42,7 +42,8 @@ impl Report {
         let rate = Range::of(runs.iter().map(|run| run.nodes_per_second));
         let Run { cpu_us_per_node: cpu, fsyncs_per_node, bytes_per_node, calls, elections, .. } = median;
         format!(
-            "{} × {calls} nodes, {pattern} in {graphs} graph{plural}, on {foragers} foragers × {slots} slots + {prefetch}\n\
+            "{} × {calls} nodes, {pattern} in {graphs} graph{plural}, on {foragers} foragers × {slots} slots + \
+             {prefetch}\n\
              nodes per second  median {:.0}, {:.0} to {:.0}\n\
              CPU per node      queens {:.2} µs, foragers {:.2} µs, client {:.2} µs\n\
              disk per node     {fsyncs_per_node:.4} syncs, {bytes_per_node:.0} bytes, all queens together\n\

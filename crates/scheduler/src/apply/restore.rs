@@ -12,7 +12,7 @@ use crate::levels::Rule;
 use crate::machine::State;
 use crate::state::{
     Activated, AttemptId, AttemptTimes, ClosedAttempt, ClusterUid, Ending, GENERATION_SHIFT, GraphPhase, GraphRecord,
-    Instance, InstanceState, LeaseTerms, Policy, Position, Predecessor, Reply, Restore, RestorePause, RestorePlan,
+    InstanceState, LeaseTerms, Policy, Position, Predecessor, Reply, Restore, RestorePause, RestorePlan,
 };
 
 /// A restored cluster's log index jumps ahead by this much, so that a client that resumes an event stream of the
@@ -130,7 +130,7 @@ fn require_decisions(graph: &mut GraphRecord, unknown: &ClosedAttempt) {
                 continue;
             }
             graph.change_equal(&run, |instance| {
-                let is_recorded = awaits_unproven_end(instance);
+                let is_recorded = instance.may_still_run();
                 instance.state = InstanceState::NeedsDecision;
                 let history = instance.history_mut();
                 history.held_until = None;
@@ -142,11 +142,6 @@ fn require_decisions(graph: &mut GraphRecord, unknown: &ClosedAttempt) {
             graph.counts.shift(before, InstanceState::NeedsDecision, run.len);
         }
     }
-}
-
-fn awaits_unproven_end(instance: &Instance) -> bool {
-    instance.state == InstanceState::NeedsDecision
-        && instance.closed.last().is_some_and(|last| !last.ending.is_proven())
 }
 
 impl Step<'_> {

@@ -36,7 +36,7 @@ impl Unproven {
         let indexes = self.indexes.entry((graph.no, node)).or_default();
         let (mut added, mut removed) = (0, 0);
         for index in instances.range() {
-            if graph.instance(node, index).is_some_and(may_still_run) {
+            if graph.instance(node, index).is_some_and(Instance::may_still_run) {
                 added += u32::from(indexes.insert(index));
             } else {
                 removed += u32::from(indexes.remove(&index));
@@ -71,11 +71,6 @@ impl Unproven {
         let indexes = of_map(&self.indexes) + self.indexes.values().map(of_set).sum::<usize>();
         indexes + of_map(&self.by_tool) + of_map(&self.by_graph)
     }
-}
-
-fn may_still_run(instance: &Instance) -> bool {
-    instance.state == InstanceState::NeedsDecision
-        && instance.closed.last().is_some_and(|last| !last.ending.is_proven())
 }
 
 fn adjust<K: Ord + Copy>(counts: &mut BTreeMap<K, u32>, key: K, added: u32, removed: u32) {

@@ -270,6 +270,11 @@ impl Instance {
         if self.state == InstanceState::Succeeded { self.text.as_ref() } else { None }
     }
 
+    /// Whether the instance needs a decision about an attempt that was closed without proof that its program has ended.
+    pub(crate) fn may_still_run(&self) -> bool {
+        self.state == InstanceState::NeedsDecision && self.closed.last().is_some_and(|last| !last.ending.is_proven())
+    }
+
     /// Whether the instance has a result in which masking replaced a secret.
     #[doc(hidden)]
     pub const fn has_masked_result(&self) -> bool {

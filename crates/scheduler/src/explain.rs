@@ -146,14 +146,14 @@ impl View<'_> {
         let name = forager.name.clone();
         let tool = self.graph.shape().tool(self.id.node);
         if let Some(grace) = self.state.disconnect_grace(self.id)
-            && (forager.lost || forager.suspect || !self.has_contact(forager))
+            && (forager.lost || forager.suspect || !self.liveness.is_connected(forager))
         {
             let lost_at =
                 self.state.in_grace_since(forager.no).unwrap_or(self.now.elapsed.plus(self.lease_left(forager)));
             let over_at = lost_at.plus(LeaseTerms { ttl: grace, ..self.policy.lease() }.patience());
             return Reason::DisconnectGrace { forager: name, grace, left: over_at.since(self.now.elapsed) };
         }
-        if !self.has_contact(forager) {
+        if !self.liveness.is_connected(forager) {
             return Reason::ForagerSilent {
                 forager: name,
                 lease_left: self.lease_left(forager),
@@ -189,10 +189,6 @@ impl View<'_> {
             .plus(self.policy.lease().patience())
             .max(self.state.lease_horizon());
         over_at.since(self.now.elapsed)
-    }
-
-    fn has_contact(&self, forager: &Forager) -> bool {
-        self.liveness.contact(forager).is_some_and(|contact| contact.broken_at.is_none())
     }
 
     fn ago(&self, moment: Elapsed) -> Span {

@@ -42,8 +42,7 @@ fn verdict(state: &State, forager: &Forager, now: Elapsed, liveness: &Liveness, 
         return (!forager.suspect).then_some(Command::Suspect { forager: no, incarnation });
     }
     let is_doubted = forager.suspect || state.silent_since(no).is_some();
-    let is_connected = contact.is_some_and(|contact| contact.broken_at.is_none());
-    (is_doubted && is_connected && !state.is_forager_revoked(forager.name.as_str()))
+    (is_doubted && liveness.is_connected(forager) && !state.is_forager_revoked(forager.name.as_str()))
         .then_some(Command::Trust { forager: no, incarnation })
 }
 

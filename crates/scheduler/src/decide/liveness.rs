@@ -7,7 +7,7 @@ use antfarm_model::{Elapsed, ForagerNo, Incarnation, Span};
 use antfarm_planted::{Bug, planted};
 
 use crate::machine::State;
-use crate::state::Forager;
+use crate::state::{Forager, ForagerState};
 
 /// The leader's record of its session with a forager.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,6 +35,17 @@ impl Liveness {
     /// The leader's session record for a forager, if it belongs to the current incarnation.
     pub(crate) fn contact(&self, forager: &Forager) -> Option<&Contact> {
         self.contacts.get(&forager.no).filter(|contact| contact.incarnation == forager.incarnation)
+    }
+
+    /// Whether the forager's current incarnation has an intact connection to this leader.
+    pub(crate) fn is_connected(&self, forager: &Forager) -> bool {
+        self.contact(forager).is_some_and(|contact| contact.broken_at.is_none())
+    }
+
+    /// Whether the forager is ready and connected, and has not announced that it is draining.
+    pub(crate) fn accepts_work(&self, forager: &Forager) -> bool {
+        forager.state() == ForagerState::Ready
+            && self.contact(forager).is_some_and(|contact| contact.broken_at.is_none() && !contact.draining)
     }
 
     /// The time from which the forager's heartbeat timeout counts: its last message, its registration or the start of

@@ -15,7 +15,7 @@ use super::liveness::Liveness;
 use super::permits::Permits;
 use crate::index::{Capacity, SubqueueId};
 use crate::machine::State;
-use crate::state::{ClosedAttempt, Ending, Forager, ForagerState, InstanceId};
+use crate::state::{ClosedAttempt, Ending, Forager, InstanceId};
 
 const CLASSES: usize = CostClass::ALL.len();
 const NO_FORAGER: ForagerNo = ForagerNo(u32::MAX);
@@ -267,10 +267,7 @@ impl<'a> Placer<'a> {
 
     fn has(&self, wanted: Capacity, class: CostClass, no: ForagerNo) -> bool {
         let Some(forager) = self.state.forager(no) else { return false };
-        let contact = self.liveness.contact(forager);
-        let is_connected = contact.is_some_and(|contact| contact.broken_at.is_none() && !contact.draining);
-        is_connected
-            && forager.state() == ForagerState::Ready
+        self.liveness.accepts_work(forager)
             && wanted.available(forager, class, &self.open_delta(no)) > 0
             && !self.liveness_changes.contains(&no)
             && !self.in_flight.touches_forager(no)

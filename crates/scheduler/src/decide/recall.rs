@@ -3,9 +3,8 @@
 use antfarm_model::{CostClass, ForagerNo};
 
 use super::liveness::Liveness;
-use crate::index::Capacity;
 use crate::machine::State;
-use crate::state::{AttemptId, Forager, ForagerState};
+use crate::state::{AttemptId, Forager};
 
 const CLASSES: usize = CostClass::ALL.len();
 
@@ -17,7 +16,7 @@ pub fn recalls(state: &State, liveness: &Liveness) -> Vec<(ForagerNo, AttemptId)
     let has_prefetched = |forager: &&Forager| {
         // Skip foragers with automatic prefetch, which return attempts by themselves when they cannot start them soon.
         let is_configured = forager.prefetch > 0 && !state.prefetches_automatically(forager.no);
-        is_configured && forager.open_count() > forager.slots && is_connected(forager, liveness)
+        is_configured && forager.open_count() > forager.slots && liveness.accepts_work(forager)
     };
     let holders: Vec<&Forager> = state.foragers().filter(has_prefetched).collect();
     let mut recalled = Vec::new();
@@ -25,11 +24,9 @@ pub fn recalls(state: &State, liveness: &Liveness) -> Vec<(ForagerNo, AttemptId)
         return recalled;
     }
     for class in CostClass::ALL.into_iter().filter(|class| state.index.ready.subqueues(*class).next().is_none()) {
-        let mut idle: Vec<(&Forager, u32)> = state
-            .foragers()
-            .filter(|forager| is_connected(forager, liveness))
-            .filter_map(|f| slots_of(f, class))
-            .collect();
+        let available = state.foragers().filter(|forager| liveness.accepts_work(forager));
+        let free_slots = available.map(|forager| (forager, forager.free(class, &[0; CLASSES])));
+        let mut idle: Vec<(&Forager, u32)> = free_slots.filter(|(_, free)| *free > 0).collect();
         for holder in &holders {
             if idle.is_empty() {
                 break;
@@ -69,15 +66,4 @@ fn recall_from(
         }
         recalled.push((holder.no, *id));
     }
-}
-
-fn is_connected(forager: &Forager, liveness: &Liveness) -> bool {
-    let contact = liveness.contact(forager);
-    forager.state() == ForagerState::Ready
-        && contact.is_some_and(|contact| contact.broken_at.is_none() && !contact.draining)
-}
-
-fn slots_of(forager: &Forager, class: CostClass) -> Option<(&Forager, u32)> {
-    let free = Capacity::Slot.available(forager, class, &[0; CLASSES]);
-    (free > 0).then_some((forager, free))
 }

@@ -144,7 +144,7 @@ impl View<'_> {
             ForagerState::Draining => return Some(Obstacle::Draining),
             ForagerState::Ready => {}
         }
-        if !self.has_contact(forager) {
+        if !self.liveness.is_connected(forager) {
             return Some(Obstacle::NotConnected);
         }
         if self.liveness.contacts.get(&forager.no).is_some_and(|contact| contact.draining) {

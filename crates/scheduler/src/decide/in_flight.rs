@@ -72,7 +72,8 @@ struct Proposal {
 }
 
 impl InFlight {
-    /// Records the commands of a proposal. The caller chooses the number `proposal`, which must be unique.
+    /// Records commands under the number `proposal`, which the caller chooses. Calls with the same number add to one
+    /// proposal, which [`InFlight::settle`] removes as a whole.
     pub fn add(&mut self, proposal: u64, state: &State, commands: &[Command]) {
         let class_of = |(graph, node)| Some(state.graph(graph)?.shape().tool(node).class);
         self.note(proposal, state, commands, class_of);

@@ -89,28 +89,31 @@ impl InFlight {
         if commands.is_empty() {
             return;
         }
-        let mut noted = Proposal::default();
+        let noted = self.proposals.entry(proposal).or_default();
+        let mut foragers = Vec::new();
         for command in commands {
             match command {
                 Command::Assign { forager, instances, .. } => {
                     let Some(class) = class_of((instances.graph, instances.node)) else { continue };
                     noted.assigned.extend(instances.iter());
+                    self.assigned.extend(instances.iter());
                     noted.taken.entry(*forager).or_default()[class.index()] += instances.len;
+                    self.taken.entry(*forager).or_default()[class.index()] += instances.len;
                     self.turns.get_or_insert(state.core.turns).serve(class);
                     noted.opened.count(state, instances);
                     self.last_assigned = Some(*forager);
                 }
                 Command::Suspect { forager, .. } | Command::Trust { forager, .. } | Command::Lose { forager, .. } => {
-                    noted.foragers.insert(*forager);
+                    foragers.push(*forager);
                 }
                 Command::Register(registration) => {
-                    noted.foragers.extend(state.forager_named(registration.name.as_str()).map(|forager| forager.no));
+                    foragers.extend(state.forager_named(registration.name.as_str()).map(|forager| forager.no));
                 }
                 Command::RemoveGraph { graph, .. } => {
                     noted.graphs.insert(*graph);
                 }
-                Command::Lease(command) => noted.foragers.extend(command.blocked_forager(state)),
-                Command::Access(command) => noted.foragers.extend(command.revoked_forager(state)),
+                Command::Lease(command) => foragers.extend(command.blocked_forager(state)),
+                Command::Access(command) => foragers.extend(command.revoked_forager(state)),
                 Command::Submit(_) => noted.submits = true,
                 Command::Schedule(_) => noted.submits |= command.scheduled_graph().is_some(),
                 #[expect(deprecated, reason = "released commands stay valid")]
@@ -142,13 +145,11 @@ impl InFlight {
                 Command::End { forager, attempts, .. } => noted.note_ends(state, *forager, attempts),
             }
         }
-        self.assigned.extend(&noted.assigned);
-        add_up(&mut self.taken, &noted.taken);
-        let before = self.proposals.get(&proposal);
-        for forager in noted.foragers.iter().filter(|no| before.is_none_or(|before| !before.foragers.contains(no))) {
-            *self.touched.entry(*forager).or_default() += 1;
+        for forager in foragers {
+            if noted.foragers.insert(forager) {
+                *self.touched.entry(forager).or_default() += 1;
+            }
         }
-        self.proposals.entry(proposal).or_default().absorb(noted);
     }
 
     /// Records the speculative assignments of a proposal.
@@ -254,18 +255,6 @@ impl Proposal {
         self.freed.entry(forager).or_default()[graph.shape().tool(first.instance.node).class.index()] += len;
         self.closed.count(state, &Instances { len, ..attempts.instances });
         self.open.get_or_insert((first, forager));
-    }
-
-    fn absorb(&mut self, more: Self) {
-        self.assigned.extend(more.assigned);
-        add_up(&mut self.taken, &more.taken);
-        add_up(&mut self.freed, &more.freed);
-        self.opened.add(&more.opened);
-        self.closed.add(&more.closed);
-        self.open = self.open.or(more.open);
-        self.foragers.extend(more.foragers);
-        self.graphs.extend(more.graphs);
-        self.submits |= more.submits;
     }
 }
 

@@ -175,7 +175,7 @@ fn a_graph_keeps_its_first_submitter_until_it_is_removed() {
 }
 
 #[test]
-fn commands_and_records_keep_their_bytes() {
+fn access_commands_and_records_keep_their_bytes() {
     let mut cluster = upgraded();
     let commands = vec![
         author("ops"),

@@ -246,7 +246,7 @@ fn a_schedule_paused_by_an_operator_is_not_marked_as_paused_by_a_restore() {
 }
 
 #[test]
-fn commands_and_records_keep_their_bytes() {
+fn schedule_commands_and_records_keep_their_bytes() {
     let mut schedule = every(10, Overlap::Queue, CatchUp::Latest);
     schedule.graph = r#"{"params":{"p":""},"nodes":{"a":{"tool":"noop"}}}"#.into();
     schedule.params.insert("p".into(), "v".into());

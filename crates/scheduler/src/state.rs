@@ -42,7 +42,7 @@ pub(crate) use arguments::Template;
 pub(crate) use backlog::{Backlog, Change, Checkpoint, Edges, Settled, Task};
 pub use cluster_uid::ClusterUid;
 pub use drill::{Drill, DrillOutcome};
-pub(crate) use forager::{Absence, ForagerRecord};
+pub(crate) use forager::{Absence, CLASSES, ForagerRecord};
 pub use forager::{Attempt, CancelReason, Forager, ForagerState};
 pub(crate) use gate::Gate;
 pub(crate) use graph::NodeProgress;

@@ -19,9 +19,7 @@ use super::queue::{ClassQueue, Queue};
 use crate::command::Command;
 use crate::index::Capacity;
 use crate::machine::State;
-use crate::state::{InstanceId, Instances, Turns};
-
-const CLASSES: usize = CostClass::ALL.len();
+use crate::state::{CLASSES, InstanceId, Instances, Turns};
 
 pub(super) fn assign(
     state: &State,

@@ -7,9 +7,7 @@ use antfarm_model::{CostClass, ForagerNo, GraphNo, NodeNo, ToolNo};
 use super::speculation::Foreseen;
 use crate::command::{Command, LeaseCommand};
 use crate::machine::State;
-use crate::state::{AttemptId, Attempts, GraphRecord, InstanceId, Instances, Turns};
-
-const CLASSES: usize = CostClass::ALL.len();
+use crate::state::{AttemptId, Attempts, CLASSES, GraphRecord, InstanceId, Instances, Turns};
 
 /// Slot counts by forager and cost class.
 type Taken = BTreeMap<ForagerNo, [u32; CLASSES]>;

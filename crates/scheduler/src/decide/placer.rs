@@ -15,9 +15,8 @@ use super::liveness::Liveness;
 use super::permits::Permits;
 use crate::index::{Capacity, SubqueueId};
 use crate::machine::State;
-use crate::state::{ClosedAttempt, Ending, Forager, InstanceId};
+use crate::state::{CLASSES, ClosedAttempt, Ending, Forager, InstanceId};
 
-const CLASSES: usize = CostClass::ALL.len();
 const NO_FORAGER: ForagerNo = ForagerNo(u32::MAX);
 
 pub(super) enum Place {

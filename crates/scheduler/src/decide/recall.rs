@@ -4,9 +4,7 @@ use antfarm_model::{CostClass, ForagerNo};
 
 use super::liveness::Liveness;
 use crate::machine::State;
-use crate::state::{AttemptId, Forager};
-
-const CLASSES: usize = CostClass::ALL.len();
+use crate::state::{AttemptId, CLASSES, Forager};
 
 /// The prefetched attempts without a reported start that another forager could start now. Their foragers should return
 /// them, except attempts that have started in the meantime.

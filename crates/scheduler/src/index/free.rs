@@ -7,9 +7,7 @@ use antfarm_model::{CostClass, ForagerNo, ToolNo};
 
 use super::forager_set::ForagerSet;
 use crate::collections::of_map;
-use crate::state::{Forager, ForagerState, ToolQuarantine};
-
-const CLASSES: usize = CostClass::ALL.len();
+use crate::state::{CLASSES, Forager, ForagerState, ToolQuarantine};
 
 /// The kind of capacity that an assignment needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -15,10 +15,9 @@ use antfarm_model::{CostClass, GraphNo, NodeNo, ToolNo, WallTime};
 use super::subqueues::{QueueItem, SubqueueId, Subqueues};
 use super::throttle::Throttle;
 use crate::collections::{of_map, of_set};
-use crate::state::{GraphPhase, GraphRecord, InstanceId, InstanceState, Instances, Shape};
+use crate::state::{CLASSES, GraphPhase, GraphRecord, InstanceId, InstanceState, Instances, Shape};
 use moves::Move;
 
-const CLASSES: usize = CostClass::ALL.len();
 pub(super) const NEVER: WallTime = WallTime(u64::MAX);
 
 /// Ranges of consecutive instance indices: `(node, start) → length`.

@@ -14,7 +14,8 @@ use super::ids::{AttemptId, InstanceId};
 use super::instance::AttemptTimes;
 use super::quarantine::Penalties;
 
-const CLASSES: usize = CostClass::ALL.len();
+/// The number of cost classes.
+pub(crate) const CLASSES: usize = CostClass::ALL.len();
 
 /// Whether a forager accepts work, and if not, why.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

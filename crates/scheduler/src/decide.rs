@@ -28,6 +28,7 @@ pub use failure_detector::mark_silent;
 pub use in_flight::InFlight;
 pub use item_keys::ItemKeys;
 pub use liveness::{Contact, Liveness, stall};
+use placer::Placer;
 pub use recall::recalls;
 pub use schedule_plan::{PendingSchedule, SchedulePlan};
 pub use speculation::{Foreseen, foresee};
@@ -78,7 +79,8 @@ pub fn decide(
         commands.extend(former.map(|(forager, id, _)| Command::Return { forager, attempts: id.into() }));
     }
     let liveness_changes = commands.iter().filter_map(liveness_subject).collect();
-    commands.extend(assign::assign(state, in_flight, now, liveness, &liveness_changes, budget.instances));
+    let placer = Placer::new(state, in_flight, now, liveness, &liveness_changes);
+    commands.extend(assign::assign(placer, budget.instances));
     commands
 }
 

@@ -6,14 +6,11 @@
 //! If k classes have assignable work, each gets at least one in k assignments: after each instance, the least recently
 //! served class is tried first. Adjacent instances are merged into ranges only afterwards.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use antfarm_model::{CostClass, ForagerNo, GraphNo, Incarnation, NodeNo};
 
-use super::Now;
 use super::fair::FairQueue;
-use super::in_flight::InFlight;
-use super::liveness::Liveness;
 use super::placer::Placer;
 use super::queue::{ClassQueue, Queue};
 use crate::command::Command;
@@ -21,15 +18,8 @@ use crate::index::Capacity;
 use crate::machine::State;
 use crate::state::{CLASSES, InstanceId, Instances, Turns};
 
-pub(super) fn assign(
-    state: &State,
-    in_flight: &InFlight,
-    now: Now,
-    liveness: &Liveness,
-    liveness_changes: &BTreeSet<ForagerNo>,
-    budget: usize,
-) -> Vec<Command> {
-    let mut placer = Placer::new(state, in_flight, now, liveness, liveness_changes);
+pub(super) fn assign(mut placer: Placer<'_>, budget: usize) -> Vec<Command> {
+    let state = placer.state;
     let assignments = match &state.index.shares {
         Some(shares) => {
             let queues = CostClass::ALL.map(|class| FairQueue::new(shares, &mut placer, class));

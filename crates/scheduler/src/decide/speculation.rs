@@ -64,8 +64,7 @@ pub fn foresee(
     }
     let mut pending = if in_flight.has_other_submission(proposal) { Vec::new() } else { submitted(state, commands) };
     pending.extend(released(state, commands));
-    let mut speculation =
-        Speculation { state, in_flight, now, placer, assignments: Assignments::default(), classes: BTreeMap::new() };
+    let mut speculation = Speculation { placer, assignments: Assignments::default(), classes: BTreeMap::new() };
     for node in &pending {
         speculation.assign(node);
     }
@@ -144,9 +143,6 @@ fn succeeded<'a>(state: &'a State, commands: &'a [&Command]) -> impl Iterator<It
 }
 
 struct Speculation<'a> {
-    state: &'a State,
-    in_flight: &'a InFlight,
-    now: Now,
     placer: Placer<'a>,
     assignments: Assignments,
     classes: BTreeMap<(GraphNo, NodeNo), CostClass>,
@@ -156,11 +152,12 @@ impl Speculation<'_> {
     fn assign(&mut self, pending: &PendingNode) {
         let PendingNode { shape, graph, node } = pending;
         let (graph, node) = (*graph, *node);
+        let Placer { state, now, .. } = self.placer;
         let Some(spec) = shape.node(node) else { return };
-        let too_early = spec.not_before.is_some_and(|moment| moment > self.now.wall);
-        let too_late = spec.deadline.is_some_and(|deadline| deadline <= self.now.wall);
+        let too_early = spec.not_before.is_some_and(|moment| moment > now.wall);
+        let too_late = spec.deadline.is_some_and(|deadline| deadline <= now.wall);
         let (class, subqueue) = (shape.tool(node).class, SubqueueId::of(shape, graph, node));
-        let is_limited = subqueue.capped.is_some() || self.state.core.limiter(subqueue.tool).is_some();
+        let is_limited = subqueue.capped.is_some() || state.core.limiter(subqueue.tool).is_some();
         if too_early || too_late || is_limited || shape.control(node).is_some() || self.others_wait(class, &subqueue) {
             return;
         }
@@ -176,8 +173,8 @@ impl Speculation<'_> {
 
     /// Whether the subqueue has a ready instance without an assignment in flight.
     fn others_wait(&self, class: CostClass, subqueue: &SubqueueId) -> bool {
-        let mut items = self.state.index.ready.iter_subqueue(class, subqueue);
-        let is_assigned = |item: QueueItem| self.in_flight.is_assigned(&item.instance);
+        let mut items = self.placer.state.index.ready.iter_subqueue(class, subqueue);
+        let is_assigned = |item: QueueItem| self.placer.in_flight.is_assigned(&item.instance);
         items.by_ref().take(MAX_ASSIGNED).any(|item| !is_assigned(item)) || items.next().is_some()
     }
 }

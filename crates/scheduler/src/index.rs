@@ -31,7 +31,7 @@ use unproven::Unproven;
 pub(crate) use free::Capacity;
 pub(crate) use roots::Roots;
 pub(crate) use shares::{Rank, Shares};
-pub(crate) use subqueues::{QueueItem, SubqueueId};
+pub(crate) use subqueues::{QueueItem, QueuePosition, SubqueueId};
 pub(crate) use timers::{Timer, Timers};
 
 /// All indexes.

@@ -8,10 +8,10 @@ use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};
 use std::iter::Peekable;
 
-use antfarm_model::{CostClass, ForagerNo, GraphNo, NodeNo, Span, WallTime};
+use antfarm_model::{CostClass, ForagerNo, GraphNo, NodeNo, Span};
 
 use super::placer::{Place, Placer};
-use crate::index::{QueueItem, SubqueueId};
+use crate::index::{QueueItem, QueuePosition, SubqueueId};
 use crate::state::InstanceId;
 
 /// Yields the ready instances of one cost class in assignment order during a decision.
@@ -89,25 +89,18 @@ impl<'a> Queue<'a> {
         if placer.could_place(self.class, subqueue) {
             // Seeks past overdue instances, which stay in the subqueue until their expiry is applied.
             let (in_time, graph) = (placer.now.wall.plus(Span(1)), self.only.unwrap_or(GraphNo(0)));
-            self.subqueues.push((subqueue, self.waiting(placer, subqueue, in_time, graph, NodeNo(0))));
+            self.subqueues.push((subqueue, self.waiting(placer, subqueue, (in_time, graph, NodeNo(0)))));
             self.push_first_head(placer, self.subqueues.len() - 1);
         }
     }
 
     /// The subqueue's instances from the given position on, except those with an assignment in flight.
-    fn waiting(
-        &self,
-        placer: &Placer<'a>,
-        subqueue: &SubqueueId,
-        deadline: WallTime,
-        graph: GraphNo,
-        node: NodeNo,
-    ) -> Items<'a> {
+    fn waiting(&self, placer: &Placer<'a>, subqueue: &SubqueueId, from: QueuePosition) -> Items<'a> {
         let (ready, in_flight) = (&placer.state.index.ready, placer.in_flight);
         let waits = move |head: &QueueItem| !in_flight.is_assigned(&head.instance);
         let waiting: Box<dyn Iterator<Item = QueueItem> + 'a> = match self.only {
-            Some(_) => Box::new(ready.iter_graph(self.class, subqueue, deadline, graph, node).filter(waits)),
-            None => Box::new(ready.iter_from(self.class, subqueue, deadline, graph, node).filter(waits)),
+            Some(_) => Box::new(ready.iter_graph(self.class, subqueue, from).filter(waits)),
+            None => Box::new(ready.iter_from(self.class, subqueue, from).filter(waits)),
         };
         waiting.peekable()
     }
@@ -155,7 +148,7 @@ impl<'a> ClassQueue<'a> for Queue<'a> {
                 }
                 Place::SkipNode => {
                     let InstanceId { graph, node, .. } = head.instance;
-                    self.subqueues[at].1 = self.waiting(placer, subqueue, head.deadline, graph, NodeNo(node.0 + 1));
+                    self.subqueues[at].1 = self.waiting(placer, subqueue, (head.deadline, graph, NodeNo(node.0 + 1)));
                     self.push_head(placer, at);
                 }
                 Place::Full if !placer.has_capacity_left(self.class) => return None,

@@ -12,7 +12,7 @@ use std::ops::{Bound, Range};
 
 use antfarm_model::{CostClass, GraphNo, NodeNo, ToolNo, WallTime};
 
-use super::subqueues::{QueueItem, SubqueueId, Subqueues};
+use super::subqueues::{QueueItem, QueuePosition, SubqueueId, Subqueues};
 use super::throttle::Throttle;
 use crate::collections::{of_map, of_set};
 use crate::state::{CLASSES, GraphPhase, GraphRecord, InstanceId, InstanceState, Instances, Shape};
@@ -209,7 +209,7 @@ impl ReadyQueues {
         class: CostClass,
         subqueue: &SubqueueId,
     ) -> impl Iterator<Item = QueueItem> + use<'a> {
-        self.iter_from(class, subqueue, WallTime(0), GraphNo(0), NodeNo(0))
+        self.iter_from(class, subqueue, (WallTime(0), GraphNo(0), NodeNo(0)))
     }
 
     /// The instances of a subqueue in order, from the given position on. The seek costs O(log n).
@@ -217,9 +217,7 @@ impl ReadyQueues {
         &'a self,
         class: CostClass,
         subqueue: &SubqueueId,
-        deadline: WallTime,
-        graph: GraphNo,
-        node: NodeNo,
+        (deadline, graph, node): QueuePosition,
     ) -> impl Iterator<Item = QueueItem> + use<'a> {
         let first = (deadline, graph);
         let buckets = self.classes[class.index()].buckets(subqueue);
@@ -234,9 +232,7 @@ impl ReadyQueues {
         &'a self,
         class: CostClass,
         subqueue: &SubqueueId,
-        deadline: WallTime,
-        graph: GraphNo,
-        node: NodeNo,
+        (deadline, graph, node): QueuePosition,
     ) -> impl Iterator<Item = QueueItem> + use<'a> {
         let key = |deadline| (graph, (class.index(), subqueue.clone(), deadline));
         let buckets = self.classes[class.index()].buckets(subqueue).filter(|_| !self.is_hidden(graph));

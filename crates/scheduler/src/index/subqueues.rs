@@ -44,6 +44,9 @@ pub(crate) struct QueueItem {
     pub(crate) instance: InstanceId,
 }
 
+/// A place in a subqueue to seek to: a deadline, a graph and a node.
+pub(crate) type QueuePosition = (WallTime, GraphNo, NodeNo);
+
 /// A subqueue's buckets, by deadline and graph. No bucket is empty.
 pub(super) type Buckets = BTreeMap<(WallTime, GraphNo), Bucket>;
 

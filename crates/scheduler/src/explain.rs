@@ -49,17 +49,18 @@ fn explanation(view: &View<'_>) -> Option<Explanation> {
     let View { graph, instance, id, now, .. } = *view;
     let shown = graph.state_of(instance);
     let may_expire = !shown.is_final() && shown != InstanceState::NeedsDecision;
-    let deadline = graph.shape().node(id.node)?.deadline.filter(|_| may_expire);
+    let node = graph.shape().node(id.node)?;
+    let deadline = node.deadline.filter(|_| may_expire);
     let reason = match shown {
         InstanceState::Waiting => view.waiting(),
         InstanceState::Ready => view.ready(),
         InstanceState::Assigned | InstanceState::Running => view.open(),
         InstanceState::NeedsDecision => view.needs_decision(),
-        over @ (InstanceState::Succeeded
-        | InstanceState::Failed
-        | InstanceState::Expired
-        | InstanceState::Cancelled
-        | InstanceState::Skipped) => view.over(over),
+        InstanceState::Succeeded => view.succeeded(),
+        InstanceState::Failed => Reason::Failed { why: view.text(), attempts: instance.attempts },
+        InstanceState::Expired => Reason::Expired { deadline: node.deadline, attempts: instance.attempts },
+        InstanceState::Cancelled => Reason::Cancelled(view.end_of_graph()),
+        InstanceState::Skipped => Reason::Skipped(view.skipped()),
     };
     let overdue = deadline.is_some_and(|deadline| deadline <= now.wall);
     let unstarted = matches!(shown, InstanceState::Waiting | InstanceState::Ready);

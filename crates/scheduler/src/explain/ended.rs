@@ -10,24 +10,7 @@ use crate::state::{GraphPhase, GraphState, InstanceId, InstanceState, VerdictKin
 const MAX_STEPS: usize = 1_000;
 
 impl View<'_> {
-    pub(super) fn over(&self, shown: InstanceState) -> Reason {
-        let deadline = self.graph.shape().node(self.id.node).and_then(|node| node.deadline);
-        let attempts = self.instance.attempts;
-        match shown {
-            InstanceState::Failed => Reason::Failed { why: self.text(), attempts },
-            InstanceState::Expired => Reason::Expired { deadline, attempts },
-            InstanceState::Cancelled => Reason::Cancelled(self.end_of_graph()),
-            InstanceState::Skipped => Reason::Skipped(self.skipped()),
-            InstanceState::Succeeded
-            | InstanceState::Waiting
-            | InstanceState::Ready
-            | InstanceState::Assigned
-            | InstanceState::Running
-            | InstanceState::NeedsDecision => self.succeeded(),
-        }
-    }
-
-    fn succeeded(&self) -> Reason {
+    pub(super) fn succeeded(&self) -> Reason {
         let last = self.instance.closed.last();
         let decided = last.and_then(|last| last.decided.as_deref());
         let decided = decided.filter(|decided| decided.verdict == VerdictKind::Succeed);
@@ -38,7 +21,7 @@ impl View<'_> {
     }
 
     /// Why the whole graph ended.
-    fn end_of_graph(&self) -> Cause {
+    pub(super) fn end_of_graph(&self) -> Cause {
         match (self.graph.phase, self.graph.stopped_by) {
             (GraphPhase::Stopped(GraphState::Cancelled), _) => Cause::GraphCancelled,
             (_, Some(id)) => self.node(id, true),
@@ -47,7 +30,7 @@ impl View<'_> {
     }
 
     /// Finds why an instance was skipped, by following the chain of skipped nodes back to its start.
-    fn skipped(&self) -> Cause {
+    pub(super) fn skipped(&self) -> Cause {
         if self.instance.state != InstanceState::Skipped {
             return self.end_of_graph(); // the graph ended before this node could start
         }

@@ -24,29 +24,25 @@ impl Step<'_> {
         }
         match &decision.verdict {
             Verdict::Retry { assume_ended } if !assume_ended && !last.ending.is_proven() => Err(Refusal::EndNotProven),
-            Verdict::Retry { .. } => {
-                self.record_decision(decision);
-                if self.state.precedes_restore(decision.fence) {
-                    self.retry_restored(id);
-                } else {
-                    self.requeue(id);
-                }
-                Ok(Reply::Decided { new: true })
-            }
             Verdict::Succeed { .. } if self.is_restored(id.graph) && self.graph(id.graph)?.lacks_list(id.node) => {
                 Err(Refusal::ListUnknown)
             }
             Verdict::Succeed { result } if result.len() > Command::MAX_RESULT_BYTES => Err(Refusal::ResultTooLarge),
-            Verdict::Succeed { result } => {
+            Verdict::Retry { .. } | Verdict::Succeed { .. } | Verdict::Fail => {
                 self.record_decision(decision);
-                self.succeed(&Instances::one(id), result, None);
+                self.follow_decision(decision);
                 Ok(Reply::Decided { new: true })
             }
-            Verdict::Fail => {
-                self.record_decision(decision);
-                self.fail(id, Failure::Decided { by: &decision.by, why: &decision.why });
-                Ok(Reply::Decided { new: true })
-            }
+        }
+    }
+
+    fn follow_decision(&mut self, decision: &Decision) {
+        let id = decision.instance;
+        match &decision.verdict {
+            Verdict::Retry { .. } if self.state.precedes_restore(decision.fence) => self.retry_restored(id),
+            Verdict::Retry { .. } => self.requeue(id),
+            Verdict::Succeed { result } => self.succeed(&Instances::one(id), result, None),
+            Verdict::Fail => self.fail(id, Failure::Decided { by: &decision.by, why: &decision.why }),
         }
     }
 

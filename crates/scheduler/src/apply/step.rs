@@ -97,13 +97,10 @@ impl<'a> Step<'a> {
             Some(Event::Instances { instances: last, from: last_from, state: last_state, attempt: last_attempt }),
             Event::Instances { instances, from, state, attempt },
         ) = (self.events.last_mut(), &event)
+            && (&*last_from, &*last_state, &*last_attempt) == (from, state, attempt)
+            && last.join(instances)
         {
-            let follows = (last.graph, last.node) == (instances.graph, instances.node)
-                && last.start.checked_add(last.len) == Some(instances.start);
-            if follows && (&*last_from, &*last_state, &*last_attempt) == (from, state, attempt) {
-                last.len += instances.len;
-                return;
-            }
+            return;
         }
         self.events.push(event);
     }

@@ -86,9 +86,8 @@ impl Assignments {
         self.instances += 1;
         let key = (forager, id.graph, id.node);
         if let Some((last, _, range)) = self.open.get(&key).and_then(|at| self.all.get_mut(*at))
-            && range.start.checked_add(range.len) == Some(id.index)
+            && range.join(&Instances::one(id))
         {
-            range.len += 1;
             *last = self.instances;
             return;
         }

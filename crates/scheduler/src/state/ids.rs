@@ -67,6 +67,16 @@ impl Instances {
         first
     }
 
+    /// Appends `next` if it directly follows these instances. Returns whether it did.
+    pub(crate) fn join(&mut self, next: &Self) -> bool {
+        let follows =
+            (self.graph, self.node) == (next.graph, next.node) && self.start.checked_add(self.len) == Some(next.start);
+        if follows {
+            self.len += next.len;
+        }
+        follows
+    }
+
     /// The indices; empty if the end of the range overflows `u32`.
     pub fn range(&self) -> Range<u32> {
         self.start.checked_add(self.len).map_or(0..0, |end| self.start..end)
@@ -88,13 +98,7 @@ impl From<AttemptId> for Attempts {
 impl Attempts {
     /// Appends `next` if it has the same fence and directly follows these attempts. Returns whether it did.
     pub(crate) fn join(&mut self, next: &Self) -> bool {
-        let follows = self.fence == next.fence
-            && (self.instances.graph, self.instances.node) == (next.instances.graph, next.instances.node)
-            && self.instances.start.checked_add(self.instances.len) == Some(next.instances.start);
-        if follows {
-            self.instances.len += next.instances.len;
-        }
-        follows
+        self.fence == next.fence && self.instances.join(&next.instances)
     }
 
     /// The first attempt.

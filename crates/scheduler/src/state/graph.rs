@@ -94,10 +94,6 @@ impl Counts {
         self.0[from as usize] -= number;
         self.0[to as usize] += number;
     }
-
-    fn move_all(&mut self, from: InstanceState, to: InstanceState) {
-        self.0[to as usize] += std::mem::take(&mut self.0[from as usize]);
-    }
 }
 
 /// A node's dependency and completion counters.
@@ -187,10 +183,7 @@ impl GraphRecord {
     pub fn counts(&self) -> Counts {
         let mut counts = self.counts;
         for from in [InstanceState::Waiting, InstanceState::Ready] {
-            let to = self.shown(from);
-            if to != from {
-                counts.move_all(from, to);
-            }
+            counts.shift(from, self.shown(from), counts.of(from));
         }
         counts
     }

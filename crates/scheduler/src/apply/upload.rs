@@ -21,21 +21,19 @@ const UPLOAD_TIME: Span = Span::from_secs(60);
 impl Step<'_> {
     pub(super) fn upload(&mut self, upload: u64, part: u32, bytes: &Arc<[u8]>) -> Answer {
         let dropped_at = self.elapsed().plus(UPLOAD_TIME);
-        if !self.state.core.uploads.contains_key(&upload) {
-            if self.state.core.uploads.len() >= MAX_UPLOADS {
-                return Err(Refusal::TooManyUploads);
-            }
-            self.state.core.uploads.insert(upload, Upload { parts: BTreeMap::new(), dropped_at });
-            self.state.index.timers.at_elapsed(dropped_at, Timer::Upload(upload));
-        }
         let extends = self.state.follows(Rule::UploadExtension);
-        if let Some(kept) = self.state.core.uploads.get_mut(&upload) {
-            kept.parts.insert(part, Arc::clone(bytes));
-            if extends {
-                let timers = &mut self.state.index.timers;
-                timers.cancel_elapsed(std::mem::replace(&mut kept.dropped_at, dropped_at), Timer::Upload(upload));
-                timers.at_elapsed(dropped_at, Timer::Upload(upload));
-            }
+        let State { core, index, .. } = &mut *self.state;
+        if core.uploads.len() >= MAX_UPLOADS && !core.uploads.contains_key(&upload) {
+            return Err(Refusal::TooManyUploads);
+        }
+        let kept = core.uploads.entry(upload).or_insert_with(|| {
+            index.timers.at_elapsed(dropped_at, Timer::Upload(upload));
+            Upload { parts: BTreeMap::new(), dropped_at }
+        });
+        kept.parts.insert(part, Arc::clone(bytes));
+        if extends {
+            index.timers.cancel_elapsed(std::mem::replace(&mut kept.dropped_at, dropped_at), Timer::Upload(upload));
+            index.timers.at_elapsed(dropped_at, Timer::Upload(upload));
         }
         Ok(Reply::Done)
     }

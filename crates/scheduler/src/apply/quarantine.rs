@@ -99,14 +99,4 @@ impl Step<'_> {
             self.state.index.timers.cancel_elapsed(until, Timer::ToolQuarantine(forager, tool));
         }
     }
-
-    pub(super) fn end_quarantine(&mut self, forager: ForagerNo) {
-        let now = self.elapsed();
-        self.change_forager(forager, |record| record.standing.release(now));
-    }
-
-    pub(super) fn end_tool_quarantine(&mut self, forager: ForagerNo, tool: ToolNo) {
-        let now = self.elapsed();
-        self.change_forager(forager, |record| record.standing.release_tool(tool, now));
-    }
 }

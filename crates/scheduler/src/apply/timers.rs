@@ -22,6 +22,7 @@ impl Step<'_> {
     }
 
     fn fire(&mut self, timer: Timer) {
+        let now = self.elapsed();
         match timer {
             Timer::Deadline(graph) | Timer::NotBefore(graph) => self.fire_schedule(graph),
             Timer::Backoff(id) if self.is_active(id.graph) => self.end_backoff(id),
@@ -31,17 +32,19 @@ impl Step<'_> {
                     self.cancel_attempt(id, forager, CancelReason::Timeout);
                 }
             }
-            Timer::Quarantine(forager) => self.end_quarantine(forager),
-            Timer::ToolQuarantine(forager, tool) => self.end_tool_quarantine(forager, tool),
+            Timer::Quarantine(forager) => {
+                self.change_forager(forager, |record| record.standing.release(now));
+            }
+            Timer::ToolQuarantine(forager, tool) => {
+                self.change_forager(forager, |record| record.standing.release_tool(tool, now));
+            }
             Timer::Forget(forager) => self.forget_forager(forager),
             Timer::Upload(upload) => {
-                let now = self.elapsed();
                 if self.state.core.uploads.get(&upload).is_some_and(|kept| kept.dropped_at <= now) {
                     self.state.core.uploads.remove(&upload);
                 }
             }
             Timer::Tombstone(name) => {
-                let now = self.elapsed();
                 if self.state.core.tombstones.get(&name).is_some_and(|tombstone| tombstone.until <= now) {
                     self.state.core.tombstones.remove(&name);
                 }

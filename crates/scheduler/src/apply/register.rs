@@ -100,7 +100,7 @@ impl Step<'_> {
         forager: ForagerNo,
         incarnation: Incarnation,
         registration: &Registration,
-    ) -> Result<ForagerNo, Refusal> {
+    ) -> Result<(), Refusal> {
         let record = self.forager(forager)?;
         let two_in_one_entry = record.incarnation == incarnation;
         if two_in_one_entry || !record.may_be_followed_by(registration.process, registration.former) {
@@ -113,6 +113,6 @@ impl Step<'_> {
                 self.close_with_unknown_outcome(id, forager, Ending::Interrupted);
             }
         }
-        Ok(forager)
+        Ok(())
     }
 }

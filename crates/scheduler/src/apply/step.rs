@@ -287,22 +287,14 @@ impl<'a> Step<'a> {
             self.meter_start(&shape, &instances, !matches!(ending, Ending::Rejected(_) | Ending::Returned));
         }
         let closed_at = if planted(Bug::ClockInApply) { WallTime(noise()) } else { self.wall() };
+        let Attempt { epoch, times, .. } = attempt;
+        let closed = ClosedAttempt { fence, forager, epoch, times, closed_at, ending, message, decided: None };
         if let Some(graph) = self.graph_mut(instances.graph) {
             graph.change_equal(&instances, |instance| {
                 let history = instance.history_mut();
                 history.open.retain(|open| open.fence != fence);
                 history.open.shrink_to_fit();
-                let Attempt { epoch, times, .. } = attempt;
-                history.remember(ClosedAttempt {
-                    fence,
-                    forager,
-                    epoch,
-                    times,
-                    closed_at,
-                    ending,
-                    message,
-                    decided: None,
-                });
+                history.remember(closed);
             });
         }
         if shape.has_conditions() {

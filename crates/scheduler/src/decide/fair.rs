@@ -39,18 +39,16 @@ pub(super) struct FairQueue<'a> {
 
 impl<'a> FairQueue<'a> {
     pub(super) fn new(shares: &'a Shares, placer: &mut Placer<'a>, class: CostClass) -> Self {
-        let (subqueues, next_graphs, queues, active) = Default::default();
-        let (next_turn, is_prefetching, blocks_prefetching) = (FIRST_NEW_TURN, false, false);
         let mut queue = Self {
             shares,
             class,
-            subqueues,
-            next_graphs,
-            queues,
-            active,
-            next_turn,
-            is_prefetching,
-            blocks_prefetching,
+            subqueues: Vec::new(),
+            next_graphs: BinaryHeap::new(),
+            queues: BTreeMap::new(),
+            active: BTreeSet::new(),
+            next_turn: FIRST_NEW_TURN,
+            is_prefetching: false,
+            blocks_prefetching: false,
         };
         if !placer.has_room_anywhere() {
             return queue;

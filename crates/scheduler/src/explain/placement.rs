@@ -79,9 +79,8 @@ impl View<'_> {
     fn unpinned(&self, name: &Name) -> Reason {
         let shape = self.graph.shape();
         let tool = shape.tool(self.id.node);
-        let with_tool: Vec<&Forager> =
-            self.state.foragers().filter(|forager| forager.tools.contains(&tool.tool)).collect();
-        let (lost, mut there): (Vec<&Forager>, Vec<&Forager>) = with_tool.into_iter().partition(|forager| forager.lost);
+        let with_tool = self.state.foragers().filter(|forager| forager.tools.contains(&tool.tool));
+        let (lost, mut there): (Vec<&Forager>, Vec<&Forager>) = with_tool.partition(|forager| forager.lost);
         if there.is_empty() {
             let lost = lost.into_iter().filter(|forager| self.state.forager_state(forager) == ForagerState::Lost);
             let lost = lost.take(MAX_LISTED).map(|forager| forager.name.clone()).collect();

@@ -9,12 +9,13 @@
 use std::borrow::Cow;
 
 use antfarm_model::{
-    FeatureLevel, ForagerNo, Graph, Incarnation, PERMANENT_FAILURE, ProtocolLevel, ToolLimits, Workflow,
+    FeatureLevel, ForagerNo, Graph, Incarnation, NodeNo, PERMANENT_FAILURE, ProtocolLevel, RenderError, ToolLimits,
+    Workflow,
 };
 
 use crate::command::{AttemptOutcome, Command, Entry, GraphSource, LeaseCommand, LimitedTool};
 use crate::machine::State;
-use crate::state::{AttemptHistory, Instance, Tool};
+use crate::state::{AttemptHistory, GraphRecord, Instance, Tool};
 pub use crate::state::{AttemptHistory as Story, Penalties as Standing, ToolQuarantine as ToolStanding};
 use crate::storage::encode_workflow;
 
@@ -23,6 +24,14 @@ impl Instance {
     #[deprecated(since = "0.2.0", note = "use `history_mut`")]
     pub fn story_mut(&mut self) -> &mut AttemptHistory {
         self.history_mut()
+    }
+}
+
+impl GraphRecord {
+    /// Like [`arguments_within`](Self::arguments_within), without an index and with a size limit of
+    /// [`GraphRecord::MAX_ARGS_BYTES`].
+    pub fn arguments(&self, node: NodeNo) -> Result<String, RenderError> {
+        self.arguments_within(node, None, Self::MAX_ARGS_BYTES)
     }
 }
 

@@ -14,16 +14,11 @@ use super::shape::NodeSpec;
 const MAX_ERROR_CHARS: usize = 1_000;
 
 impl GraphRecord {
-    /// The arguments of a node as JSON, with each reference replaced by its result.
+    /// The arguments of an instance as JSON, with each reference replaced by its result. Without an `index`, every
+    /// `$item` is null.
     ///
     /// # Errors
-    /// A result is missing, a pointer matches nothing, or the arguments exceed [`GraphRecord::MAX_ARGS_BYTES`].
-    pub fn arguments(&self, node: NodeNo) -> Result<String, RenderError> {
-        self.arguments_within(node, None, Self::MAX_ARGS_BYTES)
-    }
-
-    /// Like [`arguments`](Self::arguments), for one instance and with a size limit of `max_bytes`. Without an `index`,
-    /// every `$item` is null.
+    /// A result is missing, a pointer matches nothing, or the arguments exceed `max_bytes`.
     pub fn arguments_within(&self, node: NodeNo, index: Option<u32>, max_bytes: usize) -> Result<String, RenderError> {
         let Some(spec) = self.shape.node(node) else { return Ok("null".into()) };
         match self.shape.control(node) {

@@ -9,13 +9,13 @@
 use std::borrow::Cow;
 
 use antfarm_model::{
-    FeatureLevel, ForagerNo, Graph, Incarnation, NodeNo, PERMANENT_FAILURE, ProtocolLevel, RenderError, ToolLimits,
-    Workflow,
+    FeatureLevel, ForagerNo, Graph, Incarnation, NodeNo, PERMANENT_FAILURE, ProtocolLevel, RenderError, Span,
+    ToolLimits, Workflow,
 };
 
 use crate::command::{AttemptOutcome, Command, Entry, GraphSource, LeaseCommand, LimitedTool};
 use crate::machine::State;
-use crate::state::{AttemptHistory, GraphRecord, Instance, Tool};
+use crate::state::{AttemptHistory, GraphRecord, Instance, RestorePlan, Tool};
 pub use crate::state::{AttemptHistory as Story, Penalties as Standing, ToolQuarantine as ToolStanding};
 use crate::storage::encode_workflow;
 
@@ -126,6 +126,17 @@ impl LeaseCommand {
 }
 
 impl State {
+    /// Returns the first state of a cluster that replaces this one. The replaced cluster may have kept running after
+    /// this state was saved.
+    ///
+    /// All foragers are lost, schedules and open graphs are paused, and unfinished irrevocable instances need a
+    /// decision. The result is deterministic, is at feature level 3, and awaits an [`Activation`](crate::Activation).
+    /// O(instances).
+    #[must_use]
+    pub fn into_restored(self, plan: RestorePlan) -> Self {
+        self.into_restored_assuming(plan, Span(0))
+    }
+
     /// The recorded protocol level of a forager.
     pub fn forager_level(&self, forager: ForagerNo) -> FeatureLevel {
         self.protocol_level(forager).map_or(FeatureLevel::V1, |level| FeatureLevel(level.0))

@@ -25,13 +25,8 @@ impl State {
     ///
     /// All foragers are lost, schedules and open graphs are paused, and unfinished irrevocable instances need a
     /// decision. The result is deterministic, is at feature level 3, and awaits an [`Activation`]. O(instances).
-    #[must_use]
-    pub fn into_restored(self, plan: RestorePlan) -> Self {
-        self.into_restored_assuming(plan, Span(0))
-    }
-
-    /// Like [`State::into_restored`], but assumes that the previous cluster granted leases of up to `lease` after this
-    /// state was saved.
+    ///
+    /// The previous cluster is assumed to have granted leases of up to `lease` after this state was saved.
     #[must_use]
     #[doc(hidden)]
     pub fn into_restored_assuming(mut self, plan: RestorePlan, lease: Span) -> Self {

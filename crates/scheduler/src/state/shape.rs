@@ -253,15 +253,9 @@ impl Shape {
 
     /// The positions of a range of existing instances; see [`Shape::position`].
     pub(crate) fn positions(&self, instances: &Instances) -> Option<Range<usize>> {
-        let first = self.first_instance.get(instances.node.0 as usize).filter(|_| self.contains(instances))?;
-        let start = (first + instances.start) as usize;
-        Some(start..start + instances.len as usize)
-    }
-
-    /// Whether all instances in the range exist.
-    fn contains(&self, instances: &Instances) -> bool {
-        let end = instances.start.checked_add(instances.len);
-        instances.len > 0 && end.is_some_and(|end| end <= self.instances(instances.node))
+        let end = instances.start.checked_add(instances.len)?;
+        let start = self.position(instances.node, instances.start)?;
+        (instances.len > 0 && end <= self.instances(instances.node)).then_some(start..start + instances.len as usize)
     }
 
     /// The number of distinct dependencies of a node.

@@ -24,11 +24,12 @@ use antfarm_planted::{Bug, planted};
 use crate::command::Command;
 use crate::machine::State;
 use crate::state::Policy;
+use placer::Placer;
+
 pub use failure_detector::mark_silent;
 pub use in_flight::InFlight;
 pub use item_keys::ItemKeys;
 pub use liveness::{Contact, Liveness, stall};
-use placer::Placer;
 pub use recall::recalls;
 pub use schedule_plan::{PendingSchedule, SchedulePlan};
 pub use speculation::{Foreseen, foresee};

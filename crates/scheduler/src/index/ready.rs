@@ -274,8 +274,7 @@ impl ReadyQueues {
 }
 
 /// Inserts a range and merges it with adjacent ranges, so that equal sets of instances give equal buckets.
-fn insert_range(bucket: &mut Ranges, (node, start): (NodeNo, u32), len: u32) {
-    let (mut start, mut len) = (start, len);
+fn insert_range(bucket: &mut Ranges, (node, mut start): (NodeNo, u32), mut len: u32) {
     if let Some(after) = bucket.remove(&(node, start + len)) {
         len += after;
     }

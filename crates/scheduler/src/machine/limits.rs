@@ -1,6 +1,6 @@
 //! Queries about the use of tool limits.
 
-use antfarm_model::{Elapsed, GraphNo, NodeNo, ToolNo};
+use antfarm_model::{Elapsed, GraphNo, NodeNo};
 
 use super::State;
 use crate::state::{GraphRecord, ToolUsage};
@@ -18,11 +18,8 @@ impl State {
 
     /// Whether attempts of a node must start when they arrive, and so are never prefetched.
     pub fn needs_slot(&self, graph: GraphNo, node: NodeNo) -> bool {
+        let has_rate = |tool| self.core.limiter(tool).is_some_and(|limiter| limiter.limits.rate.is_some());
         let shape = self.graph(graph).map(GraphRecord::shape);
-        shape.is_some_and(|shape| shape.is_irrevocable(node) || self.has_rate(shape.tool(node).tool))
-    }
-
-    pub(crate) fn has_rate(&self, tool: ToolNo) -> bool {
-        self.core.limiter(tool).is_some_and(|limiter| limiter.limits.rate.is_some())
+        shape.is_some_and(|shape| shape.is_irrevocable(node) || has_rate(shape.tool(node).tool))
     }
 }

@@ -79,11 +79,8 @@ impl Penalties {
 
     /// The nodes with an active backoff, each with its end.
     pub fn backoffs(&self, now: Elapsed) -> impl Iterator<Item = (GraphNo, NodeNo, Elapsed)> {
-        let waiting = move |backoff: &Backoff| backoff.until > now;
-        self.backoffs
-            .iter()
-            .filter(move |(_, backoff)| waiting(backoff))
-            .map(|((graph, node), backoff)| (*graph, *node, backoff.until))
+        let active = self.backoffs.iter().filter(move |(_, backoff)| backoff.until > now);
+        active.map(|((graph, node), backoff)| (*graph, *node, backoff.until))
     }
 
     /// The tools with a quick failure since their last success.

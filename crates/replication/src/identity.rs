@@ -97,7 +97,8 @@ impl PeerDisks {
             return Ok(());
         }
         let mut noted = Ok(());
-        durable(|on_durable| noted = self.record_disk(member, disk, on_durable)).await.map_err(|_| Refusal::Busy)?;
+        let written = durable(|on_durable| noted = self.record_disk(member, disk, on_durable)).await;
+        written.map_err(|error| cannot_record(member, &error))?;
         noted?;
         self.seen().insert(member, disk);
         Ok(())
@@ -107,9 +108,11 @@ impl PeerDisks {
     fn record_disk(&self, member: MemberId, disk: u64, on_durable: OnDurable) -> Result<(), Refusal> {
         let seen = self.seen();
         let noted = match self.engine.fact(Fact::PeerDisk(member.0)) {
-            None if seen.len() >= MAX_RECORDED_DISKS => Err(Refusal::Busy),
+            None if seen.len() >= MAX_RECORDED_DISKS => {
+                Err(cannot_record(member, &format_args!("more than {MAX_RECORDED_DISKS} members have connected")))
+            }
             None => Ok(disk),
-            Some(bytes) => codec::decode(Kind::PeerDisk, &bytes).map_err(|_| Refusal::Busy),
+            Some(bytes) => codec::decode(Kind::PeerDisk, &bytes).map_err(|error| cannot_record(member, &error)),
         };
         match noted {
             Ok(noted) if noted == disk => {
@@ -126,4 +129,10 @@ impl PeerDisks {
     fn seen(&self) -> MutexGuard<'_, BTreeMap<MemberId, u64>> {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Logs the cause, which the refusal that the peer receives cannot carry.
+fn cannot_record(member: MemberId, cause: &dyn std::fmt::Display) -> Refusal {
+    tracing::warn!(%member, %cause, "cannot record a peer's disk id; refusing its connection");
+    Refusal::Busy
 }

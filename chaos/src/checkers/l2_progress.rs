@@ -23,7 +23,7 @@ mod tests {
 
     fn late(goal: Goal, after_ms: u64) -> crate::history::Evidence {
         sample_with(|sample| {
-            sample.add("closing", What::Reached { goal, after_ms: Some(after_ms), last_look: String::new() })
+            sample.add("closing", What::Reached { goal, after_ms: Some(after_ms), last_look: String::new() });
         })
     }
 

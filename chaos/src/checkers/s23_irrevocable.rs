@@ -17,7 +17,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
         match line.event {
             LineKind::Start => *starts.entry(line.instance()).or_default() += 1,
             LineKind::End if line.exit == Some(EX_TEMPFAIL) => {
-                *requested_retries.entry(line.instance()).or_default() += 1
+                *requested_retries.entry(line.instance()).or_default() += 1;
             }
             LineKind::Tick | LineKind::End => {}
         }

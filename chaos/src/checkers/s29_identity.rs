@@ -51,7 +51,7 @@ mod tests {
             assert_violates(
                 "S29",
                 &sample_with(|sample| {
-                    sample.add("nemesis", What::Reached { goal, after_ms: None, last_look: String::new() })
+                    sample.add("nemesis", What::Reached { goal, after_ms: None, last_look: String::new() });
                 }),
             );
         }

@@ -48,7 +48,7 @@ impl Transition<'_> {
         let status = &mut self.world.foragers[forager].attempts[attempt];
         match *status {
             AttemptStatus::Unknown | AttemptStatus::Unstarted { .. } => {
-                *status = AttemptStatus::Ended(Ended::Cancelled { started: false })
+                *status = AttemptStatus::Ended(Ended::Cancelled { started: false });
             }
             AttemptStatus::Running => *status = AttemptStatus::Ended(Ended::Cancelled { started: true }),
             AttemptStatus::Ended(_) | AttemptStatus::Confirmed => {}

@@ -44,7 +44,7 @@ impl<'t> Place<'t, '_> {
                 self.report(errors, || "must be a string, not null; omit an optional field instead".to_owned());
             }
             Value::Number(text) => {
-                self.report(errors, || format!("must be a string; put it in quotes: \"{text:.64}\""))
+                self.report(errors, || format!("must be a string; put it in quotes: \"{text:.64}\""));
             }
             Value::Bool(_) | Value::List(_) | Value::Map(_) => self.wrong_type(errors, "a string"),
         }

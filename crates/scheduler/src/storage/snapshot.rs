@@ -144,7 +144,7 @@ impl Snapshot {
 /// Boxed, because a long chain of iterator adapters is slow to compile in every crate that uses it.
 type Records<'a> = Box<dyn Iterator<Item = Record> + Send + 'a>;
 
-fn concat<'a, const N: usize>(parts: [Records<'a>; N]) -> Records<'a> {
+fn concat<const N: usize>(parts: [Records<'_>; N]) -> Records<'_> {
     Box::new(parts.into_iter().flatten())
 }
 

@@ -29,27 +29,37 @@ pub(super) const TIMEOUT: Duration = Duration::from_millis(2_500);
 
 /// A handle to the context of a run. Clones share it.
 #[derive(Clone)]
-pub(super) struct Harness(Arc<Parts>);
+pub(super) struct Harness {
+    parts: Arc<Parts>,
+    progress: Arc<Progress>,
+}
 
+/// The parts of a run that never change.
+#[derive(Clone)]
 pub(super) struct Parts {
     pub(super) time: Time,
     pub(super) fabric: Fabric,
     pub(super) ledger: Ledger,
     pub(super) collector: Collector,
-    queens: u16,
+    /// How many of the machines are queens.
+    pub(super) queens: u16,
     /// The queens in id order, then the foragers.
     pub(super) machines: Vec<Arc<Machine>>,
     /// A forager that uses another forager's name.
     pub(super) impostor: Arc<Machine>,
     /// Spare queens that a membership fault can add.
-    spare_queens: Vec<Arc<Machine>>,
-    next_spare_queen: AtomicUsize,
+    pub(super) spare_queens: Vec<Arc<Machine>>,
     /// The process that runs the clients' tasks. No fault affects it.
     pub(super) clients: SimulatedProcess,
     pub(super) env: Env,
     pub(super) net: Net,
     /// The clients' token, if queens require tokens.
-    secret: Option<&'static str>,
+    pub(super) secret: Option<&'static str>,
+}
+
+#[derive(Default)]
+struct Progress {
+    next_spare_queen: AtomicUsize,
     ops: AtomicU64,
     phase: AtomicU8,
     /// Set when clients must start no new work.
@@ -59,28 +69,11 @@ pub(super) struct Parts {
     working: watch::Sender<()>,
 }
 
-/// The arguments of `Harness::new`.
-pub(super) struct HarnessParts {
-    pub(super) time: Time,
-    pub(super) fabric: Fabric,
-    pub(super) ledger: Ledger,
-    pub(super) collector: Collector,
-    /// How many of the machines are queens.
-    pub(super) queens: u16,
-    pub(super) machines: Vec<Arc<Machine>>,
-    pub(super) impostor: Arc<Machine>,
-    pub(super) spare_queens: Vec<Arc<Machine>>,
-    pub(super) clients: SimulatedProcess,
-    pub(super) env: Env,
-    pub(super) net: Net,
-    pub(super) secret: Option<&'static str>,
-}
-
 impl std::ops::Deref for Harness {
     type Target = Parts;
 
     fn deref(&self) -> &Parts {
-        &self.0
+        &self.parts
     }
 }
 
@@ -90,102 +83,56 @@ pub(super) fn http(queen: u16) -> String {
 }
 
 impl Harness {
-    pub(super) fn new(parts: HarnessParts) -> Self {
-        let HarnessParts {
-            time,
-            fabric,
-            ledger,
-            collector,
-            queens,
-            machines,
-            impostor,
-            spare_queens,
-            clients,
-            env,
-            net,
-            secret,
-        } = parts;
-        let (ops, phase, submitted) = (AtomicU64::new(0), AtomicU8::new(Phase::Calm as u8), Mutex::default());
-        let working = watch::Sender::new(());
-        Self(Arc::new(Parts {
-            time,
-            fabric,
-            ledger,
-            collector,
-            queens,
-            machines,
-            impostor,
-            spare_queens,
-            next_spare_queen: AtomicUsize::new(0),
-            clients,
-            env,
-            net,
-            secret,
-            ops,
-            phase,
-            is_work_stopped: AtomicBool::new(false),
-            submitted,
-            working,
-        }))
+    pub(super) fn new(parts: Parts) -> Self {
+        let progress = Progress { phase: AtomicU8::new(Phase::Calm as u8), ..Progress::default() };
+        Self { parts: Arc::new(parts), progress: Arc::new(progress) }
     }
 
     /// Stops all clients, and returns a harness with the same machines for the clients of the next cluster.
     pub(super) fn successor(&self, seed: u64) -> Self {
-        self.phase.store(Phase::Closing as u8, Ordering::Relaxed);
+        self.progress.phase.store(Phase::Closing as u8, Ordering::Relaxed);
         self.clients.end();
         let clients = SimulatedProcess::new(self.clients.name(), self.clients.number() + 1, Random::new(seed));
-        let next = Self::new(HarnessParts {
-            time: self.time,
-            fabric: self.fabric.clone(),
-            ledger: self.ledger.clone(),
-            collector: self.collector.clone(),
-            queens: self.queens,
-            machines: self.machines.clone(),
-            impostor: self.impostor.clone(),
-            spare_queens: self.spare_queens.clone(),
-            env: env(&clients, &Clocks::new(self.time, 0)),
-            clients,
-            net: self.net.clone(),
-            secret: self.secret,
-        });
-        next.ops.store(self.ops.load(Ordering::Relaxed), Ordering::Relaxed);
+        let env = env(&clients, &Clocks::new(self.time, 0));
+        let next = Self::new(Parts { clients, env, ..Parts::clone(self) });
+        next.progress.ops.store(self.progress.ops.load(Ordering::Relaxed), Ordering::Relaxed);
         next
     }
 
     /// Starts a phase and records it.
     pub(super) fn enter(&self, phase: Phase, records: &mut RecordWriter) {
-        self.phase.store(phase as u8, Ordering::Relaxed);
+        self.progress.phase.store(phase as u8, Ordering::Relaxed);
         records.write(What::Phase { phase });
     }
 
     /// Whether clients should start new work.
     pub(super) fn has_work(&self) -> bool {
-        !self.is_work_stopped.load(Ordering::Relaxed)
+        !self.progress.is_work_stopped.load(Ordering::Relaxed)
     }
 
     /// Stops clients from starting new work.
     pub(super) fn stop_new_work(&self) {
-        self.is_work_stopped.store(true, Ordering::Relaxed);
+        self.progress.is_work_stopped.store(true, Ordering::Relaxed);
     }
 
     /// Returns a guard that marks a client as working until it is dropped.
     pub(super) fn begin_work(&self) -> watch::Receiver<()> {
-        self.working.subscribe()
+        self.progress.working.subscribe()
     }
 
     /// Waits until all guards from `begin_work` are dropped.
     pub(super) async fn await_idle_clients(&self) {
-        self.working.closed().await;
+        self.progress.working.closed().await;
     }
 
     /// Whether the run has not yet reached `Phase::Closing`.
     pub(super) fn is_open(&self) -> bool {
-        self.phase.load(Ordering::Relaxed) < Phase::Closing as u8
+        self.progress.phase.load(Ordering::Relaxed) < Phase::Closing as u8
     }
 
     /// The graphs submitted so far.
     pub(super) fn submitted(&self) -> MutexGuard<'_, Submitted> {
-        self.submitted.lock().unwrap_or_else(PoisonError::into_inner)
+        self.progress.submitted.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The number from which clients count graph ids. It rises with each restore, so that ids stay unique.
@@ -213,7 +160,7 @@ impl Harness {
 
     /// Takes an unused spare queen, if one is left.
     pub(super) fn take_spare_queen(&self) -> Option<Arc<Machine>> {
-        self.spare_queens.get(self.next_spare_queen.fetch_add(1, Ordering::Relaxed)).cloned()
+        self.spare_queens.get(self.progress.next_spare_queen.fetch_add(1, Ordering::Relaxed)).cloned()
     }
 
     /// All machines, including the impostor and the spare queens.
@@ -282,7 +229,7 @@ impl Harness {
         call: &Call,
         request: impl Future<Output = Result<Answer, ClientError>>,
     ) -> Result<Answer, ClientError> {
-        let op = self.ops.fetch_add(1, Ordering::Relaxed);
+        let op = self.progress.ops.fetch_add(1, Ordering::Relaxed);
         let life = self.start_count(queen);
         records.write(What::Invoke { op, queen, call: call.clone() });
         let response = request.await;

@@ -12,7 +12,7 @@ use super::collector::Collector;
 use super::disk_recorder::DiskRecorder;
 use super::engine::SyncBehavior;
 use super::features::Feature;
-use super::harness::{HTTP_PORT, Harness, HarnessParts, RAFT_PORT, http};
+use super::harness::{HTTP_PORT, Harness, Parts, RAFT_PORT, http};
 use super::ledger::Ledger;
 use super::limits::LimitsSetup;
 use super::machine::{Daemon, Exit, Machine, MachineParts};
@@ -88,7 +88,7 @@ pub(super) fn build(plan: &Plan, time: Time, collector: Collector) -> (Harness, 
     let spare_queens = machines.split_off(machines.len() - usize::from(SPARE_QUEENS));
     let impostor = machines.pop().expect("it was pushed before them");
     let clients = SimulatedProcess::new("clients", 1, Random::new(random.next()));
-    let parts = HarnessParts {
+    let parts = Parts {
         time,
         ledger,
         collector,

@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_drill_id_parses_only_in_canonical_form_and_owns_only_names_with_its_prefix() {
+    fn a_drill_id_must_be_in_canonical_form_and_matches_only_names_prefixed_with_it() {
         let id = DrillId(0xab);
         assert_eq!("drill-00000000000000ab".parse(), Ok(id));
         for text in ["drill-ab", "drill-00000000000000AB", "drill-+0000000000000ab", "nightly", ""] {

@@ -213,13 +213,13 @@ mod tests {
     }
 
     #[test]
-    fn a_reference_can_replace_the_entire_arguments() {
+    fn a_reference_can_be_the_whole_args_value() {
         assert_eq!(render(&args("null", &[(1, None, "")])).as_deref(), Ok(r#"["zero",{"x":1}]"#));
         assert_eq!(render(&args("{}", &[])).as_deref(), Ok("{}"));
     }
 
     #[test]
-    fn a_pointer_that_selects_nothing_fails_with_its_node_and_pointer() {
+    fn the_error_for_a_pointer_that_selects_nothing_names_the_node_and_the_pointer() {
         for (node, pointer) in [(0, "/rows/2"), (1, "/2"), (1, "/x"), (1, "/1/y")] {
             let missing = RenderError::MissingPointer { reference: 0, node: NodeNo(node), pointer: pointer.to_owned() };
             assert_eq!(render(&args("[null]", &[(node, None, pointer)])), Err(missing));
@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reference_to_a_missing_result_fails_with_its_instance() {
+    fn the_error_for_a_reference_to_a_missing_result_names_the_instance() {
         let missing = RenderError::MissingResult { reference: 0, node: NodeNo(1), index: 2 };
         assert_eq!(render(&args("[null]", &[(1, Some(2), "")])), Err(missing));
         let missing = RenderError::MissingResult { reference: 0, node: NodeNo(7), index: 0 };

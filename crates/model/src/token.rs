@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_hash_must_have_64_hex_digits_in_either_case() {
+    fn a_token_hash_must_have_64_uppercase_or_lowercase_hex_digits() {
         let hash = TokenHash::of(b"x");
         let text = hash.to_string();
         assert_eq!((text.parse(), text.to_uppercase().parse()), (Ok(hash), Ok(hash)));

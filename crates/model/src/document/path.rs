@@ -40,7 +40,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_path_is_formatted_from_the_root_to_the_value() {
+    fn a_document_path_is_formatted_with_dots_and_brackets() {
         let nodes = Path::Key(&Path::Root, "nodes");
         let third = Path::Index(&nodes, 3);
         assert_eq!(Path::Root.to_string(), "");

@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_gets_the_time_parameters_whether_or_not_its_graph_declares_them() {
+    fn a_scheduled_run_gets_the_scheduled_time_parameters_even_if_its_graph_does_not_declare_them() {
         let text = "id: etl\nevery: 1h\nparams: {n: 3, l: [a]}\ngraph:\n  id: other\n  params: {n: 1, l: [], scheduled_date: x}\n  \
                     nodes: {a: {tool: t, args: ['{{ scheduled_time }}', '{{ scheduled_date }}', {$param: scheduled_local_time}, {$param: n}, {$param: l}]}}";
         let (schedule, workflow) = read(text).expect("a valid schedule");

@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn scalars_outside_the_core_schema_are_strings() {
+    fn scalars_that_match_no_other_type_in_the_yaml_core_schema_are_strings() {
         let cases = [
             "yes",
             "on",
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn infinite_nan_non_decimal_and_zero_prefixed_numbers_are_refused() {
+    fn infinity_nan_hexadecimal_octal_and_numbers_with_leading_zeros_are_refused() {
         for text in [".inf", "-.Inf", "+.INF", ".nan", "0x1F", "0o17", "007", "-01.5"] {
             assert!(resolve(Cow::Borrowed(text)).is_err(), "{text}");
         }

@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn json_with_an_undecodable_value_under_a_duplicate_key_is_not_indexed() {
+    fn no_pointer_index_is_built_if_a_duplicate_key_has_an_out_of_range_number() {
         let json = format!(r#"{{"a": 1e999, "a": [1]{:200}}}"#, "");
         assert_eq!((find(&json, "/a/0"), PointerIndex::new(&json)), (None, None));
     }

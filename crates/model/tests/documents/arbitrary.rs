@@ -94,7 +94,7 @@ proptest! {
     }
 
     #[test]
-    fn json_is_parsed_as_serde_json_parses_it(value in any_json(), pretty in any::<bool>()) {
+    fn generated_json_parses_to_the_same_value_as_with_serde_json(value in any_json(), pretty in any::<bool>()) {
         let text = if pretty { serde_json::to_string_pretty(&value) } else { serde_json::to_string(&value) };
         let text = format!("[{}]", text.expect("a value is JSON"));
         let tree = document::parse(text.as_bytes(), &Limits::default()).expect("valid JSON");

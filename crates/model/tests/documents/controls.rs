@@ -15,7 +15,7 @@ fn workflow(nodes: &str) -> Workflow {
 }
 
 #[test]
-fn item_and_failures_keys_are_plain_data_in_a_graph_without_for_each_or_when() {
+fn dollar_item_and_dollar_failures_are_plain_data_if_a_graph_has_no_for_each_or_when_field() {
     let nodes = r#"a: {tool: t, args: [{$item: ""}, {$failures: 1, x: 2}]}"#;
     let graph = accept(&format!("{{id: g, nodes: {{{nodes}}}}}"));
     assert_eq!(&*graph.nodes[0].args.json, r#"[{"$item":""},{"$failures":1,"x":2}]"#);
@@ -23,7 +23,7 @@ fn item_and_failures_keys_are_plain_data_in_a_graph_without_for_each_or_when() {
 }
 
 #[test]
-fn for_each_when_and_relative_times_each_change_the_graph_digest() {
+fn the_graph_digest_covers_relative_times_and_the_for_each_and_when_fields() {
     let fields =
         ["", "when: always", "when: failure", "for_each: []", "for_each: [1]", "for_each: [2]", "deadline: 1h"];
     let digests = fields.map(|field| workflow(&format!("a: {{tool: t, {field}}}")).digest());
@@ -31,7 +31,7 @@ fn for_each_when_and_relative_times_each_change_the_graph_digest() {
 }
 
 #[test]
-fn durations_in_deadline_and_not_before_are_relative_and_can_cause_a_timeout_warning() {
+fn deadline_and_not_before_fields_accept_durations_and_warn_if_the_timeout_does_not_fit() {
     let workflow = workflow("a: {tool: t, not_before: 1h, deadline: 1h30m, timeout: 1h}");
     let control = &workflow.controls[&NodeNo(0)];
     assert_eq!((control.not_before, control.deadline), (Some(Span(3_600_000)), Some(Span(5_400_000))));
@@ -57,7 +57,7 @@ fn the_legacy_graph_reader_refuses_a_conditional_node() {
 }
 
 #[test]
-fn invalid_for_each_when_and_relative_times_are_reported() {
+fn errors_in_relative_times_and_in_the_for_each_and_when_fields_are_reported() {
     let text = r#"
 id: g
 nodes:

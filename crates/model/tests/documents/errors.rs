@@ -210,7 +210,7 @@ nodes:
 }
 
 #[test]
-fn array_counts_outside_the_instance_limit_are_refused() {
+fn an_array_count_of_zero_or_over_the_instance_limit_is_refused() {
     check(
         "id: g
 nodes:
@@ -271,7 +271,7 @@ fn a_chain_of_100000_nodes_is_not_reported_as_a_cycle() {
 }
 
 #[test]
-fn errors_beyond_a_hundred_are_only_counted() {
+fn the_first_hundred_errors_are_listed_and_the_rest_are_counted() {
     let nodes: Vec<String> = (0..1_000).map(|n| format!("  n{n}: {{tol: t}}")).collect();
     let errors = document::graph(format!("id: g\nnodes:\n{}", nodes.join("\n")).as_bytes(), &Limits::default());
     let errors = errors.expect_err("no node has a tool");

@@ -96,7 +96,7 @@ fn every_change_to_a_graph_changes_its_digest() {
 }
 
 #[test]
-fn references_record_the_offsets_of_their_null_placeholders_in_order() {
+fn references_are_listed_in_text_order_with_the_offsets_of_their_null_placeholders() {
     let graph = accept(
         r#"{"id": "g", "nodes": {
             "b": {"tool": "t", "args": ["null", {"$ref": "a"}, null, {"k\n": {"$ref": "fan[2]#/x~1y"}, "é": [{"$ref": "fan"}]}]},
@@ -118,7 +118,7 @@ fn references_record_the_offsets_of_their_null_placeholders_in_order() {
 }
 
 #[test]
-fn the_after_field_drops_duplicates_and_dependencies_implied_by_references() {
+fn redundant_dependencies_are_removed_from_the_after_field() {
     let graph = accept(
         "id: g
 nodes:
@@ -162,7 +162,7 @@ fn compiling_a_parsed_tree_gives_the_same_graph_as_reading_the_text() {
 }
 
 #[test]
-fn rendering_a_parsed_nodes_arguments_replaces_references_with_results() {
+fn references_in_parsed_arguments_are_replaced_by_results_when_rendered() {
     struct Answers(Graph);
     impl antfarm_model::Results for Answers {
         fn array(&self, node: NodeNo) -> Option<u32> {

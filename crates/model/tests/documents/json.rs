@@ -101,7 +101,7 @@ fn json_nested_more_than_64_levels_deep_is_refused() {
 }
 
 #[test]
-fn documents_over_the_byte_or_value_limit_are_refused() {
+fn documents_with_too_many_bytes_or_too_many_values_are_refused() {
     let limits = Limits { graph_bytes: 100, nodes: 2, ..Limits::default() };
     let errors = |text: &str| document::parse(text.as_bytes(), &limits).map(|_| ()).map_err(|errors| lines(&errors));
     assert_eq!(errors(&format!("[{}]", " ".repeat(98))), Ok(()));

@@ -68,7 +68,7 @@ fn all_invalid_limits_are_reported_at_once() {
 }
 
 #[test]
-fn max_parallel_and_requires_are_parsed_and_each_changes_the_digest() {
+fn the_max_parallel_and_requires_fields_are_parsed_and_each_changes_the_graph_digest() {
     let workflow = read("params: {n: 4}, max_parallel: {$param: n},", "requires: {gpu: a100}").expect("it is valid");
     assert_eq!((workflow.check_sound(), workflow.constraints.max_parallel), (Ok(()), Some(4)));
     assert_eq!(workflow.constraints.requires.keys().collect::<Vec<_>>(), [&NodeNo(1)]);
@@ -83,7 +83,7 @@ fn max_parallel_and_requires_are_parsed_and_each_changes_the_digest() {
 }
 
 #[test]
-fn invalid_max_parallel_and_requires_are_refused() {
+fn invalid_values_in_the_max_parallel_and_requires_fields_are_refused() {
     let long = format!("requires: {{a: {}}}", "x".repeat(257));
     let invalid = [
         ("max_parallel: 0,", ""),
@@ -110,7 +110,7 @@ fn invalid_max_parallel_and_requires_are_refused() {
 }
 
 #[test]
-fn the_legacy_graph_reader_refuses_max_parallel_and_requires() {
+fn the_legacy_graph_reader_refuses_the_max_parallel_and_requires_fields() {
     for text in ["{id: g, max_parallel: 1, nodes: {a: {tool: t}}}", "{id: g, nodes: {a: {tool: t, requires: {a: b}}}}"]
     {
         let errors = document::graph(text.as_bytes(), &Limits::default()).expect_err(text);

@@ -5,7 +5,7 @@ use expect_test::expect;
 use super::{accept, check};
 
 #[test]
-fn ref_keys_inside_the_literal_escape_are_kept_as_data() {
+fn ref_keys_wrapped_in_dollar_literal_are_kept_as_data() {
     let graph = accept(
         r##"id: g
 nodes:
@@ -26,7 +26,7 @@ nodes:
 }
 
 #[test]
-fn a_json_schema_ref_is_refused_with_a_hint_about_the_literal_escape() {
+fn a_json_schema_ref_is_refused_with_a_hint_to_wrap_it_in_dollar_literal() {
     check(
         "id: g\nnodes:\n  a: {tool: t, args: [{$ref: '#/$defs/A'}, {$ref: 'https://example.com/a.json'}]}\n",
         &expect![[r##"

@@ -70,7 +70,7 @@ fn a_parameter_value_is_parsed_as_the_type_of_its_default() {
 }
 
 #[test]
-fn missing_unknown_and_mistyped_values_are_reported_together() {
+fn missing_unknown_and_wrongly_typed_parameters_are_reported_together() {
     let given = [("dat", "1"), ("shards", "many"), ("dry", "1"), ("files", "[1, 2 3]"), ("extra", "[]")];
     expect![[r#"
         4:3: params.date: is required and has no value; give one with --param date=VALUE (HTTP: ?param.date=VALUE)
@@ -90,7 +90,7 @@ fn missing_unknown_and_mistyped_values_are_reported_together() {
 }
 
 #[test]
-fn special_keys_in_a_parameter_value_are_not_interpreted() {
+fn keys_such_as_dollar_ref_are_plain_data_inside_a_parameter_value() {
     let text = "{id: g, params: {v: [{$ref: a}]}, nodes: {a: {tool: t}, b: {tool: t, args: {$param: v}}}}";
     let given = r#"[{"$ref":"a"},{"x":{"$item":""}},{"$param":"v"},{"$ref":{"$literal":1}}]"#;
     for (params, expected) in [(&[][..], r#"[{"$ref":"a"}]"#), (&[("v", given)], given)] {
@@ -109,7 +109,7 @@ fn a_parameter_can_supply_a_for_each_list_or_a_relative_deadline() {
 }
 
 #[test]
-fn a_parameter_cannot_set_a_tool_command_pin_reference_or_code_loading_variable() {
+fn a_parameter_cannot_set_fields_that_decide_which_code_runs_or_where() {
     check(
         "id: g
 params: {p: t, node: {tool: t}}
@@ -158,7 +158,7 @@ nodes:
 }
 
 #[test]
-fn the_param_key_is_data_inside_a_literal_or_in_a_graph_without_parameters() {
+fn dollar_param_is_plain_data_inside_dollar_literal_or_in_a_graph_without_parameters() {
     for (params, args) in [("", "{$param: p}"), ("params: {p: 1},", "{$ref: {$literal: {$param: p}}}")] {
         let graph = read(&format!("{{id: g, {params} nodes: {{a: {{tool: t, args: {args}}}}}}}"), &[]);
         assert_eq!(&*graph.expect("it is valid").nodes[0].args.json, r#"{"$param":"p"}"#);
@@ -166,7 +166,7 @@ fn the_param_key_is_data_inside_a_literal_or_in_a_graph_without_parameters() {
 }
 
 #[test]
-fn parameters_count_against_the_expansion_budget_and_the_depth_limit() {
+fn expanded_parameters_count_against_the_size_and_depth_limits() {
     let graph = |args: &str| format!("id: g\nparams: {{p: []}}\nnodes: {{a: {{tool: t, args: [{args}]}}}}");
     let long = format!("[\"{}\"]", "x".repeat(1 << 20));
     let error = read(&graph(&"{$param: p},".repeat(1_000)), &[("p", &long)]).expect_err("it is too large");
@@ -188,7 +188,7 @@ fn different_parameter_values_give_different_graph_ids() {
 }
 
 #[test]
-fn an_id_suffix_is_appended_last_and_truncates_an_id_that_is_too_long() {
+fn a_suffix_is_appended_to_the_graph_id_and_a_long_id_is_truncated_to_make_room() {
     let mut options = options(&[("date", "1")]);
     options.id_suffix = Name::new("abc").ok();
     let id = |options: &ReadOptions| read_with(GRAPH, options).expect("it is valid").id.to_string();
@@ -198,7 +198,7 @@ fn an_id_suffix_is_appended_last_and_truncates_an_id_that_is_too_long() {
 }
 
 #[test]
-fn keys_starting_with_x_are_ignored_and_can_hold_yaml_anchors() {
+fn top_level_keys_prefixed_with_x_dash_are_ignored_but_can_hold_yaml_anchors() {
     let shared = "$schema: s\nx-base: &base {tool: t, retries: 1}\nid: g\nnodes: {a: *base, b: {<<: *base, after: a}}";
     let written_out = "{id: g, nodes: {a: {tool: t, retries: 1}, b: {tool: t, retries: 1, after: [a]}}}";
     assert_eq!(read(shared, &[]), Ok(accept(written_out)));

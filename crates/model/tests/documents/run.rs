@@ -6,7 +6,7 @@ use expect_test::expect;
 use crate::{accept, check};
 
 #[test]
-fn a_run_node_calls_the_shell_tool_and_round_trips() {
+fn a_node_with_a_run_command_compiles_to_a_call_of_the_shell_tool() {
     let graph = accept(
         r#"
 id: g
@@ -23,7 +23,7 @@ nodes:
 }
 
 #[test]
-fn references_cannot_set_a_run_command_or_variables_that_load_code() {
+fn invalid_or_unsafe_fields_in_nodes_with_a_run_command_are_refused() {
     let text = r#"
 id: g
 nodes:

@@ -93,7 +93,7 @@ fn the_schema_accepts_valid_nodes_and_rejects_invalid_ones() {
 }
 
 #[test]
-fn the_schedule_schema_matches_the_parsers_fields_and_validates_an_inline_graph() {
+fn the_schedule_schema_has_the_same_fields_as_the_parser_and_validates_an_inline_graph() {
     let limits = Limits::default();
     let file = ScheduleFile::parse(b"zzzzzz: 1", &limits, Format::Detect).expect("it is YAML");
     let checked = file.check(&limits, &ReadOptions::default(), &|_, _| Ok(ScheduledTime::utc(WallTime(0))));

@@ -41,7 +41,7 @@ fn timeouts_that_end_exactly_at_the_deadline_get_no_warning() {
 }
 
 #[test]
-fn a_late_not_before_or_a_past_deadline_gets_a_warning() {
+fn a_deadline_that_has_passed_or_is_too_soon_after_the_not_before_time_gets_a_warning() {
     check(
         "
   b: {tool: t, not_before: 2030-01-02T00:00:00Z, timeout: 1h, deadline: 2030-01-02T00:30:00Z}
@@ -54,7 +54,7 @@ fn a_late_not_before_or_a_past_deadline_gets_a_warning() {
 }
 
 #[test]
-fn deadline_warnings_assume_that_a_predecessor_ends_by_its_own_deadline() {
+fn deadline_warnings_assume_that_a_dependency_ends_by_its_own_deadline() {
     check(
         "
   a: {tool: t, timeout: 10h, deadline: 2030-01-01T00:10:00Z}

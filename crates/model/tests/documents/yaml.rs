@@ -84,7 +84,7 @@ fn a_core_schema_tag_sets_the_type_of_its_value() {
 }
 
 #[test]
-fn a_yaml_1_1_document_is_refused_if_a_scalar_differs_from_yaml_1_2() {
+fn a_yaml_1_1_document_is_refused_if_yaml_1_2_would_read_a_scalar_differently() {
     check("%YAML 1.1\n---\na: ['no', true, 10, 2026-12-01]\n", &expect![[r#"{"a":["no",true,10,"2026-12-01"]}"#]]);
     check(
         "%YAML 1.1\n---\na: [no, 1_000]\n",
@@ -95,7 +95,7 @@ fn a_yaml_1_1_document_is_refused_if_a_scalar_differs_from_yaml_1_2() {
 }
 
 #[test]
-fn alias_expansion_is_limited_in_values_and_bytes() {
+fn aliases_that_expand_to_too_many_values_or_bytes_are_refused() {
     let laughs = |first: &str, levels| {
         let levels: Vec<String> = (1..levels).map(|n| format!("a{n}: &a{n} [*a{0}, *a{0}]\n", n - 1)).collect();
         format!("a0: &a0 {first}\n{}", levels.concat())
@@ -151,7 +151,7 @@ fn non_string_keys_are_refused() {
 }
 
 #[test]
-fn infinite_hexadecimal_and_zero_prefixed_numbers_are_refused() {
+fn infinity_hexadecimal_numbers_and_numbers_with_leading_zeros_are_refused() {
     check(
         "a: .inf\nb: 0x10\nc: 007\n",
         &expect![[r#"
@@ -172,7 +172,7 @@ fn every_duplicate_key_is_reported() {
 }
 
 #[test]
-fn a_yaml_stream_without_exactly_one_non_empty_document_is_refused() {
+fn a_yaml_stream_must_have_exactly_one_non_empty_document() {
     check("", &expect!["1:1: the document is empty"]);
     check("# nothing\n", &expect!["2:1: the document is empty"]);
     check("a: 1\n---\nb: 2\n", &expect!["2:1: a second YAML document begins here; only one is accepted"]);

@@ -104,7 +104,7 @@ fn intervals_are_aligned_to_the_unix_epoch_in_any_time_zone() {
 }
 
 #[test]
-fn an_invalid_timing_or_time_zone_is_reported_with_its_field_and_cause() {
+fn an_invalid_cron_expression_interval_or_time_zone_is_reported_with_its_field_and_cause() {
     let expressions = [
         "",
         "* * * *",

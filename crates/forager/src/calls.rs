@@ -48,7 +48,7 @@ mod tests {
     }
 
     #[test]
-    fn digest_detects_one_duplicate_and_one_missing_call() {
+    fn the_digest_of_tool_calls_changes_if_one_call_is_duplicated_and_another_is_missing() {
         let each = calls((0..100).map(|index| (1, 0, index)));
         for (twice, never) in [(3, 4), (0, 99), (98, 1)] {
             let other = calls((0..100).map(|index| (1, 0, if index == never { twice } else { index })));

@@ -77,13 +77,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn negotiation_picks_the_lower_keeper_level_or_level_1_if_the_offer_is_missing_or_invalid() {
+    fn negotiation_picks_the_lower_keeper_level_and_treats_a_missing_or_invalid_offer_as_level_1() {
         let offers = [None, Some("x"), Some("0"), Some("2"), Some("3"), Some("9")];
         assert_eq!(offers.map(|offer| KeeperLevel::negotiate(offer).0), [1, 1, 1, 2, 3, 3]);
     }
 
     #[test]
-    fn start_options_require_keeper_level_2_and_on_masked_fail_requires_level_3() {
+    fn tool_options_require_keeper_level_2_and_failing_on_a_masked_result_requires_level_3() {
         let supported = |on_masked| [1, 2, 3].map(|level| KeeperLevel(level).supports_options(on_masked));
         assert_eq!([OnMasked::Warn, OnMasked::Fail].map(supported), [[false, true, true], [false, false, true]]);
     }

@@ -64,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reallocation_counts_both_buffers() {
+    fn the_measured_peak_includes_both_the_old_and_the_new_buffer_of_a_reallocation() {
         let (_, peak) = peak_bytes(|| {
             let mut growing = vec![0_u8; 1_000];
             growing.reserve_exact(1_000);

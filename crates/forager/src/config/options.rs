@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn the_tls_section_round_trips_and_restricts_the_append_tool_to_append_dirs() {
+    fn a_tls_section_round_trips_and_makes_the_append_tool_write_only_in_append_dirs() {
         let (config, options) = parse("https://", TLS).expect("it is valid");
         let printed = config.print_with_options(&options).expect("it is UTF-8");
         assert_eq!(ForagerConfig::parse_with_options(&printed), Ok((config, options.clone())));

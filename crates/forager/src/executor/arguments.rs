@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn a_placeholder_yields_exactly_one_argument_unless_it_spreads_a_list() {
+    fn an_argument_template_yields_exactly_one_argument_unless_it_expands_a_list() {
         let cases: [(&str, &[&str]); 14] = [
             ("{{ file }}", &["a b; $(rm x)"]),
             ("{{flag}}", &["-rf"]),

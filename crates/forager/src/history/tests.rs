@@ -67,7 +67,7 @@ fn outcomes_survive_a_restart_and_attempts_that_never_ran_are_omitted() {
 }
 
 #[test]
-fn a_program_with_an_invalid_or_oversized_result_is_recorded_as_unknown_not_failed() {
+fn the_history_records_the_outcome_as_unknown_if_the_result_is_invalid_or_oversized() {
     let mut history = open(&disk(), None, 0);
     for (fence, kind) in (1..).zip([FailureKind::Exit, FailureKind::BadResult, FailureKind::ResultTooLarge]) {
         let attempt = start(&mut history, fence, EffectClass::Irrevocable);
@@ -92,7 +92,7 @@ fn finished_pure_attempts_do_not_evict_irrevocable_or_running_attempts_from_the_
 }
 
 #[test]
-fn after_a_gap_or_corruption_the_history_is_complete_only_from_the_time_of_reopening() {
+fn a_history_with_a_gap_or_corruption_is_marked_complete_only_since_it_was_reopened() {
     let disk = disk();
     drop(open(&disk, Some(1), 5));
     assert_eq!(read_all(&open(&disk, Some(2), 50), 0, 99).1, [50, 50], "an older version registered in between");

@@ -41,7 +41,7 @@ fn all() -> Vec<Record> {
 }
 
 #[test]
-fn replay_restores_open_attempts_and_unconfirmed_reports() {
+fn replaying_the_journal_restores_unfinished_attempts_and_unconfirmed_reports() {
     let disk = disk();
     let (mut journal, nothing) = open(&disk);
     assert_eq!(nothing, JournalState::default());

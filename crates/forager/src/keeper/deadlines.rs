@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn earliest_keeps_the_earlier_deadlines_and_next_in_returns_the_time_until_the_next_one() {
+    fn merging_deadlines_keeps_the_earlier_ones_and_the_wait_lasts_until_the_next_deadline() {
         let lease = Deadlines { stop_at: ms(800), kill_at: ms(1_000) };
         let stop = Deadlines::within(ms(500), ms(400));
         let both = lease.earliest(stop);

@@ -30,7 +30,7 @@ fn stored(files: &Files, now_ms: u64) -> Vec<u64> {
 }
 
 #[test]
-fn logs_of_failed_attempts_are_not_evicted_by_logs_of_successful_attempts_and_survive_a_restart() {
+fn logs_of_successful_attempts_never_evict_logs_of_failed_attempts() {
     let disk = MemoryDisk::new();
     let mut files = open(&disk, RETENTION);
     for fence in 0..100 {
@@ -49,7 +49,7 @@ fn logs_of_failed_attempts_are_not_evicted_by_logs_of_successful_attempts_and_su
 }
 
 #[test]
-fn expiry_and_a_lowered_size_limit_delete_logs_but_no_other_files() {
+fn logs_are_deleted_when_they_expire_or_exceed_a_lowered_size_limit_but_other_files_are_kept() {
     let (disk, dir) = (MemoryDisk::new(), Path::new("/f/logs"));
     let mut files = open(&disk, RETENTION);
     for (fence, stage) in [(1, Stage::Failed), (2, Stage::Failed), (3, Stage::Succeeded)] {
@@ -70,7 +70,7 @@ fn expiry_and_a_lowered_size_limit_delete_logs_but_no_other_files() {
 }
 
 #[test]
-fn while_the_disk_hangs_unsaved_logs_are_bounded_and_logs_of_successes_are_dropped_first() {
+fn a_full_queue_of_unsaved_logs_drops_the_logs_of_successful_attempts_first() {
     let (mut unsaved, count) = (Unsaved::default(), unsaved::MAX_ENTRIES as u64);
     unsaved.push(entry(0, Stage::Failed));
     (1..=count).for_each(|fence| unsaved.push(entry(fence, Stage::Succeeded)));

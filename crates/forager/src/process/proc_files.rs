@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn own_process_and_boot_id_are_readable_in_proc() {
+    fn the_current_process_status_and_the_boot_id_can_be_read_from_proc() {
         let id = std::process::id();
         assert!(processes().is_ok_and(|ids| ids.contains(&id)));
         assert!(status(id).expect("it is readable").is_some_and(|status| status.started_ticks > 0));

@@ -52,7 +52,7 @@ mod tests {
     }
 
     #[test]
-    fn the_topmost_proc_mount_decides_whether_hidepid_is_in_effect() {
+    fn the_most_recent_mount_of_proc_determines_whether_hidepid_is_in_effect() {
         let (open, hidden) = ("proc /proc proc rw 0 0\n", "proc /proc proc rw,hidepid=invisible 0 0\n");
         assert!(hides_processes(&[open, hidden].concat()));
         assert!(!hides_processes(&[hidden, open].concat()));

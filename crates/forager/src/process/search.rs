@@ -56,7 +56,7 @@ mod tests {
     }
 
     #[test]
-    fn sum_all_consumes_every_item_after_an_error() {
+    fn summing_kill_counts_returns_an_error_only_after_attempting_every_kill() {
         let mut kills = [Ok(1), failed(), Ok(1)].into_iter();
         assert!(sum_all(&mut kills).is_err());
         assert_eq!(kills.len(), 0);

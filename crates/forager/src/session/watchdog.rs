@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_slow_upload_is_tolerated_and_a_stall_is_detected_within_a_fifth_of_the_lease() {
+    async fn the_watchdog_tolerates_a_slow_upload_but_detects_a_stall_within_a_fifth_of_the_lease() {
         let watchdog = Watchdog::default();
         watchdog.begin_write(&[], 5_000_000);
         send_heartbeat(&watchdog, 1);

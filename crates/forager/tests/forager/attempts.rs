@@ -25,7 +25,7 @@ fn cancelled(fence: u64, started: bool) -> ForagerMessage {
 }
 
 #[tokio::test]
-async fn an_attempt_is_accepted_run_reported_and_discarded_once_confirmed() {
+async fn a_forager_runs_an_assigned_attempt_and_keeps_its_result_until_the_leader_confirms_it() {
     let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
     let forager = start(fixture.config(&[&queen])).await;
     let (mut session, hello) = queen.lead(3).await;
@@ -99,7 +99,7 @@ async fn unrunnable_attempt_is_rejected_with_a_reason_and_never_started() {
 }
 
 #[tokio::test]
-async fn prefetched_attempt_starts_when_a_slot_frees_or_is_returned_on_recall() {
+async fn a_prefetched_attempt_starts_when_a_slot_becomes_free_unless_the_leader_recalls_it_first() {
     let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
     let config = ForagerConfig { slots: 1, prefetch: 2, ..fixture.config(&[&queen]) };
     let _forager = start(config).await;

@@ -54,7 +54,7 @@ async fn programs_survive_a_forager_crash_and_the_next_forager_reports_their_res
 }
 
 #[tokio::test]
-async fn an_exit_while_the_forager_is_down_is_reported_after_each_restart_until_confirmed() {
+async fn a_program_exit_during_forager_downtime_is_reported_after_each_restart_until_confirmed() {
     let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
     let script = "echo $$ > $1/pid; until [ -e $1/go ]; do sleep 0.01; done; echo said >&2; exit 3";
     let config = fixture.config_with(&[&queen], script);
@@ -93,7 +93,7 @@ async fn an_exit_while_the_forager_is_down_is_reported_after_each_restart_until_
 }
 
 #[tokio::test]
-async fn attempts_of_a_dead_keeper_are_interrupted_after_their_processes_are_killed() {
+async fn if_the_keeper_dies_the_next_forager_kills_leftover_processes_and_reports_attempts_as_interrupted() {
     let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
     let script = "echo $$ > $1/program-$ANTFARM_FENCE
         setsid env -i /bin/sh -c 'trap \"\" TERM; echo $$ > $0; sleep 600; sleep 600' $1/hidden-$ANTFARM_FENCE & wait";

@@ -52,7 +52,7 @@ async fn journaled_starts_and_results_of_guarded_and_irrevocable_attempts_surviv
 }
 
 #[tokio::test]
-async fn hello_after_a_power_cut_reports_the_reboot_and_omits_unsynced_attempts() {
+async fn the_hello_message_after_a_power_cut_reports_the_reboot_and_omits_attempts_not_synced_to_disk() {
     let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
     let disk = MemoryDisk::new();
     let config = fixture.config(&[&queen]);
@@ -96,7 +96,7 @@ async fn unsynced_records_survive_a_process_crash() {
 }
 
 #[tokio::test]
-async fn ended_attempt_is_never_started_even_after_a_restart() {
+async fn an_attempt_that_has_ended_is_not_started_by_a_later_assignment_even_after_a_forager_restart() {
     let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
     let process = simulated_process();
     let forager = process.spawn(start(fixture.config(&[&queen]))).await.expect("it starts");

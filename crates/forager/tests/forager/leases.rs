@@ -180,7 +180,7 @@ async fn attempt_queued_for_an_old_incarnation_does_not_start_under_the_new_leas
 }
 
 #[tokio::test]
-async fn a_lease_starts_when_the_heartbeat_was_sent_so_a_late_acknowledgement_starts_no_attempt() {
+async fn a_lease_is_measured_from_when_the_heartbeat_was_sent_so_a_late_acknowledgement_starts_no_attempt() {
     let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
     let forager = start(fixture.config(&[&queen])).await;
     let mut session = queen.session().await;

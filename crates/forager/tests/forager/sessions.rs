@@ -22,7 +22,7 @@ async fn invalid_frame_closes_the_session_and_the_forager_reconnects() {
 }
 
 #[tokio::test]
-async fn a_forager_that_a_queen_refuses_closes_the_session_and_reconnects() {
+async fn a_forager_closes_the_session_and_reconnects_when_a_queen_refuses_it() {
     let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
     let _forager = start(fixture.config(&[&queen])).await;
     let mut session = queen.session().await;
@@ -57,7 +57,7 @@ async fn a_connection_whose_hello_is_unanswered_is_replaced() {
 }
 
 #[tokio::test]
-async fn queens_are_discovered_from_any_welcome_and_removed_only_by_the_leader() {
+async fn a_forager_learns_of_queens_from_any_queen_but_forgets_one_only_if_the_leader_omits_it() {
     let (fixture, mut one, mut two) = (Fixture::new(), Queen::new(1).await, Queen::new(2).await);
     let forager = start(fixture.config(&[&one])).await;
     let mut first = one.session().await;
@@ -107,7 +107,7 @@ const SHORT_SESSIONS: usize = 7;
 const AT_ONCE: Duration = Duration::from_millis(900);
 
 #[tokio::test]
-async fn losing_the_leader_skips_the_reconnect_backoff_for_other_queens() {
+async fn a_forager_that_loses_the_leader_reconnects_to_other_queens_without_backoff() {
     let (fixture, mut one, mut two) = (Fixture::new(), Queen::new(1).await, Queen::new(2).await);
     let forager = start(fixture.config(&[&one, &two])).await;
     let (leader, _) = one.lead(3).await;

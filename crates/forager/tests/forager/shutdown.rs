@@ -33,7 +33,7 @@ async fn a_drained_forager_finishes_running_attempts_returns_queued_attempts_and
 }
 
 #[tokio::test]
-async fn stopped_forager_kills_its_attempts_and_reports_them_interrupted() {
+async fn a_stopped_forager_kills_its_attempts_and_reports_them_as_interrupted() {
     let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
     let forager = start(fixture.config_with(&[&queen], "echo $$ > $1/pid; exec sleep 600")).await;
     let (mut session, _) = queen.lead(3).await;
@@ -49,7 +49,7 @@ async fn stopped_forager_kills_its_attempts_and_reports_them_interrupted() {
 }
 
 #[tokio::test]
-async fn handover_keeps_programs_running_and_interrupts_built_in_tools() {
+async fn a_handover_to_the_next_forager_process_keeps_programs_running_but_interrupts_built_in_tools() {
     let (fixture, mut queen) = (Fixture::new(), Queen::new(1).await);
     let config = fixture.config_with(&[&queen], "echo $$ > $1/pid; until [ -e $1/go ]; do sleep 0.01; done");
     let forager = start(config.clone()).await;

@@ -22,7 +22,7 @@ fn target() -> Target {
 }
 
 #[test]
-fn a_decoder_that_copies_its_input_passes() {
+fn fuzzing_succeeds_for_a_decoder_that_only_copies_its_input() {
     let result = outcome(target(), |bytes| Some(bytes.to_vec()), |bytes, read| assert_eq!(bytes, read));
     assert!(
         result.as_ref().is_ok_and(|line| line.starts_with("fuzzed nothing: 3003 inputs, 3003 accepted")),
@@ -61,6 +61,6 @@ fn a_violated_property_fails_the_run() {
 
 #[test]
 #[should_panic(expected = "a sample is refused: ab")]
-fn a_sample_that_the_decoder_refuses_fails_the_run() {
+fn fuzzing_fails_if_the_decoder_refuses_a_sample_input() {
     let _ = outcome(target(), |_| None, |_, _| ());
 }

@@ -146,7 +146,7 @@ fn the_binary_subprotocol_is_preferred() {
 }
 
 #[test]
-fn running_digest_is_independent_of_order() {
+fn the_digest_of_running_attempts_does_not_depend_on_their_order() {
     let (one, two) = (attempt(1), attempt(2));
     let mut digest = RunningDigest::default();
     digest.toggle(&one);

@@ -68,7 +68,7 @@ fn identical_messages_for_consecutive_instances_are_encoded_as_one_range() {
 }
 
 #[test]
-fn messages_are_not_merged_into_a_range_unless_only_their_consecutive_indexes_differ() {
+fn messages_are_merged_into_a_range_only_if_their_indexes_are_consecutive_and_all_else_is_equal() {
     let others = [
         Assign { epoch: Epoch(4), ..assign(6) },
         Assign { incarnation: Incarnation(5), ..assign(6) },

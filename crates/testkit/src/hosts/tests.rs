@@ -61,7 +61,7 @@ fn a_one_way_partition_drops_packets_in_one_direction_only() {
 
 #[test]
 #[ignore = "needs root, iproute2 and iptables"]
-fn a_reset_breaks_open_connections_and_refuses_new_ones() {
+fn resetting_the_link_between_two_hosts_breaks_open_connections_and_refuses_new_ones() {
     let hosts = pair();
     let right = (hosts.address("right"), PORT).into();
     let listener = hosts.inside("right", || TcpListener::bind(right)).expect("it can listen");

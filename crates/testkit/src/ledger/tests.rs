@@ -63,7 +63,7 @@ fn a_node_that_starts_twice_is_detected() {
 }
 
 #[test]
-fn a_missing_end_a_missing_node_and_an_unexpected_node_are_detected() {
+fn ledger_checks_detect_nodes_that_never_ended_never_started_or_are_not_in_the_graph() {
     assert!(panic_message(&VALID[..5], check_started_once).contains("g/b[0] never ended"));
     assert!(panic_message(&VALID[..2], check_started_once).contains("never started [\"b\", \"c\"]"));
     let foreign = [&VALID[..], &[("start", "x", 7, 1, 1), ("end", "x", 7, 1, 2)]].concat();

@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn the_reported_longest_lease_shrinks_under_a_new_leader_only_after_the_longer_lease_expires() {
+    fn a_forager_keeps_reporting_its_longest_lease_to_new_leaders_until_that_lease_expires() {
         let mut lease = inherited(Deadlines::PAST, ms(0), ms(0));
         let grants = [(0, 1, 900), (5_000, 1, 10), (5_500, 2, 100), (6_000, 2, 100), (6_010, 3, 200)];
         let longest = grants.map(|(at, epoch, lease_ms)| {

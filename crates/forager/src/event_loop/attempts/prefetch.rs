@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn slow_confirmations_from_the_leader_lengthen_the_measurement_window() {
+    fn tools_with_longer_attempts_are_prefetched_when_the_leader_is_slow_to_confirm_results() {
         let mut prefetcher = Prefetcher::new(8, ms(0));
         end(&mut prefetcher, 8, "a", 60, 5);
         prefetcher.confirmed(&[ATTEMPT], ms(50));
@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn prefetch_pauses_after_attempts_are_returned() {
+    fn pausing_prefetch_sets_its_depth_to_zero_for_five_seconds() {
         let mut prefetcher = Prefetcher::new(1, ms(0));
         assert_eq!(end(&mut prefetcher, 4, "a", 1, 10), r#"4 ["a"]"#);
         prefetcher.pause(ms(20));

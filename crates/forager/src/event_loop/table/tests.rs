@@ -31,7 +31,7 @@ fn assign(fence: u64, effects: EffectClass) -> Assign {
 }
 
 #[test]
-fn adding_and_removing_attempts_updates_slot_counts_the_guarded_count_and_the_digest() {
+fn the_attempt_table_updates_its_counts_and_digest_when_attempts_are_added_and_removed() {
     let mut table = AttemptTable::default();
     table.enqueue(assign(1, EffectClass::Guarded), Duration::ZERO);
     table.enqueue(assign(1, EffectClass::Guarded), Duration::ZERO);
@@ -75,7 +75,7 @@ fn the_attempt_table_is_bounded_by_attempt_count_and_by_report_bytes() {
 }
 
 #[test]
-fn the_attempt_table_evicts_the_oldest_confirmed_attempt_beyond_its_limit() {
+fn the_attempt_table_evicts_the_oldest_confirmed_attempt_when_it_holds_too_many() {
     let mut table = AttemptTable::default();
     for fence in 0..=MAX_RECENT as u64 {
         table.add_report(Report::returned(attempt(fence)));

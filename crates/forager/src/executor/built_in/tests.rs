@@ -66,7 +66,7 @@ fn ledger(disk: &MemoryDisk) -> Vec<(String, u64)> {
 }
 
 #[tokio::test]
-async fn the_append_tool_writes_start_and_end_lines_and_with_guard_refuses_a_stale_fencing_token() {
+async fn the_append_tool_refuses_a_stale_fencing_token_when_its_guard_argument_is_true() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let disk = MemoryDisk::new();
     antfarm_storage::Disk::create_folders(&disk, std::path::Path::new("/l")).expect("a memory disk accepts writes");

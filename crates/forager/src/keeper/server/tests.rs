@@ -169,7 +169,7 @@ fn an_exit_report_is_delayed_only_if_other_attempts_run_and_no_stop_was_requeste
 }
 
 #[test]
-fn a_disconnect_grace_lets_a_running_attempt_outlive_the_lease_but_allows_no_new_start() {
+fn a_disconnect_grace_period_lets_running_attempts_outlive_the_lease_but_does_not_let_new_ones_start() {
     let (mut server, clocks) = server();
     let second = Duration::from_secs(1);
     let with_grace = |attempt| {

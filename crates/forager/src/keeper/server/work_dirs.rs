@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn remove_free_deletes_all_unused_working_directories() {
+    async fn cleanup_deletes_all_released_working_directories() {
         let parent = tempfile::tempdir().expect("a temporary directory");
         let left = || fs::read_dir(parent.path()).expect("it is a folder").count();
         let work_dirs = WorkDirs::new(parent.path().to_owned());

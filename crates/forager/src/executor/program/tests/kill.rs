@@ -57,7 +57,7 @@ async fn pid(script: &Script, file: &str) -> u32 {
 }
 
 #[tokio::test]
-async fn zombie_like_and_hidden_processes_are_killed_even_if_the_keeper_or_the_sentry_fails() {
+async fn processes_that_look_like_zombies_or_are_hidden_are_killed_even_if_the_keeper_or_sentry_fails() {
     let faults: [fn(i32, i32); 3] = [|keeper, _| kill(keeper), |_, sentry| pause(sentry), |_, sentry| kill(sentry)];
     for (number, fault) in faults.into_iter().enumerate() {
         let script = with_evasive_process(TREE);

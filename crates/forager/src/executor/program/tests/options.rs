@@ -59,7 +59,7 @@ async fn the_log_of_a_failure_includes_standard_output_without_displacing_standa
 }
 
 #[tokio::test]
-async fn only_no_retry_exit_codes_and_argument_errors_cause_permanent_failures() {
+async fn a_failure_is_permanent_only_for_a_missing_argument_or_a_code_listed_in_no_retry_exit_codes() {
     let dir = Script::new("");
     let keys = "no_retry_exit_codes = [2]\nargv = ['{{ status }}']";
     for (args, expected) in [
@@ -107,7 +107,7 @@ async fn a_secret_is_read_for_each_attempt_and_masked() {
 }
 
 #[tokio::test]
-async fn a_masked_result_stays_valid_json_or_fails_the_attempt_if_on_masked_is_fail() {
+async fn a_secret_in_a_json_result_is_masked_by_default_and_can_be_configured_to_fail_the_attempt() {
     let dir = Script::new("2718281828");
     let keys = "secret_env = { PIN = 't' }";
     assert_eq!(run(&dir, keys, "echo [1, $PIN]", "null").await.0, r#"[1, "***"]"#);
@@ -125,7 +125,7 @@ async fn a_masked_result_stays_valid_json_or_fails_the_attempt_if_on_masked_is_f
 }
 
 #[tokio::test]
-async fn a_failure_by_external_sigkill_suggests_out_of_memory_and_programs_get_a_higher_oom_score() {
+async fn programs_get_a_higher_oom_score_and_the_error_for_an_external_sigkill_mentions_memory() {
     let dir = Script::new("");
     for script in ["kill -9 $$", "sh -c 'kill -9 $$'; exit $?"] {
         let (message, _) = run(&dir, "", script, "null").await;

@@ -79,7 +79,7 @@ fn common_encodings_of_a_secret_are_masked() {
 }
 
 #[test]
-fn invalid_escapes_pass_through_and_do_not_prevent_masking() {
+fn invalid_escape_sequences_are_left_unchanged_and_do_not_prevent_masking() {
     let broken = r"\ \u12 \ud83d\u0041 \udc00 \u{110000} \UFFFFFFFF \400 %4 %zz &#99999999999999; &#; &am 100%";
     check(&["hunter2"], broken, broken);
     check(&["hunter2"], r"\ud83d\u0068unter2 %%68unter2 &&#104;unter2 \hunter2", r"\ud83d*** %*** &*** \***");
@@ -185,7 +185,7 @@ fn the_masker_buffers_a_bounded_amount_when_output_repeats_a_long_prefix_of_a_se
 }
 
 #[test]
-fn masking_json_changes_only_strings_and_scalars() {
+fn masking_json_replaces_secrets_in_keys_and_values_without_changing_the_structure() {
     for (secret, text, expected) in [
         ("1234", r#"{"pin": -91234.5, "n": 12}"#, Some(r#"{"pin": "***", "n": 12}"#)),
         ("null", "[null]", Some(r#"["***"]"#)),

@@ -105,7 +105,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_replica_with_slow_digests_takes_a_subset_of_a_fast_replicas_checkpoints() {
+    fn a_replica_that_is_slow_to_compute_digests_takes_a_subset_of_a_faster_replicas_checkpoints() {
         let chosen = |cost_ms| -> Vec<u64> {
             let cost = Duration::from_millis(cost_ms);
             (1..30)

@@ -109,7 +109,7 @@ fn fuzzed_snapshot_headers_are_rejected_or_round_trip() {
 }
 
 #[test]
-fn fuzzed_identities_and_disks_of_peers_are_rejected_or_round_trip() {
+fn fuzzed_replica_identities_and_peer_disk_ids_are_rejected_or_round_trip() {
     let identity = Identity { cluster: Name::new("ants").expect("a name"), member: MemberId(3), disk: 1 << 40 };
     Target::new(FOLDER, "identities_and_disks_of_peers")
         .sample(codec::encode(Kind::Identity, &identity))

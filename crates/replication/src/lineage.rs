@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn foreign_replicas_are_detected_by_cluster_uid_or_else_by_disk_ids() {
+    fn a_replica_of_another_cluster_is_detected_by_its_cluster_uid_or_by_disk_ids_if_it_has_no_uid() {
         let ours = lineage(7, &[(1, 11), (2, 12), (3, 0), (4, 0)]);
         for (case, theirs, is_foreign) in [
             ("the same id", lineage(7, &[(4, 14)]), false),
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn a_restored_replica_without_a_cluster_uid_accepts_only_peers_from_the_same_restore() {
+    fn a_restored_replica_without_a_cluster_uid_refuses_peers_whose_data_is_not_from_the_same_restore() {
         let restored = |uid, seed| LineageV2 { seed: Some([seed; 2]), ..lineage(uid, &[(1, 11), (2, 0), (3, 0)]) };
         let others = [restored(0, 5), restored(7, 5), lineage(0, &[]), restored(0, 6), lineage(7, &[(1, 11), (3, 0)])];
         let ends = [MemberId(1), MemberId(2)];
@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_replica_refuses_other_clusters_after_adopting_the_first() {
+    fn an_empty_replica_adopts_the_first_cluster_uid_that_it_sees_and_refuses_any_other() {
         let empty = Lineage::default();
         assert_eq!([7, 8, 7].map(|uid| empty.adopt(&lineage(uid, &[]))), [true, false, true]);
     }

@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn saving_a_new_vote_waits_for_the_sync_but_marking_it_as_won_does_not() {
+    async fn saving_a_new_vote_waits_for_a_disk_sync_but_marking_that_vote_as_committed_does_not() {
         let disk = Arc::new(MemoryDisk::new());
         let engine = SegmentEngine::open_by_hand(disk, Path::new("/log"), SEGMENT_BYTES).expect("it is empty");
         let engine = Arc::new(engine);

@@ -116,7 +116,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_failed_background_write_is_reported_but_a_rejected_write_is_not() {
+    async fn a_storage_failure_in_a_background_write_is_reported_but_an_out_of_order_append_is_not() {
         let (engine, failure) = (Arc::new(MemoryEngine::held()), watch::Sender::new(None));
         let disk = DiskWatch::new(Env::new(SystemEnvironment::current()));
         let watched = WatchedEngine::new(engine.clone(), failure.clone(), disk);

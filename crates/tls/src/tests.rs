@@ -144,7 +144,7 @@ async fn both_ends_report_why_a_certificate_is_refused() {
 }
 
 #[tokio::test]
-async fn plaintext_works_in_both_directions_only_when_it_is_allowed() {
+async fn plaintext_connections_are_accepted_and_opened_only_when_plaintext_is_allowed() {
     let queen = Host::new(&authority(), "c", QUEEN);
     let (strict, lenient) = (queen.net(), queen.start().network(tcp(), true));
     assert!(cause(connect(&tcp(), &strict).await.1).contains("requires TLS"));
@@ -229,7 +229,7 @@ fn errors_for_unusable_tls_files_name_the_file_and_the_cause() {
 }
 
 #[test]
-fn a_ca_loads_only_with_its_own_key_and_issues_no_certificate_that_outlives_it() {
+fn a_ca_loads_only_with_its_own_key_and_caps_certificate_expiry_at_its_own_expiry() {
     let (one, other) = (Authority::generate("c", now()).expect("a CA"), Authority::generate("c", now()).expect("a CA"));
     assert!(matches!(Authority::load(&one.cert, &other.key), Err(AuthorityError::KeyMismatch)));
     let both = format!("{}{}", one.key, one.cert);
@@ -245,7 +245,7 @@ fn a_ca_loads_only_with_its_own_key_and_issues_no_certificate_that_outlives_it()
 }
 
 #[test]
-fn a_ca_whose_name_repeats_an_attribute_issues_valid_certificates() {
+fn a_ca_with_a_repeated_attribute_in_its_distinguished_name_issues_valid_certificates() {
     let (key, mut params) = (rcgen::KeyPair::generate().expect("a key"), rcgen::CertificateParams::default());
     params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
     params.distinguished_name.push(rcgen::DnType::OrganizationalUnitName, "one");

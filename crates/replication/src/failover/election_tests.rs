@@ -83,7 +83,7 @@ fn failure_reports_about_an_unelected_candidate_are_ignored() {
 }
 
 #[test]
-fn a_joint_configuration_needs_a_quorum_of_reports_in_both_halves() {
+fn a_campaign_in_a_joint_configuration_needs_a_quorum_of_failure_reports_from_each_voter_set() {
     let mut election = Election::new(2, SPACING);
     let joint = View { voters: vec![[1, 2, 3].into(), [1, 4, 5].into()], ..view(leader_vote(4), 9, 3) };
     election.record_dead_leader(leader_vote(4));
@@ -127,7 +127,7 @@ fn candidates_are_ordered_by_longest_log_then_lowest_id() {
 }
 
 #[test]
-fn a_member_cancels_its_delayed_campaign_when_the_vote_changes() {
+fn a_member_cancels_its_delayed_campaign_when_it_votes_for_another_candidate() {
     let mut election = Election::new(3, SPACING);
     election.record_report(2, leader_vote(4), last(9), at(0));
     election.record_dead_leader(leader_vote(4));
@@ -154,7 +154,7 @@ fn an_expired_failure_report_is_ignored() {
 }
 
 #[test]
-fn reporting_the_failure_of_a_second_leader_is_rate_limited() {
+fn a_member_delays_its_failure_report_if_two_leaders_fail_in_quick_succession() {
     let mut election = Election::new(3, SPACING);
     election.record_dead_leader(leader_vote(4));
     assert_eq!(election.evaluate(&view(leader_vote(4), 9, 3), at(0)), Decision::Wait);
@@ -204,7 +204,7 @@ proptest! {
     /// Whichever members detect failures and whichever reports are lost, each campaign has reports from a quorum, and
     /// campaigns against successive leaders are at least `SPACING` apart.
     #[test]
-    fn campaigns_need_a_quorum_of_reports_and_are_rate_limited(steps in steps()) {
+    fn campaigns_need_a_quorum_of_failure_reports_and_are_rate_limited(steps in steps()) {
         let mut members: BTreeMap<u64, Election> = (1..=5).map(|id| (id, Election::new(id, SPACING))).collect();
         let (mut now, mut vote) = (at(0), leader_vote(1));
         let mut current: BTreeMap<u64, BTreeSet<u64>> = BTreeMap::new();

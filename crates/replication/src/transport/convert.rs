@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn a_commit_index_from_a_later_term_is_neither_sent_nor_accepted() {
+    fn a_commit_index_from_a_term_after_the_leaders_is_dropped_from_sent_and_received_appends() {
         for (term, is_kept) in [(4, true), (5, true), (6, false)] {
             let commit = log_id(term, 9);
             let expected = is_kept.then_some(commit);

@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_leader_without_a_quorum_alternates_between_pausing_and_sending() {
+    fn a_leader_without_a_quorum_alternately_pauses_and_resumes_sending() {
         let paused = |ms| is_paused(Duration::from_millis(ms), Duration::from_millis(300));
         assert!(!paused(299));
         assert!(paused(300));
@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leaders_sending_pause_outlasts_the_longest_election_timeout_of_a_follower() {
+    fn a_leader_without_a_quorum_pauses_sending_long_enough_for_a_follower_to_campaign() {
         let timeout_ms = 300;
         // A follower needs four timeouts: one to presume the leader dead, two that openraft adds, and one to campaign.
         let campaigns_ms = timeout_ms + (1 + 2 + 1) * timeout_ms;

@@ -29,7 +29,7 @@ fn has_recorded_disk(cluster: &Cluster, member: u64, other: u64) -> bool {
 }
 
 #[tokio::test(start_paused = true)]
-async fn members_with_different_initial_members_do_not_bootstrap() {
+async fn a_cluster_does_not_bootstrap_if_its_members_disagree_on_the_initial_membership() {
     let mut cluster = Cluster::new(3);
     cluster.configure = |config| {
         if config.member == MemberId(3) {

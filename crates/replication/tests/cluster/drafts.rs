@@ -47,7 +47,7 @@ async fn an_uploaded_graph_gives_the_same_state_on_all_replicas_and_after_a_rest
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_upload_loaded_from_a_snapshot_can_be_submitted() {
+async fn an_uploaded_graph_can_be_submitted_after_a_restart_from_a_snapshot() {
     let mut cluster = Cluster::new(1);
     cluster.configure = |config| {
         config.snapshot_floor_bytes = 1024;

@@ -24,7 +24,7 @@ async fn three_replicas_elect_one_leader_and_reach_the_same_state() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_that_restarts_at_once_leads_in_a_higher_term() {
+async fn a_single_voter_leads_in_a_higher_term_after_each_restart() {
     let mut cluster = Cluster::running(1).await;
     let (_, first) = cluster.leader().await;
     let mut epochs = vec![first.epoch];

@@ -57,7 +57,7 @@ async fn a_crashed_leader_of_five_voters_is_replaced_before_the_election_timeout
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_that_restarts_before_it_is_probed_is_replaced_at_once() {
+async fn a_crashed_leader_triggers_a_fast_failover_even_if_it_restarts_before_it_is_probed() {
     let mut cluster = cluster_without_election_timeouts(3).await;
     let (former, before) = cluster.leader().await;
     // The switch refuses no connection, so the only proof of the crash is the restarted process's response.
@@ -126,7 +126,7 @@ async fn fast_failover_elections_are_rate_limited() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_failover_rate_limit_expires_after_a_leadership_transfer_over_existing_connections() {
+async fn fast_failover_still_works_after_a_leadership_transfer_that_opens_no_new_connection() {
     const LONGEST: Duration = Duration::from_secs(3);
     let mut cluster = Cluster::new(3);
     cluster.configure =

@@ -100,7 +100,7 @@ async fn a_queen_removed_while_partitioned_stops_without_deposing_the_leader() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_member_that_joined_from_a_snapshot_refuses_to_add_removed_ids_again() {
+async fn a_member_that_joined_from_a_snapshot_refuses_to_reuse_the_ids_of_removed_members() {
     let mut cluster = Cluster::new(1);
     cluster.configure = |config| {
         config.snapshot_floor_bytes = 1024;
@@ -210,7 +210,7 @@ async fn a_membership_change_is_refused_while_another_is_in_progress() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_joining_queen_survives_restarts_and_stops_if_its_id_is_taken() {
+async fn a_queen_can_restart_at_each_stage_of_joining_but_cannot_join_with_another_members_id() {
     let mut cluster = Cluster::running(1).await;
     cluster.start(2).await.expect("it starts");
     cluster.crash(2).await;

@@ -8,7 +8,7 @@ use antfarm_replication::ProposeError;
 use crate::harness::{Cluster, entry, propose};
 
 #[tokio::test(start_paused = true)]
-async fn a_proposal_in_another_epoch_is_refused_and_nothing_is_appended() {
+async fn a_proposal_with_the_wrong_epoch_is_refused_and_nothing_is_appended() {
     let cluster = Cluster::running(3).await;
     let (leader, leadership) = cluster.leader().await;
     let replica = &cluster.replicas[&leader];

@@ -50,7 +50,7 @@ async fn a_single_voter_always_has_a_fresh_quorum_acknowledgement() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn reading_the_wall_clocks_returns_none_for_an_unreachable_voter() {
+async fn a_query_for_the_voters_wall_clocks_returns_no_time_for_an_unreachable_voter() {
     let mut cluster = Cluster::running(3).await;
     cluster.assert_converges(cluster.commit().await).await;
     let (leader, _) = cluster.leader().await;

@@ -44,7 +44,7 @@ async fn cluster_with_short_stall_timeout() -> Cluster {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_whose_disk_hangs_steps_down_and_catches_up_when_it_recovers() {
+async fn a_leader_whose_disk_hangs_steps_down_and_catches_up_when_the_disk_recovers() {
     let cluster = cluster_with_short_stall_timeout().await;
     let (leader, leadership) = cluster.leader().await;
     cluster.storages[&leader].engine.hold(true);

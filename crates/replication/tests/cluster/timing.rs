@@ -33,7 +33,7 @@ async fn earlier_outages_do_not_slow_down_a_failover() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_partitioned_leader_fails_reads_despite_recent_quorum_contact() {
+async fn a_partitioned_leader_refuses_reads_even_if_a_quorum_responded_recently() {
     let cluster = Cluster::running(3).await;
     let (leader, _) = cluster.leader().await;
     for other in (1..=3).filter(|id| *id != leader) {
@@ -48,7 +48,7 @@ async fn a_partitioned_leader_fails_reads_despite_recent_quorum_contact() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn failed_pings_to_a_restarted_member_do_not_delay_a_failover_after_a_crash() {
+async fn failover_stays_fast_when_successive_leaders_crash_and_restart() {
     let mut cluster = Cluster::running(3).await;
     for _ in 0..5 {
         cluster.assert_converges(cluster.commit().await).await;

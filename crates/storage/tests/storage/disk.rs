@@ -130,7 +130,7 @@ fn a_power_cut_undoes_unsynced_writes_creations_and_removals() {
 }
 
 #[test]
-fn a_power_cut_releases_locks_and_dropping_a_stale_lock_has_no_effect() {
+fn a_lock_from_before_a_power_cut_neither_blocks_nor_releases_a_new_lock() {
     let disk = MemoryDisk::new();
     let old = DataFolderLock::acquire(&disk, Path::new("/d")).unwrap();
     disk.crash();

@@ -11,7 +11,7 @@ use antfarm_storage::{Bounds, Fact, LogEngine, MemoryEngine, OnDurable, Record, 
 use bytes::Bytes;
 
 #[test]
-fn with_delayed_durability_writes_are_acknowledged_only_when_released() {
+fn a_memory_engine_that_holds_writes_acknowledges_each_only_when_it_is_released() {
     let engine = MemoryEngine::held();
     let (first, answer) = callback();
     let (second, later) = callback();

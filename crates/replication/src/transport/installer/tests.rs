@@ -33,7 +33,7 @@ async fn openraft_panics_if_two_snapshot_installations_overlap() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_second_snapshot_waits_for_the_first_to_install_even_if_its_connection_broke() {
+async fn a_second_snapshot_waits_until_the_first_is_installed_even_if_the_first_connection_broke() {
     let (raft, files) = follower().await;
     let installer = Installer::new(raft.clone(), Tasks::new(env()));
     overlap(&raft, &files, async |snapshot| installer.install(leader(), snapshot).await).await.expect("it installs");

@@ -51,7 +51,7 @@ fn a_flipped_bit_in_a_segment_is_either_detected_or_harmless() {
 }
 
 #[test]
-fn with_a_stale_acknowledged_file_only_damage_to_the_last_write_is_mistaken_for_a_torn_tail() {
+fn if_the_acknowledgement_file_is_stale_only_damage_to_the_last_write_is_mistaken_for_a_torn_tail() {
     let disk = log_with_history();
     let acknowledged_path = Path::new(FOLDER).join("acknowledged");
     let newest = disk.read(&acknowledged_path).unwrap();

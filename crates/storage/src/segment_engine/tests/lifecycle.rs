@@ -11,7 +11,7 @@ use crate::error::StorageError;
 use crate::{EngineName, SegmentEngine, SledEngine};
 
 #[test]
-fn a_purge_deletes_whole_segments_and_keeps_the_vote_and_facts() {
+fn a_purge_deletes_whole_segments_and_keeps_the_vote_and_metadata() {
     let disk = MemoryDisk::new();
     let engine = open(&disk).unwrap();
     write(&engine, |engine, done| engine.save_vote(b"vote".to_vec(), done)).unwrap();

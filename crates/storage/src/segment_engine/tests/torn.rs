@@ -125,7 +125,7 @@ fn torn_tail_stays_ignored_after_restart() {
 }
 
 #[test]
-fn recovery_tolerates_a_tear_anywhere_in_a_write_of_several_groups() {
+fn recovery_tolerates_a_torn_write_that_spans_several_group_commits() {
     let disk = MemoryDisk::new();
     let engine = open(&disk).unwrap();
     append(&engine, 0..3).unwrap();

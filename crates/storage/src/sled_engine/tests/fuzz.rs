@@ -35,7 +35,7 @@ fn fuzzed_values_and_keys_are_rejected_or_round_trip() {
 }
 
 #[test]
-fn fuzzed_numbers_of_acknowledged_writes_are_rejected_or_round_trip() {
+fn fuzzed_files_that_track_acknowledged_writes_are_rejected_or_round_trip() {
     Target::new(FOLDER, "numbers_of_acknowledged_writes")
         .sample(acknowledged::encode(4_711))
         .run(|bytes| acknowledged::decode(bytes).ok(), |bytes, number| assert_eq!(acknowledged::encode(number), bytes));

@@ -7,7 +7,7 @@ use super::{folder, open, record, records, tamper, wait};
 use crate::engine::LogEngine;
 
 #[test]
-fn the_log_reopens_after_a_crash_during_the_first_write_of_a_process() {
+fn earlier_records_survive_if_the_first_write_after_reopening_the_log_is_torn() {
     let before = folder();
     let engine = open(&before);
     wait(|done| engine.append(records(0..5), done)).unwrap();

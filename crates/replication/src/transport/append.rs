@@ -39,8 +39,9 @@ impl Appender {
     /// openraft takes the response as proof that the follower accepted this leader after the call began. Leases and
     /// reads depend on that, so the response must never come from a cache or from an earlier request.
     pub(super) async fn send(&mut self, append: AppendV1, last: Option<LogId>) -> Result<Response, CallError> {
-        // A new leader searches for the end of the follower's log by sending full batches, most of which the follower
-        // already has. So probe with an empty request first.
+        // Without this probe, a new leader would search for the end of the follower's log by sending full batches, most
+        // of which the follower already has. To avoid that, first send an empty request that checks whether the
+        // follower has `last`, and send the batch only if it does not.
         if let Some(last) = last
             && last.leader_id.term < Vote::from(append.vote).leader_id.term
             && last.index < self.missing_from

@@ -25,7 +25,7 @@ mod tests {
     use crate::history::{Goal, What};
 
     #[test]
-    fn a_missed_or_late_goal_on_slow_links_violates_l10() {
+    fn missing_a_stability_failover_or_catch_up_goal_on_slow_links_violates_l10() {
         for (goal, after_ms) in
             [(Goal::SlowStable, None), (Goal::SlowFailover, Some(15_001)), (Goal::SlowCatchUp, None)]
         {

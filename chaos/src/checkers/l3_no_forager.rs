@@ -39,7 +39,7 @@ mod tests {
     use crate::history::{Goal, What};
 
     #[test]
-    fn an_invalid_wait_reason_violates_l3() {
+    fn reporting_a_node_as_about_to_be_assigned_when_no_forager_is_ready_violates_l3() {
         assert_violates(
             "L3",
             &sample_with(|sample| {

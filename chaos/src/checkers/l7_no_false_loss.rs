@@ -81,7 +81,7 @@ mod tests {
     use crate::history::{FaultKind, What};
 
     #[test]
-    fn losing_a_healthy_forager_violates_l7() {
+    fn declaring_a_healthy_forager_lost_violates_l7() {
         assert_violates("L7", &sample_with(|sample| sample.add_event(25, &lost("forager-1"))));
     }
 

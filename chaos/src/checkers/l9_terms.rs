@@ -54,7 +54,7 @@ mod tests {
     use crate::history::{QueenStatus, What};
 
     #[test]
-    fn terms_that_rise_without_a_fault_or_a_leader_violate_l9() {
+    fn a_term_increase_with_no_fault_and_no_new_leader_violates_l9() {
         assert_violates(
             "L9",
             &sample_with(|sample| {

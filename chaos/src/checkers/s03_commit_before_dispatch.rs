@@ -60,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn a_ledger_start_without_an_assignment_violates_s3() {
+    fn starting_a_program_without_an_assignment_violates_s3() {
         assert_violates("S3", &sample_with(|sample| sample.run_again("write", 22)));
     }
 }

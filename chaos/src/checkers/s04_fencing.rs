@@ -51,7 +51,7 @@ mod tests {
     }
 
     #[test]
-    fn a_ledger_start_in_an_old_epoch_long_after_a_newer_epoch_violates_s4() {
+    fn starting_a_program_in_an_old_epoch_long_after_a_newer_epoch_began_violates_s4() {
         assert_violates(
             "S4",
             &sample_with(|sample| {

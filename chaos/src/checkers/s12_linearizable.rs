@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn refusing_to_cancel_a_running_graph_violates_s12_even_without_events() {
+    fn refusing_to_cancel_a_running_graph_violates_s12_even_if_its_events_were_not_recorded() {
         assert_violates(
             "S12",
             &sample_with(|sample| {

@@ -27,7 +27,7 @@ mod tests {
     use crate::history::What;
 
     #[test]
-    fn a_reader_missing_an_entry_violates_s27() {
+    fn an_event_stream_that_skips_a_log_entry_violates_s27() {
         assert_violates(
             "S27",
             &sample_with(|sample| {
@@ -37,7 +37,7 @@ mod tests {
     }
 
     #[test]
-    fn a_repeated_entry_violates_s27() {
+    fn an_event_stream_that_repeats_a_log_entry_violates_s27() {
         assert_violates(
             "S27",
             &sample_with(|sample| {

@@ -46,7 +46,7 @@ mod tests {
     }
 
     #[test]
-    fn a_missed_identity_or_time_goal_violates_s29() {
+    fn failing_to_handle_old_data_a_foreign_cluster_a_wrong_clock_or_a_resubmission_violates_s29() {
         for goal in GOALS {
             assert_violates(
                 "S29",

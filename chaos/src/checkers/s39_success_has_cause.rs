@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn a_success_with_only_a_refused_decision_or_a_decision_to_fail_violates_s39() {
+    fn a_success_violates_s39_if_the_operators_decision_was_refused_or_was_to_fail_the_node() {
         let refused = |op| What::Fail { op, status: 409, index: 0, problem: "conflict".into() };
         assert_violates("S39", &sample_with(|sample| decide(sample, DecidedVerdict::Succeed, refused)));
         assert_violates("S39", &sample_with(|sample| decide(sample, DecidedVerdict::Fail, unknown)));

@@ -63,7 +63,7 @@ fn attempts_overlap_if_leases_may_outlast_the_last_quorum_acknowledgement() {
 }
 
 #[test]
-fn serving_a_forager_that_is_being_declared_lost_lets_attempts_overlap() {
+fn dispatching_to_a_forager_that_is_being_declared_lost_lets_attempts_overlap() {
     breaks("withholding work from a forager that is being lost", Property::OneLiveAttempt);
 }
 

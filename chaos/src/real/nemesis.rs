@@ -140,7 +140,7 @@ mod tests {
     use crate::real::scenario;
 
     #[test]
-    fn random_draws_cover_every_fault_kind_and_pair_only_network_with_process_faults() {
+    fn random_rounds_cover_every_fault_kind_and_each_pair_has_one_network_and_one_process_fault() {
         let (targeted_faults, mut random) = (scenario::random().targeted_faults(), Random::new(1));
         let rounds: Vec<Vec<TargetedFault>> = (0..2_000).map(|_| draw(&targeted_faults, &mut random)).collect();
         let kinds = |targeted_faults: &[TargetedFault]| {

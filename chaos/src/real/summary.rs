@@ -83,7 +83,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_summary_table_separates_confirmed_unconfirmed_and_impossible_faults() {
+    fn the_summary_table_distinguishes_confirmed_faults_unconfirmed_faults_and_faults_not_run() {
         let fault = |kind, is_confirmed: bool| Occurrence {
             kind,
             on: String::new(),

@@ -125,7 +125,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_feature_pair_is_drawn_as_often_as_its_percentages_predict() {
+    fn each_pair_of_features_is_drawn_as_often_as_their_individual_probabilities_predict() {
         let mut drawn = Pairs::default();
         (0..10_000).for_each(|seed| drawn.add(&Pairs::of(Features::draw(seed))));
         for (position, (one, share)) in SHARES.iter().enumerate() {

@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn adding_a_member_is_not_reported_as_refused_when_its_removal_follows_immediately() {
+    fn a_successful_member_addition_is_not_reported_as_refused_if_the_member_is_removed_at_once() {
         run_seeds(50..51).expect("seed 50");
     }
 

@@ -77,7 +77,7 @@ fn twenty_seeds_together_exercise_every_workflow_feature() {
 }
 
 #[test]
-fn bursts_of_short_tasks_make_foragers_prefetch_and_return_attempts_that_cannot_start() {
+fn during_bursts_of_short_tasks_a_forager_returns_a_prefetched_attempt_for_reassignment() {
     let is_returned = (0..10).any(|seed| {
         let plan = short_with(seed, [Feature::AutoPrefetch]);
         assert_sound(&plan, &format!("seed {seed} has bursts"));
@@ -219,7 +219,7 @@ fn ticking(process: &SimulatedProcess) -> Arc<AtomicU64> {
 }
 
 #[test]
-fn paused_tasks_wait_for_resume_and_aborted_tasks_never_run_again() {
+fn tasks_of_a_simulated_process_do_not_run_while_it_is_paused_or_after_it_ends() {
     simulated(async {
         let process = new_process("queen-1");
         let ticks = ticking(&process);
@@ -254,7 +254,7 @@ fn a_busy_loop_that_stops_virtual_time_panics() {
 }
 
 #[test]
-fn the_monotonic_clock_skips_a_suspension_and_only_the_wall_clock_can_be_stepped() {
+fn the_monotonic_clock_excludes_suspended_time_and_a_clock_jump_affects_only_the_wall_clock() {
     simulated(async {
         let clocks = Clocks::new(Time::begin(), 0);
         let env = env(&new_process("queen-1"), &clocks);

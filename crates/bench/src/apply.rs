@@ -57,7 +57,7 @@ mod tests {
     const NODES: u32 = 1_000;
 
     #[test]
-    fn no_graph_shape_makes_one_log_entry_do_more_than_three_work_budgets() {
+    fn applying_one_log_entry_costs_at_most_three_times_the_work_budget_for_every_graph_shape() {
         const BUDGET: u32 = 1_000;
         for (name, shape) in shapes::ALL.iter().chain(shapes::LEVEL_2) {
             let measured = Trial::run(*shape, NODES, Some(BUDGET));

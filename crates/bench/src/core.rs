@@ -178,7 +178,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn benchmark_sizes_are_both_bounds_and_the_powers_of_ten_between_them() {
+    fn benchmark_sizes_are_the_minimum_the_maximum_and_the_powers_of_ten_between_them() {
         let numbers =
             |least, most| sizes(least, most, |nodes| Size { nodes, ..BASELINE }).into_iter().map(|(number, _)| number);
         assert!(numbers(3, 10_000).eq([3, 10, 100, 1_000, 10_000]));

@@ -109,7 +109,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_command_definition_passes_claps_assertions() {
+    fn the_cli_definition_passes_the_debug_assertions_of_the_clap_crate() {
         Cli::command().debug_assert();
     }
 

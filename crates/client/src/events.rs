@@ -297,7 +297,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_stream_retries_after_gateway_errors_and_does_not_count_that_time_as_idle() {
+    async fn time_spent_retrying_after_gateway_errors_does_not_count_toward_a_streams_idle_timeout() {
         for status in [502, 503, 504] {
             let failing =
                 (0..8).fold(MockQueens::default(), |mock, _| mock.respond("a:1", MockResponse::new(status, "", "")));

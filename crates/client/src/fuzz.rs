@@ -67,7 +67,7 @@ fn fuzzed_event_documents_decode_without_panic_in_bounded_memory() {
 }
 
 #[test]
-fn fuzzed_error_bodies_become_printable_problems_without_panic() {
+fn fuzzed_error_bodies_are_parsed_and_formatted_without_panic() {
     let answer = |bytes: &[u8]| Answer {
         server: "q:1".into(),
         status: StatusCode::CONFLICT,

@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_watch_delivers_events_that_its_last_read_reflects_without_counting_them_twice() {
+    async fn a_watch_delivers_but_does_not_recount_events_already_included_in_its_last_graph_read() {
         let events = [
             graph_event(11, "paused"),
             node_event(12, 1, "waiting", "succeeded"),

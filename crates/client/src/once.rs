@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn only_a_write_that_is_safe_to_repeat_is_resent_with_a_new_key_after_its_key_expires() {
+    async fn after_an_idempotency_key_expires_a_write_is_resent_with_a_new_key_only_if_safe_to_repeat() {
         let mock = || {
             let responses = [at(r#""7""#), problem(ProblemType::RequestExpired), at(r#""9""#), ok()];
             responses.into_iter().fold(MockQueens::default(), |mock, response| mock.respond("a:1", response))

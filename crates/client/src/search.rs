@@ -290,7 +290,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_write_has_an_unknown_outcome_if_a_queen_forwarded_it_before_it_lost_its_quorum() {
+    async fn a_write_has_an_unknown_outcome_if_a_no_quorum_error_shows_that_it_was_forwarded() {
         let ask = async |detail: &str| {
             let body = serde_json::to_string(&Problem::new(ProblemType::NoQuorum, detail.to_owned())).expect("JSON");
             let client = at_level_3().respond("a:1", MockResponse::new(503, "", &body)).client();
@@ -304,7 +304,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_large_body_goes_to_the_next_queen_only_when_the_first_stops_responding() {
+    async fn a_large_request_is_resent_to_the_next_queen_only_after_the_first_fails_a_health_check() {
         let ok = || MockResponse::new(200, "", "");
         let mock = at_level_3().respond("a:1", MockResponse::no_response()).respond("b:1", ok().then_stall());
         let mock = (0..30).fold(mock, |mock, _| mock.respond("a:1", ok()));

@@ -132,7 +132,7 @@ async fn calls(env: Env, net: Net, manifest: &ManifestDocument, submitted: Submi
 }
 
 #[test]
-fn the_state_field_of_release_0_1_0_remains_a_plain_string() {
+fn the_state_field_of_a_trouble_view_is_still_a_plain_string_as_in_release_0_1_0() {
     let mut trouble = TroubleView { id: "a".to_owned(), state: String::new(), reason: None };
     trouble.state = String::from("failed");
     assert!(matches!(trouble.state.as_str(), "failed" | "expired"));

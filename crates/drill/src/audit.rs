@@ -119,7 +119,7 @@ mod tests {
     use crate::scenario::Scenario;
 
     #[test]
-    fn a_restart_is_a_duplicate_unless_its_lease_ended_its_fence_is_higher_and_it_does_not_overlap() {
+    fn a_second_attempt_is_allowed_only_after_lease_expiry_with_a_higher_fence_and_no_overlap() {
         let is_duplicate = |fences, overlaps, allowed_reissues: AllowedReissues| {
             let mut outcome = Outcome::new(Scenario::LoseForager, 1, Duration::ZERO);
             let restart = Restart { instance: "g/n".to_owned(), previous_forager: "a".to_owned(), fences, overlaps };

@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_leader_lagging_queen_alarm_or_missing_forager_makes_the_cluster_unhealthy() {
+    fn a_cluster_is_healthy_only_with_a_leader_no_lagging_queens_no_alarms_and_no_missing_foragers() {
         let problem =
             |change: fn(&mut Vec<DrillStatus>)| statuses(change).into_healthy(100).map(|healthy| healthy.leader);
         assert_eq!(problem(|_| {}), Ok(1));

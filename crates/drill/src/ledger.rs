@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn a_restart_overlaps_if_the_previous_attempt_writes_to_the_ledger_afterwards() {
+    fn two_attempts_overlap_if_the_first_writes_to_the_ledger_after_the_second_starts() {
         assert_eq!(restarts(&[("start", 0, 1), ("start", 1, 1), ("end", 0, 1)]), []);
         assert_eq!(restarts(&[("start", 0, 1), ("alive", 0, 1), ("start", 0, 5), ("alive", 1, 1)]), [((1, 5), false)]);
         assert_eq!(restarts(&[("start", 0, 1), ("start", 0, 5), ("alive", 0, 1)]), [((1, 5), true)]);

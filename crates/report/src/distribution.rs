@@ -68,7 +68,7 @@ mod tests {
     }
 
     #[test]
-    fn measurements_above_the_budget_are_drawn_as_bad() {
+    fn measurements_above_the_budget_are_drawn_with_the_css_class_named_bad() {
         let svg = svg(&[10, 100, 101, 900], Some(100));
         assert_eq!((svg.matches("<circle").count(), svg.matches(r#"class="bad""#).count()), (4, 2));
     }

@@ -38,7 +38,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pause_between_a_clients_writes_is_not_a_write_gap() {
+    fn a_clients_idle_time_between_writes_does_not_count_as_a_write_gap() {
         assert_eq!(gap(&[(0, 1), (50, 53), (60, 61)], 0..99), Some(50..53));
     }
 

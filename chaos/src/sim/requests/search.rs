@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_write_with_an_unknown_outcome_may_take_effect_late_and_only_once() {
+    fn a_write_may_take_effect_late_only_if_its_outcome_is_unknown_and_never_takes_effect_twice() {
         let second = change(PutTool, 2, Outcome::Done);
         assert!(is_linearizable(&[change(PutTool, 1, Outcome::Unknown), second, read(2), read(1)]));
         assert!(!is_linearizable(&[change(PutTool, 1, Outcome::Unknown), read(1), second, read(1)]));

@@ -279,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn an_upgrade_is_suggested_only_if_all_queens_support_the_same_level() {
+    fn an_upgrade_is_suggested_only_if_all_queens_support_the_same_higher_feature_level() {
         let line = |levels: [u16; 2]| {
             let member = json!({"id": 1, "http": "", "raft": "", "role": "", "voter": true, "reachable": true});
             let status = json!({

@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_path_parses_only_as_graph_slash_node_with_an_optional_index() {
+    fn a_node_path_must_be_a_graph_and_a_node_separated_by_a_slash_with_an_optional_index() {
         let path = |graph: &str, node: &str| Ok(NodePath { graph: graph.to_owned(), node: node.to_owned() });
         assert_eq!("nightly/clean".parse(), path("nightly", "clean"));
         assert_eq!("nightly/fan[3]".parse(), path("nightly", "fan[3]"));

@@ -113,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_json_log_record_with_control_characters_stays_one_printable_line_with_the_same_values() {
+    fn a_json_log_record_escapes_control_characters_without_changing_its_values() {
         let (file, path) = tempfile::NamedTempFile::new().expect("a temporary file").into_parts();
         let log = tracing_subscriber::fmt().json().with_writer(std::sync::Mutex::new(EscapedJson(file))).finish();
         let remote = "\"}\n{\"forged\r\n\x1b[2J\x7f\u{9b}\u{2028}\u{202e}";

@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn single_manifest_and_multi_tool_files_accept_a_disconnect_grace_for_guarded_tools() {
+    fn a_guarded_tool_can_set_a_disconnect_grace_in_both_tools_file_formats() {
         let file = tempfile::NamedTempFile::new().expect("a temporary file");
         for head in ["[tools.a]", "name = 'a'"] {
             let grace = |rest: &str| {
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn limiting_the_shell_tool_keeps_its_timeout_and_adds_no_retries() {
+    fn a_concurrency_limit_on_the_shell_tool_leaves_the_rest_of_its_manifest_unchanged() {
         let file = tempfile::NamedTempFile::new().expect("a temporary file");
         for head in ["[tools.'antfarm.shell']", "name = 'antfarm.shell'"] {
             std::fs::write(&file, format!("{head}\ncost_class = 'cpu'\nmax_concurrent = 2")).expect("a file");
@@ -242,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn single_manifest_and_multi_tool_files_accept_limits() {
+    fn a_tool_can_set_concurrency_and_rate_limits_in_both_tools_file_formats() {
         let file = tempfile::NamedTempFile::new().expect("a temporary file");
         for head in ["[tools.a]", "name = 'a'"] {
             let read = |rest: &str| {

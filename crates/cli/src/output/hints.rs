@@ -54,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_suggested_graph_id_increments_a_one_digit_suffix_or_appends_2() {
+    fn the_suggested_graph_id_increments_a_one_digit_suffix_or_else_adds_the_suffix_2() {
         for (id, next) in
             [("nightly", "nightly-2"), ("nightly-2", "nightly-3"), ("a-b", "a-b-2"), ("x-0", "x-0-2"), ("a-9", "a-10")]
         {

@@ -9,7 +9,7 @@ use antfarm_testkit::{Command, Ports, Scratch, Turn, wait_until};
 const IS_CHILD: &str = "ANTFARM_RUN_EXAMPLE";
 
 #[test]
-fn the_example_takes_servers_token_and_ca_from_the_environment() {
+fn the_example_reads_the_server_list_the_token_and_the_ca_from_the_environment() {
     if std::env::var_os(IS_CHILD).is_some() {
         super::main().map_err(|error| error.to_string()).expect("the example succeeds");
     } else {

@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn indented_json_is_listed_on_one_line_with_its_strings_intact() {
+    fn indented_json_is_collapsed_to_one_line_without_changing_its_strings() {
         assert_eq!(one_line("{\r\n    \"a\": [\n\t\" x  y \",\n 1\n]\n}"), r#"{"a": [" x  y ",1]}"#);
     }
 }

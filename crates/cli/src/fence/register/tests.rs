@@ -64,7 +64,7 @@ fn a_power_cut_after_any_step_leaves_the_old_fence_or_the_new_one() {
 }
 
 #[test]
-fn a_record_left_unsynced_by_a_kill_is_synced_before_its_fence_is_admitted() {
+fn a_record_left_unsynced_by_a_killed_process_is_synced_before_its_fence_is_admitted() {
     let disk = disk();
     assert_eq!(admits(&disk, 5), Admission::Admitted);
     for left in 0.. {

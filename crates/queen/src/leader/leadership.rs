@@ -205,8 +205,12 @@ impl Leadership {
         Ok(())
     }
 
-    /// Proposes to replicate `settings` if this leadership already uses them, as it does just after the feature level
-    /// was raised. Returns false if they differ, because changing them requires a new leadership.
+    /// If `settings` equal the settings that this leader is using, queues a proposal to replicate them and returns
+    /// true. This happens just after an upgrade to the feature level that replicates settings, when the leader's
+    /// settings are in use but not yet stored.
+    ///
+    /// Returns false and queues nothing if `settings` differ from the settings in use. Those are fixed for each
+    /// `Leadership`, so the caller must step down and start a new one to change them.
     pub(super) fn try_store(&mut self, settings: Settings) -> bool {
         let is_in_use = settings == self.context.settings;
         if is_in_use {

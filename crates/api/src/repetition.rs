@@ -57,7 +57,7 @@ mod tests {
     }
 
     #[test]
-    fn schedule_triggers_graph_retries_and_tool_updates_are_not_safe_to_repeat() {
+    fn triggering_a_schedule_retrying_a_graph_and_updating_a_tool_are_not_safe_to_repeat() {
         // During run 2 this request has no effect, but a duplicate that arrives after that run has ended would start
         // run 3.
         assert!(!Operation::RetryGraph.is_safe_to_repeat(br#"{"run": 2}"#));

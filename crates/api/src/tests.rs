@@ -4,7 +4,7 @@ use crate::views::{JsonText, ToolPage, TroubleView};
 use crate::{Change, Event, GraphState, InstanceState, Problem, ProblemType};
 
 #[test]
-fn released_events_round_trip_byte_for_byte() {
+fn events_in_an_already_released_json_format_round_trip_byte_for_byte() {
     for text in [
         r#"{"index":1,"type":"graph","graph":"g","state":"running","finished":false}"#,
         r#"{"index":2,"type":"graph_removed","graph":"g"}"#,

@@ -182,7 +182,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn installing_a_snapshot_fails_event_readers_of_the_skipped_entries_as_evicted() {
+    async fn reading_events_that_an_installed_snapshot_skipped_returns_an_evicted_error() {
         let events = Events::from(LogIndex(10));
         let mut reader = events.after(LogIndex(10)).expect("it is kept");
         let (read, ()) = tokio::join!(reader.next(), async { events.record_gap(LogIndex(50)) });

@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn an_entry_is_counted_once_whether_it_is_applied_before_or_after_a_history_merge() {
+    fn a_log_entry_is_counted_once_whether_it_is_applied_before_or_after_merging_a_peers_history() {
         let (peer, entries) = (Recorder::default(), [(1, 1_100), (2, 1_900), (3, 2_000), (4, 2_500)]);
         entries[..3].iter().for_each(|(index, at)| apply(&peer, *index, *at));
         for replayed in 0..=entries.len() {
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn leader_records_of_one_epoch_merge_only_if_another_record_covers_the_gap() {
+    fn leader_records_far_apart_in_one_epoch_merge_only_if_another_record_covers_the_gap() {
         let seen = |since_ms, until_ms| LeaderRecord { epoch: 1, member: 1, since_ms, until_ms };
         let recorder = Recorder::default();
         let add = |leaders| recorder.merge(History { leaders, ..History::default() });

@@ -31,7 +31,7 @@ fn secs(seconds: u64) -> Duration {
 }
 
 #[test]
-fn commit_stalled_is_raised_by_a_long_stall_but_not_by_a_short_election_or_a_draining_backlog() {
+fn a_long_commit_stall_raises_an_alarm_but_a_short_election_or_a_draining_backlog_does_not() {
     check(|observed| (observed.leaderless_for, observed.pending_entries) = (secs(4), 10_000), &[]);
     check(|observed| (observed.leaderless_for, observed.expected_delay) = (secs(15), secs(10)), &[]);
     check(|observed| observed.leaderless_for = secs(5), &["commit_stalled 1!"]);
@@ -39,7 +39,7 @@ fn commit_stalled_is_raised_by_a_long_stall_but_not_by_a_short_election_or_a_dra
 }
 
 #[test]
-fn peer_unreachable_is_raised_if_the_http_or_raft_address_does_not_respond() {
+fn the_peer_unreachable_alarm_is_raised_if_the_http_or_raft_address_does_not_respond() {
     check(|observed| peer(observed, 2).silent_for = secs(4), &[]);
     check(|observed| peer(observed, 2).silent_for = secs(5), &["peer_unreachable 2!"]);
     check(|observed| observed.raft_silent_for = [(MemberId(3), secs(5))].into(), &["peer_unreachable 3!"]);
@@ -54,7 +54,7 @@ fn a_slow_disk_is_a_warning_and_a_hung_one_is_critical() {
 }
 
 #[test]
-fn clock_skew_is_raised_for_the_member_whose_clock_differs_from_the_median() {
+fn the_clock_skew_alarm_is_raised_for_the_member_whose_clock_differs_from_the_median() {
     let clocks = |skews: [i64; 2], skew_error_ms| {
         move |observed: &mut Observations| {
             for (id, skew_ms) in (2..).zip(skews) {
@@ -70,7 +70,7 @@ fn clock_skew_is_raised_for_the_member_whose_clock_differs_from_the_median() {
 }
 
 #[test]
-fn digests_differ_is_raised_for_the_member_that_disagrees_with_the_majority() {
+fn the_member_whose_state_digest_differs_from_the_majority_gets_an_alarm() {
     check(|observed| peer(observed, 3).differs_at = Some(7), &["digests_differ 3!"]);
     check(|observed| observed.peers.values_mut().for_each(|peer| peer.differs_at = Some(7)), &["digests_differ 1!"]);
 }
@@ -87,7 +87,7 @@ fn differing_settings_are_a_warning_and_a_regressed_log_is_critical_until_repair
 }
 
 #[test]
-fn certificate_expiry_warns_30_days_ahead_or_after_two_thirds_of_a_short_lifetime() {
+fn an_alarm_is_raised_30_days_before_a_certificate_expires_or_after_two_thirds_of_a_short_lifetime() {
     let on_day = |day: i64, lifetimes: &'static [i64]| {
         move |observed: &mut Observations| {
             let validity = |days: &i64| antfarm_tls::Validity { not_before: 0, not_after: days * 86_400 };

@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn a_growing_state_first_warns_then_refuses_submissions_then_suspends_assignments() {
+    fn state_growth_causes_a_warning_then_refusal_of_submissions_then_suspension_of_assignments() {
         let levels = [Normal, Warn, RefuseSubmissions, HoldAssignments];
         let memory = Resources { state_limit_bytes: Some(default_state_limit(528 * MIB)), ..Resources::default() };
         assert_eq!([80, 100, 125, 126].map(|mib| memory_pressure(&memory, state(mib))), levels);

@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn order_and_placement_round_trip_through_printing_and_an_invalid_value_lists_the_choices() {
+    fn the_order_and_placement_settings_round_trip_through_printing_and_reject_unknown_values() {
         let default = QueenConfig::example().print();
         assert!(default.contains("\n# order = \"fair\"\n"), "0.1.0 must be able to read it");
         let parse = |key: &str, value: &str| QueenConfig::parse_with_options(&default, &[(key.into(), value.into())]);

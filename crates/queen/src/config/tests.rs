@@ -48,7 +48,7 @@ fn omitted_configuration_keys_get_their_defaults() {
 }
 
 #[test]
-fn listen_addresses_default_to_the_entry_in_initial_members() {
+fn listen_addresses_default_to_this_queens_entry_in_initial_members() {
     let listens = |text: &str, overrides: &[(&str, &str)]| {
         let config = parse(text, overrides).expect("it is complete");
         (config.http, config.raft.address)
@@ -148,7 +148,7 @@ fn all_conflicts_between_settings_are_reported_with_both_values() {
 }
 
 #[test]
-fn initial_members_must_be_unique_and_match_this_queen() {
+fn initial_members_must_have_no_duplicates_and_list_this_queen_with_its_advertised_address() {
     let members = |list: &str| errors_with(&[("initial_members", list)]);
     let errors = members(r#"[{id = 1, http = "a:1", raft = "a:2"}]"#);
     assert!(errors[0].starts_with("initial_members does not list this queen, whose id is 2"), "{errors:?}");
@@ -160,7 +160,7 @@ fn initial_members_must_be_unique_and_match_this_queen() {
 }
 
 #[test]
-fn join_must_list_other_queens_and_cannot_be_combined_with_initial_members() {
+fn the_join_setting_must_list_other_queens_and_cannot_be_combined_with_initial_members() {
     let from = MINIMAL.find("initial_members").expect("it has some");
     let text = format!("{}join = [\"127.0.0.1:7201\"]\n", &MINIMAL[..from]);
     let config = parse(&text, &[]).expect("it is complete");
@@ -180,7 +180,7 @@ fn join_must_list_other_queens_and_cannot_be_combined_with_initial_members() {
 }
 
 #[test]
-fn non_loopback_addresses_without_tls_require_insecure() {
+fn non_loopback_addresses_without_tls_require_the_insecure_setting() {
     let open = [("http", "0.0.0.0:7102"), ("raft.address", "10.0.0.2:7202")];
     let errors = errors_with(&open);
     assert_eq!(errors.len(), 2, "{errors:?}");

@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reader_ahead_of_the_ring_skips_events_up_to_its_position() {
+    fn a_reader_that_starts_at_a_future_log_index_gets_only_events_after_that_index() {
         let mut ring = Ring::new(LogIndex(10));
         let mut cursor = ring.after(LogIndex(12)).expect("it will come");
         ring.push(LogIndex(12), vec![event(12, "known")]);
@@ -155,14 +155,14 @@ mod tests {
     }
 
     #[test]
-    fn a_position_before_the_oldest_buffered_event_fails_as_evicted() {
+    fn reading_from_before_the_oldest_buffered_event_returns_an_evicted_error() {
         let ring = Ring::new(LogIndex(10));
         assert_eq!(ring.after(LogIndex(9)).err(), Some(Evicted { oldest: LogIndex(10) }));
         assert!(ring.after(LogIndex(10)).is_ok());
     }
 
     #[test]
-    fn a_full_ring_evicts_old_events_and_a_slow_reader_fails_as_evicted() {
+    fn a_full_ring_drops_old_events_and_a_reader_that_missed_them_gets_an_evicted_error() {
         let mut ring = Ring::new(LogIndex(0));
         let mut slow = ring.after(LogIndex(0)).expect("it is kept");
         for index in 1..=MAX_EVENTS as u64 + 10 {
@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn emptying_the_ring_after_a_gap_fails_existing_cursors_as_evicted() {
+    fn an_existing_cursor_gets_an_evicted_error_after_the_ring_is_emptied_and_skips_ahead() {
         let mut ring = Ring::new(LogIndex(0));
         let mut cursor = ring.after(LogIndex(0)).expect("it is kept");
         ring = ring.emptied(LogIndex(50));

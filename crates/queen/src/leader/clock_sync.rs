@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn the_majority_bounds_contain_the_right_time_despite_a_minority_of_wrong_clocks() {
+    fn time_bounds_from_a_majority_of_clocks_contain_the_true_time_even_if_a_minority_is_wrong() {
         for (readings, bounds) in [
             (&[100, 101, 9_999][..], Some((101, 101))),
             (&[100, 101, 1], Some((100, 100))),
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_new_leader_gets_its_start_time_only_from_a_quorum_of_voters() {
+    async fn a_new_leader_needs_clock_readings_from_a_quorum_to_choose_its_start_time() {
         let mut replies = [clocks(&[900, 0, 0]), clocks(&[900, 0, 905])].into_iter();
         let time = quorum_time(|_| ready(replies.next().expect("two are enough"))).await;
         assert_eq!(time.map(|time| time.at_least), Some(WallTime(900)));

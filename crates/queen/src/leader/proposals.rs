@@ -224,7 +224,7 @@ mod tests {
     use crate::leader::convert;
 
     #[test]
-    fn equal_results_of_adjacent_instances_share_a_command_and_are_all_confirmed() {
+    fn equal_results_of_adjacent_instances_merge_into_one_command_that_tracks_each_attempt() {
         let attempt = |index| AttemptRef { graph: GraphNo(1), node: NodeNo(2), index, fence: Fence(9) };
         let report = |forager, index, result: &str| Command::End {
             forager: ForagerNo(forager),

@@ -76,7 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn revoke_if_silent_keeps_the_permit_while_a_renewal_is_uncollected() {
+    fn permission_to_renew_a_lease_is_not_revoked_for_silence_until_the_last_renewal_is_collected() {
         let (renewals, id, forager) = (Renewals::default(), SessionId(1), ForagerNo(2));
         let heartbeat = Heartbeat { epoch_seen: Epoch(1), sequence: 1, load: Load::default(), running_digest: 0 };
         let ack = HeartbeatAck { epoch: None, incarnation: None, sequence: 1, lease_ms: Some(9) };

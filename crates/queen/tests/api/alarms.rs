@@ -73,7 +73,7 @@ async fn stalled_commits_make_readiness_checks_fail_on_all_queens() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stopped_queen_raises_peer_unreachable_in_the_metrics_until_it_restarts() {
+async fn the_metrics_show_a_peer_unreachable_alarm_until_a_stopped_queen_restarts() {
     let mut cluster = Cluster::of(3, &[]).await;
     cluster.stop(3).await;
     wait_until_raised(&cluster, 1, AlarmName::PeerUnreachable, Some(3)).await;

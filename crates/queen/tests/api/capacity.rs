@@ -57,7 +57,7 @@ async fn concurrent_uploads_cannot_exceed_the_state_size_limit() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn low_disk_on_a_follower_warns_then_refuses_submissions_then_suspends_assignments() {
+async fn a_filling_follower_disk_causes_a_warning_then_refused_submissions_then_suspended_assignments() {
     let cluster = Cluster::of(3, &[("lease.ttl", "1m"), ("lease.heartbeat", "20s")]).await;
     let (leader, follower) = (cluster.leader().await, cluster.followers().await[0]);
     let (mut forager, _) = Forager::registered(&cluster, hello("f")).await;

@@ -64,7 +64,7 @@ async fn the_content_security_policy_allows_connections_only_to_members() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_overview_shows_stopped_members_as_unreachable_and_no_leader_once_quorum_is_lost() {
+async fn the_overview_marks_stopped_members_unreachable_and_shows_no_leader_after_quorum_is_lost() {
     let mut cluster = Cluster::of(3, &[]).await;
     let (leader, followers) = (cluster.leader().await, cluster.followers().await);
     cluster.stop(followers[0]).await;

@@ -65,7 +65,7 @@ async fn a_fault_that_would_break_the_quorum_is_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn fault_requests_need_a_running_drill_the_current_process_and_term_and_a_safe_duration() {
+async fn a_fault_request_is_refused_if_it_is_invalid_or_does_not_match_the_current_drill_state() {
     let cluster = in_drill(3, ENABLED).await;
     let valid = request(&cluster, 1, FaultKind::Kill).await;
     assert_eq!(valid.duration_ms, 4_000);

@@ -58,7 +58,7 @@ async fn all_queens_stream_the_same_events_from_the_same_position() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_event_position_from_before_a_restart_returns_410_gone() {
+async fn requesting_events_from_before_a_queen_restart_returns_410_gone() {
     let mut cluster = Cluster::of(1, &[]).await;
     cluster.submit("g").await;
     cluster.stop(1).await;
@@ -96,7 +96,7 @@ async fn a_stream_resumes_on_another_queen_when_its_queen_stops() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_idle_stream_reports_its_position_while_other_graphs_are_busy() {
+async fn an_event_stream_for_an_idle_graph_advances_its_position_while_other_graphs_are_busy() {
     let cluster = Cluster::of(1, &[]).await;
     let start = cluster.client().cluster().await.expect("it answers").applied_index;
     let mut stream = cluster.client().events(Some(start), Some("quiet"));

@@ -38,7 +38,7 @@ async fn every_node_that_references_part_of_a_large_result_becomes_ready() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn many_assignments_with_large_arguments_are_split_across_dispatches_without_waiting_for_a_tick() {
+async fn assignments_with_large_arguments_are_sent_in_batches_without_waiting_for_the_next_tick() {
     let cluster = Cluster::of(1, &[]).await;
     let mut forager = fan_out(&cluster, 100, 100, |_| "a".into()).await;
     assignment(&mut forager).await;

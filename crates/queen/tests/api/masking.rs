@@ -7,7 +7,7 @@ use crate::cluster::{Cluster, read, tick};
 use crate::forager::{Forager, hello};
 
 #[tokio::test(start_paused = true)]
-async fn below_feature_level_3_a_masked_result_is_counted_in_metrics_but_not_flagged() {
+async fn a_masked_result_is_always_counted_in_metrics_but_marked_as_masked_only_from_feature_level_3() {
     for level in [FeatureLevel::V2, FeatureLevel::V3] {
         // The third member supports only `level`, which holds the whole cluster at that feature level.
         let mut cluster = Cluster::with_levels(&[FeatureLevel::V3, FeatureLevel::V3, level], &[]).await;

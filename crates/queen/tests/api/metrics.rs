@@ -39,7 +39,7 @@ async fn the_leader_reports_each_followers_replication_lag_in_its_metrics() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_oldest_ready_age_metric_grows_while_the_queue_drains_and_survives_a_failover() {
+async fn the_age_metric_of_the_oldest_ready_node_grows_while_the_queue_drains_and_survives_a_failover() {
     let mut cluster = Cluster::of(3, &[]).await;
     let leader = cluster.leader().await;
     assert_eq!(metric(&cluster, leader, AGE).await, Some(0));

@@ -103,7 +103,7 @@ async fn an_idempotency_key_is_scoped_to_its_token_and_cannot_be_reused_for_anot
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_malformed_idempotency_key_or_one_with_an_unknown_position_is_refused() {
+async fn an_idempotency_key_is_refused_if_it_is_malformed_or_has_an_unknown_log_position() {
     let cluster = Cluster::of(3, &[]).await;
     cluster.submit("g").await;
     for (headers, problem) in [

@@ -74,7 +74,7 @@ async fn a_forager_recorded_as_silent_gets_no_lease_until_that_record_is_cleared
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_leader_commits_its_clock_periodically_during_a_long_rate_limit_wait() {
+async fn the_leader_keeps_committing_elapsed_time_during_a_long_wait_for_a_rate_limit() {
     let cluster = Cluster::of(1, &[]).await;
     let client = cluster.client();
     let mut echo = client.tool_definition("echo").await.expect("it is built in");
@@ -93,7 +93,7 @@ async fn the_leader_commits_its_clock_periodically_during_a_long_rate_limit_wait
 }
 
 #[tokio::test(start_paused = true)]
-async fn interruptions_count_toward_the_poison_limit_only_without_a_lease_outage() {
+async fn interruptions_caused_by_a_lease_outage_do_not_count_toward_the_poison_limit() {
     let cluster = Cluster::of(1, &[]).await;
     let (mut forager, incarnation) = Forager::registered(&cluster, hello("f")).await;
     cluster.submit("g").await;
@@ -111,7 +111,7 @@ async fn interruptions_count_toward_the_poison_limit_only_without_a_lease_outage
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reconnected_forager_is_not_penalized_for_rejecting_work_while_closed_attempts_fill_its_slots() {
+async fn a_rejection_is_not_counted_against_a_forager_whose_slots_are_still_held_by_closed_attempts() {
     let cluster = Cluster::of(1, &[]).await;
     let (mut forager, _) = Forager::registered(&cluster, hello("f")).await;
     cluster.submit("g").await;
@@ -128,7 +128,7 @@ async fn a_reconnected_forager_is_not_penalized_for_rejecting_work_while_closed_
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_disconnect_grace_is_refused_until_the_cluster_is_upgraded() {
+async fn a_tool_with_a_disconnect_grace_period_is_refused_below_feature_level_2() {
     let mut cluster = Cluster::with_levels(&[FeatureLevel::V1], &[]).await;
     cluster.stop(1).await;
     cluster.start(1).await;

@@ -61,7 +61,7 @@ async fn a_node_is_shown_with_its_arguments_and_dependencies() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn explain_returns_the_reason_why_an_instance_waits() {
+async fn the_explain_route_returns_the_reason_why_an_instance_waits() {
     let cluster = cluster_with_graph().await;
     let explained = cluster.client().explain("g", "b").await.expect("it is there");
     assert_eq!((explained.reason.as_str(), explained.state.as_str()), ("waits_for", "waiting"));
@@ -94,7 +94,7 @@ async fn unknown_resources_return_404_and_a_missing_result_returns_409() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn malformed_requests_return_400_and_deciding_an_instance_that_needs_no_decision_returns_409() {
+async fn malformed_requests_return_400_and_an_unneeded_operator_decision_returns_409() {
     let cluster = cluster_with_graph().await;
     let client = cluster.client();
     for path in [

@@ -25,7 +25,7 @@ async fn assert_detached(forager: &mut Forager) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_second_process_gets_a_forager_name_only_after_the_lease_expires() {
+async fn a_second_process_can_take_a_foragers_name_only_after_that_foragers_lease_expires() {
     let cluster = Cluster::of(1, &SHORT_LEASE).await;
     let (mut first, incarnation) = Forager::registered(&cluster, hello("f")).await;
     let mut second = Forager::connect(&cluster).await;
@@ -90,7 +90,7 @@ async fn a_superseded_session_is_detached_even_if_its_successor_has_disconnected
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_process_that_missed_its_welcome_keeps_its_incarnation_on_reconnect() {
+async fn a_forager_that_missed_the_welcome_message_keeps_its_incarnation_when_it_reconnects() {
     let cluster = Cluster::of(1, &[]).await;
     let same_process = || Hello { process: Some(7), ..hello("f") };
     let (first, incarnation) = Forager::registered(&cluster, same_process()).await;
@@ -105,7 +105,7 @@ async fn a_process_that_missed_its_welcome_keeps_its_incarnation_on_reconnect() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn unstarted_attempts_in_a_hello_are_resent_if_open_and_cancelled_if_unknown() {
+async fn attempts_that_a_forager_reports_as_unstarted_are_resent_if_open_and_cancelled_if_unknown() {
     let cluster = Cluster::of(1, &[]).await;
     let (mut forager, incarnation) = Forager::registered(&cluster, hello("f")).await;
     cluster.submit("g").await;

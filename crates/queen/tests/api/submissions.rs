@@ -103,7 +103,7 @@ async fn a_multi_part_upload_resumes_under_the_next_leader_without_resending_com
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_graph_larger_than_graph_bytes_is_refused_with_413() {
+async fn a_graph_larger_than_the_configured_size_limit_is_refused_with_413() {
     let cluster = Cluster::of(1, &[("limits.graph_bytes", "1KiB")]).await;
     let document =
         format!("{{\"id\": \"g\", \"nodes\": {{\"a\": {{\"tool\": \"echo\", \"args\": \"{}\"}}}}}}", "x".repeat(1_024));

@@ -32,7 +32,7 @@ async fn listed(client: &Client) -> Vec<(String, TokenState)> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lagging_follower_accepts_a_new_token_and_a_revoked_token_is_still_refused() {
+async fn a_lagging_follower_accepts_a_newly_created_token_and_refuses_a_newly_revoked_one() {
     let cluster = Cluster::with_auth(THREE_QUEENS, &[("drills.enabled", "true")]).await;
     let (leader, follower) = (cluster.leader().await, cluster.followers().await[0]);
     let old = create(&cluster, "old", TokenRole::Read, None).await;

@@ -36,7 +36,7 @@ async fn a_tool_in_use_cannot_be_deleted() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn tool_limits_are_validated_returned_and_removable() {
+async fn tool_limits_are_validated_and_can_be_read_back_and_removed() {
     let cluster = Cluster::of(1, &[]).await;
     let client = cluster.client();
     let tool = |json| serde_json::from_value::<ToolDefinition>(json).expect("a manifest");

@@ -28,7 +28,7 @@ async fn a_new_cluster_starts_at_the_highest_feature_level_that_all_members_supp
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_old_or_unreachable_member_blocks_the_upgrade_even_as_a_learner() {
+async fn an_unreachable_member_or_any_member_on_an_old_build_blocks_a_cluster_upgrade() {
     for old in [V1, V2] {
         let mut cluster = Cluster::with_levels(&[NEW, NEW, old], &[]).await;
         let versions = cluster.client().cluster_status().await.expect("it responds").versions;

@@ -17,7 +17,7 @@ async fn check<T: Serialize + DeserializeOwned>(cluster: &Cluster, path: &str) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn client_views_round_trip_every_field_of_queen_responses() {
+async fn every_field_of_a_queens_response_round_trips_through_the_client_types() {
     let cluster = Cluster::of(1, &[]).await;
     let graph = r#"{"id": "g", "nodes": {"a": {"tool": "echo", "args": {"x": 1}}, "fan": {"tool": "echo", "array": {"count": 2}}}}"#;
     cluster.client().submit(graph, "application/json").await.expect("it is valid");

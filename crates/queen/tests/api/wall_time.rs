@@ -18,7 +18,7 @@ async fn error_secs(cluster: &Cluster, graph: &str) -> u64 {
 }
 
 #[tokio::test(start_paused = true)]
-async fn cluster_time_follows_a_one_year_clock_jump_and_back_without_expiring_finished_graphs() {
+async fn cluster_time_follows_the_clocks_a_year_forward_and_back_without_removing_finished_graphs() {
     let mut cluster = Cluster::of(3, &[]).await;
     cluster.submit("ended").await;
     cluster.client().cancel("ended").await.expect("it runs");
@@ -33,7 +33,7 @@ async fn cluster_time_follows_a_one_year_clock_jump_and_back_without_expiring_fi
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_new_leader_rewinds_cluster_time_before_its_first_write() {
+async fn after_the_clock_is_set_back_a_new_leader_rewinds_cluster_time_before_its_first_write() {
     let mut cluster = Cluster::of(1, &[]).await;
     cluster.clocks.set_wall_error(YEAR_MS);
     assert_eq!(error_secs(&cluster, "ahead").await, 0);

@@ -39,7 +39,7 @@ async fn wait_for_reason(cluster: &Cluster, node: &str, state: &str) -> String {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_api_shows_the_failure_for_a_missing_json_pointer_in_the_current_wording() {
+async fn the_api_uses_the_current_wording_when_a_reference_points_to_a_missing_part_of_a_result() {
     let cluster = Cluster::of(1, &[]).await;
     let (mut forager, attempt) = start(&cluster).await;
     let result = JsonText::new("{}".to_owned()).expect("it is JSON");
@@ -49,7 +49,7 @@ async fn the_api_shows_the_failure_for_a_missing_json_pointer_in_the_current_wor
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_api_shows_the_reason_for_a_started_and_then_returned_attempt_in_the_current_wording() {
+async fn the_api_uses_the_current_wording_when_a_forager_returns_an_attempt_that_it_already_started() {
     let cluster = Cluster::of(1, &[]).await;
     let echo = Manifest::new(Name::new("echo").expect("a name"), CostClass::Io);
     let echo = Manifest { effects: EffectClass::Irrevocable, retries: 0, ..echo };

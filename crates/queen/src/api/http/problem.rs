@@ -124,7 +124,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn forwarding_queens_and_clients_agree_on_which_errors_are_final_for_all_retries() {
+    fn forwarding_queens_and_clients_agree_on_which_errors_rule_out_success_for_every_copy_of_a_request() {
         for &kind in Kind::ALL {
             let ends_all_copies = kind.is_conclusive() || kind == Kind::RequestExpired;
             assert_eq!(is_inconclusive(&Problem::new(kind, "").into_response()), !ends_all_copies, "{kind:?}");
@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn the_not_leading_header_is_set_for_no_leader_but_not_for_outcome_unknown() {
+    fn a_no_leader_error_has_the_not_leading_header_but_an_unknown_outcome_error_does_not() {
         assert!(Problem::no_leader().into_response().headers().contains_key(NOT_LEADING));
         assert!(!Problem::outcome_unknown().into_response().headers().contains_key(NOT_LEADING));
     }

@@ -24,7 +24,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rewording_replaces_the_schedulers_phrases_but_not_program_output() {
+    fn stored_scheduler_messages_are_reworded_for_display_but_program_output_is_not() {
         let stored = "after 1 attempt: it ran longer than its time-out of 5s and was cancelled";
         assert_eq!(for_display(stored), "after 1 attempt: it ran longer than its timeout of 5s and was cancelled");
         assert_eq!(for_display("exit code 1: time-out"), "exit code 1: time-out");

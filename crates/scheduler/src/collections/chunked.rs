@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn push_copies_appends_across_chunk_boundaries() {
+    fn appending_copies_of_a_value_works_across_chunk_boundaries() {
         for (before, count) in [(0, 0), (0, 1_024), (1, 1_023), (255, 900), (256, 257)] {
             let mut numbers: Chunked<usize> = (0..before).collect();
             numbers.push_copies(&7, count);
@@ -266,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn change_equal_calls_its_closure_once_for_a_range_of_equal_elements() {
+    fn changing_a_range_of_equal_elements_calls_the_closure_only_once() {
         let numbers: Chunked<usize> = (0..1_000).map(|at| usize::from(at >= 700)).collect();
         assert_eq!(
             [0..1_000, 100..300, 699..1_000, 700..1_000, 1_000..1_001].map(|range| numbers.equal(range).count()),

@@ -81,7 +81,7 @@ fn resent_token_commands_change_nothing_and_never_revive_a_revoked_token() {
 }
 
 #[test]
-fn token_expiry_triggers_an_entry_on_an_idle_cluster_and_frees_the_token_name() {
+fn a_token_expires_even_on_an_idle_cluster_and_its_name_can_be_reused() {
     let mut cluster = upgraded();
     cluster.apply(vec![create("ci", hash(1), Some(Span(5_000)))]);
     reload(&mut cluster);
@@ -146,7 +146,7 @@ fn unregistered_forager_names_can_be_revoked_up_to_a_limit() {
 }
 
 #[test]
-fn an_author_command_attributes_only_the_next_command() {
+fn an_author_command_sets_the_author_of_only_the_next_command() {
     let mut cluster = upgraded();
     let commands = vec![
         author("a"),
@@ -175,7 +175,7 @@ fn a_graph_keeps_its_first_submitter_until_it_is_removed() {
 }
 
 #[test]
-fn access_commands_and_records_keep_their_bytes() {
+fn access_commands_and_records_encode_to_their_golden_bytes() {
     let mut cluster = upgraded();
     let commands = vec![
         author("ops"),

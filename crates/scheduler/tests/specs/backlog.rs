@@ -116,7 +116,7 @@ fn a_result_after_the_deadline_is_discarded_even_if_the_expiry_is_still_in_the_b
 }
 
 #[test]
-fn a_paused_or_cancelled_graph_gets_no_assignments_while_its_instances_are_being_dequeued() {
+fn a_graph_gets_no_assignments_while_a_pause_or_cancellation_is_still_dequeuing_its_instances() {
     let mut cluster = cluster(Some(128));
     let ready = |cluster: &Cluster| CostClass::ALL.map(|class| cluster.state.ready_count(class)).iter().sum::<u64>();
     cluster.submit(&graph("", "", 29, |at| format!("deadline: {}", after(at + 1)))).expect("it is valid");

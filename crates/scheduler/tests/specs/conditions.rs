@@ -85,7 +85,7 @@ fn cancelling_a_graph_also_cancels_its_when_always_nodes() {
 }
 
 #[test]
-fn a_for_each_cleanup_node_runs_per_item_or_succeeds_without_running_if_its_list_is_missing() {
+fn a_for_each_cleanup_node_succeeds_without_running_if_the_node_that_computes_its_list_fails() {
     let text = r#"nodes: {a: {tool: work}, clean: {tool: work, when: always, for_each: {$ref: a}, args: {$item: ""}}}"#;
     assert_eq!(Pipeline::new(text).succeed("a", "[4]").running(), ["clean[0] 4"]);
     assert_eq!(Pipeline::new(text).fail("a").states(), "failed: a=failed clean=succeeded");

@@ -54,7 +54,7 @@ fn a_missed_deadline_stops_the_graph_by_default() {
 }
 
 #[test]
-fn on_deadline_skip_successors_lets_independent_nodes_run() {
+fn independent_nodes_still_run_when_on_deadline_is_skip_successors() {
     let mut cluster = cluster();
     let text = "{id: g, on_deadline: skip_successors, nodes: {a: {tool: work, deadline: 2030-01-01T00:00:00Z, pin: elsewhere}, b: {tool: work, after: [a]}, c: {tool: work}}}";
     cluster.submit(text).expect("accepted");
@@ -70,7 +70,7 @@ fn on_deadline_skip_successors_lets_independent_nodes_run() {
 }
 
 #[test]
-fn on_deadline_continue_runs_successors_that_do_not_need_the_expired_result() {
+fn successors_that_do_not_need_an_expired_nodes_result_run_when_on_deadline_is_continue() {
     let mut cluster = cluster();
     let text = "{id: g, on_deadline: continue, nodes: {a: {tool: work, deadline: 2030-01-01T00:00:00Z, pin: elsewhere}, b: {tool: work, after: [a]}, c: {tool: work, args: {$ref: a}}}}";
     cluster.submit(text).expect("accepted");

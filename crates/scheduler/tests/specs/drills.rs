@@ -40,7 +40,7 @@ fn drills_require_feature_level_2() {
 }
 
 #[test]
-fn only_one_drill_runs_at_a_time_and_a_resent_start_does_not_restart_an_ended_drill() {
+fn a_drill_cannot_start_while_another_is_running_or_restart_after_it_has_ended() {
     let mut cluster = running();
     cluster.state = State::load(cluster.state.snapshot().records().map(Ok::<_, LoadError>)).expect("it loads");
     assert_eq!(cluster.apply_one(start(A)), Ok(Reply::Done));

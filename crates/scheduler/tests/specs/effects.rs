@@ -170,7 +170,7 @@ fn an_irrevocable_program_killed_by_a_signal_needs_a_decision() {
 }
 
 #[test]
-fn a_pure_instance_on_two_suspect_foragers_gets_a_third_attempt_when_one_is_lost() {
+fn a_pure_instance_on_two_suspect_foragers_gets_a_third_attempt_when_one_forager_is_lost() {
     let (mut cluster, one, two) = cluster(EffectClass::Pure);
     let three = cluster.forager("three", 1, &["work"]);
     cluster.advance_time(Span(3_001));

@@ -188,7 +188,7 @@ fn refused_commands_emit_no_events() {
 }
 
 #[test]
-fn an_event_can_still_name_its_forager_after_the_forager_is_removed() {
+fn the_forager_name_captured_for_an_event_remains_available_after_the_forager_is_removed() {
     let mut cluster = Cluster::new();
     cluster.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V3 }]);
     let forager = cluster.forager("gone", 1, &[]);

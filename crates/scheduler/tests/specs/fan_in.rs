@@ -33,7 +33,7 @@ fn fan_in(count: u32, limit: Option<u32>) -> Cluster {
 }
 
 #[test]
-fn arguments_over_args_bytes_fail_the_node_and_name_the_setting() {
+fn a_node_whose_arguments_exceed_args_bytes_fails_with_an_error_that_names_the_setting() {
     for (count, limit, named) in [(16, None, None), (17, None, Some(16 << 20)), (3, Some(2 << 20), Some(2 << 20))] {
         let cluster = fan_in(count, limit);
         let all = cluster.instance(cluster.id("g", "all"));

@@ -86,7 +86,7 @@ fn a_for_each_list_that_exceeds_the_instance_or_argument_size_limit_fails() {
 }
 
 #[test]
-fn a_long_for_each_list_is_checked_over_several_entries_within_the_work_budget() {
+fn checking_a_long_for_each_list_is_spread_over_several_log_entries() {
     let mut pipeline = Pipeline::with_budget(MAP, 4_000);
     let files: Vec<_> = (0..2_000).map(|at| format!(r#"{{"name":{at}}}"#)).collect();
     let result = format!(r#"{{"dir":0,"files":[{}]}}"#, files.join(","));
@@ -104,7 +104,7 @@ fn a_long_for_each_list_is_checked_over_several_entries_within_the_work_budget()
 }
 
 #[test]
-fn for_each_when_and_relative_deadlines_require_feature_level_2() {
+fn the_for_each_field_the_when_field_and_relative_deadlines_require_feature_level_2() {
     for field in ["for_each: [1]", "when: always", "deadline: 2h"] {
         let refused = Cluster::new().submit(&format!("{{id: g, nodes: {{a: {{tool: noop, {field}}}}}}}"));
         assert_eq!(refused, Err(Refusal::UpgradeRequired { needed: FeatureLevel::V2, current: FeatureLevel::V1 }));

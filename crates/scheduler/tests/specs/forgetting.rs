@@ -37,7 +37,7 @@ fn a_forager_lost_for_a_week_is_removed_along_with_tool_names_that_only_it_offer
 }
 
 #[test]
-fn a_repeated_loss_does_not_delay_the_removal_of_a_forager() {
+fn declaring_a_forager_lost_again_does_not_delay_its_removal() {
     let (mut cluster, forager) = cluster();
     lose(&mut cluster, forager);
     cluster.advance_time(Span(1));
@@ -71,7 +71,7 @@ fn a_lost_forager_is_kept_while_an_unfinished_graph_pins_a_node_to_it() {
 }
 
 #[test]
-fn the_largest_timestamp_is_clamped_so_timers_do_not_fire_forever() {
+fn elapsed_time_is_capped_below_the_integer_maximum_so_that_timers_do_not_fire_forever() {
     let (mut cluster, forager) = cluster();
     cluster.submit("{id: g, nodes: {a: {tool: work, pin: f}}}").expect("accepted");
     lose(&mut cluster, forager);

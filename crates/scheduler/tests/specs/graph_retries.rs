@@ -74,7 +74,7 @@ fn retrying_an_irrevocable_node_needs_confirmation_only_if_its_side_effect_may_h
 }
 
 #[test]
-fn after_a_restore_retrying_any_irrevocable_node_of_an_older_graph_needs_confirmation() {
+fn retrying_an_irrevocable_node_of_a_restored_graph_needs_confirmation_even_if_it_was_skipped() {
     let mut pipeline = Pipeline::new("nodes: {a: {tool: work}, b: {tool: pay, after: [a]}}");
     let cluster = &mut pipeline.fail("a").cluster;
     let old = std::mem::replace(&mut cluster.state, antfarm_scheduler::State::new(0));
@@ -88,7 +88,7 @@ fn after_a_restore_retrying_any_irrevocable_node_of_an_older_graph_needs_confirm
 }
 
 #[test]
-fn a_retry_from_a_node_reruns_that_node_and_its_descendants() {
+fn retrying_a_graph_from_a_given_node_reruns_that_node_and_its_descendants() {
     let mut pipeline = Pipeline::new(
         r#"nodes: {a: {tool: pay}, list: {tool: work, after: [a]}, other: {tool: work},
             map: {tool: work, for_each: {$ref: list}, args: {$item: ""}}, sum: {tool: work, args: {$ref: map}}}"#,
@@ -226,7 +226,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: crate::histories::cases() / 2, ..ProptestConfig::default() })]
 
     #[test]
-    fn any_graph_finishes_and_succeeds_after_retries_without_losing_a_result(
+    fn a_random_graph_eventually_succeeds_through_retries_that_keep_earlier_results(
         nodes in vec((0..5_usize, 0..4_usize, any::<[u8; 2]>().prop_map(|two| two.map(usize::from))), 1..8),
         policy in prop::sample::select(&["fail_graph", "continue"][..]),
         budget in prop::sample::select(&[1, 40, 100_000][..]),

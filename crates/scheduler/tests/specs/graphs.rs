@@ -45,7 +45,7 @@ fn a_failed_node_fails_its_graph() {
 }
 
 #[test]
-fn on_failure_continue_skips_only_the_descendants_of_the_failed_node() {
+fn only_the_descendants_of_a_failed_node_are_skipped_when_on_failure_is_continue() {
     let mut cluster = cluster();
     let text = format!(
         "{{id: g, on_failure: continue, {NO_RETRIES}, nodes: {{a: {{tool: work}}, b: {{tool: work}}, c: {{tool: work, after: [a]}}, d: {{tool: work, after: [c]}}, e: {{tool: work, after: [b]}}}}}}"

@@ -420,7 +420,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: cases(), ..ProptestConfig::default() })]
 
     #[test]
-    fn invariants_hold_and_replicas_agree_in_any_history(actions in prop::collection::vec(action(), 1..120)) {
+    fn invariants_hold_and_replicas_agree_in_random_histories(actions in prop::collection::vec(action(), 1..120)) {
         let mut history = History::new();
         for action in &actions {
             history.perform(action);

@@ -55,7 +55,7 @@ fn resubmitting_a_graph_removed_at_feature_level_1_is_refused_as_id_taken() {
 }
 
 #[test]
-fn cluster_uid_wall_rewind_and_tombstone_keep_their_bytes() {
+fn cluster_id_clock_rewind_and_tombstone_encodings_match_the_golden_bytes() {
     let commands = vec![RAISE, Command::SetClusterUid([7, 8]), Command::RewindWall];
     let mut cluster = Cluster::new();
     cluster.apply(commands.clone());

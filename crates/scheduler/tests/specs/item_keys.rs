@@ -53,7 +53,7 @@ fn all_keys(cluster: &Cluster, keys: &mut ItemKeys) -> Vec<String> {
 }
 
 #[test]
-fn an_item_keeps_its_idempotency_key_through_a_reordering_retry_and_a_failover() {
+fn an_item_keeps_its_idempotency_key_after_a_retry_reorders_the_list_and_after_a_failover() {
     let (mut cluster, mut keys) = (cluster(FeatureLevel::V3, GRAPH), ItemKeys::default());
     list(&mut cluster, r#"["m", {"a": 1, "b": [true]}, "m"]"#);
     let first = all_keys(&cluster, &mut keys);
@@ -82,7 +82,7 @@ fn an_item_keeps_its_idempotency_key_through_a_reordering_retry_and_a_failover()
 }
 
 #[test]
-fn a_graph_submitted_below_level_3_keeps_index_keys_and_its_digest_after_the_upgrade() {
+fn a_graph_submitted_before_feature_level_3_keeps_its_digest_and_index_based_idempotency_keys() {
     let mut older = cluster(FeatureLevel::V2, GRAPH);
     older.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V3 }]);
     assert_eq!(older.submit(GRAPH), Ok(Reply::Submitted { graph: GraphNo(1), new: false }));
@@ -94,7 +94,7 @@ fn a_graph_submitted_below_level_3_keeps_index_keys_and_its_digest_after_the_upg
 }
 
 #[test]
-fn a_graph_uses_index_keys_if_only_older_foragers_offer_its_tool() {
+fn a_graph_uses_index_based_idempotency_keys_if_only_older_foragers_offer_its_tool() {
     for has_new_forager in [false, true] {
         let mut cluster = with_tools(FeatureLevel::V3);
         add_forager(&mut cluster, "old", FeatureLevel::V2);
@@ -110,7 +110,7 @@ fn a_graph_uses_index_keys_if_only_older_foragers_offer_its_tool() {
 }
 
 #[test]
-fn a_graph_submitted_before_a_foragers_level_is_recorded_gets_item_keys() {
+fn a_graph_gets_item_based_idempotency_keys_if_the_foragers_protocol_level_is_not_yet_known() {
     let mut cluster = with_tools(FeatureLevel::V3);
     cluster.forager("new", 8, &["read", "send"]);
     cluster.submit(GRAPH).expect("it is valid");

@@ -98,7 +98,7 @@ fn a_leader_stall_also_extends_deadlines_of_unconnected_foragers() {
 }
 
 #[test]
-fn a_stall_never_moves_a_heartbeat_into_the_future() {
+fn compensating_for_a_leader_stall_never_moves_a_heartbeat_time_into_the_future() {
     let (mut cluster, forager) = cluster();
     cluster.advance_time(Span(10));
     cluster.liveness.contacts.get_mut(&forager).expect("it is heard").broken_at = Some(cluster.now.elapsed);
@@ -250,7 +250,7 @@ proptest! {
 }
 
 #[test]
-fn drift_beyond_the_allowance_expires_a_lease_too_early() {
+fn clock_drift_beyond_the_allowance_makes_a_leader_expire_a_lease_too_early() {
     let clock = |fast_ppm| DriftingClock { began: 0, fast_ppm };
     let grant = |fast_ppm| Grant {
         terms: TERMS,
@@ -268,7 +268,7 @@ fn drift_beyond_the_allowance_expires_a_lease_too_early() {
 }
 
 #[test]
-fn a_forager_is_suspect_after_three_missed_heartbeats_or_one_interval_disconnected() {
+fn a_forager_is_suspect_after_missing_three_heartbeats_or_being_disconnected_for_one_interval() {
     let (mut cluster, forager) = cluster();
     cluster.elect();
     assert_eq!(cluster.advance_and_work(Span(3_000)), Vec::<String>::new());

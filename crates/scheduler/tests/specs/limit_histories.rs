@@ -108,7 +108,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 60, rng_seed: RngSeed::Fixed(17), ..ProptestConfig::default() })]
 
     #[test]
-    fn random_histories_respect_limits_without_refused_decisions_or_wasted_slots(
+    fn scheduling_in_random_histories_respects_limits_without_refusals_or_wasted_slots(
         policies in 0..6_usize,
         prefetch in 0..3_u32,
         steps in prop::collection::vec((0..20_u8, 0..162_usize), 50..250),

@@ -181,7 +181,7 @@ fn an_interrupted_attempt_counts_against_the_rate_limit_for_one_period() {
 }
 
 #[test]
-fn rate_limited_work_is_never_prefetched_and_blocks_prefetching_only_when_its_rate_allows_a_start() {
+fn rate_limited_work_blocks_prefetching_of_other_work_only_while_its_rate_allows_a_start() {
     for order in [Order::Deadline, Order::Fair] {
         let mut cluster = cluster(1, 2);
         cluster.set_policies(order, Placement::RegistryOrder);
@@ -198,7 +198,7 @@ fn rate_limited_work_is_never_prefetched_and_blocks_prefetching_only_when_its_ra
 }
 
 #[test]
-fn irrevocable_work_at_its_limit_does_not_hold_up_prefetching() {
+fn irrevocable_work_at_its_concurrency_limit_does_not_block_prefetching_of_other_work() {
     let mut cluster = cluster(1, 2);
     cluster.limit("pay", concurrency(1));
     cluster.array("g", "pay", 9, "");

@@ -141,7 +141,7 @@ fn a_lost_irrevocable_attempt_counts_against_max_parallel() {
 }
 
 #[test]
-fn a_lost_guarded_attempt_of_a_cancelled_graph_counts_against_limits_until_its_grace_ends() {
+fn a_cancelled_graphs_lost_guarded_attempt_counts_against_limits_until_the_disconnect_grace_ends() {
     let (mut cluster, _) = lost("call", FeatureLevel::V3);
     cluster.apply_one(Command::CancelGraph { graph: FIRST }).expect("it runs");
     assert_eq!(cluster.work(), NOTHING);
@@ -151,7 +151,7 @@ fn a_lost_guarded_attempt_of_a_cancelled_graph_counts_against_limits_until_its_g
 }
 
 #[test]
-fn explain_names_the_lost_attempt_that_still_occupies_a_limit() {
+fn explain_names_the_lost_attempt_that_still_counts_against_a_limit() {
     expect![[r"
         tool_at_limit: the tool pay is at its max_concurrent of 1; g/a[0] may still run on forager f and needs a decision
           → its forager reports the end, or `antfarm node decide 'g/a[0]' retry|succeed|fail --fence 11 --why TEXT` (retry also needs --assume-ended)
@@ -245,7 +245,7 @@ fn retry(cluster: &mut Cluster) -> Result<Reply, Refusal> {
 }
 
 #[test]
-fn a_retry_is_refused_while_another_run_of_the_schedule_may_run() {
+fn a_graph_retry_is_refused_while_another_run_of_its_schedule_may_still_be_running() {
     for overlap in [Overlap::Skip, Overlap::Queue] {
         let mut cluster = second_run(overlap, FeatureLevel::V3);
         let refusal = retry(&mut cluster).expect_err("the second run is unfinished").to_string();
@@ -265,7 +265,7 @@ fn a_retry_is_refused_while_another_run_of_the_schedule_may_run() {
 }
 
 #[test]
-fn a_retry_may_overlap_another_run_if_overlap_is_allow_the_schedule_is_deleted_or_level_is_2() {
+fn a_retry_may_overlap_another_run_if_the_schedule_allows_it_or_was_deleted_or_at_feature_level_2() {
     let mut deleted = second_run(Overlap::Skip, FeatureLevel::V3);
     deleted.apply_one(on_s(ScheduleCommand::Delete)).expect("it exists");
     for mut cluster in

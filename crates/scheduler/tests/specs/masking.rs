@@ -27,7 +27,7 @@ fn history(pipeline: &Pipeline, node: &str) -> (Vec<Ending>, bool) {
 }
 
 #[test]
-fn a_masked_result_is_passed_on_and_counted_until_a_retry_replaces_it() {
+fn a_masked_result_reaches_successors_and_is_counted_as_masked_until_a_retry_replaces_it() {
     let mut pipeline = at_level_3("nodes: {a: {tool: work}, b: {tool: work, for_each: {$ref: a}, args: {$item: ''}}}");
     succeed_masked(&mut pipeline, "a", r#"["***",2]"#);
     assert_eq!(pipeline.running(), [r#"b[0] "***""#, "b[1] 2"]);

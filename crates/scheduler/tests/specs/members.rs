@@ -6,7 +6,7 @@ use antfarm_model::{LogIndex, MemberId};
 use antfarm_scheduler::{LoadError, Position, State};
 
 #[test]
-fn removed_members_survive_a_snapshot() {
+fn a_snapshot_preserves_the_set_of_removed_members() {
     let mut state = State::new(0);
     let at = |index| Position { index: LogIndex(index), term: 1 };
     state.skip_membership(at(1), []);

@@ -96,7 +96,7 @@ fn each_result_is_stored_only_once_in_memory() {
 }
 
 #[test]
-fn graphs_past_retention_are_removed_in_full_batches_between_ticks_despite_a_busy_graph() {
+fn graphs_past_retention_are_removed_in_full_batches_between_ticks_even_if_one_has_an_open_attempt() {
     let mut cluster = small_graphs();
     cluster.policy.retention = Span(100);
     cluster.forager("f", 1, &["work"]);

@@ -115,7 +115,7 @@ fn changing_the_manifest_does_not_shorten_the_disconnect_grace_of_an_open_attemp
 }
 
 #[test]
-fn a_forager_that_returns_within_the_grace_keeps_the_attempt() {
+fn a_forager_that_returns_within_the_disconnect_grace_keeps_its_attempt() {
     let (mut cluster, forager, attempt) = lost();
     let incarnation = cluster.incarnation(forager);
     assert_eq!(cluster.register(registration(8)), Err(Refusal::NameHeld(name("f"))));
@@ -141,7 +141,7 @@ fn a_dead_forager_is_lost_within_two_leases_while_leaders_keep_changing() {
 }
 
 #[test]
-fn a_forager_marked_as_silent_is_trusted_again_after_a_heartbeat_even_by_the_next_leader() {
+fn a_heartbeat_clears_a_foragers_silent_mark_so_that_the_next_leader_does_not_inherit_it() {
     let (mut cluster, forager) = cluster_with("a: {tool: append}");
     run(&mut cluster, forager);
     cluster.elect();
@@ -154,7 +154,7 @@ fn a_forager_marked_as_silent_is_trusted_again_after_a_heartbeat_even_by_the_nex
 }
 
 #[test]
-fn outages_neither_add_to_nor_reset_the_poison_count() {
+fn outages_neither_increase_nor_reset_the_poison_count() {
     let (mut cluster, forager) = cluster_with("a: {tool: append, retries: 0}");
     for _ in 0..3 {
         let attempt = run(&mut cluster, forager);
@@ -166,7 +166,7 @@ fn outages_neither_add_to_nor_reset_the_poison_count() {
 }
 
 #[test]
-fn losses_do_not_count_as_poison_if_the_same_forager_process_returns_up_to_a_limit() {
+fn an_instance_tolerates_more_forager_losses_if_the_forager_returns_without_restarting() {
     for (restarts, expected) in [(true, 3), (false, Instance::MAX_CLOSED as u64 + 2)] {
         let (mut cluster, forager) = cluster_with("a: {tool: append}");
         for round in 1..=expected {
@@ -180,7 +180,7 @@ fn losses_do_not_count_as_poison_if_the_same_forager_process_returns_up_to_a_lim
 }
 
 #[test]
-fn a_clean_stop_returns_unstarted_work_and_frees_the_name() {
+fn a_forager_that_stops_cleanly_returns_its_unstarted_work_and_frees_its_name() {
     let (mut cluster, forager) = cluster_with("a: {tool: append}");
     let shown = |cluster: &Cluster| cluster.state.forager(forager).map(|record| cluster.state.forager_state(record));
     cluster.work();

@@ -22,7 +22,7 @@ fn loads(cluster: &Cluster) -> Vec<u32> {
 }
 
 #[test]
-fn registry_order_least_loaded_and_spread_distribute_an_array_differently() {
+fn each_placement_policy_distributes_an_array_across_foragers_differently() {
     let divided = ALL.map(|placement| {
         let mut cluster = cluster(placement, &[4, 16, 8]);
         cluster.array("g", "work", 14, "");

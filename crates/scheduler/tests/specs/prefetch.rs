@@ -134,7 +134,7 @@ fn offer(cluster: &mut Cluster, forager: ForagerNo, depth: u32, tools: &[&str]) 
 }
 
 #[test]
-fn automatic_prefetch_applies_only_to_the_forager_that_enabled_it_and_ends_at_depth_zero() {
+fn automatic_prefetch_applies_to_a_forager_only_while_it_requests_a_nonzero_depth() {
     let (mut cluster, foragers) = automatic(&["one", "two"]);
     offer(&mut cluster, foragers[1], 2, &["short", "unknown"]);
     submit(&mut cluster, "g", "short", 9);
@@ -167,7 +167,7 @@ fn a_slow_tool_is_not_prefetched_and_does_not_starve_behind_a_prefetched_fast_to
 }
 
 #[test]
-fn automatic_prefetch_covers_only_the_tools_a_forager_offers_and_is_not_recalled() {
+fn automatic_prefetch_is_enabled_per_tool_and_the_prefetched_work_is_not_recalled() {
     let (mut cluster, foragers) = automatic(&["one", "two"]);
     offer(&mut cluster, foragers[0], 2, &["short"]);
     offer(&mut cluster, foragers[1], 2, &["short", "long"]);

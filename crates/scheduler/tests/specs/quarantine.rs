@@ -79,7 +79,7 @@ fn a_success_resets_the_rejection_and_quarantine_counts() {
 }
 
 #[test]
-fn undrain_or_a_new_registration_ends_a_quarantine() {
+fn a_quarantine_ends_when_the_forager_is_undrained_or_registers_again() {
     for by_hand in [true, false] {
         let (mut cluster, forager) = cluster();
         reject_all(&mut cluster, forager);

@@ -102,7 +102,7 @@ fn rejecting_part_of_a_range_counts_as_one_rejection() {
 }
 
 #[test]
-fn an_array_continues_after_a_failure_and_its_dependents_are_skipped() {
+fn when_one_array_instance_fails_the_others_continue_and_the_arrays_dependents_are_skipped() {
     let (mut cluster, forager, fence) = cluster();
     let attempts = range(&cluster, fence, 0, 1);
     let outcome = AttemptOutcome::Failed { kind: FailureKind::Exit, message: "no".into() };
@@ -116,7 +116,7 @@ fn an_array_continues_after_a_failure_and_its_dependents_are_skipped() {
 }
 
 #[test]
-fn a_range_report_equals_per_instance_reports_even_if_the_first_result_fails_the_graph() {
+fn reporting_results_as_a_range_or_one_by_one_gives_the_same_states_even_if_the_graph_fails() {
     let results = |one_by_one: bool| {
         let mut cluster = Cluster::new();
         cluster.tool("work", CostClass::Cpu, EffectClass::Pure);

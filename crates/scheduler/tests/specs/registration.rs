@@ -80,7 +80,7 @@ fn the_name_of_an_idle_forager_cannot_be_taken_by_another_process() {
 }
 
 #[test]
-fn a_second_process_cannot_take_the_name_of_a_live_forager_with_a_missing_or_stale_journal() {
+fn a_process_with_a_missing_or_stale_journal_cannot_take_the_name_of_a_live_forager() {
     let (mut cluster, attempt, first) = cluster(EffectClass::Guarded);
     let forager = cluster.state.forager_named("f").expect("registered").no;
     let of = |process, former| Registration { process: Some(process), ..again(former, vec![], false) };

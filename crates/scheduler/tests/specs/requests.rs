@@ -91,7 +91,7 @@ fn a_recorded_request_failure_blocks_later_duplicates_but_does_not_overwrite_a_s
 }
 
 #[test]
-fn after_expiry_a_request_id_with_a_position_is_refused_and_a_caller_chosen_key_counts_as_new() {
+fn an_expired_request_id_is_refused_if_it_contains_a_log_position_and_is_otherwise_treated_as_new() {
     let mut cluster = upgraded();
     let (old, key) = (positioned(&cluster, 1), request(None, 1));
     cluster.apply(vec![finish(old), finish(key)]);
@@ -110,7 +110,7 @@ fn after_expiry_a_request_id_with_a_position_is_refused_and_a_caller_chosen_key_
 }
 
 #[test]
-fn a_lagging_replica_does_not_treat_a_request_id_with_a_future_position_as_expired() {
+fn a_lagging_replica_does_not_treat_a_request_id_from_a_later_log_position_as_expired() {
     let cluster = upgraded();
     let ahead = request(cluster.state.request_position().map(|now| now + 1), 1);
     assert_eq!(cluster.state.request(&ahead), Ok(None));
@@ -132,7 +132,7 @@ fn the_state_digest_covers_each_stored_request_answer() {
 }
 
 #[test]
-fn a_full_request_table_evicts_the_oldest_id_with_a_position_but_refuses_new_caller_chosen_keys() {
+fn a_full_request_table_evicts_the_oldest_id_with_a_log_position_but_refuses_new_ids_without_one() {
     let mut cluster = upgraded();
     let oldest = positioned(&cluster, 0);
     cluster.apply(vec![finish(oldest)]);

@@ -117,7 +117,7 @@ fn each_restore_issues_higher_epochs_fences_and_graph_numbers_than_every_earlier
 }
 
 #[test]
-fn with_a_wrong_clock_restored_fences_still_exceed_the_backups_fences_and_the_given_floor() {
+fn fences_after_a_restore_exceed_the_backups_fences_and_the_given_minimum_despite_a_wrong_clock() {
     let (old, _) = running("a: {tool: note}");
     let first = restored(&old, NOW, 0);
     assert!(restored(&old, 5, 0).state.restore_base() > Some(1 << 48));
@@ -126,7 +126,7 @@ fn with_a_wrong_clock_restored_fences_still_exceed_the_backups_fences_and_the_gi
 }
 
 #[test]
-fn a_restore_keeps_half_of_the_unique_cluster_id_and_ignores_a_second_activation() {
+fn a_restore_replaces_only_the_second_half_of_the_unique_cluster_id_and_only_once() {
     let (mut old, _) = running("a: {tool: note}");
     assert_eq!(restored(&old, NOW, 0).state.cluster_uid().map(|uid| uid.bits), Some([0, NOW]));
     old.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V2 }, Command::SetClusterUid([7, 8])]);
@@ -136,7 +136,7 @@ fn a_restore_keeps_half_of_the_unique_cluster_id_and_ignores_a_second_activation
 }
 
 #[test]
-fn a_restore_pauses_open_graphs_and_every_unfinished_irrevocable_instance_needs_a_decision() {
+fn after_a_restore_open_graphs_are_paused_and_unfinished_irrevocable_instances_need_a_decision() {
     let (old, _) = running(
         "a: {tool: note}, started: {tool: pay}, later: {tool: pay, args: {$ref: a}}, \
          many: {tool: pay, after: [a], array: {count: 600}}",
@@ -178,7 +178,7 @@ fn masked_results_keep_their_flag_whether_they_arrived_before_or_after_the_backu
 }
 
 #[test]
-fn a_restored_cluster_accepts_reports_on_old_attempts_only_for_irrevocable_successes() {
+fn a_restored_cluster_accepts_a_report_on_an_old_attempt_only_if_it_is_irrevocable_and_succeeded() {
     let (old, forager) = running("a: {tool: note}, b: {tool: pay, after: [a]}");
     let pure = old.open(forager)[0];
     let after_backup = AttemptId { instance: old.id("g", "b"), fence: old.state.fence(LogIndex(900)) };

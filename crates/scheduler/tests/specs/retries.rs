@@ -109,7 +109,7 @@ fn an_unknown_tool_rejection_removes_the_tool_from_the_forager() {
 }
 
 #[test]
-fn a_returned_instance_is_ready_at_once() {
+fn an_instance_that_its_forager_gives_back_is_reassigned_at_once() {
     let mut cluster = cluster();
     cluster.submit("{id: g, nodes: {a: {tool: work}}}").expect("accepted");
     let forager = cluster.state.forager_named("f").expect("registered").no;

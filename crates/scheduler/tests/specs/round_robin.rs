@@ -16,7 +16,7 @@ fn cluster_with_classes() -> Cluster {
 }
 
 #[test]
-fn a_flood_of_io_nodes_does_not_starve_the_model_cost_class() {
+fn many_nodes_of_the_io_cost_class_do_not_starve_the_model_cost_class() {
     let mut cluster = cluster_with_classes();
     let forager = cluster.forager("f", 4, &["fetch", "ask"]);
     cluster.submit("{id: flood, nodes: {n: {tool: fetch, array: {count: 100000}}}}").expect("accepted");
@@ -34,7 +34,7 @@ fn a_flood_of_io_nodes_does_not_starve_the_model_cost_class() {
 }
 
 #[test]
-fn each_of_k_waiting_cost_classes_is_served_within_any_k_consecutive_assignments() {
+fn waiting_cost_classes_get_equal_shares_of_a_foragers_free_slots() {
     let mut cluster = cluster_with_classes();
     cluster.forager("f", 30, &["count", "fetch", "ask"]);
     for (graph, tool) in [("a", "count"), ("b", "fetch"), ("c", "ask")] {
@@ -121,7 +121,7 @@ fn an_unplaceable_node_does_not_block_the_queue() {
 }
 
 #[test]
-fn foragers_are_filled_in_registry_order() {
+fn foragers_are_filled_in_registration_order() {
     let mut cluster = cluster_with_classes();
     cluster.forager("zebra", 2, &["count"]);
     cluster.forager("ant", 2, &["count"]);
@@ -139,7 +139,7 @@ fn a_pinned_node_waits_for_its_forager() {
 }
 
 #[test]
-fn a_forager_gets_no_more_attempts_of_a_cost_class_than_its_class_slots() {
+fn assignments_respect_a_foragers_slot_limit_for_a_cost_class() {
     let mut cluster = cluster_with_classes();
     let mut registration = Cluster::registration("f", 5, &["count", "ask"]);
     registration.class_slots[CostClass::Model.index()] = Some(1);
@@ -195,7 +195,7 @@ fn a_slot_freed_by_an_uncommitted_result_is_reused_in_the_same_entry() {
 }
 
 #[test]
-fn a_slot_that_becomes_free_keeps_its_place_in_the_registry_order() {
+fn foragers_get_work_in_registration_order_even_if_an_uncommitted_result_frees_a_slot() {
     let mut cluster = cluster_with_classes();
     let first = cluster.forager("f1", 1, &["count"]);
     let second = cluster.forager("f2", 1, &["ask"]);
@@ -226,7 +226,7 @@ fn a_forager_gets_no_assignments_until_the_leader_receives_its_heartbeat() {
 }
 
 #[test]
-fn urgent_nodes_waiting_for_a_model_class_slot_do_not_block_cpu_nodes() {
+fn urgent_nodes_waiting_for_a_slot_of_their_cost_class_do_not_block_other_cost_classes() {
     let mut cluster = cluster_with_classes();
     let mut registration = Cluster::registration("f", 101, &["count", "ask"]);
     registration.class_slots[CostClass::Model.index()] = Some(1);

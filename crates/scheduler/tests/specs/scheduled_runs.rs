@@ -26,7 +26,7 @@ impl Cluster {
 }
 
 #[test]
-fn the_overlap_policy_skips_queues_or_starts_a_run_while_the_previous_run_is_unfinished() {
+fn the_overlap_policy_decides_whether_an_overlapping_run_is_skipped_queued_or_started() {
     let outcomes = |overlap| {
         let mut cluster = cluster(overlap);
         (0..3).for_each(|_| cluster.fire_after(10));
@@ -109,7 +109,7 @@ fn a_run_whose_graph_is_refused_is_recorded_with_the_cause_and_the_schedule_cont
 }
 
 #[test]
-fn a_manual_trigger_is_deduplicated_jumps_the_queue_and_works_while_paused() {
+fn a_manual_trigger_is_deduplicated_runs_before_queued_runs_and_works_while_the_schedule_is_paused() {
     let trigger = |request| Command::Schedule(ScheduleCommand::Trigger { id: name("s"), request });
     let mut cluster = cluster(Overlap::Queue);
     cluster.fire_after(20);
@@ -142,7 +142,7 @@ fn a_backfill_skips_times_that_already_ran_even_after_their_graphs_are_removed()
 }
 
 #[test]
-fn a_backfill_delays_a_scheduled_run_by_one_graph_and_does_not_skip_it() {
+fn a_scheduled_run_waits_for_the_running_backfill_graph_and_starts_before_the_queued_ones() {
     let mut cluster = cluster(Overlap::Skip);
     cluster.apply_one(cluster.backfill([980, 990])).expect("they are past");
     cluster.fire_after(0);
@@ -152,7 +152,7 @@ fn a_backfill_delays_a_scheduled_run_by_one_graph_and_does_not_skip_it() {
 }
 
 #[test]
-fn a_backfill_refuses_future_or_too_many_times_and_a_pause_skips_its_queued_runs() {
+fn a_backfill_is_limited_to_past_times_that_fit_the_queue_and_a_pause_skips_its_queued_runs() {
     let mut cluster = cluster(Overlap::Skip);
     assert_eq!(cluster.apply_one(cluster.backfill([1_010])), Err(Refusal::InvalidRunTimes));
     cluster.apply_one(cluster.backfill(1..=1_000)).expect("it fits");

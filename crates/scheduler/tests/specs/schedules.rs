@@ -132,7 +132,7 @@ fn a_new_leader_cannot_fire_the_same_scheduled_time_again() {
 }
 
 #[test]
-fn catch_up_selects_which_missed_times_run_after_an_outage() {
+fn the_catch_up_policy_selects_which_missed_runs_start_after_an_outage() {
     let after = |catch_up, interval, outage| {
         let mut cluster = Cluster::with_schedule(every(interval, Overlap::Allow, catch_up));
         cluster.fire_after(outage);
@@ -171,7 +171,7 @@ fn a_pause_skips_scheduled_times_and_invalidates_runs_proposed_before_it() {
 }
 
 #[test]
-fn a_changed_timing_applies_from_its_log_entry_and_an_unchanged_timing_is_a_no_op() {
+fn updating_a_schedule_affects_only_later_runs_and_an_identical_update_changes_nothing() {
     let (old, new) = (every(10, Overlap::Allow, CatchUp::All), every(4, Overlap::Allow, CatchUp::All));
     let mut cluster = Cluster::with_schedule(old.clone());
     cluster.advance_time(Span::from_secs(25));
@@ -246,7 +246,7 @@ fn a_schedule_paused_by_an_operator_is_not_marked_as_paused_by_a_restore() {
 }
 
 #[test]
-fn schedule_commands_and_records_keep_their_bytes() {
+fn schedule_commands_and_records_encode_to_their_golden_bytes() {
     let mut schedule = every(10, Overlap::Queue, CatchUp::Latest);
     schedule.graph = r#"{"params":{"p":""},"nodes":{"a":{"tool":"noop"}}}"#.into();
     schedule.params.insert("p".into(), "v".into());

@@ -54,7 +54,7 @@ fn success(cluster: &Cluster, forager: ForagerNo) -> Command {
 }
 
 #[test]
-fn an_empty_speculation_leaves_no_proposal_in_flight() {
+fn speculation_that_assigns_nothing_leaves_no_proposal_in_flight() {
     let (cluster, _) = cluster(3);
     let mut in_flight = InFlight::default();
     let foreseen = foresee(&cluster.state, &in_flight, PROPOSAL, cluster.now, &cluster.liveness, &[]);

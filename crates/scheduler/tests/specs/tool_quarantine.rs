@@ -66,7 +66,7 @@ fn only_the_failing_tool_is_quarantined() {
 }
 
 #[test]
-fn the_first_failure_after_a_tool_quarantine_ends_starts_a_longer_quarantine() {
+fn after_a_tool_quarantine_a_single_failure_starts_a_new_one_twice_as_long_up_to_a_maximum() {
     let (mut cluster, broken, _) = cluster();
     cluster
         .submit("{id: g, on_failure: continue, defaults: {retries: 0}, nodes: {n: {tool: work, array: {count: 1000}}}}")
@@ -157,7 +157,7 @@ fn repeated_failures_of_one_instance_cause_no_quarantine() {
 }
 
 #[test]
-fn undrain_ends_a_tool_quarantine() {
+fn undraining_a_forager_ends_its_tool_quarantine() {
     let (mut cluster, broken, _) = cluster();
     cluster.submit("{id: g, nodes: {n: {tool: work, array: {count: 100}}}}").expect("accepted");
     fail_until_idle(&mut cluster, broken);

@@ -23,7 +23,7 @@ fn the_wall_clock_moves_backwards_only_with_the_rewind_command_at_feature_level_
 }
 
 #[test]
-fn a_passed_deadline_fires_again_after_a_clock_rewind_with_or_without_a_snapshot() {
+fn after_a_clock_rewind_a_retried_node_expires_only_when_its_deadline_is_reached_again() {
     let digests = [false, true].map(|reloads| {
         let mut cluster = Cluster::new();
         cluster.apply(vec![RAISE]);

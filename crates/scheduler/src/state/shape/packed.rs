@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn packed_dependencies_round_trip_and_keep_their_size() {
+    fn packed_dependencies_round_trip_and_occupy_8_bytes() {
         for index in [None, Some(0), Some(7), Some(antfarm_model::Graph::MAX_INSTANCES - 1)] {
             let of = Dependency { node: NodeNo(3), index };
             assert_eq!(Dependency::from(PackedDependency::from(of)), of);

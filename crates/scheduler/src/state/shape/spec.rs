@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn nodes_are_found_by_name_dependency_and_deadline() {
+    fn a_graph_shape_looks_up_nodes_by_name_dependency_or_deadline() {
         let shape = shape();
         let found = ["fan", "b", "c", "a", "d"].map(|name| shape.node_named(name).map(|node| node.0));
         assert_eq!(found, [Some(0), Some(1), Some(2), Some(3), None]);

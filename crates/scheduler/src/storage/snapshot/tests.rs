@@ -59,7 +59,7 @@ fn the_memory_estimate_grows_and_shrinks_with_the_state() {
 }
 
 #[test]
-fn a_removed_graph_is_kept_for_the_caller_to_free_until_the_next_entry() {
+fn the_caller_can_take_a_removed_graph_only_once_and_only_before_the_next_entry() {
     let mut state = large();
     let graph = GraphNo(1);
     apply(&mut state, Command::CancelGraph { graph });

@@ -51,7 +51,7 @@ fn explain_names_the_forager_of_a_success_and_the_error_of_a_failure() {
 }
 
 #[test]
-fn explain_names_the_failed_node_for_other_instances_of_a_failed_graph() {
+fn explain_names_the_failed_node_that_caused_an_instance_to_be_cancelled_or_skipped() {
     let (mut cluster, one, _) = cluster();
     cluster.submit("{id: g, nodes: {a: {tool: work, retries: 0, pin: one}, b: {tool: work, pin: two}, c: {tool: work, after: [a]}}}")
         .expect("accepted");
@@ -88,7 +88,7 @@ fn explain_names_the_expired_dependency_of_a_skipped_instance() {
 }
 
 #[test]
-fn explain_names_the_cancellation_for_instances_of_a_cancelled_graph() {
+fn explain_reports_that_an_instance_was_cancelled_because_its_graph_was_cancelled() {
     let (mut cluster, ..) = cluster();
     cluster.submit("{id: g, nodes: {a: {tool: work}, b: {tool: work, after: [a]}}}").expect("accepted");
     cluster.work();

@@ -74,7 +74,7 @@ fn explain_describes_an_attempt_on_an_unresponsive_forager_according_to_its_effe
 }
 
 #[test]
-fn a_new_leader_reports_an_unconnected_forager_as_silent_with_a_full_lease() {
+fn after_an_election_explain_reports_that_an_unconnected_forager_has_a_full_lease_left() {
     let (mut cluster, ..) = cluster();
     cluster.submit("{id: g, nodes: {a: {tool: work}}}").expect("accepted");
     cluster.work();

@@ -23,7 +23,7 @@ fn explain_names_the_tool_that_no_forager_has() {
 }
 
 #[test]
-fn explain_reports_why_a_pinned_instances_forager_cannot_accept_it() {
+fn explain_reports_why_an_instance_cannot_run_on_the_forager_it_is_pinned_to() {
     let (mut cluster, one, two) = cluster();
     cluster
         .submit("{id: g, nodes: {a: {tool: work, pin: three}, b: {tool: rare, pin: two}, c: {tool: work, pin: two}}}")

@@ -63,7 +63,7 @@ fn resume_with(cluster: &mut Cluster, deadlines: PassedDeadlines) {
 }
 
 #[test]
-fn a_for_each_list_computed_after_the_backup_needs_a_decision_for_each_item() {
+fn each_irrevocable_item_needs_a_decision_if_its_list_is_computed_only_after_the_restore() {
     let (old, mut cluster, forager) = old_and_restored(FOR_EACH);
     let report = post_backup_attempt(&old, "pay", 0);
     assert_eq!(cluster.succeed(forager, report, "\"ann\""), Err(Refusal::UnknownAttempt));
@@ -95,7 +95,7 @@ fn a_for_each_list_computed_after_the_backup_needs_a_decision_for_each_item() {
 }
 
 #[test]
-fn an_undecided_for_each_node_does_not_block_computing_its_list_under_max_parallel() {
+fn a_for_each_node_awaiting_a_decision_does_not_use_up_max_parallel_before_its_list_is_computed() {
     let (mut old, _) = running_at(FeatureLevel::V2, "a: {tool: note}");
     old.run_all("1");
     old.submit(&format!("{{id: one, max_parallel: 1, nodes: {{{FOR_EACH}}}}}")).expect("it is valid");
@@ -130,7 +130,7 @@ fn a_late_result_resolves_an_item_of_a_literal_list_even_if_the_backup_lacks_the
 }
 
 #[test]
-fn retrying_an_uncomputed_list_runs_every_item_and_an_empty_list_needs_no_decision() {
+fn after_a_restore_a_for_each_node_needs_no_item_decisions_if_retried_early_or_if_its_list_is_empty() {
     for (list, retries) in [("[1, 2]", true), ("[]", false)] {
         let (_, mut cluster, _) = old_and_restored(FOR_EACH);
         if retries {
@@ -199,7 +199,7 @@ fn a_restored_graph_keeps_dependency_order_when_a_dependency_fails_and_the_graph
 }
 
 #[test]
-fn a_deadline_that_passes_during_the_restore_pause_must_be_waived_or_expired_by_the_operator() {
+fn resuming_a_restored_graph_requires_choosing_whether_to_waive_or_enforce_passed_deadlines() {
     for (choice, expected_state, undo) in [
         (PassedDeadlines::Waive, GraphState::Succeeded, Skipped),
         (PassedDeadlines::Expire, GraphState::Expired, Succeeded),
@@ -243,7 +243,7 @@ fn a_retry_decision_does_not_expire_a_node_whose_deadline_passed_during_the_rest
 }
 
 #[test]
-fn a_graph_without_conditional_nodes_expires_during_the_restore_pause() {
+fn a_graph_without_conditional_nodes_expires_at_its_deadline_even_while_paused_by_a_restore() {
     let (_, mut cluster, _) = old_and_restored("a: {tool: note, deadline: 1m}");
     cluster.advance_time(Span(120_000));
     assert_eq!(graph_state(&cluster), GraphState::Expired);

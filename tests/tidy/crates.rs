@@ -146,7 +146,7 @@ fn pure_crates_use_no_clock_socket_disk_or_logging() {
 }
 
 #[test]
-fn simulated_crates_get_clocks_tasks_and_sockets_only_through_env_and_net() {
+fn simulated_crates_get_clocks_tasks_and_sockets_only_through_the_env_and_net_interfaces() {
     let packages = packages();
     let simulated = packages.iter().filter(|package| SIMULATED.contains(&package.name.as_str()));
     assert_no_violations(
@@ -168,7 +168,7 @@ fn only_the_queens_startup_code_imports_its_api_module() {
 }
 
 #[test]
-fn the_foragers_keeper_and_executor_do_not_import_each_other() {
+fn the_keeper_and_executor_modules_of_the_forager_do_not_import_each_other() {
     let both = ["keeper", "executor"];
     let mut violations = Vec::new();
     for (module, forbidden) in [("keeper", &both[1..]), ("executor", &both[..1]), ("attempt", &both), ("config", &both)]
@@ -255,7 +255,7 @@ fn every_declared_dependency_is_used_in_code() {
 }
 
 #[test]
-fn no_library_disables_unit_tests_or_doctests_that_it_has() {
+fn a_library_that_has_unit_tests_or_doctests_does_not_disable_them() {
     let mut violations = Vec::new();
     for package in packages() {
         let disables = |kind| package.manifest.get("lib").and_then(|lib| lib.get(kind)?.as_bool()) == Some(false);

@@ -61,7 +61,7 @@ fn no_file_has_a_marker_of_unfinished_work() {
 }
 
 #[test]
-fn no_test_has_a_test_prefix_returns_early_or_sleeps() {
+fn no_test_sleeps_or_returns_early_or_has_a_name_that_starts_with_test() {
     let mut violations = Vec::new();
     for file in files().iter().filter(|file| file.is_rust()) {
         let is_test_file = file.path.starts_with("tests/") || file.path.contains("/tests/");
@@ -92,7 +92,7 @@ fn is_ignored_without_reason(code: &str) -> bool {
 }
 
 #[test]
-fn an_ignored_test_must_give_a_needs_or_long_reason() {
+fn the_reason_for_ignoring_a_test_must_start_with_needs_or_long() {
     assert!(["#[ignore]", r#"    #[ignore = "flaky"]"#].into_iter().all(is_ignored_without_reason));
     assert!(![r#"#[ignore = "needs root"]"#, r#"#[ignore = "long: 1 h"]"#].into_iter().any(is_ignored_without_reason));
 }

@@ -56,7 +56,7 @@ fn the_scanner_skips_each_kind_of_test_only_item_and_resumes_after_it() {
 }
 
 #[test]
-fn comments_and_other_cfg_conditions_do_not_hide_production_code() {
+fn the_scanner_keeps_code_after_a_commented_out_cfg_test_or_under_cfg_not_test() {
     let text = "// #[cfg(test)]\nuse a;\n#[cfg(not(test))]\nuse b;".to_owned();
     assert_eq!(production_code(&File { path: String::new(), text }).count(), 4);
 }

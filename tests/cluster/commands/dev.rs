@@ -102,7 +102,7 @@ fn no_daemon_outlives_a_killed_dev_process() {
 }
 
 #[test]
-fn no_program_outlives_a_killed_dev_even_if_its_forager_is_gone() {
+fn killing_the_dev_command_stops_a_program_whose_forager_has_already_died() {
     let files = Scratch::new();
     let tools = "[tools.sleeper]\ncommand = [\"/bin/sleep\", \"617\"]\ncost_class = \"cpu\"\neffects = \"pure\"\n";
     let tools = files.write("tools.toml", tools);
@@ -163,7 +163,7 @@ fn reusing_a_dev_directory_with_another_base_port_fails_and_names_the_original_p
 }
 
 #[test]
-fn a_tool_whose_program_cannot_be_run_is_refused_before_any_process_starts() {
+fn dev_refuses_a_tool_whose_program_is_missing_or_not_executable() {
     let scratch = Scratch::new();
     let program = scratch.write("count", "#!/bin/sh\n");
     let tools = "[tools.a]\ncommand = [\"no-such-program\"]\ncost_class = \"io\"\n\

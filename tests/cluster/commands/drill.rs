@@ -50,7 +50,7 @@ fn every_drill_passes_on_the_sled_storage_engine() {
 
 #[test]
 #[ignore = "long: a minute; the other drill tests use this engine"]
-fn long_check_every_drill_passes_on_segments() {
+fn long_check_every_drill_passes_on_the_segments_storage_engine() {
     all_drills_pass("segments");
 }
 
@@ -83,7 +83,7 @@ fn invalid_drill_arguments_are_refused_before_any_cluster_is_contacted() {
 
 #[test]
 #[ignore = "needs a build with planted bugs in ANTFARM_PLANTED_BIN"]
-fn planted_bugs_fail_a_drill_and_are_named() {
+fn planted_bugs_fail_a_drill_and_its_report_names_the_violation() {
     let binary = std::env::var("ANTFARM_PLANTED_BIN").expect("ANTFARM_PLANTED_BIN is set");
     let _turn = Turn::exclusive();
     for (bug, name, violation) in [

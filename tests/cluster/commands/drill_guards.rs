@@ -83,7 +83,7 @@ fn assert_untouched(cluster: &Cluster) {
 }
 
 #[test]
-fn a_drill_is_refused_without_confirmation_permission_or_a_healthy_cluster() {
+fn a_drill_is_refused_if_unconfirmed_if_faults_are_disabled_or_if_the_cluster_is_unhealthy() {
     let cluster = Cluster::spec().foragers(0).start();
     let epoch = cluster.leader().epoch();
     assert!(refusal(&cluster, &["transfer"]).contains("not confirmed"));
@@ -124,7 +124,7 @@ fn a_confirmed_drill_is_recorded_and_fails_if_it_exceeds_its_time_budget() {
 }
 
 #[test]
-fn a_concurrent_drill_is_refused_and_ctrl_c_undoes_the_running_drills_fault() {
+fn a_running_drill_excludes_other_drills_and_undoes_its_fault_on_ctrl_c() {
     let cluster = busy_cluster();
     let first = drill(&cluster, &["lose-follower", "--trials", "100", "--yes"]);
     wait_for_fault(&cluster);
@@ -140,7 +140,7 @@ fn a_concurrent_drill_is_refused_and_ctrl_c_undoes_the_running_drills_fault() {
 }
 
 #[test]
-fn a_drill_aborts_when_a_queen_fails_that_it_did_not_target() {
+fn a_drill_aborts_when_an_untargeted_queen_fails() {
     let cluster = busy_cluster();
     let running = drill(&cluster, &["lose-forager", "--yes"]);
     wait_until("the loss of a canary forager", GRAPH_TIMEOUT, || {
@@ -236,7 +236,7 @@ fn the_manual_drill_measures_a_failover_that_the_operator_causes() {
 }
 
 #[test]
-fn killing_a_drill_still_resumes_the_paused_leader_and_removes_the_drills_graphs() {
+fn the_cluster_resumes_its_paused_leader_and_removes_drill_graphs_after_the_drill_is_killed() {
     let cluster = busy_cluster();
     let leader = cluster.leader();
     let mut running = drill(&cluster, &["pause-leader", "--yes"]);

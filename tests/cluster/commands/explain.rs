@@ -52,7 +52,7 @@ fn node_explain_names_the_failed_instance_of_a_failed_array() {
 }
 
 #[test]
-fn a_node_is_explained_as_lacking_a_forager_and_runs_once_a_forager_starts() {
+fn node_explain_reports_that_no_forager_is_available_and_the_node_runs_once_one_starts() {
     let cluster = Cluster::spec().foragers(1).start();
     cluster.forager(1).stop();
     cluster.submit(&array("patient", "noop", 10, &json!({})));

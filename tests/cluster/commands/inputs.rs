@@ -139,7 +139,7 @@ nodes:
 ";
 
 #[test]
-fn resubmitting_the_same_parameters_creates_no_new_graph_unless_unique_is_set() {
+fn resubmitting_with_the_same_parameters_creates_a_new_graph_only_with_the_unique_flag() {
     let cluster = Cluster::spec().foragers(1).start();
     let file = cluster.scratch().write("report.yaml", GRAPH);
     let submit = |flags: &[&str]| {
@@ -163,7 +163,7 @@ fn resubmitting_the_same_parameters_creates_no_new_graph_unless_unique_is_set() 
 }
 
 #[test]
-fn the_api_takes_parameters_reads_json_strictly_and_serves_the_schema() {
+fn the_api_accepts_graph_parameters_refuses_invalid_json_and_serves_the_graph_schema() {
     let cluster = Cluster::spec().foragers(0).start();
     let graph = r#"{"id": "g-{{ day }}", "params": {"day": null}, "nodes": {"a": {"tool": "echo", "args": {"$param": "day"}}}}"#;
     // Two of the three queens are followers, which must forward the query string to the leader.

@@ -10,7 +10,7 @@ const GRAPH: &str =
     "params: {region: {$required: string}}\nnodes:\n  a: {tool: echo, args: '{{ region }} {{ scheduled_date }}'}\n";
 
 #[test]
-fn a_schedule_is_applied_run_backfilled_and_deleted() {
+fn the_schedule_commands_apply_run_backfill_and_delete_a_schedule() {
     let cluster = Cluster::start();
     let scratch = cluster.scratch();
     let file = scratch.path("schedule.yaml");

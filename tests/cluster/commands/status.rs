@@ -50,7 +50,7 @@ fn a_queen_that_loses_its_peers_stays_live_but_reports_not_ready() {
 }
 
 #[test]
-fn cluster_status_all_fails_until_every_queen_is_ready() {
+fn cluster_status_with_the_all_flag_fails_until_every_queen_is_ready() {
     let cluster = Cluster::start();
     complete_status(&cluster);
     let away = cluster.followers()[0];

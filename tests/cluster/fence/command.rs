@@ -110,7 +110,7 @@ fn a_command_run_under_a_fence_keeps_its_input_output_and_exit_status() {
 }
 
 #[test]
-fn a_command_with_a_stale_fence_is_refused_without_waiting_for_a_running_newer_one() {
+fn a_command_with_a_stale_fence_is_refused_at_once_while_a_command_with_a_higher_fence_runs() {
     let fences = Fences::new();
     let ran = text(fences.scratch.path("ran"));
     let newer = fences.command(9, &[], &["sh", "-c", "echo runs; exec sleep 613"]).start();

@@ -130,7 +130,7 @@ fn write_blocking_wrapper(scratch: &Scratch, path: &Path) {
 }
 
 #[test]
-fn an_attempt_that_outlived_its_lease_is_refused_and_changes_nothing() {
+fn the_fence_refuses_a_write_from_an_attempt_that_outlived_its_lease() {
     let publishing = Publishing::start(SHORT_LEASE_MS);
     let late = publishing.wait_at_fence(1);
     let forager = publishing.pause_forager_of(&late);

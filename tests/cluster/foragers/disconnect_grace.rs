@@ -17,7 +17,7 @@ enum Supervisor {
 }
 
 #[test]
-fn any_one_supervising_process_enforces_the_disconnect_grace_while_the_others_are_paused() {
+fn each_of_the_three_supervising_processes_enforces_the_disconnect_grace_if_the_others_are_paused() {
     std::thread::scope(|scope| {
         for supervisor in [Supervisor::Forager, Supervisor::Keeper, Supervisor::Sentry] {
             scope.spawn(move || check(supervisor));

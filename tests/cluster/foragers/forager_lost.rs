@@ -65,7 +65,7 @@ fn a_killed_foragers_attempt_is_reissued_soon_after_its_lease_expires() {
 }
 
 #[test]
-fn a_new_leader_reissues_a_killed_foragers_attempt_one_lease_after_its_election() {
+fn a_killed_foragers_attempt_is_reissued_one_lease_period_after_a_new_leader_is_elected() {
     let cluster = cluster();
     let ledger = cluster.ledger();
     let first = running(&cluster, &ledger, 3_000);
@@ -85,7 +85,7 @@ fn a_new_leader_reissues_a_killed_foragers_attempt_one_lease_after_its_election(
 }
 
 #[test]
-fn a_guarded_attempt_does_not_write_when_its_forager_resumes_from_a_pause_of_two_leases() {
+fn a_guarded_attempt_never_finishes_if_its_forager_is_paused_for_two_lease_periods() {
     let cluster = cluster();
     let ledger = cluster.ledger();
     let first = running(&cluster, &ledger, 2 * LEASE_MS);
@@ -111,7 +111,7 @@ fn a_guarded_attempt_does_not_write_when_its_forager_resumes_from_a_pause_of_two
 }
 
 #[test]
-fn a_quickly_restarted_forager_registers_without_waiting_for_its_lease() {
+fn a_quickly_restarted_forager_registers_without_waiting_for_its_old_lease_to_expire() {
     let cluster = cluster();
     let ledger = cluster.ledger();
     let incarnation = |forager: &str| -> anyhow::Result<u64> {

@@ -6,7 +6,7 @@ use anyhow::ensure;
 use crate::support::fixtures::SHORT_TIMEOUT;
 
 #[test]
-fn a_stopped_forager_has_no_free_slots_and_can_be_filtered_from_the_list_and_removed() {
+fn a_stopped_forager_offers_no_slots_is_not_listed_as_active_and_can_be_removed() {
     let cluster = Cluster::spec().foragers(1).start();
     cluster.agrees();
     assert!(cluster.forager(1).stop().success());

@@ -14,7 +14,7 @@ fn cluster() -> Cluster {
 }
 
 #[test]
-fn a_cancelled_attempt_is_closed_only_after_its_processes_exit() {
+fn an_attempt_is_recorded_as_cancelled_only_after_its_processes_exit() {
     let cluster = cluster();
     let ledger = cluster.ledger();
     submit(&cluster, "guarded");

@@ -155,7 +155,7 @@ fn guarded_programs_die_at_lease_expiry_with_a_paused_forager_and_sentry() {
 }
 
 #[test]
-fn guarded_programs_die_at_lease_expiry_with_a_paused_keeper_and_sentry_and_no_queen() {
+fn guarded_programs_die_at_lease_expiry_while_the_keeper_the_sentry_and_all_queens_are_paused() {
     let running = Running::start();
     let sentry = sentry(&running.cluster, running.guarded[0]);
     pause(running.forager().keeper());
@@ -167,7 +167,7 @@ fn guarded_programs_die_at_lease_expiry_with_a_paused_keeper_and_sentry_and_no_q
 }
 
 #[test]
-fn killing_the_keeper_kills_its_programs_and_reports_their_attempts() {
+fn killing_the_keeper_kills_its_programs_and_their_attempts_are_retried_or_need_a_decision() {
     let running = Running::start();
     let keeper = running.forager().keeper();
     kill(keeper);

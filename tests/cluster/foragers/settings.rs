@@ -6,7 +6,7 @@ use serde_json::json;
 use crate::support::fixtures::SHORT_TIMEOUT;
 
 #[test]
-fn foragers_honor_a_raised_result_limit_even_if_an_assignment_exceeds_the_frame_limit() {
+fn foragers_accept_results_under_a_raised_limit_and_assignments_larger_than_one_frame() {
     let limits = "[limits]\nresult_bytes = \"128KiB\"\nentry_bytes = \"256KiB\"\nframe_bytes = \"320KiB\"\n";
     let script = "cat > /dev/null; printf '\"'; head -c 100000 /dev/zero | tr '\\0' x; printf '\"'";
     let cluster = Cluster::spec().foragers(1).queen_settings(limits).script("large", script).start();

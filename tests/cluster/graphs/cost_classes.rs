@@ -23,14 +23,14 @@ fn cluster(prefetch: u32) -> Cluster {
 }
 
 #[test]
-fn a_hundred_model_nodes_get_every_second_assignment_among_a_hundred_thousand_io_instances() {
+fn assignments_alternate_between_a_small_model_class_graph_and_a_huge_io_class_graph() {
     let cluster = cluster(8);
     cluster.submit(&array("flood", "sleep", 100_000, &json!({"ms": 0})));
     assert_assignments_alternate(&cluster, &array("few", "think", SMALL_GRAPH_NODES, &json!({})));
 }
 
 #[test]
-fn a_hundred_io_nodes_get_every_second_assignment_among_a_hundred_thousand_model_instances() {
+fn assignments_alternate_between_a_small_io_class_graph_and_a_huge_model_class_graph() {
     let cluster = cluster(0);
     cluster.submit(&array("flood", "think", 100_000, &json!({})));
     assert_assignments_alternate(&cluster, &array("few", "sleep", SMALL_GRAPH_NODES, &json!({"ms": 0})));

@@ -44,7 +44,7 @@ fn decide(cluster: &Cluster, fence: u64, arguments: &[&str], exit: i32) -> Strin
 }
 
 #[test]
-fn an_interrupted_irrevocable_attempt_accepts_one_decision_and_records_its_author_and_reason() {
+fn only_the_first_decision_on_an_irrevocable_attempt_is_recorded_with_its_author_and_reason() {
     let (cluster, fence) = undecided();
     let explanation = cluster.antfarm(&["node", "explain", "payroll/only"]).exits(0).stdout;
     assert!(explanation.contains(&format!("--fence {fence} --why TEXT")), "it says what to type: {explanation}");

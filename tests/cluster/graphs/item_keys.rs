@@ -9,7 +9,7 @@ use serde_json::json;
 use crate::support::fixtures::GRAPH_TIMEOUT;
 
 #[test]
-fn a_graph_retry_with_a_changed_for_each_list_delivers_each_item_once_across_a_failover() {
+fn idempotency_keys_prevent_duplicates_when_a_graph_is_retried_with_a_changed_for_each_list() {
     // The `send` script takes `["directory","item"]`, and records the item only if its idempotency key is new.
     let send = r#"set -- $(tr '[",]' ' '); key=$(echo "$ANTFARM_IDEMPOTENCY_KEY" | tr / _)
         if mkdir "$1/$key"; then echo "$2" >> "$1/sent"; fi"#;

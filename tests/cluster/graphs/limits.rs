@@ -27,7 +27,7 @@ fn apply(cluster: &Cluster, name: &str, limits: &str) {
 }
 
 #[test]
-fn concurrency_and_rate_limits_survive_a_failover_block_no_other_graph_and_can_be_changed() {
+fn concurrency_and_rate_limits_hold_across_a_failover_without_blocking_other_graphs() {
     let spec = ["capped", "paced", "free"].iter().fold(Cluster::spec(), |spec, name| spec.script(name, WAIT_FOR_FILE));
     let cluster = spec.foragers(2).slots(4).forager_settings("prefetch = 4\n").start();
     let gate = cluster.scratch().path("gate");
@@ -101,7 +101,7 @@ mod long_check {
 
     #[test]
     #[ignore = "long: measures time; needs curl and an idle machine"]
-    fn forty_calls_stay_within_a_rate_of_five_a_second_through_a_leader_kill() {
+    fn a_rate_limit_of_five_calls_per_second_holds_when_the_leader_is_killed() {
         // The rate limit applies to program starts. Warm the page cache with curl now, because a slow first start would
         // bring its request too close to the following ones.
         assert!(Command::new("curl").arg("--version").output().expect("curl is installed").status.success());

@@ -46,7 +46,7 @@ fn retrying_a_scheduled_run_is_refused_while_another_run_of_the_schedule_is_unfi
 }
 
 #[test]
-fn a_lost_irrevocable_attempt_blocks_its_concurrency_limit_and_its_schedule_until_decided() {
+fn an_undecided_irrevocable_attempt_counts_toward_its_concurrency_limit_and_blocks_its_schedule() {
     let cluster = Cluster::spec().foragers(2).queen_settings(SHORT_LEASE).script("pay", WAIT_FOR_FILE).start();
     let manifest = "name = 'pay'\ncost_class = 'io'\neffects = 'irrevocable'\nmax_concurrent = 1";
     let _ = cluster.command(&["tool", "apply", "-"]).stdin(manifest).run().exits(0);

@@ -70,7 +70,7 @@ fn a_node_waits_until_a_forager_has_the_required_labels() {
 }
 
 #[test]
-fn dev_applies_label_flags_to_its_foragers_and_refuses_a_graph_whose_labels_are_missing() {
+fn dev_gives_labels_to_its_foragers_and_refuses_a_graph_that_requires_a_label_that_none_has() {
     let scratch = Scratch::new();
     let ledger = Ledger::at(&scratch.path("ledger"));
     let mut graph = array("g", "append", 4, &append(&ledger, 0));
@@ -92,7 +92,7 @@ mod long_check {
 
     #[test]
     #[ignore = "long: measures time"]
-    fn fair_order_finishes_a_small_graph_behind_a_large_one_within_two_seconds() {
+    fn with_fair_order_a_small_graph_submitted_after_a_large_one_finishes_within_two_seconds() {
         let [deadline, fair] = ["deadline", "fair"].map(|order| {
             let spec = Cluster::spec().exclusive().foragers(1).slots(4).script("work", "sleep 0.5");
             let cluster = start(spec, &format!("order = '{order}'"));

@@ -81,13 +81,13 @@ mod outside_data {
 
     #[test]
     #[ignore = "needs WfFormat files in the directory ANTFARM_WORKFLOWS"]
-    fn every_recorded_workflow_succeeds_with_the_nodes_and_edges_of_its_file() {
+    fn every_imported_wfformat_workflow_succeeds_with_the_nodes_and_edges_of_its_file() {
         super::check_sizes(&Cluster::start(), &workflows());
     }
 
     #[test]
     #[ignore = "needs WfFormat files in the directory ANTFARM_WORKFLOWS"]
-    fn no_task_of_a_recorded_workflow_begins_before_its_parents_have_ended() {
+    fn no_task_of_an_imported_wfformat_workflow_begins_before_its_parents_have_ended() {
         super::check_order(&Cluster::start(), &workflows());
     }
 }

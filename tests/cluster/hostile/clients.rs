@@ -36,7 +36,7 @@ fn send_slowly(stream: &mut TcpStream, bytes: &[u8]) -> Duration {
 }
 
 #[test]
-fn a_client_that_sends_its_headers_a_byte_a_second_is_cut_off() {
+fn a_client_that_sends_its_headers_at_one_byte_per_second_is_disconnected() {
     const CLIENTS: usize = 20;
     let cluster = cluster();
     assert_cluster_survives(&cluster, || {

@@ -144,7 +144,7 @@ fn an_id_with_non_ascii_or_other_invalid_characters_is_refused() {
 }
 
 #[test]
-fn a_graph_of_64_mib_is_refused_before_it_is_read() {
+fn a_graph_of_64_mib_is_refused_as_too_large() {
     let cluster = cluster();
     let large = vec![b' '; 64 << 20];
     let too_large = |answer: &Answer| {

@@ -126,7 +126,7 @@ fn every_drill_passes(site: &Site, trials: u32) {
 
 #[test]
 #[ignore = "needs root, iproute2 and iptables"]
-fn every_drill_passes_from_another_host() {
+fn every_drill_passes_when_run_from_a_host_that_has_no_queen() {
     every_drill_passes(&Site::set_up_with(ELECTION_TIMEOUTS), 1);
 }
 

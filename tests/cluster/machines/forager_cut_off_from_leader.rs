@@ -18,7 +18,7 @@ const SLOTS: usize = 8;
 
 #[test]
 #[ignore = "needs root, iproute2 and iptables"]
-fn guarded_work_cut_off_from_the_leader_is_killed_and_reassigned_within_a_second_of_lease_expiry() {
+fn guarded_work_is_reassigned_soon_after_lease_expiry_if_its_forager_cannot_reach_the_leader() {
     let site = Site::set_up();
     let (ledger, path) = site.ledger();
     let leader = site.leader_among(&crate::machines::site::QUEENS);

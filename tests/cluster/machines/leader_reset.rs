@@ -17,7 +17,7 @@ const EACH_MS: u64 = 400;
 
 #[test]
 #[ignore = "needs root, iproute2 and iptables"]
-fn resets_between_the_leader_and_one_follower_cause_no_election() {
+fn connection_resets_between_the_leader_and_one_follower_cause_no_election() {
     let site = Site::set_up();
     let (ledger, path) = site.ledger();
     let (leader, [other, third]) = site.leader_and_followers();

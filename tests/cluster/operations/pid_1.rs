@@ -68,7 +68,7 @@ fn a_queen_as_pid_1_stops_cleanly_on_sigterm_and_reports_a_crash_in_its_exit_sta
 
 #[test]
 #[ignore = "needs root"]
-fn a_forager_as_pid_1_reloads_on_sighup_reaps_orphans_and_drains() {
+fn a_forager_as_pid_1_restarts_on_sighup_reaps_orphans_and_drains_on_sigterm() {
     let (cluster, scratch) = (Cluster::spec().foragers(0).start(), Scratch::new());
     let queens: Vec<_> = cluster.queens().iter().map(|queen| queen.http().url()).collect();
     let script =

@@ -118,7 +118,7 @@ fn restoring_one_backup_twice_raises_the_fences_each_time_and_the_forager_rejoin
 }
 
 #[test]
-fn recover_rebuilds_the_cluster_from_one_queen_only_after_the_quorum_is_lost() {
+fn the_recover_command_rebuilds_the_cluster_from_one_queen_only_if_the_quorum_is_lost() {
     let cluster = Cluster::spec().foragers(1).queen_settings(SHORT_LEASE).start();
     let old = run_graph(&cluster, "before");
     cluster.agrees();

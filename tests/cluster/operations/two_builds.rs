@@ -40,25 +40,25 @@ impl Release {
 
 #[test]
 #[ignore = "needs the released binaries in ANTFARM_RELEASES"]
-fn a_loaded_cluster_of_0_1_0_on_segments_is_upgraded_rolled_back_and_upgraded_again() {
+fn a_0_1_0_cluster_on_segments_storage_survives_upgrade_rollback_and_a_second_upgrade_under_load() {
     upgrade_under_load(V0_1_0, "segments");
 }
 
 #[test]
 #[ignore = "needs the released binaries in ANTFARM_RELEASES"]
-fn a_loaded_cluster_of_0_1_0_on_sled_is_upgraded_rolled_back_and_upgraded_again() {
+fn a_0_1_0_cluster_on_sled_storage_survives_upgrade_rollback_and_a_second_upgrade_under_load() {
     upgrade_under_load(V0_1_0, "sled");
 }
 
 #[test]
 #[ignore = "needs the released binaries in ANTFARM_RELEASES"]
-fn a_loaded_cluster_of_0_1_1_on_segments_is_upgraded_rolled_back_and_upgraded_again() {
+fn a_0_1_1_cluster_on_segments_storage_survives_upgrade_rollback_and_a_second_upgrade_under_load() {
     upgrade_under_load(V0_1_1, "segments");
 }
 
 #[test]
 #[ignore = "needs the released binaries in ANTFARM_RELEASES"]
-fn a_loaded_cluster_of_0_1_1_on_sled_is_upgraded_rolled_back_and_upgraded_again() {
+fn a_0_1_1_cluster_on_sled_storage_survives_upgrade_rollback_and_a_second_upgrade_under_load() {
     upgrade_under_load(V0_1_1, "sled");
 }
 

@@ -135,7 +135,7 @@ nodes:
 
 #[test]
 #[ignore = "needs the released binaries in ANTFARM_RELEASES"]
-fn with_two_builds_new_tool_features_are_withheld_from_an_old_keeper_and_at_feature_level_1() {
+fn with_two_builds_new_tool_features_are_unavailable_with_an_old_keeper_or_at_feature_level_1() {
     let old = crate::operations::two_builds::V0_1_0.binary();
     let busy = ["sh", "-c", "echo busy >&2; exec sleep 600"];
     let cluster = Cluster::spec().binary(&old).foragers(1).program("busy", &busy).start();

@@ -116,7 +116,7 @@ fn every_graph_and_node_summary_reports_that_a_result_was_masked() {
 }
 
 #[test]
-fn the_masked_flag_and_on_masked_fail_survive_restarts_of_the_forager_and_the_queens() {
+fn masked_results_are_still_flagged_or_rejected_after_the_forager_and_the_queens_restart() {
     let cluster = start("warehouse");
     let (forager, scratch) = (cluster.forager(1), cluster.scratch());
     for tool in ["lenient", "strict"] {

@@ -56,7 +56,7 @@ impl RelayedCluster {
 }
 
 #[test]
-fn submit_wait_survives_the_loss_of_the_queen_that_streams_its_events_and_of_the_leader() {
+fn submit_wait_succeeds_although_the_queen_it_streams_from_and_then_the_leader_are_killed() {
     let relayed = RelayedCluster::with_failovers();
     let (cluster, ledger) = (&relayed.cluster, relayed.cluster.ledger());
     let graph = array("outlived", "append", 90, &append(&ledger, 700));

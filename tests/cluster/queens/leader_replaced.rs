@@ -27,7 +27,7 @@ fn incarnations(cluster: &Cluster) -> Vec<Value> {
 }
 
 #[test]
-fn fast_failover_replaces_a_killed_leader_in_one_term_and_loses_no_forager_or_attempt() {
+fn fast_failover_replaces_a_killed_leader_with_one_election_and_loses_no_forager_or_attempt() {
     let cluster = Cluster::spec().queen_settings(LONG_ELECTION_TIMEOUTS).start();
     let ledger = cluster.ledger();
     let graph = json!({"id": "across", "nodes": {"each": {

@@ -31,7 +31,7 @@ fn status(queen: SocketAddr, request: &str, headers: &str) -> u16 {
 }
 
 #[test]
-fn every_queen_refuses_foreign_origin_and_host_headers_and_accepts_its_own() {
+fn every_queen_refuses_requests_whose_origin_or_host_header_names_another_site() {
     let dev = Dev::start(&["--foragers", "0"]);
     for queen in (1..=3).map(|queen| dev.ports.http(queen)) {
         let same_origin = |name| format!("host: {name}:{0}\r\norigin: http://{name}:{0}", queen.port());

@@ -76,7 +76,7 @@ async fn certificates_grant_only_their_own_role(dev: &Dev) {
 }
 
 #[test]
-fn a_secure_cluster_refuses_plaintext_and_certificates_with_the_wrong_role_name_or_ca() {
+fn a_secure_cluster_refuses_plaintext_and_any_certificate_whose_role_or_name_or_ca_is_wrong() {
     let dev = Dev::start_secure();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
     let checks = async { tokio::time::timeout(GRAPH_TIMEOUT, certificates_grant_only_their_own_role(&dev)).await };

@@ -23,7 +23,7 @@ fn a_test_cluster_keeps_its_leader_through_a_stall_longer_than_the_default_elect
 }
 
 #[test]
-fn restarted_queens_listen_immediately_and_test_requests_wait_for_a_leader() {
+fn the_harness_waits_for_a_restarted_queen_to_listen_and_for_a_leader_to_answer_requests() {
     let cluster = Cluster::spec().foragers(0).start();
     let other = cluster.scratch().path("other-build");
     std::os::unix::fs::symlink(binary(), &other).expect("a link can be made");

@@ -105,7 +105,7 @@ fn decide_all(cluster: &Cluster, arguments: &[&str]) -> Vec<String> {
 }
 
 #[test]
-fn after_a_restore_one_reported_item_does_not_decide_a_for_each_whose_list_is_not_in_the_backup() {
+fn after_a_restore_all_for_each_items_need_a_decision_if_their_list_is_not_in_the_backup() {
     let cluster = start(Cluster::spec().foragers(1).slots(1).queen_settings(SHORT_LEASE));
     let pay = json!({"tool": "pay", "for_each": {"$ref": "list"}, "args": {"$item": ""}});
     cluster.submit(&json!({"id": "g", "nodes": {"list": step(&cluster, "list", "items", &[]), "pay": pay}}));
@@ -162,7 +162,7 @@ fn after_a_restore_reported_attempts_are_matched_to_for_each_items_by_their_argu
 }
 
 #[test]
-fn a_restore_lets_irrevocable_programs_of_graphs_not_in_the_backup_finish_and_cancels_the_others() {
+fn after_a_restore_only_irrevocable_attempts_keep_running_if_their_graph_is_not_in_the_backup() {
     let cluster = start(Cluster::spec().foragers(1).slots(2).queen_settings(SHORT_LEASE));
     assert!(cluster.antfarm(&["cluster", "review"]).exits(4).stderr.contains("never restored"));
     back_up(&cluster);
@@ -179,7 +179,7 @@ fn a_restore_lets_irrevocable_programs_of_graphs_not_in_the_backup_finish_and_ca
 }
 
 #[test]
-fn results_lost_by_a_restore_are_reported_by_a_restarted_forager_and_decided_in_bulk() {
+fn a_restarted_forager_reports_results_lost_by_a_restore_so_an_operator_can_accept_them_in_bulk() {
     let cluster = start(Cluster::spec().foragers(2).slots(4).queen_settings(SHORT_LEASE));
     let [present, absent] = cluster.foragers() else { panic!("there are two") };
     absent.stop();
@@ -245,7 +245,7 @@ fn waiving_a_deadline_that_passed_after_a_restore_does_not_run_the_failure_handl
 }
 
 #[test]
-fn restore_prints_the_assumed_lease_ttl_which_a_forager_or_the_operator_can_correct() {
+fn the_lease_ttl_that_a_restore_assumes_can_be_raised_by_a_foragers_report_or_by_a_flag() {
     let cluster = start(Cluster::spec().foragers(1).queen_settings(SHORT_LEASE));
     let set_ttl = |from: &str, to: &str| {
         for queen in cluster.queens() {

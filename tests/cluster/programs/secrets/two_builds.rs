@@ -33,7 +33,7 @@ fn is_flagged(cluster: &Cluster, id: &str) -> bool {
 
 #[test]
 #[ignore = "needs the released binaries in ANTFARM_RELEASES"]
-fn a_rolled_back_forager_still_reports_masked_results_from_its_journal_and_its_keeper() {
+fn a_rolled_back_forager_delivers_unflagged_masked_results_from_its_journal_and_its_keeper() {
     let cluster = start("warehouse");
     start_waiting(&cluster, "journaled", "lenient", "first");
     start_waiting(&cluster, "running", "lenient", "second");

@@ -17,7 +17,7 @@ pub type SupportedLevels = BTreeMap<MemberId, Option<FeatureLevel>>;
 
 /// The storage key of the feature level agreed at bootstrap. It reuses the `PeerDisk` key of an impossible member id,
 /// because a cluster below level 3 may be rolled back to a release that refuses new kinds of `Fact`.
-const INITIAL_LEVEL: Fact = Fact::PeerDisk(u64::MAX);
+pub(crate) const INITIAL_LEVEL: Fact = Fact::PeerDisk(u64::MAX);
 
 /// The highest feature level that this replica supports, and the stored level that was agreed at bootstrap.
 pub(crate) struct Levels {

@@ -10,6 +10,7 @@ use futures_util::future::BoxFuture;
 use openraft::EntryPayload;
 
 use super::{OfflineError, Store};
+use crate::levels::INITIAL_LEVEL;
 use crate::log_store::durable;
 use crate::member::Member;
 use crate::record::encode_entry;
@@ -61,12 +62,38 @@ impl Store {
                 durable(|done| target.engine.save_vote(vote, done)).await?;
             }
             let disks = mentioned.into_iter().map(Fact::PeerDisk);
-            for fact in disks.chain([Fact::Purged, Fact::Committed, Fact::Identity]) {
+            for fact in disks.chain([INITIAL_LEVEL, Fact::Purged, Fact::Committed, Fact::Identity]) {
                 if let Some(value) = self.engine.fact(fact) {
                     target.save_fact(fact, value).await?;
                 }
             }
             Ok(())
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+    use std::sync::Arc;
+
+    use antfarm_model::FeatureLevel;
+    use antfarm_storage::{MemoryDisk, MemoryEngine, SnapshotFiles};
+
+    use super::*;
+    use crate::levels::Levels;
+
+    fn empty_store() -> Store {
+        let files = SnapshotFiles::open(Arc::new(MemoryDisk::new()), Path::new("/snapshots"));
+        Store::new(Arc::new(MemoryEngine::default()), files.expect("the disk is in memory"))
+    }
+
+    #[tokio::test]
+    async fn the_copy_keeps_the_feature_level_that_was_agreed_at_bootstrap() {
+        let (source, target) = (empty_store(), empty_store());
+        let levels = |store: &Store| Levels::new(FeatureLevel::LATEST, store.engine.clone());
+        levels(&source).set_initial(FeatureLevel::V3).await.expect("it is stored");
+        source.readdress(&target, &BTreeMap::new()).await.expect("the target is empty");
+        assert_eq!(levels(&target).initial(), FeatureLevel::V3);
     }
 }

@@ -10,7 +10,7 @@ use antfarm_model::{FeatureLevel, MemberId};
 use antfarm_replication::{AsyncRuntime, Failure, Leadership, QueueLength, Replica, ReplicaStatus};
 use antfarm_scheduler::{Command, State};
 use antfarm_storage::{Disk, LogEngine, Reserve, SnapshotFiles, StorageError};
-use antfarm_tls::Tls;
+use antfarm_tls::{LoadError, Tls};
 use futures_util::future::BoxFuture;
 use tokio::sync::{oneshot, watch};
 
@@ -57,7 +57,7 @@ pub enum StartError {
     #[error(transparent)]
     Replica(#[from] antfarm_replication::StartError),
     /// The queen cannot listen on its HTTP address, or cannot load its TLS files.
-    #[error("cannot listen on {address} for clients and foragers: {error}{}", listen_hint(error))]
+    #[error("{}", listen_failure(address, error))]
     Listen {
         /// The listen address.
         address: String,
@@ -66,8 +66,12 @@ pub enum StartError {
     },
 }
 
-fn listen_hint(error: &std::io::Error) -> &'static str {
-    if error.kind() == std::io::ErrorKind::AddrInUse { "; is another process using the port?" } else { "" }
+fn listen_failure(address: &str, error: &std::io::Error) -> String {
+    if error.get_ref().is_some_and(<dyn std::error::Error + Send + Sync>::is::<LoadError>) {
+        return format!("cannot load the TLS files: {error}");
+    }
+    let hint = if error.kind() == std::io::ErrorKind::AddrInUse { "; is another process using the port?" } else { "" };
+    format!("cannot listen on {address} for clients and foragers: {error}{hint}")
 }
 
 impl Queen {
@@ -272,5 +276,19 @@ impl std::fmt::Debug for QueenHandle {
             .field("member", &self.member())
             .field("http", &self.http_address)
             .finish_non_exhaustive()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{Error, ErrorKind};
+
+    use super::*;
+
+    #[test]
+    fn a_start_error_distinguishes_invalid_tls_files_from_a_port_in_use() {
+        let text = |error| StartError::Listen { address: "host:1".to_owned(), error }.to_string();
+        assert!(text(Error::other(LoadError::NoKey("a.pem".into()))).starts_with("cannot load the TLS files: a.pem "));
+        assert!(text(ErrorKind::AddrInUse.into()).starts_with("cannot listen on host:1 "));
     }
 }

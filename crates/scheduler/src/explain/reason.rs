@@ -256,7 +256,7 @@ pub enum Obstacle {
     LacksTool,
     /// The forager's lease has expired.
     Lost,
-    /// The forager has missed heartbeats, but its lease has not expired.
+    /// The forager is disconnected or has missed heartbeats, but its lease has not expired.
     Suspect,
     /// The forager is not connected to this leader.
     NotConnected,

@@ -94,7 +94,9 @@ impl fmt::Display for Reason {
             Self::DisconnectGrace { forager, grace, .. } => {
                 write!(f, "its forager {forager} is unreachable, and its tool has a disconnect_grace of {grace}")
             }
-            Self::ForagerSilent { forager, .. } => write!(f, "its forager {forager} has missed heartbeats"),
+            Self::ForagerSilent { forager, .. } => {
+                write!(f, "its forager {forager} is disconnected or has missed heartbeats")
+            }
             Self::NeedsDecision { why, fence, forager, .. } => {
                 let at = forager.as_ref().map(|forager| format!(" on forager {forager}")).unwrap_or_default();
                 write!(f, "it is unknown whether the attempt{at} (fencing token {fence}) took effect: {why}")
@@ -276,7 +278,7 @@ impl fmt::Display for Obstacle {
             Self::Outdated => {
                 f.write_str("is too old for a disconnect_grace, arguments over 1 MiB or the keys of for_each items")
             }
-            Self::Suspect => f.write_str("has missed heartbeats"),
+            Self::Suspect => f.write_str("is disconnected or has missed heartbeats"),
             Self::NotConnected => f.write_str("is not connected to the leader"),
             Self::Draining => f.write_str("is draining"),
             Self::Quarantined { left, reason } => {

@@ -63,11 +63,11 @@ fn explain_describes_an_attempt_on_an_unresponsive_forager_according_to_its_effe
         cluster.succeed(one, attempt, "1").expect("open");
     }
     expect![[r#"
-        forager_silent: its forager one has missed heartbeats
+        forager_silent: its forager one is disconnected or has missed heartbeats
           → it continues if the forager returns; otherwise it is retried when the lease expires, in 7 s
-        forager_silent: its forager one has missed heartbeats
+        forager_silent: its forager one is disconnected or has missed heartbeats
           → it continues if the forager returns; otherwise it needs a decision when the lease expires, in 7 s
-        forager_silent: its forager one has missed heartbeats
+        forager_silent: its forager one is disconnected or has missed heartbeats
           → it is also assigned to another forager, or continues if its forager returns; the lease expires in 7 s
     "#]]
     .assert_eq(&text);
@@ -82,7 +82,7 @@ fn after_an_election_explain_reports_that_an_unconnected_forager_has_a_full_leas
     cluster.elect();
     cluster.now.elapsed = cluster.now.elapsed.plus(Span(100));
     expect![[r#"
-        forager_silent: its forager one has missed heartbeats
+        forager_silent: its forager one is disconnected or has missed heartbeats
           → it continues if the forager returns; otherwise it is retried when the lease expires, in 10 s
     "#]]
     .assert_eq(&cluster.explain("g", "a"));

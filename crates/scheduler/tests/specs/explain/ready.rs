@@ -56,7 +56,7 @@ fn explain_reports_why_an_instance_cannot_run_on_the_forager_it_is_pinned_to() {
           → `antfarm forager undrain two`, or start it again
         pin_not_met: it is pinned to forager two, which is not connected to the leader
           → start two, or repair its connection to the queens
-        pin_not_met: it is pinned to forager two, which has missed heartbeats
+        pin_not_met: it is pinned to forager two, which is disconnected or has missed heartbeats
           → start two, or repair its connection to the queens
         pin_not_met: it is pinned to forager two, which is lost
           → start two, or repair its connection to the queens

@@ -123,13 +123,13 @@ impl Engine {
 
 #[derive(Debug, Args)]
 pub(crate) struct CrashArguments {
-    /// Only this log engine; otherwise all stores.
+    /// Test only this log engine. Default: all stores.
     #[arg(long)]
     engine: Option<Engine>,
-    /// Every state up to the bound, instead of a sample.
+    /// Test every crash state up to the bound, instead of a sample.
     #[arg(long)]
     full: bool,
-    /// From which samples are drawn.
+    /// The seed for sampling crash states.
     #[arg(long, default_value_t = 0)]
     seed: u64,
 }

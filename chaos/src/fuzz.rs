@@ -3,19 +3,19 @@
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 
-use anyhow::{Context, bail};
+use anyhow::{Context, bail, ensure};
 use clap::Args;
 
-/// How long, and with what.
+/// The options of `chaos fuzz`.
 #[derive(Debug, Args)]
 pub(crate) struct FuzzArguments {
-    /// How long each target runs.
+    /// How many seconds each target runs.
     #[arg(long, default_value_t = 10)]
     seconds: u64,
-    /// Only targets whose name has this in it.
+    /// Run only the targets whose test name contains this text.
     #[arg(long)]
     target: Option<String>,
-    /// What all mutations follow from.
+    /// The seed for mutating inputs.
     #[arg(long)]
     seed: Option<u64>,
 }
@@ -31,19 +31,20 @@ pub(crate) fn fuzz(arguments: &FuzzArguments) -> anyhow::Result<()> {
     command.args([arguments.target.as_deref().unwrap_or("fuzz::"), "--", "--nocapture"]);
     command.env("ANTFARM_FUZZ_SECONDS", arguments.seconds.to_string());
     command.envs(arguments.seed.map(|seed| ("ANTFARM_SEED", seed.to_string())));
-    let mut tests = command.stdout(Stdio::piped()).spawn().context("cargo does not start")?;
-    let output = tests.stdout.take().context("it was asked for")?;
+    let mut tests = command.stdout(Stdio::piped()).spawn().context("cannot start cargo")?;
+    let output = tests.stdout.take().context("cargo has no standard output")?;
     let mut passed = 0;
     for line in BufReader::new(output).lines() {
-        let line = line.context("what the tests print is no text")?;
+        let line = line.context("cannot read the output of the tests")?;
         if let Some(summary) = line.strip_prefix(PASSED) {
             println!("{summary}");
             passed += 1;
         }
     }
     if !tests.wait()?.success() {
-        bail!("a target failed: what it said stands above, with the input and its seed");
+        bail!("a target failed; its output above has the input and the seed");
     }
+    ensure!(passed > 0, "no fuzz target matches --target");
     println!("{passed} targets, {} s each", arguments.seconds);
     Ok(())
 }

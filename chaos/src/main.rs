@@ -47,7 +47,7 @@ enum Tier {
         #[arg(long, default_value_t = 0)]
         from: u64,
     },
-    /// Restores and recoveries of a simulated cluster under load.
+    /// Restore and recover a simulated cluster under load.
     Restores {
         /// How many seeds to run.
         #[arg(long, default_value_t = 100)]
@@ -56,7 +56,7 @@ enum Tier {
         #[arg(long, default_value_t = 0)]
         from: u64,
     },
-    /// Check that every changing route is linearizable while requests arrive late and twice.
+    /// Check that every write route is linearizable when requests are delayed and duplicated.
     Requests {
         /// How many seeds to run.
         #[arg(long, default_value_t = 100)]
@@ -69,24 +69,24 @@ enum Tier {
     Fuzz(fuzz::FuzzArguments),
     /// Recover logs, votes, snapshots and journals from each state that a power loss can leave.
     Crash(crash_states::CrashArguments),
-    /// Opens logs on behalf of `crash`, in a process that may end.
+    /// Open logs for `crash`, in a child process that may abort.
     #[command(hide = true)]
     RecoverLog,
-    /// Every interleaving of two leaders, two foragers, one node and two attempts, with all rules and without each.
+    /// Model-check two leaders, two foragers, one node and two attempts: with all rules, then without each in turn.
     Model {
-        /// Visit the largest scope, too: millions of states.
+        /// Also check the largest scope, which has millions of states.
         #[arg(long)]
         deep: bool,
     },
-    /// The shipped binary as real processes, under work and faults.
+    /// Run the antfarm binary as real processes, under load and faults.
     Real(real::RealArguments),
-    /// Measures elections, failover and throughput of real processes on slow links and disks.
+    /// Measure elections, failover and throughput of real processes on slow links and disks.
     Latency(real::LatencyArguments),
     /// Enable each planted bug in turn, and fail unless a checker catches it.
     Score(score::ScoreArguments),
     /// Run one test layer with one planted bug, or none. Used by `score`.
     Trial(score::TrialArguments),
-    /// The whole cluster in one process: real consensus, transport, API, foragers and clients on simulated machines.
+    /// Simulate a whole cluster in one process, with the real consensus, transport, API, forager and client code.
     Sim(sim::SimArguments),
 }
 

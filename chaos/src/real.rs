@@ -55,7 +55,7 @@ use session::{Session, write_page};
 use setup::Setup;
 use verdict::Verdict;
 
-/// What the real tier is asked to do.
+/// The options of `chaos real`.
 #[derive(Debug, Default, Args)]
 pub(crate) struct RealArguments {
     /// The scenarios to run, one after the other.
@@ -75,16 +75,16 @@ pub(crate) struct RealArguments {
     /// The storage engine. Default: drawn from the seed for `random`, otherwise segments.
     #[arg(long)]
     engine: Option<Engine>,
-    /// Decides faults, moments and work; a random one if none is given. The machine decides the rest.
+    /// The seed for the faults, their times and the workload. Default: random. Runs are not deterministic.
     #[arg(long)]
     seed: Option<u64>,
-    /// Where the directories of runs are created. A sound run leaves only its `report.html`.
+    /// Where the directories of runs are created. A run that passes leaves only its `report.html`.
     #[arg(long, value_name = "DIR")]
     folder: Option<PathBuf>,
     /// Write one HTML page with the table of faults and the timeline of every run.
     #[arg(long, value_name = "FILE.html")]
     report: Option<PathBuf>,
-    /// Judge the history in a folder that an earlier run left, instead of running anything.
+    /// Check the history in an earlier run's directory, instead of running a scenario.
     #[arg(long, value_name = "DIR", conflicts_with_all = ["names", "all", "list"])]
     judge: Option<PathBuf>,
 }

@@ -77,16 +77,16 @@ compile_error!(
 /// occurred.
 const QUICK_SEEDS: u64 = 30;
 
-/// What the simulation is asked to do.
+/// The options of `chaos sim`.
 #[derive(Debug, Args)]
 pub(crate) struct SimArguments {
     /// How many seeds to run.
     #[arg(long, default_value_t = 100)]
     seeds: u64,
-    /// The first one.
+    /// The first seed.
     #[arg(long, default_value_t = 0)]
     from: u64,
-    /// Of the faults of the first seed only these happen, and no other seed is run.
+    /// Run only the first seed, and inject only the faults with these numbers.
     #[arg(long, value_name = "NUMBER,…", value_delimiter = ',')]
     only: Option<Vec<u64>>,
     /// Run every seed on slow links and disks, not only every twentieth.
@@ -95,10 +95,10 @@ pub(crate) struct SimArguments {
     /// Print each violation and continue, instead of stopping at the first.
     #[arg(long)]
     keep_going: bool,
-    /// Where the trace of the first seed is written.
+    /// Write the trace of the first seed to this file.
     #[arg(long, value_name = "FILE")]
     trace: Option<PathBuf>,
-    /// Seeds that run at the same time; as many as there are processors, if nothing is said.
+    /// How many seeds run in parallel. Default: the number of processors.
     #[arg(long)]
     threads: Option<usize>,
 }

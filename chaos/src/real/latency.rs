@@ -12,13 +12,13 @@ use clap::Args;
 use super::slow_link::Shape;
 use cell::{Cell, Failure};
 
-/// What to measure.
+/// The options of `chaos latency`.
 #[derive(Debug, Args)]
 pub(crate) struct LatencyArguments {
     /// The antfarm binary. Default: `ANTFARM_BIN`, or a build of this workspace.
     #[arg(long, value_name = "FILE")]
     binary: Option<PathBuf>,
-    /// Round trips between queens.
+    /// The round-trip times between queens to test.
     #[arg(long, value_delimiter = ',', default_value = "0,2,40,150")]
     round_trip_ms: Vec<u64>,
     /// Delays added to every sync of a queen.
@@ -27,7 +27,7 @@ pub(crate) struct LatencyArguments {
     /// Bandwidth of each queen's Raft port. Default: unlimited.
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
     mbit_per_s: Option<u32>,
-    /// How long elections are counted.
+    /// How long to count elections in the idle cluster.
     #[arg(long, default_value_t = 120)]
     idle_seconds: u64,
     /// Kills and pauses of the leader in each cluster; the table shows the median.

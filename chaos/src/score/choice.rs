@@ -2,13 +2,13 @@
 
 use antfarm_planted::Bug;
 
-/// What to make, and find.
+/// The options of `chaos score`.
 #[derive(Debug, Clone, clap::Args)]
 pub(crate) struct ScoreArguments {
-    /// Only these, such as `M3,M7`.
+    /// Enable only these planted bugs, such as `M3,M7`.
     #[arg(long, value_delimiter = ',', value_parser = bug, conflicts_with = "rotate")]
     pub(super) bugs: Vec<Bug>,
-    /// Only this many, chosen by the date.
+    /// Enable only this many planted bugs, chosen by the date.
     #[arg(long)]
     pub(super) rotate: Option<usize>,
 }

@@ -11,13 +11,13 @@ use super::choice::bug;
 use super::layer::Layer;
 use crate::checkers::Violation;
 
-/// What to run.
+/// The options of `chaos trial`.
 #[derive(Debug, Clone, clap::Args)]
 pub(crate) struct TrialArguments {
-    /// The mistake to make; none, if none.
+    /// The planted bug to enable. Default: none.
     #[arg(long, value_parser = bug)]
     pub(super) bug: Option<Bug>,
-    /// Where to look for what it violates.
+    /// The test layer to run.
     #[arg(long, value_parser = Layer::named)]
     pub(super) layer: Layer,
     /// How many seeds to run at most, from 0.

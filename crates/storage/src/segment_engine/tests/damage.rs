@@ -178,7 +178,7 @@ fn a_newer_format_version_is_refused_and_not_mistaken_for_a_torn_write() {
 }
 
 #[test]
-fn opening_fails_if_the_file_of_the_last_acknowledged_write_is_missing_or_damaged() {
+fn opening_fails_if_the_file_that_tracks_acknowledged_writes_is_missing_or_damaged() {
     let disk = log_with_history();
     let acknowledged_path = Path::new(FOLDER).join("acknowledged");
     put(&disk, &acknowledged_path, &[1; 16]);

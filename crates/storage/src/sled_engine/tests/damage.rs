@@ -97,7 +97,7 @@ fn acknowledged_writes_that_sled_lost_are_detected() {
 }
 
 #[test]
-fn opening_fails_if_the_file_of_the_last_acknowledged_write_is_missing_or_damaged() {
+fn opening_fails_if_the_file_that_tracks_acknowledged_writes_is_missing_or_damaged() {
     let folder = written();
     let acknowledged_path = folder.path().join("acknowledged");
     std::fs::write(&acknowledged_path, [1; 16]).unwrap();

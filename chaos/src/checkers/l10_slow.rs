@@ -25,7 +25,7 @@ mod tests {
     use crate::history::{Goal, What};
 
     #[test]
-    fn missing_a_stability_failover_or_catch_up_goal_on_slow_links_violates_l10() {
+    fn an_unstable_leader_a_late_failover_or_no_catch_up_on_slow_links_violates_l10() {
         for (goal, after_ms) in
             [(Goal::SlowStable, None), (Goal::SlowFailover, Some(15_001)), (Goal::SlowCatchUp, None)]
         {

@@ -85,7 +85,7 @@ mod tests {
 
     fn empty_store() -> Store {
         let files = SnapshotFiles::open(Arc::new(MemoryDisk::new()), Path::new("/snapshots"));
-        Store::new(Arc::new(MemoryEngine::default()), files.expect("the disk is in memory"))
+        Store::new(Arc::new(MemoryEngine::new()), files.expect("the disk is in memory"))
     }
 
     #[tokio::test]

@@ -58,7 +58,8 @@ fn read(expression: &str) -> Result<Cron, String> {
             ));
         }
     };
-    // Reject a step larger than its field's range: cron restarts steps every hour or day, so `*/90` would run hourly.
+    // Reject a step larger than its field's range. Cron restarts its count every minute, hour or day, so `*/90` in the
+    // minute field would run hourly.
     for ((field, (name, _)), size) in fields.into_iter().zip(FIELDS).zip([60, 60, 24]) {
         if field.strip_prefix("*/").and_then(|step| step.parse::<u32>().ok()).is_some_and(|step| step > size) {
             return Err(format!("the step of the {name} must be at most {size}; for a longer interval, use every"));

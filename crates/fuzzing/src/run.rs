@@ -22,13 +22,13 @@ const HANG_TIMEOUT: Duration = Duration::from_mins(1);
 
 const HANG_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The length limit for the sample prefixes that are tried as truncated inputs.
+/// Each sample is also tried truncated to every length below this one.
 const MAX_PREFIX_BYTES: usize = 2 << 10;
 
 /// The maximum length of a dense input, which is one built to need much memory per byte.
 const MAX_DENSE_BYTES: usize = 512 << 10;
 
-/// The maximum number of accepted mutations kept for further mutation, in addition to the samples and the corpus.
+/// How many mutated inputs that the decoder accepted are kept for further mutation, besides the samples and the corpus.
 const MAX_KEPT_MUTATIONS: usize = 256;
 
 /// The maximum size of an accepted input that is kept for further mutation. Larger inputs would slow the run down.
@@ -49,7 +49,8 @@ pub(crate) struct Run<'a, T> {
 struct Stats {
     cases: usize,
     accepted: usize,
-    /// The highest ratio of peak memory to input size, in tenths, after subtracting the size-independent allowance.
+    /// The highest ratio of peak memory to input size, in tenths. The memory that is allowed regardless of input size
+    /// is subtracted from the peak first.
     tenths: usize,
 }
 

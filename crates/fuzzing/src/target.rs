@@ -60,8 +60,8 @@ impl Target {
         self
     }
 
-    /// Lets the decoder use `factor` times its input size, plus the fixed allowance. For a factor above 2, give the
-    /// reason in `DESIGN.md`, and pass an input that needs it to [`Target::dense`].
+    /// Limits the decoder's memory to `factor` times its input size, plus a fixed allowance. For a factor above 2, give
+    /// the reason in `DESIGN.md`, and pass an input that needs that much memory to [`Target::dense`].
     pub fn takes(mut self, factor: usize) -> Self {
         self.factor = factor;
         self

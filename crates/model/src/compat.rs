@@ -54,7 +54,8 @@ impl Node {
     }
 }
 
-/// A [`Graph`] with the fields that it cannot hold: `for_each`, `when`, relative times, `requires` and `max_parallel`.
+/// A [`Graph`] together with the settings that `Graph` has no fields for: `for_each`, `when`, relative times,
+/// `requires` and `max_parallel`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Workflow {
     /// The nodes and their dependencies.
@@ -89,7 +90,7 @@ impl From<GraphDefinition> for Workflow {
         let requires = graph.numbered().filter_map(|(no, node)| Some((no, node.requires.clone()?))).collect();
         let GraphDefinition { id, on_failure, on_deadline, max_parallel, nodes } = graph;
         let constraints = Constraints { max_parallel, requires };
-        // The pattern names every field, so that a new one cannot be dropped unnoticed.
+        // Destructure without `..`, so that a new field causes a compile error here instead of being silently dropped.
         let nodes = nodes.into_iter().map(|node| {
             let NodeDefinition {
                 id,

@@ -43,7 +43,7 @@ pub enum When {
     /// All of the node's dependencies have succeeded.
     #[default]
     Success,
-    /// All of the node's predecessors have ended, and one failed, expired or was stopped by a failure.
+    /// All of the node's predecessors have ended, and at least one failed, expired or was stopped by `fail_graph`.
     Failure,
     /// All of the node's predecessors have ended, with any outcome.
     Always,
@@ -84,11 +84,11 @@ pub enum Variable {
 }
 
 impl When {
-    /// Each condition with its value in a node's `when` field.
+    /// Pairs each condition with its name in a node's `when` field.
     pub const NAMED: [(&'static str, Self); 3] =
         [("success", Self::Success), ("failure", Self::Failure), ("always", Self::Always)];
 
-    /// The condition's value in a node's `when` field.
+    /// The condition's name in a node's `when` field.
     pub const fn as_str(self) -> &'static str {
         Self::NAMED[self as usize].0
     }

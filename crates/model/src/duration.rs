@@ -55,7 +55,7 @@ impl fmt::Display for InvalidSpan {
 fn read(text: &str) -> Result<Span, Reason> {
     let text = text.trim();
     let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len()));
-    // Plain `NUMBER UNIT` is parsed here, because jiff limits the number of digits.
+    // Parse a plain `NUMBER UNIT` without jiff, which limits the number of digits.
     let milliseconds = match UNITS.iter().find(|(name, _)| *name == unit && !number.is_empty()) {
         Some((_, factor)) => number.parse().unwrap_or(u64::MAX).saturating_mul(*factor),
         None => read_with_jiff(text)?,

@@ -284,7 +284,7 @@ fn indexed_pointer_lookups_agree_with_a_scan() {
     Target::new(CRATE_DIR, "indexed_pointer_lookups_agree_with_a_scan")
         .sample(format!("/rows/1/a~1b\n{{\"rows\": [1e308, {{\"a/b\": \"\\ud83d\\ude00\", \"{long}\": null}}]}}"))
         .tokens(TOKENS)
-        .takes(16 * (VEC_GROWTH + 1)) // two brackets can need a table of 32 bytes
+        .takes(16 * (VEC_GROWTH + 1)) // each `[]` (2 bytes) can need a 32-byte table
         .dense(|elements| repeated("/1\n[", "0,", "0]", elements))
         .run(index, |_, (pointer, json, index)| {
             assert_eq!(index.find(&json, &pointer), pointer::find(&json, &pointer));

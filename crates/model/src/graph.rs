@@ -115,7 +115,8 @@ impl NodeDefinition {
         self.array.unwrap_or(1)
     }
 
-    /// The node's references, then its `after`. The order decides which of several shortest cycles an error lists.
+    /// The node's dependencies: those of its references first, then those in `after`. This order decides which cycle an
+    /// error reports if several are equally short.
     pub(crate) fn dependencies(&self) -> impl Iterator<Item = Dependency> {
         self.args.references.iter().map(|reference| reference.of).chain(self.after.iter().copied())
     }
@@ -136,7 +137,7 @@ pub struct Dependency {
 }
 
 impl Dependency {
-    /// The dependency on all instances of the same node.
+    /// Widens this dependency to all instances of its node.
     #[must_use]
     pub const fn all(self) -> Self {
         Self { node: self.node, index: None }

@@ -29,7 +29,7 @@ number!(
     NodeNo(u32)
 );
 number!(
-    /// The number of a forager name, assigned at its first registration. Registry-order placement prefers lower
+    /// The number of a forager name, assigned at its first registration. `Placement::RegistryOrder` prefers lower
     /// numbers.
     ForagerNo(u32)
 );

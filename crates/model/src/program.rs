@@ -1,4 +1,4 @@
-//! Definitions for running programs that graphs, queens and foragers share: the shell tool, output formats and variable
+//! Definitions that graphs, queens and foragers share for running programs: the shell tool, output formats and variable
 //! names.
 
 use serde::{Deserialize, Serialize};
@@ -34,7 +34,7 @@ pub enum OutputFormat {
 }
 
 impl OutputFormat {
-    /// Each format with its value in the `output` field.
+    /// Pairs each format with its name in the `output` field.
     pub(crate) const NAMES: [(&str, Self); 4] =
         [("json", Self::Json), ("text", Self::Text), ("lines", Self::Lines), ("log", Self::Log)];
 }

@@ -23,7 +23,7 @@ pub trait Results {
 pub enum Referent<'a> {
     /// A result or a part of one, as JSON text.
     Text(&'a str),
-    /// The list of all results of an array node with this many instances. The results are not looked up yet.
+    /// The list of all results of an array node. Holds only the node's instance count; the results are looked up later.
     List(u32),
 }
 

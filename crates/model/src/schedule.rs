@@ -100,20 +100,20 @@ impl Schedule {
 }
 
 impl Overlap {
-    /// Each policy with its value in a schedule's `overlap` field.
+    /// Pairs each policy with its name in a schedule's `overlap` field.
     pub const NAMED: [(&'static str, Self); 3] = [("skip", Self::Skip), ("queue", Self::Queue), ("allow", Self::Allow)];
 
-    /// The policy's value in a schedule's `overlap` field.
+    /// The policy's name in a schedule's `overlap` field.
     pub const fn as_str(self) -> &'static str {
         Self::NAMED[self as usize].0
     }
 }
 
 impl CatchUp {
-    /// Each policy with its value in a schedule's `catch_up` field.
+    /// Pairs each policy with its name in a schedule's `catch_up` field.
     pub const NAMED: [(&'static str, Self); 3] = [("latest", Self::Latest), ("all", Self::All), ("none", Self::None)];
 
-    /// The policy's value in a schedule's `catch_up` field.
+    /// The policy's name in a schedule's `catch_up` field.
     pub const fn as_str(self) -> &'static str {
         Self::NAMED[self as usize].0
     }

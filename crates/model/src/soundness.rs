@@ -15,7 +15,7 @@ pub enum Unsound {
     /// A node depends on a node or instance that does not exist, or its `for_each` or `requires` is inconsistent.
     #[error("node {0} depends on a node that does not exist")]
     Dependency(NodeNo),
-    /// A reference's offset does not point to a placeholder in the arguments.
+    /// A reference's offset does not point to its own `null` in the node's arguments.
     #[error("the arguments of node {0} have no place for one of their references")]
     Reference(NodeNo),
     /// The dependencies contain a cycle.
@@ -80,7 +80,7 @@ impl GraphDefinition {
     }
 }
 
-/// Whether the references are in order and each points to its own placeholder.
+/// Whether the references are sorted by offset and each points to its own `null` in the arguments.
 fn references_fit(node: &NodeDefinition) -> bool {
     let mut end = 0;
     node.args.references.iter().all(|reference| {

@@ -28,8 +28,8 @@ impl WallTime {
 }
 
 impl Elapsed {
-    /// The value at which elapsed time saturates, after hundreds of millions of years. Adding a span to it does not
-    /// overflow, so a postponed event always lies in the future.
+    /// The value at which elapsed time saturates, after hundreds of millions of years. It leaves room to add a span
+    /// without overflow, so an event that is postponed even then still lies in the future.
     pub const LAST: Self = Self(u64::MAX / 2);
 
     /// Adds `span`, saturating on overflow.

@@ -6,8 +6,8 @@ impl GraphDefinition {
     /// The maximum number of warnings reported for one graph.
     pub const MAX_WARNINGS: usize = 20;
 
-    /// Returns a warning for each deadline, up to [`Self::MAX_WARNINGS`], that the graph would miss if every attempt
-    /// used its whole timeout and none was retried.
+    /// Returns a warning for each deadline that the graph would miss if every attempt used its whole timeout and none
+    /// was retried. Returns at most [`Self::MAX_WARNINGS`] warnings.
     ///
     /// Assumes that a node without its own timeout takes no time, and that a node ends by its deadline. Takes time
     /// linear in nodes and dependencies.

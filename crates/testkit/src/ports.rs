@@ -68,8 +68,8 @@ impl Ports {
     }
 }
 
-/// Checks that a port is free by binding to it without listening. A child forked by another thread inherits the socket
-/// until `exec`, and a listening socket would keep the port busy meanwhile.
+/// Checks that a port is free by binding to it without listening. If the socket listened, a child forked by another
+/// thread could inherit it and keep the port busy until the child calls `exec`.
 fn check_free(address: SocketAddr) -> rustix::io::Result<()> {
     let socket = socket_with(AddressFamily::INET, SocketType::STREAM, SocketFlags::CLOEXEC, None)?;
     sockopt::set_socket_reuseaddr(&socket, true)?;

@@ -110,7 +110,7 @@ fn all() -> impl Iterator<Item = i32> {
 /// A field of `/proc/PID/stat`. Field 0 is the one after the program name.
 fn field(pid: i32, number: usize) -> Option<String> {
     let stat = match fs::read(format!("/proc/{pid}/stat")) {
-        // A missing process is not an error, nor is one of another user, to which `hidepid` denies access.
+        // Ignore a process that no longer exists, or that belongs to another user and is hidden by `hidepid`.
         Err(error) if matches!(Errno::from_io_error(&error), Some(Errno::NOENT | Errno::SRCH | Errno::PERM)) => {
             return None;
         }

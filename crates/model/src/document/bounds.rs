@@ -7,7 +7,7 @@ use super::{Position, Tree, Value, errors};
 /// The maximum nesting depth of lists and maps.
 pub const MAX_DEPTH: usize = 64;
 
-/// The number of values (excluding keys) that a document may contain per node of the node limit.
+/// A document may contain this many values (excluding keys) for each node that `Limits::nodes` allows.
 pub const VALUES_PER_NODE: u64 = 8;
 
 /// The maximum number of values that aliases may add to a document. Parameters have a separate budget of this size.

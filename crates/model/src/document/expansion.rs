@@ -84,7 +84,7 @@ impl<'a> Expander<'_, 'a> {
         });
     }
 
-    /// Refuses parameters in `requires`, which decides where a node runs, as `pin` does.
+    /// Refuses parameters in `requires`. Like `pin`, that field decides where a node runs.
     fn labels(&mut self, labels: &mut Tree<'a>, path: &Path<'_>) {
         if self.refuse_param(labels, path, "requires") {
             return;
@@ -222,8 +222,8 @@ impl<'a> Expander<'_, 'a> {
     }
 }
 
-/// Appends a value to an id. Characters that are invalid in names become `-`, and a hash is then appended so that
-/// different values still give different ids.
+/// Appends `value` to `id`. If `value` has characters that are invalid in names, they become `-` and a hash of `value`
+/// is appended, so that different values still give different ids.
 fn push_part(id: &mut String, value: &str) {
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
     id.extend(value.chars().map(|c| if is_allowed(c) { c } else { '-' }));

@@ -1,7 +1,7 @@
 //! The escape `{$ref: {$literal: VALUE}}`, which passes `VALUE` as data even if it contains special keys.
 //!
-//! The escape uses `$ref` for backward compatibility: a map with any other key was already valid data. The escape stays
-//! in the tree, so it survives when a client expands a document and submits it as JSON.
+//! The escape reuses `$ref`, because a new special key would change the meaning of graphs that already use that key as
+//! data. The escape stays in the tree, so it survives when a client expands a document and submits it as JSON.
 
 use std::borrow::Cow;
 

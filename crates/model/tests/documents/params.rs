@@ -30,7 +30,7 @@ fn options(params: &[(&str, &str)]) -> ReadOptions {
     options
 }
 
-/// Reads a graph, and checks that the expanded document, which clients submit, is the same graph.
+/// Reads a graph, and checks that its expanded document, which is what clients submit, compiles to the same graph.
 fn read_with(text: &str, options: &ReadOptions) -> Result<Graph, String> {
     let graph =
         document::graph_with(text.as_bytes(), &Limits::default(), options).map_err(|errors| lines(&errors))?.graph;

@@ -41,11 +41,10 @@ impl ClusterSpec {
         self
     }
 
-    /// Keeps the product's default election timeouts, for a failover test. The test must tolerate an election at any
-    /// time.
+    /// Keeps Antfarm's default election timeouts, for a failover test. The test must tolerate an election at any time.
     ///
-    /// Otherwise the timeouts are 2 to 3 s, or the longest that `lease.ttl` allows, unless the queen settings specify
-    /// them.
+    /// Without this call, timeouts that the queen settings do not specify are 2 to 3 s, or shorter if `lease.ttl`
+    /// requires it.
     #[must_use]
     pub fn default_timeouts(mut self) -> Self {
         self.default_timeouts = true;

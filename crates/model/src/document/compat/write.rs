@@ -120,8 +120,8 @@ fn number(json: &mut String, before: &str, number: Option<impl Display>, behind:
     }
 }
 
-/// Returns the insertions, as ascending byte offsets and texts, that wrap each outermost map with a `$ref` key in the
-/// `$literal` escape.
+/// Finds each outermost map that has a `$ref` key. Returns the texts to insert to wrap those maps in the `$literal`
+/// escape, with their byte offsets in ascending order.
 fn insertions(json: &str) -> Vec<(usize, &'static str)> {
     const KEY: &str = "\"$ref\":";
     let mut insertions = Vec::new();

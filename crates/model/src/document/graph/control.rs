@@ -97,8 +97,10 @@ pub(super) fn for_each(place: Place<'_, '_>, resolver: Resolver<'_, '_, '_>, err
     }
 }
 
-/// Makes each finalizer (a conditional node without dependencies) wait for all nodes except finalizers and their
-/// successors. Fails with the number of added dependencies if that exceeds `limits.nodes`.
+/// Makes each finalizer wait for all nodes except finalizers and their successors. A finalizer is a node with `when:
+/// failure` or `when: always` and no dependencies.
+///
+/// If this would add more than `limits.nodes` dependencies, returns their number as the error.
 pub(super) fn attach_finalizers(nodes: &mut [NodeDefinition], limits: &Limits) -> Result<(), usize> {
     let is_finalizer =
         |(_, node): &(NodeNo, &NodeDefinition)| node.when != When::Success && node.dependencies().next().is_none();

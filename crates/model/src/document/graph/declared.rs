@@ -38,7 +38,7 @@ pub(super) enum Size {
     Array(u32),
     /// An array whose count is invalid.
     Invalid,
-    /// The node has `for_each` with a reference, or with an empty list.
+    /// Not compiled as an array, because the node's `for_each` is a reference or an empty list.
     Dynamic,
 }
 

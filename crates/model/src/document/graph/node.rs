@@ -54,8 +54,8 @@ pub(super) struct Compiler<'c, 't, 'p> {
     dummy_name: Name,
     /// The distinct values of `requires`; many nodes share them.
     label_sets: BTreeSet<Arc<Labels>>,
-    /// The variables that this graph can use. Without `for_each`, `$item` is plain data, as is `$failures` without
-    /// `when`.
+    /// The variables that this graph can use: `$item` if any node has `for_each`, and `$failures` if any node has
+    /// `when`. Otherwise these keys are plain data.
     variables: Vec<(&'static str, Variable)>,
 }
 
@@ -85,7 +85,8 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
     /// Compiles all nodes. Returns `None` if the error limit was reached, which skips the dependency checks.
     pub(super) fn nodes(mut self) -> Option<Vec<NodeDefinition>> {
         let declared = self.declared;
-        // An invalid node can be two bytes of text, far less than a `NodeDefinition`, so preallocate only for valid input.
+        // Preallocate only for valid input. Otherwise an invalid node of two bytes would reserve a whole
+        // `NodeDefinition`.
         let is_valid =
             self.errors.is_empty() && declared.nodes.iter().all(|node| matches!(node.tree.value, Value::Map(_)));
         let mut nodes = Vec::with_capacity(if is_valid { declared.nodes.len() } else { 0 });

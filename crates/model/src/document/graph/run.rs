@@ -78,7 +78,8 @@ pub(in crate::document) fn node_fields(json: &str) -> Option<String> {
     head.starts_with("\"run\":").then(|| format!("{head},\"args\":{args}"))
 }
 
-/// Whether an environment variable decides which code runs, so that parameters and results must not set it.
+/// Whether the environment variable `name` decides which code runs. Parameters and results must not set such a
+/// variable.
 pub(in crate::document) fn is_code_variable(name: &str) -> bool {
     CODE_VARIABLES.contains(&name) || name.starts_with("LD_")
 }

@@ -54,7 +54,8 @@ const QUICK: Scope = Scope {
     seed: 0,
 };
 
-/// The scope of `--full`: every state, except that the subsets at each crash point are bounded.
+/// The scope of `--full`: every crash state, except that each crash point has a limit on the subsets of unsynced
+/// changes to try.
 const FULL: Scope = Scope {
     bounds: Bounds { subsets: 256, torn: usize::MAX },
     max_states: usize::MAX,
@@ -67,7 +68,8 @@ const FULL: Scope = Scope {
 /// the last records, which is one reason why sled is not the default.
 const SLED_DETECTS: [DamageClass; 3] = [DamageClass::Truncated, DamageClass::Gone, DamageClass::Stale];
 
-/// Only one in this many sled recoveries is repeated and interrupted, because each takes milliseconds.
+/// Only one in this many sled recoveries is also repeated, and interrupted by another crash, because a sled recovery
+/// takes milliseconds.
 const SLOW_RECOVERIES_EVERY: usize = 100;
 
 /// The default scope for the long workloads, whose files are megabytes in size.

@@ -4,8 +4,8 @@ use crate::repository::File;
 
 /// The numbered lines of `file` without comments and test-only items.
 ///
-/// Relies on rustfmt's layout: an item ends at the first line that has its attribute's indentation and closing
-/// punctuation. An item without a body ends at its first semicolon.
+/// Relies on rustfmt's layout: an item ends at the first line that is indented no deeper than its attribute and ends in
+/// `;`, `,` or `}`. An item without a body ends at its first semicolon.
 pub(crate) fn production_code(file: &File) -> impl Iterator<Item = (usize, &str)> {
     let mut test_item: Option<TestItem> = None;
     file.code().zip(file.text.lines()).filter_map(move |((number, code), line)| {

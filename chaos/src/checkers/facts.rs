@@ -178,8 +178,8 @@ pub(super) fn runs(evidence: &Evidence) -> Vec<Fact> {
     facts.collect()
 }
 
-/// One `Dispatched` fact for each `Start` line in the ledger whose log entry an event reader received. The dispatch is
-/// committed if that entry assigned the attempt.
+/// One `Dispatched` fact for each `Start` line in the ledger, provided that an event reader received the log entry at
+/// the line's fence. The dispatch counts as committed if that entry assigned the attempt.
 pub(super) fn dispatches(evidence: &Evidence) -> Vec<Fact> {
     let assigned: BTreeSet<_> = evidence
         .log
@@ -198,7 +198,8 @@ pub(super) fn dispatches(evidence: &Evidence) -> Vec<Fact> {
     facts.collect()
 }
 
-/// The facts for S4: each ledger start with its epoch, and an `EpochSeen` for its forager `START_SLACK_MS` later.
+/// The facts for S4. Each `Start` line in the ledger yields a start in its epoch and, `START_SLACK_MS` later, an
+/// `EpochSeen` for its forager.
 pub(super) fn fencing(evidence: &Evidence) -> Vec<Fact> {
     let mut names = Names::of(evidence);
     let mut facts = Vec::new();

@@ -17,7 +17,8 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let is_healthy = |forager: &str, at_us| {
         !faults.iter().any(|fault| fault.on.contains(forager) && fault.from <= at_us && at_us <= fault.upto)
     };
-    // Sort by log index, because a reader that skipped entries records later ones before the other readers do.
+    // Sort by log index. The records can be out of order, because a reader that skips entries gets ahead of the other
+    // readers.
     let mut entries = BTreeMap::new();
     for record in &evidence.records {
         if let What::Entry { index, events } = &record.what {

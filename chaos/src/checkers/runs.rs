@@ -54,8 +54,8 @@ impl<'a> Run<'a> {
         starts.filter(move |line| line.node == node)
     }
 
-    /// The instance index and arguments of each of a node's attempts that started in this run or produced a current
-    /// result. A result may come from an earlier run.
+    /// The instance index and arguments of a node's attempts: those that started in this run, and those that produced a
+    /// current result, possibly in an earlier run.
     pub(super) fn arguments(&self, node: &str) -> impl Iterator<Item = (u32, &Value)> {
         let started = self.starts(node).filter_map(|line| Some((line.index, &line.invocation.as_ref()?.args)));
         let kept = self.end.instances_of(node).filter_map(|instance| {

@@ -16,8 +16,8 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     check_ancestor_order(evidence)
 }
 
-/// Within a run, no ancestor of a node is assigned or succeeds after that node was assigned. After a restore, checking
-/// direct dependencies is not enough, because a node in between can be settled without an attempt.
+/// Checks that, within a run, no ancestor of a node is assigned or succeeds after that node was assigned. Checking
+/// direct dependencies is not enough: after a restore, an intermediate node can end without an attempt.
 fn check_ancestor_order(evidence: &Evidence) -> Result<(), Violation> {
     let starts = evidence.ledger.iter().filter(|line| line.event == LineKind::Start);
     let starts = starts.map(|line| (line.fence, true, line.instance()));

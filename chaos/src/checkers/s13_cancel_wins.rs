@@ -7,8 +7,8 @@ use crate::history::{Call, Evidence, LineKind};
 
 const PROPERTY: &str = "S13 cancel wins";
 
-/// Compares each assignment's log index (its fence) with the index in the cancel's response, which is never below the
-/// index of the cancellation itself.
+/// Compares each assignment's log index (its fence) with the index in the response to the cancellation. The response's
+/// index is never below that of the cancellation's own log entry.
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let mut cancelled: BTreeMap<(&str, usize), u64> = BTreeMap::new();
     for success in evidence.succeeded() {

@@ -14,9 +14,11 @@ const MEASURING_ERROR_MS: u64 = 250;
 /// delay between the forager's deadline check and the start on a loaded machine.
 const START_SLACK_MS: u64 = 2_000;
 
-/// Checks S26, except for the parts that stepped clocks invalidate. Cluster time starts from the lower median of the
-/// voters' clocks and advances with the leader's monotonic clock. One stepped clock cannot move cluster time ahead, but
-/// can hold it back, because a silent voter is ranked lowest. With two stepped clocks, nothing is guaranteed.
+/// Checks S26, except for the parts that need not hold after a fault has stepped a wall clock.
+///
+/// Cluster time starts from the lower median of the voters' clocks and advances with the leader's monotonic clock. One
+/// stepped clock cannot move cluster time ahead. It can hold cluster time back, because a silent voter counts as the
+/// earliest clock in that median. With two stepped clocks, nothing is guaranteed.
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let set = stepped_clocks(evidence);
     if set <= 1 {
@@ -108,8 +110,8 @@ fn nothing_starts_early(evidence: &Evidence) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Checks relative deadlines. The exact start of a deadline is unknown, but lies between the first request for the run
-/// and the run's first attempt.
+/// Checks relative deadlines. The exact time from which such a deadline counts is unknown, but lies between the first
+/// request for the run and the run's first attempt.
 fn relative_deadlines_hold(evidence: &Evidence) -> Result<(), Violation> {
     // A relative deadline involves two clock readings, perhaps by different leaders, so double the error.
     let error_ms = 2 * (evidence.clock_error_ms() + MEASURING_ERROR_MS);

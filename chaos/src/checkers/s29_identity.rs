@@ -1,5 +1,5 @@
-//! S29: the cluster refuses or repairs old data copies, foreign clusters, wrong clocks and late resubmissions, and
-//! reports only a rolled-back log as regressed.
+//! S29: the cluster refuses or repairs old data copies, foreign clusters, wrong clocks and late resubmissions. It
+//! reports a log as regressed only if that log was rolled back.
 
 use std::collections::BTreeSet;
 

@@ -44,8 +44,8 @@ fn check_order(evidence: &Evidence, run: &Run<'_>, step: &Step) -> anyhow::Resul
     Ok(())
 }
 
-/// Whether an operator decided this line's attempt. For the scheduler the attempt has then ended, even if its program
-/// still runs.
+/// Whether an operator decided the outcome of this line's attempt. For the scheduler the attempt has then ended, even
+/// if its program still runs.
 fn is_decided(evidence: &Evidence, line: &Line) -> bool {
     evidence.decisions().any(|one| (one.graph, one.node, one.fence) == (&line.graph, &line.node, line.fence))
 }

@@ -35,9 +35,9 @@ fn check_requests(evidence: &Evidence) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Checks that an idempotency key belongs to one node, and within a run to one instance. Across runs, the key stays
-/// with the `for_each` item if the graph was submitted at feature level 3. A graph from a lower level may instead keep
-/// its keys by index, but must then do so in all its runs.
+/// Checks that an idempotency key belongs to one node, and within a run to one instance. If the graph was submitted at
+/// feature level 3, a `for_each` item keeps its key across runs. A graph from a lower level may instead tie each key to
+/// an instance index, but must then do so in all its runs.
 fn check_keys(evidence: &Evidence) -> anyhow::Result<()> {
     let mut owners = BTreeMap::new();
     for (line, key) in keyed(evidence.ledger.iter()) {

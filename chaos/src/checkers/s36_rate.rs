@@ -1,4 +1,5 @@
-//! S36: no window of one period has more starts of a tool than its `rate` and `burst` allow.
+//! S36: in any time window as long as the period of a tool's `rate`, the tool starts no more often than its `rate` and
+//! `burst` allow.
 //!
 //! The check reads only the timestamps of the ledger's `Start` lines, which no clock fault affects.
 

@@ -25,7 +25,7 @@ type Attempt<'a> = (&'a str, &'a str, u32, u64);
 struct Causes<'a> {
     completed: BTreeSet<Attempt<'a>>,
     decided: BTreeSet<Attempt<'a>>,
-    /// The items that completed attempts were given, each with its instance.
+    /// The `for_each` item of each completed attempt, with the attempt's graph, node and index.
     items: Vec<((&'a str, &'a str, u32), &'a Value)>,
 }
 

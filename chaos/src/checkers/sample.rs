@@ -13,7 +13,7 @@ use crate::history::{
 };
 pub(super) use inside::{BALLOT, attempt, claim, disk, position, progress};
 
-/// A fence beyond the indexes that the event readers cover.
+/// A fence above every log index that the event readers received.
 pub(super) const UNCOVERED_FENCE: u64 = 130;
 
 /// The last log index. All readers read up to it.

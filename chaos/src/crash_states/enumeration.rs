@@ -32,8 +32,8 @@ impl fmt::Display for Class {
     }
 }
 
-/// The maximum number of overwritten writes per crash point for which a state keeps that write and loses its
-/// replacements.
+/// The maximum number of extra states per crash point. In each, an older write survives and the later writes to the
+/// same byte range are lost.
 const OLDER_WRITES: usize = 8;
 
 /// Limits on the states generated at each crash point.
@@ -123,7 +123,8 @@ impl Enumeration {
     }
 }
 
-/// Converts `kept` to a `Persistence` for each change. A write that a later kept write overwrites is marked as lost.
+/// Converts `kept` to a `Persistence` for each change. A write is marked as lost if a later write to the same byte
+/// range is kept.
 fn latest(pending: &[Change], kept: &[bool]) -> Vec<Persistence> {
     let mut outcomes: Vec<_> =
         kept.iter().map(|kept| if *kept { Persistence::Kept } else { Persistence::Lost }).collect();
@@ -136,11 +137,11 @@ fn latest(pending: &[Change], kept: &[bool]) -> Vec<Persistence> {
     outcomes
 }
 
-/// Chooses subsets of the pending changes to keep: all subsets if there are at most `limit`, otherwise a sample.
-/// The sample prefers the empty set, single changes, all changes but one, and prefixes.
+/// Chooses subsets of the pending changes to keep: all subsets if there are at most `limit`, otherwise a sample. The
+/// sample prefers the empty set, single changes, all changes but one, and prefixes.
 ///
-/// The subsets use only the last write to each byte range. Up to `OLDER_WRITES` overwritten writes each add one
-/// state, which keeps everything except the later writes to that range.
+/// The subsets use only the last write to each byte range. Up to `OLDER_WRITES` extra states cover the older writes:
+/// each picks one older write, loses the later writes to its range, and keeps everything else.
 fn subsets(pending: &[Change], limit: usize, random: &mut Random) -> Vec<Vec<Persistence>> {
     let everything = latest(pending, &vec![true; pending.len()]);
     let (last, hidden): (Vec<usize>, Vec<usize>) =
@@ -178,7 +179,8 @@ fn subsets(pending: &[Change], limit: usize, random: &mut Random) -> Vec<Vec<Per
     found
 }
 
-/// Tears up to `limit` pending writes, each with all other changes kept and with all other changes lost.
+/// Returns crash states in which one pending write is torn, for at most `limit` writes. Each tear yields two states:
+/// one keeps all other changes, and one loses them.
 fn torn(pending: &[Change], kept: &[Persistence], limit: usize, random: &mut Random) -> Vec<(Class, Vec<Persistence>)> {
     let mut writes: Vec<usize> = (0..pending.len()).filter(|place| kept[*place] == Persistence::Kept).collect();
     writes.retain(|place| matches!(pending[*place], Change::Write { .. }));
@@ -201,9 +203,9 @@ fn torn(pending: &[Change], kept: &[Persistence], limit: usize, random: &mut Ran
     found
 }
 
-/// The ways to tear a write within one page: after 1 byte, after 512, and at its first and last sector boundary. Each
-/// tear also has a variant in which the file is already extended, and one more variant extends the file but writes
-/// nothing.
+/// The ways to tear a write within one page: after 1 byte, after 512 bytes, and at its first and last sector boundary.
+/// Each tear also has a `ZeroFilled` variant, in which the file is extended to the end of the write. One more variant
+/// extends the file but writes nothing.
 fn tears(offset: u64, length: usize) -> Vec<Persistence> {
     let sector = usize::try_from(SECTOR_BYTES).expect("a sector fits into memory");
     let in_sector = usize::try_from(offset % SECTOR_BYTES).expect("a sector fits into memory");

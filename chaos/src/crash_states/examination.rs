@@ -35,8 +35,8 @@ pub(crate) struct Scope {
 /// Creates a store for one worker thread.
 pub(crate) type MakeStore<'a> = &'a (dyn Fn() -> Box<dyn Store> + Sync);
 
-/// Checks recovery from a workload's crash states, and then from each kind of damage in `must_detect` to its final
-/// files.
+/// Checks recovery from a workload's crash states. Then damages the workload's final files in each way that
+/// `must_detect` lists, and checks recovery from those.
 pub(crate) fn examine(
     recorded_run: &RecordedRun,
     scope: Scope,

@@ -75,7 +75,7 @@ impl Volume {
             .map(|change| if loses_all { Persistence::Lost } else { persistence(change, random) })
             .collect();
         if let Some(last_write) = crash_point.pending.iter().rposition(|change| length(change) > 0) {
-            outcomes[last_write] = Persistence::Lost; // without a lost write, this would only be a process kill
+            outcomes[last_write] = Persistence::Lost; // always lose a write, or this would look like a process kill
         }
         let lost = crash_point.pending.iter().zip(&outcomes).map(|(change, persistence)| match persistence {
             Persistence::Lost => length(change),

@@ -9,7 +9,7 @@ use super::world::{ATTEMPTS, AttemptStatus, FORAGERS, LEADERS, MAX_RESTARTS, Rol
 pub(super) enum Action {
     /// Time advances by one tick. Guarded attempts are killed if their forager's lease expires.
     Tick,
-    /// The second queen is elected, and `kept` of the first queen's entries in flight survive.
+    /// The second queen is elected. `kept` is how many of the first queen's uncommitted entries survive.
     Elect { kept: usize },
     /// An entry is committed and applied.
     Commit { leader: usize },

@@ -131,7 +131,7 @@ fn find(effects: EffectClass, scope: Scope, rules: Rules, property: Property, ma
     let checker = model
         .checker()
         .finish_when(HasDiscoveries::AnyOf(names))
-        .target_max_depth(max_steps.saturating_add(2)) // the limit counts states and is exclusive
+        .target_max_depth(max_steps.saturating_add(2)) // the depth counts states, not steps, and is exclusive
         .spawn_bfs()
         .join();
     checker.discovery(property.name()).map(|path| ActionPath(path.into_actions()))

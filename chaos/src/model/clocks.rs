@@ -34,7 +34,8 @@ pub(super) fn policy(with_drift_allowance: bool) -> Policy {
     }
 }
 
-/// The lease length that a leader grants if it sent its latest quorum-acknowledged message `ticks` ago.
+/// The lease length that a leader grants when `ticks` ticks have passed since it sent the latest message that a quorum
+/// acknowledged.
 pub(super) fn grant(terms: LeaseTerms, ticks: u8) -> Option<u8> {
     let sent_at = Duration::from_secs(1);
     let now = sent_at + Duration::from_millis((SLOW * ticks).into());

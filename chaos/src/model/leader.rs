@@ -110,7 +110,8 @@ impl Transition<'_> {
     pub(super) fn propose(&mut self, number: usize, model_commands: Vec<ModelCommand>) {
         self.world.leaders[number].uncommitted.push(model_commands);
         if number > 0 {
-            // The second leader commits at once, because the first leader already exercises entries in flight.
+            // The second leader commits at once, because the model already explores uncommitted entries with the first
+            // leader.
             self.commit(number);
         }
     }

@@ -7,9 +7,9 @@ pub(super) struct Scope {
     /// Whether a second leader can depose the first. The first leader may keep acting afterwards.
     pub(super) has_successor: bool,
     /// The maximum number of entries that the first leader has in flight. The second leader's entries commit at once,
-    /// because the first leader already covers those interleavings.
+    /// because the model already explores uncommitted entries with the first leader.
     pub(super) uncommitted: usize,
-    /// The maximum total number of repeated forager registrations. With 0, no forager restarts.
+    /// The maximum number of times that foragers register again, in total. With 0, no forager restarts.
     pub(super) registrations: u8,
     /// Whether the first leader may record in the log that a forager is silent.
     pub(super) marks: bool,
@@ -35,8 +35,8 @@ impl Scope {
         ..Self::TWO_LEADERS
     };
 
-    /// Two leaders. The first logs that a forager is silent, so the second continues the wait for that forager's lease
-    /// to expire.
+    /// Two leaders. The first records in the Raft log that a forager is silent, so the second continues the wait for
+    /// that forager's lease to expire.
     pub(super) const SILENCE: Self =
         Self { name: "two leaders and silence marks", marks: true, registrations: 0, ..Self::TWO_LEADERS };
 

@@ -10,7 +10,8 @@ fn holds(effects: EffectClass, scope: Scope) {
     }
 }
 
-/// Asserts that disabling the rule named `without` violates each property listed for it, of which `first` is the first.
+/// Asserts that disabling the rule named `without` violates each property that `SWITCHES` lists for it, and that this
+/// list starts with `first`.
 fn breaks(without: &str, first: Property) {
     let switch = SWITCHES.iter().find(|switch| switch.without == without).expect("there is such a rule");
     assert_eq!(switch.breaks.first(), Some(&first));

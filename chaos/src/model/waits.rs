@@ -32,8 +32,8 @@ impl Transition<'_> {
         }
     }
 
-    /// The `Lose` and `ExpireGrace` commands that are due for foragers that are marked silent or are in their
-    /// disconnect grace.
+    /// The `Lose` and `ExpireGrace` commands that are now due. Considers only foragers that are marked silent or are in
+    /// their disconnect grace.
     pub(super) fn ended_waits(&self, cached: &CachedState, in_flight: &InFlight, liveness: &Liveness) -> Vec<Command> {
         let verdict = |number| {
             let no = forager_no(number);

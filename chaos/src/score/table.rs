@@ -73,7 +73,8 @@ fn chosen(arguments: &ScoreArguments) -> anyhow::Result<Vec<Case>> {
     arguments.bugs.iter().map(|bug| case(*bug)).collect()
 }
 
-/// Checks that each layer finds nothing without a bug, in as many seeds as its largest budget among `cases`.
+/// Checks that each layer finds no violation when no bug is planted. A layer runs as many seeds as the largest of its
+/// `cases` allows.
 fn control(cases: &[Case]) -> anyhow::Result<()> {
     let mut budgets: BTreeMap<Layer, u64> = BTreeMap::new();
     for case in cases {

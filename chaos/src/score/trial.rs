@@ -62,8 +62,8 @@ pub(crate) fn trial(arguments: &TrialArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Runs one seed. With a planted bug, returns only a violated safety or liveness property. In a control run, also
-/// returns a panic or a harness error.
+/// Runs one seed, and returns the first violation. With a planted bug, only safety and liveness violations count.
+/// Without one, every violation counts, and so does a panic or a harness error.
 fn run_seed(arguments: &TrialArguments, seed: u64) -> Option<Found> {
     let (layer, is_control) = (arguments.layer, arguments.bug.is_none());
     let crashed = |what| Found { property: "P0 no crash".to_owned(), what: format!("seed {seed}: {what}") };

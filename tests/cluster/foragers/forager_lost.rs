@@ -33,8 +33,8 @@ fn running(cluster: &Cluster, ledger: &Ledger, ms: u64) -> Attempt {
     })
 }
 
-/// Waits for the next attempt, and asserts that it started on another forager about one lease after `timeout_start`:
-/// the time range in which the leader began to wait for heartbeats.
+/// Waits for the next attempt, and asserts that it started on another forager about one lease after the leader began to
+/// wait for heartbeats. That wait began at some time within `timeout_start`.
 fn assert_reissued_in_time(ledger: &Ledger, first: &Attempt, timeout_start: Range<u64>) {
     let second = wait_until("another attempt", GRAPH_TIMEOUT, || {
         let attempts = ledger.attempts_of("guarded", "only");

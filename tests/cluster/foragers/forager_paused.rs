@@ -42,8 +42,8 @@ fn an_attempt_with_a_lower_fence_never_starts_after_one_with_a_higher_fence() {
     let (ledger, paused) = (cluster.ledger(), cluster.forager(1));
     let rounds = (0..MAX_ROUNDS).filter(|round| {
         let graph = format!("round-{round}");
-        // Pause the forager while it is idle. A built-in tool frozen between its lease check and its first write would
-        // write late.
+        // Pause the forager while it is idle. Otherwise the pause could catch a built-in tool between its lease check
+        // and its first write, and the tool would write after the lease had expired.
         paused.pause();
         cluster.submit(&array(&graph, "append", NODES, &append(&ledger, 20)));
         wait_for_state(&cluster, paused.name(), "lost");

@@ -15,7 +15,8 @@ use crate::support::forking_program::{
 /// The lease duration, which is short because the tests wait for it to expire.
 const LEASE: Duration = Duration::from_millis(4_500);
 
-/// Slack for polling on a loaded machine. The lease needs none, because its last renewal precedes the fault.
+/// Extra time for polling on a loaded machine. The lease itself needs no extra time, because its last renewal precedes
+/// the fault.
 const SLACK: Duration = Duration::from_millis(SLACK_MS);
 
 /// The time limit for a program's death in cases that do not wait for lease expiry.

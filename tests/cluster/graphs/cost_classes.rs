@@ -8,8 +8,8 @@ use crate::support::fixtures::{SHORT_TIMEOUT, array};
 
 const SMALL_GRAPH_NODES: usize = 100;
 
-/// How many more assignments the large graph may get than the small graph. It allows for assignments in flight at the
-/// small graph's submission, which the forager's slots and prefetch bound.
+/// How many more assignments the large graph may get than the small graph. It allows for the assignments that are in
+/// flight when the small graph is submitted. The forager's slots and prefetch limit their number.
 const MAX_LEAD: usize = 16;
 
 /// Starts a cluster with a fixed prefetch, because automatic prefetch depends on the machine's speed and makes the

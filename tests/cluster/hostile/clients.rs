@@ -82,8 +82,8 @@ fn a_thousand_incomplete_headers_do_not_block_other_clients() {
 #[test]
 fn bodies_that_never_arrive_do_not_block_other_clients() {
     let cluster = cluster();
-    // These announced body sizes together exceed the queen's memory budget for request bodies, and the small sizes
-    // would fill any remainder.
+    // Together, these announced body sizes exceed the queen's memory budget for request bodies. If the queen reserved
+    // memory for them, the small ones would use up whatever the large ones left.
     let lengths = [33_000_000, 1_000_000, 100_000, 10_000, 1_000].into_iter().flat_map(|length| [length; 12]);
     let leader = cluster.leader();
     let mut silent = Vec::new();

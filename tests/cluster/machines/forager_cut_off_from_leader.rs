@@ -27,8 +27,8 @@ fn guarded_work_is_reassigned_soon_after_lease_expiry_if_its_forager_cannot_reac
         leader,
         &json!({"id": "g", "nodes": {"each": {"tool": "append", "array": {"count": 10}, "args": args}}}),
     );
-    // The forager that registered first gets work until its slots are full, so find that one. The other forager has
-    // free slots to take over the work.
+    // Find the forager whose slots are full: the one that registered first is filled first. The other forager has free
+    // slots to take over the work.
     let full = wait_until("the nodes to run", SHORT_TIMEOUT, || {
         let attempts: Vec<_> = ledger.attempts().into_values().flatten().collect();
         ensure!(attempts.len() == 10, "{} run", attempts.len());

@@ -198,7 +198,8 @@ impl Upgrade<'_> {
         });
     }
 
-    /// Restarts a queen from `build` and makes it the leader, so that each build is tested as the leader of the other.
+    /// Restarts a queen from `build` and makes it the leader, so that each build is tested as a leader with followers
+    /// of the other build.
     fn replace(&self, queen: &Queen, build: &Path) {
         assert!(queen.stop().success());
         self.await_writes();

@@ -101,8 +101,8 @@ impl Dev {
     pub(crate) fn wait_until_ready(&self) -> Vec<i32> {
         wait_until("a development cluster that is ready", SHORT_TIMEOUT, || {
             let children = self.children();
-            // Count only children with `run` in their command line: between `fork` and `exec`, a child still has its
-            // parent's.
+            // Count only children with `run` in their command line. Between `fork` and `exec`, a child still has its
+            // parent's command line.
             ensure!(
                 children.iter().filter(|(_, line)| line.contains(" run ")).count() == 6,
                 "its children are {children:?}"

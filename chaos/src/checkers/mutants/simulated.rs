@@ -10,8 +10,8 @@ use crate::sim;
 /// The seeds whose histories are mutated.
 const SEEDS: [u64; 4] = [1, 2, 3, 4];
 
-/// The maximum number of times that a mutant is applied until a checker catches it; in a busy history, not every
-/// mutation causes a violation. Large, because histories change with the code and some mutants rarely apply.
+/// The maximum number of tries for a mutant to be caught. In a busy history, not every mutation causes a violation. The
+/// limit is large, because histories change with the code and some mutants rarely apply.
 const TRIES: u64 = 1_000;
 
 /// The kinds of record that checkers read, and that some simulated run must therefore write.

@@ -29,8 +29,8 @@ pub(super) fn indexes_are_monotonic(calls: &Calls<'_>) -> Result<(), String> {
 }
 
 /// Whether the log-based check is complete for a graph: events cover the graph from its creation to its last response,
-/// and it was never retried. A refusal has no index, so only `black_box` can determine which of several runs it
-/// concerns.
+/// and it was never retried. Retried graphs are excluded because a refusal has no log index, so only `black_box` can
+/// determine which run it concerns.
 pub(super) fn is_fully_covered(evidence: &Evidence, graph: &str, calls: &[Operation<'_>]) -> bool {
     if is_retried(calls) {
         return false;

@@ -1,7 +1,8 @@
 //! Computes state digests at the same log positions on every replica, so that busy replicas can be compared.
 //!
-//! A checkpoint is the digest after the first entry of each interval of cluster time. A replica whose digests are
-//! expensive doubles its interval as often as needed, so its checkpoints remain a subset of those of a faster replica.
+//! A checkpoint is the digest taken after the first entry of each interval of cluster time. A replica whose digests are
+//! slow to compute doubles its interval until the cost is acceptable. Because intervals only double, its checkpoints
+//! are a subset of a faster replica's checkpoints.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -48,8 +49,8 @@ impl Checkpoints {
         self.history().digests.clone()
     }
 
-    /// Adds a checkpoint at the applied index, unless the last digest was too recent for its cost. Idle replicas are
-    /// all at the same index, so their digests can be compared.
+    /// Adds a checkpoint at the applied index, so that idle replicas, which are all at the same index, can be compared.
+    /// Does nothing if called too soon after the last digest; a slower digest requires a longer pause.
     pub fn take_while_idle(&self) {
         let applied = *self.feed.applied().borrow();
         self.take_if(|history| {

@@ -1,4 +1,4 @@
-//! Frees disk space on request: writes a snapshot early and purges the whole log behind it.
+//! Frees disk space on request: writes a snapshot early and purges all log entries that it covers.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Names and functions that earlier releases exported, and that newer ones replace.
+//! Names and functions kept for compatibility with earlier releases. Each has a newer replacement.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -35,7 +35,8 @@ use crate::types::{Payload, Types};
 /// A proposal in flight. Resolves to its outcome.
 pub(crate) type Proposal = BoxFuture<'static, Result<Arc<Outcome>, ProposeError>>;
 
-/// The maximum number of retries of a quorum read. A new leader refuses reads until a quorum has responded to it once.
+/// The maximum number of retries of a quorum read. Retries are needed because a new leader refuses reads until a quorum
+/// has responded to it once.
 const LEASE_RETRIES: u32 = 250;
 const LEASE_RETRY_PAUSE: Duration = Duration::from_millis(1);
 

@@ -86,7 +86,7 @@ pub(crate) struct Failover {
 }
 
 impl Failover {
-    /// Creates the failover task. Its elections are at least the maximum election timeout apart.
+    /// Creates the failover task. The elections that it starts are separated by at least the maximum election timeout.
     pub(crate) fn new(
         context: Arc<Context>,
         peers: Arc<Peers>,

@@ -15,8 +15,9 @@ use crate::transport::{Context, Request, request_level};
 /// The highest level that each member supports; `None` for a member that did not respond.
 pub type SupportedLevels = BTreeMap<MemberId, Option<FeatureLevel>>;
 
-/// The storage key of the feature level agreed at bootstrap. It reuses the `PeerDisk` key of an impossible member id,
-/// because a cluster below level 3 may be rolled back to a release that refuses new kinds of `Fact`.
+/// The storage key of the feature level agreed at bootstrap. It is the `PeerDisk` key of an impossible member id. A new
+/// kind of `Fact` would prevent a cluster below level 3 from being rolled back, because older releases refuse unknown
+/// kinds.
 pub(crate) const INITIAL_LEVEL: Fact = Fact::PeerDisk(u64::MAX);
 
 /// The highest feature level that this replica supports, and the stored level that was agreed at bootstrap.

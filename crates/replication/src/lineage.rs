@@ -92,8 +92,8 @@ impl Lineage {
         agree
     }
 
-    /// Describes the origin of this replica's log for a handshake. Lists `peer` too, because its membership entry may
-    /// not be applied yet.
+    /// Describes the origin of this replica's log for a handshake. The listed members include `peer`, because the entry
+    /// that added it may not be applied yet.
     pub(crate) fn describe(&self, own: &Identity, disks: &PeerDisks, peer: MemberId) -> LineageV2 {
         let known = self.known();
         let mut members: BTreeSet<MemberId> = known.members.iter().copied().take(MAX_DESCRIBED_MEMBERS).collect();

@@ -79,8 +79,9 @@ impl LogStore {
         records.iter().map(|record| decode_entry(record.index, &record.payload)).collect()
     }
 
-    /// Whether `vote` only marks an already durable vote as won. Safety does not depend on the `committed` flag, so the
-    /// flag is synced with the entries that follow. This saves each member one sync per election.
+    /// Whether `vote` only sets the `committed` flag, which marks the election as won, on a vote that is already
+    /// durable. Safety does not depend on that flag, so it can be synced with later entries. This saves each member one
+    /// sync per election.
     fn is_already_durable(&self, vote: &Vote) -> bool {
         vote.committed && self.voted_for == Some(vote.leader_id)
     }

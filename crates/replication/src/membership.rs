@@ -156,7 +156,7 @@ impl RaftCore {
         require_quorum(next, &reachable)
     }
 
-    /// Waits until a configuration is committed and applied. Returns true if it already was.
+    /// Waits until a configuration is committed and applied. Returns true if no wait was needed.
     async fn await_applied(&self, stored: &StoredMembership) -> Result<bool, ChangeError> {
         let index = LogIndex(stored.log_id().as_ref().map_or(0, |id| id.index));
         let mut applied = self.feed.applied();

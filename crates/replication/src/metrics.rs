@@ -141,7 +141,7 @@ impl Metrics {
     }
 }
 
-/// The presumed leader. A member that won an election before its restart is not reported as leader.
+/// The presumed leader. Returns this member only if it leads now, not if it merely won an election before restarting.
 fn leader(metrics: &RaftMetrics<Types>) -> Option<MemberId> {
     let leads = metrics.state == ServerState::Leader;
     metrics.current_leader.filter(|leader| leads || *leader != metrics.id).map(MemberId)

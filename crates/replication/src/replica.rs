@@ -150,8 +150,8 @@ impl Replica {
         self.core.context().timing.latency()
     }
 
-    /// The timeout for a short request to `member` that starts now. Resolves after `base` plus three round trips, or up
-    /// to about 4 s later while the member keeps sending on its Raft connections.
+    /// A timer for a short request to `member` that starts now. Resolves after `base` plus three round trips. While the
+    /// member keeps sending on its Raft connections, the timer is extended by up to about 4 s.
     pub async fn peer_timeout(&self, member: MemberId, base: Duration) {
         self.core.context().timing.peer_timeout(member, base).await;
     }

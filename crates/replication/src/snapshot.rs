@@ -139,7 +139,7 @@ impl Records {
 
 const LENGTH_BYTES: usize = 4;
 
-/// Disk space is considered scarce if less than this plus four times the state's size is free.
+/// Disk space is considered scarce if the free space is below `AMPLE_BYTES` plus four times the state's size.
 const AMPLE_BYTES: u64 = 1 << 30;
 
 /// The disk space that a snapshot must leave free for the log.

@@ -147,7 +147,8 @@ impl StateMachine {
         self.env.spawn(async move { env.blocking(|| drop(garbage)).await });
     }
 
-    /// Advances past a membership entry. A new state already includes the initial configuration, at index 0.
+    /// Advances past a membership entry. Ignores the entry at index 0 (the initial configuration), which a new `State`
+    /// counts as already applied.
     fn skip_membership(&self, position: Position, before: &StoredMembership) {
         if position.index > LogIndex(0) {
             let remains = |id: &u64| self.membership.get_node(id).is_some();
@@ -205,8 +206,8 @@ impl RaftStateMachine<Types> for StateMachine {
     where
         S: Stream<Item = io::Result<EntryResponder<Types>>> + Unpin + OptionalSend,
     {
-        // tokio runs the most recently woken task next on this thread, and other threads cannot steal it. Yield, so
-        // that this task does not wait for a long `apply`.
+        // tokio reserves the most recently woken task for this thread, and other threads cannot steal it. Yield to let
+        // the woken task run now, instead of after a long `apply`.
         tokio::task::yield_now().await;
         while let Some(item) = entries.next().await {
             let (entry, responder) = item?;

@@ -27,8 +27,8 @@ const MAX_SAMPLE: Duration = Duration::from_secs(1);
 /// On a fast network, a leader has lost its quorum after this long without replies.
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// How much longer to wait for a peer that keeps sending on other connections. It exceeds the one second after which
-/// TCP retransmits a lost SYN.
+/// How much a request's timeout is extended if the peer keeps sending on other connections. It exceeds the one second
+/// after which TCP retransmits a lost SYN.
 const EXTENSION: Duration = Duration::from_millis(1_200);
 
 /// The latency that a replica currently measures.
@@ -47,7 +47,7 @@ impl Latency {
         2 * (self.round_trip + self.sync)
     }
 
-    /// Expected time from a leader's failure to its successor's first commit, beyond the configured timeouts.
+    /// The expected time from a leader's failure to its successor's first commit, excluding the configured timeouts.
     pub fn failover(self) -> Duration {
         16 * self.round_trip + 6 * self.sync
     }

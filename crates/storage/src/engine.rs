@@ -130,7 +130,8 @@ pub trait LogEngine: Send + Sync + 'static {
     /// The total payload size of the readable records.
     fn log_bytes(&self) -> u64;
 
-    /// The bytes of changes that are queued or being written. At the limit, further changes block until there is room.
+    /// The total size of the changes that are queued or being written. At the limit, further changes block until there
+    /// is room.
     fn queue(&self) -> QueueLength;
 
     /// Starts timing syncs with the clock. Later calls are ignored, as are all calls on an engine without a disk.

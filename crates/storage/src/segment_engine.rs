@@ -59,7 +59,7 @@ impl SegmentEngine {
 
     /// Like [`SegmentEngine::open`], but without a writer thread, for simulations and tests that decide when to write.
     ///
-    /// Once a segment has reached `segment_bytes`, the next write starts a new one.
+    /// Once a segment has reached `segment_bytes`, the next write starts a new segment.
     pub fn open_by_hand(disk: Arc<dyn Disk>, folder: &Path, segment_bytes: u64) -> Result<QueuedEngine, StorageError> {
         Self::open_with(disk, folder, segment_bytes, |opened| Ok(QueuedEngine::without_thread(opened)))
     }

@@ -14,7 +14,7 @@ use x509_parser::time::ASN1Time;
 use crate::certificate::parse_all;
 use crate::{Certificate, Subject, Validity};
 
-/// Certificates are valid from this long before their issue, in case a host's clock is behind.
+/// A certificate's validity starts this long before it is issued, in case a host's clock is behind.
 const BACKDATE_SECONDS: i64 = 3_600;
 
 const CA_LIFETIME: Duration = Duration::from_hours(24 * 3_650);

@@ -21,8 +21,8 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// reset the connection and lose the error.
 const LINGER: Duration = Duration::from_secs(1);
 
-/// The first byte of a TLS handshake record. No HTTP request starts with this byte, and a Raft hello starts with its
-/// length, which is greater.
+/// The first byte of a TLS handshake record. No HTTP request starts with this byte. Neither does a Raft hello, whose
+/// first byte is its length, which exceeds 22.
 const HANDSHAKE_RECORD: u8 = 22;
 
 /// Each combination of host and refusal cause is logged once per period, up to `MAX_LOGGED` combinations.

@@ -69,8 +69,8 @@ impl PeerCheck {
             }
             return Err(refusal.into());
         }
-        // The chain may hold an expired certificate that verification does not need, so move the next check past the
-        // current time.
+        // Verification can succeed although the chain holds an expired certificate, if that certificate is not needed.
+        // Advance `not_after` to the current time, so that the check is not repeated at once.
         (self.revision, self.not_after) = (revision, self.not_after.max(self.tls.checked_at()));
         Ok(())
     }

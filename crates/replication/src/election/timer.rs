@@ -143,8 +143,8 @@ impl Timer {
             self.log_cause(vote);
         }
         self.countdown = Countdown::start(&self.context);
-        // openraft starts no pre-vote during its leader lease. End the lease with a transfer to a dummy id, which has
-        // no other effect.
+        // openraft starts no pre-vote while it considers the leader's lease valid. A leadership transfer to a dummy id
+        // ends that lease and has no other effect.
         let other = !self.context.identity.member.0;
         let _ = self.raft.handle_transfer_leader(TransferLeaderRequest::new(vote, other, None)).await?;
         self.raft.trigger().elect(true).await

@@ -49,8 +49,8 @@ impl fmt::Display for ElectionCause {
     }
 }
 
-/// The term and cause of this member's last campaign after a leader's crash or a leadership transfer. Clones share the
-/// value.
+/// The term and cause of the last campaign that this member started because of a leader's crash or a leadership
+/// transfer. Clones share the value.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Campaigns(Arc<Mutex<Option<(u64, ElectionCause)>>>);
 

@@ -20,8 +20,8 @@ pub(super) const STAGGER: Duration = Duration::from_millis(40);
 /// arrived.
 pub(super) const REPORT_INTERVAL: Duration = Duration::from_millis(20);
 
-/// A member without proof of a crash ignores a failure report that has not been resent for this many intervals, because
-/// the leader may have recovered.
+/// A failure report is ignored if it has not been resent for this many report intervals, because the leader may have
+/// recovered. This does not apply if this member has its own proof of the crash.
 const MISSED_REPETITIONS: u32 = 3;
 
 /// A report expires after this many maximum election timeouts. By then the election timer has fired anyway.

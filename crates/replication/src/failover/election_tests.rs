@@ -171,7 +171,7 @@ fn the_failover_rate_limit_starts_at_the_new_leaders_election_not_at_the_previou
     let mut election = Election::new(3, SPACING);
     election.record_dead_leader(leader_vote(4));
     assert_eq!(election.evaluate(&view(leader_vote(4), 9, 3), at(0)), Decision::Wait);
-    let after_expiry = SPACING * 3; // the report has expired here, but a peer may still act on it
+    let after_expiry = SPACING * 3; // expired on this member, but a peer may still act on the report
     assert_eq!(election.evaluate(&view(leader_vote(4), 9, 3), after_expiry), Decision::Wait);
     election.record_dead_leader(leader_vote(5));
     assert_eq!(

@@ -13,8 +13,8 @@ use tokio::time::sleep;
 
 use crate::transport::{Context, Peers};
 
-/// The wait for a ping's reply is split into this many sleeps, so that a stall of this process consumes one sleep, not
-/// the whole wait.
+/// The wait for a ping's reply is split into this many sleeps. If this process stalls, the stall uses up only one of
+/// them, so the leader still has time to reply.
 const STEPS: u32 = 4;
 
 /// A leader that has not responded since `seen_at`, on the monotonic clock.

@@ -110,7 +110,7 @@ impl Store {
 fn replay(state: &mut State, membership: &mut Membership, entry: RaftEntry) -> io::Result<()> {
     let (applied, position) =
         (state.applied(), Position { index: LogIndex(entry.log_id.index), term: entry.log_id.leader_id.term });
-    // A new state already includes the initial configuration, at index 0.
+    // The entry at index 0 is the initial configuration, which a new `State` counts as already applied.
     let is_initial = position.index.0 == 0;
     if !is_initial && (position.index.0 != applied.index.0 + 1 || position.term < applied.term) {
         let text = format!("log entry {} does not follow entry {}: a file is missing", position.index, applied.index);

@@ -59,9 +59,9 @@ impl Appender {
 
     async fn call(&self, request: &Request) -> Result<Response, CallError> {
         let timing = &self.context.timing;
-        // Send keepalives while waiting for the response. A heartbeat is repeated, because openraft sends only one at a
-        // time and the interval must not depend on the round trip. A batch is followed by pings, so that a host that
-        // has lost the connection replies with a reset.
+        // Send keepalives while waiting for the response. For a heartbeat, resend the heartbeat: openraft sends only
+        // one at a time, so the interval would otherwise depend on the round trip. For a batch, send pings, so that a
+        // host that has lost the connection replies with a reset.
         let (keepalive, interval, gives_up) = if self.purpose == Purpose::Heartbeat {
             (request, timing.heartbeat, planted(Bug::HeartbeatDeadline))
         } else {

@@ -36,11 +36,11 @@ pub(super) fn append_from_wire(request: &AppendV1) -> io::Result<AppendEntriesRe
     })
 }
 
-/// Refuses a batch that does not start directly after its previous entry.
+/// Refuses a batch whose first entry does not directly follow the entry named in `request.previous`.
 ///
-/// A closed replication stream can still read while the log is purged, and then gets the entries after the purge
-/// instead of the requested entries. Release builds of openraft do not check for this, so the follower's log would get
-/// a gap. Both sender and receiver check, because the peer may be an older build without the check.
+/// A closed replication stream may still be reading the log during a purge. It then gets the entries that follow the
+/// purged range instead of the requested entries. Release builds of openraft do not check for this, so the follower's
+/// log would get a gap. Both sender and receiver check, because the peer may be an older build without the check.
 fn check_consecutive(request: &AppendV1) -> io::Result<()> {
     let expected = request.previous.map_or(0, |previous| u128::from(LogId::from(previous).index) + 1);
     if request.entries.is_empty() || u128::from(request.first_index) == expected {

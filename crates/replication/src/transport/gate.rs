@@ -23,9 +23,9 @@ pub(crate) struct Gate {
     disk_stalled: watch::Receiver<bool>,
 }
 
-/// The length of a sending pause, in multiples of `Timing::contact_timeout`. A follower presumes its leader dead after
-/// one timeout. On Antfarm 0.1.0, it waits two more if it has seen a longer log than its own. It campaigns after a
-/// fourth, and the fifth is a margin for delays.
+/// The length of a sending pause, in multiples of `Timing::contact_timeout`. A follower needs up to four timeouts to
+/// campaign: one to presume its leader dead, two more on Antfarm 0.1.0 if it has seen a longer log than its own, and
+/// one before it campaigns. The fifth is a margin for delays.
 const PAUSE_TIMEOUTS: u32 = 5;
 
 /// How long the leader sends between pauses to probe for a quorum, in multiples of `Timing::contact_timeout`.
@@ -62,8 +62,8 @@ impl Gate {
     }
 }
 
-/// Whether the leader must pause sending, given that a quorum last responded `acked` ago. The first pause starts after
-/// one `timeout`; then pauses and probes alternate.
+/// Whether the leader must pause sending, where `acked` is the time since a quorum last responded. The first pause
+/// starts after one `timeout`; then pauses and probes alternate.
 fn is_paused(acked: Duration, timeout: Duration) -> bool {
     let (silent, whole) = (timeout * PAUSE_TIMEOUTS, timeout * (PAUSE_TIMEOUTS + PROBE_TIMEOUTS));
     acked.checked_sub(timeout).is_some_and(|over| over.as_nanos() % whole.as_nanos().max(1) < silent.as_nanos())

@@ -208,7 +208,8 @@ impl Dial<'_> {
                 let ours = lineage.describe(identity, disks, member);
                 let is_foreign = ours.is_foreign_to(&theirs, [identity.member, member]);
                 if !is_foreign && refusal.is_none() {
-                    // A refused empty peer must not bind itself to this cluster.
+                    // Verify before sending our lineage, so that an empty peer that we refuse does not bind itself to
+                    // this cluster.
                     disks.verify(member, disk).map_err(HandshakeError::Refused)?;
                 }
                 connection.send(Kind::Lineage, &ours).await?;

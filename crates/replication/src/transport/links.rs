@@ -20,7 +20,7 @@ struct Inner {
 #[derive(Default)]
 struct Peer {
     open: u32,
-    /// Whether the other side has closed a connection since `open` was last zero.
+    /// Whether the peer or the network has closed a connection since `open` was last zero.
     broke: bool,
     breaks: u64,
 }
@@ -30,7 +30,8 @@ struct Peer {
 pub(crate) struct LinkState {
     /// Whether at least one connection is open.
     pub(crate) is_open: bool,
-    /// How many times the last open connection was lost after the peer or the network had closed a connection.
+    /// How many times the number of open connections fell to zero. Does not count times when this replica closed them
+    /// all itself.
     pub(crate) breaks: u64,
 }
 

@@ -128,8 +128,8 @@ impl From<io::Error> for Closed {
 struct Backoff {
     until: Option<(Instant, String)>,
     failures: u32,
-    /// When bytes last arrived from the peer before the failed attempt. Newer bytes show that the peer is back and end
-    /// the backoff, so that a vote request is not delayed.
+    /// When bytes last arrived from the peer, as of the failed attempt. Any later bytes show that the peer is back, so
+    /// they end the backoff, which would otherwise delay a vote request.
     seen_at: Option<Duration>,
 }
 

@@ -60,8 +60,7 @@ pub(crate) struct Handler {
     pub(crate) campaigns: Campaigns,
     pub(crate) drafting: Drafting,
     pub(crate) voter: Arc<Voter>,
-    /// Whether the disk has stalled. While it has, this member stops acknowledging heartbeats ahead of its pending
-    /// writes.
+    /// Whether the disk has stalled. During a stall, heartbeats are acknowledged only after pending writes are durable.
     pub(crate) disk_stalled: watch::Receiver<bool>,
     /// One shutdown handle per peer and purpose. A new connection replaces the handle, which closes the old connection.
     pub(crate) connections: Mutex<BTreeMap<(MemberId, Purpose), oneshot::Sender<()>>>,
@@ -220,8 +219,8 @@ impl Handler {
     /// Passes an `AppendEntries` request to openraft, which responds once everything accepted so far is durable.
     ///
     /// A heartbeat is acknowledged without waiting for durability. This is safe because the acknowledgement makes no
-    /// claim about the log, only that this member had granted no later vote when the request arrived. The vote in
-    /// memory is never behind the vote on disk.
+    /// claim about the log. It claims only that this member had granted no later vote when the request arrived, and the
+    /// vote in memory, which is never older than the vote on disk, is enough to check that.
     async fn append(
         &self,
         purpose: Purpose,

@@ -32,8 +32,8 @@ async fn next_leader(cluster: &Cluster, former: u64, before: ConfirmedLeadership
 
 async fn a_crashed_leader_is_replaced_at_once(members: u64) {
     let mut cluster = cluster_without_election_timeouts(members).await;
-    // Sync the logs first: members with different logs may refuse each other's single fast-failover campaign, and then
-    // only the election timer would elect a leader.
+    // Let the logs converge first. Members with different logs may refuse to vote for each other, and each campaigns
+    // only once in a fast failover, so only the election timer could then elect a leader.
     cluster.assert_converges(cluster.commit().await).await;
     let (former, before) = cluster.leader().await;
     cluster.crash(former).await;

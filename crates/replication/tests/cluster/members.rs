@@ -161,8 +161,8 @@ async fn a_membership_change_that_leaves_no_quorum_is_refused_unless_forced() {
     let forced = Change::Remove { id: MemberId(alive), forced: true };
     assert_eq!(cluster.change(forced).await, Err(ChangeError::OutcomeUnknown), "nobody is there to commit it");
     cluster.start(dead).await.expect("it comes back");
-    // The restarted member lacks the change, and may have elected the member that is being removed. The change is then
-    // lost, so retry it.
+    // The restarted member lacks the change, and may have voted for the member that is being removed. If that member
+    // became leader, the change is lost, so retry it.
     eventually("the change comes into force", async || cluster.change(remove(alive)).await.ok()).await;
     assert_eq!(failure(&cluster, alive).await, Failure::Removed);
     cluster.commit().await;

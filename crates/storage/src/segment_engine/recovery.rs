@@ -92,8 +92,8 @@ impl Recovered {
         self.metadata.apply(operation);
         let first = self.view.bounds().first;
         match operation {
-            // The records before the oldest segment were deleted. After the replay, `check_complete` verifies that a
-            // purge covers them.
+            // Any records before the oldest segment were deleted. After the replay, `check_complete` verifies that they
+            // had all been purged.
             Operation::Resume { start, next } if !self.resumed => self.view = empty_view(start.map(|_| *next)),
             Operation::Append { index, payload } => {
                 let record = Record { index: *index, payload: Bytes::copy_from_slice(payload) };

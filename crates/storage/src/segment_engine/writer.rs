@@ -46,8 +46,8 @@ pub(super) struct Current {
 }
 
 impl Writer {
-    /// Starts a segment at the end of the log. An existing file with the same name is safe to overwrite: had it held an
-    /// acknowledged write, recovery would have found a later end of the log.
+    /// Starts a segment at the end of the log. An existing file with the same name is safe to overwrite: if it held an
+    /// acknowledged write, recovery would have placed the end of the log after that write.
     fn begin_segment(&mut self) -> Result<Current, StorageError> {
         let path = locations::path(&self.folder, self.end);
         drop(self.disk.create(&path)?);

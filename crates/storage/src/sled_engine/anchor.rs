@@ -1,13 +1,14 @@
 //! Keeps sled's file recoverable without sled's snapshot files.
 //!
-//! Each segment header names a log position (LSN) that was stable when the segment was started. Without a snapshot,
-//! sled searches for the end of its log from the highest of these positions, the anchor. But on opening, sled erases
-//! every segment without live pages, even the anchor's. The next recovery then finds no log and erases the whole file.
+//! Each segment header names a log position (LSN) that was stable when the segment was started. The highest of these
+//! positions is the anchor: without a snapshot, sled searches for the end of its log from there. But on opening, sled
+//! erases every segment without live pages, even the one that contains the anchor. The next recovery would then find no
+//! log and erase the whole file.
 //!
-//! sled names its snapshot after the position that it recovered, before it erases anything. This module moves the
-//! anchor to the segment at that position, which holds the latest writes. A power loss can tear the rewritten header,
-//! but the segment's own position is the same in the old and the new header, so the next start finds the segment and
-//! writes its header again.
+//! Before it erases anything, sled writes a snapshot whose file name contains the position that it recovered. This
+//! module moves the anchor to the segment at that position, which holds the latest writes, by rewriting the segment's
+//! header. A power loss can tear the header, but the segment's own position is the same in the old and the new header,
+//! so the next start finds the segment and writes its header again.
 
 use std::fs::File;
 use std::io;

@@ -28,8 +28,8 @@ pub(super) struct Batches {
     open: Batch,
     open_bytes: usize,
     open_keys: usize,
-    /// The index after the last record, once everything added so far is applied. Each batch stores it, because sled can
-    /// silently lose the last records while it keeps data on other pages.
+    /// The index after the last record, once everything added so far is applied. Each batch stores this index so that
+    /// recovery can detect missing records: sled can silently lose the last records while it keeps data on other pages.
     pub(super) next: u64,
     /// The total number of values inserted.
     pub(super) puts: usize,

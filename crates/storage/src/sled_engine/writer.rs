@@ -11,7 +11,7 @@ use crate::sled_engine::batches::{BATCH_KEYS, Batches};
 use crate::sled_engine::store::SyncFile;
 use crate::sync_times::SyncTimer;
 
-/// The minimum number of purged keys to delete between two group commits. After a large commit, the limit is twice the
+/// How many purged keys may be deleted between two group commits. After a large commit, the limit rises to twice the
 /// number of keys that the commit inserted.
 ///
 /// Each deletion takes sled about ten microseconds, which delays the next commit.

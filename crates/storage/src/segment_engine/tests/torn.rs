@@ -69,8 +69,8 @@ impl Torn {
 fn recovery_tolerates_any_missing_sectors_of_the_last_write() {
     for new_segment in [false, true] {
         let torn = torn(new_segment);
-        // Skip the sectors of preallocated zeros. The `grown` flag below tests them together: either all are present or
-        // none.
+        // Leave out the sectors of preallocated zeros. The `grown` flag below covers two cases for them: all present
+        // and all absent.
         let mut sectors = torn.sectors();
         let used = torn.new.iter().rposition(|byte| *byte != 0).unwrap() / SECTOR + 1;
         sectors.retain(|sector| *sector < used);

@@ -109,8 +109,8 @@ impl ProblemType {
         self.row().1
     }
 
-    /// Whether this problem is final for all retries of a request with the same `Idempotency-Key`. After any other
-    /// problem, a retry or a delayed duplicate may still succeed.
+    /// Whether this problem settles the outcome of a request and of all retries with the same `Idempotency-Key`. If
+    /// false, a retry or a delayed duplicate may still succeed.
     pub const fn is_conclusive(self) -> bool {
         let depends_on_the_copy = matches!(self, Self::Unauthorized | Self::Forbidden | Self::RequestExpired);
         self.status() < 500 && !self.is_retryable() && !depends_on_the_copy
@@ -123,7 +123,7 @@ impl ProblemType {
 }
 
 impl Problem {
-    /// The text that the `detail` of a `no-quorum` problem contains if the queen had already forwarded the write.
+    /// A phrase in the `detail` of a `no-quorum` problem. It is present if the queen had already forwarded the write.
     pub const MAY_TAKE_EFFECT: &str = "may or may not take effect";
 
     /// The `Content-Type` of a problem document.

@@ -58,8 +58,8 @@ mod tests {
 
     #[test]
     fn triggering_a_schedule_retrying_a_graph_and_updating_a_tool_are_not_safe_to_repeat() {
-        // During run 2 this request has no effect, but a duplicate that arrives after that run has ended would start
-        // run 3.
+        // This request has no effect while run 2 is in progress, but a duplicate that arrives after run 2 has ended
+        // would start run 3.
         assert!(!Operation::RetryGraph.is_safe_to_repeat(br#"{"run": 2}"#));
         for operation in [Operation::TriggerSchedule, Operation::RetryGraph, Operation::PutTool] {
             assert!(!operation.is_safe_to_repeat(b"{}") && !operation.is_safe_to_repeat(b""), "{operation:?}");

@@ -164,7 +164,7 @@ pub struct MoveMemberRequest {
     pub raft: String,
 }
 
-/// The query parameter that is accepted in addition to a route's own.
+/// The query parameter that routes accept in addition to their own parameters.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 pub struct CommonQuery {
@@ -273,8 +273,8 @@ pub struct TimelineQuery {
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
 pub struct ResumeQuery {
-    /// Whether to waive or expire deadlines that passed during the pause. Required if a restored graph with conditional
-    /// nodes has such a deadline.
+    /// What to do with deadlines that passed during the pause: `waive` lifts them, and `expire` expires their nodes.
+    /// Required if a restored graph with conditional nodes has such a deadline.
     #[cfg_attr(test, param(inline))]
     pub deadlines: Option<crate::Deadlines>,
 }

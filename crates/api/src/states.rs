@@ -257,7 +257,7 @@ string_enum! {
 
 string_enum! {
     /// The outcome that foragers reported for work from before a restore. For an instance, `none` means that no forager
-    /// reported an attempt, and `unknown` that an attempt may have run with an unknown outcome.
+    /// reported an attempt, and `unknown` means that an attempt may have run but its outcome is not known.
     Reported {
         Succeeded = "succeeded",
         Failed = "failed",

@@ -24,7 +24,7 @@ pub(crate) const MEMORY_REMEDY: &str = "delete graphs with `antfarm graph delete
 /// Advice for an operator when disk space is short.
 pub(crate) const DISK_REMEDY: &str = "free space on that disk, or delete graphs with `antfarm graph delete`";
 
-/// The `pause_factor` for measuring the state again before a submission is refused.
+/// The `pause_factor` passed to `measure` when the state's size is rechecked before a submission is refused.
 const REFUSAL_PAUSE_FACTOR: u32 = 4;
 
 /// Upper bound on the pause between measurements. The pause is a multiple of a measurement's duration, which waiting
@@ -148,8 +148,8 @@ impl Capacity {
         self.replica.compaction().usage().applied_bytes
     }
 
-    /// Measures the state's size, unless the state is unchanged or the last measurement is too recent. Measurements are
-    /// at least `pause_factor` times the last one's duration apart, up to `MAX_PAUSE`.
+    /// Measures the state's size, unless the state is unchanged or the last measurement is too recent. The minimum
+    /// interval is the last measurement's duration times `pause_factor`, capped at `MAX_PAUSE`.
     async fn measure(&self, pause_factor: u32) {
         let started_at = self.env.monotonic();
         let (last, growth_bytes) = {

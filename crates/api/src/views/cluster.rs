@@ -17,8 +17,8 @@ pub struct ClusterStatus {
     /// The cluster's unique id; null at feature level 1. The cluster's name is in `cluster_id`.
     #[serde(default)]
     pub cluster_uid: Option<String>,
-    /// The base of the latest restore or recovery: all later epochs and fences are greater. Null if the cluster was
-    /// never restored or recovered.
+    /// The number from which epochs and fences continue after the latest restore or recovery; all later ones are
+    /// greater. Null if the cluster was never restored or recovered.
     #[serde(default)]
     pub restore_base: Option<u64>,
     /// The cluster's feature level.

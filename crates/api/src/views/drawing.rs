@@ -53,7 +53,8 @@ pub struct Progress {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct StateRange {
-    /// The state of the nodes. An array reports active states first, then failures, then success.
+    /// The state of the nodes. An array node takes its state from its instances: an active state outranks a failure,
+    /// which outranks success.
     pub state: InstanceState,
     /// The number of nodes.
     pub nodes: u32,
@@ -74,8 +75,8 @@ pub struct Timeline {
     pub total_attempts: u64,
     /// The number of foragers with an attempt in the time range.
     pub total_foragers: u64,
-    /// True if there are more than 3,000 attempts. `attempts` then omits each instance's first attempt if it succeeded
-    /// or is open.
+    /// True if there are more than 3,000 attempts. Each forager's `attempts` then omits successful and open attempts
+    /// that were the first of their instance.
     pub summarized: bool,
     /// The 100 foragers with the most attempts, sorted by name.
     pub foragers: Vec<TimelineForager>,

@@ -27,7 +27,8 @@ pub struct NodeView {
     /// The tool's effect class.
     #[cfg_attr(test, schema(value_type = EffectClass))]
     pub effects: String,
-    /// The current state. A whole array reports active states first, then failures, then success.
+    /// The current state. A whole array node takes its state from its instances: an active state outranks a failure,
+    /// which outranks success.
     #[cfg_attr(test, schema(value_type = InstanceState))]
     pub state: String,
     /// Instance counts, for a whole array node.

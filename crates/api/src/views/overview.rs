@@ -69,7 +69,7 @@ pub struct History {
     pub leaders: Vec<LeaderRecord>,
     /// The latest 20 drills.
     pub drills: Vec<DrillRecord>,
-    /// One sample for each of the latest 300 seconds in which the state changed.
+    /// One sample per second in which the cluster's state changed, limited to the latest 300 samples.
     pub samples: Vec<Sample>,
 }
 

@@ -117,7 +117,8 @@ impl Monitor {
         };
         let voters = status.members.iter().filter(|(_, member)| member.voter);
         shared.settings.observe_voters(voters.map(|(id, _)| file_of(*id)));
-        // Until the settings are replicated, the leader's own settings apply, so compare with those.
+        // Until the settings are replicated, those in the leader's file apply, so compare this queen's file with the
+        // leader's.
         self.observed.setting_differences = match status.leader.and_then(file_of) {
             Some(leaders) if !shared.settings.is_replicated() => settings::differences(&own, leaders),
             Some(_) | None => shared.settings.differences(),

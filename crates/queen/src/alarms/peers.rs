@@ -55,7 +55,8 @@ pub(super) async fn run(shared: &Shared) {
 }
 
 async fn poll(shared: &Shared, id: MemberId, address: &str) {
-    // When the member last responded. After a gap, this queen merges the member's history, which may have more records.
+    // When the member last responded. If it responds again after a gap, this queen merges in the member's history of
+    // leaders, drills and throughput, to get any records that it missed.
     let mut responded_at: Option<Duration> = None;
     loop {
         let (began, applied_bytes) = (shared.env.monotonic(), shared.capacity.applied_bytes());

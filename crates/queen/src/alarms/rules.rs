@@ -183,8 +183,8 @@ fn settings_differ(observed: &Observations) -> Option<Alarm> {
     })
 }
 
-/// Raises the alarm for this queen if its digest differs from a majority's, and otherwise for each peer whose digest
-/// differs from this queen's.
+/// Raises an alarm about this queen if its digest differs from those of a majority. Otherwise raises one about each
+/// peer whose digest differs from this queen's.
 fn digests_differ(observed: &Observations) -> Vec<Alarm> {
     let alarm = |member: u64, other: u64, index: u64| {
         let message = format!(

@@ -51,8 +51,8 @@ fn expand_raft_shorthand(table: &mut Table) {
     }
 }
 
-/// Checks that member ids are integers. Ids are compared before deserialization, so a quoted id would otherwise be
-/// reported as missing.
+/// Checks that member ids are integers. Without this check, a quoted id would be reported as missing from
+/// `initial_members`, because ids are compared before deserialization.
 fn check_ids(table: &Table) -> Result<(), String> {
     let members = table.get("initial_members").and_then(Value::as_array).into_iter().flatten();
     let listed = members.map(|member| ("initial_members: id", member.get("id")));

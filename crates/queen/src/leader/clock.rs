@@ -24,7 +24,8 @@ pub(super) struct Clock {
 struct Wall {
     /// The wall time at `began`.
     origin: WallTime,
-    /// The minimum wall time that `now` returns. The reported time stays here until the unclamped time passes it.
+    /// The minimum wall time that `now` returns. While the clock is behind this value, `now` returns this value
+    /// instead.
     floor: WallTime,
 }
 

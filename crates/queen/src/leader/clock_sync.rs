@@ -17,8 +17,9 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// Timeout of one reading of the voters' clocks.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Timeouts for successive tries at the start of a leadership. The first is short, because any unresponsive voter other
-/// than the previous leader delays a failover by it. The longer ones allow for a slow network.
+/// Timeouts for successive tries to read the voters' clocks at the start of a leadership. The first is short, because a
+/// failover waits that long if any voter other than the previous leader is unresponsive. The longer ones allow for a
+/// slow network.
 const START_TIMEOUTS: [Duration; 3] = [Duration::from_millis(30), Duration::from_millis(200), TIMEOUT];
 
 /// Clock differences below this are not corrected.

@@ -41,8 +41,9 @@ impl Context {
     /// Prepares a leadership in an epoch that a quorum has confirmed.
     ///
     /// If this queen already led in `epoch`, its earlier proposals may still be in flight. It then commits a barrier
-    /// entry, which is applied after all of them. The first leader of a new cluster uses such an entry to set the
-    /// feature level and the unique id. Changed settings are committed in it too, because no lease is granted yet.
+    /// entry, which is applied after all of them. The first leader of a new cluster also commits a barrier entry, to
+    /// set the feature level and the unique id. So does a leader with changed settings, which are safe to commit here
+    /// because this leadership has granted no lease yet.
     pub(super) async fn establish(shared: &Shared, epoch: Epoch, led_before: bool) -> Result<Self, EstablishError> {
         let replica = &shared.replica;
         let check_replica = || if replica.has_failed() { Err(EstablishError::ReplicaFailed) } else { Ok(()) };

@@ -293,9 +293,9 @@ impl Foragers {
         }
     }
 
-    /// Turns a rejection into a command. A `NoSlot` rejection becomes a `Return`, which has no penalty, if closed
-    /// attempts still occupy the forager's slots, or if the forager sets its prefetch automatically or has lowered it
-    /// below its assigned work.
+    /// Turns a rejection into a command. A `NoSlot` rejection becomes a `Return`, which has no penalty, in three cases:
+    /// closed attempts still occupy the forager's slots, the forager sets its prefetch automatically, or its open
+    /// attempts exceed its slots plus its prefetch.
     fn on_reject(&mut self, forager: ForagerNo, attempt: AttemptRef, reason: RejectReason) -> Command {
         let attempts = convert::attempt_id(attempt).into();
         if reason == RejectReason::Draining {

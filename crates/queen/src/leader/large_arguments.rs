@@ -118,7 +118,7 @@ impl LargeArguments {
 }
 
 impl SessionArguments {
-    /// Releases the reserved arguments unless their attempt's assignment is still unsent.
+    /// Releases the reserved arguments, unless `is_unsent` returns true for the attempt that reserved them.
     pub(super) fn keep_reserved_if(&mut self, is_unsent: impl FnOnce(&AttemptId) -> bool) {
         self.reserved.take_if(|(id, _)| !is_unsent(id));
     }

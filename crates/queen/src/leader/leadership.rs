@@ -92,7 +92,7 @@ impl Leadership {
         self.foragers.flush_due_in().into_iter().chain(self.planner.permit_due_in(&self.context)).min()
     }
 
-    /// Starts a required quorum check. Returns true if the caller must now run a quorum read.
+    /// Starts a quorum check if one has been requested. Returns true if the caller must now run a quorum read.
     pub(super) fn start_quorum_check(&mut self) -> bool {
         self.quorum_check.start()
     }
@@ -112,8 +112,8 @@ impl Leadership {
                 || self.context.read(|state| state.permits(command).is_ok())
         });
         // A command above the cluster's feature level must not reach the log, because older members would halt on it.
-        // Commands after `RaiseFeatureLevel` are left for `apply` to check, because older members halt on that command
-        // anyway.
+        // Commands that follow a `RaiseFeatureLevel` are checked only by `apply`: older members would halt on the
+        // `RaiseFeatureLevel` before reaching them.
         let mut before_raise =
             request.commands.iter().take_while(|it| !matches!(it, Command::RaiseFeatureLevel { .. }));
         let permitted = self.context.read(|state| before_raise.try_for_each(|command| state.permits(command)));
@@ -292,8 +292,8 @@ impl Leadership {
 
     /// Proposes queued commands and new decisions until the pipeline is full, then dispatches the applied state.
     pub(super) async fn flush(&mut self, connections: &mut Connections) -> Result<(), LeadershipLoss> {
-        // Queue due starts even during a quorum check. Otherwise they would stay overdue and wake the task in a busy
-        // loop.
+        // Queue the start reports that are due, even during a quorum check. Otherwise they would stay overdue and wake
+        // the task in a busy loop.
         self.foragers.queue_due_starts(&mut self.proposals);
         self.planner.check_rates(&self.context);
         if self.quorum_check.is_pending() {

@@ -11,7 +11,8 @@ use super::lease::revoke_for;
 use super::proposals::{Item, Origin};
 use super::sessions::ActiveSessions;
 
-/// The minimum uncommitted rate-limit waiting time for which the leader commits an entry only to advance the clock.
+/// While work waits for a rate limit, the leader commits an empty entry to advance the state's clock only if that clock
+/// is at least this far behind.
 const MIN_UNCOMMITTED_RATE_WAIT: Span = Span::from_secs(1);
 
 pub(super) struct Planner {
@@ -132,9 +133,9 @@ fn decision(commands: Vec<Command>) -> Option<Item> {
     (!commands.is_empty()).then_some(Item { commands, origin: Origin::Planner })
 }
 
-/// Whether to commit an empty entry just to advance the clock. Time spent waiting for a lease or rate limit is lost in
-/// a failover unless it is committed. The uncommitted time is kept below an eighth of both the wait and this
-/// leadership's duration.
+/// Whether to commit an empty entry just to advance the state's clock. A new leader resumes from that clock, so any
+/// uncommitted time spent waiting for a lease or rate limit must be waited again. The leader therefore commits when the
+/// uncommitted time exceeds an eighth of the wait or of this leadership's duration, whichever is shorter.
 fn must_commit_clock(context: &Context, state: &State, now: Now) -> bool {
     let (led_for, uncommitted) = (now.elapsed.since(context.clock.started_at()), now.elapsed.since(state.elapsed()));
     let is_overdue = |wait: Span| uncommitted.0 > led_for.min(wait).0 / 8;

@@ -134,8 +134,8 @@ pub(super) fn mark_masked(outcome: AttemptOutcome) -> AttemptOutcome {
     }
 }
 
-/// Counts a masked result in the metrics. Below feature level 3, which cannot store the masked flag, logs and clears
-/// the flag.
+/// Counts a masked result in the metrics. Below feature level 3 the state cannot record masking, so this also logs a
+/// warning and turns the result into a plain success.
 fn account_for_masking(context: &Context, attempt: AttemptRef, mut command: Command) -> Command {
     if let Command::End { outcome, .. } = &mut command
         && let AttemptOutcome::SucceededMasked { result } = outcome

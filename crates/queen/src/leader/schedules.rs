@@ -52,10 +52,10 @@ impl Schedules {
 
     /// Wakes the task if an applied entry may have made a schedule due or a run startable.
     pub(super) fn on_applied<'a>(&self, mut commands: impl Iterator<Item = &'a Command>, events: &[Event]) {
+        // Check the state too: closing an attempt can make a run startable, but emits no event.
         if commands.any(|command| matches!(command, Command::Schedule(_)))
             || events.iter().any(|event| matches!(event, Event::Graph { finished: true, .. }))
             || self.context.read(State::has_startable_run)
-        // closing an attempt emits no event
         {
             self.changed.notify_one();
         }
@@ -122,7 +122,8 @@ async fn run(context: &Context, changed: &Notify) {
     }
 }
 
-/// Selects the schedules for the next entry: up to half a batch with a run to start, then schedules that are due.
+/// Selects the schedules for the next entry. Schedules with a run to start fill up to half of the batch, and schedules
+/// that are due fill the rest.
 fn select(state: &State, now: WallTime, may_start: bool) -> Vec<PendingSchedule> {
     let startable = state.startable_schedules().take(if may_start { MAX_BATCH / 2 } else { 0 });
     let mut seen = BTreeSet::new();

@@ -6,8 +6,8 @@ use axum::http::{HeaderMap, HeaderValue};
 
 use crate::shared::Shared;
 
-/// Returns the headers that identify the cluster, and a future that completes when a missing unique id becomes known.
-/// The forager must then reconnect to receive the id.
+/// Returns the headers that identify the cluster, and a future. If the cluster's unique id is not known yet, the future
+/// completes once it is, and the forager must then reconnect to receive the id.
 pub(super) fn cluster_headers(shared: &Shared, request: &HeaderMap) -> (HeaderMap, impl Future<Output = ()> + use<>) {
     let mut uids = shared.replica.cluster_uid();
     let known = *uids.borrow();

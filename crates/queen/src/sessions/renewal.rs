@@ -48,8 +48,8 @@ impl Renewals {
         self.table().permits.remove(&id);
     }
 
-    /// Revokes the session's permit, unless the forager has a renewal that the leader task has not collected yet.
-    /// Returns false in that case.
+    /// Revokes the session's permit and returns true. If the forager has a renewal that the leader task has not
+    /// collected yet, keeps the permit and returns false.
     pub(crate) fn revoke_if_silent(&self, forager: ForagerNo, id: Option<SessionId>) -> bool {
         let mut table = self.table();
         let is_silent = !table.uncollected.contains_key(&forager);

@@ -79,8 +79,8 @@ async fn unstarted_attempts_are_resent_to_a_forager_that_kept_its_journal() {
     assert_eq!(before, again, "the same attempts are sent once more");
 }
 
-/// Cuts the power of a new cluster `steps` times 100 µs after its first log entry. Returns the feature level after the
-/// restart, and whether any queen had raised its level before the cut.
+/// Starts a new cluster, waits for its first log entry and then for `steps` steps of 100 µs, and cuts the power.
+/// Returns the feature level after the restart, and whether any queen had raised its level before the cut.
 async fn level_after_first_start(
     before: &[FeatureLevel],
     steps: usize,

@@ -95,8 +95,8 @@ impl Api {
         self.caller.as_ref().map_or(Ok(()), |caller| self.revalidate(caller))
     }
 
-    /// Whether a current member requests, on its own behalf, one of the status routes that queens poll. A forwarded
-    /// request also arrives with a queen's certificate, but acts for a client.
+    /// Whether the request is a current member's own poll of a status route. Forwarded requests are excluded: they also
+    /// arrive with a queen's certificate, but act for a client.
     fn is_peer_status_request(&self, request: &Parts) -> bool {
         let Some(Peer { identity: Some(Identity::Queen(id)), .. }) = request.extensions.get::<Peer>() else {
             return false;

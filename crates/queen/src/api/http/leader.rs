@@ -20,8 +20,8 @@ use super::forward::{FORWARDED, ForwardFailure};
 use super::problem::{EXPIRED, Kind, NOT_LEADING, Problem, is_inconclusive};
 use crate::api::Api;
 
-/// Base timeout for finding a leader, to which the measured failover time is added. It is long enough for several
-/// elections, and short enough that a client that then tries the other queens for 2 s finishes within 4 s.
+/// Base timeout for finding a leader; the measured failover time is added to it. It allows several elections, but still
+/// lets a client fail within 4 s, including 2 s spent trying the other queens.
 const FIND_LEADER_TIMEOUT: Duration = Duration::from_millis(1_200);
 
 /// Lower bound of the retry delay, which is a quarter of the time waited so far. A new leader needs about this long to
@@ -240,15 +240,16 @@ impl Delivery<'_> {
         self.parts.headers.insert(headers::IDEMPOTENCY_KEY, value);
     }
 
-    /// Returns the leader's log position, from which to generate a new idempotency key. `Some` only if this queen
-    /// lagged so far that the key it generated had already expired, and no earlier try can still take effect.
+    /// Returns the leader's log position if the request must be resent with a new idempotency key. That is the case if
+    /// this queen generated the key from an outdated position, the leader refused the key as expired, and no earlier
+    /// try can still take effect.
     fn fresh_position(&self, response: &Response) -> Option<u64> {
         let own = self.own_position.filter(|_| !self.may_take_effect && response.headers().contains_key(EXPIRED))?;
         response.headers().get(headers::POSITION)?.to_str().ok()?.parse().ok().filter(|position| own < *position)
     }
 
-    /// Whether returning this error would hide from the client that an earlier try may still take effect. For a request
-    /// without an idempotency key, that is true of every 4xx response.
+    /// Whether the client would take this error as final, although an earlier try may still take effect. If the request
+    /// has no idempotency key, any 4xx response can mislead in this way.
     fn hides_pending_write(&self, response: &Response) -> bool {
         let is_unkeyed_refusal = self.resend == Resend::Harmless && response.status().is_client_error();
         self.may_take_effect && (is_unkeyed_refusal || is_inconclusive(response))

@@ -71,8 +71,8 @@ fn request_key(headers: &HeaderMap) -> Result<Option<RequestKey>, Problem> {
 
 impl Api {
     /// The request's idempotency key, if the cluster will use it. Below feature level 3, keys are ignored unless they
-    /// contain a log position. Such a key is passed on, because either this queen lags behind an upgrade, or the key is
-    /// from another cluster and must be refused.
+    /// contain a log position. A key with a position is returned because it is either valid (this queen has not applied
+    /// the upgrade yet) or from another cluster (and must be refused).
     pub(crate) fn effective_key(&self, headers: &HeaderMap) -> Result<Option<RequestKey>, Problem> {
         let key = request_key(headers);
         if self.request_position().is_some() {
@@ -155,8 +155,8 @@ impl Call {
 
     async fn identify(&self) -> Result<Option<IdentifiedRequest>, Problem> {
         let api = &self.api;
-        // Generate a key for a membership or leadership change that has none, so that it still blocks delayed
-        // duplicates of earlier changes.
+        // If a membership or leadership change has no idempotency key, generate one. Only a change with a key blocks
+        // delayed duplicates of earlier changes.
         let supplied = || api.request_position().filter(|_| self.changes_raft_directly()).map(|at| api.new_key(at));
         let Some(key) = api.effective_key(&self.parts.headers)?.or_else(supplied) else { return Ok(None) };
         let token = api.caller.as_ref().map(|caller| caller.name.clone());
@@ -191,8 +191,8 @@ impl Call {
         Ok(Some(response))
     }
 
-    /// Rewrites the error from a request that took effect but whose resource has been removed since, so that the
-    /// request does not look refused.
+    /// Rewrites the error response of a request that took effect, so that the request does not look refused. Such an
+    /// error occurs if the request's resource has since been removed.
     fn after_success(&self, response: Response) -> Response {
         let Some(problem) = response.extensions().get::<Problem>().filter(|problem| problem.kind.is_conclusive())
         else {

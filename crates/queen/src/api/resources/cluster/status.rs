@@ -64,7 +64,8 @@ fn member_view(
     reported: Option<&LocalStatus>,
     clock_skew_ms: Option<i64>,
 ) -> MemberView {
-    // A restarted member still names its last leader, which may have stepped down, so check that leader's own report.
+    // After a restart, this queen's status still names its last leader, which may have stepped down. So also check that
+    // the member reports itself as the leader.
     let leads = status.leader == Some(id) && reported.is_none_or(|reported| reported.leader == Some(id.0));
     let role = match (leads, member.voter) {
         (true, _) => Role::Leader,

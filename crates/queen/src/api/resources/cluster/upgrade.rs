@@ -23,8 +23,8 @@ pub(crate) async fn post(api: Api, _: NoQuery) -> Result<Json<Upgraded>, Problem
     Ok(Json(Upgraded { feature_level: level.0, previous_feature_level: previous.0 }))
 }
 
-/// The highest feature level that any member supports. Fails if that would be an upgrade that some member is not known
-/// to support.
+/// The level to upgrade to: the highest that at least one member supports. Fails if that level is above `current` and
+/// another member is unreachable or does not support it.
 fn target(current: FeatureLevel, supported: &SupportedLevels) -> Result<FeatureLevel, Problem> {
     let highest = supported.values().flatten().copied().fold(current, FeatureLevel::max);
     let obstacles = supported.iter().filter_map(|(id, level)| match level {

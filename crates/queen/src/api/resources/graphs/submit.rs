@@ -20,7 +20,8 @@ use crate::api::http::problem::{Kind, Problem};
 use crate::api::{Api, MAX_INLINE_BYTES};
 use crate::capacity::watermarks::{Demand, format_size};
 
-/// A graph may fill a log entry's size divided by this. The rest is left for other commands and encoding overhead.
+/// The maximum size of a log entry is divided by this to get the space for a graph. The rest is left for other commands
+/// and encoding overhead.
 const GRAPH_SHARE_OF_ENTRY: usize = 2;
 
 /// The maximum number of distinct `requires` sets that a submission checks against the foragers' labels.

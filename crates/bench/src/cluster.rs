@@ -57,7 +57,8 @@ pub(super) struct Shape {
     pub(super) slots: u32,
     /// The number of attempts that each forager may queue beyond its slots. `None` selects automatic prefetch.
     pub(super) prefetch: Option<u32>,
-    /// The `RUST_LOG` filter. With `None`, the foragers' logs are parsed to time the first assignment of each epoch.
+    /// The daemons' `RUST_LOG` filter. `None` uses the default filter, and also parses the foragers' logs to time the
+    /// first assignment of each epoch.
     pub(super) log: Option<&'static str>,
     /// If set, queens reach each other through relays that add this round-trip time and can isolate a queen.
     pub(super) relayed: Option<Duration>,

@@ -55,7 +55,7 @@ struct Report {
     /// The time to apply one result.
     end_ns: BTreeMap<&'static str, BTreeMap<u32, Range>>,
     bytes_per_open_node: u64,
-    /// The memory per open node as the scheduler counts it for the metric `antfarm_state_bytes`.
+    /// The memory per open node, according to the scheduler's own count (the metric `antfarm_state_bytes`).
     counted_bytes_per_open_node: u64,
     snapshot: Costs,
     /// The cost of submitting one large graph, by shape.

@@ -43,8 +43,8 @@ const WARM_UP: Duration = Duration::from_secs(2);
 /// The longest random delay before a fault, so that faults hit any phase of the cluster's timers.
 const MAX_JITTER: Duration = Duration::from_millis(250);
 
-/// The wait after the last trial, so that a wrongly expired lease shows in the report. It covers a lease, the clock
-/// drift allowance and one leader tick.
+/// The wait after the last trial, so that a wrongly expired lease shows in the report. It is at least the sum of a
+/// lease, the clock drift allowance and one leader tick.
 const LOSS_TIMEOUT: Duration = Duration::from_secs(12);
 
 /// Measure failover time

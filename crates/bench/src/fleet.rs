@@ -33,7 +33,7 @@ impl Fleet {
         let parent = if Path::new(IN_MEMORY).is_dir() { IN_MEMORY.into() } else { std::env::temp_dir() };
         let directory = tempfile::Builder::new().prefix("antfarm-fleet-").tempdir_in(parent)?;
         let maximum = getrlimit(Resource::Nofile).maximum;
-        let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }); // few foragers need no raise
+        let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }); // only large fleets need it
         let queens = cluster.client.servers().iter().map(|server| server.parse());
         let queens: Vec<QueenAddress> = queens.collect::<Result<_, _>>()?;
         let host = Host::this(KeeperCommand::this_program())?;

@@ -23,7 +23,7 @@ use super::usage::{metrics, resident_kib, value};
 /// The background load during snapshots, in nodes per second.
 const RATE: u32 = 2_000;
 
-/// The graphs that fill the log: their node count, the argument bytes per node, and the interval between them.
+/// The node count, argument bytes per node and submission interval of the graphs that are submitted to fill the log.
 const FILLING_NODES: u32 = 4;
 const FILLING_BYTES: usize = 60_000;
 const FILL_INTERVAL: Duration = Duration::from_millis(20);

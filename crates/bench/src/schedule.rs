@@ -16,7 +16,8 @@ use report::Report;
 use trial::Trial;
 pub(crate) use work::{PROGRAM, Pattern};
 
-/// The largest prefetch, as a multiple of a forager's slots. More would measure buffering instead of dispatch.
+/// The largest prefetch, as a multiple of a forager's slots. With more, the benchmark would measure buffering instead
+/// of dispatch.
 const MAX_PREFETCH_FACTOR: u32 = 2;
 
 /// Measure throughput in nodes per second

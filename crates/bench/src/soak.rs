@@ -50,8 +50,8 @@ pub(super) struct Soak {
     seconds: u32,
 }
 
-/// The measurements of one round. Memory is that of the largest queen and the largest forager, and `descriptors` is the
-/// highest count of any of them.
+/// The measurements of one round. `queen_kib` and `forager_kib` are the highest memory use of any queen and of any
+/// forager. `descriptors` is the most file descriptors that any of these processes has open.
 #[derive(Debug, Serialize)]
 struct Round {
     queen_kib: u32,

@@ -47,8 +47,8 @@ impl ClusterDir {
         self.0.join("client.env")
     }
 
-    /// Makes `external`, or else a newly generated CA, the issuer of certificates. Roots that were already trusted stay
-    /// trusted.
+    /// Sets the CA that issues certificates: `external` if given, and otherwise a newly generated one. Roots that were
+    /// already trusted stay trusted.
     pub fn set_issuer(&self, cluster: &str, external: Option<Authority>) -> anyhow::Result<Authority> {
         let (authority, key) = if let Some(external) = external {
             (external, None)

@@ -39,7 +39,7 @@ pub fn client(global: &Global, servers: &[String]) -> anyhow::Result<Client> {
     })
 }
 
-/// If no queen responded at all, replaces "no leader" with advice to start a cluster or select another.
+/// If no queen responded at all, replaces a "no leader" error with advice to start a cluster or select another.
 fn no_cluster(error: anyhow::Error, client: &Client) -> anyhow::Error {
     match error.downcast_ref::<ClientError>() {
         Some(ClientError::NoLeader(why)) if !client.has_answered() => Stop::unknown(format!(

@@ -34,8 +34,8 @@ struct Settings {
     is_closed: AtomicBool,
 }
 
-/// The error that ends a command when standard output is closed and only printing remains. The process then exits
-/// quietly with status 0.
+/// The error that ends a command early if standard output is closed and the command has nothing left to do but print.
+/// The process then exits quietly with status 0.
 #[derive(Debug, thiserror::Error)]
 #[error("standard output is closed")]
 pub struct OutputClosed;

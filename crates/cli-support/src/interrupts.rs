@@ -9,7 +9,7 @@ use crate::console::Console;
 /// The conventional exit status after Ctrl-C.
 const INTERRUPTED: i32 = 130;
 
-/// Awaits `wait`. On Ctrl-C, prints `message` and exits, so that the user knows that the awaited work continues without
+/// Awaits `wait`. On Ctrl-C, prints `message` and exits. The message should say that the awaited work continues without
 /// this process.
 pub async fn unless_interrupted<T>(console: &Console, message: &str, wait: impl Future<Output = T>) -> T {
     tokio::select! {

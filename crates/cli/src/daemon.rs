@@ -254,8 +254,8 @@ pub(crate) fn raise_open_files() -> u64 {
     now.unwrap_or(u64::MAX)
 }
 
-/// The number of consensus threads. The state machine can block one thread and a snapshot another, so three keep one
-/// free for Raft. More threads would only add wake-ups.
+/// The number of consensus threads. The state machine can block one thread and a snapshot another, which leaves the
+/// third free for Raft. More threads would only add wake-ups.
 const CONSENSUS_THREADS: usize = 3;
 
 /// A dedicated runtime for consensus, so that a queen's other work cannot delay a heartbeat or a vote.

@@ -40,7 +40,7 @@ fn fuzzed_tools_files_parse_without_panic_in_bounded_memory() {
 fn fuzzed_wfformat_workflows_are_rejected_or_convert_to_valid_json() {
     let conversion = Conversion {
         id: None,
-        time_scale: 0.0, // accepts tasks without a runtime
+        time_scale: 0.0, // so that tasks need no recorded runtime
         tool: Name::new("sleep").expect("a name"),
         args: Map::new(),
     };

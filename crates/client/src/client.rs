@@ -38,8 +38,8 @@ pub struct Client {
     scheme: &'static str,
     pub(crate) servers: Arc<[String]>,
     pub(crate) timeout: Duration,
-    /// The index in `servers` of the queen to try first: the leader if the last response named it and it is listed,
-    /// otherwise the queen that responded last.
+    /// The index in `servers` of the queen to try first. This is the leader named in the last response, if `servers`
+    /// has it, and otherwise the queen that responded last.
     preferred: Arc<AtomicUsize>,
 }
 
@@ -214,8 +214,7 @@ impl Client {
         self.post(path(Operation::ResumeGraph, &[id]), &json!({})).await
     }
 
-    /// Reruns the nodes of a finished graph that did not succeed. Set `request.run`, so that a resent request cannot
-    /// start two runs.
+    /// Reruns a finished graph's unsuccessful nodes. Set `request.run`, so that a resent request cannot start two runs.
     pub async fn retry(&self, id: &str, request: &RetryRequest) -> Result<RetriedGraph, ClientError> {
         self.post(path(Operation::RetryGraph, &[id]), request).await
     }

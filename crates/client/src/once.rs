@@ -67,8 +67,8 @@ impl Client {
     /// Returns a recent cluster position for a new idempotency key (`None` below feature level 3), and the queen to try
     /// first.
     ///
-    /// Below level 3, a write that is not safe to repeat can be sent only once. The cached position is then skipped, so
-    /// that the position request finds a responsive queen for the write.
+    /// Below level 3, a write that is not safe to repeat can be sent only once, so it must go to a responsive queen. To
+    /// find one, this requests the position even if it is cached.
     async fn position(&self, is_safe: bool, deadline: Instant) -> Result<(Option<u64>, usize), ClientError> {
         if let Some(known) = self.transport.recent_position().filter(|known| known.position.is_some() || is_safe) {
             return Ok((known.position, self.preferred()));

@@ -17,7 +17,8 @@ impl Client {
         review.map_err(|error| error.or_old_queen(hyper::StatusCode::NOT_FOUND.as_u16()))
     }
 
-    /// Like [`Client::resume`]. `deadlines` waives or expires deadlines that passed while the restore paused the graph.
+    /// Like [`Client::resume`], for a graph that a restore paused. `deadlines` selects whether deadlines that passed
+    /// during the pause are waived or expire their nodes.
     pub async fn resume_restored(&self, id: &str, deadlines: Option<Deadlines>) -> Result<GraphView, ClientError> {
         let pairs = [("deadlines", deadlines.map(String::from))];
         self.post(with_query(&path(Operation::ResumeGraph, &[id]), &pairs), &json!({})).await

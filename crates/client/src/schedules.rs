@@ -60,7 +60,7 @@ impl Client {
         self.post(path(Operation::TriggerSchedule, &[id]), &request).await.map_err(or_unknown_route)
     }
 
-    /// Queues the past times in a range that have no graph.
+    /// Queues a run for each past scheduled time in the requested range that has no graph.
     pub async fn backfill_schedule(&self, id: &str, request: &BackfillRequest) -> Result<Backfilled, ClientError> {
         self.post(path(Operation::BackfillSchedule, &[id]), request).await.map_err(or_unknown_route)
     }

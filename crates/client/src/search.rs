@@ -16,7 +16,8 @@ use crate::transport::{Ask, Copies, NoAnswer, Transport};
 const HEDGE_DELAY: Duration = Duration::from_millis(300);
 
 /// How long to keep retrying once a queen reports `no-quorum`, counted from the first `no-quorum` or `outcome-unknown`
-/// response. If the `no-quorum` response itself took longer, as on a slow network, its latency is used instead.
+/// response. If the `no-quorum` response took longer than this to arrive, as on a slow network, retries last that long
+/// instead.
 const AFTER_NO_QUORUM: Duration = Duration::from_secs(2);
 
 /// The pause after a round in which no queen gave a final response.
@@ -48,7 +49,8 @@ pub(crate) struct Search<'a> {
     no_quorum_until: Option<Instant>,
     first_no_quorum: Option<Instant>,
     may_have_arrived: bool,
-    /// A refusal of one copy of the request. It is final only if no other copy can take effect.
+    /// A queen's refusal of one copy of the request, and that queen's index. The refusal is final only if no other copy
+    /// can take effect.
     refusal: Option<(Answer, usize)>,
     /// The latest failure, for the error message.
     last: Option<String>,

@@ -64,8 +64,8 @@ mod tests {
         serde_json::from_value(json!({"name": "t", "cost_class": "io", "retries": 7})).expect("a manifest")
     }
 
-    /// Returns the body that `put_tool` writes to a queen of an earlier release, given that queen's response to the
-    /// preceding read.
+    /// Calls `put_tool` on a mock queen of an earlier release, and returns the body that it writes. `read` is the
+    /// queen's response when `put_tool` first reads the tool.
     async fn body_after(read: MockResponse) -> Value {
         let written = MockResponse::new(200, "", &json!(manifest()).to_string());
         let mock = MockQueens::default().respond("a:1", read).respond("a:1", not_found()).respond("a:1", written);

@@ -220,8 +220,7 @@ impl Transport {
         let kept = self.lock_idle().get_mut(server).and_then(Vec::pop);
         let mut was_sent = false;
         if let Some(mut sender) = kept.filter(SendRequest::is_ready) {
-            // Close the queen's other idle connections unless this request gets a response: if this connection has died
-            // unnoticed, they may have too.
+            // If this request gets no response, close the queen's other idle connections, because they may be dead too.
             let drop_idle = DropIdle { transport: self, server };
             match sender.try_send_request(self.request(server, ask)?).await {
                 Ok(response) => {

@@ -7,8 +7,8 @@ use std::time::Duration;
 use antfarm_client::views::DrillStatus;
 use antfarm_model::DrillId;
 
-/// The default duration of a fault. It is raised to four times the expected failover time, and capped at the queens'
-/// maximum.
+/// The default duration of a fault. The actual duration is at least four times the expected failover time, unless that
+/// exceeds the maximum that the queens allow.
 const FAULT_DURATION: Duration = Duration::from_secs(4);
 
 /// Each queen's status in member order, or the error from requesting it.

@@ -18,7 +18,8 @@ const MIN_STATUS_TIMEOUT: Duration = Duration::from_millis(500);
 const REAL_FAULT_AFTER: Duration = Duration::from_secs(1);
 
 pub(crate) struct Monitor {
-    /// The healthy status against which each queen is compared: from before the drill, or from its latest recovery.
+    /// The healthy status against which each queen is compared. It is recorded before the drill, and again after
+    /// each recovery of that queen.
     baseline: RefCell<Healthy>,
     /// The indexes of the queens that the current trial disturbs. Their problems are not real faults.
     victims: RefCell<BTreeSet<usize>>,

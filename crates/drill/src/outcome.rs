@@ -22,7 +22,7 @@ pub(crate) struct Outcome {
     pub(crate) faults: Vec<Fault>,
     /// When the leader's fault began, and when a forager received the next epoch's first assignment.
     pub(crate) failover: Option<Range<Duration>>,
-    /// The term and leader before the fault, and after the recovery.
+    /// Pairs of term and leader: one from before the fault and, if the cluster recovered, one from afterwards.
     pub(crate) leaders: Vec<(u64, u64)>,
     pub(crate) writes: Vec<Write>,
     /// The write that was still unacknowledged when the trial ended, if any.

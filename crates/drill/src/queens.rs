@@ -78,7 +78,7 @@ impl Queens {
     }
 
     /// Waits until every queen is healthy and has reached the highest index that any queen had applied when the wait
-    /// began.
+    /// began. `failure` starts the error message if this takes longer than `within`.
     pub(crate) async fn healthy(&self, failure: &str, within: Duration) -> anyhow::Result<Healthy> {
         let mut target = None;
         wait::until(failure, within, async || {

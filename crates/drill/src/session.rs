@@ -30,7 +30,8 @@ const RENEW_INTERVAL: Duration = Duration::from_secs(2);
 /// How many times a trial is tried if its fault cannot be confirmed, as when an election interferes.
 const TRIES: u32 = 3;
 
-/// How long the leader may take to remove the canaries, beyond the lease of a forager that did not stop cleanly.
+/// How long the leader may take to remove the canaries. One lease is added to this, in case a forager did not stop
+/// cleanly.
 const CLEANUP_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(crate) struct Session<'a> {

@@ -46,7 +46,8 @@ pub struct Sightings {
 }
 
 impl Sightings {
-    /// Creates an empty collection for a cluster whose epochs start at `epoch_base`, as after a restore.
+    /// Creates an empty collection. `epoch_base` is the offset from Raft terms to epochs, which is nonzero after a
+    /// restore.
     pub(crate) fn counting_from(epoch_base: u64) -> Self {
         Self { epoch_base, ..Self::default() }
     }

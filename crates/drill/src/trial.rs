@@ -167,7 +167,7 @@ impl<'a> Trial<'a> {
         self.session.monitor.add_victims(queen_indexes);
     }
 
-    /// Asks the queen at `queen_index` to inject a fault, and returns the earliest time at which it starts.
+    /// Asks the queen at `queen_index` to inject a fault, and returns the earliest time at which the fault can start.
     pub(crate) async fn inject(
         &mut self,
         cluster: &Healthy,

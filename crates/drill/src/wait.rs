@@ -17,7 +17,8 @@ pub(crate) async fn sleep_until(moment: Duration) {
     sleep(moment.saturating_sub(now())).await;
 }
 
-/// Repeats `check` until it succeeds. After `within`, returns its last error with the context "`failure` within …".
+/// Repeats `check` until it succeeds. If that takes longer than `within`, returns the last error, prefixed with
+/// `failure` and the time limit.
 pub(crate) async fn until<T>(
     failure: &str,
     within: Duration,

@@ -12,7 +12,8 @@ pub struct Write {
     pub acked: Duration,
 }
 
-/// The longest gap that overlaps `window`, not clipped to it. Time in which no client was waiting is not a gap.
+/// The longest write gap that overlaps `window`, including any part outside the window. Time in which no client was
+/// waiting is not a gap.
 pub fn longest_gap(writes: &[Write], window: &Range<Duration>) -> Option<Range<Duration>> {
     let mut writes = writes.to_vec();
     writes.sort_unstable_by_key(|write| write.acked);

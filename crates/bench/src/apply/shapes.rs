@@ -176,7 +176,8 @@ fn due(at: u32, deadline_ms: u32) -> Node {
     Node { deadline: Some(WallTime(deadline_ms.into())), ..node(at) }
 }
 
-/// A node whose arguments list the results of other nodes, or one item of each.
+/// The node with number `at`, whose arguments refer to the results of `sources`. Each source is a node number and,
+/// optionally, the index of one item in that node's result.
 fn referring(at: u32, sources: impl IntoIterator<Item = (u32, Option<u32>)>) -> Node {
     let positions = (1..).step_by(Reference::PLACEHOLDER.len() + 1);
     let references = sources.into_iter().zip(positions).map(|((source, item), at)| Reference {

@@ -44,7 +44,8 @@ pub(super) struct Trial {
 }
 
 impl Trial {
-    /// Runs a shape, then cancels and deletes its graphs. Without a budget, the state stays at feature level 1.
+    /// Runs a shape, then cancels and deletes its graphs. `budget` is the work budget per log entry; with `None`, the
+    /// state stays at feature level 1, which has no budget.
     pub(super) fn run(shape: Shape, nodes: u32, budget: Option<u32>) -> Measured {
         let batch = MAX_RESULTS.min(nodes / 4) as usize;
         let mut trial = Self { state: State::new(0), now: Now::default(), batch, measured: Measured::default() };

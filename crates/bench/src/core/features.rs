@@ -20,7 +20,7 @@ const GENEROUS: ToolLimits = ToolLimits {
     rate: Some(Rate { count: 1_000, per: Span(1_000), burst: 1_000_000 }),
 };
 
-/// Two tool limits, on concurrency and on rate, each of which one attempt exhausts.
+/// A concurrency limit and a rate limit. A single attempt is enough to reach either.
 const TIGHT: [ToolLimits; 2] = [
     ToolLimits { max_concurrent: Some(1), rate: None },
     ToolLimits { max_concurrent: None, rate: Some(Rate { count: 1, per: Span::from_secs(3_600), burst: 1 }) },

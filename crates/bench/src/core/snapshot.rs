@@ -26,7 +26,7 @@ pub(super) struct Costs {
     pub(super) load_ms: f64,
     /// The total size of the snapshot's records.
     pub(super) bytes: usize,
-    /// The time to apply the removal of one graph that has as many nodes as the snapshot, none of them started.
+    /// The time to apply the removal of a graph with as many nodes as the snapshot. None of the nodes has started.
     pub(super) removal_ms: f64,
 }
 

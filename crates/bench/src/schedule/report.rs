@@ -28,7 +28,7 @@ impl Report {
             },
             fsyncs_per_node: median(|run| run.fsyncs_per_node),
             bytes_per_node: median(|run| run.bytes_per_node),
-            calls: runs[0].calls, // equal in all runs, since each is checked against the submission
+            calls: runs[0].calls, // the same in every run, since each run must call each instance once
             elections: runs.iter().map(|run| run.elections).max().unwrap_or(0),
         };
         Self { trial, median, runs }

@@ -49,7 +49,7 @@ pub(super) struct Trial {
     pub(super) secure: bool,
 }
 
-/// The results of one run. All figures except the rate and the counts are per node.
+/// The results of one run.
 #[derive(Debug, Clone, Copy, Serialize)]
 pub(super) struct Run {
     pub(super) nodes_per_second: f64,

@@ -46,8 +46,8 @@ pub struct Layout {
     pub secure: bool,
     /// How work is ordered and placed.
     pub scheduling: Scheduling,
-    /// Another executable to run as the daemons. Unless `secure` is set, its queens get only settings that version
-    /// 0.1.0 supports.
+    /// Another executable to run as the daemons. It may be version 0.1.0, so unless `secure` is set, the queens get
+    /// only settings that this version supports.
     pub binary: Option<PathBuf>,
     /// How long finished graphs and their ids are kept. `None` uses the defaults.
     pub retention: Option<Span>,

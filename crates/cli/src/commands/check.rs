@@ -93,7 +93,7 @@ impl ValidGraph {
 }
 
 pub(crate) fn now() -> WallTime {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default(); // clamp a clock before 1970
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default(); // zero if the clock is before 1970
     WallTime(u64::try_from(now.as_millis()).unwrap_or(u64::MAX))
 }
 

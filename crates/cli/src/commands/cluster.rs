@@ -175,8 +175,8 @@ fn committed(cluster: &ClusterView) -> u64 {
     applied.fold(cluster.commit_index, u64::max)
 }
 
-/// The leader's last log index, which a healthy member must reach. The commit index would be too low right after an
-/// election, because a new leader learns it only when it commits its first entry.
+/// The leader's last log index, which a healthy member must reach. The commit index is not used, because it is too low
+/// after an election, until the new leader commits its first entry.
 fn end_of_leaders_log(cluster: &ClusterView) -> Option<u64> {
     let leader = cluster.members.iter().find(|member| Some(member.id) == cluster.leader)?;
     Some(leader.last_log_index?.max(committed(cluster)))

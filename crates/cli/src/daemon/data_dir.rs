@@ -90,8 +90,9 @@ impl DataDir {
         opened.context("cannot open the log")
     }
 
-    /// Lets `write` fill an empty store, which then replaces the current data. Also returns the directory to which any
-    /// previous data was moved. No other store of this directory may be open when `write` has finished.
+    /// Calls `write` to fill an empty store, and replaces the current data with that store. Returns the result of
+    /// `write`, and the directory to which any previous data was moved. Every other store of this directory must be
+    /// closed by the time `write` finishes.
     pub(crate) async fn replace<T>(
         &self,
         engine: EngineKind,

@@ -55,7 +55,8 @@ fn supervise(signals: &SignalFd) -> anyhow::Result<ExitCode> {
             }
         } else if let Some(status) = reap(child) {
             // On SIGHUP a forager exits and leaves its programs running for the next forager process. Start that
-            // process here, because the programs would die if PID 1 exited.
+            // process here, because the programs would die if PID 1 exited. The forager exits with status 0, unless it
+            // is still starting up, in which case the signal kills it.
             let has_hung_up = status == 0 || i32::from(status) == 128 + Signal::SIGHUP as i32; // killed in startup
             if !(has_hung_up && is_reloading && !is_stopping && is_forager()) {
                 return Ok(status.into());

@@ -25,7 +25,7 @@ const NOTICE_DELAY: Duration = Duration::from_secs(3);
 /// The interval between retries while there is no leader.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The maximum number of final nodes (those without successors) whose results are shown, and of characters per result.
+/// How many results of nodes without successors are shown at most, and how many characters of each.
 const MAX_RESULTS: usize = 5;
 const MAX_RESULT_CHARS: usize = 2_000;
 

@@ -32,7 +32,7 @@ pub(crate) struct Fences {
 pub(crate) enum Entry {
     /// The fence is admitted. No other fence for this key is admitted until the lock is released.
     Admitted(KeyLock),
-    /// The fence is refused, because the contained higher fence was admitted earlier.
+    /// The fence is refused, because a higher one was admitted earlier. Holds that higher fence.
     Stale(Fence),
 }
 

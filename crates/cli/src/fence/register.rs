@@ -12,7 +12,7 @@ use crate::fence::{FenceError, Key, record};
 pub(crate) enum Admission {
     /// No higher fence was admitted before, and the record is durable.
     Admitted,
-    /// The fence is refused, because the contained higher fence was admitted earlier.
+    /// The fence is refused, because a higher one was admitted earlier. Holds that higher fence.
     Stale(Fence),
 }
 

@@ -121,8 +121,8 @@ impl Submission {
         )
     }
 
-    /// Validates a graph and builds the request body. The body is the expanded graph, so the cluster needs neither the
-    /// options nor support for parameters and aliases.
+    /// Validates a graph and builds the request body. The body has parameters and aliases already expanded, so the
+    /// cluster does not need `options` and need not support either feature.
     fn checked(name: &str, bytes: &[u8], options: ReadOptions) -> anyhow::Result<Self> {
         let invalid = |errors: Vec<Fault>| invalid_error(name, &errors);
         let graph = document::read_graph(bytes, &LOCAL_LIMITS, &options).map_err(invalid)?;

@@ -18,8 +18,8 @@ pub(crate) async fn until_ended(watch: GraphWatch, client: &Client, console: &Co
     Ok(finished(graph, client, console).await)
 }
 
-/// Fetches the list of a finished graph's results in which secrets were masked, which a watch does not report. A failed
-/// request only prints a warning, because the graph's outcome must determine the exit status.
+/// Asks the cluster which results of a finished graph had secrets masked, because a watch does not report this. A
+/// failed request only prints a warning, because the graph's outcome must determine the exit status.
 pub(crate) async fn finished(graph: GraphView, client: &Client, console: &Console) -> Finished {
     let masked_results = match client.graph_report(&graph.id).await {
         Ok(report) => report.masked_results.filter(|_| report.details.graph.number == graph.number),
@@ -45,7 +45,7 @@ pub(crate) async fn watch_updates(
     let mut drawn_at = Instant::now();
     loop {
         tokio::select! {
-            biased; // redraw first, so that a flood of updates cannot starve it
+            biased; // poll the redraw first, so that a flood of updates cannot starve it
             () = at(draw_at) => {
                 console.progress(&line(watch.graph(), console.is_terminal()));
                 (draw_at, drawn_at) = (None, Instant::now());

@@ -28,7 +28,7 @@ pub(crate) fn labels(labels: &std::collections::BTreeMap<String, String>) -> Opt
     (!pairs.is_empty()).then(|| crate::escape::line(&pairs.join(", ")))
 }
 
-/// Lists the first names of `total`, such as `a, b and 3 more`.
+/// Lists the names in `first` and counts the rest of `total`, as in `a, b and 3 more`.
 pub(crate) fn listed(first: &[String], total: usize) -> String {
     let more = total.saturating_sub(first.len());
     if more > 0 { format!("{} and {more} more", first.join(", ")) } else { first.join(", ") }

@@ -155,7 +155,7 @@ enum JoinProgress {
     /// The queen is already a voter.
     Voter,
     CaughtUp,
-    /// The queen has applied `has` of the `of` entries that were committed when it was added.
+    /// When the queen was added, `of` entries were committed. It has applied only `has` of them.
     Behind {
         has: u64,
         of: u64,

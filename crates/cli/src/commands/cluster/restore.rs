@@ -115,8 +115,8 @@ impl Restore {
 }
 
 impl Fences {
-    /// Refuses a restore if this host's clock is behind `known`, the time of the data. New fences derive from the
-    /// clock, so a slow clock could make them repeat old fences.
+    /// Refuses a restore if this host's clock is behind `known`, the time recorded in the restored data. New fences
+    /// derive from the clock, so a slow clock could repeat old fences.
     pub(super) fn check_clock(&self, known: WallTime) -> anyhow::Result<()> {
         let now = WallTime(Env::new(SystemEnvironment::current()).wall_ms());
         if self.fence_above.is_none() && now.plus(CLOCK_TOLERANCE) < known {

@@ -69,7 +69,7 @@ impl Results {
     }
 }
 
-/// Removes line breaks and indentation, which in JSON are always outside strings.
+/// Removes line breaks and indentation. This cannot change a value, because JSON strings contain no raw line breaks.
 fn one_line(json: &str) -> String {
     escape::flattened(&json.lines().map(str::trim_ascii).collect::<String>())
 }

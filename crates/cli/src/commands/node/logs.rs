@@ -93,8 +93,8 @@ async fn read(client: &Client, NodePath { graph, node }: &NodePath, fence: u64) 
     let (mut log, mut offset) = (String::new(), 0);
     for _ in 0..LogChunkView::MAX_PER_LOG {
         let chunk = match client.log_chunk(graph, node, fence, offset).await {
-            // A 0.1.0 queen cannot serve chunks, so request the whole log. If the 404 was for an unknown attempt, this
-            // request reports that.
+            // A 0.1.0 queen returns 404 because it cannot serve chunks, so request the whole log. If the attempt is
+            // unknown instead, this request fails too.
             Err(error) if error.is_not_found() => return Ok(client.log(graph, node, fence).await?),
             chunk => chunk?,
         };

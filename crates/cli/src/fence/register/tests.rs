@@ -69,7 +69,7 @@ fn a_record_left_unsynced_by_a_killed_process_is_synced_before_its_fence_is_admi
     assert_eq!(admits(&disk, 5), Admission::Admitted);
     for left in 0.. {
         let failing = Failing { disk: disk.clone(), left: Arc::new(AtomicUsize::new(left)) };
-        let killed = admit(&failing, &path(), &key(), Fence(9)).is_err(); // kill, without a power cut
+        let killed = admit(&failing, &path(), &key(), Fence(9)).is_err(); // simulates a kill, not a power cut
         if highest(&disk, &path(), &key()).expect("the record is whole") == Some(Fence(9)) {
             assert!(killed, "it was killed between the rename and the sync of the folder");
             break;

@@ -39,7 +39,7 @@ pub enum Rule {
     AccessControl,
     /// The state stores clients' requests and their answers, for deduplication.
     RequestKeys,
-    /// Protocol level 1 is recorded like any other, so a forager without a recorded level has an unknown level.
+    /// The state also records protocol level 1, so a missing level means "unknown" instead of level 1.
     ExplicitProtocolLevels,
     /// The idempotency keys of a computed `for_each` list derive from its items instead of their indexes.
     ItemKeys,
@@ -49,7 +49,8 @@ pub enum Rule {
     LingeringPrograms,
     /// A graph retry respects its schedule's `overlap`.
     RetryOverlap,
-    /// A restored graph runs in dependency order, with a decision for each item of a list.
+    /// A restored graph runs in dependency order, and each item of an irrevocable `for_each` node gets its own operator
+    /// decision.
     RestoredGraphs,
     /// After a restore, guarded work waits for its tool's current disconnect grace, not only for the grace that its
     /// graph copied at submission.

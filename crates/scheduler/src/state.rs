@@ -78,7 +78,8 @@ pub use tool::Tool;
 pub(crate) use tool::ToolRecord;
 pub(crate) use turns::Turns;
 
-/// The bit offset of the generation in the epochs and fences of a cluster that was never restored.
+/// In a cluster that was never restored, each epoch and fence contains `Core::generation`, shifted left by this many
+/// bits.
 pub(crate) const GENERATION_SHIFT: u32 = 48;
 
 /// A graph that is being uploaded in parts.

@@ -1,5 +1,5 @@
-//! Runs `when: failure` and `when: always` nodes: opens their [gates](crate::state::Gate), and halts a failing graph
-//! instead of stopping it, so that these nodes can still run.
+//! Runs `when: failure` and `when: always` nodes by opening their [gates](crate::state::Gate). If a graph fails, these
+//! nodes can still run; its other nodes are skipped or cancelled.
 
 use antfarm_model::{GraphNo, NodeNo};
 use antfarm_planted::{Bug, planted};
@@ -33,7 +33,7 @@ impl Step<'_> {
         }
     }
 
-    /// Notifies successor number `next` that the gate of `node` has opened.
+    /// Notifies the successor at index `next` that the gate of `node` has opened.
     pub(super) fn pass_gate(&mut self, graph: GraphNo, shape: &Shape, node: NodeNo, next: u32) {
         let Some(gate) = self.state.graph(graph).and_then(|record| record.gates.get(node.0 as usize)) else { return };
         let (failures, successors) = (gate.failures.clone(), shape.successors(node));
@@ -59,8 +59,8 @@ impl Step<'_> {
         self.spawn(graph, [Some(Task::Sweep { node, next: 0, change: Change::Skip }), Some(dependents)]);
     }
 
-    /// Halts a failing graph: only its handlers may still run, and the attempts of all other nodes are cancelled.
-    /// Returns the task that skips those other nodes.
+    /// Halts a failing graph: only its handlers (see `Shape::is_handler`) may still run, and the attempts of all other
+    /// nodes are cancelled. Returns the task that skips those other nodes.
     pub(super) fn halt_graph(&mut self, by: InstanceId) -> Option<Task> {
         if !self.is_active(by.graph) || self.state.graph(by.graph)?.stopped_by.is_some() {
             return None;

@@ -68,8 +68,8 @@ impl Step<'_> {
         self.finish_graph(id.graph);
     }
 
-    /// Applies the `fail_graph` policy. A graph with conditional nodes is halted instead of stopped, so that those
-    /// nodes still run.
+    /// Applies the `fail_graph` policy. If the graph has conditional nodes, they can still run while its other nodes
+    /// are skipped or cancelled. Otherwise the whole graph stops.
     fn fail_graph(&mut self, shape: &Shape, by: InstanceId, final_state: GraphState) {
         if shape.has_conditions() {
             let halt = self.halt_graph(by);

@@ -61,8 +61,8 @@ impl Step<'_> {
     /// recorded.
     fn has_started(&self, request: &Request) -> Result<bool, Refusal> {
         match self.state.request(request)? {
-            // Refuse a position from the future, which this cluster cannot have issued. Evicting its record later would
-            // raise `floor` above valid positions.
+            // Refuse a position from the future, which this cluster cannot have issued. Otherwise, evicting its record
+            // would later raise `Requests::floor` so high that valid requests are refused.
             None if request.id.position > self.state.request_position() => Err(Refusal::RequestExpired),
             None if self.state.core.requests.has_room_for(request.id) => Ok(false),
             None => Err(Refusal::TooManyRequestKeys(Request::MAX_KEYED)),

@@ -86,8 +86,8 @@ impl State {
         own.max(inherited).max(self.core.lease_horizon.since(self.core.elapsed))
     }
 
-    /// An upper bound on the epochs and fences in this state. For a cluster that was never restored, this is the end of
-    /// its generation's range.
+    /// An upper bound on the epochs and fences in this state. For a cluster that was never restored, this is the first
+    /// number of the next `generation`.
     fn token_floor(&self) -> u64 {
         let Position { index, term } = self.core.applied;
         match self.core.restore {

@@ -53,7 +53,8 @@ impl Step<'_> {
         if successors.next().is_some() {
             self.run_next(Task::Release { settled, next: next + 1 });
         }
-        // A successor that depends on both the whole node and this instance is resolved only once, at its second edge.
+        // If a successor depends on both the whole node and this instance, it appears in both lists. Resolve it only
+        // once, from `of_instance`.
         let again = of_instance.binary_search_by_key(&successor.node, |other| other.node);
         let comes_again = (next as usize) < of_node.len() && again.is_ok_and(|at| settled.satisfies(&of_instance[at]));
         if settled.satisfies(successor) && !comes_again {

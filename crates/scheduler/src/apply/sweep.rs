@@ -48,8 +48,8 @@ impl Step<'_> {
         let graph = self.state.graph(rest.graph)?;
         let first = graph.instance(rest.node, rest.start)?;
         if change.propagates() && change.applies_to(first) {
-            // The first instance to reach this state triggers all effects on other nodes, so later instances can be
-            // batched.
+            // Only the first instance that reaches the target state affects other nodes. So a batch may start only
+            // after an instance that is already in that state.
             let repeats = graph.instance(rest.node, rest.start.checked_sub(1)?)?.state == change.target();
             if !repeats || !first.open.is_empty() || graph.shape().has_successors_of_one(rest.node) {
                 return None;

@@ -28,7 +28,7 @@ pub(super) mod cost {
     pub(in crate::apply) const BULK: usize = 8;
 }
 
-/// A graph gets `1 / SLICES` of the budget before the next graph's turn.
+/// In each turn, a graph gets `1 / SLICES` of the work budget.
 const SLICES: u32 = 8;
 
 /// Maximum number of edges or instances that one iteration handles.

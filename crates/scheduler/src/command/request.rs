@@ -18,8 +18,8 @@ pub enum RequestCommand {
         /// The number of following commands that belong to the request.
         commands: u8,
     },
-    /// Starts a request that takes effect outside the state, such as a membership change. A duplicate is accepted until
-    /// a different request starts; after that, the duplicate could undo the newer change.
+    /// Starts a request that takes effect outside the state, such as a membership change. A duplicate is accepted only
+    /// until a different request starts, because it could then undo that request's change.
     Start(Request),
     /// Stores the answer of a request that applied no command, for deduplication.
     Finish {

@@ -211,7 +211,7 @@ impl InFlight {
     }
 
     /// Counts the attempts that the proposals in flight will open, and those that they will close. The first count may
-    /// include attempts that are already open; overcounting is safe, because it cannot exceed a limit.
+    /// include attempts that are already open. That is safe: a count that is too high only delays assignments.
     pub(crate) fn tallies(&self, state: &State) -> (Tally, Tally) {
         let (mut opened, mut closed) = (Tally::default(), Tally::default());
         self.proposals.values().for_each(|proposal| opened.add(&proposal.opened));

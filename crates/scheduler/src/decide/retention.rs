@@ -9,8 +9,9 @@ use crate::state::Policy;
 /// Maximum number of graphs that one decision removes.
 const MAX_REMOVALS: usize = 256;
 
-/// Removes the oldest expired graphs on each tick, and between ticks whenever a full batch is due. At a low rate,
-/// removals therefore cost at most one entry per tick; at a high rate, they do not wait for ticks.
+/// Removes the oldest graphs whose retention has ended. Between ticks (when `sweep` is false), does so only if at least
+/// `MAX_REMOVALS` are due. Rare removals thus cost at most one entry per tick, and frequent ones do not wait for a
+/// tick.
 pub(super) fn remove_expired(
     state: &State,
     in_flight: &InFlight,

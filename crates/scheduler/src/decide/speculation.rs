@@ -79,7 +79,7 @@ fn submitted(state: &State, commands: &[&Command]) -> Vec<PendingNode> {
     let mut ids: Vec<Name> = Vec::new();
     for command in commands {
         if command.scheduled_graph().is_some() {
-            break; // only `apply` knows whether a scheduled run uses a graph number
+            break; // later graph numbers are unpredictable: this run may or may not take one
         }
         let Command::Submit(source) = command else { continue };
         let GraphSource::Inline(bytes) = source else { break };

@@ -128,7 +128,8 @@ impl ReadyQueues {
         }
     }
 
-    /// The parked buckets of a graph, if the bucket with this key belongs among them rather than in its subqueue.
+    /// The graph's parked buckets; `None` if the graph is not parked, or the bucket with `key` is still in its
+    /// subqueue.
     fn parking_for(&mut self, graph: GraphNo, key: &BucketKey) -> Option<&mut BTreeMap<BucketKey, Bucket>> {
         self.parked.get_mut(&graph).filter(|_| !self.of_graph.contains(&(graph, key.clone())))
     }

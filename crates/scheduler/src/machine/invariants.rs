@@ -156,7 +156,8 @@ fn progress_matches_instances(graph: &GraphRecord) {
     }
 }
 
-/// A gate's `pending` count may still include dependencies whose gates have opened, but is never too low.
+/// Checks that each gate's `pending` count is never too low. The count may still include dependencies whose gates have
+/// opened.
 fn gates_wait_for_everything_before(graph: &GraphRecord) {
     for ((node, spec), gate) in graph.shape.nodes().zip(graph.gates.iter()) {
         let has_ended = |id: &InstanceId| graph.instance(node, id.index).is_some_and(Instance::has_ended);

@@ -16,7 +16,8 @@ impl State {
         self.index.throttle.next_after(now)
     }
 
-    /// Whether attempts of a node must start when they arrive, and so are never prefetched.
+    /// Whether attempts of a node must start as soon as they reach a forager, and so are never prefetched. This holds
+    /// for irrevocable and rate-limited tools.
     pub fn needs_slot(&self, graph: GraphNo, node: NodeNo) -> bool {
         let has_rate = |tool| self.core.limiter(tool).is_some_and(|limiter| limiter.limits.rate.is_some());
         let shape = self.graph(graph).map(GraphRecord::shape);

@@ -66,7 +66,7 @@ impl<'a, R: Results> Template<'a, R> {
         let has_failures = placeholders.iter().any(|one| one.variable == Variable::Failures);
         let failures = if has_failures { self.record.failures_before(self.node) } else { String::new() };
         // A conditional node gets `null` for a missing result. The template already holds `null` at each reference, so
-        // such references are left out.
+        // skip the references whose result is missing.
         let exists = |reference: &Reference| !self.is_optional() || !self.lacks_result(reference);
         let mut references = self.spec.references().filter(exists).peekable();
         let item = index.map(|index| self.item(index));

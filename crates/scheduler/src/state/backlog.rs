@@ -25,7 +25,7 @@ pub(crate) enum Task {
     Roots { next: u32 },
     /// Fires a range of the graph's deadlines and `not_before` times.
     Schedule { next: u32, end: u32 },
-    /// Expires the nodes of one `Kind`, which all have the same deadline.
+    /// Expires the nodes that share the `Kind` at index `kind`. They all have the same deadline.
     Deadline { kind: u32, next: u32 },
     /// Decrements the dependency counts of a settled instance's successors, then continues as `Release`.
     Settle { settled: Settled, next: u32 },

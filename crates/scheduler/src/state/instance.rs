@@ -222,7 +222,7 @@ pub struct AttemptHistory {
     pub attempts: u32,
     /// How many failed attempts count against the retry limit.
     pub failures: u32,
-    /// How many consecutive foragers were lost or died while the instance ran.
+    /// How many times in a row the instance's forager was lost or died while the instance ran.
     pub losses: u32,
     /// When the instance's current retry backoff ends, if any.
     pub held_until: Option<Elapsed>,

@@ -116,7 +116,7 @@ impl Remembered {
 /// The requests that are stored for deduplication.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Requests {
-    /// Requests with a lower position may have been evicted.
+    /// Requests whose id has a position below this may have been evicted.
     pub(crate) floor: u64,
     last_started: Option<RequestId>,
     positioned: SharedMap<RequestId, Remembered>,

@@ -83,8 +83,8 @@ impl Instance {
                     | Ending::Failed(FailureKind::Temporary | FailureKind::NotStarted)
             )
         };
-        // A cancelled attempt without a decision is harmless: if it might have started, it would have needed a
-        // decision.
+        // A cancelled attempt without an operator's decision never started. Cancelling a started one would have
+        // required a decision.
         let recent = (self.closed.iter()).all(|closed| {
             closed.decided.is_none() && (is_harmless(closed.ending) || closed.ending == Ending::Cancelled)
         });

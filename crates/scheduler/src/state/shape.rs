@@ -176,12 +176,12 @@ impl Shape {
         self.max_parallel
     }
 
-    /// Each node `Kind` that has a deadline, with that deadline.
+    /// The index and the deadline of each node `Kind` that has a deadline.
     pub(crate) fn deadlines(&self) -> impl Iterator<Item = (u32, WallTime)> {
         (0..).zip(&self.kinds).filter_map(|(number, kind)| Some((number, kind.deadline_from(self.anchor)?)))
     }
 
-    /// The nodes of a `Kind`; empty unless that kind has a deadline.
+    /// The nodes that share the `Kind` at index `kind`; empty unless that `Kind` has a deadline.
     pub(crate) fn with_deadline(&self, kind: u32) -> &[NodeNo] {
         self.with_deadline.get(kind as usize)
     }

@@ -171,7 +171,8 @@ fn the_encoding_of_the_work_budget_is_stable() {
     assert_eq!(records[records.len() - 2], [2, 2, 0, 2, 0, 9, 0]);
 }
 
-/// A node's array size, its time limit, and its edges, each given as a source node and a kind of dependency.
+/// A random node: its array size, a number that selects its deadline or `not_before` time, and its edges. Each edge is
+/// a source node and a kind of dependency.
 type RandomNode = (u32, u32, Vec<(u32, usize)>);
 
 fn random_graph(nodes: &[RandomNode], continues: bool) -> String {

@@ -214,7 +214,7 @@ impl History {
     /// Registers healthy foragers, resolves all pending decisions, and checks that every graph then finishes.
     fn heal(&mut self) {
         for who in 0..4 {
-            self.register(12 + who, true, false); // 12 to 15 select all tools
+            self.register(12 + who, true, false); // `register` gives foragers 12 to 15 all tools
             let all: Vec<ForagerNo> = self.cluster.state.foragers().map(|forager| forager.no).collect();
             self.apply(all.into_iter().map(|forager| Command::Undrain { forager }).collect());
         }

@@ -1,4 +1,5 @@
-//! A range stands for one attempt per index, and each can be started, ended, cancelled or returned separately.
+//! An `Attempts` range holds one attempt per instance, and each attempt can be started, ended, cancelled or returned
+//! separately.
 
 use antfarm_model::{CostClass, EffectClass, Fence, ForagerNo, GraphNo, NodeNo, Span};
 use antfarm_scheduler::{

@@ -34,7 +34,7 @@ fn finish(request: Request) -> Command {
     record(RequestCommand::Finish { request, error: None })
 }
 
-/// Sets the effect class of the tool `pay` as a queen does for a caller with a token.
+/// Sets the effect class of the tool `pay`, with the commands that a queen proposes for an authenticated request.
 fn put(cluster: &mut Cluster, request: Request, effects: EffectClass) -> Result<Reply, Refusal> {
     let (guard, author) = (RequestCommand::Guard { request, commands: 2 }, AccessCommand::Author(name("ci")));
     let put = Command::define_tool(manifest("pay", CostClass::Io, effects));

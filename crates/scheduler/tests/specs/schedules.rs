@@ -37,8 +37,8 @@ pub(crate) fn on_s(command: fn(antfarm_model::Name) -> ScheduleCommand) -> Comma
     Command::Schedule(command(name("s")))
 }
 
-/// The next scheduled time. In these tests a cron expression is an interval in seconds, so that they cover the code
-/// path for cron schedules, which cannot count times by division.
+/// The next scheduled time. These tests treat a cron expression as an interval in seconds. That exercises the code for
+/// cron schedules, which must count run times one by one instead of dividing by an interval.
 fn next_after(schedule: &Schedule, after: WallTime) -> Option<WallTime> {
     let interval = match &schedule.timing {
         Timing::Every(interval) => interval.0,

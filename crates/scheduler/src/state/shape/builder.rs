@@ -108,7 +108,7 @@ impl Builder {
     }
 }
 
-/// The nodes of each kind that has a deadline, and an empty list for each kind that has none.
+/// For each `Kind`, the nodes that share it if it has a deadline, and otherwise an empty list.
 fn with_deadline(shape: &Shape) -> Rows<NodeNo> {
     let has_deadline = |kind: u32| shape.kinds[kind as usize].deadline_from(Anchor::default()).is_some();
     let of_nodes = shape.kind_of.iter().copied().zip((0..).map(NodeNo));

@@ -11,7 +11,7 @@ use super::packed::Successor;
 /// A deadline or `not_before` time that a graph must fire.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Scheduled {
-    /// The nodes of this `Kind` expire.
+    /// The deadline of all nodes that share the `Kind` at this index.
     Deadline(u32),
     NotBefore(NodeNo),
 }

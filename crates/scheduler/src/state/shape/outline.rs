@@ -35,7 +35,7 @@ impl Outline {
         self.0.kind_of[node.0 as usize]
     }
 
-    /// The ready-queue bucket for the nodes of a `Kind`.
+    /// The ready-queue bucket for the nodes that share the `Kind` at index `kind`.
     pub(crate) fn queue_of(&self, kind: u32) -> QueueKey {
         let kind = &self.0.kinds[kind as usize];
         (kind.tool, kind.pin.clone(), kind.requires.clone(), kind.deadline)

@@ -49,7 +49,7 @@ fn values_round_trip_and_trailing_bytes_are_refused() {
 #[test]
 fn fuzzed_input_is_refused_or_decodes_to_the_same_value_as_with_plain_bincode() {
     let target = Target::new(env!("CARGO_MANIFEST_DIR"), "everything").samples(all().iter().map(encode));
-    // A list element takes 2 bytes of input and 24 bytes of memory, or three times as much memory while the list grows.
+    // A list element takes 2 bytes of input and 24 bytes of memory. While the list grows, memory use can triple.
     let dense = |elements| encode(&Everything::List(vec![(0, None); elements]));
     target.takes(36).dense(dense).run(decode_first::<Everything>, |bytes, read| {
         if bytes.len() < 8_000 {

@@ -78,7 +78,7 @@ pub(crate) enum StopCause {
 pub(crate) struct ResultLimit(Arc<AtomicUsize>);
 
 impl ResultLimit {
-    /// The upper bound of the limit, because no queen accepts a larger result.
+    /// The highest limit that the leader can set. No queen accepts a larger result.
     const MAX_BYTES: usize = 1 << 20;
 
     pub(crate) fn new(bytes: usize) -> Self {

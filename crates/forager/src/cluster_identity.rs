@@ -16,11 +16,11 @@ pub(crate) struct ClusterIdentity {
     /// The cluster's unique id. `None` at feature level 1, or if the queen has not yet applied the log entry that sets
     /// the id.
     pub(crate) uid: Option<Name>,
-    /// Whether the cluster has had a unique id since bootstrap. False if it accepted writes before it got one, as an
-    /// upgraded cluster did.
+    /// Whether the cluster has had a unique id since bootstrap. False if it accepted writes without an id, as a cluster
+    /// upgraded from an older version did.
     pub(crate) uid_from_bootstrap: bool,
-    /// If the cluster was restored from a backup, the base above which all its epochs and fencing tokens lie. The base
-    /// is not stored, because each handshake repeats it.
+    /// If the cluster was restored from a backup, a number that all its epochs and fencing tokens exceed. It is not
+    /// stored, because each handshake repeats it.
     #[serde(skip)]
     pub(crate) restore_base: Option<u64>,
 }
@@ -50,10 +50,11 @@ impl ClusterIdentity {
         other.matches_name(self.name.as_ref()) && (self.uid_from_bootstrap || !always_had_uid)
     }
 
-    /// Returns the restore base of `other` if it was restored from a backup of this cluster or of a common ancestor.
+    /// Returns the restore base of `other`, if `other` was restored from a backup of this cluster or of a common
+    /// ancestor.
     ///
-    /// A restore keeps the first half of the unique id. That half is zero if the backup had no id; only the names are
-    /// then compared.
+    /// Related clusters have the same name and the same first half of the unique id, which a restore keeps. That half
+    /// is zero if the backup had no id; only the names are then compared.
     pub(crate) fn restore_base_of(&self, other: &Self) -> Option<u64> {
         let prefixes = self.uid_prefix().zip(other.uid_prefix());
         let is_related = other.matches_name(self.name.as_ref()) && prefixes.is_none_or(|(ours, theirs)| ours == theirs);

@@ -128,8 +128,8 @@ impl EventLoop {
         attempts.adjust_prefetch(cluster)?;
         cluster.send_due_heartbeats(attempts.table());
         attempts.commit(cluster.identity())?;
-        // A hello sent earlier in this iteration may have listed an attempt as running that `launch` then requeues. A
-        // new hello corrects that list.
+        // `launch` may requeue an attempt that a hello earlier in this iteration listed as running. A new hello
+        // corrects that list.
         if attempts.launch() {
             cluster.send_hello_to_leader(attempts.table(), shutdown.is_draining());
         }
@@ -222,8 +222,8 @@ impl EventLoop {
         Ok(())
     }
 
-    /// Handles a message that protocol level 2 or later added. Idempotency keys and disconnect graces are accepted
-    /// without an epoch check, because they are the same under every leader.
+    /// Handles a message that was added in protocol level 2 or later. Idempotency keys and disconnect graces are
+    /// accepted without an epoch check, because they are the same under every leader.
     fn handle_extension(&mut self, session: SessionNo, extension: &Extension) {
         let Self { cluster, attempts, logs, .. } = self;
         if let Extension::LogRead(LogRead { request, attempt, offset }) = *extension {

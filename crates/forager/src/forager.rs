@@ -67,8 +67,9 @@ impl Forager {
         Self::start_with_options(env, disk, net, host, (config, ForagerOptions::default())).await
     }
 
-    /// Like [`Forager::start`], with the result of [`ForagerConfig::parse_with_options`].
-    // Boxed, so that the forager is compiled only here: an `async fn` body is compiled in every crate that polls it.
+    /// Like [`Forager::start`], but takes the options that [`ForagerConfig::parse_with_options`] returns. The future is
+    /// boxed so that the forager is compiled only in this crate: an `async fn` body is compiled in every crate that
+    /// polls it.
     #[inline(never)]
     pub fn start_with_options(
         env: Env,

@@ -22,10 +22,10 @@ use serde::{Deserialize, Serialize};
 use crate::journal::JournalState;
 use crate::report::Report;
 
-/// How many ended irrevocable attempts are kept. The same limit applies separately to all other attempts.
+/// How many ended attempts are kept in each of two lists: one for irrevocable attempts, and one for all others.
 const MAX_ENDED: usize = 16_384;
 
-/// The minimum size of the history file for a compaction.
+/// The history file is not compacted until it reaches this size.
 const COMPACT_AFTER_BYTES: u64 = 4 << 20;
 
 /// The maximum number of changes in one record of the history file.
@@ -96,7 +96,7 @@ impl History {
             history.incarnation = incarnation;
         }
         history.catch_up(journaled, now);
-        history.compact()?; // also drops unreadable records, which would shorten the history at every start
+        history.compact()?; // also drops unreadable records, which would be treated as a new gap at every start
         Ok(history)
     }
 

@@ -17,7 +17,7 @@ pub(crate) use state::{JournalState, OpenAttempt, Registration};
 use crate::error::StartError;
 use crate::report::Report;
 
-/// The minimum journal size for a compaction.
+/// The journal is not compacted until it reaches this size.
 const COMPACT_AFTER_BYTES: u64 = 16 << 20;
 
 /// Buffered records are written before the end of the iteration once they exceed this size.

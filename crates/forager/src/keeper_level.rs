@@ -37,7 +37,8 @@ impl KeeperLevel {
         self.0 >= 2
     }
 
-    /// Whether guarded attempts may share a sentry. An older forager finds a sentry only by its attempt's mark.
+    /// Whether one sentry may be reused for several guarded attempts. An older forager cannot allow that, because it
+    /// finds a sentry only by the number that identifies one attempt.
     pub(crate) fn shares_guarded_sentries(self) -> bool {
         self.0 >= 2
     }
@@ -60,7 +61,7 @@ impl KeeperLevel {
         }
     }
 
-    /// The highest level that a forager with this keeper may offer the queens.
+    /// The highest level of the queen-forager protocol that a forager may offer while its keeper has this level.
     pub(crate) fn protocol_level(self) -> ProtocolLevel {
         if self.is_outdated() { ProtocolLevel(self.0) } else { ProtocolLevel::LATEST }
     }

@@ -4,7 +4,7 @@
 //!  keeper ── logs ──▶ event loop ──▶ unsaved (memory) ──▶ worker ──▶ files (DATA/logs)
 //! ```
 //!
-//! A log stays in memory until it is written. If that fails it stays longer, within the same bound.
+//! A log stays in memory until it is written. If the write fails, it stays until a memory or age limit evicts it.
 
 mod files;
 #[cfg(test)]
@@ -46,8 +46,8 @@ pub(crate) struct Retention {
 /// The state of the attempt that a log belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Stage {
-    /// The attempt is still running. Its log is retained like that of a failed attempt, because this snapshot is needed
-    /// only if the attempt is interrupted.
+    /// The attempt is still running. Its log has the same retention as a failed attempt's log, because this snapshot is
+    /// needed only if the attempt is interrupted.
     Running,
     Succeeded,
     /// The attempt ended without success. The keeper retains the attempt and its log until
@@ -98,7 +98,7 @@ impl LogStore {
 
     /// Stores a log, replacing any earlier log of the same attempt.
     pub(crate) fn save(&self, attempt: AttemptRef, mut log: Log, stage: Stage) {
-        log.shrink_to_fit(); // the memory limit counts only kept bytes
+        log.shrink_to_fit(); // the memory limit does not count spare capacity
         let entry = Entry { attempt, log: Arc::new(log), stage, saved_ms: self.env.wall_ms() };
         self.shared.unsaved().push(entry);
         self.shared.has_work.notify_one();

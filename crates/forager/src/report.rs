@@ -11,7 +11,7 @@ pub(crate) struct Report {
     attempt: AttemptRef,
     /// Boxed, so that it does not enlarge the other journal records.
     message: Box<ForagerMessage>,
-    /// Whether the attempt succeeded and masking a secret changed its result.
+    /// Whether the attempt succeeded, and its result was changed by masking a secret.
     masked: bool,
 }
 

@@ -18,7 +18,7 @@ pub(crate) use connector::{Connector, Context};
 pub(crate) use labels::labels_message;
 pub(crate) use socket::with_tls;
 
-/// The capacity of a session's send queue: four times the number of messages in a hello with all unconfirmed reports. A
+/// The capacity of a session's send queue. A hello and all unconfirmed reports fill at most about a quarter of it. A
 /// full queue closes the session.
 pub(crate) const OUTGOING_MESSAGES: usize = 4 * MAX_MESSAGES;
 
@@ -39,7 +39,7 @@ pub(crate) struct Outgoing {
 #[derive(Debug)]
 pub(crate) struct Queued {
     pub(crate) message: ForagerMessage,
-    /// Whether the message is a result that masking changed.
+    /// Whether the message is a result in which a secret was masked.
     pub(crate) masked: bool,
 }
 
@@ -77,7 +77,7 @@ pub(crate) enum Event {
         /// The messages, in order.
         messages: Vec<QueenMessage>,
     },
-    /// A queen sent a message that protocol level 2 or later added.
+    /// A queen sent a message that was added in protocol level 2 or later.
     Extension { session: SessionNo, extension: Extension },
     /// A session has closed.
     Closed {

@@ -3,7 +3,7 @@
 #[cfg(not(planted_bugs))]
 use crate::Bug;
 
-/// Would enable a bug for the rest of this process, but a normal build has no planted bugs, so this returns false.
+/// Does nothing and returns false, because a normal build has no planted bugs to enable.
 #[cfg(not(planted_bugs))]
 pub const fn plant(_: Bug) -> bool {
     false

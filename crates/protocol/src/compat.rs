@@ -1,4 +1,4 @@
-//! The functions of release 0.1.1 that take a protocol level as a [`FeatureLevel`].
+//! The functions of release 0.1.1 that take a protocol level as a [`FeatureLevel`], kept for compatibility.
 
 use antfarm_model::{FeatureLevel, ProtocolLevel};
 

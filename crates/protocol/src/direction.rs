@@ -34,13 +34,13 @@ pub trait Direction: Serialize + Sized {
     #[doc(hidden)]
     fn of_json(name: &str, json: &str) -> Option<serde_json::Result<Self>>;
 
-    /// Encodes the longest prefix of `messages` that differs only in consecutive instance indexes as one binary
-    /// message. Returns the bytes and the length of that prefix.
+    /// Encodes the leading messages that differ only in their consecutive instance indexes as one binary message.
+    /// Returns the bytes and the number of messages encoded.
     #[doc(hidden)]
     fn to_binary(messages: &[Self]) -> (Vec<u8>, usize);
 
-    /// Decodes one binary message from the start of `bytes`, and appends the at most `room` messages that it expands
-    /// to. Returns the number of bytes consumed.
+    /// Decodes one binary message from the start of `bytes`, and appends the messages that it expands to. Fails if
+    /// there are more than `room` of them. Returns the number of bytes consumed.
     #[doc(hidden)]
     fn of_binary(bytes: &[u8], room: usize, messages: &mut Vec<Self>) -> Result<usize, DecodeError>;
 }

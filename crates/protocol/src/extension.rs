@@ -1,4 +1,4 @@
-//! The messages that protocol levels above 1 add. Each is one JSON text frame, under either WebSocket subprotocol.
+//! The messages added in protocol level 2 and later. Each is one JSON text frame, under either WebSocket subprotocol.
 
 use antfarm_model::{Epoch, Labels, Name, ProtocolLevel, labels_fit};
 use serde::de::DeserializeOwned;
@@ -59,7 +59,7 @@ pub enum Extension {
     MaskedResult(MaskedResult),
 }
 
-/// Replaces the `task.result` of an attempt that succeeded, if masking changed its result.
+/// Sent instead of `task.result` if an attempt succeeded and a secret was masked in its result.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MaskedResult {
     /// The attempt that succeeded.
@@ -87,8 +87,8 @@ pub struct Grace {
     pub grace_ms: u64,
 }
 
-/// Idempotency keys that replace [`Assign::idempotency_key`](crate::Assign::idempotency_key). An attempt's key precedes
-/// each of its assignments, and never changes.
+/// Idempotency keys that replace [`Assign::idempotency_key`](crate::Assign::idempotency_key). The leader sends an
+/// attempt's key before each assignment of that attempt. The key never changes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AttemptKeys {
     /// The idempotency keys, at most [`AttemptKeys::MAX_KEYS`] of them.

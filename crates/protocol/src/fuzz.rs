@@ -7,8 +7,8 @@ use antfarm_model::ProtocolLevel;
 
 use crate::{Codec, Extension, ForagerMessage, JsonText, LARGEST_FRAME_BYTES, MAX_MESSAGES, Message, QueenMessage};
 
-/// The memory that a few bytes of range-encoded messages can expand to: the maximum number of messages per frame, in a
-/// growing `Vec`.
+/// The most memory that one frame's messages can take: the maximum number of messages, in a growing `Vec`. A few bytes
+/// that encode a range can reach it.
 const fn ranges<M>() -> usize {
     GROWTH * MAX_MESSAGES * size_of::<M>()
 }

@@ -11,8 +11,8 @@ pub const CLUSTER_NAME: &str = "antfarm-cluster-name";
 /// Response header: the cluster's unique id, if the queen knows it.
 pub const CLUSTER_UID: &str = "antfarm-cluster-uid";
 
-/// Response header: present if the cluster has had a unique id since bootstrap, and absent if it accepted writes
-/// without one, as an upgraded cluster did.
+/// Response header: present if the cluster has had a unique id since bootstrap. Absent if it accepted writes without an
+/// id, as a cluster upgraded from an older version did.
 pub const UID_FROM_BOOTSTRAP: &str = "antfarm-uid-from-bootstrap";
 
 /// Response header: present if the cluster was restored from a backup. All its epochs and fencing tokens lie above this

@@ -87,7 +87,7 @@ pub struct PastEnd {
     pub at: u64,
     /// The attempt's outcome.
     pub outcome: PastOutcome,
-    /// The JSON result of an irrevocable attempt, if masking left it unchanged and it has at most
+    /// The JSON result of an irrevocable attempt, if no secret was masked in it and it has at most
     /// [`PastEnd::MAX_RESULT_BYTES`].
     pub result: Option<Arc<str>>,
 }

@@ -131,8 +131,8 @@ fn with_tail(summary: String, printed: &[u8]) -> String {
     if tail.is_empty() { summary } else { format!("{summary}: {tail}") }
 }
 
-/// Appends standard output to the log. A queen of version 0.1.0 shows only the log's last 64 KiB, so up to half of that
-/// space is reserved for standard error.
+/// Appends the end of standard output to the log, after standard error. A queen of version 0.1.0 shows only the log's
+/// last 64 KiB, so the output is cut to leave up to half of that space for standard error.
 fn append_output(log: &mut Log, ended: &ExitReport) {
     if ended.output.is_empty() {
         return;

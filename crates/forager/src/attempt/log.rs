@@ -83,7 +83,7 @@ impl Log {
         self.slice(None).bytes
     }
 
-    /// The part of the log that precedes [`end`](Self::end), or `None` if there is no such part.
+    /// The part of the log that precedes the bytes that [`end`](Self::end) returns, or `None` if there is no such part.
     pub(crate) fn before_end(&self) -> Option<Self> {
         let len = self.kept_bytes().checked_sub(LARGEST_LOG_BYTES).filter(|len| *len > 0)?;
         Some((self.copy(0..len), self.head.len(), self.omitted).into())

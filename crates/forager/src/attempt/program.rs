@@ -39,8 +39,8 @@ pub(crate) struct StartOptions {
     /// The variables in [`Start::environment`] whose values are masked in everything that the program prints.
     pub(crate) secret_variables: Vec<String>,
     pub(crate) rules: ExitRules,
-    /// What to do if masking changes the result. It is not serialized here, because this encoding must not change;
-    /// `KeeperRequest::StartWithMasking` carries it.
+    /// What to do if masking secrets changes the result. It is not serialized here, because this encoding must not
+    /// change; `KeeperRequest::StartWithMasking` carries it.
     #[serde(skip)]
     pub(crate) on_masked: OnMasked,
 }
@@ -51,7 +51,8 @@ pub(crate) struct StartOptions {
 pub(crate) struct ExitRules {
     pub(crate) output: OutputFormat,
     pub(crate) no_retry_exit_codes: Vec<i32>,
-    /// Whether the program is a node's `run` command, so that `output` is set on the node instead of the tool.
+    /// Whether the program is a node's `run` command. If so, error messages suggest `output` in the graph's YAML syntax
+    /// instead of the tool's TOML syntax.
     pub(crate) is_shell: bool,
 }
 
@@ -68,8 +69,8 @@ pub(crate) struct ExitReport {
     pub(crate) too_large: bool,
     /// The end of the program's standard error.
     pub(crate) log: Vec<u8>,
-    /// The tool's `on_masked` setting, if masking changed `output`. It is not serialized here, because this encoding
-    /// must not change; `KeeperEvent::EndedMasked` carries it.
+    /// The tool's `on_masked` setting, if masking secrets changed `output`. It is not serialized here, because this
+    /// encoding must not change; `KeeperEvent::EndedMasked` carries it.
     #[serde(skip)]
     pub(crate) masked: Option<OnMasked>,
 }

@@ -28,8 +28,8 @@ impl AttemptLogs {
     /// Stores the final log of an attempt.
     pub(super) fn ended(&mut self, attempt: AttemptRef, log: Log, is_success: bool, is_program: bool) {
         let is_empty = log.kept_bytes() == 0;
-        // The keeper retains a failed attempt until its log is on disk, so that a forager crash cannot lose the log.
-        // Other attempts can be released sooner.
+        // Only a failed program with a log must stay with the keeper until the log is on disk, so that a forager crash
+        // cannot lose the log. Other programs can be released sooner.
         if is_program && (is_success || is_empty) {
             self.releasable.push(attempt);
         }

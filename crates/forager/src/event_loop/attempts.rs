@@ -185,7 +185,7 @@ impl Attempts {
         }
     }
 
-    /// Whether the attempt must wait for a lease, as guarded and irrevocable attempts must. Without a lease the forager
+    /// Whether the attempt must wait because it is guarded or irrevocable and the forager has no lease. Such a forager
     /// may have been declared lost, and a delayed assignment may already have been resolved or reassigned.
     fn needs_lease(&self, assign: &Assign) -> bool {
         !assign.work.effects.may_overlap() && !self.lease.holds(self.env.boot_time())
@@ -362,8 +362,8 @@ impl Attempts {
         self.close(report, running.effects, cluster)
     }
 
-    /// Journals and reports the end of an attempt that was never launched, whether it is queued, has a slot, or is
-    /// unknown.
+    /// Journals and reports the end of an attempt that was never launched. The attempt may be queued, hold a slot, or
+    /// be unknown to this forager.
     fn close_unstarted(&mut self, report: Report, cluster: &mut Cluster) -> Result<(), StorageError> {
         self.table.dequeue(&report.attempt());
         self.table.remove_running(&report.attempt());

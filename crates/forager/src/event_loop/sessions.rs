@@ -40,7 +40,7 @@ struct Session {
     member: Option<MemberId>,
     /// The send time of the oldest hello that no leader has answered, on the boot-time clock.
     hello_sent_at: Option<Duration>,
-    /// The epoch in which the forager last sent its hello and reports on this session.
+    /// The epoch in which the forager last sent a hello and its unconfirmed reports on this session.
     state_sent_in: Option<Epoch>,
     sequence: u64,
     /// The sequence number and send time of each unanswered heartbeat, on the boot-time clock.
@@ -106,7 +106,7 @@ impl Sessions {
         self.open.get(&session).map(|session| &session.cluster)
     }
 
-    /// Drops the sessions with queens of the clusters that `bound` does not admit.
+    /// Drops each session whose queen belongs to a cluster other than `bound`, the cluster that the forager has joined.
     pub(super) fn remove_foreign(&mut self, bound: &ClusterIdentity) {
         let foreign = self.open.iter().filter(|(_, session)| !bound.admits(&session.cluster));
         for session in foreign.map(|(no, _)| *no).collect::<Vec<_>>() {

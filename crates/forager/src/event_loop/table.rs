@@ -51,8 +51,8 @@ pub(super) struct Running {
     process: Option<ProcessMark>,
     run: Option<Run>,
     is_stopping: bool,
-    /// Whether a restored cluster cancelled this irrevocable attempt, and the forager ignored the cancellation. It
-    /// keeps the warning from repeating.
+    /// Whether the forager has ignored a restored cluster's cancellation of this irrevocable attempt. The flag ensures
+    /// that the warning is logged only once.
     pub(super) is_cancel_ignored: bool,
 }
 

@@ -34,9 +34,9 @@ pub(crate) enum Record {
     Confirmed(Vec<AttemptRef>),
 }
 
-/// An empty `Confirmed` record, which flags the results in the following `Ended` record as masked. Versions up to 0.1.1
-/// never write this record and read it as a no-op, whereas a new variant would keep them from starting after a
-/// rollback.
+/// An empty `Confirmed` record, which means that secrets were masked in the results of the following `Ended` record.
+/// Versions up to 0.1.1 never write this record, and ignore it when reading. A new variant would keep them from
+/// starting after a rollback.
 const MASKED: Record = Record::Confirmed(Vec::new());
 
 /// A stored attempt: its graph, node, index and fence.

@@ -24,7 +24,7 @@ const READ_BYTES: usize = 64 << 10;
 pub(super) struct Channel<In> {
     incoming: mpsc::Receiver<In>,
     outgoing: mpsc::Sender<Vec<u8>>,
-    /// Frames that wait for room in `outgoing`. The number of attempts roughly bounds their number, because neither the
+    /// Frames that wait for room in `outgoing`. This queue grows only with the number of attempts, because neither the
     /// forager nor the keeper resends messages.
     outbox: VecDeque<Vec<u8>>,
 }

@@ -138,7 +138,7 @@ impl KeeperClient {
     }
 
     fn submit(&self, command: Command) {
-        // The channel closes only with the runtime or after `shut_down`, so only a full one is an error.
+        // A closed channel is expected after `shut_down` or when the runtime stops, so only a full channel is an error.
         if let Err(mpsc::error::TrySendError::Full(_)) = self.commands.try_send(command) {
             tracing::error!("dropped a request to the keeper because its queue is full; this is a bug");
         }
@@ -377,12 +377,12 @@ impl Client {
         let is_due = |program: &Program| program.guarded && lease.extended(program.grace.to_std()).kill_at <= now;
         let guarded: BTreeSet<u64> =
             self.programs.values().filter(|program| is_due(program)).map(|program| program.mark).collect();
-        // The lease may have been renewed since the timer fired.
+        // `guarded` may be empty, because the lease may have been renewed since the timer fired.
         if let Some(keeper) = connection.process().filter(|_| !guarded.is_empty()) {
             guarded::kill(keeper, &guarded).await;
         }
-        // Clear `guarded`, so that these programs are not killed again. Their attempts end when the keeper reports
-        // their exit or dies.
+        // Clear each program's `guarded` flag, so that it is not killed again. Its attempt ends when the keeper reports
+        // its exit or dies.
         self.programs.values_mut().filter(|program| is_due(program)).for_each(|program| program.guarded = false);
     }
 

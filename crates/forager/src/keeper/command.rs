@@ -50,8 +50,8 @@ impl KeeperCommand {
 pub(super) enum SentryMark {
     /// The sentry runs only the attempt whose processes this number identifies.
     Attempt(u64),
-    /// The sentry runs guarded attempts without a disconnect grace, which all end with the lease. The number identifies
-    /// the data directory.
+    /// The sentry runs only guarded attempts that have no disconnect grace, and so end with the lease. The number
+    /// identifies the data directory.
     Lease(u64),
     /// The sentry runs attempts that are not guarded. The number identifies the data directory.
     Unguarded(u64),

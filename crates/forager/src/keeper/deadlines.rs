@@ -26,7 +26,8 @@ impl Deadlines {
         Self { stop_at: now, kill_at: now.saturating_add(grace).min(LATEST) }
     }
 
-    /// Extends these deadlines by an attempt's disconnect grace. A missing or revoked lease is never extended.
+    /// Extends these deadlines by an attempt's disconnect grace. `PAST`, which stands for a missing or revoked lease,
+    /// is never extended.
     #[must_use]
     pub(crate) fn extended(self, grace: Duration) -> Self {
         let later = |at: Duration| at.saturating_add(grace).min(LATEST);

@@ -48,7 +48,7 @@ pub enum KeeperError {
         /// The underlying I/O error.
         source: io::Error,
     },
-    /// The number of processes of earlier attempts that were sent SIGKILL but have not exited.
+    /// This many processes of earlier attempts were sent SIGKILL but have not exited.
     #[error(
         "{0} processes of earlier attempts survived SIGKILL: they belong to another user or are stuck in the kernel, for example on an unresponsive file system; start again when they are gone"
     )]

@@ -16,8 +16,8 @@ use crate::process::ProcessMark;
 /// Environment variables, which need not be UTF-8. A `CString` is decoded in one piece, not byte by byte.
 pub(crate) type Environment = Vec<(CString, CString)>;
 
-/// The environment variable in [`KeeperRequest::Attach`] by which a forager offers a keeper protocol level. A keeper of
-/// version 0.1.0 tolerates an extra variable, but would close the connection on an unknown message.
+/// The environment variable in [`KeeperRequest::Attach`] by which a forager offers a keeper protocol level. The offer
+/// is not a message of its own, because a keeper of version 0.1.0 closes the connection on an unknown message.
 pub(super) const LEVEL_VARIABLE: &CStr = c"ANTFARM_KEEPER_LEVEL";
 
 /// A request from a forager to its keeper.

@@ -19,8 +19,8 @@ use crate::attempt::{Log, Slice};
 /// File sizes are rounded up to blocks of this size, so the size limit also bounds the number of files.
 pub(super) const BLOCK_BYTES: u64 = 4 << 10;
 
-/// The disk space that logs leave free for the journal and for programs. On a small disk, a sixteenth of its size is
-/// left instead.
+/// The disk space that the log store leaves free for the journal and for programs. On a small disk, it leaves a
+/// sixteenth of the disk instead.
 const MIN_FREE_BYTES: u64 = 256 << 20;
 
 pub(super) struct Files {
@@ -78,7 +78,8 @@ impl Files {
         Ok(())
     }
 
-    /// Deletes the logs that exceed the size or age limit. Returns the time before which logs have expired.
+    /// Deletes the logs that exceed the size or age limit. Returns the age cutoff: logs saved before that time have
+    /// expired.
     pub(super) fn expire(&mut self, now_ms: u64) -> u64 {
         let oldest_ms = self.oldest_ms(now_ms);
         for is_failure in [false, true] {
@@ -115,8 +116,8 @@ impl Files {
         Ok(())
     }
 
-    /// Evicts old logs to make room for a new log. Logs of failed attempts are evicted only by logs of other failed
-    /// attempts, and get at most three quarters of the disk budget, so that logs of successful attempts always have
+    /// Evicts old logs to make room for a new log. A failed attempt's log is evicted only for another failed attempt's
+    /// log. Such logs get at most three quarters of the disk budget, so that logs of successful attempts always have
     /// room.
     fn make_room(&mut self, name: &FileName) -> Result<(), WriteError> {
         let space = self.disk.space(self.dir.parent().unwrap_or(&self.dir));

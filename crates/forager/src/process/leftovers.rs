@@ -13,7 +13,7 @@ use crate::process::tree::kill_descendants;
 /// The maximum number of kill rounds. Several are needed because processes can fork meanwhile and take time to exit.
 const MAX_ROUNDS: u32 = 40;
 
-/// During this many kill rounds, a sentry without descendants is allowed to exit by itself before it is killed.
+/// The number of initial kill rounds in which a sentry without descendants is left to exit by itself.
 const GRACE_ROUNDS: u32 = 10;
 
 /// Identifies the processes of an attempt that no keeper supervises.

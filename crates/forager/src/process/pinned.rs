@@ -41,7 +41,7 @@ impl PinnedProcess {
             // the pid may have been reused.
             _ if pinned.has_ended() => Ok(None),
             Some(status) => Ok((status.started_ticks == mark.started_ticks).then_some(pinned)),
-            // The pid now belongs to another user's process.
+            // The process cannot be identified, but it belongs to another user, so the pid has been reused.
             None if pid(mark.id).map(test_kill_process) == Some(Err(Errno::PERM)) => Ok(None),
             None => Err(io::Error::other(format!("process {} is running and cannot be identified", mark.id))),
         }

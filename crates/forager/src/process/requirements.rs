@@ -12,8 +12,8 @@ use crate::process::proc_files::has_child_lists;
 
 /// Checks that pidfds work and that `/proc` shows descendants. The error names the missing requirement.
 pub(crate) fn check_requirements() -> Result<(), KeeperError> {
-    // `NONBLOCK` was added in the minimum supported kernel, so this probes the version. SIGCONT has no effect on a
-    // running process.
+    // `PidfdFlags::NONBLOCK` needs Linux 5.10, the oldest supported kernel, so this also checks the kernel version.
+    // SIGCONT has no effect on a running process.
     let probe = pidfd_open(getpid(), PidfdFlags::NONBLOCK).and_then(|own| pidfd_send_signal(own, Signal::CONT));
     probe.map_err(|error| without_pidfds(error.into()))?;
     check_proc().map_err(|source| KeeperError::Kernel { what: "find its descendants in /proc", source })

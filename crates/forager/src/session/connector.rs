@@ -26,7 +26,7 @@ const MAX_BACKOFF: Duration = Duration::from_secs(2);
 /// The timeout for opening a connection, including its handshake.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// If a connection attempt is still pending after each of these delays, another attempt starts in parallel.
+/// If the connection is still not open after each of these delays, another try starts in parallel.
 const OVERLAP_AFTER: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(3)];
 
 /// The time limit for opening a replacement for a stalled connection. It is short, so that several tries fit into one
@@ -156,9 +156,9 @@ async fn reconnect_forever(address: &QueenAddress, context: &Context) {
     }
 }
 
-/// Connects, starting further attempts in parallel while earlier ones are pending, and returns the first result. A
-/// queen that loses power during a handshake never answers, and the lease could expire before the timeout does. Earlier
-/// attempts are not cancelled, because the link may only be slow.
+/// Connects, starting further tries in parallel while earlier ones are pending, and returns the first result. A queen
+/// that loses power during a handshake never answers, so with a single try the lease could expire before the connection
+/// timed out. Earlier tries are not cancelled, because the link may only be slow.
 async fn connect_overlapping(address: &QueenAddress, context: &Context) -> Result<Connection, ConnectError> {
     let after = async |delay| {
         tokio::time::sleep(delay).await;
@@ -193,8 +193,8 @@ async fn serve(connection: Connection, address: &QueenAddress, context: &Context
     replacement
 }
 
-/// Opens a replacement for a stalled connection. The old connection is kept until the new one is open, since it may
-/// recover first if the queen or the whole link is down.
+/// Opens a replacement for a stalled connection. The old connection is kept until the new one is open: if the queen or
+/// the whole link is down, the old connection may be the first to recover.
 async fn replace_when_stalled(watchdog: &Watchdog, address: &QueenAddress, context: &Context) -> Connection {
     loop {
         watchdog.stalled().await;

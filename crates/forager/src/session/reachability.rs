@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// How long an outage lasts before the first warning, so that queens that are only starting or restarting cause none.
+/// How long an outage must last before the first warning, so that queens that are only starting or restarting trigger
+/// no warning.
 const FIRST_WARNING_AFTER: Duration = Duration::from_secs(2);
 
 const WARNING_INTERVAL: Duration = Duration::from_secs(30);
@@ -26,8 +27,8 @@ impl Reachability {
         std::mem::take(&mut self.has_warned)
     }
 
-    /// Records the end of a session. A session that closed immediately (not `was_stable`) does not reset the warning
-    /// timer.
+    /// Records the end of a session. The warning timer is reset only if the session was stable, that is, did not close
+    /// immediately.
     pub(super) fn closed(&mut self, was_stable: bool) {
         self.sessions -= 1;
         if was_stable {

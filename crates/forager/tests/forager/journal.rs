@@ -59,7 +59,8 @@ async fn the_hello_message_after_a_power_cut_reports_the_reboot_and_omits_attemp
     let process = simulated_process();
     let forager = process.spawn(start_on(Arc::new(disk.clone()), config.clone())).await.expect("it starts");
     let (mut session, _) = queen.lead(3).await;
-    // Wait for the registration first, because its sync would also make a start record from the same iteration durable.
+    // Wait for the registration first. If the attempt started in the same iteration, the registration's sync would make
+    // its start record durable too.
     wait_for_status(&forager, |status| status.incarnation.is_some()).await;
     let mut unsynced = fixture.append(10, 600_000);
     Arc::make_mut(&mut unsynced.work).effects = EffectClass::Idempotent;

@@ -248,8 +248,8 @@ async fn an_attempt_whose_lease_expires_just_before_launch_is_requeued_and_repor
     let leading = Welcome { epoch: Some(Epoch(4)), leading: true, ..session.welcome() };
     session.send([assign.clone(), assign, leading.into()]).await;
     assert_eq!(session.hello().await.running, [attempt(10)]);
-    // The attempt starts only if the leader resends it, and the leader will not do that while it believes that the
-    // attempt is running.
+    // The forager must report that the attempt is queued again. The attempt starts only if the leader resends it, and
+    // the leader does not resend an attempt that it believes is running.
     let hello = timeout(TIMEOUT, session.hello()).await.expect("it corrects itself");
     assert_eq!((hello.running, hello.unstarted), (vec![], vec![attempt(10)]));
     assert!(fixture.ledger().is_empty());

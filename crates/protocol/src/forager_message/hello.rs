@@ -27,7 +27,8 @@ pub struct Hello {
     pub incarnation: Option<Incarnation>,
     /// The highest epoch that the forager has seen, or 0.
     pub epoch_seen: Epoch,
-    /// Whether the machine has rebooted since the previous process. If so, unlisted attempts may still have started.
+    /// Whether the machine has rebooted since the previous forager process registered. If so, the journal may have lost
+    /// records, so an attempt that this hello omits may have started before the reboot.
     #[serde(default)]
     pub rebooted: bool,
     /// The maximum number of concurrent attempts.

@@ -99,8 +99,8 @@ impl From<&ForagerMessage> for ForagerMessageV1 {
 }
 
 impl ForagerMessageV1 {
-    /// Merges the longest prefix of `messages` that differs only in consecutive instance indexes into one wire message.
-    /// Also returns the length of that prefix.
+    /// Merges the leading messages that differ only in their consecutive instance indexes into one wire message. Also
+    /// returns the number of messages merged.
     pub(crate) fn from_leading_range(messages: &[ForagerMessage]) -> (Self, usize) {
         let follows = |one: &ForagerMessage, next: &ForagerMessage| match (one, next) {
             (ForagerMessage::Result(one), ForagerMessage::Result(next)) => one.is_followed_by(next),

@@ -57,8 +57,8 @@ pub(crate) struct AssignV1 {
 }
 
 impl QueenMessageV1 {
-    /// Merges the longest prefix of `messages` that differs only in consecutive instance indexes into one wire message.
-    /// Also returns the length of that prefix.
+    /// Merges the leading messages that differ only in their consecutive instance indexes into one wire message. Also
+    /// returns the number of messages merged.
     pub(crate) fn from_leading_range(messages: &[QueenMessage]) -> (Self, usize) {
         let follows = |one: &QueenMessage, next: &QueenMessage| match (one, next) {
             (QueenMessage::Assign(one), QueenMessage::Assign(next)) => one.is_followed_by(next),

@@ -23,10 +23,10 @@ pub(crate) struct Lease {
     stop_at: Duration,
     /// The time between SIGTERM and SIGKILL.
     kill_grace: Duration,
-    /// For each unfinished attempt with a disconnect grace, how long it may outlive the lease.
+    /// Each unfinished attempt's disconnect grace, if it has one: how long the attempt may outlive the lease.
     graces: BTreeMap<AttemptRef, Span>,
     suspension: Suspension,
-    /// The longest lease granted recently, and its expiry time if counted from the latest grant of the same epoch.
+    /// The longest lease granted recently, and when it would expire if the latest grant in its epoch had that length.
     longest: Option<(LongestLease, Duration)>,
 }
 

@@ -11,8 +11,8 @@ use antfarm_protocol::{AttemptRef, Prefetch};
 
 use crate::config::MAX_SLOTS;
 
-/// The length of a measurement window, in multiples of the delay between reporting a result and its confirmation. It is
-/// long enough for the prefetch depth to double in each window.
+/// The length of a measurement window, as a multiple of the delay between reporting a result and receiving its
+/// confirmation. A window is long enough for the prefetch depth to double.
 const WINDOW_LATENCIES: u32 = 4;
 const MIN_WINDOW: Duration = Duration::from_millis(50);
 const MAX_WINDOW: Duration = Duration::from_millis(500);
@@ -24,7 +24,8 @@ const WAIT_WINDOWS: u32 = 4;
 /// run times are hard to predict.
 const PAUSE: Duration = Duration::from_secs(5);
 
-/// Adapts the prefetch depth, and the tools to prefetch, to recent run times. All times are on the monotonic clock.
+/// Uses recent run times to choose how many attempts to prefetch, and of which tools. All times are on the monotonic
+/// clock.
 #[derive(Default)]
 pub(super) struct Prefetcher {
     slots: u32,

@@ -21,9 +21,10 @@ const LOG_INTERVAL: Duration = Duration::from_mins(1);
 
 pub(super) struct Binding {
     file: BindingFile,
-    /// When each refused address was last logged, in monotonic time.
+    /// For each refused address, the cluster that it reported and the monotonic time at which the refusal was last
+    /// logged.
     logged: BTreeMap<QueenAddress, (ClusterIdentity, Duration)>,
-    /// If the current cluster was restored from a backup, the base above which all its epochs and fencing tokens lie;
+    /// If the current cluster was restored from a backup, a number that all its epochs and fencing tokens exceed;
     /// otherwise 0.
     restore_base: u64,
 }

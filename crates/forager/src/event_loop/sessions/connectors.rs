@@ -17,7 +17,7 @@ pub(super) struct Connectors {
     context: Arc<Context>,
     configured: Vec<QueenAddress>,
     members: BTreeSet<QueenAddress>,
-    /// Addresses that are not connected to, because the forager already reaches the same queen at another address.
+    /// Addresses that the forager skips, because it already reaches the same queen at another address.
     aliases: BTreeMap<QueenAddress, MemberId>,
     open: BTreeMap<QueenAddress, Connector>,
 }

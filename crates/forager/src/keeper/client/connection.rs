@@ -35,7 +35,7 @@ const CONNECT_INTERVAL: Duration = Duration::from_millis(2);
 /// How long a keeper may take to list its attempts before it is considered hung and killed.
 const ATTACH_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How many times to connect to a keeper that listens but closes the connection.
+/// How many times to try connecting to a keeper that accepts each connection and then closes it.
 const ATTACH_TRIES: u32 = 20;
 
 /// The connection to a keeper, which serves one forager at a time.

@@ -9,9 +9,10 @@ use crate::process::{PinnedProcess, Search, children, kill_descendants, lease_se
 /// The maximum number of kill rounds. Processes that are stuck in the kernel are then left to the keeper.
 const MAX_ROUNDS: u32 = 40;
 
-/// Kills the programs of the attempts whose identifying numbers are in `marks`, the programs under sentries that are
-/// shared by guarded attempts, and any of the keeper's descendants that have no sentry. The keeper kills the sentries
-/// themselves. The lease must have ended.
+/// Kills guarded programs after the lease has ended. The keeper kills their sentries.
+///
+/// Three sets of processes are killed: those of the attempts whose identifying numbers are in `marks`, those under
+/// sentries that guarded attempts reuse, and any of the keeper's descendants that have no sentry.
 pub(super) async fn kill(keeper: &PinnedProcess, marks: &BTreeSet<u64>) {
     let mut search = Search::new();
     let mut rounds = 0;
@@ -26,7 +27,8 @@ pub(super) async fn kill(keeper: &PinnedProcess, marks: &BTreeSet<u64>) {
     tracing::error!("guarded programs were killed when the lease expired, but are stuck in the kernel");
 }
 
-/// Kills the processes that `kill` selects at or below one child of the keeper. Returns how many of them were running.
+/// Does the work of `kill` for one child of the keeper and its descendants. Returns how many of the killed processes
+/// were running.
 fn kill_child(child: u32, keeper: &PinnedProcess, marks: &BTreeSet<u64>) -> io::Result<usize> {
     let Some(pinned) = PinnedProcess::open(child)? else { return Ok(0) };
     if !pinned.is_child_of(keeper)? {

@@ -52,7 +52,7 @@ fn memory_file(text: &str) -> io::Result<File> {
 }
 
 fn describe_spawn_error(path: &str, dir: &Path, error: &io::Error) -> String {
-    // Appending `.` makes this also check the permission to enter the directory.
+    // With `.` appended, `metadata` also checks the permission to enter the directory.
     if let Err(error) = dir.join(".").metadata() {
         format!("the working directory {} cannot be used: {error}", dir.display())
     } else if error.kind() == io::ErrorKind::NotFound {

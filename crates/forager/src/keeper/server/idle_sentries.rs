@@ -25,8 +25,8 @@ impl IdleSentries {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Passes an attempt to the most recently idle sentry that may run it (same `SentryMark`), so that surplus sentries
-    /// time out. Returns the attempt if no such sentry is idle.
+    /// Passes an attempt to an idle sentry that may run it (same `SentryMark`), or returns the attempt if there is
+    /// none. The sentry that became idle last is preferred, so that surplus sentries time out.
     pub(super) fn offer(&self, mut work: Work) -> Option<Work> {
         let mut idle_sentries = self.lock();
         while let Some(at) = idle_sentries.iter().rposition(|(mark, _)| *mark == work.1.mark) {

@@ -1,5 +1,5 @@
-//! Builds the keeper's log messages: periodic snapshots (checkpoints) of running logs, and the part of a final log that
-//! precedes its last 64 KiB.
+//! Builds the keeper messages that carry program logs: periodic snapshots (checkpoints) while a program runs and, once
+//! it has ended, the part of its log before the last 64 KiB.
 
 use std::time::Duration;
 

@@ -169,7 +169,8 @@ async fn run(start: Start, context: Context, dir: &Path, sentry: Option<Sentry>)
     };
     let ((last, reusable), ()) = tokio::join!(watch, read);
     let schedule = *context.deadlines.borrow();
-    // A killed sentry sends no report. If the kill deadline has passed, the keeper killed it.
+    // A killed sentry sends no report. If the report is missing after the kill deadline, assume that the keeper killed
+    // the sentry.
     let was_due = context.env.boot_time() >= schedule.deadlines().kill_at;
     let FinalReport { exit, stopped } = last.unwrap_or(FinalReport { exit: Exit::Unknown, stopped: was_due });
     // The keeper or the forager may have killed the program while its sentry was paused.

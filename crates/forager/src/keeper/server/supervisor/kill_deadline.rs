@@ -44,6 +44,6 @@ pub(super) async fn enforce(sentry: u32, env: Env, mut deadlines: watch::Receive
     tokio::time::sleep(REPORT_TIMEOUT).await;
     tracing::warn!(sentry, "a sentry is unresponsive; killed it and its program");
     pinned.kill();
-    // The caller notices the exit when the connection closes.
+    // The caller notices the sentry's exit when the connection closes.
     std::future::pending().await
 }

@@ -1,4 +1,4 @@
-//! Replaces secrets in a stream of bytes, wherever the reads split it.
+//! Replaces secrets in a stream of bytes, even if a secret is split across reads.
 //!
 //! ```text
 //! bytes ─┬─────────────────────────────────▶ automaton ─┐
@@ -62,8 +62,8 @@ impl Secrets {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum StreamEnd {
     Complete,
-    /// The program may have died while printing a secret, so a prefix of a secret at the end of the stream is masked
-    /// too.
+    /// The stream may be truncated. The program may have died while printing a secret, so a prefix of a secret at the
+    /// end of the stream is masked too.
     MaybeCut,
 }
 

@@ -14,7 +14,7 @@ impl State {
 /// A trie of the patterns, which takes 24 bytes per pattern byte. It treats `+` as a space, as URLs do.
 pub(super) struct Automaton {
     nodes: Vec<Node>,
-    /// The children of the start state, which most input bytes look up.
+    /// The children of the start state, indexed by byte for speed, because most input bytes are looked up here.
     first: [State; 256],
 }
 

@@ -6,15 +6,15 @@ use std::fmt::Write as _;
 /// ordinary output.
 const MIN_LINE_BYTES: usize = 8;
 
-/// The longest secret that is also searched for as a password in an HTTP header.
+/// The longest secret that is also searched for in the extra encodings that `Authorization: Basic` headers use.
 const MAX_PASSWORD_BYTES: usize = 1 << 10;
 
 /// The minimum length of a pattern. Shorter ones, such as the Base64 of a two-letter Latin-1 secret, would match
 /// ordinary text.
 const MIN_PATTERN_BYTES: usize = 4;
 
-/// For each common form encoder, the punctuation that it leaves unescaped and its encoding of a space. They cover Go,
-/// Python, Java, `URLSearchParams`, PHP and `encodeURIComponent`.
+/// For each common URL form encoder, the punctuation that it leaves unescaped and its encoding of a space. The entries
+/// cover Go, Python, Java, `URLSearchParams`, PHP and `encodeURIComponent`.
 const FORM_ENCODERS: [(&[u8], &str); 5] =
     [(b"-._~", "+"), (b"-._~", "%20"), (b"-._*", "+"), (b"-._", "+"), (b"-._~!*'()", "%20")];
 
@@ -73,8 +73,9 @@ fn form_encoded(text: &str, (kept, space): (&[u8], &str)) -> String {
     encoded
 }
 
-/// Returns, for each alphabet and each alignment in a three-byte group, the Base64 characters that depend only on
-/// `bytes`. A second pattern adds the next character as it is encoded when `bytes` ends the data.
+/// Returns the patterns that match `bytes` inside Base64 data: two for each alphabet and each alignment in a three-byte
+/// group. One has the characters that depend only on `bytes`. The other adds the final character that results if no
+/// data follows `bytes`.
 fn base64(bytes: &[u8]) -> Vec<Vec<u8>> {
     let (mut patterns, bits) = (Vec::new(), 8 * bytes.len());
     let byte = |index: usize| usize::from(bytes.get(index).copied().unwrap_or(0));

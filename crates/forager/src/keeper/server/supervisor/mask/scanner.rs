@@ -32,7 +32,8 @@ pub(super) struct Symbol {
     pub(super) end: u64,
 }
 
-/// The patterns to search for, and the end of the longest match at each start position.
+/// The automaton that finds the patterns, and the matches so far: for each start position, the end of the longest
+/// match.
 pub(super) struct Search<'a> {
     pub(super) automaton: &'a Automaton,
     pub(super) found: &'a mut BTreeMap<u64, u64>,

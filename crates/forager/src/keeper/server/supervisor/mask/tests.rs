@@ -117,8 +117,8 @@ fn a_secret_is_masked_under_up_to_three_nested_encodings() {
         }
         let (secrets, input) = (Secrets::new([&*secret].into_iter()), parts.concat());
         let output = masked(&secrets, input.as_bytes(), StreamEnd::Complete, || rng.in_range(1..20));
-        // If the layers are decoded in another order, a secret's final backslash pairs with the backslash of the next
-        // escape, so the mask may cover part of that escape.
+        // The masker may decode the layers in a different order than they were encoded. A secret's final backslash then
+        // pairs with the backslash of the next escape, so the mask may cover part of that escape.
         let kept = |skipped: usize| format!("{}***{}{}", parts[0], &parts[2][skipped..], parts[3]);
         let most_skipped = if secret.ends_with('\\') { parts[2].len() } else { 0 };
         assert!(
@@ -135,7 +135,7 @@ fn masking_base64_hides_every_character_that_depends_only_on_the_secret() {
         let secret = random_secret(&mut rng);
         let (before, after) = (random_text(&mut rng, 0..60), random_text(&mut rng, 0..3));
         let text = base64(format!("{before}{secret}{after}").as_bytes(), pick(&mut rng, &["+/", "-_"]));
-        // These characters depend on the secret alone.
+        // The Base64 characters from `start` to `end` depend only on the secret, not on the bytes around it.
         let (start, end) = ((8 * before.len()).div_ceil(6), 8 * (before.len() + secret.len()) / 6);
         let (width, line_break) = (pick(&mut rng, &[60, 64, 76, usize::MAX]), pick(&mut rng, &["\n", "\r\n"]));
         let (name, encode) = pick(&mut rng, &NESTABLE);

@@ -88,8 +88,8 @@ impl World {
         let mut commands = manifests.map(Command::define_tool).to_vec();
         let level = if (seed / 16).is_multiple_of(3) { FeatureLevel::V2 } else { FeatureLevel::LATEST };
         if world.has_limits {
-            // Make the limited tool irrevocable only at feature level 3. Below that level, the limits ignore the
-            // programs of a lost forager.
+            // Make the tool with the concurrency limit irrevocable only at feature level 3. Below that level, a lost
+            // forager's programs do not count toward the limit.
             let effects = if seed / 16 % 3 == 1 { EffectClass::Irrevocable } else { EffectClass::Guarded };
             // Define the limit in the same entry as the tool, so that an election cannot keep one and lose the other.
             commands.extend([Command::RaiseFeatureLevel { level }, limits::cap(effects)]);

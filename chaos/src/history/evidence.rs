@@ -104,7 +104,7 @@ impl Evidence {
     }
 
     /// The zero-based run of a graph that a log index or fence belongs to. A client retries a run only after seeing it
-    /// end, so the retry requests separate the runs.
+    /// end, so the highest index seen before a retry request is the boundary between two runs.
     pub(crate) fn run_at(&self, graph: &str, index: u64) -> usize {
         match self.workflows.get(graph) {
             Some(workflow) => workflow.run_at(index),

@@ -75,7 +75,8 @@ pub(crate) enum What {
     Leads { queen: u16, life: u32, epoch: u64 },
     /// A forager logged that it persisted a new epoch.
     Learnt { forager: String, life: u32, epoch: u64 },
-    /// How long a liveness goal took, or `None` if it was missed. `last_look` then holds the error of the last poll.
+    /// How long it took to reach a liveness goal. If the goal was missed, `after_ms` is `None` and `last_look` holds
+    /// the error of the last poll.
     Reached { goal: Goal, after_ms: Option<u64>, last_look: String },
     /// A graph's state and results at the end of the run.
     Final { graph: GraphShown, results: BTreeMap<String, Value> },
@@ -391,13 +392,14 @@ pub(crate) enum Goal {
     FreshSubmission,
     /// Every acknowledged graph has finished, timed from `Leader`.
     AllFinal,
-    /// All queens are equal, all foragers are ready and no attempt is open, timed from `AllFinal`.
+    /// All queens have the same state, all foragers are ready and no attempt is open, timed from `AllFinal`.
     Settled,
     /// Work that waited for foragers continues, timed from the arrival of the first forager.
     Resumed,
     /// A healthy majority acknowledges a submission, timed from the failure or stall of the leader's disk.
     ServesAgain,
-    /// On slow links and disks, the leader stays, every request succeeds, and a large graph is replicated once.
+    /// On slow links and disks, the leader does not change, every request succeeds, and a large graph is replicated
+    /// only once.
     SlowStable,
     /// On slow links and disks, a submission is acknowledged, timed from the leader's failure.
     SlowFailover,

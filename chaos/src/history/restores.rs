@@ -1,8 +1,8 @@
 //! Splits a history with restores into one history per cluster, so that every checker can read them.
 //!
-//! A rebuilt cluster's history starts with the part of an earlier history that its backup holds. Log indexes are
-//! replaced by the fences of their entries, so they rise across restores and equal the fences in the ledger, as in any
-//! other history.
+//! A rebuilt cluster's history starts with the part of an earlier history that its backup holds. Each log index is
+//! replaced by its entry's fence. As in a history without restores, indexes then keep rising and match the fences in
+//! the ledger.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -126,8 +126,7 @@ impl Lineage {
         Self { records, fences }
     }
 
-    /// Appends the records of a rebuilt cluster. Skips a repeated `Applying` record, because the schedule was
-    /// inherited.
+    /// Appends a rebuilt cluster's workload records. Skips an `Applying` record that repeats an inherited one.
     fn continue_with(&mut self, own: Vec<Record>) {
         for record in own.into_iter().filter(|record| is_about_work(&record.what)) {
             let is_repeated = matches!(record.what, What::Schedule { event: ScheduleEvent::Applying { .. }, .. })
@@ -170,8 +169,8 @@ fn is_about_work(what: &What) -> bool {
     )
 }
 
-/// Replaces log indexes by fences, and rewrites the graphs that the restore paused as running. The simulator checks the
-/// pause when it rebuilds the cluster.
+/// Replaces log indexes by fences, and makes the graphs that the restore paused appear to have kept running. The
+/// simulator checks the pause separately, when it rebuilds the cluster.
 #[expect(clippy::wildcard_enum_match_arm, reason = "no checker compares the indexes of other records with fences")]
 fn translate(era: &[Record], cluster: usize, restored: &Restored) -> Vec<Record> {
     let resumed = resumptions(era, restored);

@@ -25,7 +25,8 @@ pub(crate) struct Step {
     pub(crate) tool: Tool,
     pub(crate) when: When,
     pub(crate) after: Vec<String>,
-    /// The dependency whose result this node gets as `args.input`. A `when: failure` node gets `$failures` there.
+    /// The dependency whose result this node gets as `args.input`. In a `when: failure` node, `args.input` is
+    /// `$failures` instead.
     pub(crate) input: Option<String>,
     pub(crate) for_each: Option<Items>,
     /// Instances with an even index fail up to this attempt number.
@@ -55,7 +56,7 @@ pub(crate) enum Items {
 pub(crate) enum WorkflowEvent {
     /// The operator is about to send the first submission request.
     Submitting(Workflow),
-    /// The operator is about to send the first request with these options to retry the latest finished run.
+    /// The operator is about to request a retry of the latest finished run, for the first time with these options.
     Retrying {
         from: Option<String>,
         confirmed: bool,
@@ -67,8 +68,8 @@ pub(crate) enum WorkflowEvent {
         new: bool,
     },
     Finished(RunEnd),
-    /// The cluster was at feature level 3 before the first submission, so idempotency keys must stay with their
-    /// `for_each` items.
+    /// The cluster was at feature level 3 before the first submission, so a `for_each` item must keep its idempotency
+    /// key even if its position in the list changes.
     KeysFollowItems,
 }
 
@@ -106,7 +107,7 @@ pub(crate) struct WorkflowHistory {
 pub(crate) struct Run {
     pub(crate) requested_at_us: u64,
     pub(crate) from: Option<String>,
-    /// Whether a request allowed repeating irrevocable nodes.
+    /// Whether a request to start this run allowed irrevocable nodes to run again.
     pub(crate) confirmed: bool,
     /// The finished run, and the record time at which the operator read it.
     pub(crate) end: Option<(u64, RunEnd)>,
@@ -123,8 +124,8 @@ impl Workflow {
         self.steps.iter().find(|step| step.id == id)
     }
 
-    /// All ancestors of a node. A conditional node without `after` follows every node, except other such nodes and
-    /// their successors.
+    /// All ancestors of a node. A conditional node without `after` is a finalizer: its ancestors are all nodes except
+    /// finalizers and their descendants.
     pub(crate) fn ancestors<'a>(&'a self, step: &'a Step) -> BTreeSet<&'a str> {
         if step.is_finalizer() {
             let others = self.steps.iter().filter(|other| !self.is_or_follows(other, Step::is_finalizer));

@@ -110,8 +110,8 @@ printf '{{"fence":%s%s}}' "$ANTFARM_FENCE" "$result"
 }
 
 /// Shell code that sets `invocation` and `failing` if the program is a [step](crate::history::Step) of a workflow. The
-/// arguments can contain those of earlier steps, but keys are sorted, so the first `failing_attempts` is the step's
-/// own.
+/// step's arguments can contain those of earlier steps, but JSON keys are sorted, so the first `failing_attempts`
+/// belongs to this step.
 const READ_STEP: &str = r#"read -r args
 case $args in *'"failing_attempts":'*)
   invocation=",\"invocation\":{\"args\":$args,\"idempotency_key\":\"$ANTFARM_IDEMPOTENCY_KEY\"}"

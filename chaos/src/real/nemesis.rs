@@ -53,8 +53,8 @@ const MAX_REST: Duration = Duration::from_millis(2_500);
 /// The percentage of rounds that add a second fault, if the scenario and the first fault allow that.
 const PAIR_PERCENT: u64 = 35;
 
-/// Injects and undoes faults for the duration `lasting`. Without `in_pairs`, continues until each fault has run once on
-/// each of its targets.
+/// Injects and undoes faults for the duration `lasting`. If `in_pairs` is false, continues past that duration until
+/// each fault has run once on each of its targets.
 pub(super) fn inject_all(
     harness: &Harness<'_>,
     records: &mut RecordWriter<'_>,

@@ -43,8 +43,8 @@ pub(super) fn occurrences(evidence: &Evidence) -> Vec<Occurrence> {
     faults.into_values().map(|fault| Occurrence { gap: longest_gap(&writes, &fault.time), ..fault }).collect()
 }
 
-/// The acknowledged submissions of new graphs, each with the time since which its client had been waiting. A wait
-/// starts at a client's first unanswered submission.
+/// The acknowledged submissions of new graphs, each with the time at which its client began to wait. A wait starts at
+/// the client's first submission since its previous acknowledged one.
 pub(super) fn writes(evidence: &Evidence) -> Vec<Write> {
     let (mut waiting_since, mut acknowledged, mut writes) = (BTreeMap::new(), BTreeSet::new(), Vec::new());
     for op in &evidence.ops {

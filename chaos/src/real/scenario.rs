@@ -29,7 +29,7 @@ pub(super) struct Scenario {
 enum Source {
     /// Every combination of these faults and targets.
     Product(&'static [&'static Fault], &'static [Target]),
-    /// The targeted faults that pass this filter, from all scenarios without `in_pairs`.
+    /// The targeted faults that pass this filter, taken from all scenarios whose `in_pairs` is false.
     Others(fn(&TargetedFault) -> bool),
 }
 

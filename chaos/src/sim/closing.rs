@@ -44,7 +44,7 @@ pub(super) async fn await_service(harness: &Harness, records: &mut RecordWriter,
     true
 }
 
-/// Waits until every graph has finished, and then until the cluster is idle and all queens are equal.
+/// Waits until every graph has finished, and then until the cluster is idle and all queens have the same state.
 pub(super) async fn settle(harness: &Harness, records: &mut RecordWriter) {
     let client = harness.client(&harness.queen_ids(), TIMEOUT);
     if await_goal(records, Goal::AllFinal, async || all_final(&client).await).await {

@@ -113,8 +113,8 @@ impl SimulatedEngine {
         self.0.syncing.store(false, Ordering::Relaxed);
     }
 
-    /// Waits while the disk is stalled. If the process was paused meanwhile, records the stall again, which restarts
-    /// L6's time limit: a paused queen cannot detect a stall.
+    /// Waits while the disk is stalled. If the process was paused meanwhile, records the stall again to restart L6's
+    /// time limit, because a paused queen cannot detect a stall.
     async fn wait_for_the_disk(&self) {
         let (mut checked_at, mut stalled) = (None, false);
         while self.0.health.is_stalled() {

@@ -65,7 +65,7 @@ async fn work(harness: Harness, mut random: Random) {
     let client = harness.client(&harness.queen_ids(), TIMEOUT);
     for manifest in limits::manifests() {
         let tool = serde_json::from_value(manifest).expect("it is a manifest");
-        // The tool is refused until the cluster is at feature level 2.
+        // Retry, because the cluster refuses this tool definition below feature level 2.
         while harness.has_work() && client.define_tool(&tool).await.is_err() {
             sleep(Duration::from_millis(500)).await;
         }

@@ -116,8 +116,8 @@ impl<'a> OutageTest<'a> {
         Ok(())
     }
 
-    /// Checks that the two programs are running in attempts number `graced` and `plain`, and that no attempts of one
-    /// program ever overlapped.
+    /// Checks that both programs are running, with the attempt numbers given in `graced` and `plain`, and that no two
+    /// attempts of one program ever overlapped.
     fn expect_attempts(&self, graced: u32, plain: u32) -> anyhow::Result<()> {
         let ledger = self.harness.ledger.lines();
         for (graph, attempts) in [("graced", graced), ("plain", plain)] {

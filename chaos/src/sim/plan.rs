@@ -52,7 +52,7 @@ pub(super) struct Plan {
     pub(super) faults: Vec<Fault>,
     /// If set, the run has permanently slow links and disks instead of faults.
     pub(super) slow: Option<Conditions>,
-    /// How the queens outside the majority fail during the phase in which only a majority is healthy.
+    /// How the remaining queens fail during the phase in which only a majority is healthy.
     pub(super) minority: Minority,
     /// The number of queens that run an older build until their first restart.
     pub(super) old_queens: u16,
@@ -303,7 +303,7 @@ fn fault(number: u64, (at, end): (Duration, Duration), drawn: &[(u64, FaultActio
         }
         place -= weight;
     }
-    // Step a majority of clocks, which moves cluster time, to check that leases do not depend on cluster time.
+    // Step the clocks of a majority of queens, which moves cluster time. Leases must not be affected.
     if action == FaultAction::ClockJump(Victim::Follower) && number.is_multiple_of(2) {
         action = FaultAction::ClockJump(Victim::Majority);
     }

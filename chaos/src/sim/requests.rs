@@ -166,7 +166,7 @@ impl Recorder<'_> {
         for turn in 0..CHANGES_PER_CALLER {
             let seen = self.read(subject).await?;
             let mut draw = || routes[random.pick(routes.len()).expect("a subject has routes")];
-            // Redraw a removal in the first turns, because the subject cannot change after it is removed.
+            // In early turns, draw again if the operation removes the subject, because a removed subject cannot change.
             let is_early =
                 |route: &Operation| turn < 7 && matches!(route, Operation::DeleteGraph | Operation::RemoveMember);
             let operation = Some(draw()).filter(|route| !is_early(route)).unwrap_or_else(draw);

@@ -41,8 +41,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// [`run_seeds`] keeps only the faults that start within this time.
 const FAULT_PHASE: Duration = Duration::from_secs(2);
 
-/// The maximum number of additional times that a run destroys its cluster, beyond once for each of `Restore` and
-/// `Recovery`.
+/// A run destroys its cluster once for each of the features `Restore` and `Recovery` that it has, and then up to this
+/// many more times.
 const MAX_EXTRA_DISASTERS: u64 = 2;
 
 /// Runs each seed with a restore and only the faults that start within `FAULT_PHASE`, and prints each violation.
@@ -119,8 +119,8 @@ impl Restorer<'_> {
         disasters
     }
 
-    /// Resets the queens' clocks to the true time. A restore needs clocks that are behind neither its data nor an
-    /// earlier restore.
+    /// Resets the queens' clocks to the true time. During a restore, a clock must not be behind the restored data's
+    /// timestamps or the time of an earlier restore.
     async fn correct_clocks(&self) {
         for queen in self.harness.queens() {
             queen.clocks.jump(self.harness.time.wall_ms().cast_signed() - queen.clocks.wall_ms().cast_signed());

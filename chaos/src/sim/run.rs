@@ -189,8 +189,8 @@ async fn check_majority(harness: &Harness, plan: &Plan, records: &mut RecordWrit
     let hosts: Vec<Host> = minority.iter().map(|queen| machine(queen).host).collect();
     each_link(harness, plan.minority, &hosts, Fabric::cut);
     closing::await_service(harness, records, &majority, "fresh-core").await;
-    // Request the removal only if the minority is cut off, because `restart_exited` might restart a dead queen and make
-    // the removal safe.
+    // Request the removal only if the minority is cut off, not dead: `restart_exited` might restart a dead queen, which
+    // would make the removal safe.
     if plan.queens % 2 == 1 && plan.minority != Minority::Dead {
         request_unsafe_removal(harness, &majority).await;
     }

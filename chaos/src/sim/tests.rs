@@ -130,7 +130,7 @@ fn clock_skew_beyond_the_declared_bound_violates_s26_or_l2() {
     for wrong_ms in [-an_hour_ms, an_hour_ms] {
         plan.hidden_skew_ms = wrong_ms;
         let Verdict::Violated(violated) = judge(&plan) else { panic!("nobody has noticed {wrong_ms} ms") };
-        // Nodes expire too late or too early, or never reach their `not_before`.
+        // The skewed clocks must make nodes expire too late or too early, or never reach their `not_before`.
         let is_of_time = |what: &String| what.starts_with("S26") || what.starts_with("L2");
         assert!(violated.what.iter().any(is_of_time), "{:?}", violated.what);
     }

@@ -70,7 +70,7 @@ async fn operate(harness: Harness, acknowledged: Arc<AtomicU16>, mut random: Ran
             acknowledged.fetch_max(upgraded.feature_level, Ordering::Relaxed);
         }
         if let Some(forager) = random.pick(harness.foragers().len()) {
-            let _ = client.remove_forager(&harness.foragers()[forager].name).await; // only a lost forager is removed
+            let _ = client.remove_forager(&harness.foragers()[forager].name).await; // fails unless it is lost
         }
         tokio::time::sleep(Duration::from_millis(1 + random.below(MAX_PAUSE_MS))).await;
     }

@@ -82,7 +82,7 @@ impl<S: OperatorContext> ScheduleOperator<S> {
             2 => {
                 self.record(ScheduleEvent::Triggering);
                 let request = self.random.next();
-                let _ = self.client.trigger_schedule(&self.id, request).await; // always resent below
+                let _ = self.client.trigger_schedule(&self.id, request).await; // the next line resends it
                 self.client.trigger_schedule(&self.id, request).await.map(drop)
             }
             3 => {
@@ -95,8 +95,8 @@ impl<S: OperatorContext> ScheduleOperator<S> {
         }
     }
 
-    /// Retries the latest cancelled run and cancels the latest running one. Does nothing below feature level 3, where
-    /// both actions can make runs overlap.
+    /// Retries the latest cancelled run, and sometimes cancels the latest running one. Does nothing below feature level
+    /// 3, where either action can make runs overlap.
     async fn cancel_and_retry(&mut self) -> Result<(), ClientError> {
         if self.client.cluster_status().await?.feature_level < FeatureLevel::V3.0 {
             return Ok(());
@@ -142,7 +142,8 @@ impl<S: OperatorContext> ScheduleOperator<S> {
             started: schedule.totals.started,
             refused: schedule.totals.refused,
             forgotten_skips: schedule.totals.skipped - skipped.clone().map(|run| run.count).sum::<u64>(),
-            // Include backfills: a scheduled time that a backfill queued first is recorded as a skipped backfill.
+            // Include skipped backfills, because a scheduled time is recorded as a backfill if a backfill queued it
+            // first.
             skips: skipped.filter(|run| run.kind != "manual").map(skip).collect(),
         })
     }

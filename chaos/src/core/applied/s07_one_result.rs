@@ -1,5 +1,5 @@
-//! Checks S7 on the applied log: an instance never leaves a final state within a run, and a lost attempt's result is
-//! accepted only while the instance needs a decision.
+//! Checks S7 on the applied log: an instance never leaves a final state unless its graph is retried, and a lost
+//! attempt's result is accepted only while the instance needs a decision.
 
 use std::collections::{BTreeMap, BTreeSet};
 

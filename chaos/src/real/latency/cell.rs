@@ -16,7 +16,7 @@ use crate::real::slow_link::{Shape, SlowLink};
 
 const QUEENS: [u16; 3] = [1, 2, 3];
 
-/// The slots of the only forager. On slow links, throughput is about this many nodes per two commits.
+/// The slots of the only forager. On slow links, about this many nodes finish in the time that two commits take.
 const SLOTS: u32 = 1_024;
 
 const NODES: u64 = 1_000_000;

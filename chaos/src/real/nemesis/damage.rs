@@ -30,8 +30,8 @@ enum Damage {
 pub(super) fn damage(injection: &mut Injection<'_>) -> Confirmation {
     let victim = injection.victim();
     let data = &injection.cluster.machine(&victim)?.data;
-    // Wait until the queen's newest segment holds an acknowledged entry. Each process starts a new segment, and damage
-    // to it is harmless until then.
+    // Wait until the queen's newest log segment holds an acknowledged entry. A queen opens a new segment at each start,
+    // and damage to a segment without such an entry is harmless.
     let (cluster, queen) = (injection.cluster, injection.queen()?);
     let Some(last) = await_effect(|| Ok(last_index(cluster, queen).unwrap_or(0)))? else { return Ok(None) };
     if await_effect(|| Ok(applied(cluster, queen).unwrap_or(0).saturating_sub(last + 1)))?.is_none() {

@@ -33,8 +33,8 @@ pub(super) fn cut(injection: &mut Injection<'_>) -> Confirmation {
     Ok((bytes > 0 && files > 0).then(|| format!("{bytes} unsynced bytes dropped from {files} files")))
 }
 
-/// Stalls the victims' disks and returns how many hold unsynced data. Resumes the disks if none does, which can happen
-/// during startup.
+/// Stalls the victims' disks and returns how many hold unsynced data. If none does, as can happen during startup, ends
+/// the stall.
 fn stall_on_unsynced_data(injection: &Injection<'_>) -> anyhow::Result<u64> {
     begin_stall(injection)?;
     sleep(LAST_SYNC);

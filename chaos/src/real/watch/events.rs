@@ -20,8 +20,8 @@ const GONE_AFTER: Duration = Duration::from_secs(4);
 struct Position {
     queen: u16,
     after: u64,
-    /// Set while queens refuse to stream from this position: when that began, and the lowest index that any queen
-    /// offered to resume after.
+    /// Set while queens refuse to stream from this position. Holds the time of the first refusal, and the lowest index
+    /// after which any queen can stream events.
     refused: Option<(Instant, u64)>,
 }
 
@@ -49,8 +49,8 @@ pub(in crate::real) fn read_events(harness: &Harness<'_>, number: u16) {
 }
 
 impl Position {
-    /// Handles a queen that has events only after `oldest`. Once refusals have lasted for `GONE_AFTER`, skips to the
-    /// lowest index offered.
+    /// Handles a refusal from a queen that can stream only the events after `oldest`. Once refusals have lasted for
+    /// `GONE_AFTER`, records a gap and skips to the lowest `oldest` that any queen reported.
     fn refuse(&mut self, oldest: u64, records: &mut RecordWriter<'_>) {
         let (since, least) = *self.refused.get_or_insert((Instant::now(), oldest));
         let least = least.min(oldest);

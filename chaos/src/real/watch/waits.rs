@@ -22,8 +22,8 @@ pub(in crate::real) fn watch_waits(harness: &Harness<'_>) {
     }
 }
 
-/// Reads the explanation of the first ready node of a running graph. `None` unless no forager is ready both before and
-/// after the request.
+/// Reads why the first ready node of a running graph waits. Returns `None` if any forager is ready just before or after
+/// the read.
 fn explained(harness: &Harness<'_>, queen: u16) -> Option<What> {
     (ready_foragers(harness, queen)? == 0).then_some(())?;
     let graphs = get(harness, queen, "/v1/graphs?state=running&limit=20")?;

@@ -11,8 +11,9 @@ use crate::work::{RequestOutcome, Timing, graph};
 /// The longest pause between a client's requests, before any slowdown.
 const MAX_PAUSE_MS: u64 = 100;
 
-/// The longest pause grows by `MAX_PAUSE_MS` each time this many new graphs were submitted. Otherwise a long fault
-/// would grow the state until a debug build, which checks the whole state after each entry, could not catch up.
+/// The longest pause grows by `MAX_PAUSE_MS` each time this many new graphs were submitted. Without this slowdown, the
+/// state would grow so large during a long fault that a debug build could not catch up: it checks the whole state after
+/// each entry.
 const SLOWDOWN_EVERY: u64 = 50;
 
 /// The maximum number of tries for a submission whose outcome is unknown, each at the next queen.

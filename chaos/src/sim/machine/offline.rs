@@ -29,7 +29,8 @@ impl Machine {
     }
 
     /// Restores `state` onto this queen as a new cluster with the initial members, and returns that cluster's first
-    /// state. No lease from the previous cluster may exceed the longer of `lease` and the lease setting in `state`.
+    /// state. Assumes that the previous cluster's leases last at most `lease` or the lease setting in `state`,
+    /// whichever is longer.
     pub(in crate::sim) async fn restore(&self, state: State, lease: Span, env: &Env) -> anyhow::Result<State> {
         self.wipe_data()?;
         let config = self.queen_config().replica();

@@ -25,7 +25,8 @@ use crate::sim::process::{Runtime, SimulatedProcess};
 /// The foreign queen's host. The host number is also that queen's member id.
 pub(in crate::sim) const HOST: Host = Host(99);
 
-/// How long the foreign queen stays reachable as a member. It is enough for queens and foragers to reconnect to it.
+/// How long the foreign queen stays reachable after it is added as a member. This gives queens and foragers time to
+/// connect to it.
 const EXPOSURE: Duration = Duration::from_secs(3);
 
 pub(super) async fn run(harness: &Harness, plan: &Plan, records: &mut RecordWriter) {
@@ -43,8 +44,8 @@ pub(super) async fn run(harness: &Harness, plan: &Plan, records: &mut RecordWrit
     })
     .await;
 
-    // The cluster cannot verify an unreachable queen and so accepts it as a member. The handshake must refuse the
-    // foreign queen once it becomes reachable.
+    // Add the foreign queen while it is unreachable, because the cluster then cannot check its identity and accepts it.
+    // Once it is reachable, the handshake must refuse it.
     let term = foreign.status().term;
     let links =
         |act: fn(&Fabric, Host, Host)| harness.queens().iter().for_each(|queen| act(&harness.fabric, queen.host, HOST));

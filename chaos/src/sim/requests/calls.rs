@@ -94,7 +94,8 @@ impl<'a> Calls<'a> {
             }
             Err(error) => matches!(error, ClientError::NoLeader(_)),
         };
-        // A duplicate may still succeed after a refusal that is not in the log, and a transfer can outlast its timeout.
+        // Despite the error, the change can still take effect if the request may have a duplicate, or if it is a
+        // leadership transfer, which can complete after its timeout.
         let is_certain = !self.duplicates && change.operation != Operation::TransferLeadership;
         if not_applied && is_certain { Outcome::NotApplied } else { Outcome::Unknown }
     }
@@ -201,8 +202,8 @@ impl<'a> Calls<'a> {
         }
     }
 
-    /// Reads from the leader a route that queens do not forward. Writes before and after the read prove that the
-    /// response was current and committed.
+    /// Reads `path` directly from the leader, for routes that queens do not forward. A write before the read and
+    /// another after it prove that the response was current and committed.
     async fn at_leader(&self, path: &str) -> anyhow::Result<Json> {
         let leader = self.harness.queens().iter().find(|queen| queen.leads()).context("no queen leads")?;
         let client = self.harness.client(&[leader.host.0], TIMEOUT);

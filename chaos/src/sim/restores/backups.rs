@@ -15,7 +15,8 @@ use crate::sim::features::Feature;
 use crate::sim::harness::Harness;
 use crate::sim::plan::{CALM, Plan};
 
-/// The percentage of restores that always use the latest backup. Attempts recorded in that backup may still be running.
+/// The percentage of restores that use the latest backup instead of a random one. Attempts recorded in the latest
+/// backup may still be running.
 const LATEST_PERCENT: u64 = 60;
 
 /// The backups taken so far. Clones share them.

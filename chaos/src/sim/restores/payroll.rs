@@ -13,7 +13,7 @@ use crate::work::RequestOutcome;
 
 const PAYROLLS: usize = 2;
 
-/// The percentage of destructions that wait for an irrevocable program to be running.
+/// The percentage of cases in which the harness waits for an irrevocable program to run before it destroys the cluster.
 const DURING_PAYMENT_PERCENT: u64 = 75;
 
 /// The timeout for an irrevocable program to start. It exceeds the wait for a previous cluster's leases.
@@ -37,7 +37,8 @@ impl Restorer<'_> {
         accepted
     }
 
-    /// Usually waits until an irrevocable program runs for a `for_each` item, and otherwise for a random time.
+    /// Usually waits until an irrevocable program runs for a `for_each` item. In the remaining cases, sleeps for a
+    /// random time.
     pub(super) async fn await_payment(&mut self, payrolls: &[String]) {
         if payrolls.is_empty() || !self.random.percent(DURING_PAYMENT_PERCENT) {
             return self.sleep_up_to(2_000).await;

@@ -1,5 +1,5 @@
-//! Schedules that continue across each restore. Their runs are irrevocable, so S23 catches a scheduled time that runs
-//! twice.
+//! Schedules that continue across each restore. They run irrevocable programs, so S23 detects two runs for the same
+//! scheduled time.
 
 use std::time::Duration;
 
@@ -44,7 +44,7 @@ pub(super) async fn resume(client: &Client, plan: &Plan) -> anyhow::Result<()> {
     if !exists(client, plan).await? {
         return Ok(());
     }
-    // After this wait, no queen's clock is behind a scheduled time that the previous cluster has run.
+    // Wait until every queen's clock has passed all scheduled times that the previous cluster ran.
     sleep(Duration::from_millis(2 * plan.skew_ms)).await;
     for (id, by_restore) in [(ACTIVE, true), (PAUSED, false)] {
         let schedule = client.schedule(id).await?.schedule;

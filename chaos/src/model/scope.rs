@@ -26,7 +26,7 @@ impl Scope {
     pub(super) const DEEP: Self =
         Self { name: "two leaders, the first with a pipeline", uncommitted: 2, ..Self::TWO_LEADERS };
 
-    /// One leader with pipelined entries, and foragers that register more often.
+    /// One leader with up to two uncommitted entries. Foragers may register again up to twice in total.
     pub(super) const PIPELINE: Self = Self {
         name: "one leader with a pipeline",
         has_successor: false,

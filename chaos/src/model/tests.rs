@@ -78,7 +78,7 @@ mod long_check {
 
     #[test]
     #[ignore = "long: searches the model 14 steps deep"]
-    fn without_waiting_for_the_disconnect_grace_attempts_overlap() {
+    fn attempts_overlap_if_the_leader_does_not_wait_for_the_disconnect_grace() {
         breaks("the wait for the grace", Property::OneLiveAttempt);
     }
 

@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_refusal_is_reported_only_if_no_other_copy_of_the_write_can_take_effect() {
+    async fn a_refusal_is_reported_only_if_no_earlier_try_of_the_write_can_still_take_effect() {
         for (position, kind, is_refused) in [
             (r#""7""#, ProblemType::Conflict, true),
             (r#""7""#, ProblemType::Overloaded, false),

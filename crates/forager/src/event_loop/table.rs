@@ -39,7 +39,7 @@ pub(crate) struct AttemptTable {
     digest: RunningDigest,
 }
 
-/// An attempt that is running, or is launched at the end of this iteration.
+/// An attempt that is running, or will be launched at the end of the current event loop iteration.
 pub(super) struct Running {
     /// The assignment. `None` if a previous forager process started the attempt.
     pub(super) assign: Option<Arc<Assign>>,

@@ -69,8 +69,8 @@ impl Watchdog {
         traffic.written = traffic.written.wrapping_add(bytes);
     }
 
-    /// Disables the hello timeout on a replacement connection. A queen that answers slowly on two connections is busy,
-    /// and opening more would add to its load.
+    /// Disables the hello timeout on a connection that replaces a stalled one. If the queen is slow here too, it is
+    /// busy, and reconnecting again would add to its load.
     pub(super) fn ignore_hellos(&self) {
         self.traffic().ignores_hellos = true;
     }

@@ -16,7 +16,7 @@ use crate::table;
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/forager-drain.txt"))]
 pub(super) struct Drain {
-    /// Foragers
+    /// Forager names
     #[arg(required = true, value_name = "NAME")]
     names: Vec<String>,
 }
@@ -27,7 +27,7 @@ pub(super) struct Drain {
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/forager-undrain.txt"))]
 pub(super) struct Undrain {
-    /// Foragers
+    /// Forager names
     #[arg(required = true, value_name = "NAME")]
     names: Vec<String>,
 }

@@ -15,7 +15,7 @@ use crate::table;
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/graph-cancel.txt"))]
 pub(super) struct Cancel {
-    /// Graphs
+    /// Graph ids
     #[arg(required = true, value_name = "ID")]
     ids: Vec<String>,
 }
@@ -26,7 +26,7 @@ pub(super) struct Cancel {
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/graph-pause.txt"))]
 pub(super) struct Pause {
-    /// Graphs
+    /// Graph ids
     #[arg(required = true, value_name = "ID")]
     ids: Vec<String>,
 }
@@ -37,7 +37,7 @@ pub(super) struct Pause {
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/graph-delete.txt"))]
 pub(super) struct Delete {
-    /// Graphs
+    /// Graph ids
     #[arg(required = true, value_name = "ID")]
     ids: Vec<String>,
 }

@@ -18,7 +18,7 @@ use crate::exit::{Exit, Stop};
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/graph-resume.txt"))]
 pub(super) struct Resume {
-    /// Graphs
+    /// Graph ids
     #[arg(required_unless_present = "restored", conflicts_with = "restored", value_name = "ID")]
     ids: Vec<String>,
     /// Resume all graphs that were paused by a restore or a recovery

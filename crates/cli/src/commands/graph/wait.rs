@@ -15,7 +15,7 @@ use crate::output::{hints, outcome, watch};
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/graph-wait.txt"))]
 pub(super) struct Wait {
-    /// Graphs
+    /// Graph ids
     #[arg(required = true, value_name = "ID")]
     ids: Vec<String>,
 }

@@ -61,8 +61,11 @@ impl DataDir {
     /// Like [`DataDir::lock`], for a directory that must hold a queen's data.
     pub(crate) fn lock_existing(path: &Path) -> anyhow::Result<Self> {
         let names = SystemDisk.list(path).map_err(|error| Stop::usage(error.to_string()))?;
-        if !names.iter().any(|name| name == LOG || name.starts_with(INCOMING)) {
-            return Err(Stop::usage(format!("{} is not a queen's data directory: it has no log", path.display())));
+        if !path.join(LOG).is_dir() && !names.iter().any(|name| name.starts_with(INCOMING)) {
+            return Err(Stop::usage(format!(
+                "{} is not a queen's data directory: it has no log directory",
+                path.display()
+            )));
         }
         Self::lock(path)
     }
@@ -193,6 +196,15 @@ fn change_owner(path: &Path, (user, group): (u32, u32)) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_directory_with_an_ordinary_file_named_log_is_refused_and_left_unchanged() {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        fs::write(dir.path().join(LOG), "").expect("it is writable");
+        let error = DataDir::lock_existing(dir.path()).err().expect("it is refused");
+        assert!(error.to_string().contains("is not a queen's data directory"), "{error}");
+        assert_eq!(SystemDisk.list(dir.path()).expect("it is readable"), [LOG]);
+    }
 
     #[test]
     fn replacing_a_data_directory_can_be_completed_after_a_crash_at_any_step() {

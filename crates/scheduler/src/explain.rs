@@ -165,8 +165,9 @@ impl View<'_> {
             (Some(why), _) => Reason::BeingCancelled { forager: name, fence, why },
             (None, None) => Reason::Assigned { forager: name, fence, ago: self.ago(attempt.assigned_at) },
             (None, Some(started_at)) => {
+                // The start may have been committed after `now` was read.
                 let ends = started_at.plus(self.graph.shape().timeout(self.id.node));
-                let (ran_for, left) = (self.ago(started_at), ends.since(self.now.elapsed));
+                let (ran_for, left) = (self.ago(started_at), ends.since(self.now.elapsed.max(started_at)));
                 Reason::Runs { forager: name, fence, ran_for, left }
             }
         }

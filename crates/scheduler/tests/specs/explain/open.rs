@@ -33,6 +33,19 @@ fn an_attempt_is_explained_as_assigned_then_running_then_being_cancelled() {
 }
 
 #[test]
+fn the_time_left_never_exceeds_the_timeout_if_the_start_is_newer_than_the_current_time() {
+    let (mut cluster, one, _) = cluster();
+    cluster.submit("{id: g, nodes: {a: {tool: work, timeout: 5m, pin: one}}}").expect("accepted");
+    cluster.work();
+    let before = cluster.now;
+    cluster.advance_time(Span(20));
+    cluster.start(one, cluster.open(one)[0]);
+    cluster.now = before;
+    let text = cluster.explain("g", "a");
+    assert!(text.contains("times out in 5 min"), "{text}");
+}
+
+#[test]
 fn explain_reports_an_irrevocable_attempt_of_a_cancelled_graph_as_being_cancelled() {
     let (mut cluster, ..) = cluster();
     cluster.submit("{id: g, nodes: {a: {tool: pay}}}").expect("accepted");

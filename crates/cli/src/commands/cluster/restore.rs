@@ -223,7 +223,7 @@ impl Restored {
              `antfarm cluster review` then shows what happened since the backup"
         ));
         if self.paused_schedules > 0 {
-            console.hint("schedules are paused; resume them with `antfarm schedule resume --restored`");
+            console.hint("`antfarm schedule resume --restored` resumes the schedules that were running before");
         }
     }
 }

@@ -44,7 +44,7 @@ fn check_against_a_cluster() {
         (listed.code == Some(0)).then_some(()).ok_or_else(|| std::io::Error::other(listed.stderr).into())
     });
     let this = std::env::current_exe().expect("a process knows its program");
-    let example = || configured(Command::with_binary(&this, ["--nocapture", "the_example_takes"]).env(IS_CHILD, "1"));
+    let example = || configured(Command::with_binary(&this, ["--nocapture", "the_example_reads"]).env(IS_CHILD, "1"));
 
     let printed = example().run().exits(0).stdout;
     assert!(printed.contains("hello succeeded: \"world\"\n"), "{printed}");

@@ -11,6 +11,7 @@ mod drill_id;
 mod duration;
 mod fault;
 mod feature_level;
+mod files;
 #[cfg(test)]
 mod fuzz;
 mod graph;
@@ -40,6 +41,10 @@ pub use drill_id::{DrillId, InvalidDrillId};
 pub use duration::InvalidSpan;
 pub use fault::Fault;
 pub use feature_level::FeatureLevel;
+pub use files::{
+    ContentDigest, DEFAULT_BUNDLE_BYTES, FilePath, FilePattern, Input, InvalidDigest, InvalidNamespace, InvalidPath,
+    MAX_BUNDLE_BYTES, Namespace, NodeFiles, ObjectKey, Outputs, StoreMarker,
+};
 pub use graph::{Args, Dependency, GraphDefinition, NodeDefinition, OnDeadline, OnFailure, Reference};
 pub use ids::{Epoch, Fence, ForagerNo, GraphNo, Incarnation, InvalidName, LogIndex, MemberId, Name, NodeNo, ToolNo};
 pub use instance_name::{InstanceName, InvalidInstanceName};

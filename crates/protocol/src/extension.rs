@@ -5,10 +5,14 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::attempt::AttemptRef;
-use crate::bounds::{LARGEST_ARGS_BYTES, LARGEST_LOG_BYTES, MAX_ATTEMPTS, MAX_NAMES};
+use crate::bounds::{LARGEST_ARGS_BYTES, LARGEST_LOG_BYTES, LARGEST_TEXT_BYTES, MAX_ATTEMPTS, MAX_NAMES};
+use crate::files::{
+    BundleChunk, BundleRead, ClusterStore, FilesResult, ForagerStore, InputsPage, InputsRead, TaskFiles, Transfers,
+};
 use crate::history::{HistoryChunk, HistoryRead, LongestLease};
 use crate::json::Typed;
 use crate::json_text::JsonText;
+use crate::log_bytes::LogBytes;
 
 /// A message that may be sent only in a session of at least its [protocol level](Self::since).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -57,6 +61,36 @@ pub enum Extension {
     /// A forager reports a result in which a secret was masked.
     #[serde(rename = "task.masked_result")]
     MaskedResult(MaskedResult),
+    /// A leader names the cluster's object store.
+    #[serde(rename = "queen.store")]
+    ClusterStore(ClusterStore),
+    /// A forager reports whether it sees that store.
+    #[serde(rename = "forager.store")]
+    ForagerStore(ForagerStore),
+    /// A leader sends an attempt's files ahead of its assignment.
+    #[serde(rename = "task.files")]
+    Files(Box<TaskFiles>),
+    /// A forager requests a chunk of a bundle.
+    #[serde(rename = "forager.bundle_read")]
+    BundleRead(BundleRead),
+    /// A queen returns a chunk of a bundle.
+    #[serde(rename = "queen.bundle_chunk")]
+    BundleChunk(BundleChunk),
+    /// A forager requests a page of an attempt's inputs.
+    #[serde(rename = "task.inputs_read")]
+    InputsRead(InputsRead),
+    /// A leader returns a page of an attempt's inputs.
+    #[serde(rename = "task.inputs")]
+    InputsPage(InputsPage),
+    /// A forager reports its downloads and uploads.
+    #[serde(rename = "forager.transfers")]
+    Transfers(Transfers),
+    /// A forager reports a result with stored outputs.
+    #[serde(rename = "task.files_result")]
+    FilesResult(Box<FilesResult>),
+    /// A forager returns a chunk of an attempt's log with its exact bytes.
+    #[serde(rename = "task.log_bytes")]
+    LogBytes(LogBytes),
 }
 
 /// Sent instead of `task.result` if an attempt succeeded and a secret was masked in its result.
@@ -217,7 +251,17 @@ impl Extension {
             | Self::HistoryRead(_)
             | Self::HistoryChunk(_)
             | Self::LongestLease(_)
-            | Self::MaskedResult(_) => ProtocolLevel::V3,
+            | Self::MaskedResult(_)
+            | Self::ClusterStore(_)
+            | Self::ForagerStore(_)
+            | Self::Files(_)
+            | Self::BundleRead(_)
+            | Self::BundleChunk(_)
+            | Self::InputsRead(_)
+            | Self::InputsPage(_)
+            | Self::Transfers(_)
+            | Self::FilesResult(_)
+            | Self::LogBytes(_) => ProtocolLevel::V3,
         }
     }
 
@@ -251,6 +295,24 @@ impl Extension {
                 chunk.attempts.len() <= HistoryChunk::MAX_ATTEMPTS
             })?),
             "forager.lease" => Self::LongestLease(serde_json::from_slice(frame).ok()?),
+            "queen.store" => Self::ClusterStore(serde_json::from_slice(frame).ok()?),
+            "forager.store" => {
+                Self::ForagerStore(parse_if(frame, |sent: &ForagerStore| sent.detail.len() <= LARGEST_TEXT_BYTES)?)
+            }
+            "task.files" => Self::Files(Box::new(parse_if(frame, TaskFiles::is_valid)?)),
+            "forager.bundle_read" => Self::BundleRead(serde_json::from_slice(frame).ok()?),
+            "queen.bundle_chunk" => {
+                Self::BundleChunk(parse_if(frame, |chunk: &BundleChunk| chunk.data.len() <= BundleChunk::MAX_BYTES)?)
+            }
+            "task.inputs_read" => Self::InputsRead(serde_json::from_slice(frame).ok()?),
+            "task.inputs" => {
+                Self::InputsPage(parse_if(frame, |page: &InputsPage| page.sources.len() <= InputsPage::MAX_SOURCES)?)
+            }
+            "forager.transfers" => Self::Transfers(parse_if(frame, Transfers::is_valid)?),
+            "task.files_result" => Self::FilesResult(Box::new(parse_if(frame, FilesResult::is_valid)?)),
+            "task.log_bytes" => {
+                Self::LogBytes(parse_if(frame, |chunk: &LogBytes| chunk.data.len() <= LARGEST_LOG_BYTES)?)
+            }
             _ => return None,
         };
         (extension.since() <= level).then_some(extension)

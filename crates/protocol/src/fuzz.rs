@@ -137,6 +137,7 @@ fn fuzzed_protocol_extensions_are_refused_or_round_trip() {
     let decode = |bytes: &[u8]| Extension::decode_at(bytes, ProtocolLevel::LATEST);
     Target::new(FOLDER, "protocol_extensions")
         .samples(crate::extension::tests::GOLDEN)
+        .samples(crate::files::tests::examples())
         .tokens(TOKENS)
         .run(decode, |_, extension| assert_eq!(decode(extension.encode().as_bytes()), Some(extension)));
 }

@@ -10,6 +10,7 @@ mod compat;
 mod direction;
 mod error;
 mod extension;
+mod files;
 mod forager_message;
 mod frame;
 #[cfg(test)]
@@ -18,6 +19,7 @@ pub mod headers;
 mod history;
 mod json;
 mod json_text;
+mod log_bytes;
 mod outcome;
 mod queen_message;
 mod running_digest;
@@ -36,6 +38,10 @@ pub use extension::{
     ArgsPart, AttemptKey, AttemptKeys, ClusterLimits, Extension, ForagerLabels, Goodbye, Grace, LogChunk, LogRead,
     MaskedResult, Prefetch, UseArgs,
 };
+pub use files::{
+    BundleChunk, BundleRead, ClusterStore, FilesResult, ForagerStore, InputSource, InputsPage, InputsRead, StoreStatus,
+    TaskFiles, Transfer, Transfers,
+};
 pub use forager_message::{
     Accept, Cancelled, ClassSlots, ForagerMessage, Heartbeat, Hello, Load, Log, Reject, RejectReason, Returned,
     TaskResult,
@@ -43,6 +49,7 @@ pub use forager_message::{
 pub use frame::Frame;
 pub use history::{HistoryChunk, HistoryRead, LongestLease, PastAttempt, PastEnd, PastOutcome, PastStart};
 pub use json_text::{InvalidJson, JsonText};
+pub use log_bytes::LogBytes;
 pub use outcome::{FailureKind, Outcome};
 pub use queen_message::{
     Assign, Cancel, CancelReason, Confirmed, HeartbeatAck, LogRequest, MemberAddress, QueenMessage, Recall, Refused,

@@ -1,0 +1,1 @@
+//! Selects, packs and places files.

@@ -1,0 +1,131 @@
+//! The files that travel with a graph: its bundle, and the inputs and outputs of its nodes.
+
+mod digest;
+mod path;
+
+use std::fmt;
+use std::str::FromStr;
+
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use crate::{Dependency, Fence, GraphNo, NodeNo};
+pub use digest::{ContentDigest, InvalidDigest};
+pub use path::{FilePath, FilePattern, InvalidPath};
+
+/// The largest bundle that a cluster accepts unless it is configured otherwise, in bytes of its canonical archive.
+pub const DEFAULT_BUNDLE_BYTES: u64 = 16 << 20;
+
+/// The largest bundle that a cluster can be configured to accept.
+pub const MAX_BUNDLE_BYTES: u64 = 256 << 20;
+
+/// The `inputs` and `outputs` of a node. At least one of the lists is not empty.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+#[doc(hidden)]
+pub struct NodeFiles {
+    /// The outputs of other nodes to place before the program starts. The node also depends on each of those nodes.
+    pub inputs: Vec<Input>,
+    /// The files to store after the program has succeeded.
+    pub outputs: Vec<FilePattern>,
+}
+
+/// One item of a node's `inputs`.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[doc(hidden)]
+pub struct Input {
+    /// The node or instance that produces the files.
+    pub of: Dependency,
+    /// The one file or directory to take, or `None` for all outputs.
+    pub path: Option<FilePath>,
+    /// Where to put the files, or `None` for the default place.
+    pub place: Option<FilePath>,
+}
+
+/// The unique id of the cluster that wrote an object, which is the first part of the object's key.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Namespace(pub [u64; 2]);
+
+/// Text that is not a [`Namespace`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("a cluster's unique id consists of 32 lowercase hexadecimal digits")]
+pub struct InvalidNamespace;
+
+impl fmt::Display for Namespace {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:016x}{:016x}", self.0[0], self.0[1])
+    }
+}
+
+impl FromStr for Namespace {
+    type Err = InvalidNamespace;
+
+    fn from_str(text: &str) -> Result<Self, InvalidNamespace> {
+        let half = |half: &str| digest::from_hex(half).map(u64::from_be_bytes);
+        let (high, low) = text.split_at_checked(16).ok_or(InvalidNamespace)?;
+        half(high).zip(half(low)).map(|(high, low)| Self([high, low])).ok_or(InvalidNamespace)
+    }
+}
+
+impl Serialize for Namespace {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
+impl<'de> Deserialize<'de> for Namespace {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        String::deserialize(deserializer)?.parse().map_err(serde::de::Error::custom)
+    }
+}
+
+/// Names the object that identifies a cluster's store. A process that finds the object sees the same store.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct StoreMarker {
+    /// The cluster that wrote the object.
+    pub namespace: Namespace,
+    /// A random number that the cluster's leader chose.
+    pub id: u64,
+}
+
+/// Locates the objects of one attempt in the store. No two attempts have the same key.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct ObjectKey {
+    /// The cluster that assigned the attempt.
+    pub namespace: Namespace,
+    /// The graph's number.
+    pub graph: GraphNo,
+    /// The node's number.
+    pub node: NodeNo,
+    /// The instance's index.
+    pub index: u32,
+    /// The attempt's fencing token.
+    pub fence: Fence,
+}
+
+/// The files that an attempt stored. Its size does not depend on their number.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct Outputs {
+    /// Where the files are.
+    pub key: ObjectKey,
+    /// The BLAKE3 digest of the listing, which holds the name, size and digest of each file.
+    pub listing: ContentDigest,
+    /// The number of regular files.
+    pub files: u32,
+    /// The total size of the files.
+    pub bytes: u64,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_namespace_has_exactly_one_spelling() {
+        let namespace = Namespace([0xab, u64::MAX]);
+        assert_eq!("00000000000000abffffffffffffffff".parse(), Ok(namespace));
+        assert_eq!(namespace.to_string().parse(), Ok(namespace));
+        for text in ["", "ab", "00000000000000ABffffffffffffffff", "+0000000000000abffffffffffffffff", &"é".repeat(16)]
+        {
+            assert_eq!(text.parse::<Namespace>(), Err(InvalidNamespace), "{text}");
+        }
+    }
+}

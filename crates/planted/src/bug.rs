@@ -142,6 +142,10 @@ bugs! {
         "S35: concurrency limits";
     54 KeyFollowsIndex: "The idempotency key of a `for_each` instance follows its index instead of its item.",
         "S32: a retry keeps idempotency keys";
+    55 LateOutputsReplace: "The outputs of a later attempt replace those that were committed.",
+        "S40: only the committed attempt's files exist";
+    56 SweepDeletesOpenUpload: "The objects of an open attempt count as garbage.",
+        "S41: needed objects are never deleted";
 }
 
 impl Bug {

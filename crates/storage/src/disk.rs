@@ -69,6 +69,12 @@ pub trait Disk: Send + Sync + 'static {
         None
     }
 
+    /// The total and free inodes of the file system that holds a folder. `None` if the file system reports no limit.
+    #[doc(hidden)]
+    fn inodes(&self, _folder: &Path) -> Option<DiskInodes> {
+        None
+    }
+
     /// Removes all permissions of group and others from a file or folder. Does nothing on a disk without permissions.
     fn make_private(&self, _path: &Path) -> Result<(), StorageError> {
         Ok(())
@@ -88,6 +94,16 @@ pub struct DiskSpace {
     pub total_bytes: u64,
     /// The space available to an unprivileged process.
     pub free_bytes: u64,
+}
+
+/// The number of files and folders that a file system can hold.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[doc(hidden)]
+pub struct DiskInodes {
+    /// Used and free inodes together.
+    pub total: u64,
+    /// The inodes available to an unprivileged process.
+    pub free: u64,
 }
 
 /// A file that is open for sequential reading.

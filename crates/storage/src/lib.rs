@@ -51,8 +51,8 @@ mod sync_times;
 mod view;
 
 pub use disk::{
-    DataFolderLock, Disk, DiskFile, DiskLock, DiskReader, DiskSpace, DiskWriter, MemoryDisk, Reserve, SystemDisk,
-    write_atomically,
+    DataFolderLock, Disk, DiskFile, DiskInodes, DiskLock, DiskReader, DiskSpace, DiskWriter, MemoryDisk, Reserve,
+    SystemDisk, write_atomically,
 };
 pub use engine::{Bounds, Fact, LogEngine, MAX_FACT_BYTES, MAX_RECORD_BYTES, OnDurable, Record};
 pub use engine_name::EngineName;

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::StorageError;
 use crate::disk::atomic_write::folder_of;
-use crate::disk::{Disk, DiskFile, DiskLock, DiskReader, DiskSpace, DiskWriter};
+use crate::disk::{Disk, DiskFile, DiskInodes, DiskLock, DiskReader, DiskSpace, DiskWriter};
 
 /// An in-memory [`Disk`] for tests and simulation. Clones share the same files.
 ///
@@ -27,6 +27,8 @@ struct Tree {
     /// The number of crashes so far. Open files and locks from before a crash are invalid.
     crashes: u64,
     space: Option<DiskSpace>,
+    /// The total number of inodes to report.
+    inodes: Option<u64>,
 }
 
 type FileNo = usize;
@@ -90,6 +92,12 @@ impl MemoryDisk {
         self.tree().space = Some(space);
     }
 
+    /// Sets the total that [`Disk::inodes`] returns. Each file uses one of them, but files are not limited by it.
+    #[doc(hidden)]
+    pub fn report_inodes(&self, total: u64) {
+        self.tree().inodes = Some(total);
+    }
+
     /// Simulates a power loss: discards everything unsynced, releases locks and invalidates open files.
     pub fn crash(&self) {
         let mut tree = self.tree();
@@ -131,6 +139,11 @@ impl Tree {
 impl Disk for MemoryDisk {
     fn space(&self, _: &Path) -> Option<DiskSpace> {
         self.tree().space
+    }
+
+    fn inodes(&self, _: &Path) -> Option<DiskInodes> {
+        let tree = self.tree();
+        tree.inodes.map(|total| DiskInodes { total, free: total.saturating_sub(tree.names.len() as u64) })
     }
 
     fn read(&self, path: &Path) -> Result<Vec<u8>, StorageError> {

@@ -10,7 +10,7 @@ use rustix::io::Errno;
 
 use crate::StorageError;
 use crate::disk::atomic_write::folder_of;
-use crate::disk::{Disk, DiskFile, DiskLock, DiskReader, DiskSpace, DiskWriter};
+use crate::disk::{Disk, DiskFile, DiskInodes, DiskLock, DiskReader, DiskSpace, DiskWriter};
 
 /// The [`Disk`] of the operating system.
 #[derive(Debug, Clone, Copy, Default)]
@@ -99,6 +99,11 @@ impl Disk for SystemDisk {
         let found = statvfs(folder).ok().filter(|found| found.f_blocks > 0)?;
         let bytes = |blocks: u64| blocks.saturating_mul(found.f_frsize);
         Some(DiskSpace { total_bytes: bytes(found.f_blocks), free_bytes: bytes(found.f_bavail) })
+    }
+
+    fn inodes(&self, folder: &Path) -> Option<DiskInodes> {
+        let found = statvfs(folder).ok().filter(|found| found.f_files > 0)?;
+        Some(DiskInodes { total: found.f_files, free: found.f_favail })
     }
 
     fn make_private(&self, path: &Path) -> Result<(), StorageError> {

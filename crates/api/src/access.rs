@@ -51,6 +51,11 @@ impl Operation {
             | Self::ListTools
             | Self::ShowTool
             | Self::ShowDrill
+            | Self::ReadBundle
+            | Self::ListFiles
+            | Self::ReadFile
+            | Self::ReadFiles
+            | Self::ShowStore
             | Self::ShowOwnToken => Access::Token(TokenRole::Read),
             Self::SubmitGraph
             | Self::DeleteGraph
@@ -64,6 +69,8 @@ impl Operation {
             | Self::ResumeSchedule
             | Self::TriggerSchedule
             | Self::BackfillSchedule
+            | Self::PutBundle
+            | Self::KeepBundle
             | Self::DecideNode => Access::Token(TokenRole::Submit),
             Self::PutMember
             | Self::RemoveMember
@@ -81,6 +88,9 @@ impl Operation {
             | Self::EndDrill
             | Self::InjectFault
             | Self::HealFault
+            | Self::AdoptStore
+            | Self::PreviewPrune
+            | Self::PruneStore
             | Self::ListTokens
             | Self::CreateToken
             | Self::RevokeToken => Access::Token(TokenRole::Operate),

@@ -7,12 +7,13 @@ use serde_json::{Value, json};
 
 use self::builder::{Builder, Components};
 use crate::requests::{
-    ClusterQuery, CommonQuery, DecideRequest, DrillRequest, EndDrillRequest, EventsQuery, FaultRequest, GraphFilter,
-    GraphQuery, MemberRequest, RemoveMemberQuery, TokenRequest, TransferRequest,
+    BundleQuery, ClusterQuery, CommonQuery, DecideRequest, DrillRequest, EndDrillRequest, EventsQuery, FaultRequest,
+    GraphFilter, GraphQuery, MemberRequest, RemoveMemberQuery, TokenRequest, TransferRequest,
 };
 use crate::{Event, GraphState, InstanceState, OnDeadline, OnFailure, Operation, Problem, headers, views};
 
 const JSON: &str = "application/json";
+const BYTES: &str = "application/octet-stream";
 
 const DESCRIPTION: &str = "Any queen accepts any request; followers forward to the leader. A change takes effect \
     at most once if all its copies have the same Idempotency-Key. \
@@ -78,12 +79,12 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
         O::PutMember => op.body::<MemberRequest>().json::<views::ChangedMember>().or_created(),
         O::RemoveMember => op.query::<RemoveMemberQuery>().empty("204", "Removed."),
         O::MoveMember => op.body::<crate::requests::MoveMemberRequest>().json::<views::ChangedMember>(),
-        O::Backup => op.query::<CommonQuery>().content("application/octet-stream", &json!({})),
+        O::Backup | O::ReadBundle | O::ReadFiles => op.query::<CommonQuery>().content(BYTES, &json!({})),
         O::ShowRestore => op.query::<crate::requests::RestoreQuery>().json::<views::RestoreReview>(),
         O::TransferLeadership => op.body::<TransferRequest>().json::<views::Transferred>(),
         O::UpgradeCluster => op.json::<views::Upgraded>(),
         O::ListGraphs => op.page_by_state::<GraphState>().query::<GraphFilter>().json::<views::GraphPage>(),
-        O::SubmitGraph => graph_body(op).submit_query().json::<views::GraphView>().or_created(),
+        O::SubmitGraph => graph_body(op).submit_query().query::<BundleQuery>().json::<views::GraphView>().or_created(),
         O::ShowGraph => op.query::<GraphQuery>().query::<CommonQuery>().json::<views::GraphReport>(),
         O::DeleteGraph | O::DeleteTool | O::RemoveForager => op.empty("204", "Removed."),
         O::CancelGraph | O::PauseGraph => op.json::<views::GraphView>(),
@@ -96,15 +97,17 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
         }
         O::ListResults => op.page().json::<views::ResultPage>(),
         O::ListNodes => op.page_by_state::<InstanceState>().json::<views::NodePage>(),
-        O::ShowNode => op.query::<CommonQuery>().json::<views::NodeDetails>(),
+        O::ShowNode => op.query::<CommonQuery>().json::<views::NodeReport>(),
         O::ShowResult => op.query::<CommonQuery>().content(JSON, &json!({})),
         O::ExplainNode => op.json::<views::ExplanationView>(),
-        O::ListAttempts => op.query::<CommonQuery>().json::<views::AttemptPage>(),
+        O::ListAttempts => op.query::<CommonQuery>().json::<views::AttemptReportPage>(),
         O::ReadLog => op.query::<crate::requests::LogQuery>().json::<views::LogChunkView>(),
         O::DecideNode => op.body::<DecideRequest>().json::<views::DecidedNode>(),
         O::ListSchedules => op.page_by_state::<crate::ScheduleFilter>().json::<views::SchedulePage>(),
         O::ShowSchedule => op.query::<CommonQuery>().json::<views::ScheduleReport>(),
-        O::PutSchedule => schedule_body(op).json::<views::AppliedSchedule>().or_created().replaces(),
+        O::PutSchedule => {
+            schedule_body(op).query::<BundleQuery>().json::<views::AppliedSchedule>().or_created().replaces()
+        }
         O::DeleteSchedule => op.empty("204", "Deleted."),
         O::PauseSchedule | O::ResumeSchedule => op.json::<views::ScheduleView>(),
         O::TriggerSchedule => op.body::<crate::requests::TriggerRequest>().json::<views::TriggeredRun>(),
@@ -127,6 +130,14 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
         O::EndDrill => op.body::<EndDrillRequest>().json::<views::DrillView>(),
         O::InjectFault => op.body::<FaultRequest>().json::<views::FaultView>(),
         O::HealFault => op.empty("204", "No fault of this drill is active."),
+        O::PutBundle => op.body_as(BYTES, &json!({})).json::<views::BundleView>().or_created(),
+        O::KeepBundle => op.json::<views::BundleView>(),
+        O::ListFiles => op.page().json::<views::FilePage>(),
+        O::ReadFile => op.query::<crate::requests::FileQuery>().query::<CommonQuery>().content(BYTES, &json!({})),
+        O::ShowStore => op.query::<CommonQuery>().json::<views::StoreView>(),
+        O::AdoptStore => op.json::<views::StoreView>(),
+        O::PreviewPrune => op.json::<views::InheritedView>(),
+        O::PruneStore => op.body::<crate::requests::PruneRequest>().json::<views::NamespaceView>(),
     };
 }
 

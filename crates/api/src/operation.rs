@@ -171,4 +171,24 @@ operations! {
     ShowPosition: GET "/v1/cluster/position",
     /// Returns the attempts that ran between the backup and the latest restore, and the undecided instances.
     ShowRestore: GET "/v1/cluster/restore",
+    /// Stores a tar or tar.gz archive as a bundle, which expires 10 minutes later unless a graph or schedule uses it.
+    PutBundle: POST "/v1/bundles",
+    /// Keeps a stored bundle for at least 10 more minutes, so that a client can skip its upload.
+    KeepBundle: POST "/v1/bundles/{digest}/keep",
+    /// Streams a bundle as a tar archive.
+    ReadBundle: GET "/v1/bundles/{digest}",
+    /// Lists the outputs of an instance, or of all instances of an array node.
+    ListFiles: GET "/v1/graphs/{id}/nodes/{node}/files",
+    /// Streams one output file; the response breaks off if the file fails its check.
+    ReadFile: GET "/v1/graphs/{id}/nodes/{node}/files/content",
+    /// Streams all outputs as a tar archive; the response breaks off if a file fails its check.
+    ReadFiles: GET "/v1/graphs/{id}/nodes/{node}/files/archive",
+    /// Returns the status of the object store on the leader and the foragers.
+    ShowStore: GET "/v1/store",
+    /// Makes the leader's store the cluster's, after the store was replaced on purpose.
+    AdoptStore: POST "/v1/store/adopt",
+    /// Counts the objects of other clusters in the store that a prune would delete.
+    PreviewPrune: GET "/v1/store/inherited",
+    /// Deletes another cluster's objects, except those of graphs that this cluster still has.
+    PruneStore: POST "/v1/store/inherited/{id}/prune",
 }

@@ -95,6 +95,10 @@ problem_types! {
         RequestExpired = "request-expired", 410, retry: false, "The request is too old to be applied";
         RequestApplied = "request-applied", 410, retry: false, "The request took effect, and its subject is gone";
         KeyReused = "key-reused", 422, retry: false, "The Idempotency-Key belongs to a different request";
+        UnknownBundle = "unknown-bundle", 409, retry: false, "The bundle was not uploaded, or has expired";
+        NoStore = "no-store", 409, retry: false, "The request needs an object store";
+        FilesGone = "files-gone", 410, retry: false, "The files are missing from the store, or damaged";
+        StoreUnavailable = "store-unavailable", 503, retry: true, "This queen cannot use the cluster's store";
     }
 }
 

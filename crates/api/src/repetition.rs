@@ -19,10 +19,12 @@ impl Operation {
 
     /// Whether the cluster deduplicates this operation by its [`RequestKey`](crate::RequestKey).
     ///
-    /// True for every write except injecting and healing drill faults. Those affect only one queen, must work without a
-    /// quorum, and are deduplicated by their fault number.
+    /// True for every write, with two exceptions. Injecting and healing drill faults affect only one queen, must work
+    /// without a quorum, and are deduplicated by their fault number. Storing and keeping a bundle must postpone its
+    /// expiry each time, and are deduplicated by its digest.
     pub fn takes_request_key(self) -> bool {
-        self.method() != Method::GET && !matches!(self, Self::InjectFault | Self::HealFault)
+        self.method() != Method::GET
+            && !matches!(self, Self::InjectFault | Self::HealFault | Self::PutBundle | Self::KeepBundle)
     }
 
     /// Whether a duplicate of this request is harmless, even if it arrives after later requests. Below feature level 3,
@@ -54,6 +56,16 @@ mod tests {
         }
         assert_eq!(Operation::of(&Method::POST, "/v1/graphs/g/cancel/more"), None);
         assert_eq!(Operation::of(&Method::PUT, "/v1/graphs"), None);
+    }
+
+    #[test]
+    fn bundles_are_resent_without_a_key_but_changes_to_the_store_are_not() {
+        for operation in [Operation::PutBundle, Operation::KeepBundle] {
+            assert!(!operation.takes_request_key() && operation.is_safe_to_repeat(b""), "{operation:?}");
+        }
+        for operation in [Operation::AdoptStore, Operation::PruneStore] {
+            assert!(operation.takes_request_key() && !operation.is_safe_to_repeat(b""), "{operation:?}");
+        }
     }
 
     #[test]

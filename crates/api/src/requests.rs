@@ -164,6 +164,16 @@ pub struct MoveMemberRequest {
     pub raft: String,
 }
 
+/// Deletes another cluster's objects.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct PruneRequest {
+    /// Delete them even if that cluster was active in the last 10 minutes.
+    #[serde(default)]
+    pub force: bool,
+}
+
 /// The query parameter that routes accept in addition to their own parameters.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
@@ -297,6 +307,25 @@ pub struct RestoreQuery {
 pub struct LogQuery {
     /// The `next_offset` of the previous chunk; by default the start of the log.
     pub offset: Option<u64>,
+}
+
+/// The query for one output file.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
+#[serde(deny_unknown_fields)]
+pub struct FileQuery {
+    /// The file's `path` in the list of files.
+    pub path: String,
+}
+
+/// The query that names the bundle of a graph or schedule.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
+#[serde(deny_unknown_fields)]
+pub struct BundleQuery {
+    /// The digest of the uploaded bundle that holds the graph's `files`.
+    #[cfg_attr(test, param(pattern = "^[0-9a-f]{64}$"))]
+    pub bundle: Option<String>,
 }
 
 /// The query for the event stream.

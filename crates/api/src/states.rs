@@ -175,6 +175,11 @@ string_enum! {
         Cancelled = "cancelled",
         Skipped = "skipped",
     }
+    added {
+        NoForagerWithStore = "no_forager_with_store",
+        Downloading = "downloading",
+        Uploading = "uploading",
+    }
 }
 
 string_enum! {
@@ -195,6 +200,9 @@ string_enum! {
         Outdated = "outdated",
         LacksLabels = "lacks_labels",
     }
+    added {
+        LacksStore = "lacks_store",
+    }
 }
 
 string_enum! {
@@ -212,6 +220,10 @@ string_enum! {
         WorkUnassigned = "work_unassigned",
         DecisionNeeded = "decision_needed",
         CertificateExpiring = "certificate_expiring",
+    }
+    added {
+        StoreUnreachable = "store_unreachable",
+        StoreMismatch = "store_mismatch",
     }
 }
 
@@ -283,5 +295,25 @@ string_enum! {
     Deadlines {
         Waive = "waive",
         Expire = "expire",
+    }
+}
+
+string_enum! {
+    /// The kind of an entry among a node's outputs.
+    FileKind {
+        File = "file",
+        Directory = "directory",
+        Link = "link",
+    }
+}
+
+string_enum! {
+    /// Whether a process can use the cluster's object store. `different` means that its own store responds, but is not
+    /// the cluster's.
+    StoreStatus {
+        Unconfigured = "unconfigured",
+        Same = "same",
+        Different = "different",
+        Unreachable = "unreachable",
     }
 }

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::OutputsView;
 use crate::{AttemptState, Verdict};
 
 /// One attempt to run an instance.
@@ -72,6 +73,29 @@ impl DecidedView {
 pub struct AttemptPage {
     /// Retained attempts, oldest first.
     pub attempts: Vec<AttemptView>,
+    /// Counts of earlier attempts that are no longer retained.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub older: Vec<OlderView>,
+}
+
+/// An attempt with the files that it stored.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct AttemptReport {
+    /// The attempt.
+    #[serde(flatten)]
+    pub attempt: AttemptView,
+    /// The instance's outputs, if this attempt's result committed them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outputs: Option<OutputsView>,
+}
+
+/// An [`AttemptPage`] with the files of each attempt.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct AttemptReportPage {
+    /// Retained attempts, oldest first.
+    pub attempts: Vec<AttemptReport>,
     /// Counts of earlier attempts that are no longer retained.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub older: Vec<OlderView>,

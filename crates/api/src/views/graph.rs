@@ -76,7 +76,7 @@ const fn first_run() -> u32 {
     1
 }
 
-/// A graph's details and its masked results. Later versions add fields.
+/// A graph's details, its masked results and its bundle. Later versions add fields.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[non_exhaustive]
@@ -87,11 +87,14 @@ pub struct GraphReport {
     /// The instances in whose results a secret was masked; omitted if there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub masked_results: Option<MaskedResults>,
+    /// The digest of the bundle with the graph's `files`; omitted if it has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bundle: Option<String>,
 }
 
 impl From<GraphDetails> for GraphReport {
     fn from(details: GraphDetails) -> Self {
-        Self { details, masked_results: None }
+        Self { details, masked_results: None, bundle: None }
     }
 }
 

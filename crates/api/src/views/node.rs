@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{CountsView, JsonText};
+use super::{CountsView, JsonText, OutputsView};
 use crate::{CostClass, EffectClass, InstanceState, Obstacle, Reason};
 
 /// A node, or one instance of an array node.
@@ -99,6 +99,27 @@ pub struct NodeDetails {
     /// The node's requirements for a forager.
     #[serde(flatten)]
     pub requirements: Requirements,
+}
+
+/// A node with its requirements and its files. Like [`NodeDetails`], it is read in parts from the same text.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct NodeReport {
+    /// The node with its requirements.
+    #[serde(flatten)]
+    pub details: NodeDetails,
+    /// The node's files.
+    #[serde(flatten)]
+    pub stored: StoredFiles,
+}
+
+/// The files that a node has stored.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct StoredFiles {
+    /// The committed outputs; omitted if there are none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outputs: Option<OutputsView>,
 }
 
 /// What a node requires of a forager.

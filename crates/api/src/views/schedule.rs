@@ -109,6 +109,9 @@ pub struct ScheduleReport {
     /// The first few runs that prevent a new run from starting. Omitted if there are none, as with `overlap: allow`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub blocked_by: Vec<BlockerView>,
+    /// The digest of the bundle with the graph's `files`; omitted if it has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bundle: Option<String>,
 }
 
 /// A run that is unfinished, or has a program that may still run.

@@ -1,0 +1,83 @@
+//! Responses about the object store.
+
+use serde::{Deserialize, Serialize};
+
+use crate::StoreStatus;
+
+/// The object store as the leader sees it, and the bundles in the replicated state.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Store))]
+pub struct StoreView {
+    /// The leader's `store.url`; null if it has none.
+    pub url: Option<String>,
+    /// The result of the leader's latest check.
+    #[cfg_attr(test, schema(value_type = StoreStatus))]
+    pub status: String,
+    /// The result as text, with the store's error if there is one.
+    pub detail: String,
+    /// The cluster's unique id, under which it stores its objects; null until a restored cluster is activated.
+    pub namespace: Option<String>,
+    /// The latest report of each connected forager.
+    pub foragers: Vec<ForagerStoreView>,
+    /// The number of bundles.
+    pub bundles: u64,
+    /// The total size of the bundles.
+    pub bundle_bytes: u64,
+    /// The leader's `limits.bundle_bytes`.
+    pub bundle_limit_bytes: u64,
+}
+
+impl StoreView {
+    /// The `status` field as an enum.
+    pub fn status(&self) -> StoreStatus {
+        StoreStatus::from_name(&self.status)
+    }
+}
+
+/// Whether a forager can use the cluster's store.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = ForagerStore))]
+pub struct ForagerStoreView {
+    /// The forager name.
+    pub name: String,
+    /// The result of the forager's latest check.
+    #[cfg_attr(test, schema(value_type = StoreStatus))]
+    pub status: String,
+    /// The forager's `store.url`, or the store's error.
+    pub detail: String,
+}
+
+impl ForagerStoreView {
+    /// The `status` field as an enum.
+    pub fn status(&self) -> StoreStatus {
+        StoreStatus::from_name(&self.status)
+    }
+}
+
+/// The objects that other clusters wrote to this cluster's store, such as the cluster that it was restored from.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Inherited))]
+pub struct InheritedView {
+    /// One entry per other cluster.
+    pub namespaces: Vec<NamespaceView>,
+}
+
+/// What a prune would delete, or has deleted, of another cluster's objects.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Namespace))]
+pub struct NamespaceView {
+    /// The other cluster's unique id.
+    pub id: String,
+    /// The number of objects that a prune deletes.
+    pub objects: u64,
+    /// Their total size.
+    pub bytes: u64,
+    /// The number of objects that a prune keeps, because this cluster still has their graph.
+    pub kept_objects: u64,
+    /// Their total size.
+    pub kept_bytes: u64,
+    /// When the other cluster's leader last wrote its heartbeat to the store (RFC 3339).
+    pub last_active: Option<String>,
+    /// Whether that was less than 10 minutes ago. A prune then needs `force`.
+    pub active: bool,
+}

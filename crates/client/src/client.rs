@@ -26,10 +26,10 @@ use crate::transport::{Ask, Copies, Transport};
 use crate::views::{
     AttemptPage, ChangedMember, ClusterStatus, ClusterView, DecidedNode, ExplanationView, ForagerDetails,
     ForagerDetailsPage, ForagerPage, ForagerView, GraphPage, GraphView, LeaderView, LogChunkView, NodeDetails,
-    NodePage, NodeView, ResultPage, RetriedGraph, Transferred, Upgraded,
+    NodePage, NodeReport, NodeView, ResultPage, RetriedGraph, Transferred, Upgraded,
 };
 
-const JSON: &str = "application/json";
+pub(crate) const JSON: &str = "application/json";
 
 /// A client of one cluster. Clones share their connections and their preferred queen.
 #[derive(Debug, Clone)]
@@ -141,13 +141,18 @@ impl Client {
         Box::pin(async move {
             let (answer, server) = Search::new(self, ask, copies, deadline).run(first).await?;
             let leader = answer.leader.as_ref().and_then(|leader| self.servers.iter().position(|one| one == leader));
-            self.preferred.store(leader.unwrap_or(server), Ordering::Relaxed);
+            self.prefer(leader.unwrap_or(server));
             Ok((answer, server))
         })
     }
 
     pub(crate) fn preferred(&self) -> usize {
         self.preferred.load(Ordering::Relaxed) % self.servers.len()
+    }
+
+    /// Makes the next request start at this index in `servers`, which wraps around.
+    pub(crate) fn prefer(&self, server: usize) {
+        self.preferred.store(server, Ordering::Relaxed);
     }
 
     pub(crate) async fn read<T: DeserializeOwned>(&self, path: String) -> Result<T, ClientError> {
@@ -175,7 +180,11 @@ impl Client {
     /// Submits a graph; `kind` is the media type of the document: `application/json`, `application/yaml` or
     /// `application/x-ndjson`.
     pub async fn submit(&self, document: impl Into<Bytes>, kind: &'static str) -> Result<Submitted, ClientError> {
-        let answer = self.ask(&Ask::post(Operation::SubmitGraph.path(), document, kind)).await?;
+        self.send_graph(&Ask::post(Operation::SubmitGraph.path(), document, kind)).await
+    }
+
+    pub(crate) async fn send_graph(&self, ask: &Ask) -> Result<Submitted, ClientError> {
+        let answer = self.ask(ask).await?;
         Ok(Submitted {
             new: answer.status == StatusCode::CREATED,
             graph: answer.json()?,
@@ -243,8 +252,14 @@ impl Client {
 
     /// Like [`node`](Self::node), with the labels that it requires.
     pub async fn node_details(&self, graph: &str, node: &str) -> Result<NodeDetails, ClientError> {
+        self.node_report(graph, node).await.map(|report| report.details)
+    }
+
+    /// Like [`node_details`](Self::node_details), with the number and size of its outputs.
+    pub async fn node_report(&self, graph: &str, node: &str) -> Result<NodeReport, ClientError> {
         let answer = self.ask(&Ask::read(path(Operation::ShowNode, &[graph, node]))).await?;
-        Ok(NodeDetails { node: answer.json()?, requirements: answer.json()? })
+        let details = NodeDetails { node: answer.json()?, requirements: answer.json()? };
+        Ok(NodeReport { details, stored: answer.json()? })
     }
 
     /// Returns a node's result as JSON text, preserving key order and numeric precision. An array node yields a list.
@@ -405,7 +420,7 @@ pub(crate) fn paged(Page { after, limit, state }: &Page, path: &str) -> String {
     with_query(path, &[("state", state.clone()), ("after", after.clone()), ("limit", limit)])
 }
 
-fn encode(body: &impl Serialize) -> Vec<u8> {
+pub(crate) fn encode(body: &impl Serialize) -> Vec<u8> {
     serde_json::to_vec(body).expect("request bodies serialize to JSON")
 }
 

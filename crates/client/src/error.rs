@@ -42,6 +42,11 @@ impl ClientError {
         Self::Refused(Problem::new(antfarm_api::ProblemType::FeatureLevelTooLow, detail.to_owned()))
     }
 
+    /// Whether a queen refused the request with this type of problem.
+    pub fn is_problem(&self, kind: antfarm_api::ProblemType) -> bool {
+        matches!(self, Self::Refused(problem) if problem.problem_type() == kind)
+    }
+
     /// The exit status that the `antfarm` command uses for this error.
     pub const fn exit_code(&self) -> u8 {
         match self {

@@ -1,4 +1,4 @@
-//! The HTTP client: selects a reachable queen, retries requests, and watches graphs and events.
+//! The HTTP client: selects a reachable queen, retries requests, watches graphs and events, and moves files.
 //!
 //! A request may be sent more than once and to several queens, but each call of a [`Client`] method takes effect at most
 //! once.
@@ -8,12 +8,14 @@
 mod address;
 mod answer;
 mod backup;
+mod bundles;
 mod client;
 mod compat;
 mod connect;
 mod drills;
 mod error;
 mod events;
+mod files;
 #[cfg(test)]
 mod fuzz;
 mod graph_watch;
@@ -24,6 +26,7 @@ mod schedules;
 mod scripted;
 mod search;
 mod sse;
+mod store;
 mod tokens;
 mod tools;
 mod transport;
@@ -37,5 +40,6 @@ pub use client::{Client, Submitted};
 pub use connect::{ConnectError, ConnectOptions};
 pub use error::ClientError;
 pub use events::{EventStream, WatchedEvent};
+pub use files::FileStream;
 pub use graph_watch::{GraphWatch, Seen};
 pub use transport::Ask;

@@ -86,7 +86,6 @@ impl Client {
 
 #[cfg(test)]
 mod tests {
-    use antfarm_api::Problem;
     use hyper::Method;
 
     use super::*;
@@ -100,10 +99,6 @@ mod tests {
 
     fn ok() -> MockResponse {
         MockResponse::new(200, "", "{}")
-    }
-
-    fn problem(kind: ProblemType) -> MockResponse {
-        MockResponse::new(kind.status(), "", &serde_json::to_string(&Problem::new(kind, "cause".into())).expect("JSON"))
     }
 
     fn put() -> Ask {
@@ -131,10 +126,12 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn below_feature_level_3_only_a_write_that_is_safe_to_repeat_is_resent() {
-        for level in [at("null"), problem(ProblemType::NotFound)] {
-            for lost in
-                [MockResponse::no_response(), problem(ProblemType::OutcomeUnknown), MockResponse::new(504, "", "")]
-            {
+        for level in [at("null"), MockResponse::problem(ProblemType::NotFound)] {
+            for lost in [
+                MockResponse::no_response(),
+                MockResponse::problem(ProblemType::OutcomeUnknown),
+                MockResponse::new(504, "", ""),
+            ] {
                 let mock = || {
                     MockQueens::default()
                         .respond("a:1", level.clone())
@@ -152,7 +149,9 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_write_refused_with_no_leader_is_resent_to_the_next_queen() {
-        let mock = MockQueens::default().respond("a:1", at("null")).respond("a:1", problem(ProblemType::NoLeader));
+        let mock = MockQueens::default()
+            .respond("a:1", at("null"))
+            .respond("a:1", MockResponse::problem(ProblemType::NoLeader));
         assert_eq!(mock.respond("b:1", ok()).client().ask(&put()).await.expect("b responds").server, "b:1");
     }
 
@@ -164,10 +163,10 @@ mod tests {
             ("null", ProblemType::Conflict, false),
         ] {
             let mock = MockQueens::default().respond("a:1", at(position)).respond("a:1", MockResponse::no_response());
-            let result = mock.respond("b:1", problem(kind)).client().ask(&submit()).await;
+            let result = mock.respond("b:1", MockResponse::problem(kind)).client().ask(&submit()).await;
             let code = result.as_ref().map_err(ClientError::exit_code).err();
             assert_eq!(code, Some(if is_refused { 4 } else { 3 }), "{kind:?}: {result:?}");
-            let alone = MockQueens::default().respond("a:1", at(position)).respond("a:1", problem(kind));
+            let alone = MockQueens::default().respond("a:1", at(position)).respond("a:1", MockResponse::problem(kind));
             assert!(matches!(alone.client().ask(&submit()).await, Err(ClientError::Refused(_))));
         }
     }
@@ -175,7 +174,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn after_an_idempotency_key_expires_a_write_is_resent_with_a_new_key_only_if_safe_to_repeat() {
         let mock = || {
-            let responses = [at(r#""7""#), problem(ProblemType::RequestExpired), at(r#""9""#), ok()];
+            let responses = [at(r#""7""#), MockResponse::problem(ProblemType::RequestExpired), at(r#""9""#), ok()];
             responses.into_iter().fold(MockQueens::default(), |mock, response| mock.respond("a:1", response))
         };
         let result = mock().client().ask(&put()).await;

@@ -34,14 +34,16 @@ impl Client {
 
     /// Returns a schedule with its graph, its recent runs and the runs that block the next one.
     pub async fn schedule_report(&self, id: &str) -> Result<ScheduleReport, ClientError> {
-        // The `blocked_by` field. It is decoded separately, because serde cannot flatten the raw JSON of the graph.
+        // The fields beside the details. They are decoded separately, because serde cannot flatten the raw JSON of the graph.
         #[derive(serde::Deserialize)]
-        struct Blocked {
+        struct Rest {
             #[serde(default)]
             blocked_by: Vec<BlockerView>,
+            bundle: Option<String>,
         }
         let answer = self.ask(&Ask::read(path(Operation::ShowSchedule, &[id]))).await.map_err(or_unknown_route)?;
-        Ok(ScheduleReport { details: answer.json()?, blocked_by: answer.json::<Blocked>()?.blocked_by })
+        let Rest { blocked_by, bundle } = answer.json()?;
+        Ok(ScheduleReport { details: answer.json()?, blocked_by, bundle })
     }
 
     /// Stops scheduled runs and drops queued ones. Graphs that have started continue.

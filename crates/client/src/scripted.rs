@@ -8,6 +8,7 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use antfarm_api::{Problem, ProblemType};
 use antfarm_env::{Env, Listener, Net, Network, Stream, SystemEnvironment};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 
@@ -22,6 +23,7 @@ const BUFFER_BYTES: usize = 64 << 10;
 pub(crate) struct MockResponse {
     text: String,
     then_closes: bool,
+    delay: Duration,
 }
 
 /// The responses of each mock queen, one per connection. A queen with no responses left refuses connections.
@@ -42,17 +44,40 @@ impl MockResponse {
         let length = body.len();
         let text =
             format!("HTTP/1.1 {status} X\r\ncontent-length: {length}\r\n{headers}connection: close\r\n\r\n{body}");
-        Self { text, then_closes: true }
+        Self { text, then_closes: true, delay: Duration::ZERO }
+    }
+
+    /// A problem document of this type.
+    pub(crate) fn problem(kind: ProblemType) -> Self {
+        Self::new(kind.status(), "", &serde_json::to_string(&Problem::new(kind, "cause".into())).expect("JSON"))
+    }
+
+    /// A response that promises more bytes than `body` has.
+    pub(crate) fn truncated(body: &str) -> Self {
+        Self {
+            text: format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{body}", body.len() + 1),
+            then_closes: true,
+            delay: Duration::ZERO,
+        }
     }
 
     /// An event stream that closes after `body`.
     pub(crate) fn stream(body: &str) -> Self {
-        Self { text: format!("HTTP/1.1 200 OK\r\ncontent-type: text/event-stream\r\n\r\n{body}"), then_closes: true }
+        Self {
+            text: format!("HTTP/1.1 200 OK\r\ncontent-type: text/event-stream\r\n\r\n{body}"),
+            then_closes: true,
+            delay: Duration::ZERO,
+        }
     }
 
     /// Sends no response, and keeps the connection open.
     pub(crate) fn no_response() -> Self {
-        Self { text: String::new(), then_closes: false }
+        Self { text: String::new(), then_closes: false, delay: Duration::ZERO }
+    }
+
+    /// Sends the response this long after the request.
+    pub(crate) fn after(self, delay: Duration) -> Self {
+        Self { delay, ..self }
     }
 
     /// Keeps the connection open after the response, without sending anything more.
@@ -113,6 +138,9 @@ impl MockQueens {
         let mut body = vec![0; length.unwrap_or_default()];
         let _ = server_end.read_exact(&mut body).await; // the client may have disconnected
         self.with(|state| state.last_body = body);
+        if !response.delay.is_zero() {
+            tokio::time::sleep(response.delay).await;
+        }
         let _ = server_end.write_all(response.text.as_bytes()).await; // the client may have disconnected
         if !response.then_closes {
             let _ = tokio::io::copy(&mut server_end, &mut tokio::io::sink()).await; // until the client disconnects

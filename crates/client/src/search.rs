@@ -154,7 +154,7 @@ impl<'a> Search<'a> {
             let result = tokio::select! {
                 biased;
                 result = self.transport.ask(&self.servers[server], self.ask, self.copies) => result,
-                _ = timeout(limit, self.until_unresponsive(server)) => {
+                _ = timeout(limit, until_unresponsive(self.transport, &self.servers[server], self.within)) => {
                     Err(NoAnswer::sent(&"no response"))
                 }
             };
@@ -172,19 +172,6 @@ impl<'a> Search<'a> {
             }
         }
         None
-    }
-
-    async fn until_unresponsive(&self, server: usize) {
-        let (probe, within) = (Ask::read("/healthz"), PROBE_TIMEOUT.min(self.within));
-        loop {
-            sleep(PROBE_INTERVAL).await;
-            if !matches!(
-                timeout(within, self.transport.ask(&self.servers[server], &probe, Copies::Harmless)).await,
-                Ok(Ok(_))
-            ) {
-                return;
-            }
-        }
     }
 
     fn may_send(&self) -> bool {
@@ -253,6 +240,17 @@ impl<'a> Search<'a> {
             ClientError::OutcomeUnknown(last)
         } else {
             ClientError::NoLeader(last)
+        }
+    }
+}
+
+/// Probes a queen that is handling a long request, and returns when it fails a probe. `within` is the client's timeout.
+pub(crate) async fn until_unresponsive(transport: &Transport, server: &str, within: Duration) {
+    let (probe, within) = (Ask::read("/healthz"), PROBE_TIMEOUT.min(within));
+    loop {
+        sleep(PROBE_INTERVAL).await;
+        if !matches!(timeout(within, transport.ask(server, &probe, Copies::Harmless)).await, Ok(Ok(_))) {
+            return;
         }
     }
 }

@@ -20,7 +20,7 @@ use tokio::time::Instant;
 use crate::answer::Answer;
 
 /// Maximum size of a response body.
-const MAX_ANSWER_BYTES: usize = 256 << 20;
+pub(crate) const MAX_ANSWER_BYTES: usize = 256 << 20;
 
 /// How long a cached cluster position is used for new idempotency keys. A key built from an older position would expire
 /// sooner on a busy cluster.

@@ -1,0 +1,57 @@
+//! Requests about the cluster's object store.
+
+use antfarm_api::requests::PruneRequest;
+use antfarm_api::views::{InheritedView, NamespaceView, StoreView};
+use antfarm_api::{Operation, ProblemType};
+use hyper::Method;
+
+use crate::address::path;
+use crate::client::{Client, JSON, encode};
+use crate::error::ClientError;
+use crate::transport::Ask;
+
+impl Client {
+    /// Returns the state of the store, and the cluster's limit for bundles. The cluster need not have a store.
+    pub async fn store(&self) -> Result<StoreView, ClientError> {
+        self.read(path(Operation::ShowStore, &[])).await.map_err(or_unknown_route)
+    }
+
+    /// Makes the store that the leader is configured with the cluster's store. No object is copied.
+    pub async fn adopt_store(&self) -> Result<StoreView, ClientError> {
+        self.ask(&Ask::change(Method::POST, Operation::AdoptStore.path())).await.map_err(or_unknown_route)?.json()
+    }
+
+    /// Lists the objects of other clusters in the store, such as the one that this cluster was restored from.
+    pub async fn inherited(&self) -> Result<InheritedView, ClientError> {
+        let stream = self.open(&Ask::read(Operation::PreviewPrune.path())).await;
+        stream.map_err(or_unknown_route)?.json().await
+    }
+
+    /// Deletes the objects of the cluster with the unique id `id`, except those of graphs that this cluster has. Returns
+    /// what was deleted. Without `force`, a cluster that has used the store recently is refused.
+    pub async fn prune_store(&self, id: &str, force: bool) -> Result<NamespaceView, ClientError> {
+        // A prune can take minutes, and parallel copies would each report a part of it. So find a queen that responds,
+        // and send the request only there.
+        self.store().await?;
+        let ask = Ask::post(path(Operation::PruneStore, &[id]), encode(&PruneRequest { force }), JSON);
+        match async { self.open_at(self.preferred(), &ask).await?.json().await }.await {
+            Err(ClientError::NoLeader(why)) => Err(ClientError::OutcomeUnknown(format!("A retry is safe. {why}"))),
+            result => result,
+        }
+    }
+
+    /// Replaces a 404 with an upgrade hint if the queens have no routes for files. This takes another request, because a
+    /// missing graph or bundle is the same type of problem as a missing route.
+    pub(crate) async fn unless_too_old<T>(&self, result: Result<T, ClientError>) -> Result<T, ClientError> {
+        let error = match result {
+            Err(error) if error.is_problem(ProblemType::NotFound) => error,
+            result => return result,
+        };
+        Err(self.store().await.err().filter(|old| old.is_problem(ProblemType::FeatureLevelTooLow)).unwrap_or(error))
+    }
+}
+
+/// Turns the 404 for an unknown route into an upgrade hint.
+pub(crate) fn or_unknown_route(error: ClientError) -> ClientError {
+    if error.is_problem(ProblemType::NotFound) { error.or_old_queen(ProblemType::NotFound.status()) } else { error }
+}

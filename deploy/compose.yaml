@@ -25,23 +25,23 @@ services:
   queen-1:
     <<: *queen
     hostname: queen-1
-    volumes: ["./cluster/queen-1:/etc/antfarm:ro", "queen-1:/var/lib/antfarm"]
+    volumes: ["./cluster/queen-1:/etc/antfarm:ro", "queen-1:/var/lib/antfarm", "store:/srv/antfarm"]
   queen-2:
     <<: *queen
     hostname: queen-2
-    volumes: ["./cluster/queen-2:/etc/antfarm:ro", "queen-2:/var/lib/antfarm"]
+    volumes: ["./cluster/queen-2:/etc/antfarm:ro", "queen-2:/var/lib/antfarm", "store:/srv/antfarm"]
   queen-3:
     <<: *queen
     hostname: queen-3
-    volumes: ["./cluster/queen-3:/etc/antfarm:ro", "queen-3:/var/lib/antfarm"]
+    volumes: ["./cluster/queen-3:/etc/antfarm:ro", "queen-3:/var/lib/antfarm", "store:/srv/antfarm"]
   forager-1:
     <<: *forager
     hostname: forager-1
-    volumes: ["./cluster/forager-1:/etc/antfarm:ro", "forager-1:/var/lib/antfarm"]
+    volumes: ["./cluster/forager-1:/etc/antfarm:ro", "forager-1:/var/lib/antfarm", "store:/srv/antfarm"]
   forager-2:
     <<: *forager
     hostname: forager-2
-    volumes: ["./cluster/forager-2:/etc/antfarm:ro", "forager-2:/var/lib/antfarm"]
+    volumes: ["./cluster/forager-2:/etc/antfarm:ro", "forager-2:/var/lib/antfarm", "store:/srv/antfarm"]
 
   # The client: docker compose run --rm antfarm cluster status
   antfarm:
@@ -56,3 +56,4 @@ volumes:
   queen-3:
   forager-1:
   forager-2:
+  store: # for `cluster init --store file:///srv/antfarm/store`

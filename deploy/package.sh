@@ -116,6 +116,7 @@ Architecture: $architecture
 Maintainer: $maintainer
 Installed-Size: $(du --summarize --apparent-size --block-size=1K "$tree/usr" | cut -f 1)
 Depends: ${libraries#shlibs:Depends=}, passwd
+Recommends: ca-certificates
 Section: admin
 Priority: optional
 Description: highly available scheduler for task graphs

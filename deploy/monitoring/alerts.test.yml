@@ -26,6 +26,22 @@ tests:
               summary: The alarm quota is critical.
               runbook_url: docs/operations.md#quota
 
+  - name: a short store outage does not fire, and one that keeps delaying transfers is critical
+    interval: 15s
+    input_series:
+      - {series: 'antfarm_alarm{job="antfarm", instance="q1", name="store_unreachable"}', values: 0 1x3 0x14 1x20}
+      - {series: 'antfarm_alarm_critical{job="antfarm", instance="q1", name="store_unreachable"}', values: 0x19 1x20}
+    alert_rule_test:
+      - {alertname: AntfarmAlarm, eval_time: 1m, exp_alerts: []}
+      - {alertname: AntfarmAlarm, eval_time: 9m, exp_alerts: []}
+      - alertname: AntfarmAlarmCritical
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {job: antfarm, name: store_unreachable, severity: critical}
+            exp_annotations:
+              summary: The alarm store_unreachable is critical.
+              runbook_url: docs/operations.md#store_unreachable
+
   - name: losing one queen is a warning, and losing all of them is critical
     interval: 1m
     input_series:

@@ -2,6 +2,7 @@
 
 mod access;
 mod assign;
+mod bundles;
 mod cancel_graph;
 mod conditions;
 mod configure;
@@ -13,6 +14,7 @@ mod drill;
 mod end;
 mod expand;
 mod failure;
+mod files;
 mod forget;
 mod graphs;
 mod lease;
@@ -138,6 +140,7 @@ impl Step<'_> {
             Command::Schedule(command) => self.schedule_command(command),
             Command::Access(command) => self.access(command),
             Command::Request(command) => self.request(command),
+            Command::Files(command) => self.files(command),
             Command::DeleteTool { name } => self.delete_tool(name),
             Command::Upload { upload, part, bytes, parts: _ } => self.upload(*upload, *part, bytes),
             Command::Submit(source) => self.submit(source),

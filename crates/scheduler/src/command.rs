@@ -6,6 +6,7 @@ mod codec_error;
 mod drill;
 mod entry;
 mod event;
+mod files;
 mod lease;
 mod outcome;
 mod request;
@@ -15,7 +16,7 @@ mod schedule;
 use std::sync::Arc;
 
 use antfarm_model::{
-    CostClass, FeatureLevel, Fence, ForagerNo, GraphNo, Incarnation, Manifest, Name, NodeNo, Span, ToolLimits,
+    CostClass, FeatureLevel, Fence, ForagerNo, GraphNo, Incarnation, Manifest, Name, NodeNo, Outputs, Span, ToolLimits,
 };
 use serde::{Deserialize, Serialize};
 
@@ -28,6 +29,7 @@ pub use codec_error::CodecError;
 pub use drill::DrillCommand;
 pub use entry::Entry;
 pub use event::Event;
+pub use files::FilesCommand;
 pub use lease::LeaseCommand;
 pub use outcome::{Outcome, Refusal};
 pub use request::RequestCommand;
@@ -202,6 +204,8 @@ pub enum Command {
     Restore(RestoreCommand),
     /// Declares a tool, or replaces its definition. A disconnect grace or limits need feature level 2.
     DefineTool(Box<Tool>),
+    /// A command about bundles, the object store or an upload of outputs. Needs feature level 3.
+    Files(Box<FilesCommand>),
 }
 
 impl Command {
@@ -233,7 +237,7 @@ impl Command {
     }
 }
 
-/// Where a submitted graph's bytes are.
+/// Where the bytes of a submitted graph or of a bundle are.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum GraphSource {
     /// In the command itself.
@@ -352,14 +356,37 @@ pub enum AttemptOutcome {
         /// Details, such as the tail of the program's standard error.
         message: Arc<str>,
     },
+    /// The program returned a result, and its outputs are stored. This describes one attempt. Needs feature level 3.
+    SucceededWithOutputs {
+        /// The result, as JSON.
+        result: Arc<str>,
+        /// Whether masking replaced a secret in the result.
+        masked: bool,
+        /// The attempt's files.
+        outputs: Box<Outputs>,
+    },
 }
 
 impl AttemptOutcome {
+    /// The files that the attempt stored.
+    #[doc(hidden)]
+    pub fn outputs(&self) -> Option<&Outputs> {
+        if let Self::SucceededWithOutputs { outputs, .. } = self { Some(outputs) } else { None }
+    }
+
+    /// Whether the attempt succeeded with a result in which masking replaced a secret.
+    #[doc(hidden)]
+    pub const fn is_masked(&self) -> bool {
+        matches!(self, Self::SucceededMasked { .. } | Self::SucceededWithOutputs { masked: true, .. })
+    }
+
     /// The result, if the attempt succeeded.
     #[doc(hidden)]
     pub const fn result(&self) -> Option<&Arc<str>> {
         match self {
-            Self::Succeeded { result } | Self::SucceededMasked { result } => Some(result),
+            Self::Succeeded { result }
+            | Self::SucceededMasked { result }
+            | Self::SucceededWithOutputs { result, .. } => Some(result),
             Self::Failed { .. } | Self::FailedPermanently { .. } | Self::Cancelled { .. } | Self::Interrupted => None,
         }
     }

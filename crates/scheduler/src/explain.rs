@@ -164,6 +164,7 @@ impl View<'_> {
         match (attempt.cancel, attempt.started_at) {
             (Some(why), _) => Reason::BeingCancelled { forager: name, fence, why },
             (None, None) => Reason::Assigned { forager: name, fence, ago: self.ago(attempt.assigned_at) },
+            (None, Some(_)) if self.state.is_uploading_outputs(&id) => Reason::Uploading { forager: name, fence },
             (None, Some(started_at)) => {
                 // The start may have been committed after `now` was read.
                 let ends = started_at.plus(self.graph.shape().timeout(self.id.node));

@@ -94,6 +94,9 @@ impl Index {
         for (upload, parts) in &core.uploads {
             index.timers.at_elapsed(parts.dropped_at, Timer::Upload(*upload));
         }
+        for (digest, bundle) in core.files.bundles.iter().filter(|(_, bundle)| bundle.kept_until > core.elapsed) {
+            index.timers.at_elapsed(bundle.kept_until, Timer::Bundle(Box::new(*digest)));
+        }
         for (name, tombstone) in core.tombstones.iter() {
             index.timers.at_elapsed(tombstone.until, Timer::Tombstone(name.clone()));
         }

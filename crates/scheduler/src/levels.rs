@@ -55,6 +55,8 @@ pub enum Rule {
     /// After a restore, guarded work waits for its tool's current disconnect grace, not only for the grace that its
     /// graph copied at submission.
     RestoreAwaitsToolGrace,
+    /// The state holds bundles, the store's marker and the outputs of instances.
+    Files,
 }
 
 impl Rule {
@@ -82,7 +84,8 @@ impl Rule {
             | Self::LingeringPrograms
             | Self::RetryOverlap
             | Self::RestoredGraphs
-            | Self::RestoreAwaitsToolGrace => FeatureLevel::V3,
+            | Self::RestoreAwaitsToolGrace
+            | Self::Files => FeatureLevel::V3,
         }
     }
 
@@ -106,6 +109,8 @@ pub enum Capability {
     /// Reports the attempts that it ran for the previous cluster after a restore, and lets irrevocable attempts finish
     /// even if they are cancelled.
     RestoreReports,
+    /// Places an attempt's bundle and inputs, and stores its outputs.
+    Files,
 }
 
 impl Capability {
@@ -114,7 +119,7 @@ impl Capability {
         level
             >= match self {
                 Self::LargeArguments | Self::LogOffsets | Self::DisconnectGrace => ProtocolLevel::V2,
-                Self::ItemKeys | Self::RestoreReports => ProtocolLevel::V3,
+                Self::ItemKeys | Self::RestoreReports | Self::Files => ProtocolLevel::V3,
             }
     }
 }

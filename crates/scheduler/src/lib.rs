@@ -57,7 +57,7 @@ pub use storage::{LoadError, Snapshot};
 
 // The following exports are for Antfarm's own crates, and may change in any release.
 #[doc(hidden)]
-pub use command::{Blocker, BlockerState, PassedDeadlines, RequestCommand, RestoreCommand};
+pub use command::{Blocker, BlockerState, FilesCommand, PassedDeadlines, RequestCommand, RestoreCommand};
 #[doc(hidden)]
 pub use decide::ItemKeys;
 #[doc(hidden)]
@@ -65,4 +65,7 @@ pub use levels::{Capability, Rule};
 #[doc(hidden)]
 pub use machine::Subjects;
 #[doc(hidden)]
-pub use state::{Predecessor, Request, RequestAnswer, RequestCounts, RequestError, RequestId, RestorePause, Tool};
+pub use state::{
+    PlacedInput, Predecessor, Request, RequestAnswer, RequestCounts, RequestError, RequestId, RestorePause,
+    StoredBundle, Tool,
+};

@@ -3,6 +3,7 @@
 mod access;
 mod blockers;
 mod drill;
+mod files;
 mod foragers;
 mod invariants;
 mod limits;

@@ -5,10 +5,12 @@ mod arguments;
 mod backlog;
 mod cluster_uid;
 mod drill;
+mod files;
 mod forager;
 mod gate;
 mod graph;
 mod ids;
+mod inputs;
 mod instance;
 mod kinds;
 mod lease;
@@ -42,12 +44,16 @@ pub(crate) use arguments::Template;
 pub(crate) use backlog::{Backlog, Change, Checkpoint, Edges, Settled, Task};
 pub use cluster_uid::ClusterUid;
 pub use drill::{Drill, DrillOutcome};
-pub(crate) use forager::{Absence, CLASSES, ForagerRecord};
+pub use files::StoredBundle;
+pub(crate) use files::{BundleRecord, Files};
+pub(crate) use forager::{Absence, CLASSES, ForagerFiles, ForagerRecord};
 pub use forager::{Attempt, CancelReason, Forager, ForagerState};
 pub(crate) use gate::Gate;
 pub(crate) use graph::NodeProgress;
 pub use graph::{Counts, GraphPhase, GraphRecord, GraphState};
 pub use ids::{AttemptId, Attempts, InstanceId, Instances};
+pub use inputs::PlacedInput;
+pub(crate) use instance::History;
 pub use instance::{
     AttemptHistory, AttemptTimes, ClosedAttempt, Decided, Ending, Instance, InstanceState, OlderAttempts, OpenAttempt,
 };
@@ -70,7 +76,7 @@ pub use schedule::{
 };
 pub(crate) use schedule::{Next, Pause, Queued, Schedules, definition_bytes};
 pub use settings::{Policy, Settings};
-pub(crate) use shape::{Anchor, Outline, QueueKey, Scheduled, Successor, ToolUse};
+pub(crate) use shape::{Anchor, FileSupport, Outline, QueueKey, Scheduled, Successor, ToolUse, files_bytes};
 pub use shape::{GraphSpec, NodeSpec, Shape};
 pub use tombstone::GraphSummary;
 pub(crate) use tombstone::Tombstone;
@@ -82,7 +88,7 @@ pub(crate) use turns::Turns;
 /// bits.
 pub(crate) const GENERATION_SHIFT: u32 = 48;
 
-/// A graph that is being uploaded in parts.
+/// A graph or a bundle that is being uploaded in parts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Upload {
     pub(crate) parts: BTreeMap<u32, Arc<[u8]>>,
@@ -109,6 +115,7 @@ pub(crate) struct Core {
     pub(crate) schedules: Schedules,
     pub(crate) access: Access,
     pub(crate) requests: Requests,
+    pub(crate) files: Files,
     pub(crate) applied: Position,
     pub(crate) wall: WallTime,
     pub(crate) elapsed: Elapsed,

@@ -62,6 +62,9 @@ impl Step<'_> {
         if !self.state.meets(forager, shape.requires(instances.node)) {
             return Err(Refusal::LabelsNotMet);
         }
+        if !self.state.supports_files(forager, shape.file_support(instances.node)) {
+            return Err(Refusal::NoStoreThere);
+        }
         self.check_limits(shape, instances)?;
         let expired = node.deadline.is_some_and(|deadline| deadline <= self.wall());
         let running = (graph.phase == GraphPhase::Running && !graph.forbids_start(instances.node))

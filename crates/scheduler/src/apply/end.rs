@@ -12,13 +12,13 @@ use crate::levels::Rule;
 use crate::machine::State;
 use crate::state::{
     Attempt, AttemptId, Attempts, CancelReason, ClosedAttempt, Ending, FailureKind, ForagerRecord, InstanceId,
-    InstanceState, Instances, Reply,
+    InstanceState, Instances, Reply, Shape,
 };
 
 impl Step<'_> {
     pub(super) fn end(&mut self, forager: ForagerNo, attempts: &Attempts, outcome: &AttemptOutcome) -> Answer {
         let shape = self.shape_with(&attempts.instances)?;
-        let outcome = &bounded(outcome);
+        let outcome = &self.check_outputs(&shape, attempts, bounded(outcome));
         let irrevocable = shape.is_irrevocable(attempts.instances.node);
         let succeeded = outcome.result().is_some();
         let is_awaited_singly = shape.has_successors_of_one(attempts.instances.node);
@@ -39,6 +39,19 @@ impl Step<'_> {
                     && self.accept_late_report(run.first(), forager, outcome));
         }
         if any { Ok(Reply::Done) } else { Err(Refusal::UnknownAttempt) }
+    }
+
+    /// Turns a success into a permanent failure unless it has the attempt's own outputs exactly if the node declares
+    /// any. A correct forager sends no other.
+    fn check_outputs(&self, shape: &Shape, attempts: &Attempts, outcome: AttemptOutcome) -> AttemptOutcome {
+        let are_declared = shape.has_outputs_at(attempts.instances.node);
+        let is_valid = outcome.outputs().map_or(!are_declared, |outputs| {
+            are_declared && attempts.instances.len == 1 && self.state.is_key_of(outputs.key, attempts.first())
+        });
+        if is_valid || outcome.result().is_none() {
+            return outcome;
+        }
+        AttemptOutcome::Failed { kind: FailureKind::BadResult, message: Failure::OutputsNotReported.text() }
     }
 
     /// Ends one attempt, or the successful attempts of several identical instances. Returns whether the attempts were
@@ -66,6 +79,12 @@ impl Step<'_> {
         let Some(attempt) = self.close(&attempts, forager, how) else { return false };
         self.record_end(id.instance, forager, outcome, &attempt);
         if self.instance(id.instance).is_some_and(|instance| instance.state.is_final()) {
+            if planted(Bug::LateOutputsReplace)
+                && let Some(outputs) = outcome.outputs()
+                && let Some(instance) = self.instance_mut(id.instance).filter(|it| it.outputs().is_some())
+            {
+                instance.set_outputs(Some(outputs));
+            }
             self.finish_graph(id.instance.graph);
         } else if outcome.result().is_some() {
             self.store_result(&attempts, forager, outcome);
@@ -79,14 +98,20 @@ impl Step<'_> {
         true
     }
 
-    /// Stores the result of a successful outcome in the attempts' instances, which must be identical and not final.
+    /// Stores the result and the outputs of a successful outcome in the attempts' instances, which must be identical
+    /// and not final.
     fn store_result(&mut self, attempts: &Attempts, forager: ForagerNo, outcome: &AttemptOutcome) {
         let (Attempts { instances, fence }, Some(result)) = (attempts, outcome.result()) else { return };
-        if matches!(outcome, AttemptOutcome::SucceededMasked { .. })
+        if outcome.is_masked()
             && let Some(graph) = self.graph_mut(instances.graph)
         {
             graph.change_equal(instances, |instance| instance.masked = true);
             graph.results.masked += instances.len as usize;
+        }
+        if let Some(outputs) = outcome.outputs()
+            && let Some(instance) = self.instance_mut(instances.first())
+        {
+            instance.set_outputs(Some(outputs));
         }
         self.succeed(instances, result, Some((forager, *fence)));
     }
@@ -211,8 +236,12 @@ fn bounded(outcome: &AttemptOutcome) -> AttemptOutcome {
 
 fn ending_of(outcome: &AttemptOutcome, cancel: Option<CancelReason>) -> Ending {
     match outcome {
-        AttemptOutcome::Succeeded { .. } => Ending::Succeeded,
-        AttemptOutcome::SucceededMasked { .. } => Ending::SucceededMasked,
+        AttemptOutcome::Succeeded { .. } | AttemptOutcome::SucceededWithOutputs { masked: false, .. } => {
+            Ending::Succeeded
+        }
+        AttemptOutcome::SucceededMasked { .. } | AttemptOutcome::SucceededWithOutputs { masked: true, .. } => {
+            Ending::SucceededMasked
+        }
         AttemptOutcome::Failed { kind, .. } | AttemptOutcome::FailedPermanently { kind, .. } => Ending::Failed(*kind),
         AttemptOutcome::Cancelled { .. } if cancel == Some(CancelReason::Timeout) => Ending::TimedOut,
         AttemptOutcome::Cancelled { .. } => Ending::Cancelled,

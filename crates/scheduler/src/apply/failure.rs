@@ -16,6 +16,8 @@ pub(super) enum Failure<'a> {
     Reported(&'a Arc<str>),
     #[error("a result of {bytes} bytes, more than any may have")]
     ResultTooLarge { bytes: usize },
+    #[error("the program succeeded, but its forager did not report this attempt's outputs")]
+    OutputsNotReported,
     #[error("it ran longer than its time-out of {0} and was cancelled")]
     Timeout(Span),
     #[error("poison: {losses} foragers in a row were lost or died while it ran")]

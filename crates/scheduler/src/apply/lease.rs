@@ -42,7 +42,11 @@ impl Step<'_> {
 
     /// The forager's mutable record, if `incarnation` is current. This skips the index refresh, so changes must affect
     /// neither slots nor attempts.
-    fn registration(&mut self, forager: ForagerNo, incarnation: Incarnation) -> Result<&mut ForagerRecord, Refusal> {
+    pub(super) fn registration(
+        &mut self,
+        forager: ForagerNo,
+        incarnation: Incarnation,
+    ) -> Result<&mut ForagerRecord, Refusal> {
         self.incarnation(forager, incarnation)?;
         self.state.core.foragers.get_mut(&forager).map(Arc::make_mut).ok_or(Refusal::UnknownForager)
     }

@@ -24,6 +24,7 @@ impl Step<'_> {
             }
             self.drop_tool_if_unused(tool.tool);
         }
+        self.release_bundle(record.shape().bundle());
         let id = record.shape().graph().id.clone();
         let until = self.elapsed().plus(dedupe_window);
         self.state.index.graphs.remove(&id);

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{GraphNo, LogIndex, Span};
+use antfarm_model::{Fence, GraphNo, LogIndex, Span};
 
 use super::draft::Drafts;
 use super::failure::Failure;
@@ -47,6 +47,7 @@ impl State {
             activated: None,
             predecessor: Some(predecessor),
         };
+        let first_fence = Fence(self.restore_base().unwrap_or(0));
         let mut drafts = Drafts::default();
         let mut step = Step::new(&mut self, &mut drafts);
         step.raise_feature_level(Rule::RestoredGraphs.since());
@@ -65,6 +66,7 @@ impl State {
         }
         core.schedules.pause_all();
         core.uploads.clear();
+        core.files.restore(first_fence);
         core.removed_members.clear();
         core.generation = core.generation.saturating_add(1);
         core.cluster_uid = None;

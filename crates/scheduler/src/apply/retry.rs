@@ -121,6 +121,7 @@ fn reset_instances(record: &mut GraphRecord, node: NodeNo, scope: Scope) -> u32 
         record.counts.shift(first.state, InstanceState::Waiting, run.len);
         record.change_equal(&run, |instance| {
             (instance.state, instance.masked) = (InstanceState::Waiting, false);
+            instance.set_outputs(None);
             if instance.history.is_some() {
                 let history = instance.history_mut();
                 (history.failures, history.losses, history.held_until, history.text) = (0, 0, None, None);

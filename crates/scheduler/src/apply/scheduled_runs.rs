@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{GraphNo, LogIndex, Name, Schedule, WallTime};
+use antfarm_model::{ContentDigest, GraphNo, LogIndex, Name, Schedule, WallTime};
 use antfarm_planted::{Bug, planted};
 
 use super::{Answer, Step};
@@ -19,7 +19,8 @@ const MAX_CAUSE_BYTES: usize = 512;
 impl Step<'_> {
     pub(super) fn schedule_command(&mut self, command: &ScheduleCommand) -> Answer {
         match command {
-            ScheduleCommand::Put(definition) => self.put_schedule(definition),
+            ScheduleCommand::Put(definition) => self.put_schedule(definition, None),
+            ScheduleCommand::PutWithBundle { definition, bundle } => self.put_schedule(definition, Some(*bundle)),
             ScheduleCommand::Delete(id) => self.delete_schedule(id),
             ScheduleCommand::Pause(id) => self.pause_schedule(id),
             ScheduleCommand::Resume(id) => self.resume_schedule(id),
@@ -30,16 +31,18 @@ impl Step<'_> {
         }
     }
 
-    fn put_schedule(&mut self, definition: &Arc<Schedule>) -> Answer {
+    fn put_schedule(&mut self, definition: &Arc<Schedule>, bundle: Option<ContentDigest>) -> Answer {
+        self.check_bundle(bundle)?;
         let (id, version, now) = (&definition.id, self.state.applied().index, self.wall());
+        let former_bundle = self.state.schedule(id).and_then(ScheduleRecord::bundle);
         let created = match self.state.schedule(id) {
-            Some(record) if record.definition == *definition => {
+            Some(record) if record.definition == *definition && former_bundle == bundle => {
                 return Ok(Reply::SchedulePut { created: false, changed: false });
             }
             Some(_) => {
                 self.change_schedule(id, |record| {
                     record.redefine(Arc::clone(definition), now);
-                    record.version = version;
+                    (record.version, record.bundle) = (version, bundle);
                 });
                 false
             }
@@ -47,20 +50,25 @@ impl Step<'_> {
                 return Err(Refusal::TooManySchedules(State::MAX_SCHEDULES));
             }
             None => {
-                let record = ScheduleRecord::new(Arc::clone(definition), version, now);
+                let record = ScheduleRecord { bundle, ..ScheduleRecord::new(Arc::clone(definition), version, now) };
                 self.state.index.schedules.insert(&record);
                 self.state.core.schedules.records.insert(id.clone(), Arc::new(record));
                 true
             }
         };
+        self.use_bundle(bundle);
+        self.release_bundle(former_bundle);
         self.emit(Event::Schedule { id: id.clone(), change: ScheduleEvent::Applied });
         Ok(Reply::SchedulePut { created, changed: true })
     }
 
     fn delete_schedule(&mut self, id: &Name) -> Answer {
         let State { core, index, .. } = &mut *self.state;
-        index.schedules.remove(core.schedules.records.get(id).ok_or_else(|| Refusal::UnknownSchedule(id.clone()))?);
+        let record = core.schedules.records.get(id).ok_or_else(|| Refusal::UnknownSchedule(id.clone()))?;
+        let bundle = record.bundle;
+        index.schedules.remove(record);
         core.schedules.records.remove(id);
+        self.release_bundle(bundle);
         self.emit(Event::Schedule { id: id.clone(), change: ScheduleEvent::Deleted });
         Ok(Reply::Done)
     }

@@ -272,9 +272,8 @@ impl<'a> Step<'a> {
         how: impl FnOnce(&Attempt) -> (Ending, Option<Arc<str>>),
     ) -> Option<Attempt> {
         let Attempts { instances, fence } = *attempts;
-        let remove = |record: &mut ForagerRecord, id| record.open.iter_mut().find_map(|open| open.remove(&id));
         let attempt =
-            self.change_forager(forager, |record| attempts.iter().filter_map(|id| remove(record, id)).last())??;
+            self.change_forager(forager, |record| attempts.iter().filter_map(|id| record.remove_attempt(&id)).last())??;
         let shape = self.shape(instances.graph)?;
         let class = shape.tool(instances.node).class.index();
         self.state.index.open_attempts.close(instances.graph, class, forager, instances.len);

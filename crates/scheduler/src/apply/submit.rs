@@ -19,12 +19,10 @@ use crate::state::{
 
 impl Step<'_> {
     pub(super) fn submit(&mut self, source: &GraphSource) -> Answer {
-        let parts = match source {
-            GraphSource::Inline(bytes) => vec![Arc::clone(bytes)],
-            GraphSource::Uploaded { upload, parts } => self.take_upload(*upload, *parts)?,
-        };
+        let parts = self.take_parts(source)?;
         let content = self.drafts.take(&parts).unwrap_or_else(|| Draft::read(parts)).into_content()?;
-        if let Some(answer) = self.find_duplicate(&content).transpose() {
+        let unknown_bundle = || self.check_bundle(content.shape().bundle()).err().map(Err);
+        if let Some(answer) = self.find_duplicate(&content).transpose().or_else(unknown_bundle) {
             self.state.garbage.discard(content.shape().node_count(), content);
             return answer;
         }
@@ -50,9 +48,15 @@ impl Step<'_> {
         Ok(None)
     }
 
-    fn take_upload(&mut self, upload: u64, parts: u32) -> Result<Vec<Arc<[u8]>>, Refusal> {
-        let kept = self.state.core.uploads.remove(&upload).ok_or(Refusal::UploadIncomplete)?;
-        kept.whole(parts).ok_or(Refusal::UploadIncomplete)
+    /// The bytes of a graph or a bundle. Removes their upload, even if it is incomplete.
+    pub(super) fn take_parts(&mut self, source: &GraphSource) -> Result<Vec<Arc<[u8]>>, Refusal> {
+        match source {
+            GraphSource::Inline(bytes) => Ok(vec![Arc::clone(bytes)]),
+            GraphSource::Uploaded { upload, parts } => {
+                let kept = self.state.core.uploads.remove(upload);
+                kept.and_then(|kept| kept.whole(*parts)).ok_or(Refusal::UploadIncomplete)
+            }
+        }
     }
 
     /// Inserts a decoded graph. If making its root nodes ready would exceed the work budget, a task does that
@@ -75,6 +79,7 @@ impl Step<'_> {
         if shape.tools().iter().any(|used| used.tool == state.core.next_tool) {
             self.tool_no(&Manifest::shell().name);
         }
+        self.use_bundle(shape.bundle());
         let state = &mut *self.state;
         let no = state.core.next_graph;
         state.core.next_graph = GraphNo(no.0 + 1);

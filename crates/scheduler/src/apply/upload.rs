@@ -1,4 +1,4 @@
-//! `Upload`: stores one part of a graph that is too large for one entry.
+//! `Upload`: stores one part of a graph or a bundle that is too large for one entry.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{DrillId, Epoch, FeatureLevel, Name, WallTime};
+use antfarm_model::{ContentDigest, DrillId, Epoch, FeatureLevel, Name, WallTime};
 
 use super::Command;
 use super::blocker::Blocker;
@@ -278,6 +278,15 @@ pub enum Refusal {
          build the key from GET /v1/cluster/position"
     )]
     TooManyRequestKeys(usize),
+    /// No bundle has this digest.
+    #[error("there is no bundle {0}: it was never sent, or it expired unused; send it again")]
+    UnknownBundle(ContentDigest),
+    /// The store's marker is not the one that the proposer has seen, or the new marker is not in the cluster's namespace.
+    #[error("the cluster's store or its unique id changed during the request: try again")]
+    StoreChanged,
+    /// The node has inputs or outputs, and the forager has not found the cluster's marker in its store.
+    #[error("the forager does not have the cluster's store")]
+    NoStoreThere,
 }
 
 fn abbreviated_list(first: &[Name], count: usize) -> String {

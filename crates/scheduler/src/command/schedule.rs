@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{LogIndex, Name, Schedule, WallTime};
+use antfarm_model::{ContentDigest, LogIndex, Name, Schedule, WallTime};
 use serde::{Deserialize, Serialize};
 
 use super::Command;
@@ -50,13 +50,29 @@ pub enum ScheduleCommand {
         /// The encoded graph, or why it could not be built.
         graph: Result<Arc<[u8]>, Arc<str>>,
     },
+    /// Like `Put`, for a schedule whose graphs have a bundle. The bundle must be stored. Needs feature level 3.
+    PutWithBundle {
+        /// The schedule.
+        definition: Arc<Schedule>,
+        /// The bundle, which is part of the definition.
+        bundle: ContentDigest,
+    },
 }
 
 impl ScheduleCommand {
+    /// The oldest command that defines a schedule with this bundle.
+    #[doc(hidden)]
+    pub fn put(definition: Arc<Schedule>, bundle: Option<ContentDigest>) -> Self {
+        match bundle {
+            Some(bundle) => Self::PutWithBundle { definition, bundle },
+            None => Self::Put(definition),
+        }
+    }
+
     /// The id of the schedule that this command changes.
     pub fn id(&self) -> &Name {
         match self {
-            Self::Put(schedule) => &schedule.id,
+            Self::Put(definition) | Self::PutWithBundle { definition, .. } => &definition.id,
             Self::Delete(id)
             | Self::Pause(id)
             | Self::Resume(id)
@@ -72,6 +88,7 @@ impl ScheduleCommand {
         const TIME_BYTES: usize = 9;
         let variable = match self {
             Self::Put(schedule) => definition_bytes(schedule),
+            Self::PutWithBundle { definition, bundle } => definition_bytes(definition) + size_of_val(bundle),
             Self::Backfill { times, .. } => times.len() * TIME_BYTES,
             Self::Advance(advance) => (advance.due.len() + 4 * advance.skipped.len()) * TIME_BYTES,
             Self::Start { graph, .. } => graph.as_ref().map_or_else(|cause| cause.len(), |bytes| bytes.len()),

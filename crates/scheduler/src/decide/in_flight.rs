@@ -136,6 +136,7 @@ impl InFlight {
                 | Command::Drill(_)
                 | Command::Request(_)
                 | Command::Restore(_)
+                | Command::Files(_)
                 | Command::Configure(_)
                 | Command::Started { .. }
                 | Command::Reject { .. }

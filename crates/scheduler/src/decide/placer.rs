@@ -15,7 +15,7 @@ use super::liveness::Liveness;
 use super::permits::Permits;
 use crate::index::{Capacity, SubqueueId};
 use crate::machine::State;
-use crate::state::{CLASSES, ClosedAttempt, Ending, Forager, InstanceId};
+use crate::state::{CLASSES, ClosedAttempt, Ending, FileSupport, Forager, InstanceId};
 
 const NO_FORAGER: ForagerNo = ForagerNo(u32::MAX);
 
@@ -30,8 +30,8 @@ pub(super) enum Place {
     Full,
 }
 
-/// What an instance needs from a forager: a cost class, and optionally a tool and labels.
-type Demand = (CostClass, Option<ToolNo>, Option<Arc<Labels>>);
+/// What an instance needs from a forager: a cost class, optionally a tool and labels, and support for its files.
+type Demand = (CostClass, Option<ToolNo>, Option<Arc<Labels>>, FileSupport);
 
 /// Tracks the remaining slots and prefetch room during one decision.
 pub(super) struct Placer<'a> {
@@ -91,7 +91,7 @@ impl<'a> Placer<'a> {
 
     /// Whether any forager has the wanted capacity left in this class, for any tool.
     pub(super) fn has_capacity_left(&mut self, class: CostClass) -> bool {
-        self.first_for((class, None, None)).is_some()
+        self.first_for((class, None, None, FileSupport::None)).is_some()
     }
 
     /// Whether any forager may have a free slot or prefetch room, in any class.
@@ -103,7 +103,7 @@ impl<'a> Placer<'a> {
 
     /// Whether any forager may have a free slot or prefetch room for the subqueue at any point in this decision.
     pub(super) fn could_place(&self, class: CostClass, subqueue: &SubqueueId) -> bool {
-        let meets = |no| self.state.meets(no, subqueue.requires.as_ref());
+        let meets = |no| self.meets(no, subqueue);
         match &subqueue.pin {
             Some(_) => self.pinned(subqueue).is_some_and(|no| self.has(Capacity::Room, class, no)),
             None => self.candidates(Capacity::Room, class, Some(subqueue.tool), ForagerNo(0)).any(meets),
@@ -123,9 +123,7 @@ impl<'a> Placer<'a> {
         }
         let pinned = subqueue.pin.as_ref().map(|_| self.pinned(subqueue));
         let mut prefetching = (self.candidates(Capacity::Room, class, Some(subqueue.tool), ForagerNo(0)))
-            .filter(|no| {
-                pinned.is_none_or(|pinned| pinned == Some(*no)) && self.state.meets(*no, subqueue.requires.as_ref())
-            })
+            .filter(|no| pinned.is_none_or(|pinned| pinned == Some(*no)) && self.meets(*no, subqueue))
             .filter(|no| self.state.forager(*no).is_some_and(|forager| forager.prefetch > 0))
             .peekable();
         prefetching.peek().is_some() && !prefetching.any(|no| self.state.prefetch_covers(no, subqueue.tool))
@@ -169,22 +167,30 @@ impl<'a> Placer<'a> {
         match &subqueue.pin {
             _ if !self.permits.allow(subqueue) => None,
             Some(_) => self.pinned(subqueue).filter(|no| self.accepts(class, Some(subqueue.tool), *no)),
-            None => self.first_for((class, Some(subqueue.tool), subqueue.requires.clone())),
+            None => self.first_for((class, Some(subqueue.tool), subqueue.requires.clone(), subqueue.files)),
         }
     }
 
-    /// The forager that the subqueue is pinned to, if that forager has the tool and the required labels.
+    /// The forager that the subqueue is pinned to, if that forager has the tool, the labels and the file support.
     fn pinned(&self, subqueue: &SubqueueId) -> Option<ForagerNo> {
         let forager = self.state.forager_named(subqueue.pin.as_ref()?.as_str())?;
-        (forager.may_use(subqueue.tool) && self.state.meets(forager.no, subqueue.requires.as_ref()))
-            .then_some(forager.no)
+        (forager.may_use(subqueue.tool) && self.meets(forager.no, subqueue)).then_some(forager.no)
+    }
+
+    /// Whether a forager has the labels and the support for files that the subqueue requires.
+    fn meets(&self, no: ForagerNo, subqueue: &SubqueueId) -> bool {
+        self.state.meets(no, subqueue.requires.as_ref()) && self.state.supports_files(no, subqueue.files)
     }
 
     fn first_for(&mut self, demand: Demand) -> Option<ForagerNo> {
-        let (class, tool, requires) = &demand;
+        let (class, tool, requires, files) = &demand;
         let known = |demand| self.first.get(demand).copied().unwrap_or_default();
-        let from = known(&demand).max(known(&(*class, None, None)));
-        let fits = |no: &ForagerNo| self.accepts(*class, *tool, *no) && self.state.meets(*no, requires.as_ref());
+        let from = known(&demand).max(known(&(*class, None, None, FileSupport::None)));
+        let fits = |no: &ForagerNo| {
+            self.accepts(*class, *tool, *no)
+                && self.state.meets(*no, requires.as_ref())
+                && self.state.supports_files(*no, *files)
+        };
         let found = self.candidates(self.wanted, *class, *tool, from).find(fits);
         if found != Some(from) {
             self.first.insert(demand, found.unwrap_or(NO_FORAGER));
@@ -205,8 +211,7 @@ impl<'a> Placer<'a> {
         let history = self.state.instance(id).map(|(_, instance)| instance);
         let mut all_back_off = true;
         let eligible = foragers.filter(|&no| {
-            let fits = no == first
-                || (self.accepts(class, Some(subqueue.tool), no) && self.state.meets(no, subqueue.requires.as_ref()));
+            let fits = no == first || (self.accepts(class, Some(subqueue.tool), no) && self.meets(no, subqueue));
             if !fits || self.avoids(no, id) {
                 return false;
             }

@@ -55,6 +55,7 @@ fn recall_from(
                 && pinned_here
                 && forager.may_use(tool)
                 && state.meets(forager.no, shape.requires(id.instance.node))
+                && state.supports_files(forager.no, shape.file_support(id.instance.node))
                 && !state.is_too_old_for(forager.no, id.instance)
         };
         let Some(at) = idle.iter().position(|(forager, _)| may_run(forager)) else { continue };

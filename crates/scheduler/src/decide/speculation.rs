@@ -90,6 +90,9 @@ fn submitted(state: &State, commands: &[&Command]) -> Vec<PendingNode> {
         if state.is_taken(&document.id) || ids.contains(&document.id) {
             continue;
         }
+        if document.bundle.is_some_and(|digest| state.bundle(&digest).is_none()) {
+            break; // the submission is refused, unless this entry also puts the bundle
+        }
         ids.push(document.id.clone());
         let Ok(shape) = Shape::new(document, |name| state.tool_use(name)).map(Arc::new) else { continue };
         let roots = shape.nodes().map(|(node, _)| node).filter(|node| shape.dependency_count(*node) == 0);

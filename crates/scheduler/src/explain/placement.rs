@@ -91,6 +91,10 @@ impl View<'_> {
         if let Some(requires) = requires.filter(|_| there.is_empty()) {
             return Reason::NoForagerWithLabels { tool: name.clone(), requires: Labels::clone(requires) };
         }
+        let lacks_store = |forager: &&Forager| !self.has_file_support(forager) && !self.is_outdated(forager);
+        if there.iter().any(lacks_store) && !there.iter().any(|forager| self.has_file_support(forager)) {
+            return Reason::NoForagerWithStore { tool: name.clone(), has_store: self.state.store_marker().is_some() };
+        }
         let obstacles: Vec<(&Forager, Option<Obstacle>)> =
             there.iter().map(|forager| (*forager, self.obstacle(forager, tool.tool))).collect();
         if obstacles.iter().any(|(_, obstacle)| obstacle.is_none()) {
@@ -128,6 +132,14 @@ impl View<'_> {
         obstacle.map_or(Reason::AboutToBeAssigned, |obstacle| Reason::PinNotMet { forager: pin.clone(), obstacle })
     }
 
+    fn is_outdated(&self, forager: &Forager) -> bool {
+        self.state.is_too_old_for(forager.no, self.id)
+    }
+
+    fn has_file_support(&self, forager: &Forager) -> bool {
+        self.state.supports_files(forager.no, self.graph.shape().file_support(self.id.node))
+    }
+
     /// Why a forager that has the tool cannot accept the instance; `None` if it can.
     fn obstacle(&self, forager: &Forager, tool: ToolNo) -> Option<Obstacle> {
         let now = self.now.elapsed;
@@ -149,11 +161,14 @@ impl View<'_> {
         if self.liveness.contacts.get(&forager.no).is_some_and(|contact| contact.draining) {
             return Some(Obstacle::Draining);
         }
-        if self.state.is_too_old_for(forager.no, self.id) {
+        if self.is_outdated(forager) {
             return Some(Obstacle::Outdated);
         }
         if !self.state.meets(forager.no, self.graph.shape().requires(self.id.node)) {
             return Some(Obstacle::LacksLabels);
+        }
+        if !self.has_file_support(forager) {
+            return Some(Obstacle::LacksStore);
         }
         if let Some(until) = standing.tool_quarantined_until(tool) {
             return Some(Obstacle::ToolQuarantined { left: until.since(now) });

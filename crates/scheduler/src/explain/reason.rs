@@ -225,6 +225,20 @@ pub enum Reason {
         /// The number of other graphs that wait in the class.
         others: usize,
     },
+    /// The node has inputs or outputs, and no forager that could otherwise run it has the cluster's store.
+    NoForagerWithStore {
+        /// The tool.
+        tool: Name,
+        /// Whether the cluster has identified its store.
+        has_store: bool,
+    },
+    /// The program has succeeded, and its forager is storing the outputs.
+    Uploading {
+        /// The forager.
+        forager: Name,
+        /// The attempt's fence.
+        fence: Fence,
+    },
 }
 
 /// Why an instance was cancelled or skipped.
@@ -289,6 +303,8 @@ pub enum Obstacle {
     Outdated,
     /// The forager lacks a label that the node requires.
     LacksLabels,
+    /// The node has inputs or outputs, and the forager has not found the cluster's marker in its store.
+    LacksStore,
 }
 
 impl Reason {
@@ -311,10 +327,12 @@ impl Reason {
             Self::RateLimited { .. } => "rate_limited",
             Self::GraphAtLimit { .. } | Self::GraphBlocked { .. } => "graph_at_limit",
             Self::NoForagerWithLabels { .. } => "no_forager_with_labels",
+            Self::NoForagerWithStore { .. } => "no_forager_with_store",
             Self::FairShare { .. } => "fair_share",
             Self::AboutToBeAssigned => "about_to_be_assigned",
             Self::Assigned { .. } => "assigned",
             Self::Runs { .. } => "runs",
+            Self::Uploading { .. } => "uploading",
             Self::BeingCancelled { .. } => "being_cancelled",
             Self::ForagerSilent { .. } => "forager_silent",
             Self::DisconnectGrace { .. } => "disconnect_grace",
@@ -350,10 +368,12 @@ impl Reason {
             | Self::ToolBlocked { .. }
             | Self::GraphBlocked { .. }
             | Self::NoForagerWithLabels { .. }
+            | Self::NoForagerWithStore { .. }
             | Self::FairShare { .. }
             | Self::AboutToBeAssigned
             | Self::Assigned { .. }
             | Self::Runs { .. }
+            | Self::Uploading { .. }
             | Self::BeingCancelled { .. }
             | Self::ForagerSilent { .. }
             | Self::DisconnectGrace { .. }
@@ -385,6 +405,7 @@ impl Obstacle {
             Self::Stopped => "stopped",
             Self::Outdated => "outdated",
             Self::LacksLabels => "lacks_labels",
+            Self::LacksStore => "lacks_store",
         }
     }
 
@@ -398,6 +419,7 @@ impl Obstacle {
             | Self::Stopped
             | Self::Outdated
             | Self::LacksLabels
+            | Self::LacksStore
             | Self::Suspect
             | Self::NotConnected
             | Self::Draining

@@ -68,6 +68,7 @@ impl fmt::Display for Reason {
                 write!(f, "no forager with the tool {tool} has the required labels:")?;
                 requires.iter().try_for_each(|(name, value)| write!(f, " {name}={value:?}"))
             }
+            Self::NoForagerWithStore { tool, has_store } => no_store(f, tool, *has_store),
             Self::FairShare { class, open, others } => {
                 let (others, open) = (Plural(*others, "other graph"), Plural(*open as usize, "open attempt"));
                 write!(f, "all slots are in use, and its graph shares class {class} with {others}; it has {open} there")
@@ -78,18 +79,15 @@ impl fmt::Display for Reason {
                 f.write_str(", which has not reported its start")
             }
             Self::Runs { forager, fence, ran_for, .. } => {
-                write!(
-                    f,
-                    "it has been running on forager {forager} for {} (fencing token {fence})",
-                    RoundedSpan(*ran_for)
-                )
+                let ran_for = RoundedSpan(*ran_for);
+                write!(f, "it has been running on forager {forager} for {ran_for} (fencing token {fence})")
+            }
+            Self::Uploading { forager, fence } => {
+                write!(f, "its program succeeded, and forager {forager} is storing its outputs (fencing token {fence})")
             }
             Self::BeingCancelled { forager, fence, why } => {
-                write!(
-                    f,
-                    "it is being cancelled on forager {forager} (fencing token {fence}), because {}",
-                    cancelled(*why)
-                )
+                let why = cancelled(*why);
+                write!(f, "it is being cancelled on forager {forager} (fencing token {fence}), because {why}")
             }
             Self::DisconnectGrace { forager, grace, .. } => {
                 write!(f, "its forager {forager} is unreachable, and its tool has a disconnect_grace of {grace}")
@@ -123,6 +121,15 @@ fn no_forager_with(f: &mut fmt::Formatter<'_>, tool: &Name, lost: &[Name]) -> fm
     }
     let names = lost.iter().map(Name::as_str).collect::<Vec<_>>().join(", ");
     if lost.is_empty() { Ok(()) } else { write!(f, " any more (lost: {names})") }
+}
+
+fn no_store(f: &mut fmt::Formatter<'_>, tool: &Name, has_store: bool) -> fmt::Result {
+    f.write_str("it has inputs or outputs, and ")?;
+    if has_store {
+        write!(f, "no forager with the tool {tool} has the cluster's store")
+    } else {
+        f.write_str("the leader has not reached a store")
+    }
 }
 
 fn no_free_slot(f: &mut fmt::Formatter<'_>, tool: &Name, full: usize, others: &[(Name, Obstacle)]) -> fmt::Result {
@@ -172,11 +179,16 @@ impl Explanation {
             Reason::NoForagerWithLabels { .. } => {
                 "set them under `[labels]` on a forager with the tool and restart it".into()
             }
+            Reason::NoForagerWithStore { has_store, .. } => {
+                let whose = if *has_store { "a forager with the tool" } else { "the queens" };
+                format!("set or correct `[store]` on {whose}, or repair the store; `antfarm store status` shows why")
+            }
             Reason::FairShare { .. } => "a free slot; it goes to the graph with the fewest open attempts".into(),
             Reason::Assigned { .. } => {
                 "the forager starts it when a slot is free, or returns it; a lost assignment is resent".into()
             }
             Reason::Runs { left, .. } => format!("it finishes, or times out in {}", RoundedSpan(*left)),
+            Reason::Uploading { .. } => "it succeeds when its outputs are stored; the timeout has stopped".into(),
             Reason::BeingCancelled { .. } => "the forager confirms that it has stopped, or is lost".into(),
             Reason::DisconnectGrace { left, .. } => {
                 format!("it continues if the forager returns; otherwise it is reissued in {}", RoundedSpan(*left))
@@ -273,11 +285,12 @@ impl fmt::Display for Obstacle {
             Self::Unknown => f.write_str("has never registered, or was removed"),
             Self::LacksTool => f.write_str("does not have the tool"),
             Self::LacksLabels => f.write_str("lacks a label that the node requires"),
+            Self::LacksStore => f.write_str("does not have the cluster's store"),
             Self::Lost => f.write_str("is lost"),
             Self::Stopped => f.write_str("has stopped"),
-            Self::Outdated => {
-                f.write_str("is too old for a disconnect_grace, arguments over 1 MiB or the keys of for_each items")
-            }
+            Self::Outdated => f.write_str(
+                "is too old for files, a disconnect_grace, arguments over 1 MiB or the keys of for_each items",
+            ),
             Self::Suspect => f.write_str("is disconnected or has missed heartbeats"),
             Self::NotConnected => f.write_str("is not connected to the leader"),
             Self::Draining => f.write_str("is draining"),
@@ -302,6 +315,7 @@ impl Obstacle {
             Self::Unknown => format!("start a forager named {forager}"),
             Self::LacksTool => format!("add the tool to the configuration of {forager} and restart it"),
             Self::LacksLabels => format!("set the required `[labels]` on {forager} and restart it"),
+            Self::LacksStore => format!("set or correct `[store]` on {forager}; `antfarm store status` shows why"),
             Self::Stopped => format!("start {forager}"),
             Self::Outdated => format!("stop {forager} and start it with the current version"),
             Self::Lost | Self::Suspect | Self::NotConnected => {

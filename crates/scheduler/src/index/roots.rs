@@ -40,9 +40,10 @@ impl Roots {
 impl ReadyQueues {
     /// Queues the roots of a new graph. O(log n) for each queue.
     pub(crate) fn add_roots(&mut self, graph: GraphNo, shape: &Shape, roots: Roots) {
-        for ((tool, pin, requires, deadline), bucket) in roots.0 {
+        for ((tool, pin, requires, files, deadline), bucket) in roots.0 {
             let tool = &shape.tools()[tool as usize];
-            let subqueue = SubqueueId { tool: tool.tool, pin, requires, capped: shape.max_parallel().map(|_| graph) };
+            let subqueue =
+                SubqueueId { tool: tool.tool, pin, requires, files, capped: shape.max_parallel().map(|_| graph) };
             self.attach(graph, (tool.class.index(), subqueue, deadline.unwrap_or(NEVER)), bucket);
         }
     }

@@ -8,7 +8,7 @@ use antfarm_model::{GraphNo, Labels, Name, NodeNo, ToolNo, WallTime};
 
 use super::ready::Bucket;
 use super::throttle::Throttle;
-use crate::state::{InstanceId, Shape};
+use crate::state::{FileSupport, InstanceId, Shape};
 
 /// Identifies a subqueue: the ready instances that the same foragers may run, under the same limits.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -16,6 +16,7 @@ pub(crate) struct SubqueueId {
     pub(crate) tool: ToolNo,
     pub(crate) pin: Option<Name>,
     pub(crate) requires: Option<Arc<Labels>>,
+    pub(crate) files: FileSupport,
     /// The instances' graph if it has `max_parallel`; such a graph gets subqueues of its own.
     pub(crate) capped: Option<GraphNo>,
 }
@@ -27,13 +28,14 @@ impl SubqueueId {
             tool: shape.tool(node).tool,
             pin: shape.pin_and_deadline(node).0.cloned(),
             requires: shape.requires(node).cloned(),
+            files: shape.file_support(node),
             capped: shape.max_parallel().map(|_| graph),
         }
     }
 
     /// A range bound that sorts before all other subqueues of the tool.
     pub(super) const fn first_of(tool: ToolNo) -> Self {
-        Self { tool, pin: None, requires: None, capped: None }
+        Self { tool, pin: None, requires: None, files: FileSupport::None, capped: None }
     }
 }
 

@@ -5,10 +5,10 @@
 
 use std::collections::BTreeSet;
 
-use antfarm_model::{Elapsed, ForagerNo, GraphNo, Name, ToolNo, WallTime};
+use antfarm_model::{ContentDigest, Elapsed, ForagerNo, GraphNo, Name, ToolNo, WallTime};
 
 use crate::collections::of_set;
-use crate::state::{AttemptId, Core, Forager, GraphPhase, GraphRecord, InstanceId, InstanceState, Scheduled};
+use crate::state::{AttemptId, Core, ForagerRecord, GraphPhase, GraphRecord, InstanceId, InstanceState, Scheduled};
 
 /// The event that a timer triggers.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -31,6 +31,8 @@ pub(crate) enum Timer {
     Upload(u64),
     /// The end of the reservation of a removed graph's id.
     Tombstone(Name),
+    /// The end of the time for which a bundle is kept without users. Boxed, so that other timers stay small.
+    Bundle(Box<ContentDigest>),
 }
 
 #[derive(Debug, Default, PartialEq)]
@@ -120,7 +122,7 @@ impl Timers {
     }
 
     /// Adds the timers of a forager and its attempts.
-    pub(crate) fn add_forager(&mut self, core: &Core, forager: &Forager) {
+    pub(crate) fn add_forager(&mut self, core: &Core, forager: &ForagerRecord) {
         if let Some(until) = forager.standing.quarantined_until {
             self.at_elapsed(until, Timer::Quarantine(forager.no));
         }
@@ -132,7 +134,7 @@ impl Timers {
                 self.at_elapsed(until, Timer::ToolQuarantine(forager.no, tool));
             }
         }
-        for (id, attempt) in forager.attempts() {
+        for (id, attempt) in forager.attempts().filter(|(id, _)| !forager.is_uploading(id)) {
             let graph = core.graphs.get(&id.instance.graph);
             if let (Some(started_at), Some(graph)) = (attempt.started_at, graph) {
                 self.at_elapsed(started_at.plus(graph.shape.timeout(id.instance.node)), Timer::Timeout(*id));

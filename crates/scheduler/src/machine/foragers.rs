@@ -7,7 +7,7 @@ use antfarm_model::{Elapsed, ForagerNo, Labels, ProtocolLevel, Span, ToolNo};
 
 use super::State;
 use crate::levels::Capability;
-use crate::state::{Absence, Forager, ForagerState, InstanceId};
+use crate::state::{Absence, FileSupport, Forager, ForagerState, GraphRecord, InstanceId};
 
 impl State {
     /// How long an instance's attempts may outlive their forager's lease.
@@ -50,9 +50,11 @@ impl State {
     pub(crate) fn is_too_old_for(&self, forager: ForagerNo, id: InstanceId) -> bool {
         let level = self.protocol_level(forager).unwrap_or(ProtocolLevel::V1);
         let lacks = |capability: Capability| !capability.is_offered_at(level);
+        let has_files = |graph: &GraphRecord| graph.shape().file_support(id.node) != FileSupport::None;
         (lacks(Capability::ItemKeys) && self.graph(id.graph).is_some_and(|graph| graph.needs_item_keys(id.node)))
             || (lacks(Capability::DisconnectGrace) && self.disconnect_grace(id).is_some())
             || (lacks(Capability::LargeArguments) && self.has_large_arguments(id))
+            || (lacks(Capability::Files) && self.graph(id.graph).is_some_and(has_files))
     }
 
     /// Whether the arguments of an instance exceeded [`MAX_ARGS_BYTES`](crate::GraphRecord::MAX_ARGS_BYTES) when it

@@ -45,6 +45,7 @@ impl State {
         self.check_access();
         self.check_requests();
         self.check_schedules();
+        self.check_files();
         only_active_graphs_have_tasks(core);
         self.tools_are_in_use();
         self.indexes_are_derived();

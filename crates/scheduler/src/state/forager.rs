@@ -5,8 +5,8 @@ use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
 use antfarm_model::{
-    CostClass, Elapsed, Epoch, Fence, ForagerNo, GraphNo, Incarnation, Labels, Name, NodeNo, ProtocolLevel, ToolNo,
-    WallTime,
+    CostClass, Elapsed, Epoch, Fence, ForagerNo, GraphNo, Incarnation, Labels, Name, NodeNo, ProtocolLevel,
+    StoreMarker, ToolNo, WallTime,
 };
 use serde::{Deserialize, Serialize};
 
@@ -103,6 +103,17 @@ pub(crate) struct ForagerRecord {
     /// all tools.
     pub(crate) prefetch_tools: Option<Arc<BTreeSet<ToolNo>>>,
     pub(crate) absence: Option<Absence>,
+    /// `None` while all its fields have their defaults.
+    pub(crate) files: Option<Box<ForagerFiles>>,
+}
+
+/// A forager's store, and its uploads to it.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(crate) struct ForagerFiles {
+    /// The marker that the current incarnation has found in its store.
+    pub(crate) marker: Option<StoreMarker>,
+    /// The open attempts whose programs have succeeded, and whose outputs are being stored.
+    pub(crate) uploading: BTreeSet<AttemptId>,
 }
 
 /// Why a forager gets no lease.
@@ -120,7 +131,27 @@ pub(crate) enum Absence {
 
 impl From<Forager> for ForagerRecord {
     fn from(forager: Forager) -> Self {
-        Self { forager, protocol: None, labels: None, prefetch_tools: None, absence: None }
+        Self { forager, protocol: None, labels: None, prefetch_tools: None, absence: None, files: None }
+    }
+}
+
+impl ForagerRecord {
+    pub(crate) fn is_uploading(&self, id: &AttemptId) -> bool {
+        self.files.as_ref().is_some_and(|files| files.uploading.contains(id))
+    }
+
+    pub(crate) fn change_files<T>(&mut self, change: impl FnOnce(&mut ForagerFiles) -> T) -> T {
+        let result = change(self.files.get_or_insert_default());
+        self.files.take_if(|files| **files == ForagerFiles::default());
+        result
+    }
+
+    /// Removes an open attempt.
+    pub(crate) fn remove_attempt(&mut self, id: &AttemptId) -> Option<Attempt> {
+        if self.is_uploading(id) {
+            self.change_files(|files| files.uploading.remove(id));
+        }
+        self.open.iter_mut().find_map(|open| open.remove(id))
     }
 }
 

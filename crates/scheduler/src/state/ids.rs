@@ -3,7 +3,7 @@
 use std::fmt;
 use std::ops::Range;
 
-use antfarm_model::{Fence, GraphNo, NodeNo};
+use antfarm_model::{Fence, GraphNo, NodeNo, ObjectKey};
 use serde::{Deserialize, Serialize};
 
 /// Identifies one instance of a node. A node that is not an array has only index 0.
@@ -86,6 +86,12 @@ impl Instances {
     pub fn iter(&self) -> impl Iterator<Item = InstanceId> + use<> {
         let Self { graph, node, .. } = *self;
         self.range().map(move |index| InstanceId { graph, node, index })
+    }
+}
+
+impl From<ObjectKey> for AttemptId {
+    fn from(ObjectKey { graph, node, index, fence, namespace: _ }: ObjectKey) -> Self {
+        Self { instance: InstanceId { graph, node, index }, fence }
     }
 }
 

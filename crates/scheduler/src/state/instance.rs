@@ -5,7 +5,7 @@ use std::fmt;
 use std::ops::Deref;
 use std::sync::Arc;
 
-use antfarm_model::{Elapsed, Epoch, Fence, ForagerNo, WallTime};
+use antfarm_model::{Elapsed, Epoch, Fence, ForagerNo, Outputs, WallTime};
 use serde::{Deserialize, Serialize};
 
 use super::kinds::{FailureKind, RejectReason, VerdictKind};
@@ -208,11 +208,21 @@ pub struct Instance {
     /// The stored state. A stopped or paused graph reports some states differently: see
     /// [`GraphRecord::state_of`](crate::GraphRecord::state_of).
     pub state: InstanceState,
-    pub(crate) history: Option<Arc<AttemptHistory>>,
+    pub(crate) history: Option<Arc<History>>,
     /// Whether masking a secret changed the instance's result. This cannot be derived from the closed attempts, because
     /// several may have succeeded and only the first result is kept.
     #[serde(default)]
     pub(crate) masked: bool,
+}
+
+/// The allocated part of an instance.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(transparent)]
+pub(crate) struct History {
+    pub(crate) attempts: AttemptHistory,
+    /// The files of the attempt whose result the instance has.
+    #[serde(skip)]
+    pub(crate) outputs: Option<Box<Outputs>>,
 }
 
 /// The attempt history and result of an instance.
@@ -252,7 +262,7 @@ impl Deref for Instance {
     type Target = AttemptHistory;
 
     fn deref(&self) -> &AttemptHistory {
-        self.history.as_deref().unwrap_or(&NO_HISTORY)
+        self.history.as_deref().map_or(&NO_HISTORY, |history| &history.attempts)
     }
 }
 
@@ -283,12 +293,24 @@ impl Instance {
 
     /// Mutable access to the history. This allocates a history if there is none, so call it only to make a change.
     pub fn history_mut(&mut self) -> &mut AttemptHistory {
-        Arc::make_mut(self.history.get_or_insert_default())
+        &mut Arc::make_mut(self.history.get_or_insert_default()).attempts
+    }
+
+    /// The committed files, if the instance succeeded with any.
+    #[doc(hidden)]
+    pub fn outputs(&self) -> Option<&Outputs> {
+        self.history.as_ref()?.outputs.as_deref()
+    }
+
+    pub(crate) fn set_outputs(&mut self, outputs: Option<&Outputs>) {
+        if self.outputs() != outputs {
+            Arc::make_mut(self.history.get_or_insert_default()).outputs = outputs.copied().map(Box::new);
+        }
     }
 
     /// Memory use of the instance's history in bytes.
     pub(crate) fn history_bytes(&self) -> usize {
-        self.history.as_deref().map_or(0, AttemptHistory::bytes)
+        self.history.as_deref().map_or(0, History::bytes)
     }
 
     /// Memory use of the instances' histories in bytes. A history that adjacent instances share counts once.
@@ -313,13 +335,17 @@ impl AttemptHistory {
         }
         self.closed.push(attempt);
     }
+}
 
+impl History {
     /// Memory use in bytes.
     fn bytes(&self) -> usize {
-        let texts = self.closed.iter().filter_map(|closed| closed.message.as_ref()).chain(&self.text);
+        let AttemptHistory { open, closed, text, .. } = &self.attempts;
+        let texts = closed.iter().filter_map(|closed| closed.message.as_ref()).chain(text);
         allocated(COUNTERS + size_of::<Self>())
-            + allocated(self.open.capacity() * size_of::<OpenAttempt>())
-            + allocated(self.closed.capacity() * size_of::<ClosedAttempt>())
+            + allocated(open.capacity() * size_of::<OpenAttempt>())
+            + allocated(closed.capacity() * size_of::<ClosedAttempt>())
+            + self.outputs.as_deref().map_or(0, |outputs| allocated(size_of_val(outputs)))
             + texts.map(|text| of_text(text)).sum::<usize>()
     }
 }
@@ -335,5 +361,6 @@ mod tests {
         instance.history_mut().attempts = 1;
         assert!(instance.history_bytes() > 0 && instance.attempts == 1);
         assert_eq!(size_of::<Instance>(), 16);
+        assert_eq!(instance.history_bytes(), 128, "the pointer to outputs must not raise the size class");
     }
 }

@@ -27,6 +27,7 @@ pub(crate) fn of_core(core: &Core) -> usize {
     let maps = core.access.bytes()
         + core.schedules.bytes()
         + core.requests.bytes()
+        + core.files.bytes()
         + core.tombstones.bytes()
         + of_map(&core.graphs)
         + of_map(&core.foragers)
@@ -41,6 +42,7 @@ fn of_forager(forager: &ForagerRecord) -> usize {
     of_shared::<ForagerRecord>()
         + forager.labels.as_deref().map_or(0, label_bytes)
         + of_text(forager.name.as_str())
+        + forager.files.as_deref().map_or(0, |files| allocated(size_of_val(files)) + of_set(&files.uploading))
         + tools
         + of_entries::<(AttemptId, Attempt)>(forager.open_count() as usize)
 }

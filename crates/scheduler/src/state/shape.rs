@@ -1,6 +1,7 @@
 //! The immutable part of a submitted graph: its nodes, its edges, and its tools' settings at submission.
 
 mod builder;
+mod files;
 mod kind;
 mod lookups;
 mod outline;
@@ -19,10 +20,12 @@ use serde::{Deserialize, Serialize};
 
 use super::ids::Instances;
 use crate::collections::{Memo, Rows, Texts, of_text};
+use files::ShapeFiles;
 use kind::Kind;
 use lookups::Lookups;
 use packed::{InstanceSelector, PackedDependency, PackedReference};
 
+pub(crate) use files::{FileSupport, files_bytes};
 pub(crate) use kind::Anchor;
 pub(crate) use lookups::Scheduled;
 pub(crate) use outline::{Outline, QueueKey};
@@ -96,6 +99,7 @@ pub struct Shape {
     by_name: Vec<NodeNo>,
     controls: BTreeMap<NodeNo, Control>,
     max_parallel: Option<u32>,
+    files: Option<Box<ShapeFiles>>,
     anchor: Anchor,
     lookups: Lookups,
     digest: Memo<[u8; 32]>,
@@ -307,6 +311,7 @@ impl Shape {
             + self.args.bytes()
             + lists
             + self.lookups.bytes()
+            + self.files.as_deref().map_or(0, ShapeFiles::bytes)
             + pointers
             + self.kinds.iter().filter_map(|kind| kind.requires.as_deref()).map(label_bytes).sum::<usize>()
             + self.controls.values().map(Control::bytes).sum::<usize>()

@@ -35,6 +35,7 @@ use v1::graph::GraphV1;
 use v1::snapshot::{InstanceV1, NodeProgressV1, RecordV1};
 use v2::workflow::{ConstraintsV2, ControlV2, ControlsV2, GateV2, WorkflowV2};
 use v2::{CommandV2, EntryV2, RecordV2};
+use v3::files::GraphFilesV3;
 use v3::instance::InstanceV3;
 use v3::{EntryV3, RecordV3};
 
@@ -52,7 +53,7 @@ enum Kind {
 pub(crate) struct GraphFormat(u16);
 
 impl GraphFormat {
-    const LATEST: Self = Self(2);
+    const LATEST: Self = Self(3);
 
     /// The format version of the graph that starts with these bytes. Without a graph header, returns 1; decoding then
     /// fails at every feature level.
@@ -114,7 +115,9 @@ pub(crate) fn encode_workflow(
 
 fn encode_graph(graph: &GraphDefinition, controls: &ControlsV2, constraints: &Constraints) -> Vec<u8> {
     let plain = GraphV1::borrowed(graph);
-    if controls.is_empty() && constraints.is_empty() {
+    if let Some(files) = GraphFilesV3::of(graph) {
+        encode(Kind::Graph, 3, &((plain, controls, ConstraintsV2::freeze(constraints)), files))
+    } else if controls.is_empty() && constraints.is_empty() {
         encode(Kind::Graph, 1, &plain)
     } else {
         encode(Kind::Graph, 2, &(plain, controls, ConstraintsV2::freeze(constraints)))
@@ -123,11 +126,13 @@ fn encode_graph(graph: &GraphDefinition, controls: &ControlsV2, constraints: &Co
 
 /// Decodes a graph without validating it.
 pub(crate) fn decode_graph(bytes: &[u8]) -> Result<GraphDefinition, Refusal> {
+    let workflow = |(graph, controls, constraints): WorkflowV2| graph.thaw().with(controls.thaw(), constraints.thaw());
     let decode = |blob: Blob<'_>| match blob.version {
         1 => blob.decode::<GraphV1>().map(|graph| Ok(graph.thaw())),
-        2 => blob
-            .decode()
-            .map(|(graph, controls, constraints): WorkflowV2| graph.thaw().with(controls.thaw(), constraints.thaw())),
+        2 => blob.decode().map(workflow),
+        3 => blob.decode().and_then(|(graph, files): (WorkflowV2, GraphFilesV3)| {
+            workflow(graph).map(|graph| files.add_to(graph)).transpose().ok_or_else(|| blob.malformed())
+        }),
         found => Err(CodecError::UnknownVersion { found, known: GraphFormat::LATEST.0 }),
     };
     Blob::parse(Kind::Graph, bytes).and_then(decode).map_err(Refusal::BadGraph)?.map_err(Refusal::UnsoundGraph)
@@ -213,7 +218,10 @@ impl<'a> Blob<'a> {
     }
 
     fn decode<T: DeserializeOwned>(&self) -> Result<T, CodecError> {
-        antfarm_binary::decode(self.payload)
-            .ok_or(CodecError::Malformed { kind: self.kind as u8, version: self.version })
+        antfarm_binary::decode(self.payload).ok_or_else(|| self.malformed())
+    }
+
+    fn malformed(&self) -> CodecError {
+        CodecError::Malformed { kind: self.kind as u8, version: self.version }
     }
 }

@@ -3,6 +3,7 @@
 mod additions;
 mod backlog;
 mod digest;
+mod files;
 mod graph;
 #[cfg(test)]
 mod tests;
@@ -25,6 +26,8 @@ use crate::state::{
 use crate::storage::codec;
 pub(crate) use additions::{AccessRecord, LeaseRecord, SchedulesRecord};
 pub(crate) use backlog::BacklogRecord;
+pub(crate) use files::FilesRecord;
+use files::count_bundle_users;
 use graph::{GraphBody, graph_records};
 pub(crate) use graph::{GraphHead, WorkflowRecord};
 
@@ -103,6 +106,7 @@ pub(crate) enum Record {
     Schedules(SchedulesRecord),
     Access(AccessRecord),
     Requests(RequestsRecord),
+    Files(FilesRecord),
     Limiter(ToolNo, Arc<Limiter>),
     /// Extra data of the current graph. These records precede its `GraphEnd`.
     Workflow(WorkflowRecord),
@@ -151,6 +155,7 @@ fn concat<const N: usize>(parts: [Records<'_>; N]) -> Records<'_> {
 fn records(core: &Core) -> Records<'_> {
     concat([
         leading_records(core),
+        Box::new(FilesRecord::bundle_parts(core).map(Record::Files)),
         Box::new(core.requests.records().map(Record::Requests)),
         Box::new(core.graphs.values().flat_map(|graph| graph_records(graph))),
         Box::new(BacklogRecord::all(core).map(Record::Backlog)),
@@ -199,6 +204,7 @@ fn leading_records(core: &Core) -> Records<'_> {
         Box::new(removed.into_iter()),
         Box::new(LeaseRecord::all(core).map(Record::Lease)),
         Box::new(AccessRecord::all(core).map(Record::Access)),
+        Box::new(FilesRecord::leading(core).map(Record::Files)),
     ])
 }
 
@@ -229,7 +235,7 @@ impl State {
         for (number, record) in additions.into_iter().filter(|_| complete) {
             take(&mut core, &mut partial, record).ok_or(LoadError::OutOfPlace { number })?;
         }
-        if complete && partial.is_none() && is_coherent(&core) {
+        if complete && partial.is_none() && count_bundle_users(&mut core).is_some() && is_coherent(&core) {
             if planted(Bug::FollowerReaps) {
                 core.foragers.retain(|_, forager| !forager.lost);
             }
@@ -275,6 +281,7 @@ fn take(core: &mut Core, partial: &mut Option<(GraphHead, GraphBody)>, record: R
         Record::Lease(record) => record.load(core)?,
         Record::Access(record) => record.load(core)?,
         Record::Requests(record) => core.requests.load(record),
+        Record::Files(record) => record.load(core)?,
         Record::Restore(restore) => core.restore = Some(restore),
         Record::ClusterUid(uid) => core.cluster_uid = Some(uid),
         Record::Drill(drill) => core.drill = Some(drill),

@@ -21,6 +21,7 @@ mod explain;
 mod fair_order;
 mod fan_in;
 mod feature_levels;
+mod files;
 mod for_each;
 mod forgetting;
 mod fuzz;

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use antfarm_model::{GraphNo, LogIndex, Overlap, Schedule, Span, WallTime};
+use antfarm_model::{ContentDigest, GraphNo, LogIndex, Overlap, Schedule, Span, WallTime};
 use antfarm_planted::{Bug, planted};
 
 use super::history::{Advance, Run, RunKind, RunOutcome, RunRecord, RunTotals, SkipReason};
@@ -13,6 +13,7 @@ use crate::collections::Memo;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ScheduleRecord {
     pub(crate) definition: Arc<Schedule>,
+    pub(crate) bundle: Option<ContentDigest>,
     pub(crate) revision: u64,
     pub(crate) version: LogIndex,
     pub(crate) created_at: WallTime,
@@ -87,6 +88,12 @@ impl ScheduleRecord {
         &self.definition
     }
 
+    /// The bundle of the graphs that the schedule submits.
+    #[doc(hidden)]
+    pub fn bundle(&self) -> Option<ContentDigest> {
+        self.bundle
+    }
+
     /// The revision number. It starts at 1, and each change of the definition increments it.
     pub fn revision(&self) -> u64 {
         self.revision
@@ -149,6 +156,7 @@ impl ScheduleRecord {
     pub(crate) fn new(definition: Arc<Schedule>, version: LogIndex, now: WallTime) -> Self {
         Self {
             definition,
+            bundle: None,
             revision: 1,
             version,
             created_at: now,

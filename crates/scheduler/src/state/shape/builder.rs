@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use antfarm_model::{Control, Dependency, Name, NodeDefinition, NodeNo, When};
+use antfarm_model::{ContentDigest, Control, Dependency, Name, NodeDefinition, NodeFiles, NodeNo, When};
 
+use super::files::{ShapeFiles, producers};
 use super::kind::{Anchor, Distinct, Kind};
 use super::lookups::Lookups;
 use super::packed::{InstanceSelector, PackedReference, Successor};
@@ -18,6 +19,7 @@ pub(super) struct Builder {
     tool_names: Distinct<Name>,
     kinds: Distinct<Kind>,
     pointers: Distinct<Arc<str>>,
+    files: Distinct<Arc<NodeFiles>>,
     /// Each edge, as the dependency and its successor.
     edges: Vec<(NodeNo, Successor)>,
     instances: u32,
@@ -25,7 +27,12 @@ pub(super) struct Builder {
 
 impl Builder {
     /// Creates a builder with capacity for `nodes` nodes.
-    pub(super) fn new(graph: GraphSpec, nodes: usize, max_parallel: Option<u32>) -> Self {
+    pub(super) fn new(
+        graph: GraphSpec,
+        nodes: usize,
+        max_parallel: Option<u32>,
+        bundle: Option<ContentDigest>,
+    ) -> Self {
         let shape = Shape {
             graph,
             tools: Vec::new(),
@@ -44,12 +51,13 @@ impl Builder {
             by_name: Vec::new(),
             controls: BTreeMap::new(),
             max_parallel,
+            files: bundle.map(|_| Box::new(ShapeFiles { bundle, ..ShapeFiles::default() })),
             anchor: Anchor::default(),
             lookups: Lookups::default(),
             digest: Memo::default(),
         };
         let (tool_names, kinds, pointers) = (Distinct::new(), Distinct::new(), Distinct::new());
-        Self { shape, tool_names, kinds, pointers, edges: Vec::new(), instances: 0 }
+        Self { shape, tool_names, kinds, pointers, files: Distinct::new(), edges: Vec::new(), instances: 0 }
     }
 
     /// Appends a node.
@@ -70,10 +78,16 @@ impl Builder {
             pointer: reference.pointer.as_ref().map(|pointer| pointers.number(Arc::clone(pointer))).into(),
         }));
         shape.after.push(node.after.iter().map(|of| (*of).into()));
+        if let Some(of_node) = &node.files {
+            let files = shape.files.get_or_insert_default();
+            files.nodes.push((no, self.files.number(Arc::clone(of_node))));
+            files.has_outputs |= !of_node.outputs.is_empty();
+        }
         shape.first_instance.push(self.instances);
         self.instances += node.instances();
         let references = node.args.references.iter().map(|reference| reference.of);
-        let wanted = dependencies_of(node.after.iter().copied(), references.chain(list));
+        let wanted =
+            dependencies_of(node.after.iter().copied(), references.chain(list).chain(producers(node.files.as_deref())));
         shape.dependencies.push(u32::try_from(wanted.len()).expect("a graph's text is bounded"));
         let waits = |(of, needs_result): (Dependency, bool)| {
             (of.node, Successor { which: InstanceSelector::from(of.index), node: no, needs_result, conditional })
@@ -83,11 +97,15 @@ impl Builder {
 
     /// Builds the shape. The caller must still fill in its tool settings.
     pub(super) fn finish(self) -> Shape {
-        let Self { mut shape, tool_names, kinds, pointers, mut edges, instances } = self;
+        let Self { mut shape, tool_names, kinds, pointers, files, mut edges, instances } = self;
         shape.first_instance.push(instances);
         shape.tool_names = tool_names.into_values();
         shape.kinds = kinds.into_values();
         shape.pointers = pointers.into_values();
+        if let Some(of_shape) = &mut shape.files {
+            of_shape.distinct = files.into_values();
+            of_shape.nodes.shrink_to_fit();
+        }
         edges.sort_unstable();
         let mut edges = edges.into_iter().peekable();
         let mut by_name: Vec<NodeNo> = (0..).map(NodeNo).take(shape.node_count()).collect();

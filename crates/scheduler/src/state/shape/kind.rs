@@ -20,6 +20,8 @@ pub(super) struct Kind {
     pub(super) when: When,
     /// Whether the node's `for_each` list comes from a result.
     pub(super) expands: bool,
+    /// Whether the node has inputs or outputs.
+    pub(super) uses_store: bool,
     pub(super) relative_deadline: Option<Span>,
     pub(super) relative_not_before: Option<Span>,
 }
@@ -46,13 +48,14 @@ impl Kind {
             array: node.array,
             when: node.when,
             expands: matches!(node.for_each.as_deref(), Some(ForEach::Result { .. })),
+            uses_store: node.files.is_some(),
             relative_deadline: node.relative_deadline,
             relative_not_before: node.relative_not_before,
         }
     }
 
     /// Copies into `node` the fields that a node's snapshot record stores; the inverse of [`Kind::new`]. `Control`
-    /// values and labels are stored in separate records.
+    /// values, labels and files are stored in separate records.
     pub(super) fn stored_with(&self, node: NodeDefinition) -> NodeDefinition {
         let Self { deadline, not_before, timeout, retries, array, .. } = *self;
         NodeDefinition { deadline, not_before, timeout, retries, array, pin: self.pin.clone(), ..node }

@@ -5,20 +5,21 @@ use std::sync::Arc;
 use antfarm_model::{GraphDefinition, Labels, Name, NodeNo, WallTime};
 
 use super::builder::Builder;
-use super::{GraphSpec, Shape, ToolUse};
+use super::{FileSupport, GraphSpec, Shape, ToolUse};
 
 /// A [`Shape`] without its tool settings, which are copied from the state at submission.
 #[derive(Debug)]
 pub(crate) struct Outline(Shape);
 
-/// Identifies a node's ready-queue bucket: the index of its tool in the graph, its pin, its required labels and its
-/// deadline.
-pub(crate) type QueueKey = (u32, Option<Name>, Option<Arc<Labels>>, Option<WallTime>);
+/// Identifies a node's ready-queue bucket: the index of its tool in the graph, its pin, its required labels, what its
+/// files require, and its deadline.
+pub(crate) type QueueKey = (u32, Option<Name>, Option<Arc<Labels>>, FileSupport, Option<WallTime>);
 
 impl Outline {
     /// Compiles a validated graph. O(n log n) in nodes and dependencies.
-    pub(crate) fn new(GraphDefinition { id, on_failure, on_deadline, max_parallel, nodes }: GraphDefinition) -> Self {
-        let mut builder = Builder::new(GraphSpec { id, on_failure, on_deadline }, nodes.len(), max_parallel);
+    pub(crate) fn new(graph: GraphDefinition) -> Self {
+        let GraphDefinition { id, on_failure, on_deadline, max_parallel, bundle, nodes } = graph;
+        let mut builder = Builder::new(GraphSpec { id, on_failure, on_deadline }, nodes.len(), max_parallel, bundle);
         for node in nodes {
             builder.add(&node);
         }
@@ -38,7 +39,7 @@ impl Outline {
     /// The ready-queue bucket for the nodes that share the `Kind` at index `kind`.
     pub(crate) fn queue_of(&self, kind: u32) -> QueueKey {
         let kind = &self.0.kinds[kind as usize];
-        (kind.tool, kind.pin.clone(), kind.requires.clone(), kind.deadline)
+        (kind.tool, kind.pin.clone(), kind.requires.clone(), self.0.file_support_of(kind), kind.deadline)
     }
 
     /// Completes the shape. `tool` looks up each tool's settings by name. O(tools).

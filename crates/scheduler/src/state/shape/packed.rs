@@ -60,7 +60,7 @@ pub(crate) struct Successor {
     pub(super) which: InstanceSelector,
     /// The node that waits.
     pub(crate) node: NodeNo,
-    /// Whether the successor needs the dependency's result, or must only run after it.
+    /// Whether the successor needs the dependency's result or outputs, or must only run after it.
     pub(crate) needs_result: bool,
     /// Whether the successor has `when: failure` or `always`, so that its [gate](crate::state::Gate) releases it
     /// instead of this edge.

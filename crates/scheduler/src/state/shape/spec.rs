@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use antfarm_model::{Args, Control, Dependency, Name, NodeDefinition, NodeNo, Reference, Span, WallTime};
 
 use super::Shape;
+use super::files::producers;
 use super::packed::PackedReference;
 
 /// A node as it was submitted. Cheap to make and to copy: it borrows everything from its [`Shape`].
@@ -82,18 +83,19 @@ impl<'a> NodeSpec<'a> {
         self.shape.after.get(self.no.0 as usize).iter().copied().map(Dependency::from)
     }
 
-    /// The distinct dependencies in order: `after`, references, and the source of a `for_each` list.
+    /// The distinct dependencies in order: `after`, references, inputs, and the source of a `for_each` list.
     pub fn needs(&self) -> impl ExactSizeIterator<Item = Dependency> + use<> {
         self.dependencies().into_keys()
     }
 
-    /// The distinct dependencies, each with whether its result is needed.
+    /// The distinct dependencies, each with whether its result or its outputs are needed.
     pub(crate) fn dependencies(&self) -> BTreeMap<Dependency, bool> {
         let list = self.shape.control(self.no).and_then(Control::list_source);
-        dependencies_of(self.after(), self.references().map(|reference| reference.of).chain(list))
+        let references = self.references().map(|reference| reference.of);
+        dependencies_of(self.after(), references.chain(list).chain(producers(self.shape.files(self.no))))
     }
 
-    /// Rebuilds the node for a snapshot, without its `Control` and its labels.
+    /// Rebuilds the node for a snapshot, without its `Control`, its labels and its files.
     pub(crate) fn to_node(self) -> NodeDefinition {
         let args = Args { json: self.json().into(), references: self.references().collect() };
         let node = NodeDefinition::new(self.name(), self.tool.clone(), args);

@@ -8,7 +8,8 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 
 use antfarm_model::{
-    Elapsed, Epoch, Fence, ForagerNo, GraphNo, Incarnation, LogIndex, MemberId, Name, NodeNo, Span, ToolNo, WallTime,
+    Elapsed, Epoch, Fence, FilePath, FilePattern, ForagerNo, GraphNo, Incarnation, LogIndex, MemberId, Name, NodeNo,
+    Span, ToolNo, WallTime,
 };
 use serde::{Serialize, Serializer};
 
@@ -153,7 +154,7 @@ macro_rules! unchanged {
     };
 }
 
-unchanged!(bool, u8, u16, u32, u64, Arc<str>, Arc<[u8]>, Name, String);
+unchanged!(bool, u8, u16, u32, u64, Arc<str>, Arc<[u8]>, Name, String, FilePath, FilePattern);
 unwrapped!(u32: ForagerNo, NodeNo, ToolNo);
 unwrapped!(u64: Elapsed, Epoch, Fence, GraphNo, Incarnation, LogIndex, MemberId, Span, WallTime);
 

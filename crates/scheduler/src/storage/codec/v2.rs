@@ -221,6 +221,7 @@ macro_rules! other_records {
             | Record::End
             | Record::RemovedMembers(_)
             | Record::Requests(_)
+            | Record::Files(_)
     };
 }
 

@@ -1,5 +1,6 @@
 //! Format version 3: the commands and snapshot records that feature level 3 adds. It may change until it is released.
 
+pub(super) mod files;
 pub(super) mod instance;
 mod request;
 mod restore;
@@ -11,13 +12,15 @@ use serde::{Deserialize, Serialize};
 use super::frozen::{Frozen, frozen};
 use super::v1::entry::AttemptsV1;
 use super::v2::CommandV2;
-use crate::command::{AttemptOutcome, Command, Entry};
-use crate::storage::snapshot::{Record, WorkflowRecord};
+use super::v2::schedule::{ScheduleRecordV2, ScheduleV2};
+use crate::command::{AttemptOutcome, Command, Entry, ScheduleCommand};
+use crate::state::ScheduleRecord;
+use crate::storage::snapshot::{Record, SchedulesRecord, WorkflowRecord};
 
 /// A pattern that matches the commands added after version 2. List a new command here, and add its stored form below.
 macro_rules! commands_after_v2 {
     () => {
-        Command::Request(_) | Command::Restore(_) | Command::DefineTool(_)
+        Command::Request(_) | Command::Restore(_) | Command::DefineTool(_) | Command::Files(_)
     };
 }
 pub(super) use commands_after_v2;
@@ -29,7 +32,23 @@ enum CommandV3 {
     V2(CommandV2),
     Request(Box<request::RequestCommandV3>),
     Restore(restore::RestoreCommandV3),
-    EndMasked { forager: u32, attempts: AttemptsV1, result: Arc<str> },
+    EndMasked {
+        forager: u32,
+        attempts: AttemptsV1,
+        result: Arc<str>,
+    },
+    Files(Box<files::FilesCommandV3>),
+    EndWithOutputs {
+        forager: u32,
+        attempts: AttemptsV1,
+        result: Arc<str>,
+        masked: bool,
+        outputs: Box<files::OutputsV3>,
+    },
+    PutSchedule {
+        definition: Box<ScheduleV2>,
+        bundle: [u8; 32],
+    },
 }
 
 impl Frozen<Command> for CommandV3 {
@@ -40,6 +59,24 @@ impl Frozen<Command> for CommandV3 {
             Command::Request(command) => Self::Request(Frozen::freeze(command)),
             Command::End { forager, attempts, outcome: AttemptOutcome::SucceededMasked { result } } => {
                 Self::EndMasked { forager: forager.0, attempts: Frozen::freeze(attempts), result: Arc::clone(result) }
+            }
+            Command::Files(command) => Self::Files(Frozen::freeze(command)),
+            Command::End {
+                forager,
+                attempts,
+                outcome: AttemptOutcome::SucceededWithOutputs { result, masked, outputs },
+            } => {
+                let (attempts, outputs) = (Frozen::freeze(attempts), Frozen::freeze(outputs));
+                Self::EndWithOutputs {
+                    forager: forager.0,
+                    attempts,
+                    result: Arc::clone(result),
+                    masked: *masked,
+                    outputs,
+                }
+            }
+            Command::Schedule(ScheduleCommand::PutWithBundle { definition, bundle }) => {
+                Self::PutSchedule { definition: Frozen::freeze(definition), bundle: bundle.0 }
             }
             older => Self::V2(CommandV2::freeze(older)),
         }
@@ -55,6 +92,16 @@ impl Frozen<Command> for CommandV3 {
                 attempts: attempts.thaw(),
                 outcome: AttemptOutcome::SucceededMasked { result },
             },
+            Self::Files(command) => Command::Files(command.thaw()),
+            Self::EndWithOutputs { forager, attempts, result, masked, outputs } => Command::End {
+                forager: forager.thaw(),
+                attempts: attempts.thaw(),
+                outcome: AttemptOutcome::SucceededWithOutputs { result, masked, outputs: outputs.thaw() },
+            },
+            Self::PutSchedule { definition, bundle } => Command::Schedule(ScheduleCommand::PutWithBundle {
+                definition: definition.thaw(),
+                bundle: bundle.thaw(),
+            }),
         }
     }
 }
@@ -68,6 +115,10 @@ pub(super) enum RecordV3 {
     RestoredGraph(restore::RestoredRecordV3),
     Instances(Vec<instance::InstanceV3>),
     Expanded { node: u32, instances: Vec<instance::InstanceV3> },
+    Files(files::FilesRecordV3),
+    GraphBundle([u8; 32]),
+    NodeFiles(Vec<(u32, Box<files::NodeFilesV3>)>),
+    Schedule { record: Box<ScheduleRecordV2>, bundle: Option<[u8; 32]> },
 }
 
 impl Frozen<Record> for RecordV3 {
@@ -82,6 +133,13 @@ impl Frozen<Record> for RecordV3 {
             Record::Workflow(WorkflowRecord::Expanded { node, instances }) => {
                 Self::Expanded { node: node.0, instances: Frozen::freeze(instances) }
             }
+            Record::Files(record) => Self::Files(Frozen::freeze(record)),
+            Record::Workflow(WorkflowRecord::Bundle(digest)) => Self::GraphBundle(digest.0),
+            Record::Workflow(WorkflowRecord::Files(nodes)) => Self::NodeFiles(Frozen::freeze(nodes)),
+            Record::Schedules(SchedulesRecord::Schedule(record)) => {
+                let older = ScheduleRecord { bundle: None, ..ScheduleRecord::clone(record) };
+                Self::Schedule { record: Box::new(Frozen::freeze(&older)), bundle: Frozen::freeze(&record.bundle) }
+            }
             older => unreachable!("{older:?} is not a record of format version 3"),
         }
     }
@@ -92,6 +150,13 @@ impl Frozen<Record> for RecordV3 {
             Self::RestoredGraph(record) => Record::Workflow(WorkflowRecord::Restored(record.thaw())),
             Self::Requests(record) => Record::Requests(record.thaw()),
             Self::ItemKeys => Record::Workflow(WorkflowRecord::ItemKeys),
+            Self::Files(record) => Record::Files(record.thaw()),
+            Self::GraphBundle(digest) => Record::Workflow(WorkflowRecord::Bundle(digest.thaw())),
+            Self::NodeFiles(nodes) => Record::Workflow(WorkflowRecord::Files(nodes.thaw())),
+            Self::Schedule { record, bundle } => {
+                let record = ScheduleRecord { bundle: bundle.thaw(), ..ScheduleRecordV2::thaw(*record) };
+                Record::Schedules(SchedulesRecord::Schedule(Arc::new(record)))
+            }
             Self::Instances(instances) => Record::Instances(instances.thaw()),
             Self::Expanded { node, instances } => {
                 Record::Workflow(WorkflowRecord::Expanded { node: node.thaw(), instances: instances.thaw() })

@@ -9,13 +9,14 @@ use super::backlog::BacklogRecord;
 use super::graph::{GraphHead, WorkflowRecord, node_records};
 use super::{Record, leading_records};
 use crate::collections::Chunked;
-use crate::state::{Core, GraphRecord, Instance, Remembered, RequestId, RequestsRecord, hash_pair};
+use crate::state::{Core, GraphRecord, Instance, Remembered, RequestId, RequestsRecord, StoredBundle, hash_pair};
 use crate::storage::codec;
 
 /// The digest of everything that is stored.
 pub(super) fn of_core(core: &Core) -> [u8; 32] {
     let mut hash = Sha256::new();
     leading_records(core).for_each(|record| add_record(&mut hash, &record));
+    core.files.bundles.iter().for_each(|(_, record)| add_bundle(&mut hash, &record.archive));
     core.requests.header().into_iter().for_each(|record| add_record(&mut hash, &Record::Requests(record)));
     core.requests.digest().into_iter().for_each(|digest| hash.update(digest));
     core.graphs.values().for_each(|graph| add_graph(&mut hash, graph));
@@ -46,6 +47,10 @@ fn add_graph(hash: &mut Sha256, graph: &GraphRecord) {
         add_instances(hash, instances);
     }
     graph.gates.digests(|chunk| sha256(&codec::gate_bytes(chunk))).for_each(|digest| hash.update(digest));
+}
+
+fn add_bundle(hash: &mut Sha256, bundle: &StoredBundle) {
+    hash.update(bundle.digest(|| bundle.parts().iter().fold(Sha256::new(), Sha256::chain_update).finalize().into()));
 }
 
 fn add_instances(hash: &mut Sha256, instances: &Chunked<Instance>) {

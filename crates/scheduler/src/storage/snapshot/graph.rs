@@ -4,19 +4,19 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use antfarm_model::{
-    Constraints, Control, Elapsed, GraphDefinition, GraphNo, Labels, Name, NodeDefinition, NodeNo, OnDeadline,
-    OnFailure, WallTime, label_bytes,
+    Constraints, ContentDigest, Control, Elapsed, GraphDefinition, GraphNo, Labels, Name, NodeDefinition, NodeFiles,
+    NodeNo, OnDeadline, OnFailure, WallTime, label_bytes,
 };
 
 use super::{Record, Records, concat};
 use crate::collections::{Chunked, SharedMap};
 use crate::state::{
     Anchor, Checkpoint, Core, Counts, Gate, GraphPhase, GraphRecord, Instance, InstanceId, NodeProgress, RestoredGraph,
-    RestoredRecord, ResultIndex, Shape, ToolUse,
+    RestoredRecord, ResultIndex, Shape, ToolUse, files_bytes,
 };
 
 /// The approximate size limit of a record. A single element may exceed it.
-const RECORD_BYTES: usize = 1 << 20;
+pub(super) const RECORD_BYTES: usize = 1 << 20;
 
 #[derive(Debug)]
 pub(crate) struct GraphHead {
@@ -44,6 +44,8 @@ pub(crate) enum WorkflowRecord {
     Requires(Vec<(NodeNo, Arc<Labels>)>),
     ItemKeys,
     Restored(RestoredRecord),
+    Bundle(ContentDigest),
+    Files(Vec<(NodeNo, Arc<NodeFiles>)>),
 }
 
 impl WorkflowRecord {
@@ -79,6 +81,8 @@ pub(super) fn node_records(shape: &Shape) -> impl Iterator<Item = Record> + Send
     let controls = pieces(controls, |(_, control)| control.bytes()).map(WorkflowRecord::Controls);
     let requires = pieces(shape.requirements(), |(_, labels)| label_bytes(labels)).map(WorkflowRecord::Requires);
     let added = controls.chain(shape.max_parallel().map(WorkflowRecord::MaxParallel)).chain(requires);
+    let files = pieces(shape.nodes_with_files(), |(_, files)| files_bytes(files)).map(WorkflowRecord::Files);
+    let added = added.chain(shape.bundle().map(WorkflowRecord::Bundle)).chain(files);
     pieces(shape.nodes().map(|(_, spec)| spec.to_node()), size_of_node)
         .map(Record::Nodes)
         .chain(added.map(Record::Workflow))
@@ -141,6 +145,8 @@ pub(super) struct GraphBody {
     gates: Chunked<Gate>,
     item_keys: bool,
     restored: Vec<RestoredRecord>,
+    bundle: Option<ContentDigest>,
+    files: Vec<(NodeNo, Arc<NodeFiles>)>,
 }
 
 impl GraphBody {
@@ -156,6 +162,8 @@ impl GraphBody {
                     self.expanded.entry(node).or_default().push(instance);
                 }
             }
+            WorkflowRecord::Bundle(digest) => self.bundle = Some(digest),
+            WorkflowRecord::Files(files) => self.files.extend(files),
             WorkflowRecord::Restored(record) => self.restored.push(record),
             WorkflowRecord::Gates(gates) => gates.into_iter().for_each(|gate| self.gates.push(gate)),
         }
@@ -166,8 +174,11 @@ impl GraphBody {
         let Self { nodes, progress, instances, controls, constraints, retried, expanded, gates, item_keys, .. } = self;
         let (restored, waived_until) = RestoredGraph::load(self.restored);
         let GraphHead { id, on_failure, on_deadline, .. } = head;
-        let graph = GraphDefinition { id, on_failure, on_deadline, max_parallel: None, nodes };
-        let graph = graph.with(controls, constraints).ok()?;
+        let graph = GraphDefinition { id, on_failure, on_deadline, max_parallel: None, bundle: self.bundle, nodes };
+        let mut graph = graph.with(controls, constraints).ok()?;
+        for (node, files) in self.files {
+            graph.nodes.get_mut(node.0 as usize)?.files = Some(files);
+        }
         let mut uses = BTreeMap::new();
         for tool in head.tools {
             uses.insert(core.tools.get(&tool.tool)?.name.as_str(), tool);

@@ -83,4 +83,5 @@ frozen! {
         Interrupted,
     }
     except AttemptOutcome::SucceededMasked { .. } | AttemptOutcome::FailedPermanently { .. }
+        | AttemptOutcome::SucceededWithOutputs { .. }
 }

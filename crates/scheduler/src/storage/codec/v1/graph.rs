@@ -14,7 +14,7 @@ frozen! {
         on_deadline: OnDeadlineV1,
         nodes: Vec<NodeV1>,
     }
-    apart max_parallel;
+    apart max_parallel, bundle;
 }
 
 impl GraphV1 {
@@ -39,7 +39,7 @@ frozen! {
         pin: Option<Name>,
         array: Option<u32>,
     }
-    apart placeholders, when, relative_deadline, relative_not_before, requires, for_each;
+    apart placeholders, when, relative_deadline, relative_not_before, requires, for_each, files;
 }
 
 frozen! { enum OnFailureV1 for OnFailure { FailGraph, Continue } }

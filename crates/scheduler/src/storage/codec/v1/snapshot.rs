@@ -10,8 +10,8 @@ use super::values::{
 };
 use crate::state::{
     Attempt, AttemptHistory, AttemptTimes, Backoff as NodeBackoff, CancelReason, ClosedAttempt, Counts, Decided,
-    Ending, Forager, ForagerRecord, GraphPhase, GraphState, Instance, InstanceState, NodeProgress, OlderAttempts,
-    OpenAttempt, Penalties, Position, ToolQuarantine, ToolUse, Turns, VerdictKind,
+    Ending, Forager, ForagerRecord, GraphPhase, GraphState, History, Instance, InstanceState, NodeProgress,
+    OlderAttempts, OpenAttempt, Penalties, Position, ToolQuarantine, ToolUse, Turns, VerdictKind,
 };
 use crate::storage::codec::frozen::{Frozen, frozen, unwrapped};
 use crate::storage::snapshot::{GraphHead, Record};
@@ -44,7 +44,7 @@ frozen! {
         | Record::Backlog(_) | Record::Access(_) | Record::Schedules(_) | Record::Limiter(..)
         | Record::Restore(_) | Record::Workflow(_)
         | Record::ClusterUid(_) | Record::RemovedGraph { .. } | Record::Drill(_)
-        | Record::Requests(_)
+        | Record::Requests(_) | Record::Files(_)
 }
 
 frozen! { struct PositionV1 for Position { index: u64, term: u64 } }
@@ -71,9 +71,10 @@ frozen! {
     }
 }
 
-/// Stores only the fields that version 1 has. Separate lease records store the others.
+/// Stores only the fields that version 1 has. Separate records store the others.
 impl Frozen<ForagerRecord> for ForagerV1 {
-    fn fits(ForagerRecord { forager, protocol: _, labels: _, prefetch_tools: _, absence: _ }: &ForagerRecord) -> bool {
+    fn fits(record: &ForagerRecord) -> bool {
+        let ForagerRecord { forager, protocol: _, labels: _, prefetch_tools: _, absence: _, files: _ } = record;
         Self::fits(forager)
     }
 
@@ -156,7 +157,8 @@ frozen! {
 }
 
 frozen! { struct NodeProgressV1 for NodeProgress { unresolved: u32, unsettled: u32, skipped: bool } }
-frozen! { struct InstanceV1 for Instance { state: InstanceStateV1, history: Option<Box<AttemptHistoryV1>> } except masked }
+frozen! { struct InstanceV1 for Instance { state: InstanceStateV1, history: Option<Box<HistoryV1>> } except masked }
+frozen! { struct HistoryV1 for History { attempts: AttemptHistoryV1 } except outputs }
 
 frozen! {
     enum InstanceStateV1 for InstanceState {

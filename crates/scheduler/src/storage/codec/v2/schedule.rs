@@ -24,6 +24,7 @@ frozen! {
         Advance(advance: AdvanceV2),
         Start { id: Name, version: u64, run: RunV2, graph: Result<Arc<[u8]>, Arc<str>> },
     }
+    except ScheduleCommand::PutWithBundle { .. }
 }
 
 frozen! {
@@ -72,6 +73,7 @@ frozen! {
         covered: Vec<(u64, u64)>,
         digest: (),
     }
+    except bundle
 }
 
 frozen! {

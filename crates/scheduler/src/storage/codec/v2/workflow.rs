@@ -58,5 +58,5 @@ frozen! {
         MaxParallel(most: u32),
         Requires(requires: Vec<(u32, Box<LabelsV2>)>),
     }
-    except WorkflowRecord::ItemKeys | WorkflowRecord::Restored(_)
+    except WorkflowRecord::ItemKeys | WorkflowRecord::Restored(_) | WorkflowRecord::Bundle(_) | WorkflowRecord::Files(_)
 }

@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
-use crate::state::{AttemptHistory, ClosedAttempt, Ending, Instance, OlderAttempts};
+use super::files::OutputsV3;
+use crate::state::{AttemptHistory, ClosedAttempt, Ending, History, Instance, OlderAttempts};
 use crate::storage::codec::frozen::{Frozen, frozen, unwrapped};
 use crate::storage::codec::v1::snapshot::{AttemptTimesV1, DecidedV1, InstanceStateV1, OpenAttemptV1};
 use crate::storage::codec::v1::values::{FailureKindV1, RejectReasonV1};
 
-frozen! { struct InstanceV3 for Instance { state: InstanceStateV1, history: Option<Box<AttemptHistoryV3>>, masked: bool } }
+frozen! { struct InstanceV3 for Instance { state: InstanceStateV1, history: Option<Box<HistoryV3>>, masked: bool } }
+frozen! { struct HistoryV3 for History { attempts: AttemptHistoryV3, outputs: Option<Box<OutputsV3>> } }
 
 frozen! {
     struct AttemptHistoryV3 for AttemptHistory {

@@ -1,0 +1,135 @@
+//! Queries about bundles, the object store and the objects that the state may refer to.
+
+use std::collections::BTreeMap;
+
+use antfarm_model::{ContentDigest, Fence, ForagerNo, GraphNo, Namespace, ObjectKey, ProtocolLevel, StoreMarker};
+use antfarm_planted::{Bug, planted};
+
+use super::State;
+use crate::levels::{Capability, Rule};
+use crate::state::{AttemptId, FileSupport, Files, GraphRecord, InstanceState, StoredBundle};
+
+impl State {
+    /// The bundle with this digest.
+    #[doc(hidden)]
+    pub fn bundle(&self, digest: &ContentDigest) -> Option<&StoredBundle> {
+        self.core.files.bundles.get(digest).map(|record| &record.archive)
+    }
+
+    /// The number of bundles, and their total size in bytes. O(bundles).
+    #[doc(hidden)]
+    pub fn bundle_totals(&self) -> (usize, u64) {
+        let bundles = &self.core.files.bundles;
+        (bundles.len(), bundles.iter().map(|(_, record)| record.archive.size()).sum())
+    }
+
+    /// The namespace under which this cluster writes objects; `None` while it has no unique id.
+    #[doc(hidden)]
+    pub fn namespace(&self) -> Option<Namespace> {
+        self.core.cluster_uid.map(|uid| Namespace(uid.bits))
+    }
+
+    /// The marker that identifies the cluster's store.
+    #[doc(hidden)]
+    pub fn store_marker(&self) -> Option<StoreMarker> {
+        self.core.files.marker
+    }
+
+    /// The marker that a forager's current incarnation has found in its store.
+    #[doc(hidden)]
+    pub fn forager_store(&self, forager: ForagerNo) -> Option<StoreMarker> {
+        self.forager_record(forager)?.files.as_ref()?.marker
+    }
+
+    /// Whether the attempt is open, and its forager has reported that it is storing the outputs.
+    #[doc(hidden)]
+    pub fn is_uploading_outputs(&self, attempt: &AttemptId) -> bool {
+        let holder = self.holder(attempt).and_then(|forager| self.forager_record(forager));
+        holder.is_some_and(|record| record.is_uploading(attempt))
+    }
+
+    /// Whether no graph has this number, now or in any later state.
+    #[doc(hidden)]
+    pub fn is_graph_gone(&self, graph: GraphNo) -> bool {
+        graph < self.core.next_graph && self.graph(graph).is_none()
+    }
+
+    /// Whether this or a later state of this cluster may refer to an attempt's files. Once `false`, it stays `false`,
+    /// so the files may be deleted on the evidence of any replica. Always `true` for another cluster's namespace.
+    #[doc(hidden)]
+    pub fn may_need(&self, key: &ObjectKey) -> bool {
+        if self.namespace() != Some(key.namespace) {
+            return true;
+        }
+        let attempt = AttemptId::from(*key);
+        let is_ahead = key.fence > self.fence(self.applied().index) && !self.is_graph_gone(key.graph);
+        let is_open = self.holder(&attempt).is_some() && !planted(Bug::SweepDeletesOpenUpload);
+        let committed = self.instance(attempt.instance).and_then(|(_, instance)| instance.outputs());
+        is_ahead
+            || is_open
+            || committed.is_some_and(|outputs| outputs.key == *key)
+            || self.accepts_late_result(&attempt)
+    }
+
+    /// The namespaces that may hold the log of the attempt with this fence, the most likely first. An attempt that
+    /// outlives a restore may store its log in a later namespace than the one that assigned it.
+    #[doc(hidden)]
+    pub fn log_namespaces(&self, fence: Fence) -> Vec<Namespace> {
+        let inherited = if self.is_inherited(fence) { self.core.files.inherited.as_slice() } else { &[] };
+        let first = inherited.iter().rposition(|(first_fence, _)| *first_fence <= fence).unwrap_or(0);
+        inherited[first..].iter().map(|(_, namespace)| *namespace).chain(self.namespace()).collect()
+    }
+
+    /// Whether `key` may name the files of the attempt. The backup does not know every cluster that preceded a restore,
+    /// so an attempt from before it may name any namespace but this cluster's.
+    pub(crate) fn is_key_of(&self, key: ObjectKey, attempt: AttemptId) -> bool {
+        AttemptId::from(key) == attempt && (self.namespace() == Some(key.namespace)) != self.is_inherited(key.fence)
+    }
+
+    fn is_inherited(&self, fence: Fence) -> bool {
+        self.awaits_activation() || self.precedes_restore(fence)
+    }
+
+    /// Whether a forager can provide the files of nodes that need this support.
+    pub(crate) fn supports_files(&self, forager: ForagerNo, needed: FileSupport) -> bool {
+        let is_current = || Capability::Files.is_offered_at(self.protocol_level(forager).unwrap_or(ProtocolLevel::V1));
+        match needed {
+            FileSupport::None => true,
+            FileSupport::Bundle => is_current(),
+            FileSupport::Store => {
+                is_current() && self.store_marker().is_some() && self.forager_store(forager) == self.store_marker()
+            }
+        }
+    }
+
+    pub(crate) fn check_files(&self) {
+        let (core, files) = (&self.core, &self.core.files);
+        assert!(self.follows(Rule::Files) || *files == Files::default(), "files need level 3");
+        assert!(files.marker.is_none_or(|it| Some(it.namespace) == self.namespace()), "the marker is the cluster's");
+        assert!(files.inherited.len() <= Files::MAX_INHERITED, "inherited namespaces are bounded");
+        let mut users: BTreeMap<ContentDigest, usize> = files.bundles.iter().map(|(digest, _)| (*digest, 0)).collect();
+        for digest in core.used_bundles() {
+            *users.get_mut(&digest).expect("a bundle that is used is stored") += 1;
+        }
+        for (digest, record) in files.bundles.iter() {
+            assert_eq!(record.users, users[digest], "bundle {digest}: its users are counted");
+            assert!(record.users > 0 || record.kept_until > core.elapsed, "bundle {digest}: unused and expired");
+        }
+        for record in core.foragers.values() {
+            for id in record.files.iter().flat_map(|files| &files.uploading) {
+                let has_started = record.attempt(id).is_some_and(|attempt| attempt.started_at.is_some());
+                assert!(has_started, "{id}: uploading, but not running on forager {}", record.name);
+            }
+        }
+        core.graphs.values().for_each(|graph| outputs_belong_to_their_instances(graph));
+    }
+}
+
+fn outputs_belong_to_their_instances(graph: &GraphRecord) {
+    for (id, instance) in graph.each_instance() {
+        let Some(outputs) = instance.outputs() else { continue };
+        assert!(instance.state == InstanceState::Succeeded, "{id}: {} with outputs", instance.state);
+        assert!(graph.shape.has_outputs_at(id.node), "{id}: has outputs that its node does not declare");
+        assert_eq!(AttemptId::from(outputs.key).instance, id, "outputs have their instance's key");
+    }
+}

@@ -1,0 +1,66 @@
+//! Resolves a node's `inputs` to the committed outputs of its producers, and to their places.
+
+use antfarm_model::{FilePath, Input, NodeNo, Outputs};
+
+use super::graph::GraphRecord;
+use super::instance::InstanceState;
+
+/// Maximum number of producing instances that one call examines, including those that contribute nothing.
+const MAX_VISITED: usize = 4_096;
+
+/// The outputs of one instance, and where a consumer places them.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PlacedInput {
+    /// The producing instance, such as `fetch` or `shard[2]`.
+    pub producer: String,
+    /// Its files; `None` if an operator decided that it succeeded.
+    pub outputs: Option<Outputs>,
+    /// The one file or directory to take, or `None` for all.
+    pub path: Option<FilePath>,
+    /// With `path`, its new name. Otherwise, the directory for all files. `None` keeps the paths unchanged.
+    pub place: Option<FilePath>,
+}
+
+impl GraphRecord {
+    /// Up to `max` sources of a node's inputs, and the cursor of the next page if there is one. `from` is 0 or such a
+    /// cursor. A producer that did not succeed is left out, so a page before the last may be empty.
+    ///
+    /// The pages do not change while the node has an open attempt, because its producers are final until a retry.
+    #[doc(hidden)]
+    pub fn inputs(&self, node: NodeNo, from: u64, max: usize) -> (Vec<PlacedInput>, Option<u64>) {
+        let inputs = self.shape.files(node).map_or(&[][..], |files| &files.inputs);
+        let (first, first_index) = (from >> u32::BITS, u32::try_from(from & u64::from(u32::MAX)).unwrap_or(u32::MAX));
+        let rest = (first..).zip(inputs.iter().skip(usize::try_from(first).unwrap_or(usize::MAX)));
+        let producers = rest.flat_map(|(number, input)| {
+            let all = input.of.index.map_or(0..self.instance_count(input.of.node), |one| one..one.saturating_add(1));
+            let start = if number == first { all.start.max(first_index) } else { all.start };
+            (start..all.end).map(move |index| ((number << u32::BITS) | u64::from(index), input, index))
+        });
+        let mut page = Vec::new();
+        for (visited, (cursor, input, index)) in producers.enumerate() {
+            if page.len() >= max || visited == MAX_VISITED {
+                return (page, Some(cursor));
+            }
+            page.extend(self.placed(input, index));
+        }
+        (page, None)
+    }
+
+    fn placed(&self, Input { of, path, place }: &Input, index: u32) -> Option<PlacedInput> {
+        let instance = self.instance(of.node, index).filter(|instance| instance.state == InstanceState::Succeeded)?;
+        if self.lacks_list(of.node) {
+            return None; // a `for_each` node whose list was empty
+        }
+        let (name, is_array) = (self.shape.node(of.node)?.id, self.array_len(of.node).is_some());
+        let producer = if is_array { format!("{name}[{index}]") } else { name.to_owned() };
+        let mut placed =
+            PlacedInput { producer, outputs: instance.outputs().copied(), path: path.clone(), place: place.clone() };
+        if is_array && (of.index.is_none() || place.is_none()) {
+            let (above, below) = (place.as_ref().map_or(name, FilePath::as_str), path.as_ref().map(FilePath::as_str));
+            placed.place = FilePath::new(&format!("{above}/{index}/{}", below.unwrap_or_default())).ok();
+            // A sound graph has valid places. Otherwise the attempt must fail instead of getting files elsewhere.
+            placed.outputs = placed.outputs.filter(|_| placed.place.is_some());
+        }
+        Some(placed)
+    }
+}

@@ -1,0 +1,78 @@
+//! The stored forms of the commands and records about files, and of a graph that has files.
+
+use std::sync::Arc;
+
+use antfarm_model::{
+    ContentDigest, FilePath, FilePattern, GraphDefinition, Input, Namespace, NodeFiles, ObjectKey, Outputs, StoreMarker,
+};
+use serde::{Deserialize, Serialize};
+
+use crate::command::FilesCommand;
+use crate::state::ForagerFiles;
+use crate::storage::codec::frozen::{Frozen, frozen, unwrapped};
+use crate::storage::codec::v1::entry::GraphSourceV1;
+use crate::storage::codec::v1::graph::DependencyV1;
+use crate::storage::codec::v1::values::AttemptIdV1;
+use crate::storage::snapshot::FilesRecord;
+
+unwrapped!([u8; 32]: ContentDigest);
+unwrapped!([u64; 2]: Namespace);
+
+frozen! {
+    enum FilesCommandV3 for FilesCommand {
+        UploadBundle { upload: u64, part: u32, bytes: Arc<[u8]> },
+        PutBundle { digest: [u8; 32], source: GraphSourceV1 },
+        KeepBundle { digest: [u8; 32] },
+        SetStore { marker: StoreMarkerV3, replaces: Option<StoreMarkerV3> },
+        ForagerStore { forager: u32, incarnation: u64, marker: Option<StoreMarkerV3> },
+        Uploading { forager: u32, attempt: AttemptIdV1 },
+    }
+}
+
+frozen! {
+    enum FilesRecordV3 for FilesRecord {
+        Store { marker: Option<StoreMarkerV3>, inherited: Vec<(u64, [u64; 2])> },
+        Forager { forager: u32, files: Box<ForagerFilesV3> },
+        Bundle { digest: [u8; 32], kept_until: u64 },
+        BundlePart { digest: [u8; 32], bytes: Arc<[u8]> },
+    }
+}
+
+frozen! { struct StoreMarkerV3 for StoreMarker { namespace: [u64; 2], id: u64 } }
+frozen! { struct ForagerFilesV3 for ForagerFiles { marker: Option<StoreMarkerV3>, uploading: Vec<AttemptIdV1> } }
+frozen! { struct ObjectKeyV3 for ObjectKey { namespace: [u64; 2], graph: u64, node: u32, index: u32, fence: u64 } }
+frozen! { struct OutputsV3 for Outputs { key: ObjectKeyV3, listing: [u8; 32], files: u32, bytes: u64 } }
+frozen! { struct NodeFilesV3 for NodeFiles { inputs: Vec<InputV3>, outputs: Vec<FilePattern> } }
+
+frozen! {
+    struct InputV3 for Input {
+        of: DependencyV1,
+        path: Option<FilePath>,
+        place: Option<FilePath>,
+    }
+}
+
+/// What a graph of version 3 stores after the fields of version 2.
+#[derive(Serialize, Deserialize)]
+pub(in crate::storage) struct GraphFilesV3 {
+    bundle: Option<[u8; 32]>,
+    nodes: Vec<(u32, Box<NodeFilesV3>)>,
+}
+
+impl GraphFilesV3 {
+    /// The stored form of the graph's files; `None` if it has none.
+    pub(in crate::storage) fn of(graph: &GraphDefinition) -> Option<Self> {
+        let nodes = graph.numbered().filter_map(|(no, node)| Some((no.0, Frozen::freeze(node.files.as_ref()?))));
+        let files = Self { bundle: graph.bundle.map(|digest| digest.0), nodes: nodes.collect() };
+        (files.bundle.is_some() || !files.nodes.is_empty()).then_some(files)
+    }
+
+    /// Adds the files to their graph. Returns `None` if they name a node that it does not have.
+    pub(in crate::storage) fn add_to(self, mut graph: GraphDefinition) -> Option<GraphDefinition> {
+        graph.bundle = self.bundle.map(ContentDigest);
+        for (node, files) in self.nodes {
+            graph.nodes.get_mut(node as usize)?.files = Some(Frozen::thaw(files));
+        }
+        Some(graph)
+    }
+}

@@ -80,15 +80,23 @@ impl From<Node> for NodeDefinition {
 
 impl From<Graph> for GraphDefinition {
     fn from(Graph { id, on_failure, on_deadline, nodes }: Graph) -> Self {
-        Self { id, on_failure, on_deadline, max_parallel: None, nodes: nodes.into_iter().map(Into::into).collect() }
+        Self {
+            id,
+            on_failure,
+            on_deadline,
+            max_parallel: None,
+            bundle: None,
+            nodes: nodes.into_iter().map(Into::into).collect(),
+        }
     }
 }
 
+/// Drops the bundle, inputs and outputs. Code that must not lose them uses [`GraphDefinition::into_workflow`].
 impl From<GraphDefinition> for Workflow {
     fn from(graph: GraphDefinition) -> Self {
         let controls = graph.numbered().filter_map(|(no, node)| Some((no, node.control()?))).collect();
         let requires = graph.numbered().filter_map(|(no, node)| Some((no, node.requires.clone()?))).collect();
-        let GraphDefinition { id, on_failure, on_deadline, max_parallel, nodes } = graph;
+        let GraphDefinition { id, on_failure, on_deadline, max_parallel, bundle: _, nodes } = graph;
         let constraints = Constraints { max_parallel, requires };
         // Destructure without `..`, so that a new field causes a compile error here instead of being silently dropped.
         let nodes = nodes.into_iter().map(|node| {
@@ -109,11 +117,28 @@ impl From<GraphDefinition> for Workflow {
                 relative_not_before: _,
                 requires: _,
                 for_each: _,
+                files: _,
             } = node;
             Node { id, tool, args, after, deadline, not_before, timeout, retries, pin, array }
         });
         Self { graph: Graph { id, on_failure, on_deadline, nodes: nodes.collect() }, controls, constraints }
     }
+}
+
+impl GraphDefinition {
+    /// Converts to the released type. Fails if the graph has a bundle, inputs or outputs, which that type cannot hold.
+    pub fn into_workflow(self) -> Result<Workflow, Vec<Fault>> {
+        if let Some(node) = self.nodes.iter().find(|node| node.files.is_some()) {
+            let field = if node.outputs().is_empty() { "inputs" } else { "outputs" };
+            return Err(not_in_workflow(format!("nodes.{}.{field}", node.id)));
+        }
+        if self.bundle.is_some() { Err(not_in_workflow("files".to_owned())) } else { Ok(self.into()) }
+    }
+}
+
+fn not_in_workflow(path: String) -> Vec<Fault> {
+    let message = "cannot be held by a `Graph` or a `Workflow`; submit the document's text instead".to_owned();
+    vec![Fault { path, position: None, message }]
 }
 
 impl Graph {
@@ -171,11 +196,20 @@ impl Control {
 impl Schedule {
     /// Like [`Self::run_graph`], with the id [`Self::run_id`].
     pub fn workflow(&self, time: ScheduledTime, limits: &Limits) -> Result<Workflow, Vec<Fault>> {
-        self.run_graph(self.run_id(time.at), time, limits).map(Workflow::from)
+        self.to_workflow(self.run_graph(self.run_id(time.at), time, limits)?, limits)
     }
 
     /// Like [`Self::run_graph`], with the id [`Self::manual_run_id`].
     pub fn manual_workflow(&self, time: ScheduledTime, limits: &Limits) -> Result<Workflow, Vec<Fault>> {
-        self.run_graph(self.manual_run_id(time.at), time, limits).map(Workflow::from)
+        self.to_workflow(self.run_graph(self.manual_run_id(time.at), time, limits)?, limits)
+    }
+
+    /// Converts the graph of a run. That graph has no bundle yet, so this checks the schedule's text for `files`.
+    pub(crate) fn to_workflow(&self, run: GraphDefinition, limits: &Limits) -> Result<Workflow, Vec<Fault>> {
+        if self.declared_files(limits)?.is_empty() {
+            run.into_workflow()
+        } else {
+            Err(not_in_workflow("files".to_owned()))
+        }
     }
 }

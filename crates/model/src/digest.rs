@@ -2,7 +2,10 @@
 
 use sha2::{Digest, Sha256};
 
-use crate::{Dependency, ForEach, GraphDefinition, NodeDefinition, OnDeadline, OnFailure, Placeholder, Variable};
+use crate::{
+    Dependency, FilePath, ForEach, GraphDefinition, Input, NodeDefinition, NodeFiles, OnDeadline, OnFailure,
+    Placeholder, Variable,
+};
 
 impl GraphDefinition {
     /// SHA-256 of the compiled graph. Documents that differ only in format, whitespace or defaults have equal digests.
@@ -10,6 +13,24 @@ impl GraphDefinition {
     /// The encoding must not change: digests are stored and compared between versions. Every part is length-prefixed or
     /// has a fixed length, so no two graphs have the same encoding.
     pub fn digest(&self) -> [u8; 32] {
+        let inner = self.digest_with_constraints();
+        let files = self.numbered().filter_map(|(no, node)| Some((no, node.files.as_deref()?)));
+        let count = files.clone().count();
+        if self.bundle.is_none() && count == 0 {
+            return inner;
+        }
+        let mut encoder = Encoder(Sha256::new_with_prefix(b"antfarm graph 4\n"));
+        encoder.0.update(inner);
+        encoder.optional(self.bundle, |encoder, bundle| encoder.0.update(bundle.0));
+        encoder.number(count as u64);
+        for (no, files) in files {
+            encoder.number(u64::from(no.0));
+            encoder.files(files);
+        }
+        encoder.0.finalize().into()
+    }
+
+    fn digest_with_constraints(&self) -> [u8; 32] {
         let inner = self.digest_with_controls();
         let requires = self.numbered().filter_map(|(no, node)| Some((no, node.requires.as_ref()?)));
         let count = requires.clone().count();
@@ -34,7 +55,7 @@ impl GraphDefinition {
     /// The digest of only the fields that release 0.1.0 has. The full digest builds on it, and adds newer fields only
     /// if they differ from their defaults.
     fn plain_digest(&self) -> [u8; 32] {
-        let Self { id, on_failure, on_deadline, max_parallel: _, nodes } = self;
+        let Self { id, on_failure, on_deadline, max_parallel: _, bundle: _, nodes } = self;
         let mut encoder = Encoder(Sha256::new_with_prefix(b"antfarm graph 1\n"));
         encoder.text(id.as_str());
         encoder.number(match on_failure {
@@ -91,6 +112,7 @@ impl Encoder {
             relative_not_before: _,
             requires: _,
             for_each: _,
+            files: _,
         } = node;
         self.text(id.as_str());
         self.text(tool.as_str());
@@ -142,6 +164,19 @@ impl Encoder {
         }
         self.optional(relative_deadline.map(|span| span.0), Self::number);
         self.optional(relative_not_before.map(|span| span.0), Self::number);
+    }
+
+    fn files(&mut self, NodeFiles { inputs, outputs }: &NodeFiles) {
+        self.number(inputs.len() as u64);
+        for Input { of, path, place } in inputs {
+            self.dependency(*of);
+            self.optional(path.as_ref().map(FilePath::as_str), Self::text);
+            self.optional(place.as_ref().map(FilePath::as_str), Self::text);
+        }
+        self.number(outputs.len() as u64);
+        for pattern in outputs {
+            self.text(pattern.as_str());
+        }
     }
 
     fn dependency(&mut self, dependency: Dependency) {

@@ -1,7 +1,9 @@
 //! The files that travel with a graph: its bundle, and the inputs and outputs of its nodes.
 
 mod digest;
+mod glob;
 mod path;
+mod warnings;
 
 use std::fmt;
 use std::str::FromStr;
@@ -18,6 +20,12 @@ pub const DEFAULT_BUNDLE_BYTES: u64 = 16 << 20;
 /// The largest bundle that a cluster can be configured to accept.
 pub const MAX_BUNDLE_BYTES: u64 = 256 << 20;
 
+/// The maximum number of patterns in a graph's `files` or a node's `outputs`.
+pub const MAX_FILE_PATTERNS: usize = 256;
+
+/// The maximum number of items in a node's `inputs`. An array node counts as one.
+pub const MAX_INPUTS: usize = 4_096;
+
 /// The `inputs` and `outputs` of a node. At least one of the lists is not empty.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 #[doc(hidden)]
@@ -26,6 +34,16 @@ pub struct NodeFiles {
     pub inputs: Vec<Input>,
     /// The files to store after the program has succeeded.
     pub outputs: Vec<FilePattern>,
+}
+
+impl NodeFiles {
+    /// An upper bound on the stored size of the lists in bytes, which also approximates their size in memory.
+    pub fn bytes(&self) -> usize {
+        const OVERHEAD: usize = 32;
+        let paths = self.inputs.iter().flat_map(|input| input.path.iter().chain(&input.place)).map(FilePath::as_str);
+        let texts = paths.chain(self.outputs.iter().map(FilePattern::as_str));
+        size_of::<Self>() + size_of_val(&*self.inputs) + texts.map(|text| OVERHEAD + text.len()).sum::<usize>()
+    }
 }
 
 /// One item of a node's `inputs`.

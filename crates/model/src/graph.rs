@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ForEach, Labels, Name, NodeNo, Placeholder, Span, WallTime, When};
+use crate::{ContentDigest, FilePattern, ForEach, Labels, Name, NodeFiles, NodeNo, Placeholder, Span, WallTime, When};
 
 /// The policy for the rest of a graph when one of its nodes fails.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -45,8 +45,17 @@ pub struct GraphDefinition {
     pub on_deadline: OnDeadline,
     /// The maximum number of the graph's attempts that are assigned or running at once; at least 1.
     pub max_parallel: Option<u32>,
+    /// The digest of the bundle that holds the graph's `files`.
+    pub bundle: Option<ContentDigest>,
     /// The nodes. There is at least one, and their dependencies form no cycle.
     pub nodes: Vec<NodeDefinition>,
+}
+
+impl GraphDefinition {
+    /// Whether any node has inputs or outputs, so that the graph needs an object store. A bundle needs none.
+    pub fn uses_store(&self) -> bool {
+        self.nodes.iter().any(|node| node.files.is_some())
+    }
 }
 
 /// A node of a graph: one call of a tool, or an array of calls.
@@ -85,6 +94,8 @@ pub struct NodeDefinition {
     pub array: Option<u32>,
     /// The list to iterate over. The node gets one instance per item.
     pub for_each: Option<Box<ForEach>>,
+    /// The node's inputs and outputs, if it has any.
+    pub files: Option<Arc<NodeFiles>>,
 }
 
 impl NodeDefinition {
@@ -107,12 +118,18 @@ impl NodeDefinition {
             requires: None,
             array: None,
             for_each: None,
+            files: None,
         }
     }
 
     /// The number of instances: 1, unless the node is an array.
     pub fn instances(&self) -> u32 {
         self.array.unwrap_or(1)
+    }
+
+    /// The patterns of the node's `outputs`.
+    pub(crate) fn outputs(&self) -> &[FilePattern] {
+        self.files.as_ref().map_or(&[], |files| &files.outputs)
     }
 
     /// The node's dependencies: those of its references first, then those in `after`. This order decides which cycle an

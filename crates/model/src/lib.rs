@@ -43,7 +43,7 @@ pub use fault::Fault;
 pub use feature_level::FeatureLevel;
 pub use files::{
     ContentDigest, DEFAULT_BUNDLE_BYTES, FilePath, FilePattern, Input, InvalidDigest, InvalidNamespace, InvalidPath,
-    MAX_BUNDLE_BYTES, Namespace, NodeFiles, ObjectKey, Outputs, StoreMarker,
+    MAX_BUNDLE_BYTES, MAX_FILE_PATTERNS, MAX_INPUTS, Namespace, NodeFiles, ObjectKey, Outputs, StoreMarker,
 };
 pub use graph::{Args, Dependency, GraphDefinition, NodeDefinition, OnDeadline, OnFailure, Reference};
 pub use ids::{Epoch, Fence, ForagerNo, GraphNo, Incarnation, InvalidName, LogIndex, MemberId, Name, NodeNo, ToolNo};

@@ -1,6 +1,11 @@
 //! Checks the invariants of a compiled graph, such as one that was decoded from stored bytes.
 
-use crate::{Dependency, ForEach, GraphDefinition, NodeDefinition, NodeNo, Reference, Variable, labels_fit};
+use std::collections::BTreeSet;
+
+use crate::{
+    Dependency, ForEach, GraphDefinition, MAX_FILE_PATTERNS, MAX_INPUTS, NodeDefinition, NodeFiles, NodeNo, Reference,
+    Variable, labels_fit,
+};
 
 /// A violated graph invariant, which means that the graph was not compiled by this library or that its stored bytes are
 /// corrupt.
@@ -12,7 +17,8 @@ pub enum Unsound {
     /// The total number of instances exceeds the hard limit.
     #[error("the graph has more than {} instances", GraphDefinition::MAX_INSTANCES)]
     TooManyInstances,
-    /// A node depends on a node or instance that does not exist, or its `for_each` or `requires` is inconsistent.
+    /// A node depends on a node or instance that does not exist, or its `for_each`, `requires`, `inputs` or
+    /// `outputs` is inconsistent.
     #[error("node {0} depends on a node that does not exist")]
     Dependency(NodeNo),
     /// A reference's offset does not point to its own `null` in the node's arguments.
@@ -40,7 +46,11 @@ impl GraphDefinition {
         }
         for (no, node) in self.numbered() {
             let has_bad_labels = node.requires.as_ref().is_some_and(|labels| labels.is_empty() || !labels_fit(labels));
-            if node.dependencies().any(|of| !self.has(of)) || !list_fits(node) || has_bad_labels {
+            if node.dependencies().any(|of| !self.has(of))
+                || !list_fits(node)
+                || has_bad_labels
+                || !self.files_fit(node)
+            {
                 return Err(Unsound::Dependency(no));
             }
             if !references_fit(node) || !placeholders_fit(node) {
@@ -53,6 +63,21 @@ impl GraphDefinition {
     fn has(&self, of: Dependency) -> bool {
         let node = self.nodes.get(of.node.0 as usize);
         node.is_some_and(|node| of.index.is_none_or(|index| index < node.instances()))
+    }
+
+    /// Whether the lists are within their limits, and each input comes from a dependency that has outputs.
+    fn files_fit(&self, node: &NodeDefinition) -> bool {
+        let Some(NodeFiles { inputs, outputs }) = node.files.as_deref() else { return true };
+        let dependencies: BTreeSet<Dependency> = node.dependencies().collect();
+        let is_supplied = |of: Dependency| {
+            (dependencies.contains(&of) || dependencies.contains(&of.all()))
+                && self.has(of)
+                && !self.nodes[of.node.0 as usize].outputs().is_empty()
+        };
+        inputs.len() + outputs.len() > 0
+            && inputs.len() <= MAX_INPUTS
+            && outputs.len() <= MAX_FILE_PATTERNS
+            && inputs.iter().all(|input| is_supplied(input.of))
     }
 
     /// Whether the dependencies form no cycle, by Kahn's algorithm (Topological sorting of large networks, 1962).

@@ -7,11 +7,15 @@ impl GraphDefinition {
     pub const MAX_WARNINGS: usize = 20;
 
     /// Returns a warning for each deadline that the graph would miss if every attempt used its whole timeout and none
-    /// was retried. Returns at most [`Self::MAX_WARNINGS`] warnings.
+    /// was retried, and for likely mistakes in inputs and outputs. Returns at most [`Self::MAX_WARNINGS`] warnings.
     ///
     /// Assumes that a node without its own timeout takes no time, and that a node ends by its deadline. Takes time
     /// linear in nodes and dependencies.
     pub fn warnings(&self, now: WallTime) -> Vec<Fault> {
+        self.deadline_warnings(now).into_iter().chain(self.file_warnings()).take(Self::MAX_WARNINGS).collect()
+    }
+
+    fn deadline_warnings(&self, now: WallTime) -> Vec<Fault> {
         if self.nodes.iter().all(|node| node.deadline_from(now).is_none()) {
             return Vec::new();
         }

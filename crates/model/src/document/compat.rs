@@ -3,13 +3,15 @@
 mod write;
 
 use super::errors::Errors;
-use super::graph::{compile, read_graph};
+use super::graph::{Bundle, compile, read_graph};
 use super::{Format, NextTime, ReadOptions, ScheduleFile, Tree, expansion};
-use crate::{Fault, Graph, Limits, Name, Schedule, Workflow};
+use crate::{Fault, Graph, GraphDefinition, Limits, Name, Schedule, Workflow};
 
 /// Reads a graph: parses, expands, compiles and validates it. Does not check that the graph's tools exist.
+///
+/// Refuses `files`, `inputs` and `outputs`, which a [`Workflow`] cannot hold.
 pub fn graph_with(bytes: &[u8], limits: &Limits, options: &ReadOptions) -> Result<Workflow, Vec<Fault>> {
-    read_graph(bytes, limits, options).map(Workflow::from)
+    read_graph(bytes, limits, options).and_then(GraphDefinition::into_workflow)
 }
 
 /// Reads a graph in JSON or YAML, as [`graph_with`] does by default.
@@ -34,7 +36,7 @@ pub fn graph_from_tree(tree: &Tree<'_>, limits: &Limits) -> Result<Graph, Vec<Fa
     if !expansion::apply(&mut tree, limits, &options, &mut errors) {
         return Err(errors.finish());
     }
-    compile(&tree, limits, errors).map(Workflow::from).and_then(plain)
+    compile(&tree, limits, Bundle::Submitted(None), errors).and_then(GraphDefinition::into_workflow).and_then(plain)
 }
 
 /// Converts to a [`Graph`]. Fails if that would drop `for_each`, `when`, `requires`, `max_parallel` or a relative time.
@@ -60,6 +62,9 @@ impl ScheduleFile<'_> {
         options: &ReadOptions,
         next_time: NextTime<'_>,
     ) -> Result<(Schedule, Workflow), Vec<Fault>> {
-        self.compile(limits, options, next_time).map(|(schedule, graph)| (schedule, graph.into()))
+        let (schedule, graph) = self.compile(limits, options, next_time)?;
+        let in_graph = |errors: Vec<Fault>| errors.into_iter().map(Self::in_graph).collect::<Vec<_>>();
+        let workflow = schedule.to_workflow(graph, limits).map_err(in_graph)?;
+        Ok((schedule, workflow))
     }
 }

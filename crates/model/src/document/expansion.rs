@@ -78,10 +78,27 @@ impl<'a> Expander<'_, 'a> {
                 }
                 Some(field) if FIXED_FIELDS.contains(&field) => drop(self.refuse_param(value, path, field)),
                 Some("requires") => self.labels(value, path),
+                Some("inputs") => {
+                    self.places(value, path);
+                    self.value(value, path, 3);
+                }
                 Some("args") if has_run => self.variables(value, path),
                 _ => self.value(value, path, 3),
             });
         });
+    }
+
+    /// Expands the keys in `inputs`, which are paths. Keys elsewhere are never expanded.
+    fn places(&mut self, inputs: &mut Tree<'a>, path: &Path<'_>) {
+        match &mut inputs.value {
+            Value::Map(entries) => {
+                for (key, _) in entries {
+                    self.interpolate(&mut key.text, path, key.position);
+                }
+            }
+            Value::List(_) => for_each_child(inputs, path, |_, item, path| self.places(item, path)),
+            Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+        }
     }
 
     /// Refuses parameters in `requires`. Like `pin`, that field decides where a node runs.

@@ -7,7 +7,7 @@ use super::quote::quote;
 use super::{Value, suggestion};
 
 /// Other schedulers' names for Antfarm's fields, used for "did you mean" suggestions.
-const SYNONYMS: [(&[&str], &str); 9] = [
+const SYNONYMS: [(&[&str], &str); 10] = [
     (&["depends_on", "needs", "dependencies"], "after"),
     (&["env", "environment"], "args"),
     (&["command", "script"], "run"),
@@ -17,6 +17,7 @@ const SYNONYMS: [(&[&str], &str); 9] = [
     (&["concurrencyPolicy", "concurrency"], "overlap"),
     (&["parallelism", "concurrency", "max_concurrent", "max_active_tasks"], "max_parallel"),
     (&["labels", "runs_on", "node_selector", "constraints"], "requires"),
+    (&["artifacts", "produces", "generates"], "outputs"),
 ];
 
 /// The fields of a map. Unknown keys have already been reported as errors.

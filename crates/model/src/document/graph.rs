@@ -8,6 +8,8 @@ mod args;
 mod control;
 mod cycles;
 mod declared;
+pub(super) mod files;
+mod inputs;
 mod node;
 mod reference;
 mod requires;
@@ -18,8 +20,9 @@ use super::fields::Fields;
 use super::path::Path;
 use super::place::{Place, parsed};
 use super::{MAX_LIMIT, ReadOptions, Tree, expansion, read};
-use crate::{Fault, GraphDefinition, Limits, Name, OnDeadline, OnFailure, Span};
+use crate::{ContentDigest, Fault, GraphDefinition, Limits, Name, OnDeadline, OnFailure, Span};
 use declared::Declarations;
+pub use files::declared_files;
 use node::Compiler;
 
 /// The maximum number of retries that a node or a manifest may specify.
@@ -29,7 +32,7 @@ pub const MAX_RETRIES: u32 = 1_000;
 #[doc(hidden)]
 pub fn read_graph(bytes: &[u8], limits: &Limits, options: &ReadOptions) -> Result<GraphDefinition, Vec<Fault>> {
     let (tree, errors) = expanded(bytes, limits, options)?;
-    compile(&tree, limits, errors)
+    compile(&tree, limits, Bundle::Submitted(options.bundle), errors)
 }
 
 /// Returns the tree that [`graph_with`](super::graph_with) compiles, with aliases, parameters and the id resolved.
@@ -51,7 +54,7 @@ fn expanded<'a>(bytes: &'a [u8], limits: &Limits, options: &'a ReadOptions) -> R
 }
 
 /// The top-level fields of a graph. Expansion has already removed `params`; it is listed only for error messages.
-const FIELDS: [&str; 7] = ["id", "on_failure", "on_deadline", "defaults", "params", "nodes", "max_parallel"];
+const FIELDS: [&str; 8] = ["id", "on_failure", "on_deadline", "defaults", "params", "nodes", "max_parallel", "files"];
 const ON_FAILURE: [(&str, OnFailure); 2] = [("fail_graph", OnFailure::FailGraph), ("continue", OnFailure::Continue)];
 const ON_DEADLINE: [(&str, OnDeadline); 3] = [
     ("fail_graph", OnDeadline::FailGraph),
@@ -59,7 +62,21 @@ const ON_DEADLINE: [(&str, OnDeadline); 3] = [
     ("continue", OnDeadline::Continue),
 ];
 
-pub(super) fn compile(tree: &Tree<'_>, limits: &Limits, mut errors: Errors) -> Result<GraphDefinition, Vec<Fault>> {
+/// Where the bundle for a document's `files` comes from.
+#[derive(Clone, Copy)]
+pub(super) enum Bundle {
+    /// It accompanies the document, and `files` is an error without it.
+    Submitted(Option<ContentDigest>),
+    /// The schedule holds it, and the caller adds it to the compiled graph.
+    OfSchedule,
+}
+
+pub(super) fn compile(
+    tree: &Tree<'_>,
+    limits: &Limits,
+    bundle: Bundle,
+    mut errors: Errors,
+) -> Result<GraphDefinition, Vec<Fault>> {
     let place = Place { tree, path: &Path::Root };
     let Some(fields) = Fields::read(place, &FIELDS, &mut errors) else { return Err(errors.finish()) };
     let id = fields.required("id", &mut errors, parsed::<Name>);
@@ -67,6 +84,11 @@ pub(super) fn compile(tree: &Tree<'_>, limits: &Limits, mut errors: Errors) -> R
     let on_deadline = fields.optional("on_deadline", &mut errors, |place, errors| place.one_of(&ON_DEADLINE, errors));
     let max_parallel =
         fields.optional("max_parallel", &mut errors, |place, errors| place.whole_number(1..=MAX_LIMIT, errors));
+    fields.optional("files", &mut errors, |place, errors| {
+        let lacks_bundle = !files::patterns(place, errors)?.is_empty() && matches!(bundle, Bundle::Submitted(None));
+        lacks_bundle.then(|| place.report(errors, || files::NO_BUNDLE.to_owned()))
+    });
+    let bundle = if let Bundle::Submitted(digest) = bundle { digest } else { None };
     let defaults = fields.optional("defaults", &mut errors, Defaults::read).unwrap_or_default();
     let nodes = fields.required("nodes", &mut errors, |place, errors| {
         let declared = Declarations::read(place, limits, errors)?;
@@ -83,7 +105,7 @@ pub(super) fn compile(tree: &Tree<'_>, limits: &Limits, mut errors: Errors) -> R
     match (id, nodes) {
         (Some(id), Some(nodes)) if errors.is_empty() => {
             let (on_failure, on_deadline) = (on_failure.unwrap_or_default(), on_deadline.unwrap_or_default());
-            Ok(GraphDefinition { id, on_failure, on_deadline, max_parallel, nodes })
+            Ok(GraphDefinition { id, on_failure, on_deadline, max_parallel, bundle, nodes })
         }
         _ => Err(errors.finish()),
     }

@@ -1,8 +1,8 @@
-//! Options for reading a graph document: its format, id and parameter values.
+//! Options for reading a graph document: its format, id, parameter values and bundle.
 
 use std::collections::BTreeMap;
 
-use crate::Name;
+use crate::{ContentDigest, Name};
 
 /// Options for reading a graph document. The default detects the format, and overrides no id or parameter.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -16,6 +16,8 @@ pub struct ReadOptions {
     pub id_suffix: Option<Name>,
     /// Values for the document's `params`, as command-line text. Each is parsed as the type of the parameter's default.
     pub params: BTreeMap<String, String>,
+    /// The digest of the bundle that holds the document's `files`. A graph with `files` is refused without one.
+    pub bundle: Option<ContentDigest>,
 }
 
 /// The format of a document.

@@ -4,10 +4,10 @@ use std::borrow::Cow;
 
 use super::errors::Errors;
 use super::{Format, Key, ReadOptions, Tree, Value, expansion, graph, read};
-use crate::{Fault, GraphDefinition, Limits, Name, Schedule, ScheduledTime};
+use crate::{Fault, FilePattern, GraphDefinition, Limits, Name, Schedule, ScheduledTime};
 
 impl Schedule {
-    /// The graph of one run, with this id and with values for [`Self::TIME_PARAMS`].
+    /// The graph of one run, with this id and with values for [`Self::TIME_PARAMS`]. The caller sets its bundle.
     #[doc(hidden)]
     pub fn run_graph(&self, id: Name, time: ScheduledTime, limits: &Limits) -> Result<GraphDefinition, Vec<Fault>> {
         let reading = read::read(self.graph.as_bytes(), limits, Format::Detect).map_err(|error| vec![error])?;
@@ -15,6 +15,13 @@ impl Schedule {
             return Err(reading.errors.finish());
         }
         compile_run(self, id, reading.tree, time, limits, reading.errors)
+    }
+
+    /// The patterns of the graph's `files`, with the schedule's parameters substituted.
+    #[doc(hidden)]
+    pub fn declared_files(&self, limits: &Limits) -> Result<Vec<FilePattern>, Vec<Fault>> {
+        let options = ReadOptions { params: self.params.clone(), ..ReadOptions::default() };
+        graph::declared_files(self.graph.as_bytes(), limits, &options)
     }
 }
 
@@ -29,6 +36,7 @@ pub(super) fn compile_run(
 ) -> Result<GraphDefinition, Vec<Fault>> {
     let mut options = ReadOptions { id: Some(id), params: schedule.params.clone(), ..ReadOptions::default() };
     let mut tree = tree;
+    graph::files::refuse_time_params(&tree, &mut errors);
     for (name, value) in Schedule::TIME_PARAMS.into_iter().zip(time.params()) {
         if schedule.graph.contains(name) {
             declare(&mut tree, name);
@@ -38,7 +46,7 @@ pub(super) fn compile_run(
     if !expansion::apply(&mut tree, limits, &options, &mut errors) {
         return Err(errors.finish());
     }
-    graph::compile(&tree, limits, errors)
+    graph::compile(&tree, limits, graph::Bundle::OfSchedule, errors)
 }
 
 /// Declares a required string parameter, unless the graph declares that name.

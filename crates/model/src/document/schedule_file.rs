@@ -81,7 +81,7 @@ impl<'a> ScheduleFile<'a> {
     /// Returns the schedule and the graph of its next run, or all errors. Does not check that the graph's tools exist.
     ///
     /// If `options.id` is set, the file's id must be absent or equal to it. `options.params` override the file's
-    /// `params`.
+    /// `params`. The graph gets `options.bundle`, and may have `files` without one; see [`Schedule::declared_files`].
     #[doc(hidden)]
     pub fn compile(
         &self,
@@ -128,7 +128,7 @@ impl<'a> ScheduleFile<'a> {
         let time = time.unwrap_or(ScheduledTime::utc(crate::WallTime(0)));
         let run = compile_run(&schedule, schedule.run_id(time.at), tree.clone(), time, limits, Errors::default());
         match run {
-            Ok(graph) if errors.is_empty() => Ok((schedule, graph)),
+            Ok(graph) if errors.is_empty() => Ok((schedule, GraphDefinition { bundle: options.bundle, ..graph })),
             run => {
                 Err(errors.finish().into_iter().chain(run.err().into_iter().flatten().map(Self::in_graph)).collect())
             }

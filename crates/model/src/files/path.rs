@@ -64,6 +64,9 @@ impl FilePath {
 }
 
 impl FilePattern {
+    /// The characters that make a pattern, or one of its names, a glob.
+    pub const GLOB_CHARACTERS: [char; 4] = ['*', '?', '[', '{'];
+
     /// Checks a pattern, and removes `.` components and redundant slashes.
     pub fn new(text: &str) -> Result<Self, InvalidPath> {
         let normal = normalize(text)?;
@@ -77,7 +80,7 @@ impl FilePattern {
 
     /// Whether the pattern contains `*`, `?`, `[` or `{`.
     pub fn is_glob(&self) -> bool {
-        self.0.contains(['*', '?', '[', '{'])
+        self.0.contains(Self::GLOB_CHARACTERS)
     }
 }
 

@@ -25,7 +25,7 @@ nodes:
             3:14: on_deadline: must be one of fail_graph, skip_successors, continue, not "skip_sucessors"; did you mean "skip_successors"?
             4:21: defaults.timeout: invalid duration "10": needs a unit, such as 10s or 10m
             4:25: defaults.retires: unknown field "retires"; did you mean "retries"?
-            5:1: priority: unknown field "priority"; known fields: id, on_failure, on_deadline, defaults, params, nodes, max_parallel
+            5:1: priority: unknown field "priority"; known fields: id, on_failure, on_deadline, defaults, params, nodes, max_parallel, files
             7:17: nodes.fetch.tool: a name consists of A-Z, a-z, 0-9, '.', '_' and '-'; ' ' is not allowed
             7:44: nodes.fetch.args.x.$ref: no node is named "fecth"; did you mean "fetch"?
             7:62: nodes.fetch.args.y.$ref: "fan[9]" is not an instance: the array's last index is 8
@@ -50,13 +50,13 @@ fn a_graph_must_be_a_map_with_id_and_nodes() {
     check(
         "[]",
         &expect![
-            "1:1: must be a map with id, on_failure, on_deadline, defaults, params, nodes, max_parallel, not a list"
+            "1:1: must be a map with id, on_failure, on_deadline, defaults, params, nodes, max_parallel, files, not a list"
         ],
     );
     check(
         "just text",
         &expect![
-            "1:1: must be a map with id, on_failure, on_deadline, defaults, params, nodes, max_parallel, not a string"
+            "1:1: must be a map with id, on_failure, on_deadline, defaults, params, nodes, max_parallel, files, not a string"
         ],
     );
     check(
@@ -73,14 +73,14 @@ fn a_graph_must_be_a_map_with_id_and_nodes() {
     check(
         "id: g\nnodes: {a: }",
         &expect![
-            "2:10: nodes.a: must be a map with tool, args, after, deadline, not_before, timeout, retries, pin, array, for_each, when, run, output, requires, not null"
+            "2:10: nodes.a: must be a map with tool, args, after, deadline, not_before, timeout, retries, pin, array, for_each, when, run, output, requires, inputs, outputs, not null"
         ],
     );
     check(
         "id: g\nnodes: [{tool: t}, 3, {id: 4, tool: t}, {id: '', tool: t}, {id: x, tool: t}, {id: x, tool: t}]",
         &expect![[r#"
             2:9: nodes[0]: has no id, which is required for a node in a list
-            2:20: nodes[1]: must be a map with id, tool, args, after, deadline, not_before, timeout, retries, pin, array, for_each, when, run, output, requires, not a number
+            2:20: nodes[1]: must be a map with id, tool, args, after, deadline, not_before, timeout, retries, pin, array, for_each, when, run, output, requires, inputs, outputs, not a number
             2:28: nodes[2].id: must be a string; put it in quotes: "4"
             2:46: nodes[3].id: a name must not be empty
             2:83: nodes[5].id: the id "x" is already used by nodes[4]"#]],
@@ -147,7 +147,7 @@ nodes:
             4:58: nodes.b.array.count: must be a whole number, not a string
             5:25: nodes.c.retries: must be a whole number from 0 to 1000, not -1
             5:36: nodes.c.array: is missing the required field count
-            6:6: nodes.d: must be a map with tool, args, after, deadline, not_before, timeout, retries, pin, array, for_each, when, run, output, requires, not a list"#]],
+            6:6: nodes.d: must be a map with tool, args, after, deadline, not_before, timeout, retries, pin, array, for_each, when, run, output, requires, inputs, outputs, not a list"#]],
     );
 }
 

@@ -6,18 +6,21 @@ use std::sync::Arc;
 use super::args::ArgsCompiler;
 use super::control::{self, Moment};
 use super::declared::{Declarations, Declared, Size};
+use super::inputs::Producers;
 use super::reference::Resolver;
 use super::run::Run;
-use super::{Defaults, requires, retries, timeout};
+use super::{Defaults, files, requires, retries, timeout};
 use crate::document::Value;
 use crate::document::errors::Errors;
 use crate::document::fields::Fields;
 use crate::document::path::Path;
 use crate::document::place::{Place, parsed};
-use crate::{Args, Dependency, Labels, Limits, Manifest, Name, NodeDefinition, Reference, SHELL_TOOL, Variable, When};
+use crate::{
+    Args, Dependency, Labels, Limits, Manifest, Name, NodeDefinition, NodeFiles, Reference, SHELL_TOOL, Variable, When,
+};
 
 /// The fields of a node in the list form of `nodes`. In the map form, the key replaces `id`.
-const FIELDS: [&str; 15] = [
+const FIELDS: [&str; 17] = [
     "id",
     "tool",
     "args",
@@ -33,6 +36,8 @@ const FIELDS: [&str; 15] = [
     "run",
     "output",
     "requires",
+    "inputs",
+    "outputs",
 ];
 
 /// The number of maximum-size nodes that fit in one Raft entry. Limiting a node's size lets a graph be replicated in
@@ -54,6 +59,9 @@ pub(super) struct Compiler<'c, 't, 'p> {
     dummy_name: Name,
     /// The distinct values of `requires`; many nodes share them.
     label_sets: BTreeSet<Arc<Labels>>,
+    /// The distinct combinations of `inputs` and `outputs`.
+    file_sets: BTreeSet<Arc<NodeFiles>>,
+    producers: Producers,
     /// The variables that this graph can use: `$item` if any node has `for_each`, and `$failures` if any node has
     /// `when`. Otherwise these keys are plain data.
     variables: Vec<(&'static str, Variable)>,
@@ -75,6 +83,8 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
             no_args: "{}".into(),
             dummy_name: Name::new("stand-in").expect("a valid name"),
             label_sets: BTreeSet::new(),
+            file_sets: BTreeSet::new(),
+            producers: Producers::default(),
             variables: [("for_each", ("$item", Variable::Item)), ("when", ("$failures", Variable::Failures))]
                 .into_iter()
                 .filter_map(|(field, variable)| declared.has_field(field).then_some(variable))
@@ -134,8 +144,16 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
         if let Some(run) = run {
             run.wrap(&mut node.args, &mut node.placeholders);
         }
-        let after = fields.optional("after", errors, |place, errors| after(place, resolver, errors));
-        node.after = without_implied(after.unwrap_or_default(), &node.args.references);
+        let mut after =
+            fields.optional("after", errors, |place, errors| after(place, resolver, errors)).unwrap_or_default();
+        let inputs = fields.optional("inputs", errors, |place, errors| self.producers.inputs(place, resolver, errors));
+        let outputs = fields.optional("outputs", errors, files::patterns);
+        let files = NodeFiles { inputs: inputs.unwrap_or_default(), outputs: outputs.unwrap_or_default() };
+        if !files.inputs.is_empty() || !files.outputs.is_empty() {
+            after.extend(files.inputs.iter().map(|input| input.of));
+            node.files = Some(shared(&mut self.file_sets, files));
+        }
+        node.after = without_implied(after, &node.args.references);
         let list = node.for_each.as_ref().and_then(|list| list.source());
         node.after.extend(list.filter(|list| node.dependencies().all(|of| of != *list)));
         let deadline = fields.optional("deadline", errors, Moment::read);
@@ -145,11 +163,8 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
         (node.not_before, node.relative_not_before) = Moment::split(not_before);
         node.timeout = fields.optional("timeout", errors, timeout).or(node.timeout);
         node.retries = fields.optional("retries", errors, retries).or(node.retries);
-        if let Some(labels) = fields.optional("requires", errors, requires::read) {
-            let shared = self.label_sets.get(&labels).cloned().unwrap_or_else(|| Arc::new(labels));
-            self.label_sets.insert(Arc::clone(&shared));
-            node.requires = Some(shared);
-        }
+        node.requires =
+            fields.optional("requires", errors, requires::read).map(|labels| shared(&mut self.label_sets, labels));
         self.check_size(place, &node);
         node
     }
@@ -186,6 +201,13 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
             });
         }
     }
+}
+
+/// Returns the copy of `value` in `known`, and adds one if there is none.
+fn shared<T: Ord>(known: &mut BTreeSet<Arc<T>>, value: T) -> Arc<T> {
+    let shared = known.get(&value).cloned().unwrap_or_else(|| Arc::new(value));
+    known.insert(Arc::clone(&shared));
+    shared
 }
 
 /// Reads a name of a tool or a forager.
@@ -249,5 +271,6 @@ fn stored_bytes(node: &NodeDefinition) -> usize {
         .sum();
     let names =
         node.id.as_str().len() + node.tool.as_str().len() + node.pin.as_ref().map_or(0, |pin| pin.as_str().len());
-    FIXED + names + node.args.json.len() + pointers + NUMBERS * (node.args.references.len() + node.after.len())
+    let files = node.files.as_deref().map_or(0, NodeFiles::bytes);
+    FIXED + names + files + node.args.json.len() + pointers + NUMBERS * (node.args.references.len() + node.after.len())
 }

@@ -1,0 +1,75 @@
+//! A graph's `files` as one canonical archive.
+
+mod canonical;
+mod pack;
+mod read;
+mod stream;
+
+use std::fmt;
+use std::io::Write;
+use std::ops::Range;
+
+use antfarm_model::ContentDigest;
+use sha2::{Digest, Sha256};
+
+use crate::{Entry, EntryKind, PlaceError, Placer};
+pub use pack::PackError;
+pub use read::BundleError;
+
+/// Checked entries in an uncompressed tar archive.
+///
+/// The archive depends only on the paths, contents, link targets and executable bits. Times, owners, the umask and the
+/// program that packed the files do not change it.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Bundle {
+    archive: Vec<u8>,
+    digest: ContentDigest,
+    /// The entries, each with the range of its content in the archive.
+    entries: Vec<(Entry, Range<usize>)>,
+}
+
+/// The digest of a canonical archive, which is its SHA-256.
+pub fn bundle_digest(archive: &[u8]) -> ContentDigest {
+    ContentDigest(Sha256::digest(archive).into())
+}
+
+impl Bundle {
+    /// The digest that identifies the bundle.
+    pub fn digest(&self) -> ContentDigest {
+        self.digest
+    }
+
+    /// The canonical archive.
+    pub fn archive(&self) -> &[u8] {
+        &self.archive
+    }
+
+    /// The canonical archive, without a copy.
+    pub fn into_archive(self) -> Vec<u8> {
+        self.archive
+    }
+
+    /// The number of regular files.
+    pub fn file_count(&self) -> u32 {
+        let files = self.entries.iter().filter(|(entry, _)| matches!(entry.kind, EntryKind::File { .. }));
+        files.count().try_into().unwrap_or(u32::MAX)
+    }
+
+    /// Writes all entries. After an error, the earlier ones remain.
+    pub fn unpack(&self, placer: &mut Placer) -> Result<(), PlaceError> {
+        self.entries.iter().try_for_each(|(Entry { path, kind }, content)| match kind {
+            EntryKind::Directory { mode } => placer.directory(path, *mode),
+            EntryKind::Link { target } => placer.link(path, target),
+            EntryKind::File { mode, .. } => {
+                let written = placer.file(path, *mode)?.write_all(&self.archive[content.clone()]);
+                written.map_err(|cause| PlaceError::io(path.as_str(), cause))
+            }
+        })
+    }
+}
+
+impl fmt::Debug for Bundle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Bundle").field("digest", &self.digest).field("entries", &self.entries).finish_non_exhaustive()
+    }
+}

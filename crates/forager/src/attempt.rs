@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 
 pub(crate) use exit::{failure, interpret_exit};
-pub(crate) use log::{Log, LogRequest, Slice};
+pub(crate) use log::{Log, LogRequest, Slice, at_level};
 pub(crate) use program::{Exit, ExitReport, ExitRules, SIGKILL, Start, StartOptions};
 
 use crate::process::ProcessMark;

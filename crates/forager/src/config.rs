@@ -1,6 +1,7 @@
 //! The configuration of a forager.
 
 mod fields;
+mod files;
 mod logs;
 mod options;
 mod program;
@@ -15,6 +16,7 @@ use std::path::{Path, PathBuf};
 use antfarm_model::{CostClass, Name, Span};
 use serde::{Deserialize, Serialize};
 
+pub use files::{ForagerCache, InjectedStore};
 pub use logs::ForagerLogs;
 pub use options::{ForagerOptions, ForagerTls};
 pub use program::{OnMasked, ProgramOptions};

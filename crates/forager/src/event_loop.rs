@@ -6,6 +6,7 @@
 mod attempt_logs;
 mod attempts;
 mod cluster;
+mod file_exchange;
 mod sessions;
 mod shutdown;
 mod table;
@@ -13,18 +14,22 @@ mod table;
 use std::time::Duration;
 
 use antfarm_env::Env;
-use antfarm_protocol::{AttemptRef, Extension, Grace, LogRead, Outcome, QueenMessage, Welcome};
+use antfarm_protocol::{
+    AttemptRef, Extension, ForagerStore, Grace, LogRead, Outcome, QueenMessage, StoreStatus, Welcome,
+};
 use antfarm_storage::{DataFolderLock, QueueLength, StorageError};
 use tokio::sync::{mpsc, watch};
 
 use crate::attempt::{AttemptEvent, End, LogRequest};
 use crate::error::StopError;
+use crate::files::FilesEvent;
 use crate::session::{Event, SessionNo};
 use crate::status::Status;
 
 pub(crate) use attempt_logs::AttemptLogs;
 pub(crate) use attempts::{Attempts, Lease, Recorder};
 pub(crate) use cluster::{Cluster, Identity};
+use file_exchange::FileExchange;
 use shutdown::Shutdown;
 pub(crate) use shutdown::ShutdownRequest;
 use table::Running;
@@ -41,6 +46,7 @@ pub(crate) struct EventLoop {
     cluster: Cluster,
     attempts: Attempts,
     logs: AttemptLogs,
+    exchange: FileExchange,
     shutdown: Shutdown,
     status: watch::Sender<Status>,
 }
@@ -50,12 +56,14 @@ pub(crate) struct Inboxes {
     pub(crate) shutdown_requests: mpsc::Receiver<ShutdownRequest>,
     pub(crate) events: mpsc::Receiver<Event>,
     pub(crate) attempt_events: mpsc::Receiver<(AttemptRef, AttemptEvent)>,
+    pub(crate) files_events: mpsc::Receiver<FilesEvent>,
 }
 
 enum Input {
     Shutdown(ShutdownRequest),
     Event(Event),
     AttemptEvent(AttemptRef, AttemptEvent),
+    Files(FilesEvent),
     Timer,
 }
 
@@ -67,7 +75,7 @@ impl EventLoop {
         logs: AttemptLogs,
         status: watch::Sender<Status>,
     ) -> Self {
-        Self { env, cluster, attempts, logs, shutdown: Shutdown::default(), status }
+        Self { env, cluster, attempts, logs, exchange: FileExchange::default(), shutdown: Shutdown::default(), status }
     }
 
     /// Runs until the forager is drained, stopped or handed over, or a write fails. On return, only programs that were
@@ -82,14 +90,18 @@ impl EventLoop {
         let is_handover = self.shutdown.is_handover();
         if !is_handover {
             self.attempts.keeper().shut_down().await;
-            if result.is_ok() {
+            // A goodbye would return the attempts whose uploads the next forager process resumes.
+            if result.is_ok() && self.attempts.table().running_count() == 0 {
                 self.cluster.prepare_goodbye(self.attempts.table());
             }
         }
         self.cluster.close(&mut inboxes.events).await;
-        let releasable = self.logs.close().await;
+        let releasable = self.logs.close(is_handover).await;
         if result.is_ok() && is_handover && !releasable.is_empty() {
             self.attempts.keeper().forget(releasable);
+        }
+        if !is_handover {
+            self.attempts.files().close().await;
         }
         drop(data_lock);
         Ok(result?)
@@ -104,6 +116,7 @@ impl EventLoop {
                 Input::Shutdown(request) => self.shutdown.begin(request, &mut self.attempts, &mut self.cluster)?,
                 Input::Event(event) => self.handle_session_event(event)?,
                 Input::AttemptEvent(attempt, event) => self.handle_attempt_event(attempt, event)?,
+                Input::Files(event) => self.handle_files_event(event)?,
                 Input::Timer => {}
             }
             for _ in 1..EVENTS_PER_ITERATION {
@@ -114,15 +127,19 @@ impl EventLoop {
                 let Ok((attempt, event)) = inboxes.attempt_events.try_recv() else { break };
                 self.handle_attempt_event(attempt, event)?;
             }
+            for _ in 1..EVENTS_PER_ITERATION {
+                let Ok(event) = inboxes.files_events.try_recv() else { break };
+                self.handle_files_event(event)?;
+            }
             self.end_iteration()?;
             self.publish_status(backlog);
         }
-        Ok(())
+        self.attempts.close_journal(self.cluster.identity())
     }
 
     /// Handles timers, commits the journal, and then starts attempts and sends messages.
     fn end_iteration(&mut self) -> Result<(), StorageError> {
-        let Self { cluster, attempts, logs, shutdown, .. } = self;
+        let Self { env, cluster, attempts, logs, exchange, shutdown, .. } = self;
         attempts.enforce_lease();
         attempts.fill_slots(cluster)?;
         attempts.adjust_prefetch(cluster)?;
@@ -133,7 +150,9 @@ impl EventLoop {
         if attempts.launch() {
             cluster.send_hello_to_leader(attempts.table(), shutdown.is_draining());
         }
+        logs.follow_cluster(cluster.bound_uid(), cluster.restore_base(), attempts.table());
         logs.release_ended();
+        exchange.send_reports(attempts.files(), attempts.table(), cluster.sessions(), env.monotonic());
         attempts.send_accepted(cluster);
         cluster.sessions().flush();
         Ok(())
@@ -160,7 +179,7 @@ impl EventLoop {
             }
             Event::Extension { session, extension } => {
                 if self.cluster.sessions().is_open(session) {
-                    self.handle_extension(session, &extension);
+                    self.handle_extension(session, extension);
                 }
             }
             Event::Closed { session } => self.cluster.sessions().remove(session),
@@ -182,7 +201,7 @@ impl EventLoop {
                 cluster.log_assignment(assign.epoch);
                 attempts.assign(assign, shutdown.is_draining(), cluster)?;
             }
-            QueenMessage::Cancel(cancel) => attempts.cancel(cancel.attempt, cluster)?,
+            QueenMessage::Cancel(cancel) => attempts.cancel(&cancel, cluster)?,
             QueenMessage::Recall(recall) => attempts.return_queued(&recall.attempts, cluster)?,
             QueenMessage::Confirmed(confirmed) => attempts.confirm(&confirmed.attempts)?,
             QueenMessage::LogRequest(read) => {
@@ -199,7 +218,7 @@ impl EventLoop {
     }
 
     fn handle_welcome(&mut self, session: SessionNo, welcome: &Welcome) -> Result<(), StorageError> {
-        let Self { cluster, attempts, shutdown, .. } = self;
+        let Self { cluster, attempts, exchange, shutdown, .. } = self;
         let Some(epoch) = cluster.learn_from_welcome(session, welcome) else { return Ok(()) };
         if let Some(incarnation) = welcome.incarnation {
             if let Some(registration) = cluster.register(incarnation) {
@@ -218,38 +237,73 @@ impl EventLoop {
             // The lease in the welcome starts when the hello was sent, possibly before this leader's election, so it
             // may have expired already. An immediate heartbeat obtains a new lease within a round trip.
             cluster.send_heartbeat(session, attempts.table());
+            exchange.registered();
         }
         Ok(())
     }
 
-    /// Handles a message that was added in protocol level 2 or later. Idempotency keys and disconnect graces are
-    /// accepted without an epoch check, because they are the same under every leader.
-    fn handle_extension(&mut self, session: SessionNo, extension: &Extension) {
-        let Self { cluster, attempts, logs, .. } = self;
-        if let Extension::LogRead(LogRead { request, attempt, offset }) = *extension {
+    /// Handles a message that was added in protocol level 2 or later. Idempotency keys, disconnect graces and files
+    /// are accepted without an epoch check, because they are the same under every leader.
+    fn handle_extension(&mut self, session: SessionNo, extension: Extension) {
+        let Self { cluster, attempts, logs, exchange, .. } = self;
+        if let Extension::LogRead(LogRead { request, attempt, offset }) = extension {
             let request = LogRequest { session, number: request, offset: Some(offset) };
             logs.read(attempt, request, attempts.table(), cluster.sessions());
-        } else if let Extension::HistoryRead(read) = *extension {
+        } else if let Extension::HistoryRead(read) = extension {
             cluster.sessions().reply(session, Extension::HistoryChunk(attempts.recorder().history().read(read)));
         } else if let Extension::Limits(limits) = extension
             && limits.epoch >= cluster.epoch()
         {
             attempts.set_result_limit(limits.result_bytes as usize);
         } else if let Extension::Keys(sent) = extension {
-            attempts.add_keys(&sent.keys);
-        } else if let Extension::Grace(Grace { attempt, grace_ms }) = *extension {
+            attempts.add_keys(sent.keys);
+        } else if let Extension::Grace(Grace { attempt, grace_ms }) = extension {
             attempts.add_grace(attempt, grace_ms);
+        } else if let Extension::ClusterStore(store) = extension
+            && store.epoch >= cluster.epoch()
+        {
+            attempts.files().expect_marker(store.marker);
+            exchange.report_store();
+        } else if let Extension::Files(files) = extension {
+            attempts.add_files(*files);
+        } else if let Extension::BundleChunk(chunk) = extension {
+            exchange.chunk_received(chunk);
+        } else if let Extension::InputsPage(page) = extension {
+            exchange.page_received(page);
         }
     }
 
+    fn handle_files_event(&mut self, event: FilesEvent) -> Result<(), StorageError> {
+        let Self { cluster, attempts, logs, exchange, .. } = self;
+        match event {
+            FilesEvent::Request(request) => exchange.request(request, cluster.sessions()),
+            FilesEvent::StoreChecked(ForagerStore { marker, status, detail }) => {
+                if let (StoreStatus::Same, Some(store)) = (status, attempts.files().store()) {
+                    tracing::info!(store = detail, "the object store is the cluster's");
+                    logs.set_store(store.clone(), marker.namespace);
+                } else {
+                    tracing::warn!(cause = detail, "cannot use the cluster's object store");
+                }
+                exchange.report_store();
+            }
+            FilesEvent::Downloaded(attempt, result) => attempts.downloaded(attempt, result, cluster)?,
+            FilesEvent::Uploaded(attempt, result) => attempts.uploaded(attempt, result, cluster)?,
+        }
+        Ok(())
+    }
+
     fn handle_attempt_event(&mut self, attempt: AttemptRef, event: AttemptEvent) -> Result<(), StorageError> {
-        let Self { cluster, attempts, logs, .. } = self;
+        let Self { cluster, attempts, logs, exchange, .. } = self;
         match event {
             AttemptEvent::Process(process) => attempts.process_started(attempt, process)?,
             AttemptEvent::Ended { end, log, masked } => {
                 let is_success = matches!(end, End::Finished(Outcome::Succeeded { .. }));
-                logs.ended(attempt, log, is_success, attempts.table().find(&attempt).is_none_or(Running::is_program));
+                let is_program = attempts.table().find(&attempt).is_none_or(Running::outlives_forager);
+                logs.ended(attempt, log, is_success, is_program);
                 attempts.ended(attempt, end, masked, cluster)?;
+                if attempts.table().find(&attempt).is_some_and(Running::is_uploading) {
+                    exchange.report_transfers();
+                }
             }
             AttemptEvent::LiveLog { request, slice: None } => logs.read_stored(attempt, request, cluster.sessions()),
             AttemptEvent::LiveLog { request, slice } => attempt_logs::reply(request, slice, true, cluster.sessions()),
@@ -263,7 +317,7 @@ impl EventLoop {
 
     fn next_timer_in(&self) -> Duration {
         let now = self.env.monotonic();
-        let timers = [self.attempts.next_timer_in(now), self.shutdown.due_in(now)];
+        let timers = [self.attempts.next_timer_in(now), self.exchange.due_in(now), self.shutdown.due_in(now)];
         timers.into_iter().flatten().fold(self.cluster.heartbeat_due_in(now).min(MAX_SLEEP), Duration::min)
     }
 
@@ -299,6 +353,7 @@ impl Inboxes {
             Some(request) = self.shutdown_requests.recv() => Input::Shutdown(request),
             Some(event) = self.events.recv() => Input::Event(event),
             Some((attempt, event)) = self.attempt_events.recv() => Input::AttemptEvent(attempt, event),
+            Some(event) = self.files_events.recv() => Input::Files(event),
             () = tokio::time::sleep(timeout) => Input::Timer,
         }
     }

@@ -19,11 +19,12 @@ use crate::event_loop::{
     AttemptLogs, Attempts, Cluster, EventLoop, Identity, Inboxes, Lease, Recorder, ShutdownRequest,
 };
 use crate::executor::{self, Tools};
+use crate::files::{self, FILES_DIR, Files};
 use crate::history::History;
 use crate::host::Host;
 use crate::keeper::{self, Deadlines, KeeperClient, Suspension};
 use crate::keeper_level::KeeperLevel;
-use crate::logs::LogStore;
+use crate::logs::{self, LogStore};
 use crate::process::open_files;
 use crate::recovery::{recover, unjournaled};
 use crate::runner::Runner;
@@ -36,6 +37,9 @@ const SESSION_EVENT_CAPACITY: usize = 1_024;
 
 /// The capacity of the channel from running attempts to the event loop.
 const ATTEMPT_EVENT_CAPACITY: usize = 4_096;
+
+/// The capacity of the channel from transfers to the event loop.
+const FILES_EVENT_CAPACITY: usize = 1_024;
 
 /// The capacity of the channel from the handle to the event loop.
 const SHUTDOWN_REQUEST_CAPACITY: usize = 4;
@@ -92,32 +96,38 @@ impl Forager {
         config.check_with_options(&options)?;
         let net = session::with_tls(&env, net, &config, &options);
         let net = net.map_err(|error| system("loading the TLS files", io::Error::other(error)))?;
+        let (store, hides_credentials) = (files::open_store(&env, &options)?, options.hides_store_credentials());
         let data =
             std::path::absolute(&config.data_dir).map_err(|source| system("resolving the data directory", source))?;
         let data_lock = DataFolderLock::acquire(disk.as_ref(), &data)?;
+        logs::free_inodes(&disk, &data, options.logs.retention());
         let StoredState { epoch, mut journal, mut journaled } = StoredState::open(&disk, &data)?;
         let binding = BindingFile::open(Arc::clone(&disk), data.join("cluster"))?;
         let former = journaled.registered.as_ref().map(|registered| registered.incarnation);
         let identity = Identity::new(journaled.registered.take(), env.random(), Arc::clone(&host.boot_id));
-        let found = keeper::find(&env, &host.keeper, &data).await?;
+        let found = keeper::find(&env, &host.keeper, &data, hides_credentials).await?;
         recover(&mut journal, &mut journaled, (&host.keeper, found.as_ref()), &data, identity.rebooted()).await?;
         let history = History::open(&disk, &data.join("history"), (&journaled, former), env.wall_ms())?;
         let unjournaled = unjournaled(&journaled, found.as_ref());
         let work = data.join(keeper::WORK_DIR);
         let prepared = host.keeper.prepare_work_dir(&work, found.as_ref()).await;
         prepared.map_err(|source| system("cleaning up the working directories", source))?;
+        let (files_events, files_events_in) = mpsc::channel(FILES_EVENT_CAPACITY);
+        let files_dir = options.files_dir.clone().unwrap_or_else(|| data.join(FILES_DIR));
+        let open = journaled.open.keys().copied().collect();
+        let files = Files::open(&env, files_dir, (store, &options), open, files_events).await?;
 
         let (shutdown_requests, shutdown_requests_in) = mpsc::channel(SHUTDOWN_REQUEST_CAPACITY);
         let (events, events_in) = mpsc::channel(SESSION_EVENT_CAPACITY);
         let (attempt_events, attempt_events_in) = mpsc::channel(ATTEMPT_EVENT_CAPACITY);
         let (status_out, status) = watch::channel(Status::default());
-        let limits = Limits::default();
-        let result_bytes = ResultLimit::new(limits.result_bytes as usize);
+        let result_bytes = ResultLimit::new(Limits::default().result_bytes as usize);
         let logs = LogStore::open(&env, Arc::clone(&disk), &data, options.logs.retention(), attempt_events.clone());
         let keeper_context = keeper::Context {
             env: env.clone(),
             keeper_kind: host.keeper.clone(),
             data,
+            hides_credentials,
             result_bytes: result_bytes.clone(),
             events: attempt_events.clone(),
         };
@@ -144,22 +154,7 @@ impl Forager {
             append_dirs: options.append_confinement(),
             result_bytes,
         };
-        let session_context = session::Context {
-            env: env.clone(),
-            net,
-            events,
-            canary_token: options
-                .canary_token
-                .clone()
-                .filter(|_| options.tls.is_some() && options.tls_files().is_none()),
-            frame_bytes: limits.frame_bytes as usize,
-            next: AtomicU64::new(0),
-            retry_now: Notify::new(),
-            level: level.protocol_level(),
-            goodbye: std::sync::OnceLock::new(),
-            labels: session::labels_message(&config.labels),
-            reachability: std::sync::Mutex::default(),
-        };
+        let session_context = session_context(&env, net, events, (&config, &options), level);
         let (tools, config) = (Tools::of(&config, &options, level), Arc::new(config));
         let cluster = Cluster::connect(
             session_context,
@@ -173,7 +168,7 @@ impl Forager {
         let logs = AttemptLogs::new(logs, keeper.clone());
         let (runner, recorder) = (Runner::new(context, keeper, attempt_events), Recorder::new(journal, history));
         let lease = Lease::inherited(lease, graces, Suspension::since(env.boot_time(), env.monotonic()));
-        let attempts = Attempts::new(config, options.auto_prefetch, tools, runner, recorder, lease, journaled);
+        let attempts = Attempts::new(config, options.auto_prefetch, tools, (runner, files), recorder, lease, journaled);
         let event_loop = EventLoop::new(env.clone(), cluster, attempts, logs, status_out);
         let (ending, ended) = oneshot::channel();
         env.spawn(async move {
@@ -181,6 +176,7 @@ impl Forager {
                 shutdown_requests: shutdown_requests_in,
                 events: events_in,
                 attempt_events: attempt_events_in,
+                files_events: files_events_in,
             };
             // Sending fails only if the `ForagerHandle` was dropped, so that nobody waits for the result.
             let _ = ending.send(event_loop.run(inboxes, data_lock).await);
@@ -201,7 +197,8 @@ impl ForagerHandle {
         self.request(ShutdownRequest::HandOver);
     }
 
-    /// Stops running attempts with SIGTERM and then SIGKILL, reports them as interrupted, and exits.
+    /// Stops running attempts with SIGTERM and then SIGKILL, reports them as interrupted, and exits. Uploads of outputs
+    /// stay for the next forager process with this data directory.
     pub fn stop(&self) {
         self.request(ShutdownRequest::Stop);
     }
@@ -224,6 +221,28 @@ impl ForagerHandle {
     fn request(&self, request: ShutdownRequest) {
         // The request is dropped if the forager has exited, or its queue is full.
         let _ = self.shutdown_requests.try_send(request);
+    }
+}
+
+fn session_context(
+    env: &Env,
+    net: Net,
+    events: mpsc::Sender<session::Event>,
+    (config, options): (&ForagerConfig, &ForagerOptions),
+    level: KeeperLevel,
+) -> session::Context {
+    session::Context {
+        env: env.clone(),
+        net,
+        events,
+        canary_token: options.canary_token.clone().filter(|_| options.tls.is_some() && options.tls_files().is_none()),
+        frame_bytes: Limits::default().frame_bytes as usize,
+        next: AtomicU64::new(0),
+        retry_now: Notify::new(),
+        level: level.protocol_level(),
+        goodbye: std::sync::OnceLock::new(),
+        labels: session::labels_message(&config.labels),
+        reachability: std::sync::Mutex::default(),
     }
 }
 

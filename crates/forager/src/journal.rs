@@ -34,26 +34,40 @@ pub(crate) struct Journal {
     must_sync: bool,
     unsynced: bool,
     live_bytes: u64,
+    /// Whether version 0.1.1 can read all records.
+    is_released: bool,
 }
 
 impl Journal {
     /// Opens the journal, and replays it into the state of the previous process.
     pub(crate) fn open(disk: Arc<dyn Disk>, path: &Path) -> Result<(Self, JournalState), StartError> {
         let (file, batches) = JournalFile::open(disk, path)?;
-        let mut journaled = JournalState::default();
+        let (mut journaled, mut is_released) = (JournalState::default(), true);
         for batch in &batches {
             for record in record::decode(batch).ok_or(StartError::JournalVersion)? {
+                is_released &= record.is_released();
                 journaled.apply(record).ok_or(StartError::JournalVersion)?;
             }
         }
         let live_bytes = file.length();
         let (reports, buffer) = (Vec::new(), Vec::new());
-        Ok((Self { file, reports, batch_reports: 0, buffer, must_sync: false, unsynced: false, live_bytes }, journaled))
+        let journal = Self {
+            file,
+            reports,
+            batch_reports: 0,
+            buffer,
+            must_sync: false,
+            unsynced: false,
+            live_bytes,
+            is_released,
+        };
+        Ok((journal, journaled))
     }
 
     /// Buffers a record. After the next commit it survives a process crash.
     pub(crate) fn append(&mut self, record: &Record) -> Result<(), StorageError> {
         self.encode_reports();
+        self.is_released &= record.is_released();
         record::encode(record, &mut self.buffer);
         if self.buffer.len() > BUFFER_BYTES { self.write() } else { Ok(()) }
     }
@@ -91,11 +105,18 @@ impl Journal {
         self.file.length() > COMPACT_AFTER_BYTES.max(2 * self.live_bytes)
     }
 
+    /// Whether version 0.1.1 can read the journal. A report with outputs follows other records that it cannot read.
+    pub(crate) fn is_released(&self) -> bool {
+        self.is_released
+    }
+
     /// Durably replaces the journal's contents with these records.
     pub(crate) fn compact(&mut self, records: impl Iterator<Item = Record>) -> Result<(), StorageError> {
         let mut batches = Vec::new();
         let mut batch = Vec::new();
+        self.is_released = true;
         for record in records {
+            self.is_released &= record.is_released();
             record::encode(&record, &mut batch);
             if batch.len() > BUFFER_BYTES {
                 batches.push(std::mem::take(&mut batch));

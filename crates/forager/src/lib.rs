@@ -3,6 +3,7 @@
 //! ```text
 //!  queens ── WebSocket ── sessions ◀▶ event loop ◀▶ runner ─┬─ executor ── built-in tools
 //!                                         │                 └─ keeper (a process of its own) ── programs
+//!                                         ├──▶ files ── object store
 //!                                         ▼
 //!                               journal, epoch, logs
 //! ```
@@ -20,6 +21,7 @@ mod epoch_file;
 mod error;
 mod event_loop;
 mod executor;
+mod files;
 mod forager;
 #[cfg(test)]
 mod fuzz;
@@ -41,9 +43,9 @@ mod stored_state;
 pub use calls::Calls;
 pub use compat::{Keeping, Workshop};
 pub use config::{
-    ConfigError, DEFAULT_KILL_GRACE, DEFAULT_PREFETCH, DEFAULT_SLOTS, ForagerConfig, ForagerLogs, ForagerOptions,
-    ForagerTls, InvalidQueenAddress, InvalidTemplate, MAX_SLOTS, OnMasked, ProgramOptions, QueenAddress, Template,
-    ToolProgram,
+    ConfigError, DEFAULT_KILL_GRACE, DEFAULT_PREFETCH, DEFAULT_SLOTS, ForagerCache, ForagerConfig, ForagerLogs,
+    ForagerOptions, ForagerTls, InjectedStore, InvalidQueenAddress, InvalidTemplate, MAX_SLOTS, OnMasked,
+    ProgramOptions, QueenAddress, Template, ToolProgram,
 };
 pub use error::{StartError, StopError};
 pub use forager::{Forager, ForagerHandle};

@@ -1,4 +1,5 @@
-//! Recovery after a restart. Attempts that the keeper still has continue; the others have an unknown outcome.
+//! Recovery after a restart. Attempts that the keeper still has continue, and so do uploads; the others have an unknown
+//! outcome.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -6,13 +7,13 @@ use std::path::Path;
 use antfarm_protocol::{AttemptRef, Outcome};
 
 use crate::error::StartError;
-use crate::journal::{Journal, JournalState};
+use crate::journal::{Journal, JournalState, OpenAttempt};
 use crate::keeper::{Connection, KeeperKind};
 use crate::process::Leftover;
 use crate::report::Report;
 
-/// Removes from `journaled.open` every attempt that the keeper does not know. Each of those attempts is journaled as
-/// interrupted, after its remaining processes have been killed.
+/// Removes from `journaled.open` every attempt that cannot continue. Each of those attempts is journaled as interrupted,
+/// after its remaining processes have been killed.
 pub(crate) async fn recover(
     journal: &mut Journal,
     journaled: &mut JournalState,
@@ -22,7 +23,12 @@ pub(crate) async fn recover(
 ) -> Result<(), StartError> {
     let at_keeper: BTreeSet<_> =
         found.iter().flat_map(|found| &found.inventory.attempts).map(|entry| entry.attempt).collect();
-    let lost: BTreeMap<_, _> = journaled.open.extract_if(.., |attempt, _| !at_keeper.contains(attempt)).collect();
+    // A program's files are not synced, so they may be incomplete after a reboot.
+    let is_lost = |attempt: &AttemptRef, open: &mut OpenAttempt| match open.success {
+        Some(_) => rebooted,
+        None => !at_keeper.contains(attempt),
+    };
+    let lost: BTreeMap<_, _> = journaled.open.extract_if(.., is_lost).collect();
     // After a reboot no process remains, and the journaled pids belong to unrelated processes.
     if !rebooted {
         let left: Vec<_> = lost.values().map(|open| Leftover { mark: open.mark, program: open.process }).collect();

@@ -23,7 +23,7 @@ pub(crate) async fn remove_tree(path: &Path) {
 }
 
 /// Removes a tree without recursion and with at most three descriptors, because a program can make it arbitrarily deep.
-fn remove(path: &Path) -> io::Result<()> {
+pub(crate) fn remove(path: &Path) -> io::Result<()> {
     if unlink(path)? {
         return Ok(());
     }
@@ -97,13 +97,16 @@ impl Directory {
     }
 }
 
+/// Gives the owner full access to a directory, whose mode a program may have changed.
+pub(crate) fn make_writable(dir: &Path) -> io::Result<()> {
+    Directory::open(dir)?.make_writable()
+}
+
 /// Creates the parent of the working directories. If no keeper is running, the existing working directories are stale
 /// and are removed.
 pub(crate) async fn prepare_work_dir(dir: &Path, has_keeper: bool) -> io::Result<()> {
     tokio::fs::create_dir_all(dir).await?;
-    // A program may have changed the directory's mode. If this cannot undo that, creating a working directory reports
-    // the error later.
-    let _ = Directory::open(dir).and_then(|directory| directory.make_writable());
+    let _ = make_writable(dir); // if this fails, creating a working directory reports the error later
     if has_keeper {
         return Ok(());
     }

@@ -1,9 +1,12 @@
 //! The final report of an attempt, which the forager resends until a leader confirms it.
 
+use antfarm_model::Outputs;
 use antfarm_protocol::{
     AttemptRef, Cancelled, Codec, ForagerMessage, Frame, LARGEST_FRAME_BYTES, Outcome, Reject, RejectReason, Returned,
     TaskResult,
 };
+
+use crate::files::ProgramSuccess;
 
 /// The final report of an attempt: a result, a cancellation, a rejection or a return.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -13,27 +16,39 @@ pub(crate) struct Report {
     message: Box<ForagerMessage>,
     /// Whether the attempt succeeded, and its result was changed by masking a secret.
     masked: bool,
+    /// The files that a successful attempt has stored.
+    outputs: Option<Box<Outputs>>,
 }
 
 impl Report {
+    fn new(attempt: AttemptRef, message: ForagerMessage) -> Self {
+        Self { attempt, message: Box::new(message), masked: false, outputs: None }
+    }
+
     /// The report of an attempt that ran and ended with `outcome`.
     pub(crate) fn result(attempt: AttemptRef, outcome: Outcome) -> Self {
-        Self { attempt, masked: false, message: Box::new(TaskResult { attempt, outcome }.into()) }
+        Self::new(attempt, TaskResult { attempt, outcome }.into())
+    }
+
+    /// The report of an attempt whose program succeeded, and whose outputs are in the store.
+    pub(crate) fn stored(attempt: AttemptRef, success: ProgramSuccess, outputs: Outputs) -> Self {
+        let ProgramSuccess { result, masked } = success;
+        Self { masked, outputs: Some(Box::new(outputs)), ..Self::result(attempt, Outcome::Succeeded { result }) }
     }
 
     /// The report of a cancelled attempt. `started` is whether it had been launched.
     pub(crate) fn cancelled(attempt: AttemptRef, started: bool) -> Self {
-        Self { attempt, masked: false, message: Box::new(Cancelled { attempt, started }.into()) }
+        Self::new(attempt, Cancelled { attempt, started }.into())
     }
 
     /// The report of an attempt that the forager refuses to run.
     pub(crate) fn rejected(attempt: AttemptRef, reason: RejectReason) -> Self {
-        Self { attempt, masked: false, message: Box::new(Reject { attempt, reason }.into()) }
+        Self::new(attempt, Reject { attempt, reason }.into())
     }
 
     /// The report of an attempt that the forager gives back to the leader without having started it.
     pub(crate) fn returned(attempt: AttemptRef) -> Self {
-        Self { attempt, masked: false, message: Box::new(Returned { attempts: vec![attempt] }.into()) }
+        Self::new(attempt, Returned { attempts: vec![attempt] }.into())
     }
 
     /// Records whether masking changed the result. Only a successful attempt has a result.
@@ -43,6 +58,18 @@ impl Report {
 
     pub(crate) fn is_success(&self) -> bool {
         matches!(*self.message, ForagerMessage::Result(TaskResult { outcome: Outcome::Succeeded { .. }, .. }))
+    }
+
+    /// The result, if the attempt succeeded.
+    pub(crate) fn success(&self) -> Option<ProgramSuccess> {
+        let ForagerMessage::Result(TaskResult { outcome: Outcome::Succeeded { result }, .. }) = &*self.message else {
+            return None;
+        };
+        Some(ProgramSuccess { result: result.clone(), masked: self.masked })
+    }
+
+    pub(crate) fn outputs(&self) -> Option<&Outputs> {
+        self.outputs.as_deref()
     }
 
     pub(crate) fn is_masked(&self) -> bool {
@@ -76,7 +103,7 @@ impl Report {
     }
 
     /// Encodes reports for the journal as frames of the binary protocol. That format is already stable and versioned,
-    /// and merges consecutive instances with the same outcome.
+    /// and merges consecutive instances with the same outcome. It has no room for outputs.
     pub(crate) fn encode(reports: &[Self]) -> Vec<Vec<u8>> {
         let messages: Vec<ForagerMessage> = reports.iter().map(|report| report.message().clone()).collect();
         let frames = Codec::Binary.encode(&messages, LARGEST_FRAME_BYTES);
@@ -101,6 +128,6 @@ impl Report {
             | ForagerMessage::Accept(_)
             | ForagerMessage::Log(_) => return None,
         };
-        Some(Self { attempt, masked: false, message: Box::new(message) })
+        Some(Self::new(attempt, message))
     }
 }

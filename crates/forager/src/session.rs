@@ -8,7 +8,10 @@ mod reachability;
 mod socket;
 mod watchdog;
 
-use antfarm_protocol::{Extension, ForagerMessage, MAX_MESSAGES, MaskedResult, Outcome, QueenMessage, TaskResult};
+use antfarm_model::Outputs;
+use antfarm_protocol::{
+    Extension, FilesResult, ForagerMessage, MAX_MESSAGES, MaskedResult, Outcome, QueenMessage, TaskResult,
+};
 use tokio::sync::mpsc;
 
 use crate::cluster_identity::ClusterIdentity;
@@ -41,16 +44,28 @@ pub(crate) struct Queued {
     pub(crate) message: ForagerMessage,
     /// Whether the message is a result in which a secret was masked.
     pub(crate) masked: bool,
+    /// The stored files, if the message is a result with any.
+    pub(crate) outputs: Option<Box<Outputs>>,
+}
+
+impl From<ForagerMessage> for Queued {
+    fn from(message: ForagerMessage) -> Self {
+        Self { message, masked: false, outputs: None }
+    }
 }
 
 impl Queued {
-    /// If the message is a result in which a secret was masked, returns the `task.masked_result` message that replaces
-    /// it at protocol level 3.
+    /// If the message is a result with outputs or a masked secret, returns the message that replaces it at protocol
+    /// level 3.
     fn as_extension(&self) -> Option<Extension> {
         let ForagerMessage::Result(TaskResult { attempt, outcome: Outcome::Succeeded { result } }) = &self.message
         else {
             return None;
         };
+        if let Some(outputs) = self.outputs.as_deref().copied() {
+            let stored = FilesResult { attempt: *attempt, result: result.clone(), masked: self.masked, outputs };
+            return Some(Extension::FilesResult(Box::new(stored)));
+        }
         self.masked.then(|| Extension::MaskedResult(MaskedResult { attempt: *attempt, result: result.clone() }))
     }
 }

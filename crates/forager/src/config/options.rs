@@ -4,14 +4,15 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use antfarm_model::{Name, SHELL_TOOL, TokenSecret};
+use antfarm_store::StoreConfig;
 use antfarm_tls::Files;
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
 use super::program::{ProgramsDocument, is_default};
-use super::{ConfigError, ForagerConfig, ForagerLogs, ProgramOptions};
+use super::{ConfigError, ForagerCache, ForagerConfig, ForagerLogs, InjectedStore, ProgramOptions};
 
-const KEYS: [&str; 5] = ["allow_shell", "shell_cwd", "append_dirs", "logs", "tls"];
+const KEYS: [&str; 7] = ["allow_shell", "shell_cwd", "append_dirs", "logs", "store", "cache", "tls"];
 
 /// The settings of a forager that are not in `ForagerConfig`. Callers build that type with struct literals, so a new
 /// field there would break them.
@@ -39,6 +40,20 @@ pub struct ForagerOptions {
     /// The size and age limits of the attempt logs on disk.
     #[serde(skip_serializing_if = "is_default")] // so that 0.1.0 can read a file with the default limits
     pub logs: ForagerLogs,
+    /// The `[store]` section: the object store for outputs, inputs and logs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub store: Option<StoreConfig>,
+    /// The limits of the cache of bundles and inputs.
+    #[serde(skip_serializing_if = "is_default")]
+    pub cache: ForagerCache,
+    /// An object store to use instead of `store`.
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub store_backend: Option<InjectedStore>,
+    /// A real directory for the cache and the private directories, instead of `files` in the data directory.
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub files_dir: Option<PathBuf>,
     /// The `[tls]` section. TLS is enabled if it is present.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tls: Option<ForagerTls>,
@@ -70,6 +85,7 @@ impl ForagerOptions {
             *path = directory.join(&path);
         }
         self.programs.values_mut().for_each(|program| program.resolve(directory));
+        self.store = self.store.map(|store| store.resolved_in(directory));
         self
     }
 
@@ -87,6 +103,11 @@ impl ForagerOptions {
     pub fn tls_files(&self) -> Option<Files> {
         let tls = self.tls.clone()?;
         Some(Files { ca: tls.ca?, cert: tls.cert?, key: tls.key? })
+    }
+
+    /// Whether programs must not inherit the environment variables from which the store gets its credentials.
+    pub(crate) fn hides_store_credentials(&self) -> bool {
+        self.store.as_ref().is_some_and(StoreConfig::is_s3)
     }
 
     /// The directories that `append` may write to, or `None` if it may write anywhere.
@@ -154,7 +175,7 @@ impl ForagerConfig {
                 return Err(ConfigError::Toml(format!("tools.{name}.{error}")));
             }
         }
-        Ok(())
+        options.store.iter().try_for_each(StoreConfig::check).map_err(|error| ConfigError::Toml(error.to_string()))
     }
 
     /// Returns an error message for each key under `[tools]` that belongs elsewhere, so that all can be reported

@@ -27,6 +27,9 @@ pub struct ProgramOptions {
     /// The program's working directory. If unset, each attempt gets an empty directory.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cwd: Option<PathBuf>,
+    /// Whether the program runs among a submitter's files: the graph's bundle, and the node's inputs and outputs.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub allow_files: bool,
     /// Environment variables with their values.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub env: BTreeMap<String, String>,
@@ -58,8 +61,8 @@ pub enum OnMasked {
 
 impl ProgramOptions {
     /// The TOML keys of these options.
-    pub(super) const KEYS: [&str; 7] =
-        ["argv", "output", "cwd", "env", "secret_env", "on_masked", "no_retry_exit_codes"];
+    pub(super) const KEYS: [&str; 8] =
+        ["argv", "output", "cwd", "allow_files", "env", "secret_env", "on_masked", "no_retry_exit_codes"];
 
     /// Resolves relative paths against `directory`, the directory of the configuration file.
     pub fn resolve(&mut self, directory: &Path) {
@@ -82,6 +85,10 @@ impl ProgramOptions {
             } else if value.contains('\0') || name.len() + 1 + value.len() > MAX_ARGUMENT_BYTES {
                 errors.push(format!("env.{name}: must be shorter than 128 KiB and contain no NUL character"));
             }
+        }
+        if self.allow_files && self.cwd.is_some() {
+            errors
+                .push("allow_files: excludes `cwd`, because files go into a private directory; remove one".to_owned());
         }
         if self.on_masked == OnMasked::Fail && self.secret_env.is_empty() {
             errors.push("on_masked: has no effect, because only the values in secret_env are masked".to_owned());

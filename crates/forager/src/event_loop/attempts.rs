@@ -1,8 +1,11 @@
 //! The lifecycle of an attempt on a forager: assignment, queueing, start, cancellation, report and confirmation.
 
-mod keys;
+mod announced;
+mod files;
+mod interrupt;
 mod lease;
 mod prefetch;
+mod prefetch_offer;
 mod recorder;
 
 use std::sync::Arc;
@@ -10,28 +13,27 @@ use std::time::Duration;
 
 use antfarm_env::Env;
 use antfarm_model::{CostClass, EffectClass, Span};
-use antfarm_protocol::{Accept, Assign, AttemptKey, AttemptRef, Extension, LongestLease, Outcome, RejectReason};
+use antfarm_protocol::{
+    Accept, Assign, AttemptKey, AttemptRef, Cancel, LongestLease, Outcome, RejectReason, TaskFiles,
+};
 use antfarm_storage::StorageError;
-use tokio::sync::mpsc;
 
 use super::cluster::{Cluster, Identity};
-use super::table::{AttemptState, AttemptTable, Running};
-use crate::attempt::{AttemptEvent, End, Stop, StopCause};
+use super::table::{AttemptState, AttemptTable, Running, Staged};
+use crate::attempt::{End, Stop, StopCause};
 use crate::calls::Calls;
 use crate::config::ForagerConfig;
 use crate::executor::{Job, Tool, Tools};
+use crate::files::{Files, WantedOutputs};
 use crate::journal::{JournalState, Record};
 use crate::keeper::KeeperClient;
 use crate::process::ProcessMark;
 use crate::report::Report;
 use crate::runner::Runner;
-use keys::Keys;
+use announced::Announced;
 pub(crate) use lease::Lease;
 use prefetch::Prefetcher;
 pub(crate) use recorder::Recorder;
-
-/// How long the forager waits for killed attempts to exit after a write error.
-const KILL_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The attempts of a forager, and the slots, lease and prefetch state that decide when they start and stop.
 pub(crate) struct Attempts {
@@ -42,7 +44,11 @@ pub(crate) struct Attempts {
     runner: Runner,
     recorder: Recorder,
     lease: Lease,
-    keys: Keys,
+    files: Files,
+    /// The idempotency keys of attempts that have not been launched.
+    keys: Announced<String>,
+    /// The files of attempts that have no slot yet.
+    task_files: Announced<TaskFiles>,
     /// `None` if the prefetch is configured instead of automatic.
     prefetcher: Option<Prefetcher>,
     calls: Calls,
@@ -60,13 +66,15 @@ impl Attempts {
         config: Arc<ForagerConfig>,
         auto_prefetch: bool,
         tools: Tools,
-        runner: Runner,
+        (runner, files): (Runner, Files),
         recorder: Recorder,
         lease: Lease,
         journaled: JournalState,
     ) -> Self {
         let env = runner.context().env.clone();
-        Self {
+        let uploads = journaled.open.iter().filter_map(|(attempt, open)| Some((*attempt, open.success.clone()?)));
+        let uploads: Vec<_> = uploads.collect();
+        let mut attempts = Self {
             table: AttemptTable::recovered(journaled, |attempt| runner.program(attempt)),
             prefetcher: (auto_prefetch && config.prefetch == 0).then(|| Prefetcher::new(config.slots, env.monotonic())),
             now: env.monotonic(),
@@ -76,11 +84,17 @@ impl Attempts {
             runner,
             recorder,
             lease,
-            keys: Keys::default(),
+            files,
+            keys: Announced::new(),
+            task_files: Announced::new(),
             calls: Calls::default(),
             pending_launches: Vec::new(),
             accepted: Vec::new(),
+        };
+        for (attempt, success) in uploads {
+            attempts.begin_upload(attempt, success);
         }
+        attempts
     }
 
     pub(super) fn table(&self) -> &AttemptTable {
@@ -107,7 +121,8 @@ impl Attempts {
         self.runner.context().result_bytes.set(bytes);
     }
 
-    pub(super) fn add_keys(&mut self, keys: &[AttemptKey]) {
+    pub(super) fn add_keys(&mut self, keys: Vec<AttemptKey>) {
+        let keys = keys.into_iter().map(|AttemptKey { attempt, key }| (attempt, key));
         self.keys.add(keys, |attempt| self.table.is_open(attempt));
     }
 
@@ -151,6 +166,9 @@ impl Attempts {
         if let Some(reason) = self.reject_reason(&assign, draining) {
             return self.close(Report::rejected(assign.attempt, reason), EffectClass::Pure, cluster);
         }
+        if let Some(outcome) = self.refuse_files(&assign) {
+            return self.close(Report::result(assign.attempt, outcome), EffectClass::Pure, cluster);
+        }
         if !self.needs_lease(&assign) {
             if let Some(outcome) = self.instant_outcome(&assign) {
                 self.count_call(assign.attempt);
@@ -158,7 +176,7 @@ impl Attempts {
                 return self.close(Report::result(assign.attempt, outcome), assign.work.effects, cluster);
             }
             if self.has_slot(assign.work.class) {
-                return self.start(assign);
+                return self.take_slot(assign);
             }
         }
         self.table.enqueue(assign, self.now);
@@ -207,17 +225,20 @@ impl Attempts {
         }
     }
 
-    /// Starts queued attempts that were waiting for a lease or a slot, if they were assigned in the current epoch to
-    /// the current incarnation. Other queued attempts wait until the new leader assigns them again, because the leader
-    /// closes a lost incarnation's attempts and may have reassigned them.
-    pub(super) fn fill_slots(&mut self, cluster: &Cluster) -> Result<(), StorageError> {
+    /// Whether an attempt that has waited has the lease it needs, and was assigned in the current epoch to the current
+    /// incarnation. Other attempts wait until the new leader assigns them again, because the leader closes a lost
+    /// incarnation's attempts and may have reassigned them.
+    fn may_start(&self, assign: &Assign, cluster: &Cluster) -> bool {
         let current = (cluster.epoch(), cluster.identity().incarnation());
-        let is_ready = |assign: &&Assign| {
-            let is_current = (assign.epoch, Some(assign.incarnation)) == current;
-            is_current && self.has_slot(assign.work.class) && !self.needs_lease(assign)
-        };
+        (assign.epoch, Some(assign.incarnation)) == current && !self.needs_lease(assign)
+    }
+
+    /// Starts attempts that were waiting for a lease, a slot or their files.
+    pub(super) fn fill_slots(&mut self, cluster: &Cluster) -> Result<(), StorageError> {
+        self.start_downloaded(cluster)?;
+        let is_ready = |assign: &&Assign| self.has_slot(assign.work.class) && self.may_start(assign, cluster);
         // Without per-class limits, the oldest ready attempts take the free slots, so the rest need not be examined.
-        let free = (self.config.slots as usize).saturating_sub(self.table.running_count());
+        let free = (self.config.slots as usize).saturating_sub(self.table.slots_in_use());
         let most = if free == 0 || self.config.class_slots.is_empty() { free } else { usize::MAX };
         let ready = self.table.unstarted().map(|(assign, _)| assign).filter(is_ready).take(most);
         let ready: Vec<_> = ready.map(|assign| (assign.attempt, assign.work.class)).collect();
@@ -225,24 +246,40 @@ impl Attempts {
             if self.has_slot(class)
                 && let Some(assign) = self.table.dequeue(&attempt)
             {
-                self.start(assign)?;
+                self.take_slot(assign)?;
             }
         }
         Ok(())
     }
 
-    /// Reserves a slot for an attempt and journals its start. The tool is launched at the end of the iteration.
-    fn start(&mut self, assign: Assign) -> Result<(), StorageError> {
+    /// Journals the start of an attempt that has had its slot since `began`. The tool is launched at the end of the
+    /// iteration.
+    fn start(
+        &mut self,
+        assign: Assign,
+        outputs: Option<Box<WantedOutputs>>,
+        began: Duration,
+    ) -> Result<(), StorageError> {
         let mark = self.env.random();
         self.recorder.started(&assign, mark, self.env.wall_ms())?;
+        if let Some(outputs) = outputs.clone() {
+            self.recorder.append(&Record::Outputs { attempt: assign.attempt, outputs })?;
+        }
         self.pending_launches.push(assign.attempt);
-        self.table.add_running(assign, mark, self.now);
+        self.table.add_running(assign, outputs, mark, began);
         Ok(())
     }
 
-    /// Writes the journal records of this iteration.
+    /// Writes the journal records of this iteration, and then removes the private directories of ended attempts.
     pub(super) fn commit(&mut self, identity: &Identity) -> Result<(), StorageError> {
-        self.recorder.commit(identity, &self.table)
+        self.recorder.commit(identity, &self.table)?;
+        self.files.remove_released();
+        Ok(())
+    }
+
+    /// Leaves the journal ready for the next forager process.
+    pub(super) fn close_journal(&mut self, identity: &Identity) -> Result<(), StorageError> {
+        self.recorder.close(identity, &self.table)
     }
 
     /// Launches the attempts whose start has been journaled. If the lease expired during the write, those that need a
@@ -251,10 +288,14 @@ impl Attempts {
         let mut has_requeued = false;
         for attempt in std::mem::take(&mut self.pending_launches) {
             let Some(&Running { assign: Some(ref assign), mark, .. }) = self.table.find(&attempt) else { continue };
-            let assign = Arc::clone(assign);
+            let (assign, directory) = (Arc::clone(assign), self.files.directory(&attempt));
             if self.needs_lease(&assign) {
-                self.table.remove_running(&attempt);
-                self.table.enqueue(Arc::unwrap_or_clone(assign), self.now);
+                let outputs = self.table.remove_running(&attempt).and_then(|running| running.outputs);
+                let assign = Arc::unwrap_or_clone(assign);
+                match directory {
+                    Some(_) => self.table.add_staged(Staged { assign, since: self.now, outputs, download: None }),
+                    None => self.table.enqueue(assign, self.now),
+                }
                 self.accepted.retain(|accepted| *accepted != attempt);
                 has_requeued = true;
                 continue;
@@ -263,7 +304,8 @@ impl Attempts {
             let may_overlap = assign.work.effects.may_overlap();
             tracing::debug!(%attempt, epoch = assign.epoch.0, may_overlap, "attempt started");
             self.count_call(attempt);
-            let job = Job { assign, mark, grace: self.lease.grace_of(&attempt), key: self.keys.take(&attempt) };
+            let (grace, key) = (self.lease.grace_of(&attempt), self.keys.take(&attempt));
+            let job = Job { assign, mark, grace, key, directory };
             self.table.launched(&attempt, self.runner.start(tool, job));
             self.accepted.push(attempt);
         }
@@ -289,9 +331,12 @@ impl Attempts {
     }
 
     /// Handles `task.cancel`. An attempt that is cancelled before its assignment arrives is never started.
-    pub(super) fn cancel(&mut self, attempt: AttemptRef, cluster: &mut Cluster) -> Result<(), StorageError> {
-        let has_capacity = self.table.has_capacity();
+    pub(super) fn cancel(&mut self, cancel: &Cancel, cluster: &mut Cluster) -> Result<(), StorageError> {
+        let (attempt, has_capacity) = (cancel.attempt, self.table.has_capacity());
         match self.table.state_of(&attempt) {
+            AttemptState::Running(running) if running.is_uploading() => {
+                self.cancel_upload(attempt, cancel.reason, cluster)?;
+            }
             AttemptState::Running(running) if running.is_launched() => {
                 if running.effects != EffectClass::Irrevocable || !cluster.precedes_restore(&attempt) {
                     running.stop(Stop { grace: self.config.kill_grace.to_std(), cause: StopCause::Cancelled });
@@ -327,12 +372,12 @@ impl Attempts {
 
     /// Returns all unstarted attempts to the leader, including those that this iteration was about to launch.
     pub(super) fn return_all_unstarted(&mut self, cluster: &mut Cluster) -> Result<(), StorageError> {
-        let mut unstarted: Vec<_> = self.table.unstarted().map(|(assign, _)| assign.attempt).collect();
+        let mut unstarted: Vec<_> = self.table.queued_and_staged().collect();
         unstarted.append(&mut self.pending_launches);
         unstarted.into_iter().try_for_each(|attempt| self.close_unstarted(Report::returned(attempt), cluster))
     }
 
-    /// Journals and reports the outcome of an attempt whose processes have all exited.
+    /// Journals and reports the outcome of an attempt whose processes have all exited, or starts uploading its outputs.
     pub(super) fn ended(
         &mut self,
         attempt: AttemptRef,
@@ -340,11 +385,8 @@ impl Attempts {
         masked: bool,
         cluster: &mut Cluster,
     ) -> Result<(), StorageError> {
-        // If the attempt is not running, a previous forager process has already journaled its outcome.
-        let Some(running) = self.table.remove_running(&attempt) else { return Ok(()) };
-        if let Some(assign) = &running.assign {
-            self.record_run_time(assign, running.began);
-        }
+        // Otherwise, a previous forager process has already journaled the program's end.
+        let Some(running) = self.table.find(&attempt).filter(|running| !running.is_uploading()) else { return Ok(()) };
         let report = match end {
             End::Finished(outcome) => Report::result(attempt, outcome),
             // If a stopped irrevocable attempt still exited with a status, report that outcome: whether the effect took
@@ -359,6 +401,18 @@ impl Attempts {
         if report.is_masked() {
             tracing::warn!(%attempt, "masking replaced a secret in a result");
         }
+        match running.outputs.as_ref().and_then(|_| report.success()) {
+            Some(success) => self.program_succeeded(attempt, success),
+            None => self.close_running(report, cluster),
+        }
+    }
+
+    /// Frees the slot of an attempt that has no process left, and journals and reports its end.
+    fn close_running(&mut self, report: Report, cluster: &mut Cluster) -> Result<(), StorageError> {
+        let Some(running) = self.table.remove_running(&report.attempt()) else { return Ok(()) };
+        if let Some(assign) = &running.assign {
+            self.record_run_time(assign, running.began);
+        }
         self.close(report, running.effects, cluster)
     }
 
@@ -366,6 +420,7 @@ impl Attempts {
     /// be unknown to this forager.
     fn close_unstarted(&mut self, report: Report, cluster: &mut Cluster) -> Result<(), StorageError> {
         self.table.dequeue(&report.attempt());
+        self.table.remove_staged(&report.attempt());
         self.table.remove_running(&report.attempt());
         self.close(report, EffectClass::Pure, cluster)
     }
@@ -377,6 +432,8 @@ impl Attempts {
         cluster.sessions().report_to_leader(&report);
         self.lease.remove_grace(&report.attempt());
         self.keys.take(&report.attempt());
+        self.task_files.take(&report.attempt());
+        self.files.release(&report.attempt());
         self.table.add_report(report);
         Ok(())
     }
@@ -420,68 +477,5 @@ impl Attempts {
         self.lease.check_suspension(boot_time, self.env.monotonic());
         self.keeper().set_lease(self.lease.deadlines());
         self.lease.stop_expired(&mut self.table, boot_time);
-    }
-
-    /// Updates the automatic prefetch depth, and gives attempts that waited too long for a slot back to the leader.
-    /// Call `fill_slots` first.
-    pub(super) fn adjust_prefetch(&mut self, cluster: &mut Cluster) -> Result<(), StorageError> {
-        let is_overdue = self.return_due_at().is_some_and(|due| due <= self.now);
-        let Some(prefetcher) = &mut self.prefetcher else { return Ok(()) };
-        if is_overdue {
-            prefetcher.pause(self.now);
-        }
-        prefetcher.update(self.now);
-        prefetcher.send_offer(|offer| cluster.sessions().try_send_to_leader(Extension::Prefetch(offer)));
-        if is_overdue {
-            let overdue: Vec<AttemptRef> = self.waiting_for_slots().map(|(assign, _)| assign.attempt).collect();
-            tracing::info!(attempts = overdue.len(), "returning prefetched attempts that found no free slot in time");
-            self.return_queued(&overdue, cluster)?;
-        }
-        Ok(())
-    }
-
-    pub(super) fn resend_prefetch_offer(&mut self) {
-        self.prefetcher.iter_mut().for_each(Prefetcher::resend_offer);
-    }
-
-    fn record_run_time(&mut self, assign: &Assign, began: Duration) {
-        if let Some(prefetcher) = &mut self.prefetcher {
-            prefetcher.ended(assign.attempt, &assign.work.tool, self.now.saturating_sub(began), self.now);
-        }
-    }
-
-    /// The monotonic time at which the oldest prefetched attempt will have waited too long and must be returned.
-    fn return_due_at(&self) -> Option<Duration> {
-        Some(self.prefetcher.as_ref()?.longest_wait() + self.waiting_for_slots().next()?.1)
-    }
-
-    fn waiting_for_slots(&self) -> impl Iterator<Item = (&Assign, Duration)> {
-        self.table.unstarted().filter(|(assign, _)| !self.has_slot(assign.work.class))
-    }
-
-    /// Stops the selected running attempts, which are then reported as interrupted.
-    pub(super) fn interrupt(&mut self, is_selected: impl Fn(&Running) -> bool) {
-        let stop = Stop { grace: self.config.kill_grace.to_std(), cause: StopCause::Interrupted };
-        self.table.stop_each(stop, |_, running| is_selected(running));
-    }
-
-    /// Kills running attempts without journaling their outcomes. The next process reports them as interrupted.
-    pub(super) async fn abandon(&mut self, events: &mut mpsc::Receiver<(AttemptRef, AttemptEvent)>) {
-        for attempt in std::mem::take(&mut self.pending_launches) {
-            self.table.remove_running(&attempt);
-        }
-        self.table.stop_each(Stop { grace: Duration::ZERO, cause: StopCause::Interrupted }, |_, _| true);
-        let all_ended = async {
-            while self.table.running_count() > 0 {
-                match events.recv().await {
-                    Some((attempt, AttemptEvent::Ended { .. })) => drop(self.table.remove_running(&attempt)),
-                    Some(_) => {}
-                    None => break,
-                }
-            }
-        };
-        if tokio::time::timeout(KILL_TIMEOUT, all_ended).await.is_err() {
-            tracing::error!("some programs could not be killed in time");
-        }
     }
 }

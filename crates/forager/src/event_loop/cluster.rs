@@ -95,9 +95,19 @@ impl Cluster {
         self.stale_messages
     }
 
+    /// The unique id of the cluster that the forager is bound to.
+    pub(super) fn bound_uid(&self) -> Option<&Name> {
+        self.binding.cluster_uid()
+    }
+
+    /// The number that all fences of a restored cluster exceed, or 0.
+    pub(super) fn restore_base(&self) -> u64 {
+        self.binding.restore_base()
+    }
+
     /// Whether an attempt was assigned by the cluster that the current one was restored from.
     pub(super) fn precedes_restore(&self, attempt: &AttemptRef) -> bool {
-        attempt.fence.0 < self.binding.restore_base()
+        attempt.fence.0 < self.restore_base()
     }
 
     /// Adds a new session, unless its queen belongs to another cluster. Returns whether it was added.
@@ -200,7 +210,7 @@ impl Cluster {
             tools: self.tools.clone(),
             draining,
             running: table.running().map(|(attempt, _)| *attempt).collect(),
-            unstarted: table.unstarted().map(|(assign, _)| assign.attempt).collect(),
+            unstarted: table.queued_and_staged().collect(),
             ended: table.ended().map(Report::attempt).collect(),
         };
         self.sessions.record_hello(session, self.env.boot_time());

@@ -205,14 +205,15 @@ impl Sessions {
     /// Queues a message, to be sent at the end of the iteration.
     pub(super) fn send(&mut self, session: SessionNo, message: ForagerMessage) {
         if let Some(session) = self.open.get_mut(&session) {
-            session.outbox.push(Queued { message, masked: false });
+            session.outbox.push(message.into());
         }
     }
 
     /// Queues an attempt's final report, to be sent at the end of the iteration.
     pub(super) fn report(&mut self, session: SessionNo, report: &Report) {
         if let Some(session) = self.open.get_mut(&session) {
-            session.outbox.push(Queued { message: report.message().clone(), masked: report.is_masked() });
+            let outputs = report.outputs().copied().map(Box::new);
+            session.outbox.push(Queued { message: report.message().clone(), masked: report.is_masked(), outputs });
         }
     }
 
@@ -241,7 +242,7 @@ impl Sessions {
     /// Queues a message for the leader, ahead of the other messages of this iteration.
     pub(super) fn send_to_leader_first(&mut self, message: ForagerMessage) {
         if let Some(leader) = self.leader.and_then(|leader| self.open.get_mut(&leader)) {
-            leader.outbox.insert(0, Queued { message, masked: false });
+            leader.outbox.insert(0, message.into());
         }
     }
 

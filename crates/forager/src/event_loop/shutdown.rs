@@ -18,7 +18,8 @@ pub(crate) enum ShutdownRequest {
     Drain,
     /// Leave programs to the keeper, stop built-in tools, return unstarted attempts, then exit.
     HandOver,
-    /// Stop running attempts, return unstarted attempts to the leader, then exit.
+    /// Stop running programs and tools, return unstarted attempts to the leader, then exit. As in a handover, the next
+    /// forager process resumes the uploads.
     Stop,
 }
 
@@ -57,7 +58,7 @@ impl Shutdown {
         *self = Self { request: Some(request), give_up_at: None };
         match request {
             ShutdownRequest::Drain => {}
-            ShutdownRequest::HandOver => attempts.interrupt(|running| !running.is_program()),
+            ShutdownRequest::HandOver => attempts.interrupt(|running| !running.outlives_forager()),
             ShutdownRequest::Stop => attempts.interrupt(|_| true),
         }
         attempts.return_all_unstarted(cluster)?;
@@ -69,8 +70,8 @@ impl Shutdown {
     pub(super) fn is_finished(&mut self, table: &AttemptTable, monotonic: Duration) -> bool {
         match self.request {
             None => false,
-            Some(ShutdownRequest::HandOver) => table.running().all(|(_, running)| running.is_program()),
-            Some(ShutdownRequest::Stop) => table.running_count() == 0,
+            Some(ShutdownRequest::HandOver) => table.running().all(|(_, running)| running.outlives_forager()),
+            Some(ShutdownRequest::Stop) => table.running().all(|(_, running)| running.is_uploading()),
             Some(ShutdownRequest::Drain) if table.running_count() > 0 => false,
             Some(ShutdownRequest::Drain) => {
                 let give_up_at = *self.give_up_at.get_or_insert(monotonic + CONFIRMATION_TIMEOUT);

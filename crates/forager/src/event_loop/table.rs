@@ -1,6 +1,7 @@
-//! The table of a forager's attempts: running, queued, and ended but not yet confirmed.
+//! The table of a forager's attempts: running, queued, staged, and ended but not yet confirmed.
 
 mod queue;
+mod transfers;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -11,11 +12,13 @@ use antfarm_protocol::{Assign, AttemptRef, MAX_ATTEMPTS, RunningDigest, Work};
 use antfarm_storage::QueueLength;
 
 use crate::attempt::Stop;
+use crate::files::WantedOutputs;
 use crate::journal::{JournalState, OpenAttempt, Record};
 use crate::process::ProcessMark;
 use crate::report::Report;
 use crate::runner::Run;
 use queue::Queue;
+pub(super) use transfers::{Staged, Upload};
 
 /// The approximate memory limit for unconfirmed reports. At the limit, the forager accepts no new attempts.
 const MAX_UNCONFIRMED_BYTES: usize = 64 << 20;
@@ -28,6 +31,7 @@ const MAX_RECENT: usize = 4_096;
 pub(crate) struct AttemptTable {
     running: BTreeMap<AttemptRef, Running>,
     unstarted: Queue,
+    staged: BTreeMap<AttemptRef, Staged>,
     ended: BTreeMap<AttemptRef, Report>,
     ended_bytes: usize,
     recent: BTreeSet<AttemptRef>,
@@ -36,6 +40,8 @@ pub(crate) struct AttemptTable {
     /// The number of queued attempts per cost class. They are also counted in `taken`.
     queued: [u32; CostClass::ALL.len()],
     guarded: usize,
+    /// The number of running attempts that are uploading.
+    uploads: usize,
     digest: RunningDigest,
 }
 
@@ -47,6 +53,10 @@ pub(super) struct Running {
     pub(super) mark: u64,
     /// When the attempt took its slot, on the monotonic clock.
     pub(super) began: Duration,
+    /// The files to store once the program has succeeded.
+    pub(super) outputs: Option<Box<WantedOutputs>>,
+    /// Set once the program has succeeded.
+    pub(super) upload: Option<Box<Upload>>,
     class: CostClass,
     process: Option<ProcessMark>,
     run: Option<Run>,
@@ -60,7 +70,7 @@ pub(super) struct Running {
 pub(super) enum AttemptState<'a> {
     /// The forager has no record of the attempt.
     New,
-    /// The attempt is queued and has not started.
+    /// The attempt is queued or staged, and has not started.
     Unstarted,
     /// The attempt is running, or is about to be launched.
     Running(&'a mut Running),
@@ -72,12 +82,23 @@ pub(super) enum AttemptState<'a> {
 
 impl Running {
     fn new(open: OpenAttempt, assign: Option<Arc<Assign>>, began: Duration, run: Option<Run>) -> Self {
-        let OpenAttempt { mark, class, effects, process } = open;
-        Self { assign, effects, mark, began, class, process, run, is_stopping: false, is_cancel_ignored: false }
+        let OpenAttempt { mark, class, effects, process, outputs, success: _ } = open;
+        let (upload, is_stopping, is_cancel_ignored) = (None, false, false);
+        Self { assign, effects, mark, began, outputs, upload, class, process, run, is_stopping, is_cancel_ignored }
     }
 
+    /// Whether the attempt must stop when the lease ends. An upload need not, because it writes under its own fence.
     pub(super) fn is_guarded(&self) -> bool {
-        self.effects == EffectClass::Guarded
+        self.effects == EffectClass::Guarded && !self.is_uploading()
+    }
+
+    pub(super) fn is_uploading(&self) -> bool {
+        self.upload.is_some()
+    }
+
+    /// Whether the next forager process can continue the attempt.
+    pub(super) fn outlives_forager(&self) -> bool {
+        self.is_program() || self.is_uploading()
     }
 
     pub(super) fn is_stopping(&self) -> bool {
@@ -86,15 +107,15 @@ impl Running {
 
     /// Whether the attempt's tool has been called.
     pub(super) fn is_launched(&self) -> bool {
-        self.run.is_some()
+        self.run.is_some() || self.is_uploading()
     }
 
-    /// Whether the attempt runs under the keeper, and so outlives this process.
+    /// Whether the attempt runs under the keeper.
     pub(super) fn is_program(&self) -> bool {
         self.run.as_ref().is_some_and(Run::is_program)
     }
 
-    /// Stops the attempt. If it is stopped twice, the earlier deadline and the first cause apply.
+    /// Stops the attempt's tool, but not an upload. If it is stopped twice, the earlier deadline and the first cause apply.
     pub(super) fn stop(&mut self, stop: Stop) {
         self.is_stopping = true;
         if let Some(run) = &mut self.run {
@@ -119,7 +140,7 @@ impl AttemptTable {
             AttemptState::Running(running)
         } else if let Some(report) = self.ended.get(attempt) {
             AttemptState::Ended(report)
-        } else if self.unstarted.contains(attempt) {
+        } else if self.unstarted.contains(attempt) || self.staged.contains_key(attempt) {
             AttemptState::Unstarted
         } else if self.recent.contains(attempt) {
             AttemptState::Confirmed
@@ -128,9 +149,9 @@ impl AttemptTable {
         }
     }
 
-    /// Whether the attempt is running or queued.
+    /// Whether the attempt is running, queued or staged.
     pub(super) fn is_open(&self, attempt: &AttemptRef) -> bool {
-        self.running.contains_key(attempt) || self.unstarted.contains(attempt)
+        self.running.contains_key(attempt) || self.unstarted.contains(attempt) || self.staged.contains_key(attempt)
     }
 
     /// Whether there is room to track one more attempt until it is confirmed.
@@ -138,19 +159,23 @@ impl AttemptTable {
         self.queues().iter().all(|queue| queue.length < queue.limit)
     }
 
-    /// The number of running or queued attempts: in total, and of `class`.
+    /// The number of running, staged or queued attempts: in total, and of `class`.
     pub(super) fn taken(&self, class: CostClass) -> (u32, u32) {
         (self.taken.iter().sum(), self.taken[class.index()])
     }
 
-    /// The number of running attempts: in total, and of `class`.
+    /// The number of running or staged attempts: in total, and of `class`.
     pub(super) fn slots_taken(&self, class: CostClass) -> (u32, u32) {
         let (taken, of_class) = self.taken(class);
         (taken - self.queued.iter().sum::<u32>(), of_class - self.queued[class.index()])
     }
 
-    /// Queues an attempt.
+    /// Queues an attempt, or replaces the assignment of one that is queued or staged.
     pub(super) fn enqueue(&mut self, assign: Assign, now: Duration) {
+        if let Some(staged) = self.staged.get_mut(&assign.attempt) {
+            (staged.assign, staged.since) = (assign, now);
+            return;
+        }
         let class = assign.work.class.index();
         if self.unstarted.insert(assign, now) {
             self.taken[class] += 1;
@@ -167,9 +192,15 @@ impl AttemptTable {
     }
 
     /// Takes a slot for an attempt that is about to be launched.
-    pub(super) fn add_running(&mut self, assign: Assign, mark: u64, began: Duration) {
+    pub(super) fn add_running(
+        &mut self,
+        assign: Assign,
+        outputs: Option<Box<WantedOutputs>>,
+        mark: u64,
+        began: Duration,
+    ) {
         let Work { class, effects, .. } = *assign.work;
-        let open = OpenAttempt { mark, class, effects, process: None };
+        let open = OpenAttempt { outputs, ..OpenAttempt::new(mark, class, effects) };
         self.add(assign.attempt, Running::new(open, Some(Arc::new(assign)), began, None));
     }
 
@@ -204,6 +235,7 @@ impl AttemptTable {
         let running = self.running.remove(attempt)?;
         self.taken[running.class.index()] -= 1;
         self.guarded -= usize::from(running.is_guarded());
+        self.uploads -= usize::from(running.is_uploading());
         self.digest.toggle(attempt);
         Some(running)
     }
@@ -245,6 +277,11 @@ impl AttemptTable {
         self.unstarted.iter()
     }
 
+    /// All attempts that have not started.
+    pub(super) fn queued_and_staged(&self) -> impl Iterator<Item = AttemptRef> {
+        self.unstarted.iter().map(|(assign, _)| assign.attempt).chain(self.staged.keys().copied())
+    }
+
     pub(super) fn ended(&self) -> impl Iterator<Item = &Report> {
         self.ended.values()
     }
@@ -257,8 +294,12 @@ impl AttemptTable {
         self.running.len()
     }
 
+    pub(super) fn slots_in_use(&self) -> usize {
+        self.running.len() + self.staged.len()
+    }
+
     pub(super) fn unstarted_count(&self) -> usize {
-        self.unstarted.len()
+        self.unstarted.len() + self.staged.len()
     }
 
     pub(super) fn ended_count(&self) -> usize {
@@ -268,7 +309,7 @@ impl AttemptTable {
     /// The number of attempts in the table and the size of unconfirmed reports, with their limits. At either limit, the
     /// forager accepts no new attempt.
     pub(super) fn queues(&self) -> [QueueLength; 2] {
-        let tracked = self.running.len() + self.unstarted.len() + self.ended.len();
+        let tracked = self.running.len() + self.unstarted_count() + self.ended.len();
         [
             QueueLength { name: "attempts held", length: tracked, limit: MAX_ATTEMPTS },
             QueueLength {
@@ -289,7 +330,10 @@ impl AttemptTable {
             let Running { mark, class, effects, .. } = *running;
             let started = Record::Started { attempt: *attempt, mark, class, effects };
             let process = running.process.map(|process| Record::Process { attempt: *attempt, process });
-            std::iter::once(started).chain(process)
+            let outputs = running.outputs.clone().map(|outputs| Record::Outputs { attempt: *attempt, outputs });
+            let success = running.upload.as_ref().map(|upload| upload.success.clone());
+            let succeeded = success.map(|success| Record::Succeeded { attempt: *attempt, success });
+            std::iter::once(started).chain(outputs).chain(process).chain(succeeded)
         });
         started.chain(self.ended.values().map(|report| Record::Ended(vec![report.clone()])))
     }

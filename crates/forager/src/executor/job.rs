@@ -21,6 +21,8 @@ pub(crate) struct Job {
     pub(crate) grace: Span,
     /// The idempotency key, if the leader sent one separately from the assignment.
     pub(crate) key: Option<String>,
+    /// The absolute path of the attempt's private directory, if it has files.
+    pub(crate) directory: Option<PathBuf>,
 }
 
 /// The context that all attempts of a forager share.

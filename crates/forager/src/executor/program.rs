@@ -42,7 +42,7 @@ pub(crate) fn prepare(
     };
     // Make the path absolute, because the keeper may have been started in another directory.
     let absolute = |cwd: &PathBuf| std::path::absolute(cwd).unwrap_or_else(|_| cwd.clone());
-    let options = match program {
+    let mut options = match program {
         Program::Configured { command, options } => {
             start.command = command.iter().cloned().chain(fill(&options.argv, json)?).collect();
             start.environment.extend(options.env.clone());
@@ -67,6 +67,10 @@ pub(crate) fn prepare(
             StartOptions { cwd: cwd.as_ref().map(absolute), rules, ..StartOptions::default() }
         }
     };
+    if let Some(directory) = &job.directory {
+        start.environment.extend(directory.to_str().map(|path| ("PWD".to_owned(), path.to_owned())));
+        options.cwd = Some(directory.clone());
+    }
     Ok((start, options))
 }
 

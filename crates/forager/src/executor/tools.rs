@@ -27,13 +27,22 @@ pub(crate) enum Program {
 }
 
 impl Program {
-    /// Whether a keeper with this protocol level can run the program. `argv` and `env` work at any level, because the
-    /// forager handles them.
+    /// Whether the program may receive a submitter's files. A `run` command is the submitter's own code already.
+    pub(crate) fn allows_files(&self) -> bool {
+        match self {
+            Self::Configured { options, .. } => options.allow_files,
+            Self::Shell { .. } => true,
+        }
+    }
+
+    /// Whether a keeper with this protocol level can run the program. `argv`, `env` and `allow_files` work at any
+    /// level, because the forager handles them.
     fn is_supported_by(&self, keeper: KeeperLevel) -> bool {
         let Self::Configured { options, .. } = self else { return keeper.supports_options(OnMasked::Warn) };
         let mut rest = options.clone();
         rest.argv.clear();
         rest.env.clear();
+        rest.allow_files = false;
         rest == ProgramOptions::default() || keeper.supports_options(options.on_masked)
     }
 }

@@ -3,10 +3,14 @@
 
 use std::sync::Arc;
 
-use antfarm_model::{CostClass, EffectClass, Fence, GraphNo, Incarnation, NodeNo};
-use antfarm_protocol::{AttemptRef, MAX_ATTEMPTS, wire_enum};
+use antfarm_model::{
+    ContentDigest, CostClass, EffectClass, Fence, FilePattern, GraphNo, Incarnation, Namespace, NodeNo, ObjectKey,
+    Outputs,
+};
+use antfarm_protocol::{AttemptRef, JsonText, MAX_ATTEMPTS, wire_enum};
 use serde::{Deserialize, Serialize};
 
+use crate::files::{ProgramSuccess, WantedOutputs};
 use crate::journal::Registration;
 use crate::process::ProcessMark;
 use crate::report::Report;
@@ -32,6 +36,21 @@ pub(crate) enum Record {
     Ended(Vec<Report>),
     /// The leader has confirmed the reports of these attempts.
     Confirmed(Vec<AttemptRef>),
+    /// The attempt that is about to start must store these outputs.
+    Outputs { attempt: AttemptRef, outputs: Box<WantedOutputs> },
+    /// The program of an attempt with outputs has succeeded, and their upload begins.
+    Succeeded { attempt: AttemptRef, success: ProgramSuccess },
+}
+
+impl Record {
+    /// Whether version 0.1.1 can read the record.
+    pub(super) fn is_released(&self) -> bool {
+        match self {
+            Self::Registered(_) | Self::Started { .. } | Self::Process { .. } | Self::Confirmed(_) => true,
+            Self::Ended(reports) => reports.iter().all(|report| report.outputs().is_none()),
+            Self::Outputs { .. } | Self::Succeeded { .. } => false,
+        }
+    }
 }
 
 /// An empty `Confirmed` record, which means that secrets were masked in the results of the following `Ended` record.
@@ -41,6 +60,12 @@ const MASKED: Record = Record::Confirmed(Vec::new());
 
 /// A stored attempt: its graph, node, index and fence.
 type AttemptV1 = (u64, u32, u32, u64);
+
+/// A stored success: the result as JSON, and whether it was masked.
+type SuccessV1 = (String, bool);
+
+/// Separates stored patterns, which cannot contain it.
+const PATTERN_SEPARATOR: &str = "\0";
 
 wire_enum!(CostClass = ClassV1 { Cpu, Io, Model });
 wire_enum!(EffectClass = EffectsV1 { Pure, Idempotent, Guarded, Irrevocable });
@@ -52,6 +77,10 @@ enum RecordV1 {
     Process { attempt: AttemptV1, id: u32, started_ticks: u64 },
     Ended { report: Vec<u8> },
     Confirmed { attempts: Vec<AttemptV1> },
+    // Versions up to 0.1.1 cannot read the remaining variants. Only attempts with outputs write them.
+    Outputs { attempt: AttemptV1, namespace: [u64; 2], patterns: String },
+    Succeeded { attempt: AttemptV1, success: SuccessV1 },
+    Stored { attempt: AttemptV1, success: SuccessV1, namespace: [u64; 2], listing: [u8; 32], files: u32, bytes: u64 },
 }
 
 /// Adds a record to a batch.
@@ -60,17 +89,7 @@ pub(crate) fn encode(record: &Record, batch: &mut Vec<u8>) {
         batch.extend_from_slice(&VERSION.to_le_bytes());
     }
     let stored = match record {
-        Record::Ended(reports) => {
-            for alike in reports.chunk_by(|one, next| one.is_masked() == next.is_masked()) {
-                for report in Report::encode(alike) {
-                    if alike[0].is_masked() {
-                        encode(&MASKED, batch);
-                    }
-                    batch.extend_from_slice(&antfarm_binary::encode(&RecordV1::Ended { report }));
-                }
-            }
-            return;
-        }
+        Record::Ended(reports) => return encode_reports(reports, batch),
         Record::Registered(Registration { incarnation, boot_id }) => {
             RecordV1::Registered { incarnation: incarnation.0, boot_id: boot_id.clone() }
         }
@@ -84,8 +103,40 @@ pub(crate) fn encode(record: &Record, batch: &mut Vec<u8>) {
             RecordV1::Process { attempt: to_stored(attempt), id: *id, started_ticks: *started_ticks }
         }
         Record::Confirmed(attempts) => RecordV1::Confirmed { attempts: attempts.iter().map(to_stored).collect() },
+        Record::Outputs { attempt, outputs } => RecordV1::Outputs {
+            attempt: to_stored(attempt),
+            namespace: outputs.namespace.0,
+            patterns: outputs.patterns.iter().map(FilePattern::as_str).collect::<Vec<_>>().join(PATTERN_SEPARATOR),
+        },
+        Record::Succeeded { attempt, success } => {
+            RecordV1::Succeeded { attempt: to_stored(attempt), success: success_to_stored(success) }
+        }
     };
     batch.extend_from_slice(&antfarm_binary::encode(&stored));
+}
+
+fn encode_reports(reports: &[Report], batch: &mut Vec<u8>) {
+    let share_record = |one: &Report, next: &Report| {
+        one.is_masked() == next.is_masked() && one.outputs().is_none() && next.outputs().is_none()
+    };
+    for alike in reports.chunk_by(share_record) {
+        let first = &alike[0];
+        if let Some(&Outputs { key, listing, files, bytes }) = first.outputs()
+            && let Some(success) = first.success()
+        {
+            let (attempt, success) = (to_stored(&first.attempt()), success_to_stored(&success));
+            let stored =
+                RecordV1::Stored { attempt, success, namespace: key.namespace.0, listing: listing.0, files, bytes };
+            batch.extend_from_slice(&antfarm_binary::encode(&stored));
+            continue;
+        }
+        for report in Report::encode(alike) {
+            if first.is_masked() {
+                encode(&MASKED, batch);
+            }
+            batch.extend_from_slice(&antfarm_binary::encode(&RecordV1::Ended { report }));
+        }
+    }
 }
 
 /// Decodes a batch. Returns `None` if it is malformed or has an unknown version.
@@ -118,10 +169,33 @@ pub(crate) fn decode(batch: &[u8]) -> Option<Vec<Record>> {
                 Record::Ended(reports.into_iter().map(|report| report.with_masked(masked)).collect())
             }
             RecordV1::Confirmed { attempts } => Record::Confirmed(attempts.into_iter().map(from_stored).collect()),
+            RecordV1::Outputs { attempt, namespace, patterns } => {
+                let patterns = patterns.split(PATTERN_SEPARATOR).map(|pattern| FilePattern::new(pattern).ok());
+                let outputs =
+                    WantedOutputs { namespace: Namespace(namespace), patterns: patterns.collect::<Option<_>>()? };
+                Record::Outputs { attempt: from_stored(attempt), outputs: Box::new(outputs) }
+            }
+            RecordV1::Succeeded { attempt, success } => {
+                Record::Succeeded { attempt: from_stored(attempt), success: success_from_stored(success)? }
+            }
+            RecordV1::Stored { attempt, success, namespace, listing, files, bytes } => {
+                let attempt @ AttemptRef { graph, node, index, fence } = from_stored(attempt);
+                let key = ObjectKey { namespace: Namespace(namespace), graph, node, index, fence };
+                let outputs = Outputs { key, listing: ContentDigest(listing), files, bytes };
+                Record::Ended(vec![Report::stored(attempt, success_from_stored(success)?, outputs)])
+            }
         };
         records.push(record);
     }
     Some(records)
+}
+
+fn success_to_stored(ProgramSuccess { result, masked }: &ProgramSuccess) -> SuccessV1 {
+    (result.as_str().to_owned(), *masked)
+}
+
+fn success_from_stored((result, masked): SuccessV1) -> Option<ProgramSuccess> {
+    Some(ProgramSuccess { result: JsonText::new(result).ok()?, masked })
 }
 
 fn to_stored(attempt: &AttemptRef) -> AttemptV1 {

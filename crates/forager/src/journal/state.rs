@@ -6,6 +6,7 @@ use std::sync::Arc;
 use antfarm_model::{CostClass, EffectClass, Incarnation};
 use antfarm_protocol::AttemptRef;
 
+use crate::files::{ProgramSuccess, WantedOutputs};
 use crate::journal::record::Record;
 use crate::process::ProcessMark;
 use crate::report::Report;
@@ -30,7 +31,7 @@ pub(crate) struct Registration {
 }
 
 /// An attempt whose start is in the journal, and whose outcome is not.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct OpenAttempt {
     /// A number that identifies the attempt's processes, and is set in their environment.
     pub(crate) mark: u64,
@@ -38,6 +39,16 @@ pub(crate) struct OpenAttempt {
     pub(crate) effects: EffectClass,
     /// The program's process, if it was journaled.
     pub(crate) process: Option<ProcessMark>,
+    pub(crate) outputs: Option<Box<WantedOutputs>>,
+    /// The program's result, if it has succeeded and only the upload of `outputs` remains.
+    pub(crate) success: Option<ProgramSuccess>,
+}
+
+impl OpenAttempt {
+    /// An attempt that has only its start in the journal.
+    pub(crate) fn new(mark: u64, class: CostClass, effects: EffectClass) -> Self {
+        Self { mark, class, effects, process: None, outputs: None, success: None }
+    }
 }
 
 impl JournalState {
@@ -46,9 +57,13 @@ impl JournalState {
         match record {
             Record::Registered(registration) => self.registered = Some(registration),
             Record::Started { attempt, mark, class, effects } => {
-                self.open.insert(attempt, OpenAttempt { mark, class, effects, process: None });
+                self.open.insert(attempt, OpenAttempt::new(mark, class, effects));
             }
             Record::Process { attempt, process } => self.open.get_mut(&attempt)?.process = Some(process),
+            Record::Outputs { attempt, outputs } => self.open.get_mut(&attempt)?.outputs = Some(outputs),
+            Record::Succeeded { attempt, success } => {
+                self.open.get_mut(&attempt).filter(|open| open.outputs.is_some())?.success = Some(success);
+            }
             Record::Ended(reports) => {
                 for report in reports {
                     self.open.remove(&report.attempt());

@@ -50,7 +50,7 @@ fn replaying_the_journal_restores_unfinished_attempts_and_unconfirmed_reports() 
     let (_, journaled) = open(&disk);
     assert_eq!(journaled.registered.map(|registered| registered.incarnation), Some(Incarnation(5)));
     let process = Some(ProcessMark { id: 300, started_ticks: 70_000 });
-    let open = OpenAttempt { mark: 9, class: CostClass::Model, effects: EffectClass::Irrevocable, process };
+    let open = OpenAttempt { process, ..OpenAttempt::new(9, CostClass::Model, EffectClass::Irrevocable) };
     assert_eq!(journaled.open.into_iter().collect::<Vec<_>>(), [(attempt(1), open)]);
     assert_eq!(journaled.reports.into_keys().collect::<Vec<_>>(), [attempt(2)]);
 }

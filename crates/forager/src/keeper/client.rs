@@ -49,6 +49,8 @@ pub(crate) struct Context {
     pub(crate) keeper_kind: KeeperKind,
     /// The forager's data directory.
     pub(crate) data: PathBuf,
+    /// Whether the keeper and programs must not inherit the object store's credentials.
+    pub(crate) hides_credentials: bool,
     pub(crate) result_bytes: ResultLimit,
     /// The channel to the event loop.
     pub(crate) events: AttemptEvents,

@@ -1,5 +1,7 @@
 //! Builds the commands that start a keeper and a sentry.
 
+use std::ffi::OsStr;
+use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
@@ -33,15 +35,23 @@ impl KeeperCommand {
     /// Starts the keeper of a data directory, with its standard error redirected to `log`.
     ///
     /// The keeper starts in the caller's process group, because a group leader could not call `setsid`.
-    pub(super) fn spawn(&self, data: &Path, log: std::fs::File) -> Result<Child, KeeperError> {
+    pub(super) fn spawn(&self, data: &Path, log: File, hides_credentials: bool) -> Result<Child, KeeperError> {
         let mut command = Command::new(&self.program);
         command.arg0(NAME).args(["keeper", "--data"]).arg(data);
         if let Some(process) = self.exit_with {
             command.arg("--exit-with").arg(process.to_string());
         }
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log).env_remove("ANTFARM_TOKEN");
+        for (name, _) in std::env::vars_os().filter(|(name, _)| hides_credentials && is_credential(name)) {
+            command.env_remove(name);
+        }
         command.spawn().map_err(|source| KeeperError::Program { program: self.program.clone(), source })
     }
+}
+
+/// Whether the object store can get credentials from this environment variable.
+pub(super) fn is_credential(name: &OsStr) -> bool {
+    name.to_str().is_some_and(antfarm_store::is_credential_variable)
 }
 
 /// The tag in a sentry's environment that states which attempts the sentry may run. It lets a forager find the

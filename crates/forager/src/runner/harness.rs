@@ -78,6 +78,7 @@ impl Harness {
             env: env.clone(),
             keeper_kind: KeeperCommand { program: antfarm_testkit::binary().to_owned(), exit_with }.into(),
             data: data.clone(),
+            hides_credentials: false,
             result_bytes: ResultLimit::new(1_000),
             events: events.clone(),
         };
@@ -93,6 +94,7 @@ impl Harness {
             assign: Arc::new(assign),
             grace: antfarm_model::Span(0),
             key: None,
+            directory: None,
             mark: self.runner.context.env.random(),
         };
         RunningAttempt { run: self.runner.start(tool, job), harness: self }

@@ -10,6 +10,7 @@ use futures_util::{SinkExt, StreamExt};
 use tokio::sync::mpsc;
 use tokio_tungstenite::tungstenite::{self, Message};
 
+use crate::attempt::at_level;
 use crate::session::large_arguments::{LargeArguments, TransferError};
 use crate::session::socket::Socket;
 use crate::session::watchdog::Watchdog;
@@ -126,6 +127,7 @@ async fn send(
                 _ => encode(&mut queued, &mut messages, level, context.frame_bytes),
             },
             Some(extension) = extensions.recv() => {
+                let extension = at_level(extension, level);
                 if extension.since() > level {
                     continue;
                 }

@@ -61,10 +61,23 @@ impl Recorder {
     /// Writes the records of this iteration. Compacts the journal to the given state if it has grown enough.
     pub(super) fn commit(&mut self, identity: &Identity, table: &AttemptTable) -> Result<(), StorageError> {
         if self.journal.wants_compaction() {
-            self.journal.commit()?;
-            self.journal.compact(identity.registration().map(Record::Registered).into_iter().chain(table.records()))?;
+            self.compact(identity, table)?;
         }
         self.journal.commit()?;
         self.history.commit()
+    }
+
+    /// Drops the records about the outputs of confirmed attempts, so that version 0.1.1 can use the data directory again.
+    pub(in crate::event_loop) fn close(
+        &mut self,
+        identity: &Identity,
+        table: &AttemptTable,
+    ) -> Result<(), StorageError> {
+        if self.journal.is_released() { Ok(()) } else { self.compact(identity, table) }
+    }
+
+    fn compact(&mut self, identity: &Identity, table: &AttemptTable) -> Result<(), StorageError> {
+        self.journal.commit()?;
+        self.journal.compact(identity.registration().map(Record::Registered).into_iter().chain(table.records()))
     }
 }

@@ -38,6 +38,10 @@ impl Binding {
         self.restore_base
     }
 
+    pub(super) fn cluster_uid(&self) -> Option<&Name> {
+        self.file.cluster().uid.as_ref()
+    }
+
     pub(super) fn cluster_name(&self) -> Option<Name> {
         self.file.cluster().name.clone()
     }

@@ -18,6 +18,7 @@ use super::Context;
 use crate::attempt::ExitRules;
 use crate::keeper::address::{self, create_private_dir};
 use crate::keeper::channel::Channel;
+use crate::keeper::command::is_credential;
 use crate::keeper::protocol::{Environment, InventoryEntry, KeeperEvent, KeeperRequest, LEVEL_VARIABLE};
 use crate::keeper::{Deadlines, KEEPER_DIR, KeeperCommand, KeeperError, KeeperKind, SimulatedKeeper};
 use crate::keeper_level::KeeperLevel;
@@ -114,7 +115,12 @@ impl Connection {
 /// is killed.
 ///
 /// The caller must hold the data directory's lock, so that no other forager starts a keeper meanwhile.
-pub(crate) async fn find(env: &Env, keeper_kind: &KeeperKind, data: &Path) -> Result<Option<Connection>, KeeperError> {
+pub(crate) async fn find(
+    env: &Env,
+    keeper_kind: &KeeperKind,
+    data: &Path,
+    hides_credentials: bool,
+) -> Result<Option<Connection>, KeeperError> {
     if let KeeperKind::Simulated(keeper) = keeper_kind {
         return Ok(attach_simulated(env, keeper).await);
     }
@@ -125,7 +131,7 @@ pub(crate) async fn find(env: &Env, keeper_kind: &KeeperKind, data: &Path) -> Re
     let mut backoff = process::Backoff::new();
     for _ in 0..ATTACH_TRIES {
         let Some(stream) = connect(&dir).await? else { return Ok(None) };
-        if let Some(connection) = attach_process(env, stream, &dir).await? {
+        if let Some(connection) = attach_process(env, stream, &dir, hides_credentials).await? {
             return Ok(replace_if_outdated(connection).await);
         }
         tokio::time::sleep(backoff.next()).await;
@@ -165,14 +171,14 @@ async fn start_process(context: &Context, command: &KeeperCommand) -> Result<Con
     let dir = context.data.join(KEEPER_DIR);
     create_private_dir(&dir)?;
     let log = dir.join(LOG);
-    let mut child = command.spawn(&context.data, open_log(&log, &dir)?)?;
+    let mut child = command.spawn(&context.data, open_log(&log, &dir)?, context.hides_credentials)?;
     let attached = async {
         loop {
             // Check for an exit before connecting: if the child exited because another keeper has the lock, the
             // connection below reaches that keeper.
             let has_ended = child.try_wait().is_ok_and(|status| status.is_some());
             if let Some(stream) = connect(&dir).await?
-                && let Some(connection) = attach_process(&context.env, stream, &dir).await?
+                && let Some(connection) = attach_process(&context.env, stream, &dir, context.hides_credentials).await?
             {
                 return Ok(connection);
             }
@@ -213,12 +219,17 @@ async fn connect(dir: &Path) -> Result<Option<UnixStream>, KeeperError> {
 }
 
 /// Attaches to a keeper process. Returns `None` if the keeper closed the connection or had to be killed.
-async fn attach_process(env: &Env, stream: UnixStream, dir: &Path) -> Result<Option<Connection>, KeeperError> {
+async fn attach_process(
+    env: &Env,
+    stream: UnixStream,
+    dir: &Path,
+    hides_credentials: bool,
+) -> Result<Option<Connection>, KeeperError> {
     let peer = stream.peer_cred().ok().and_then(|peer| peer.pid()).and_then(|pid| u32::try_from(pid).ok());
     // Open the pidfd first. If the keeper then replies, it was alive at this point, so its pid was not reused.
     let keeper = peer.map_or(Ok(None), process::PinnedProcess::open);
     let keeper = keeper.map_err(|source| KeeperError::Kernel { what: "open a pidfd for the keeper", source })?;
-    let mut channel = send_attach(env, stream, environment())?;
+    let mut channel = send_attach(env, stream, environment(hides_credentials))?;
     let attached = tokio::time::timeout(ATTACH_TIMEOUT, read_inventory(&mut channel)).await;
     let handle = |pinned| Handle::Process { pinned, child: None };
     match (attached, keeper) {
@@ -275,9 +286,11 @@ async fn read_inventory(channel: &mut Channel<KeeperEvent>) -> Option<Inventory>
     }
 }
 
-/// The base environment of programs: that of this process, without the `ANTFARM_` variables.
-fn environment() -> Environment {
-    let all = std::env::vars_os().map(|(name, value)| (name.into_vec(), value.into_vec()));
+/// The base environment of programs: that of this process, without the `ANTFARM_` variables, and optionally without
+/// the object store's credentials.
+fn environment(hides_credentials: bool) -> Environment {
+    let all = std::env::vars_os().filter(|(name, _)| !(hides_credentials && is_credential(name)));
+    let all = all.map(|(name, value)| (name.into_vec(), value.into_vec()));
     let inherited = all.filter(|(name, _)| !name.starts_with(b"ANTFARM_"));
     // No variable is dropped here, because a process environment cannot contain a NUL.
     inherited.filter_map(|(name, value)| Some((CString::new(name).ok()?, CString::new(value).ok()?))).collect()

@@ -1,0 +1,155 @@
+//! Moves the files of attempts: bundles from the leader, inputs from the object store, and outputs to it.
+//!
+//! ```text
+//!  leader ── bundle, list of inputs ──┐
+//!  store ─── inputs ──────────────────┴─▶ cache ─▶ private directory ─▶ program ─▶ outputs ─▶ store
+//! ```
+//!
+//! Each transfer is a task. It sends its requests for the leader, and its result, to the event loop as a [`FilesEvent`].
+
+mod bundles;
+mod directories;
+mod download;
+mod leader;
+mod store_check;
+mod transfer;
+mod upload;
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use antfarm_env::Env;
+use antfarm_model::{Name, Outputs, StoreMarker};
+use antfarm_protocol::{AttemptRef, ForagerStore, Outcome, TaskFiles};
+use antfarm_store::{Cache, Store};
+use tokio::sync::mpsc;
+
+use crate::config::{ConfigError, ForagerOptions};
+use crate::error::StartError;
+use bundles::Bundles;
+use directories::Directories;
+pub(crate) use download::DownloadFailure;
+use leader::Leader;
+pub(crate) use leader::Request;
+use store_check::StoreCheck;
+pub(crate) use transfer::Transfer;
+pub(crate) use upload::{ProgramSuccess, WantedOutputs};
+
+/// The subdirectory of the data directory for the cache and the private directories.
+pub(crate) const FILES_DIR: &str = "files";
+
+/// An event that a transfer or the store check sends to the event loop.
+#[derive(Debug)]
+pub(crate) enum FilesEvent {
+    /// A download needs a reply from the leader.
+    Request(Request),
+    /// A check of the object store has a new result.
+    StoreChecked(ForagerStore),
+    /// An attempt's bundle and inputs are in its private directory, or will never be.
+    Downloaded(AttemptRef, Result<(), DownloadFailure>),
+    /// An attempt's outputs are in the store, or the attempt has failed with this outcome.
+    Uploaded(AttemptRef, Result<Outputs, Outcome>),
+}
+
+/// Starts transfers, and owns the private directories.
+pub(crate) struct Files {
+    context: Arc<Context>,
+    directories: Directories,
+}
+
+/// What all transfers share.
+struct Context {
+    env: Env,
+    events: mpsc::Sender<FilesEvent>,
+    leader: Leader,
+    bundles: Bundles,
+    cache: Cache,
+    store: StoreCheck,
+}
+
+/// Opens the configured object store, without sending a request.
+pub(crate) fn open_store(env: &Env, options: &ForagerOptions) -> Result<Option<Store>, ConfigError> {
+    if let Some(injected) = &options.store_backend {
+        return Ok(Some(injected.0.clone()));
+    }
+    let opened = options.store.as_ref().map(|config| Store::open(config, env.clone()));
+    opened.transpose().map_err(|error| ConfigError::Toml(error.to_string()))
+}
+
+impl Files {
+    /// Removes the private directories below `root`, except those of the `open` attempts. Creates nothing.
+    pub(crate) async fn open(
+        env: &Env,
+        root: PathBuf,
+        (store, options): (Option<Store>, &ForagerOptions),
+        open: BTreeSet<AttemptRef>,
+        events: mpsc::Sender<FilesEvent>,
+    ) -> Result<Self, StartError> {
+        let directories = Directories::open(env, root.join("attempts"), open).await;
+        let directories =
+            directories.map_err(|source| StartError::System { what: "listing the private directories", source })?;
+        let cache = Cache::new(root.join("cache"), options.cache.max_bytes.0, options.cache.max_files, env.clone());
+        let context = Context {
+            env: env.clone(),
+            leader: Leader::new(events.clone()),
+            bundles: Bundles::default(),
+            cache,
+            store: StoreCheck::start(env, store, events.clone()),
+            events,
+        };
+        Ok(Self { context: Arc::new(context), directories })
+    }
+
+    pub(crate) fn store(&self) -> Option<&Store> {
+        self.context.store.store()
+    }
+
+    /// Checks from now on that the store has this marker.
+    pub(crate) fn expect_marker(&self, marker: StoreMarker) {
+        self.context.store.expect(marker);
+    }
+
+    /// The latest result of the check for the expected marker.
+    pub(crate) fn store_report(&self) -> Option<ForagerStore> {
+        self.context.store.report()
+    }
+
+    /// Creates the attempt's private directory and fills it. [`FilesEvent::Downloaded`] follows.
+    pub(crate) fn download(&mut self, files: TaskFiles, graph: Name) -> Transfer {
+        let directory = self.directories.reserve(files.attempt);
+        download::start(Arc::clone(&self.context), files, graph, directory)
+    }
+
+    /// Stores the outputs in the attempt's private directory. [`FilesEvent::Uploaded`] follows.
+    pub(crate) fn upload(&self, attempt: AttemptRef, outputs: WantedOutputs) -> Transfer {
+        upload::start(Arc::clone(&self.context), attempt, outputs, self.directories.path(&attempt))
+    }
+
+    /// The attempt's private directory, if it has one.
+    pub(crate) fn directory(&self, attempt: &AttemptRef) -> Option<PathBuf> {
+        self.directories.find(attempt)
+    }
+
+    /// Marks the private directory of an ended attempt for [`remove_released`](Self::remove_released).
+    pub(crate) fn release(&mut self, attempt: &AttemptRef) {
+        self.directories.release(attempt);
+    }
+
+    /// Starts removing the released directories. The attempts' ends must be in the journal, because the next forager
+    /// process would otherwise resume an upload from what is left.
+    pub(crate) fn remove_released(&mut self) {
+        self.directories.remove_released();
+    }
+
+    /// Removes the directory of a download that ended after its attempt, and may have written to it after its removal.
+    pub(crate) fn remove_again(&mut self, attempt: &AttemptRef) {
+        self.directories.reserve(*attempt);
+        self.directories.release(attempt);
+    }
+
+    /// Waits briefly for the removals that have started.
+    pub(crate) async fn close(&self) {
+        self.directories.flush().await;
+    }
+}

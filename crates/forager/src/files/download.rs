@@ -1,0 +1,158 @@
+//! Fills an attempt's private directory with its bundle and its inputs.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use antfarm_files::{Bundle, PlaceError, Placer};
+use antfarm_model::{Name, PERMANENT_FAILURE};
+use antfarm_protocol::{AttemptRef, FailureKind, InputSource, InputsRead, Outcome, TaskFiles};
+use antfarm_store::{DownloadError, Source};
+
+use super::bundles::{self, FetchError};
+use super::directories::{self, Directory};
+use super::store_check::Mismatch;
+use super::transfer::{Cancelled, Meter, Transfer, unless_cancelled};
+use super::{Context, FilesEvent};
+use crate::attempt::failure;
+
+/// The maximum number of instances whose outputs one attempt receives. Their list is kept in memory.
+const MAX_SOURCES: usize = 1 << 20;
+
+/// Why an attempt cannot start on this forager.
+#[derive(Debug)]
+pub(crate) enum DownloadFailure {
+    /// The attempt fails with this outcome.
+    Failed(Outcome),
+    /// The forager does not see the cluster's store, so another forager must run the attempt.
+    WrongStore,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum StagingError {
+    #[error("the forager does not see the cluster's store")]
+    WrongStore,
+    #[error(transparent)]
+    Fetch(#[from] FetchError),
+    #[error("cannot create the private directory {}: {source}", path.display())]
+    Directory { path: PathBuf, source: io::Error },
+    #[error("cannot unpack the graph's files: {0}")]
+    Unpack(#[from] PlaceError),
+    #[error("the node's inputs come from more than {MAX_SOURCES} instances")]
+    TooManySources,
+    #[error("{producer} was marked as succeeded without storing its outputs")]
+    NoOutputs { producer: String },
+    #[error(transparent)]
+    Inputs(#[from] DownloadError),
+}
+
+pub(super) fn start(context: Arc<Context>, files: TaskFiles, graph: Name, directory: Directory) -> Transfer {
+    let (transfer, meter, mut cancelled) = Transfer::new();
+    context.env.clone().spawn(async move {
+        // The removal that the event loop starts may come before a cancelled task's last write.
+        let Some(result) = stage(&context, &files, &directory.path, &meter, &mut cancelled).await else {
+            return directory.discard();
+        };
+        let event = FilesEvent::Downloaded(files.attempt, result.map_err(|error| error.into_failure(&graph)));
+        let _ = context.events.send(event).await; // the event loop may have exited
+    });
+    transfer
+}
+
+/// Returns `None` if the transfer was cancelled, and only after the bundle is no longer being unpacked.
+async fn stage(
+    context: &Context,
+    files: &TaskFiles,
+    path: &Path,
+    meter: &Meter,
+    cancelled: &mut Cancelled,
+) -> Option<Result<(), StagingError>> {
+    let bundle = match unless_cancelled(cancelled, find_bundle(context, files, meter)).await? {
+        Ok(bundle) => bundle,
+        Err(error) => return Some(Err(error)),
+    };
+    let owned = path.to_owned();
+    let unpacked = context.env.blocking(move || unpack(bundle.as_deref(), &owned)).await;
+    let inputs = async {
+        unpacked?;
+        if files.has_inputs { place_inputs(context, files.attempt, path, meter).await } else { Ok(()) }
+    };
+    unless_cancelled(cancelled, inputs).await
+}
+
+/// Also waits for the store check, so that no program starts whose outputs this forager cannot store.
+async fn find_bundle(context: &Context, files: &TaskFiles, meter: &Meter) -> Result<Option<Arc<Bundle>>, StagingError> {
+    if !files.outputs.is_empty() {
+        context.store.checked(meter).await?;
+    }
+    let Some(digest) = files.bundle else { return Ok(None) };
+    Ok(Some(bundles::find(context, digest, meter).await?))
+}
+
+fn unpack(bundle: Option<&Bundle>, path: &Path) -> Result<(), StagingError> {
+    let unusable = |source| StagingError::Directory { path: path.to_owned(), source };
+    directories::create(path).map_err(unusable)?;
+    if let Some(bundle) = bundle {
+        bundle.unpack(&mut Placer::new(path).map_err(unusable)?)?;
+    }
+    Ok(())
+}
+
+async fn place_inputs(context: &Context, attempt: AttemptRef, path: &Path, meter: &Meter) -> Result<(), StagingError> {
+    let sources = read_sources(context, attempt).await?;
+    let store = context.store.checked(meter).await?;
+    let progress = meter.begin_try();
+    let placed = context.store.while_verified(store.download(&sources, path, &context.cache, &progress)).await;
+    Ok(placed.ok_or(Mismatch)??)
+}
+
+async fn read_sources(context: &Context, attempt: AttemptRef) -> Result<Vec<Source>, StagingError> {
+    let (mut sources, mut next) = (Vec::new(), Some(0));
+    while let Some(from) = next {
+        let page = context.leader.inputs_page(InputsRead { attempt, from }).await;
+        for InputSource { producer, outputs, path, place } in page.sources {
+            let Some(outputs) = outputs else { return Err(StagingError::NoOutputs { producer }) };
+            sources.push(Source { producer, outputs, path, place });
+        }
+        if sources.len() > MAX_SOURCES {
+            return Err(StagingError::TooManySources);
+        }
+        next = page.next;
+    }
+    Ok(sources)
+}
+
+impl From<Mismatch> for StagingError {
+    fn from(_: Mismatch) -> Self {
+        Self::WrongStore
+    }
+}
+
+impl StagingError {
+    fn into_failure(self, graph: &Name) -> DownloadFailure {
+        let is_permanent = match &self {
+            Self::WrongStore => return DownloadFailure::WrongStore,
+            Self::Fetch(_) | Self::Directory { .. } => false,
+            Self::TooManySources | Self::NoOutputs { .. } => true,
+            Self::Unpack(error) => !error.is_transient(),
+            Self::Inputs(error) => error.is_permanent(),
+        };
+        let prefix = if is_permanent { PERMANENT_FAILURE } else { "" };
+        let remedy = self.producer_to_rerun().map(|producer| {
+            let node = producer.split_once('[').map_or(producer, |(node, _)| node);
+            format!("; to produce them again, run `antfarm graph retry {graph} --from {node}`")
+        });
+        let message = format!("{prefix}{self}{}", remedy.unwrap_or_default());
+        DownloadFailure::Failed(failure(FailureKind::NotStarted, message))
+    }
+
+    fn producer_to_rerun(&self) -> Option<&str> {
+        if let Self::NoOutputs { producer }
+        | Self::Inputs(DownloadError::Gone { producer } | DownloadError::Corrupt { producer }) = self
+        {
+            Some(producer)
+        } else {
+            None
+        }
+    }
+}

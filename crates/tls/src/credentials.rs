@@ -14,6 +14,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::version::TLS13;
 use rustls::{ClientConfig, ConfigBuilder, RootCertStore, ServerConfig};
 
 use crate::certificate::parse_all;
@@ -103,7 +104,7 @@ impl Credentials {
             client_verifier.allow_unauthenticated().build().expect("at least one root certificate is loaded");
         let server_verifier = WebPkiServerVerifier::builder_with_provider(roots, provider()).build();
         let server_verifier = server_verifier.expect("at least one root certificate is loaded");
-        let server = ServerConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
+        let server = ServerConfig::builder_with_provider(provider()).with_protocol_versions(&[&TLS13]);
         let server = server.expect("ring supports TLS 1.3").with_client_cert_verifier(client_verifier.clone());
         let mut server = server.with_cert_resolver(own.clone());
         let mut client = client_builder().with_webpki_verifier(server_verifier.clone()).with_client_cert_resolver(own);
@@ -158,15 +159,13 @@ pub(crate) fn read(path: &Path) -> Result<Vec<u8>, LoadError> {
 }
 
 pub(crate) fn client_builder() -> ConfigBuilder<ClientConfig, rustls::WantsVerifier> {
-    ClientConfig::builder_with_provider(provider())
-        .with_safe_default_protocol_versions()
-        .expect("ring supports TLS 1.3")
+    ClientConfig::builder_with_provider(provider()).with_protocol_versions(&[&TLS13]).expect("ring supports TLS 1.3")
 }
 
 #[expect(
     deprecated,
     reason = "ring has no post-quantum key exchange, but aws-lc would add minutes to every clean build"
 )]
-fn provider() -> Arc<CryptoProvider> {
+pub(crate) fn provider() -> Arc<CryptoProvider> {
     Arc::new(ring::default_provider())
 }

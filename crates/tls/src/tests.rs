@@ -1,5 +1,7 @@
 //! Tests TLS handshakes between daemons with real certificates, over loopback.
 
+mod versions;
+
 use std::fs;
 use std::io;
 use std::time::Duration;

@@ -8,7 +8,7 @@ use antfarm_env::{Listener, Net, Network, Stream};
 use rustls::{ClientConfig, RootCertStore};
 
 use crate::LoadError;
-use crate::credentials::{client_builder, read, roots};
+use crate::credentials::{client_builder, provider, read, roots};
 use crate::network::{Pending, handshake, server_name};
 use crate::stream::VerifiedStream;
 
@@ -24,6 +24,23 @@ impl Trust {
             None => system_roots()?,
         };
         Ok(Self(Arc::new(client_builder().with_root_certificates(roots).with_no_client_auth())))
+    }
+
+    /// Trusts the system's CAs and those in the PEM file `ca`, and also accepts TLS 1.2. This is for servers outside
+    /// the cluster, such as an object store.
+    #[doc(hidden)]
+    pub fn load_external(ca: Option<&Path>) -> Result<Self, LoadError> {
+        let roots = match ca {
+            Some(path) => {
+                let mut all = Arc::unwrap_or_clone(roots(path, &read(path)?)?.0);
+                all.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+                Arc::new(all)
+            }
+            None => system_roots()?,
+        };
+        let builder = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
+        let builder = builder.expect("ring supports TLS 1.2 and 1.3");
+        Ok(Self(Arc::new(builder.with_root_certificates(roots).with_no_client_auth())))
     }
 
     /// Wraps a network in TLS. The result connects to any server, such as a proxy, that has a trusted certificate for

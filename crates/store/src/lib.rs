@@ -1,1 +1,37 @@
-//! The object store.
+//! Keeps the outputs and logs of attempts in an object store, and caches inputs on a forager's disk.
+//!
+//! A [`Store`] defines the keys and formats on top of a [`Backend`], which is S3, a shared directory or memory. This
+//! crate is internal to Antfarm, and its items may change at any time.
+
+mod backend;
+mod cache;
+mod config;
+mod download;
+mod error;
+#[cfg(test)]
+mod fuzz;
+mod keys;
+mod listing;
+mod log;
+mod read;
+mod store;
+#[cfg(test)]
+mod tests;
+mod transfer;
+mod upload;
+
+pub use backend::{Backend, BackendError, Children, MemoryBackend, is_credential_variable};
+pub use cache::Cache;
+pub use config::{ConfigError, StoreConfig};
+pub use download::{DownloadError, Source};
+pub use error::{ReadError, StoreError};
+pub use listing::{ListedFile, Listing};
+pub use log::{Log, Slice, StoredLog};
+pub use store::{Store, Usage};
+pub use transfer::{Progress, ProgressSnapshot};
+pub use upload::UploadError;
+
+/// Locks a mutex whose value stays valid if a holder panics.
+fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+}

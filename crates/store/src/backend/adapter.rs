@@ -1,0 +1,103 @@
+//! The operations of a backend on top of the `object_store` crate.
+
+use std::error::Error as StdError;
+use std::ops::Range;
+
+use bytes::Bytes;
+use futures_util::{StreamExt as _, stream};
+use object_store::client::HttpError;
+use object_store::path::Path;
+use object_store::{Error, GetOptions, ObjectStore, ObjectStoreExt as _};
+
+use super::{BackendError, Children};
+
+pub(super) async fn put(objects: &dyn ObjectStore, key: &str, bytes: Bytes) -> Result<(), BackendError> {
+    objects.put(&path(key)?, bytes.into()).await.map(drop).map_err(|error| describe(&error))
+}
+
+pub(super) async fn get(
+    objects: &dyn ObjectStore,
+    key: &str,
+    range: Option<Range<u64>>,
+    max_bytes: u64,
+) -> Result<Option<Bytes>, BackendError> {
+    match read(objects, &path(key)?, range, max_bytes).await {
+        Ok(bytes) => Ok(Some(bytes)),
+        Err(error) if is_absent(&error) => Ok(None),
+        Err(error) => Err(describe(&error)),
+    }
+}
+
+async fn read(
+    objects: &dyn ObjectStore,
+    path: &Path,
+    range: Option<Range<u64>>,
+    max_bytes: u64,
+) -> Result<Bytes, Error> {
+    let range = if let Some(range) = range {
+        range.start..range.end.min(range.start.saturating_add(max_bytes))
+    } else {
+        let whole = objects.get(path).await?;
+        if whole.meta.size <= max_bytes {
+            return whole.bytes().await;
+        }
+        0..max_bytes
+    };
+    let start = range.start;
+    match objects.get_opts(path, GetOptions { range: Some(range.into()), ..GetOptions::default() }).await {
+        Ok(part) => part.bytes().await,
+        // A range that starts past the end has no error variant of its own.
+        Err(error @ Error::Generic { .. }) if !causes(&error).any(<dyn StdError>::is::<HttpError>) => {
+            if objects.head(path).await?.size <= start { Ok(Bytes::new()) } else { Err(error) }
+        }
+        Err(error) => Err(error),
+    }
+}
+
+pub(super) async fn list(objects: &dyn ObjectStore, prefix: &str) -> Result<Children, BackendError> {
+    let prefix = path(prefix)?;
+    let listed = objects.list_with_delimiter(Some(&prefix)).await.map_err(|error| describe(&error))?;
+    // Some servers list a directory as an object inside itself.
+    let name = |path: &Path| path.filename().filter(|_| *path != prefix).map(str::to_owned);
+    Ok(Children {
+        objects: listed.objects.iter().filter_map(|object| Some((name(&object.location)?, object.size))).collect(),
+        prefixes: listed.common_prefixes.iter().filter_map(name).collect(),
+    })
+}
+
+pub(super) async fn delete(objects: &dyn ObjectStore, keys: &[String]) -> Result<(), BackendError> {
+    let paths = keys.iter().map(|key| path(key)).collect::<Result<Vec<_>, _>>()?;
+    let mut results = objects.delete_stream(stream::iter(paths).map(Ok).boxed());
+    while let Some(result) = results.next().await {
+        if let Err(error) = result
+            && !is_absent(&error)
+        {
+            return Err(describe(&error));
+        }
+    }
+    Ok(())
+}
+
+fn path(key: &str) -> Result<Path, BackendError> {
+    Path::parse(key).map_err(BackendError::new)
+}
+
+/// A missing bucket also has the status 404, but says nothing about the object.
+fn is_absent(error: &Error) -> bool {
+    matches!(error, Error::NotFound { .. }) && !error.to_string().contains("<Code>NoSuchBucket</Code>")
+}
+
+/// The innermost cause. Of a response, only the status and the error code are kept, because S3 repeats the request's
+/// headers in some bodies, including the session token.
+pub(super) fn describe(error: &Error) -> BackendError {
+    let text = causes(error).last().map(ToString::to_string).unwrap_or_default();
+    let Some(response) = text.strip_prefix("Server returned ") else { return BackendError::new(text) };
+    let status = response.strip_prefix("non-2xx status code: ").and_then(|rest| rest.split(':').next());
+    let code = response.split_once("<Code>").and_then(|(_, rest)| rest.split('<').next());
+    let code = code.map(|code| format!(" ({code})")).unwrap_or_default();
+    BackendError::new(format_args!("the server returned {}{code}", status.unwrap_or("an error")))
+}
+
+fn causes(error: &Error) -> impl Iterator<Item = &(dyn StdError + 'static)> {
+    std::iter::successors(Some(error as &(dyn StdError + 'static)), |error| (*error).source())
+}

@@ -1,0 +1,181 @@
+//! A store in a directory, which several machines and users may share.
+
+use std::fs::{self, File, Permissions};
+use std::io::{self, ErrorKind};
+use std::ops::Range;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use antfarm_env::Env;
+use antfarm_model::Namespace;
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use object_store::local::LocalFileSystem;
+use tokio::sync::Semaphore;
+use tokio::time::timeout;
+
+use super::{Backend, BackendError, Children, adapter};
+use crate::keys;
+
+/// A call into a hung file system keeps its thread even after a timeout, so their number is bounded.
+const MAX_REQUESTS: usize = 32;
+
+const REQUEST_TIMEOUT: Duration = Duration::from_mins(2);
+
+/// The bits that a new directory inherits from the root. The sticky bit would stop a queen from deleting a forager's files.
+const DIRECTORY_BITS: u32 = 0o2777;
+
+const FILE_BITS: u32 = 0o666;
+
+#[derive(Clone)]
+pub(crate) struct DirectoryBackend {
+    root: Arc<Path>,
+    env: Env,
+    requests: Arc<Semaphore>,
+}
+
+impl DirectoryBackend {
+    pub(crate) fn new(root: &Path, env: Env) -> Self {
+        Self { root: root.into(), env, requests: Arc::new(Semaphore::new(MAX_REQUESTS)) }
+    }
+
+    /// Runs a request as a task of its own, which keeps its permit until the file system returns.
+    fn request<T: Send + 'static>(
+        &self,
+        request: impl Future<Output = Result<T, BackendError>> + Send + 'static,
+    ) -> BoxFuture<'_, Result<T, BackendError>> {
+        let run = async {
+            let permit = Arc::clone(&self.requests).acquire_owned().await.expect("the semaphore is never closed");
+            let task = async move {
+                let _permit = permit;
+                request.await
+            };
+            self.env.within(task).await
+        };
+        Box::pin(async {
+            let late = |_| BackendError::new(format_args!("no response within {} s", REQUEST_TIMEOUT.as_secs()));
+            timeout(REQUEST_TIMEOUT, run).await.map_err(late)?
+        })
+    }
+
+    async fn blocking<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
+    ) -> Result<T, BackendError> {
+        let root = Arc::clone(&self.root);
+        self.env.blocking(move || work(&root)).await.map_err(BackendError::new)
+    }
+
+    /// Resolves the root for each request, because it can be mounted or replaced at any time. `None` if it is missing.
+    async fn open(&self) -> Result<Option<LocalFileSystem>, BackendError> {
+        let opened = self.blocking(|root| Ok(root.try_exists()?.then(|| LocalFileSystem::new_with_prefix(root))));
+        opened.await?.transpose().map_err(|error| adapter::describe(&error))
+    }
+
+    async fn write(self, key: String, bytes: Bytes) -> Result<(), BackendError> {
+        let (before, after) = (key.clone(), key.clone());
+        self.blocking(move |root| check_in_use(root, &before).and_then(|()| create_parents(root, &before))).await?;
+        let files = self.open().await?.ok_or_else(|| BackendError::new("the directory does not exist"))?;
+        adapter::put(&files.with_fsync(keys::must_be_durable(&key)), &key, bytes).await?;
+        self.blocking(move |root| {
+            // If a deletion removed the parents in between, `put` has created them with the umask.
+            create_parents(root, &after)?;
+            set_mode(&root.join(after), mode(root)? & FILE_BITS)
+        })
+        .await
+    }
+}
+
+impl Backend for DirectoryBackend {
+    fn put<'a>(&'a self, key: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<(), BackendError>> {
+        self.request(self.clone().write(key.to_owned(), bytes))
+    }
+
+    fn get<'a>(
+        &'a self,
+        key: &'a str,
+        range: Option<Range<u64>>,
+        max_bytes: u64,
+    ) -> BoxFuture<'a, Result<Option<Bytes>, BackendError>> {
+        let (this, key) = (self.clone(), key.to_owned());
+        self.request(async move {
+            let Some(files) = this.open().await? else { return Ok(None) };
+            adapter::get(&files, &key, range, max_bytes).await
+        })
+    }
+
+    fn list<'a>(&'a self, prefix: &'a str) -> BoxFuture<'a, Result<Children, BackendError>> {
+        let (this, prefix) = (self.clone(), prefix.to_owned());
+        self.request(async move {
+            let Some(files) = this.open().await? else { return Ok(Children::default()) };
+            adapter::list(&files, &prefix).await
+        })
+    }
+
+    fn delete<'a>(&'a self, keys: &'a [String]) -> BoxFuture<'a, Result<(), BackendError>> {
+        let (this, keys) = (self.clone(), keys.to_vec());
+        self.request(async move {
+            let Some(files) = this.open().await? else { return Ok(()) };
+            adapter::delete(&files, &keys).await
+        })
+    }
+
+    fn remove_leftovers<'a>(&'a self, prefix: &'a str) -> BoxFuture<'a, Result<(), BackendError>> {
+        let (this, prefix) = (self.clone(), prefix.to_owned());
+        let remove = move |root: &Path| match fs::remove_dir_all(root.join(prefix)) {
+            // A late upload keeps the directory in the listing, so the next sweep finds it.
+            Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::DirectoryNotEmpty) => Ok(()),
+            result => result,
+        };
+        self.request(async move { this.blocking(remove).await })
+    }
+}
+
+/// Lets only a marker be the first object, so that the mount point of an unmounted share never swallows an upload.
+fn check_in_use(root: &Path, key: &str) -> io::Result<()> {
+    if keys::is_marker(key) {
+        return fs::create_dir_all(root);
+    }
+    let is_namespace = |entry: fs::DirEntry| entry.file_name().to_string_lossy().parse::<Namespace>().is_ok();
+    if fs::read_dir(root)?.flatten().any(is_namespace) {
+        Ok(())
+    } else {
+        Err(io::Error::other("the directory has no cluster's marker; check that it is mounted"))
+    }
+}
+
+/// Creates an object's directories with the root's permissions, whatever the umask is.
+fn create_parents(root: &Path, key: &str) -> io::Result<()> {
+    let bits = mode(root)? & DIRECTORY_BITS | 0o700;
+    let mut parent = root.to_owned();
+    for name in key.split('/').take(key.matches('/').count()) {
+        let directory = parent.join(name);
+        match fs::create_dir(&directory) {
+            Err(error) if error.kind() != ErrorKind::AlreadyExists => return Err(error),
+            Ok(()) | Err(_) => set_mode(&directory, bits)?,
+        }
+        // A log's upload may have created the directory, so its existence does not show that it is durable.
+        if keys::must_be_durable(key) {
+            File::open(&parent)?.sync_all()?;
+        }
+        parent = directory;
+    }
+    Ok(())
+}
+
+fn mode(path: &Path) -> io::Result<u32> {
+    Ok(fs::metadata(path)?.permissions().mode() & 0o7777)
+}
+
+/// Only the owner can change a mode, and some shares have none.
+fn set_mode(path: &Path, bits: u32) -> io::Result<()> {
+    if mode(path)? == bits {
+        return Ok(());
+    }
+    match fs::set_permissions(path, Permissions::from_mode(bits)) {
+        Err(error) if matches!(error.kind(), ErrorKind::PermissionDenied | ErrorKind::Unsupported) => Ok(()),
+        result => result,
+    }
+}

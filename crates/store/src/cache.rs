@@ -1,0 +1,156 @@
+//! A forager's cache of blocks, listings and bundles, each in a file that is named after its digest.
+//!
+//! Programs may run as the same user, so nothing in the directory is trusted: every read is verified, and a failure
+//! to read or write only makes a cache miss.
+
+mod directory;
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::io::{Read as _, Write as _};
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, Weak};
+use std::time::{Duration, SystemTime};
+
+use antfarm_env::Env;
+use antfarm_files::bundle_digest;
+use antfarm_model::ContentDigest;
+use bytes::Bytes;
+use tokio::sync::OwnedMutexGuard;
+
+use crate::listing::digest;
+use crate::lock;
+use directory::{Directory, Limits, disk_bytes};
+
+/// A cheap handle to a cache that evicts the least recently used file.
+#[derive(Clone)]
+pub struct Cache(Arc<Shared>);
+
+struct Shared {
+    directory: Mutex<Directory>,
+    limits: Limits,
+    /// The locks of the slots that are held or awaited.
+    slots: Mutex<BTreeMap<Name, Weak<tokio::sync::Mutex<()>>>>,
+    env: Env,
+}
+
+/// Identifies cached content.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Name {
+    Bundle(ContentDigest),
+    /// A block or a listing.
+    Object(ContentDigest),
+}
+
+/// The exclusive right to read and write one name. Its methods block.
+pub(crate) struct Slot {
+    cache: Arc<Shared>,
+    name: Name,
+    _guard: OwnedMutexGuard<()>,
+}
+
+impl Cache {
+    /// A cache in `dir`, which is created or scanned on first use. It holds at most `max_files` files that occupy at
+    /// most `max_bytes`, and fewer if the file system is nearly full.
+    pub fn new(dir: PathBuf, max_bytes: u64, max_files: u64, env: Env) -> Self {
+        let limits = Limits { bytes: max_bytes, files: max_files };
+        Self(Arc::new(Shared {
+            directory: Mutex::new(Directory::new(dir, limits)),
+            limits,
+            slots: Mutex::default(),
+            env,
+        }))
+    }
+
+    /// The verified archive of a bundle, if it is cached.
+    pub async fn bundle(&self, digest: ContentDigest) -> Option<Vec<u8>> {
+        let slot = self.slot(Name::Bundle(digest)).await;
+        self.0.env.blocking(move || slot.read().1).await
+    }
+
+    /// Caches the archive of a bundle, if there is room.
+    pub async fn put_bundle(&self, digest: ContentDigest, archive: Bytes) {
+        let slot = self.slot(Name::Bundle(digest)).await;
+        self.0.env.blocking(move || slot.write(&archive)).await;
+    }
+
+    /// Whether files of these sizes are within the configured limits together.
+    pub(crate) fn can_hold(&self, sizes: impl ExactSizeIterator<Item = u64>) -> bool {
+        sizes.len() as u64 <= self.0.limits.files && sizes.map(disk_bytes).sum::<u64>() <= self.0.limits.bytes
+    }
+
+    pub(crate) async fn slot(&self, name: Name) -> Slot {
+        let mutex = {
+            let mut slots = lock(&self.0.slots);
+            slots.retain(|_, mutex| mutex.strong_count() > 0);
+            let mutex = slots.get(&name).and_then(Weak::upgrade).unwrap_or_default();
+            slots.insert(name, Arc::downgrade(&mutex));
+            mutex
+        };
+        Slot { cache: Arc::clone(&self.0), name, _guard: mutex.lock_owned().await }
+    }
+}
+
+impl Slot {
+    /// Returns the verified content, and removes a damaged file.
+    pub(crate) fn read(self) -> (Self, Option<Vec<u8>>) {
+        let Some((file, size)) = lock(&self.cache.directory).open(self.name) else { return (self, None) };
+        let mut bytes = Vec::with_capacity(usize::try_from(size).unwrap_or_default());
+        if (&file).take(size).read_to_end(&mut bytes).is_ok() && self.name.matches(&bytes) {
+            let _ = file.set_modified(self.now()); // only orders the files after a restart
+            return (self, Some(bytes));
+        }
+        tracing::warn!(name = %self.name, "discarding a damaged file of the cache");
+        lock(&self.cache.directory).remove(self.name);
+        (self, None)
+    }
+
+    /// Caches content if there is room. The file is not synced, since reads are verified.
+    pub(crate) fn write(&self, bytes: &[u8]) {
+        let created = lock(&self.cache.directory).create(self.name, bytes.len() as u64);
+        let written = created.and_then(|file| {
+            let Some(mut file) = file else { return Ok(()) };
+            file.write_all(bytes)?;
+            file.set_modified(self.now())
+        });
+        if let Err(error) = written {
+            tracing::debug!(name = %self.name, %error, "cannot write to the cache");
+            lock(&self.cache.directory).remove(self.name);
+        }
+    }
+
+    fn now(&self) -> SystemTime {
+        SystemTime::UNIX_EPOCH + Duration::from_millis(self.cache.env.wall_ms())
+    }
+}
+
+impl Name {
+    pub(crate) fn matches(self, bytes: &[u8]) -> bool {
+        match self {
+            Self::Bundle(expected) => bundle_digest(bytes) == expected,
+            Self::Object(expected) => digest(bytes) == expected,
+        }
+    }
+
+    fn parse(text: &str) -> Option<Self> {
+        match text.strip_prefix("bundle-") {
+            Some(digest) => digest.parse().ok().map(Self::Bundle),
+            None => text.parse().ok().map(Self::Object),
+        }
+    }
+}
+
+impl fmt::Display for Name {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Bundle(digest) => write!(f, "bundle-{digest}"),
+            Self::Object(digest) => write!(f, "{digest}"),
+        }
+    }
+}
+
+impl fmt::Debug for Cache {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Cache").field(&self.0.limits).finish()
+    }
+}

@@ -1,0 +1,160 @@
+//! The files of the cache, in the order of their use and within their limits.
+
+use std::collections::BTreeMap;
+use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::io;
+use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
+use std::path::{Path, PathBuf};
+
+use antfarm_model::MAX_BUNDLE_BYTES;
+use rustix::fs::{Mode, OFlags, StatVfs};
+
+use super::Name;
+
+/// A file counts as a multiple of this size.
+const DISK_BLOCK_BYTES: u64 = 4_096;
+
+/// The cache leaves one part in this many of its file system's bytes and inodes free, up to `MAX_RESERVE`.
+const RESERVE_DIVISOR: u64 = 10;
+
+const MAX_RESERVE: Limits = Limits { bytes: 4 << 30, files: 100_000 };
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct Limits {
+    pub(super) bytes: u64,
+    pub(super) files: u64,
+}
+
+pub(super) struct Directory {
+    path: PathBuf,
+    limits: Limits,
+    is_scanned: bool,
+    /// Each file's size, and its key in `by_use`.
+    files: BTreeMap<Name, (u64, u64)>,
+    by_use: BTreeMap<u64, Name>,
+    bytes: u64,
+}
+
+impl Directory {
+    pub(super) fn new(path: PathBuf, limits: Limits) -> Self {
+        Self { path, limits, is_scanned: false, files: BTreeMap::new(), by_use: BTreeMap::new(), bytes: 0 }
+    }
+
+    /// Opens a file and marks it as used. Also gives space back if other writers have filled the file system.
+    pub(super) fn open(&mut self, name: Name) -> Option<(File, u64)> {
+        self.scan();
+        let found = self.forget(name).and_then(|size| {
+            // A link must not be followed, and a FIFO must not block.
+            let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
+            let opened = rustix::fs::open(self.file(name), flags, Mode::empty()).map(File::from);
+            match opened {
+                Ok(_) => self.record(name, size),
+                Err(_) => remove_any(&self.file(name)),
+            }
+            Some((opened.ok()?, size))
+        });
+        self.make_room(Limits::default());
+        found
+    }
+
+    /// Creates an empty file that counts as `size` bytes. `None` if there is no room.
+    pub(super) fn create(&mut self, name: Name, size: u64) -> io::Result<Option<File>> {
+        self.scan();
+        self.remove(name);
+        DirBuilder::new().recursive(true).mode(0o700).create(&self.path)?;
+        let needed = Limits { bytes: disk_bytes(size), files: 1 };
+        if needed.bytes > self.limits.bytes || !self.make_room(needed) {
+            return Ok(None);
+        }
+        let file = OpenOptions::new().write(true).create_new(true).mode(0o400).open(self.file(name))?;
+        self.record(name, size);
+        Ok(Some(file))
+    }
+
+    pub(super) fn remove(&mut self, name: Name) {
+        self.forget(name);
+        remove_any(&self.file(name));
+    }
+
+    /// Evicts files until `needed` more are within the limits and leave the reserve free. Returns whether they are.
+    fn make_room(&mut self, needed: Limits) -> bool {
+        let missing = rustix::fs::statvfs(&self.path).map(|disk| shortfall(&disk, needed)).unwrap_or_default();
+        let allowed = Limits {
+            bytes: allowance(self.limits.bytes, self.bytes, needed.bytes, missing.bytes),
+            files: allowance(self.limits.files, self.files.len() as u64, needed.files, missing.files),
+        };
+        while self.bytes + needed.bytes > allowed.bytes || self.files.len() as u64 + needed.files > allowed.files {
+            let Some((_, &oldest)) = self.by_use.first_key_value() else { return false };
+            self.remove(oldest);
+        }
+        true
+    }
+
+    /// Takes over the files of an earlier process, once.
+    fn scan(&mut self) {
+        if std::mem::replace(&mut self.is_scanned, true) {
+            return;
+        }
+        let mut found = Vec::new();
+        for entry in fs::read_dir(&self.path).into_iter().flatten().flatten() {
+            let Some(name) = entry.file_name().to_str().and_then(Name::parse) else { continue };
+            match entry.metadata() {
+                Ok(file) if file.is_file() && file.len() <= MAX_BUNDLE_BYTES => {
+                    found.push((file.modified().ok(), name, file.len()));
+                }
+                Ok(_) | Err(_) => remove_any(&entry.path()),
+            }
+        }
+        found.sort_unstable();
+        for (_, name, size) in found {
+            self.record(name, size);
+        }
+    }
+
+    fn record(&mut self, name: Name, size: u64) {
+        let used = self.by_use.last_key_value().map_or(0, |(latest, _)| latest + 1);
+        self.files.insert(name, (size, used));
+        self.by_use.insert(used, name);
+        self.bytes += disk_bytes(size);
+    }
+
+    fn forget(&mut self, name: Name) -> Option<u64> {
+        let (size, used) = self.files.remove(&name)?;
+        self.by_use.remove(&used);
+        self.bytes -= disk_bytes(size);
+        Some(size)
+    }
+
+    fn file(&self, name: Name) -> PathBuf {
+        self.path.join(name.to_string())
+    }
+}
+
+pub(super) fn disk_bytes(size: u64) -> u64 {
+    size.next_multiple_of(DISK_BLOCK_BYTES)
+}
+
+/// How much of the reserve would be missing after writing `needed`. A file system without a fixed number of inodes
+/// reports a total of zero.
+fn shortfall(disk: &StatVfs, needed: Limits) -> Limits {
+    let missing = |total: u64, free: u64, max_reserve: u64, needed: u64| {
+        if total == 0 { 0 } else { ((total / RESERVE_DIVISOR).min(max_reserve) + needed).saturating_sub(free) }
+    };
+    let bytes = |blocks: u64| blocks.saturating_mul(disk.f_frsize);
+    Limits {
+        bytes: missing(bytes(disk.f_blocks), bytes(disk.f_bavail), MAX_RESERVE.bytes, needed.bytes),
+        files: missing(disk.f_files, disk.f_favail, MAX_RESERVE.files, needed.files),
+    }
+}
+
+/// The most that the cache may hold, including `needed`, if it must also free `missing`.
+fn allowance(limit: u64, held: u64, needed: u64, missing: u64) -> u64 {
+    limit.min((held + needed).saturating_sub(missing))
+}
+
+/// Removes a file, or whatever a program has put in its place. What remains is found by the next process's scan.
+fn remove_any(path: &Path) {
+    if fs::remove_file(path).is_err_and(|error| error.kind() != io::ErrorKind::NotFound) {
+        let _ = fs::remove_dir_all(path);
+    }
+}

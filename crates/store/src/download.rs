@@ -1,0 +1,254 @@
+//! Places the outputs of other attempts in a directory, from the cache or the store.
+
+mod plan;
+mod writer;
+
+use std::io;
+use std::ops::Range;
+use std::path::Path;
+use std::sync::Arc;
+
+use antfarm_files::{PlaceError, UnsafeEntry};
+use antfarm_model::{ContentDigest, FilePath, Outputs};
+use bytes::Bytes;
+use futures_util::future::{BoxFuture, try_join};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use tokio::sync::{OwnedSemaphorePermit, mpsc};
+
+use crate::cache::Name;
+use crate::listing::Contents;
+use crate::transfer::{Buffer, Interruption, Retries};
+use crate::{Cache, Progress, ReadError, Store, keys};
+use plan::{MAX_INPUT_ENTRIES, Plan, Planner};
+use writer::Writer;
+
+/// The number of objects that one download fetches at a time. For full blocks, the store's memory allows fewer.
+const CONCURRENT_OBJECTS: usize = 16;
+
+/// An estimate of the memory that a listing takes per file while it is decoded.
+const LISTED_FILE_BYTES: u64 = 400;
+
+/// The outputs of one attempt, as an input of another.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Source {
+    /// The name of the producing instance, for messages.
+    pub producer: String,
+    /// The committed outputs.
+    pub outputs: Outputs,
+    /// The one file or directory to take, or `None` for all.
+    pub path: Option<FilePath>,
+    /// The new name of `path`, or without it the directory for all outputs. `None` keeps the paths.
+    pub place: Option<FilePath>,
+}
+
+/// Why inputs cannot be placed. An outage of the store is not an error, because the download waits for its end.
+#[derive(Debug, thiserror::Error)]
+pub enum DownloadError {
+    /// The store works, but lacks an object.
+    #[error("the outputs of {producer} are gone from the store")]
+    Gone {
+        /// The producing instance.
+        producer: String,
+    },
+    /// An object does not match its digest.
+    #[error("the outputs of {producer} are damaged: they do not match their committed digests")]
+    Corrupt {
+        /// The producing instance.
+        producer: String,
+    },
+    /// An input selects a path that is not among the outputs.
+    #[error("{producer} has no output {:?}", path.as_str())]
+    Missing {
+        /// The producing instance.
+        producer: String,
+        /// The selected path.
+        path: FilePath,
+    },
+    /// Two inputs have a file with the same path.
+    #[error("the inputs from {} and {} both have the path {:?}", producers[0], producers[1], path.as_str())]
+    Conflict {
+        /// The producing instances.
+        producers: [String; 2],
+        /// The path in the directory.
+        path: FilePath,
+    },
+    /// An input's place makes a path too long.
+    #[error("an output of {producer} would get a path longer than {} bytes", FilePath::MAX_BYTES)]
+    PathTooLong {
+        /// The producing instance.
+        producer: String,
+    },
+    /// The inputs have too many entries.
+    #[error("the inputs have more than {MAX_INPUT_ENTRIES} files, directories and links")]
+    TooMany,
+    /// In its new place, a link leaves the directory or an entry is below a file.
+    #[error("inputs: {0}")]
+    Unsafe(#[from] UnsafeEntry),
+    /// An entry cannot be created.
+    #[error("inputs: {0}")]
+    Place(#[from] PlaceError),
+    /// The directory cannot be opened, or a file cannot be written.
+    #[error("cannot write the inputs: {0}")]
+    Write(#[from] io::Error),
+}
+
+impl DownloadError {
+    /// Whether the inputs are the cause, so that another attempt would fail too.
+    pub fn is_permanent(&self) -> bool {
+        match self {
+            Self::Place(error) => !error.is_transient(),
+            Self::Write(_) => false,
+            Self::Gone { .. }
+            | Self::Corrupt { .. }
+            | Self::Missing { .. }
+            | Self::Conflict { .. }
+            | Self::PathTooLong { .. }
+            | Self::TooMany
+            | Self::Unsafe(_) => true,
+        }
+    }
+}
+
+impl Store {
+    /// Places verified copies of `sources` in the existing directory `root`. Errors of the store are recorded in
+    /// `progress` and retried without limit. Dropping the future cancels the download; the creation of one more file
+    /// may then still be under way.
+    pub fn download<'a>(
+        &'a self,
+        sources: &'a [Source],
+        root: &'a Path,
+        cache: &'a Cache,
+        progress: &'a Progress,
+    ) -> BoxFuture<'a, Result<(), DownloadError>> {
+        Box::pin(async move {
+            let download = Download { store: self, sources, cache, progress };
+            let (mut retries, mut planner) = (Retries::new(self, progress), Planner::default());
+            while retries.repeat(download.read_listings(&mut planner).await).await? {}
+            let producers: Vec<_> = sources.iter().map(|source| source.producer.clone()).collect();
+            let plan = Arc::new(self.env.blocking(move || planner.finish(&producers)).await?);
+            progress.begin(plan.bytes);
+
+            let writer = Writer::start(root, Arc::clone(&plan), self.env.clone()).await?;
+            let mut written = 0;
+            while retries.repeat(download.copy_blocks(&plan, &writer, &mut written).await).await? {}
+            Ok(())
+        })
+    }
+}
+
+type Pass<T = ()> = Result<T, Interruption<DownloadError>>;
+
+#[derive(Clone, Copy)]
+struct Download<'a> {
+    store: &'a Store,
+    sources: &'a [Source],
+    cache: &'a Cache,
+    progress: &'a Progress,
+}
+
+/// A listing or a block to fetch.
+struct Object {
+    key: String,
+    range: Option<Range<u64>>,
+    digest: ContentDigest,
+    should_cache: bool,
+}
+
+impl Download<'_> {
+    /// Adds the remaining sources to the plan.
+    async fn read_listings(self, planner: &mut Planner) -> Pass {
+        let read = |index: usize| async move {
+            let (source, outputs) = (&self.sources[index], self.sources[index].outputs);
+            let share = self.store.memory.reserve(u64::from(outputs.files) * LISTED_FILE_BYTES).await;
+            let object =
+                Object { key: keys::listing(outputs.key), range: None, digest: outputs.listing, should_cache: true };
+            let (json, source) = (self.fetch(source, object, share).await?, source.clone());
+            let select = move || match Contents::decode_for(&outputs, &json) {
+                Some(contents) => plan::select(index, &source, &contents),
+                None => Err(DownloadError::Corrupt { producer: source.producer }),
+            };
+            self.store.env.blocking(select).await.map_err(Interruption::Failure)
+        };
+        let mut selections =
+            stream::iter(planner.sources()..self.sources.len()).map(read).buffered(CONCURRENT_OBJECTS).boxed();
+        while let Some(selection) = selections.try_next().await? {
+            planner.add(selection).map_err(Interruption::Failure)?;
+            self.progress.advance(0);
+        }
+        Ok(())
+    }
+
+    /// Fetches the blocks from `written` on, several at a time, while it writes them in order.
+    async fn copy_blocks(self, plan: &Plan, writer: &Writer, written: &mut usize) -> Pass {
+        // Inputs that do not fit would only evict everything else, and then themselves.
+        let should_cache = self.cache.can_hold(plan.steps.iter().map(|step| step.length));
+        // Memory is reserved in order, so a later block never takes the share that an earlier one waits for.
+        let reserve = |index: usize| async move { (index, self.store.memory.reserve(plan.steps[index].length).await) };
+        let fetch = |(index, share): (usize, OwnedSemaphorePermit)| {
+            let (step, source) = (&plan.steps[index], &self.sources[plan.steps[index].source]);
+            let key = keys::block(source.outputs.key, step.block);
+            self.fetch(source, Object { key, range: Some(0..step.length), digest: step.digest, should_cache }, share)
+        };
+        let steps = stream::iter(*written..plan.steps.len());
+        let mut blocks = steps.then(reserve).map(fetch).buffered(CONCURRENT_OBJECTS).boxed();
+        let (sender, mut receiver) = mpsc::channel(CONCURRENT_OBJECTS);
+        let fetch_all = async move {
+            // An error queues behind the earlier blocks, so no write is interrupted.
+            while let Some(block) = blocks.next().await {
+                let is_last = block.is_err();
+                if sender.send(block).await.is_err() || is_last {
+                    break;
+                }
+            }
+            Ok(())
+        };
+        let write_all = async {
+            while let Some(block) = receiver.recv().await {
+                self.progress.advance(writer.write(*written, block?).await.map_err(Interruption::Failure)?);
+                *written += 1;
+            }
+            Ok(())
+        };
+        try_join(fetch_all, write_all).await.map(drop)
+    }
+
+    /// Returns a verified object. Of several downloads that need it, one fetches it and the others find it in the cache.
+    async fn fetch(self, source: &Source, object: Object, share: OwnedSemaphorePermit) -> Pass<Bytes> {
+        let name = Name::Object(object.digest);
+        // A listing could pair a valid digest with the wrong length.
+        let length = object.range.as_ref().map(|range| range.end);
+        let has_length = move |bytes: &[u8]| length.is_none_or(|length| bytes.len() as u64 == length);
+        let slot = self.cache.slot(name).await;
+        let (slot, cached) = self.store.env.blocking(move || slot.read()).await;
+        if let Some(bytes) = cached.filter(|bytes| has_length(bytes)) {
+            return Ok(Bytes::from_owner(Buffer { bytes, _share: share }));
+        }
+        let producer = || source.producer.clone();
+        let corrupt = || Interruption::Failure(DownloadError::Corrupt { producer: producer() });
+        let mut slot = Some(slot).filter(|_| object.should_cache);
+        // Damage in transit must not fail the node, so a mismatch counts only when it repeats.
+        for _ in 0..2 {
+            let bytes = match self.store.read_object(source.outputs.key, &object.key, object.range.clone()).await {
+                Ok(bytes) => bytes,
+                Err(ReadError::Store(error)) => return Err(Interruption::Outage(error)),
+                Err(ReadError::Gone) => {
+                    return Err(Interruption::Failure(DownloadError::Gone { producer: producer() }));
+                }
+                Err(ReadError::Corrupt) => return Err(corrupt()),
+            };
+            let verify = move || {
+                let is_valid = has_length(&bytes) && name.matches(&bytes);
+                if let Some(slot) = slot.as_ref().filter(|_| is_valid) {
+                    slot.write(&bytes);
+                }
+                (slot, is_valid.then_some(bytes))
+            };
+            let verified;
+            (slot, verified) = self.store.env.blocking(verify).await;
+            if let Some(bytes) = verified {
+                return Ok(Bytes::from_owner(Buffer { bytes, _share: share }));
+            }
+        }
+        Err(corrupt())
+    }
+}

@@ -1,0 +1,127 @@
+//! Decides which blocks a download needs and where their bytes go, before anything is written.
+
+use std::ops::Range;
+
+use antfarm_files::{Entry, EntryKind, check_entries};
+use antfarm_model::{ContentDigest, FilePath};
+
+use super::{DownloadError, Source};
+use crate::listing::{BLOCK_BYTES, Contents, block_span, overlap};
+
+/// The maximum number of files, directories and links in all inputs of one attempt.
+pub(super) const MAX_INPUT_ENTRIES: usize = 2_000_000;
+
+pub(super) struct Plan {
+    /// The directories, links and empty files, sorted.
+    pub(super) without_content: Vec<Entry>,
+    /// The blocks in the order of writing. The pieces of one file are in consecutive steps.
+    pub(super) steps: Vec<Step>,
+    /// The total size of the selected files.
+    pub(super) bytes: u64,
+}
+
+/// One block, and what is written from it.
+pub(super) struct Step {
+    /// The index among the download's sources.
+    pub(super) source: usize,
+    pub(super) block: u64,
+    pub(super) length: u64,
+    pub(super) digest: ContentDigest,
+    pub(super) pieces: Vec<Piece>,
+}
+
+/// The part of a file that is in one block.
+pub(super) struct Piece {
+    /// The path and mode of the file to create, or `None` to continue the previous file.
+    pub(super) starts: Option<(FilePath, u32)>,
+    pub(super) range: Range<usize>,
+}
+
+/// What one source contributes, with its final paths.
+#[derive(Default)]
+pub(super) struct Selection {
+    entries: Vec<Entry>,
+    steps: Vec<Step>,
+}
+
+/// Collects the selections in the order of the sources.
+#[derive(Default)]
+pub(super) struct Planner {
+    entries: Vec<(Entry, usize)>,
+    steps: Vec<Step>,
+    sources: usize,
+}
+
+pub(super) fn select(index: usize, source: &Source, contents: &Contents) -> Result<Selection, DownloadError> {
+    let (mut selection, total) = (Selection::default(), contents.listing.bytes());
+    for file in &contents.listing.entries {
+        let Some(path) = new_path(source, &file.entry.path)? else { continue };
+        if let EntryKind::File { mode, size: 1.. } = file.entry.kind {
+            let (span, mut starts) = (file.span(), Some((path.clone(), mode)));
+            for block in span.start / BLOCK_BYTES..span.end.div_ceil(BLOCK_BYTES) {
+                let window = block_span(block, total);
+                let piece = Piece { starts: starts.take(), range: overlap(&span, &window) };
+                if let Some(step) = selection.steps.last_mut().filter(|step| step.block == block) {
+                    step.pieces.push(piece);
+                } else {
+                    let digest = contents.blocks[usize::try_from(block).expect("each block has a digest")];
+                    let length = window.end - window.start;
+                    selection.steps.push(Step { source: index, block, length, digest, pieces: vec![piece] });
+                }
+            }
+        }
+        selection.entries.push(Entry { path, kind: file.entry.kind.clone() });
+    }
+    match &source.path {
+        Some(path) if selection.entries.is_empty() => {
+            Err(DownloadError::Missing { producer: source.producer.clone(), path: path.clone() })
+        }
+        Some(_) | None => Ok(selection),
+    }
+}
+
+/// Where an output goes, or `None` if the source does not select it.
+fn new_path(source: &Source, path: &FilePath) -> Result<Option<FilePath>, DownloadError> {
+    let rest = source.path.as_ref().map_or(Some(path.as_str()), |selected| path.below(selected));
+    let placed = rest.map(|rest| match &source.place {
+        None => Ok(path.clone()),
+        Some(place) if rest.is_empty() => Ok(place.clone()),
+        Some(place) => place.join(rest),
+    });
+    placed.transpose().map_err(|_| DownloadError::PathTooLong { producer: source.producer.clone() })
+}
+
+impl Planner {
+    /// The number of sources that have been added.
+    pub(super) fn sources(&self) -> usize {
+        self.sources
+    }
+
+    pub(super) fn add(&mut self, selection: Selection) -> Result<(), DownloadError> {
+        if self.entries.len() + selection.entries.len() > MAX_INPUT_ENTRIES {
+            return Err(DownloadError::TooMany);
+        }
+        self.entries.extend(selection.entries.into_iter().map(|entry| (entry, self.sources)));
+        self.steps.extend(selection.steps);
+        self.sources += 1;
+        Ok(())
+    }
+
+    /// Merges directories of the same name, and refuses every other overlap between the sources.
+    pub(super) fn finish(self, producers: &[String]) -> Result<Plan, DownloadError> {
+        let Self { mut entries, steps, .. } = self;
+        let is_directory = |entry: &Entry| matches!(entry.kind, EntryKind::Directory { .. });
+        entries.sort_by(|(a, _), (b, _)| a.path.cmp(&b.path));
+        entries.dedup_by(|(a, _), (b, _)| a.path == b.path && is_directory(a) && is_directory(b));
+        if let Some([(entry, first), (_, second)]) = entries.windows(2).find(|pair| pair[0].0.path == pair[1].0.path) {
+            let producers = [producers[*first].clone(), producers[*second].clone()];
+            return Err(DownloadError::Conflict { producers, path: entry.path.clone() });
+        }
+        let mut entries: Vec<Entry> = entries.into_iter().map(|(entry, _)| entry).collect();
+        check_entries(&entries)?;
+        entries.retain(|entry| !matches!(entry.kind, EntryKind::File { size: 1.., .. }));
+        entries.shrink_to_fit();
+        let bytes = steps.iter().flat_map(|step| &step.pieces).map(|piece| piece.range.len() as u64).sum();
+        Ok(Plan { without_content: entries, steps, bytes })
+    }
+}

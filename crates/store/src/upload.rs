@@ -1,0 +1,124 @@
+//! Stores an attempt's outputs: the blocks first, and then the listing.
+
+mod reader;
+
+use std::io;
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+
+use antfarm_files::{SelectError, UnsafeEntry, is_transient};
+use antfarm_model::{FilePath, FilePattern, ObjectKey, Outputs};
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+
+use crate::listing::{BLOCK_BYTES, MAX_LISTING_BYTES, block_span};
+use crate::transfer::{Buffer, Interruption, Retries};
+use crate::{Progress, Store, keys, lock};
+use reader::Reader;
+
+/// The number of blocks that one upload sends at a time.
+const CONCURRENT_BLOCKS: usize = 4;
+
+/// Why outputs cannot be stored. An outage of the store is not an error, because the upload waits for its end.
+#[derive(Debug, thiserror::Error)]
+pub enum UploadError {
+    /// An output is missing or is not allowed.
+    #[error("outputs: {0}")]
+    Select(#[from] SelectError),
+    /// An output is a link that leaves the directory.
+    #[error("outputs: {0}")]
+    Unsafe(#[from] UnsafeEntry),
+    /// A file cannot be read.
+    #[error("cannot read the output {:?}: {cause}", path.as_str())]
+    Read {
+        /// The file.
+        path: FilePath,
+        /// The operating system's error.
+        cause: io::Error,
+    },
+    /// Another process changed a file during the upload.
+    #[error("an output changed while it was being stored")]
+    Changed,
+    /// The listing is too large.
+    #[error("the names of the outputs take more than {} MiB; put the files into an archive", MAX_LISTING_BYTES >> 20)]
+    TooLarge,
+}
+
+impl UploadError {
+    /// Whether the files are the cause, so that repeating the upload is pointless.
+    pub fn is_permanent(&self) -> bool {
+        match self {
+            Self::Select(error) => !error.is_transient(),
+            Self::Read { cause, .. } => !is_transient(cause),
+            Self::Changed => false,
+            Self::Unsafe(_) | Self::TooLarge => true,
+        }
+    }
+}
+
+impl Store {
+    /// Stores the files below `root` that match `patterns`. Errors of the store are recorded in `progress` and retried
+    /// without limit. Dropping the future cancels the upload, and repeating it writes the same objects.
+    pub fn upload<'a>(
+        &'a self,
+        key: ObjectKey,
+        root: &'a Path,
+        patterns: &'a [FilePattern],
+        progress: &'a Progress,
+    ) -> BoxFuture<'a, Result<Outputs, UploadError>> {
+        let (root, patterns) = (root.to_owned(), patterns.to_vec());
+        Box::pin(async move {
+            let reader = self.env.blocking(move || Reader::new(root, &patterns)).await?;
+            let total = reader.bytes();
+            progress.begin(total);
+            let mut upload =
+                Upload { store: self, key, progress, reader: Arc::new(Mutex::new(reader)), total, stored: 0 };
+            let mut retries = Retries::new(self, progress);
+            while retries.repeat(upload.put_blocks().await).await? {}
+
+            let (outputs, json) = self.env.blocking(move || lock(&upload.reader).finish(key)).await?;
+            let (name, json) = (keys::listing(key), Bytes::from(json));
+            let put_listing = || self.put(&name, json.clone());
+            while retries.repeat::<UploadError>(put_listing().await.map_err(Interruption::Outage)).await? {}
+            progress.advance(0);
+            Ok(outputs)
+        })
+    }
+}
+
+struct Upload<'a> {
+    store: &'a Store,
+    key: ObjectKey,
+    progress: &'a Progress,
+    reader: Arc<Mutex<Reader>>,
+    total: u64,
+    /// The number of leading blocks that the store has acknowledged.
+    stored: u64,
+}
+
+impl Upload<'_> {
+    /// Reads the remaining blocks in order, and sends several at a time.
+    async fn put_blocks(&mut self) -> Result<(), Interruption<UploadError>> {
+        let (store, key, total, reader) = (self.store, self.key, self.total, &self.reader);
+        let read = |number| async move {
+            let (span, reader) = (block_span(number, total), Arc::clone(reader));
+            let share = store.memory.reserve(span.end - span.start).await;
+            let read =
+                move || lock(&reader).read(number).map(|bytes| Bytes::from_owner(Buffer { bytes, _share: share }));
+            (number, store.env.blocking(read).await)
+        };
+        let put = |(number, block): (u64, Result<Bytes, UploadError>)| async move {
+            let block = block.map_err(Interruption::Failure)?;
+            let length = block.len() as u64;
+            store.put(&keys::block(key, number), block).await.map(|()| length).map_err(Interruption::Outage)
+        };
+        let numbers = stream::iter(self.stored..total.div_ceil(BLOCK_BYTES));
+        let mut stored = numbers.then(read).map(put).buffered(CONCURRENT_BLOCKS).boxed();
+        while let Some(length) = stored.try_next().await? {
+            self.stored += 1;
+            self.progress.advance(length);
+        }
+        Ok(())
+    }
+}

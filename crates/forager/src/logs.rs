@@ -2,6 +2,9 @@
 //!
 //! ```text
 //!  keeper ── logs ──▶ event loop ──▶ unsaved (memory) ──▶ worker ──▶ files (DATA/logs)
+//!                          │                │                        │
+//!                          └────────────────┴──▶ uploader ◀──────────┘
+//!                                                   └──▶ object store
 //! ```
 //!
 //! A log stays in memory until it is written. If the write fails, it stays until a memory or age limit evicts it.
@@ -10,12 +13,16 @@ mod files;
 #[cfg(test)]
 mod tests;
 mod unsaved;
+mod upload_queue;
+mod uploader;
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use antfarm_env::Env;
+use antfarm_model::Namespace;
 use antfarm_protocol::AttemptRef;
 use antfarm_storage::Disk;
 use tokio::sync::{Notify, mpsc, oneshot};
@@ -23,24 +30,34 @@ use tokio::sync::{Notify, mpsc, oneshot};
 use crate::attempt::{AttemptEvent, AttemptEvents, Log, LogRequest, Slice};
 use files::Files;
 use unsaved::{Entry, Unsaved};
+pub(crate) use uploader::Destination;
+use uploader::Uploader;
 
 /// The maximum number of pending log reads from disk. Further requests get no reply.
 const MAX_READS: usize = 64;
 
-/// The longest interval between checks for expired logs.
-const EXPIRY_INTERVAL: Duration = Duration::from_mins(1);
+/// The longest interval between checks for expired logs and for a shortage of inodes.
+const EXPIRY_INTERVAL: Duration = Duration::from_secs(5);
 
-/// How long a stopping forager waits for its last logs to be written.
+/// How long a stopping forager waits for its last logs to be written and uploaded.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The minimum interval between warnings about failed log writes.
+/// The minimum interval between warnings about failed log writes or uploads.
 const WARNING_INTERVAL: Duration = Duration::from_mins(1);
 
-/// The size and age limits of the log store.
+/// The limits of the log store.
 #[derive(Debug, Clone, Copy)]
+#[expect(clippy::struct_field_names, reason = "the fields are named after their settings")]
 pub(crate) struct Retention {
     pub(crate) max_bytes: u64,
+    pub(crate) max_files: u64,
     pub(crate) max_age: Duration,
+}
+
+impl Retention {
+    fn keeps_files(self) -> bool {
+        self.max_bytes > 0 && self.max_files > 0
+    }
 }
 
 /// The state of the attempt that a log belongs to.
@@ -55,16 +72,27 @@ pub(crate) enum Stage {
     Failed,
 }
 
-/// The handle to the log store. Only [`close`](Self::close) waits for the disk.
+/// Deletes old logs if the file system is short of inodes, so that the forager can create the files it needs to start.
+pub(crate) fn free_inodes(disk: &Arc<dyn Disk>, data: &Path, retention: Retention) {
+    let mut files = Files::new(Arc::clone(disk), data.join("logs"), retention);
+    // The worker reports a directory that cannot be listed.
+    if files.is_short_of_inodes() && files.load().is_ok() {
+        files.trim();
+    }
+}
+
+/// The handle to the log store. Only [`close`](Self::close) waits for the disk or the object store.
 pub(crate) struct LogStore {
-    env: Env,
     shared: Arc<Shared>,
     reads: mpsc::Sender<(AttemptRef, LogRequest)>,
     closed: oneshot::Receiver<()>,
+    uploader: Option<Uploader>,
 }
 
-#[derive(Default)]
 struct Shared {
+    env: Env,
+    /// Locked only on a thread that may block, and before `unsaved`.
+    files: Mutex<Files>,
     unsaved: Mutex<Unsaved>,
     has_work: Notify,
 }
@@ -72,6 +100,15 @@ struct Shared {
 impl Shared {
     fn unsaved(&self) -> MutexGuard<'_, Unsaved> {
         self.unsaved.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Calls `work` with the log files and the wall-clock time, on a thread that may block.
+    async fn with_files<T: Send + 'static>(
+        self: &Arc<Self>,
+        work: impl FnOnce(&mut Files, u64) -> T + Send + 'static,
+    ) -> T {
+        let (shared, now_ms) = (Arc::clone(self), self.env.wall_ms());
+        self.env.blocking(move || work(&mut shared.files.lock().unwrap_or_else(PoisonError::into_inner), now_ms)).await
     }
 }
 
@@ -84,29 +121,46 @@ impl LogStore {
         retention: Retention,
         replies: AttemptEvents,
     ) -> Self {
-        let (shared, (reads, requested), (done, closed)) =
-            (Arc::default(), mpsc::channel(MAX_READS), oneshot::channel());
-        let files = Arc::new(Mutex::new(Files::new(disk, data.join("logs"), retention)));
-        let worker =
-            Worker { env: env.clone(), shared: Arc::clone(&shared), files, retention, replies, warned_at: None };
+        let ((reads, requested), (done, closed)) = (mpsc::channel(MAX_READS), oneshot::channel());
+        let files = Mutex::new(Files::new(disk, data.join("logs"), retention));
+        let shared = Arc::new(Shared { env: env.clone(), files, unsaved: Mutex::default(), has_work: Notify::new() });
+        let worker = Worker { shared: Arc::clone(&shared), retention, replies, warned_at: None };
         env.spawn(async move {
             worker.run(requested).await;
             let _ = done.send(()); // the forager may have stopped waiting
         });
-        Self { env: env.clone(), shared, reads, closed }
+        Self { shared, reads, closed, uploader: None }
+    }
+
+    /// Uploads every log from now on, and the earlier ones that were not uploaded yet. `running` lists the attempts that
+    /// have not ended.
+    pub(crate) fn start_uploads(&mut self, destination: Destination, running: BTreeSet<AttemptRef>) {
+        self.uploader = Some(Uploader::start(Arc::clone(&self.shared), destination, running));
+    }
+
+    /// Cancels the uploads. A later [`start_uploads`](Self::start_uploads) resumes them.
+    pub(crate) fn stop_uploads(&mut self) {
+        self.uploader = None;
+    }
+
+    pub(crate) fn upload_namespace(&self) -> Option<Namespace> {
+        self.uploader.as_ref().map(Uploader::namespace)
     }
 
     /// Stores a log, replacing any earlier log of the same attempt.
     pub(crate) fn save(&self, attempt: AttemptRef, mut log: Log, stage: Stage) {
         log.shrink_to_fit(); // the memory limit does not count spare capacity
-        let entry = Entry { attempt, log: Arc::new(log), stage, saved_ms: self.env.wall_ms() };
-        self.shared.unsaved().push(entry);
+        let entry = Entry { attempt, log: Arc::new(log), stage, saved_ms: self.shared.env.wall_ms() };
+        self.shared.unsaved().push(entry.clone());
+        if let Some(uploader) = &self.uploader {
+            uploader.add(entry);
+        }
         self.shared.has_work.notify_one();
     }
 
     /// Returns the requested slice if the log is in memory. Otherwise the reply follows as [`AttemptEvent::StoredLog`].
     pub(crate) fn read(&self, attempt: AttemptRef, request: LogRequest) -> Option<Slice> {
-        let slice = self.shared.unsaved().find(&attempt).map(|log| log.slice(request.offset));
+        let slice = self.shared.unsaved().find(&attempt).map(|entry| entry.log.slice(request.offset));
         if slice.is_none() {
             let _ = self.reads.try_send((attempt, request)); // if this fails, the queen's request times out
         }
@@ -119,21 +173,25 @@ impl LogStore {
         self.shared.unsaved().take_releasable()
     }
 
-    /// Writes the remaining logs, and returns the last attempts that the keeper may discard.
+    /// Writes and uploads the remaining logs, and returns the last attempts that the keeper may discard.
     pub(crate) async fn close(self) -> Vec<AttemptRef> {
         drop(self.reads);
-        if tokio::time::timeout(FLUSH_TIMEOUT, self.closed).await.is_err() {
+        let deadline = tokio::time::Instant::now() + FLUSH_TIMEOUT;
+        if let Some(uploader) = self.uploader
+            && tokio::time::timeout_at(deadline, uploader.flush()).await != Ok(true)
+        {
+            tracing::warn!("some attempt logs are not in the object store; the next start uploads them");
+        }
+        if tokio::time::timeout_at(deadline, self.closed).await.is_err() {
             tracing::warn!("the disk is too slow; some attempt logs were not written");
         }
         self.shared.unsaved().take_releasable()
     }
 }
 
-/// The background task that does all disk access for the log store, one operation at a time.
+/// The background task that writes, reads and deletes log files, one operation at a time.
 struct Worker {
-    env: Env,
     shared: Arc<Shared>,
-    files: Arc<Mutex<Files>>,
     retention: Retention,
     replies: AttemptEvents,
     warned_at: Option<Duration>,
@@ -141,7 +199,7 @@ struct Worker {
 
 impl Worker {
     async fn run(mut self, mut reads: mpsc::Receiver<(AttemptRef, LogRequest)>) {
-        if let Err(error) = self.with_files(|files, _| files.load()).await {
+        if let Err(error) = self.shared.with_files(|files, _| files.load()).await {
             tracing::warn!(%error, "cannot list the stored attempt logs");
         }
         let mut expiry = tokio::time::interval(self.retention.max_age.clamp(Duration::from_secs(1), EXPIRY_INTERVAL));
@@ -150,7 +208,7 @@ impl Worker {
             let read = tokio::select! {
                 biased;
                 _ = expiry.tick() => {
-                    let oldest_ms = self.with_files(Files::expire).await;
+                    let oldest_ms = self.shared.with_files(Files::expire).await;
                     self.shared.unsaved().expire(oldest_ms);
                     None
                 }
@@ -159,7 +217,7 @@ impl Worker {
             };
             self.write().await;
             if let Some((attempt, request)) = read {
-                let slice = self.with_files(move |files, now| files.read(&attempt, request.offset, now)).await;
+                let slice = self.shared.with_files(move |files, now| files.read(&attempt, request.offset, now)).await;
                 // If the channel is full, the queen's request times out.
                 let _ = self.replies.try_send((attempt, AttemptEvent::StoredLog { request, slice }));
             }
@@ -182,18 +240,12 @@ impl Worker {
             }
             last_error
         };
-        let (error, now) = (self.with_files(write_all).await, self.env.monotonic());
-        if let Some(error) = error.filter(|_| self.retention.max_bytes > 0)
+        let (error, now) = (self.shared.with_files(write_all).await, self.shared.env.monotonic());
+        if let Some(error) = error.filter(|_| self.retention.keeps_files())
             && self.warned_at.is_none_or(|at| now >= at + WARNING_INTERVAL)
         {
             self.warned_at = Some(now);
             tracing::warn!(%error, "cannot store an attempt log; keeping recent logs in memory");
         }
-    }
-
-    /// Calls `work` with the log files and the wall-clock time, on a thread that may block.
-    async fn with_files<T: Send + 'static>(&self, work: impl FnOnce(&mut Files, u64) -> T + Send + 'static) -> T {
-        let (files, now_ms) = (Arc::clone(&self.files), self.env.wall_ms());
-        self.env.blocking(move || work(&mut files.lock().unwrap_or_else(PoisonError::into_inner), now_ms)).await
     }
 }

@@ -1,30 +1,10 @@
-//! The retained part of a log: its beginning, its end, and the number of bytes omitted between them.
-//!
-//! An offset is a position in everything that the program wrote, so it stays valid when bytes are dropped.
+//! Requests for an attempt's log, and their replies at each protocol level.
 
-use std::collections::VecDeque;
-use std::ops::Range;
-
-use antfarm_protocol::{LARGEST_LOG_BYTES, LogChunk};
-use serde::{Deserialize, Serialize};
+use antfarm_model::ProtocolLevel;
+use antfarm_protocol::{Extension, LogBytes, LogChunk};
+pub(crate) use antfarm_store::{Log, Slice};
 
 use crate::session::SessionNo;
-
-const HEAD_BYTES: usize = 256 << 10;
-const TAIL_BYTES: usize = 768 << 10;
-
-/// The output of one attempt. The keeper appends to it, sends it to the forager, and the log store writes it to a file.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(from = "Parts", into = "Parts")]
-pub(crate) struct Log {
-    head: Vec<u8>,
-    omitted: u64,
-    tail: VecDeque<u8>,
-}
-
-/// The serialized form of a log: its kept bytes, the length of their head, and the number of bytes omitted after the
-/// head. The keeper protocol and log files use it, so it must not change.
-type Parts = (Vec<u8>, usize, u64);
 
 /// A queen's request for a log.
 #[derive(Debug, Clone, Copy)]
@@ -35,122 +15,29 @@ pub(crate) struct LogRequest {
     pub(crate) offset: Option<u64>,
 }
 
-/// Up to [`LARGEST_LOG_BYTES`] consecutive bytes of a log.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Slice {
-    pub(crate) start: u64,
-    pub(crate) bytes: Vec<u8>,
-    /// The offset of the end of the log.
-    pub(crate) total: u64,
-}
-
-impl Log {
-    /// Appends output. The middle of a long log is dropped.
-    pub(crate) fn push(&mut self, bytes: &[u8]) {
-        let room = if self.omitted == 0 { HEAD_BYTES.saturating_sub(self.head.len()) } else { 0 };
-        let (first, rest) = bytes.split_at(room.min(bytes.len()));
-        self.head.extend_from_slice(first);
-        let (skipped, rest) = rest.split_at(rest.len().saturating_sub(TAIL_BYTES));
-        let excess = (self.tail.len() + rest.len()).saturating_sub(TAIL_BYTES);
-        self.tail.drain(..excess);
-        self.tail.extend(rest);
-        self.omitted = self.omitted.saturating_add((skipped.len() + excess) as u64);
+/// Turns `task.log_bytes` into `task.log_chunk` for a session below protocol level 3. Other messages are unchanged.
+pub(crate) fn at_level(extension: Extension, level: ProtocolLevel) -> Extension {
+    if extension.since() > level
+        && let Extension::LogBytes(LogBytes { request, found, running, omitted, ref data, next, more }) = extension
+    {
+        let text = String::from_utf8_lossy(data).into_owned();
+        return Extension::LogChunk(LogChunk { request, found, running, omitted, text, next, more });
     }
-
-    /// Frees the spare capacity of a log that will not grow.
-    pub(crate) fn shrink_to_fit(&mut self) {
-        self.head.shrink_to_fit();
-        self.tail.shrink_to_fit();
-    }
-
-    /// The number of bytes that the program wrote, including those that were dropped.
-    pub(crate) fn total(&self) -> u64 {
-        self.omitted.saturating_add(self.kept_bytes() as u64)
-    }
-
-    pub(crate) fn kept_bytes(&self) -> usize {
-        self.head.len() + self.tail.len()
-    }
-
-    /// The slice that starts at `offset`, or the end of the log if `offset` is `None`.
-    pub(crate) fn slice(&self, offset: Option<u64>) -> Slice {
-        let (start, range) = locate(self.head.len(), self.omitted, self.kept_bytes(), offset);
-        Slice { start, bytes: self.copy(range), total: self.total() }
-    }
-
-    /// The last [`LARGEST_LOG_BYTES`] bytes of the log.
-    pub(crate) fn end(&self) -> Vec<u8> {
-        self.slice(None).bytes
-    }
-
-    /// The part of the log that precedes the bytes that [`end`](Self::end) returns, or `None` if there is no such part.
-    pub(crate) fn before_end(&self) -> Option<Self> {
-        let len = self.kept_bytes().checked_sub(LARGEST_LOG_BYTES).filter(|len| *len > 0)?;
-        Some((self.copy(0..len), self.head.len(), self.omitted).into())
-    }
-
-    pub(crate) fn to_parts(&self) -> Parts {
-        (self.copy(0..self.kept_bytes()), self.head.len(), self.omitted)
-    }
-
-    fn copy(&self, mut range: Range<usize>) -> Vec<u8> {
-        let mut bytes = Vec::with_capacity(range.len());
-        let (front, back) = self.tail.as_slices();
-        for part in [&self.head[..], front, back] {
-            bytes.extend_from_slice(&part[range.start.min(part.len())..range.end.min(part.len())]);
-            range = range.start.saturating_sub(part.len())..range.end.saturating_sub(part.len());
-        }
-        bytes
-    }
-}
-
-impl From<Parts> for Log {
-    fn from((mut head, head_len, omitted): Parts) -> Self {
-        let tail = head.split_off(head_len.min(head.len())).into();
-        Self { head, omitted, tail }
-    }
-}
-
-impl From<Log> for Parts {
-    fn from(log: Log) -> Self {
-        log.to_parts()
-    }
-}
-
-/// Locates a read at `offset`. Returns the log offset of the first retained byte at or after `offset`, and the range to
-/// copy from the `kept` bytes.
-fn locate(head: usize, omitted: u64, kept: usize, offset: Option<u64>) -> (u64, Range<usize>) {
-    let gap = if omitted == 0 { 0 } else { head };
-    let last = || omitted.saturating_add(kept.saturating_sub(LARGEST_LOG_BYTES).max(gap) as u64);
-    let offset = offset.unwrap_or_else(last);
-    let clamp = |position: u64| usize::try_from(position).map_or(kept, |position| position.min(kept));
-    if offset < gap as u64 {
-        return (offset, clamp(offset)..gap.min(clamp(offset) + LARGEST_LOG_BYTES));
-    }
-    let first = clamp(offset.saturating_sub(omitted)).max(gap);
-    (omitted.saturating_add(first as u64), first..kept.min(first + LARGEST_LOG_BYTES))
-}
-
-impl Slice {
-    /// Builds the reply to a read at `offset`. An incomplete UTF-8 character or CRLF at the end is left for the next
-    /// chunk.
-    pub(crate) fn into_chunk(mut self, request: u64, offset: u64, running: bool) -> LogChunk {
-        let more = self.start.saturating_add(self.bytes.len() as u64) < self.total;
-        if if more { self.bytes.len() == LARGEST_LOG_BYTES } else { running } {
-            let invalid = self.bytes.utf8_chunks().last().map_or(0, |chunk| chunk.invalid().len());
-            self.bytes.truncate(self.bytes.len() - invalid.max(usize::from(self.bytes.ends_with(b"\r"))));
-        }
-        LogChunk {
-            request,
-            found: true,
-            running,
-            omitted: self.start.saturating_sub(offset),
-            next: offset.max(self.start.saturating_add(self.bytes.len() as u64)),
-            text: String::from_utf8_lossy(&self.bytes).into_owned(),
-            more,
-        }
-    }
+    extension
 }
 
 #[cfg(test)]
-mod tests;
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_queen_below_level_3_receives_text_with_the_same_offsets() {
+        let bytes =
+            LogBytes { request: 4, found: true, omitted: 5, data: b"a\xff".into(), next: 7, ..LogBytes::default() };
+        let text =
+            LogChunk { request: 4, found: true, omitted: 5, text: "a\u{fffd}".into(), next: 7, ..LogChunk::default() };
+        let reply = Extension::LogBytes(bytes);
+        assert_eq!(at_level(reply.clone(), ProtocolLevel::V2), Extension::LogChunk(text));
+        assert_eq!(at_level(reply.clone(), ProtocolLevel::V3), reply);
+    }
+}

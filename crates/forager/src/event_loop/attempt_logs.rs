@@ -1,12 +1,14 @@
 //! Stores the logs of attempts, serves them to queens, and decides when the keeper may discard an ended attempt.
 
-use antfarm_protocol::{AttemptRef, Extension, LogChunk};
+use antfarm_model::{Name, Namespace};
+use antfarm_protocol::{AttemptRef, Extension, LogBytes};
+use antfarm_store::Store;
 
 use super::sessions::Sessions;
 use super::table::{AttemptTable, Running};
 use crate::attempt::{Log, LogRequest, Slice};
 use crate::keeper::KeeperClient;
-use crate::logs::{LogStore, Stage};
+use crate::logs::{Destination, LogStore, Stage};
 
 /// Gives access to attempt logs. The keeper has the logs of running attempts, and the log store has all others.
 pub(crate) struct AttemptLogs {
@@ -14,11 +16,31 @@ pub(crate) struct AttemptLogs {
     keeper: KeeperClient,
     /// Attempts that the keeper may discard once the journal is written.
     releasable: Vec<AttemptRef>,
+    /// The object store, and the namespace whose marker it was last seen to have.
+    verified: Option<(Store, Namespace)>,
 }
 
 impl AttemptLogs {
     pub(crate) fn new(store: LogStore, keeper: KeeperClient) -> Self {
-        Self { store, keeper, releasable: Vec::new() }
+        Self { store, keeper, releasable: Vec::new(), verified: None }
+    }
+
+    /// Records that `store` is the object store of the cluster with this namespace.
+    pub(super) fn set_store(&mut self, store: Store, namespace: Namespace) {
+        self.verified = Some((store, namespace));
+    }
+
+    /// Uploads logs while the verified namespace is that of the cluster that the forager is bound to. A restored cluster
+    /// has another one, and attempts with fences below `restore_base` do not belong to it.
+    pub(super) fn follow_cluster(&mut self, uid: Option<&Name>, restore_base: u64, table: &AttemptTable) {
+        let Some((store, namespace)) = &self.verified else { return };
+        if uid.and_then(|uid| uid.as_str().parse().ok()) != Some(*namespace) {
+            self.store.stop_uploads();
+        } else if self.store.upload_namespace() != Some(*namespace) {
+            let running = table.running().map(|(attempt, _)| *attempt).collect();
+            self.store
+                .start_uploads(Destination { store: store.clone(), namespace: *namespace, restore_base }, running);
+        }
     }
 
     pub(super) fn checkpoint(&self, attempt: AttemptRef, log: Log) {
@@ -62,19 +84,23 @@ impl AttemptLogs {
         }
     }
 
-    /// Writes the remaining logs, and returns the attempts that the keeper may now discard.
-    pub(super) async fn close(self) -> Vec<AttemptRef> {
+    /// Writes the remaining logs, and returns the attempts that the keeper may now discard. A handover leaves the uploads
+    /// to the next forager process, because leases are not renewed in between.
+    pub(super) async fn close(mut self, is_handover: bool) -> Vec<AttemptRef> {
+        if is_handover {
+            self.store.stop_uploads();
+        }
         self.store.close().await
     }
 }
 
-/// Answers a log request with the message type that the request's protocol level expects.
+/// Answers a log request. The session converts the reply to its protocol level.
 pub(super) fn reply(request: LogRequest, slice: Option<Slice>, running: bool, sessions: &mut Sessions) {
     let LogRequest { session, number: request, offset } = request;
     if let Some(offset) = offset {
-        let missing = || LogChunk { request, next: offset, ..LogChunk::default() };
+        let missing = || LogBytes { request, next: offset, ..LogBytes::default() };
         let chunk = slice.map_or_else(missing, |slice| slice.into_chunk(request, offset, running));
-        return sessions.reply(session, Extension::LogChunk(chunk));
+        return sessions.reply(session, Extension::LogBytes(chunk));
     }
     let text = slice.as_ref().map(|slice| String::from_utf8_lossy(&slice.bytes));
     let reply = antfarm_protocol::Log { request, found: text.is_some(), text: text.unwrap_or_default().into() };

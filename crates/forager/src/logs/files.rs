@@ -1,16 +1,16 @@
-//! The log directory: one file per attempt, bounded by size and age.
+//! The log directory: one file per attempt, bounded by size, number and age.
 //!
 //! A file holds only the retained bytes of a log. The metadata is in the file name, so that one directory listing
-//! rebuilds the index: `GRAPH-NODE-INDEX-FENCE-SAVED_MS-LENGTH-HEAD_LENGTH-OMITTED.{failed,succeeded}`. Files are not
-//! synced.
+//! rebuilds the index: `GRAPH-NODE-INDEX-FENCE-SAVED_MS-LENGTH-HEAD_LENGTH-OMITTED.{running,failed,succeeded}`. Files
+//! are not synced.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use antfarm_model::{Fence, GraphNo, NodeNo};
 use antfarm_protocol::AttemptRef;
-use antfarm_storage::{Disk, StorageError};
+use antfarm_storage::{Disk, DiskInodes, StorageError};
 
 use super::unsaved::Entry;
 use super::{Retention, Stage};
@@ -23,12 +23,21 @@ pub(super) const BLOCK_BYTES: u64 = 4 << 10;
 /// sixteenth of the disk instead.
 const MIN_FREE_BYTES: u64 = 256 << 20;
 
+/// The inodes that the log store leaves free. On a file system with few inodes, it leaves a quarter of them instead.
+const MIN_FREE_INODES: u64 = 65_536;
+
+/// The start of the name of an empty file. The rest is a time, before which all saved logs are in the object store.
+const UPLOAD_MARK: &str = "uploaded-before-";
+
 pub(super) struct Files {
     disk: Arc<dyn Disk>,
     dir: PathBuf,
     retention: Retention,
     /// Whether the directory is known to exist and to be private.
     is_prepared: bool,
+    is_loaded: bool,
+    /// The time in the [`UPLOAD_MARK`]. `None` if this directory was never used with an object store.
+    uploaded_before_ms: Option<u64>,
     index: BTreeMap<AttemptRef, FileName>,
     successes: Class,
     failures: Class,
@@ -41,6 +50,13 @@ struct Class {
     bytes: u64,
 }
 
+/// The disk space and inodes that logs use, or may use.
+#[derive(Debug, Clone, Copy)]
+struct Amount {
+    bytes: u64,
+    files: u64,
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct FileName {
     attempt: AttemptRef,
@@ -48,12 +64,12 @@ struct FileName {
     len: u32,
     head_len: u32,
     omitted: u64,
-    is_failure: bool,
+    stage: Stage,
 }
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum WriteError {
-    #[error("logs.max_bytes or the free disk space leaves no room for it")]
+    #[error("logs.max_bytes, logs.max_files, or the free disk space or inodes leave no room for it")]
     NoRoom,
     #[error(transparent)]
     Storage(#[from] StorageError),
@@ -62,14 +78,26 @@ pub(super) enum WriteError {
 impl Files {
     pub(super) fn new(disk: Arc<dyn Disk>, dir: PathBuf, retention: Retention) -> Self {
         let (successes, failures) = Default::default();
-        Self { disk, dir, retention, is_prepared: false, index: BTreeMap::new(), successes, failures }
+        Self {
+            disk,
+            dir,
+            retention,
+            is_prepared: false,
+            is_loaded: false,
+            uploaded_before_ms: None,
+            index: BTreeMap::new(),
+            successes,
+            failures,
+        }
     }
 
-    /// Indexes the log files that earlier forager processes wrote. Files with other names are ignored.
+    /// Indexes the log files that earlier forager processes wrote, once. Files with other names are ignored.
     pub(super) fn load(&mut self) -> Result<(), StorageError> {
-        if self.disk.exists(&self.dir)? {
-            let mut names: Vec<_> =
-                self.disk.list(&self.dir)?.iter().filter_map(|name| FileName::parse(name)).collect();
+        if !std::mem::replace(&mut self.is_loaded, true) && self.disk.exists(&self.dir)? {
+            let listed = self.disk.list(&self.dir)?;
+            self.uploaded_before_ms =
+                listed.iter().filter_map(|name| name.strip_prefix(UPLOAD_MARK)?.parse().ok()).min();
+            let mut names: Vec<_> = listed.iter().filter_map(|name| FileName::parse(name)).collect();
             names.sort_by_key(|name| name.saved_ms);
             for name in names {
                 self.insert(name);
@@ -78,28 +106,72 @@ impl Files {
         Ok(())
     }
 
-    /// Deletes the logs that exceed the size or age limit. Returns the age cutoff: logs saved before that time have
+    /// Deletes the logs that exceed a limit. Returns the age cutoff: logs saved before that time have
     /// expired.
     pub(super) fn expire(&mut self, now_ms: u64) -> u64 {
         let oldest_ms = self.oldest_ms(now_ms);
         for is_failure in [false, true] {
             self.evict_while(is_failure, |_, saved_ms| saved_ms < oldest_ms);
         }
-        for is_failure in [false, true] {
-            self.evict_while(is_failure, |files, _| files.bytes() > files.retention.max_bytes);
-        }
+        self.trim();
         oldest_ms
     }
 
-    /// Reads a slice of a log. An unreadable file is treated as missing, and a file that a crash truncated yields the
-    /// bytes that remain.
+    /// Deletes the logs that exceed `logs.max_bytes` or `logs.max_files`, or that use inodes which should be free.
+    pub(super) fn trim(&mut self) {
+        let budget = Amount { bytes: self.retention.max_bytes, files: self.file_budget() };
+        for is_failure in [false, true] {
+            self.evict_while(is_failure, |files, _| files.used().exceeds(budget));
+        }
+    }
+
+    pub(super) fn is_short_of_inodes(&self) -> bool {
+        self.disk.inodes(self.parent()).is_some_and(|inodes| inodes.free < reserved_inodes(inodes))
+    }
+
+    /// Reads a slice of a log that has not expired.
     pub(super) fn read(&self, attempt: &AttemptRef, offset: Option<u64>, now_ms: u64) -> Option<Slice> {
-        let name = self.index.get(attempt).filter(|name| name.saved_ms >= self.oldest_ms(now_ms))?;
+        self.entry(attempt)
+            .filter(|entry| entry.saved_ms >= self.oldest_ms(now_ms))
+            .map(|entry| entry.log.slice(offset))
+    }
+
+    /// Reads a log. An unreadable file is treated as missing, and a file that a crash truncated as a checkpoint with the
+    /// bytes that remain.
+    pub(super) fn entry(&self, attempt: &AttemptRef) -> Option<Entry> {
+        let name = self.index.get(attempt)?;
         let read = self.disk.read(&self.path(name));
         let bytes = read.inspect_err(|error| tracing::warn!(%error, "cannot read an attempt log")).ok()?;
         let head_len = name.head_len as usize;
         let omitted = if bytes.len() > head_len { name.omitted } else { 0 };
-        (!bytes.is_empty()).then(|| Log::from((bytes, head_len, omitted)).slice(offset))
+        let stage = if bytes.len() < name.len as usize { Stage::Running } else { name.stage };
+        let log = Arc::new(Log::from((bytes, head_len, omitted)));
+        (log.kept_bytes() > 0).then_some(Entry { attempt: *attempt, log, stage, saved_ms: name.saved_ms })
+    }
+
+    /// The attempt, stage and save time of each log.
+    pub(super) fn saved(&self) -> impl Iterator<Item = (AttemptRef, Stage, u64)> {
+        self.index.values().map(|name| (name.attempt, name.stage, name.saved_ms))
+    }
+
+    /// The time before which all saved logs are in the object store.
+    pub(super) fn uploaded_before_ms(&self) -> u64 {
+        self.uploaded_before_ms.unwrap_or(0)
+    }
+
+    /// Records that time for the next forager process. If that fails, the next process only checks more logs.
+    pub(super) fn mark_uploaded_before(&mut self, time_ms: u64) {
+        let earlier = self.uploaded_before_ms.replace(time_ms);
+        if earlier == Some(time_ms) || !self.retention.keeps_files() {
+            return;
+        }
+        let path_at = |time_ms| self.dir.join(format!("{UPLOAD_MARK}{time_ms}"));
+        let (path, earlier_path) = (path_at(time_ms), earlier.map(path_at));
+        if earlier_path.is_none_or(|earlier| self.disk.rename(&earlier, &path).is_err())
+            && let Err(error) = self.create(&path, &[])
+        {
+            tracing::debug!(%error, "cannot record which attempt logs are uploaded");
+        }
     }
 
     pub(super) fn write(&mut self, entry: &Entry) -> Result<(), WriteError> {
@@ -107,11 +179,14 @@ impl Files {
         let (Ok(len), Ok(head_len)) = (bytes.len().try_into(), head_len.try_into()) else {
             return Err(WriteError::NoRoom);
         };
-        let is_failure = entry.stage != Stage::Succeeded;
-        let name = FileName { attempt: entry.attempt, saved_ms: entry.saved_ms, len, head_len, omitted, is_failure };
+        // After a rollback, 0.1.1 would neither read nor delete a `.running` file. A cluster with a store cannot roll back.
+        let is_compatible = entry.stage == Stage::Running && self.uploaded_before_ms.is_none();
+        let stage = if is_compatible { Stage::Failed } else { entry.stage };
+        let name = FileName { attempt: entry.attempt, saved_ms: entry.saved_ms, len, head_len, omitted, stage };
         self.make_room(&name)?;
+        let path = self.path(&name);
         // The second try recreates a directory that somebody has deleted.
-        self.create(&name, &bytes).or_else(|_| self.create(&name, &bytes))?;
+        self.create(&path, &bytes).or_else(|_| self.create(&path, &bytes))?;
         self.insert(name);
         Ok(())
     }
@@ -120,32 +195,50 @@ impl Files {
     /// log. Such logs get at most three quarters of the disk budget, so that logs of successful attempts always have
     /// room.
     fn make_room(&mut self, name: &FileName) -> Result<(), WriteError> {
-        let space = self.disk.space(self.dir.parent().unwrap_or(&self.dir));
-        let available = space.map_or(u64::MAX, |space| {
-            space.free_bytes.saturating_add(self.bytes()).saturating_sub(MIN_FREE_BYTES.min(space.total_bytes / 16))
-        });
-        let budget = self.retention.max_bytes.min(available);
-        let limit = if name.is_failure { budget - budget / 4 } else { budget.saturating_sub(self.failures.bytes) };
-        if name.cost() > limit {
+        let budget = Amount { bytes: self.byte_budget(), files: self.file_budget() };
+        let cost = Amount { bytes: name.cost(), files: 1 };
+        let kept = if name.is_failure() {
+            Amount { bytes: budget.bytes / 4, files: budget.files / 4 }
+        } else {
+            self.failures.used()
+        };
+        let limit = budget.minus(kept);
+        if cost.exceeds(limit) {
             return Err(WriteError::NoRoom);
         }
-        if name.is_failure {
-            self.evict_while(true, |files, _| files.failures.bytes + name.cost() > limit);
+        if name.is_failure() {
+            self.evict_while(true, |files, _| files.failures.used().exceeds(limit.minus(cost)));
         }
-        self.evict_while(false, |files, _| files.bytes() + name.cost() > budget);
+        self.evict_while(false, |files, _| files.used().exceeds(budget.minus(cost)));
         Ok(())
     }
 
-    fn create(&mut self, name: &FileName, bytes: &[u8]) -> Result<(), StorageError> {
+    fn byte_budget(&self) -> u64 {
+        let available = self.disk.space(self.parent()).map_or(u64::MAX, |space| {
+            space
+                .free_bytes
+                .saturating_add(self.used().bytes)
+                .saturating_sub(MIN_FREE_BYTES.min(space.total_bytes / 16))
+        });
+        self.retention.max_bytes.min(available)
+    }
+
+    fn file_budget(&self) -> u64 {
+        let available = self.disk.inodes(self.parent()).map_or(u64::MAX, |inodes| {
+            inodes.free.saturating_add(self.used().files).saturating_sub(reserved_inodes(inodes))
+        });
+        self.retention.max_files.min(available)
+    }
+
+    fn create(&mut self, path: &Path, bytes: &[u8]) -> Result<(), StorageError> {
         if !std::mem::take(&mut self.is_prepared) {
             self.disk.create_folders(&self.dir)?;
             self.disk.make_private(&self.dir)?;
         }
-        let path = self.path(name);
-        let mut file = self.disk.create(&path)?;
-        let written = self.disk.make_private(&path).and_then(|()| file.write(bytes));
+        let mut file = self.disk.create(path)?;
+        let written = self.disk.make_private(path).and_then(|()| file.write(bytes));
         self.is_prepared = written.is_ok();
-        written.inspect_err(|_| drop(self.disk.remove(&path)))
+        written.inspect_err(|_| drop(self.disk.remove(path)))
     }
 
     /// Adds a file to the index, and deletes the same attempt's earlier file.
@@ -155,7 +248,7 @@ impl Files {
         }
         self.remove(&name.attempt);
         self.index.insert(name.attempt, name);
-        let class = self.class(name.is_failure);
+        let class = self.class(name.is_failure());
         class.by_age.insert((name.saved_ms, name.attempt));
         class.bytes += name.cost();
     }
@@ -172,7 +265,7 @@ impl Files {
 
     fn remove(&mut self, attempt: &AttemptRef) {
         let Some(name) = self.index.remove(attempt) else { return };
-        let class = self.class(name.is_failure);
+        let class = self.class(name.is_failure());
         class.by_age.remove(&(name.saved_ms, name.attempt));
         class.bytes -= name.cost();
         if let Err(error) = self.disk.remove(&self.path(&name)) {
@@ -184,8 +277,13 @@ impl Files {
         if is_failure { &mut self.failures } else { &mut self.successes }
     }
 
-    fn bytes(&self) -> u64 {
-        self.successes.bytes + self.failures.bytes
+    fn used(&self) -> Amount {
+        Amount { bytes: self.successes.bytes + self.failures.bytes, files: self.index.len() as u64 }
+    }
+
+    /// The data directory, which exists even if the log directory does not.
+    fn parent(&self) -> &Path {
+        self.dir.parent().unwrap_or(&self.dir)
     }
 
     fn oldest_ms(&self, now_ms: u64) -> u64 {
@@ -197,6 +295,26 @@ impl Files {
     }
 }
 
+fn reserved_inodes(inodes: DiskInodes) -> u64 {
+    MIN_FREE_INODES.min(inodes.total / 4)
+}
+
+impl Class {
+    fn used(&self) -> Amount {
+        Amount { bytes: self.bytes, files: self.by_age.len() as u64 }
+    }
+}
+
+impl Amount {
+    fn exceeds(self, limit: Self) -> bool {
+        self.bytes > limit.bytes || self.files > limit.files
+    }
+
+    fn minus(self, other: Self) -> Self {
+        Self { bytes: self.bytes.saturating_sub(other.bytes), files: self.files.saturating_sub(other.files) }
+    }
+}
+
 impl FileName {
     fn parse(text: &str) -> Option<Self> {
         let (numbers, class) = text.split_once('.')?;
@@ -205,18 +323,32 @@ impl FileName {
         let short = |number: u64| u32::try_from(number).ok();
         let attempt =
             AttemptRef { graph: GraphNo(graph), node: NodeNo(short(node)?), index: short(index)?, fence: Fence(fence) };
-        let is_failure = class == "failed";
-        let name = Self { attempt, saved_ms, len: short(len)?, head_len: short(head_len)?, omitted, is_failure };
+        let stage =
+            [Stage::Running, Stage::Failed, Stage::Succeeded].into_iter().find(|stage| extension(*stage) == class)?;
+        let name = Self { attempt, saved_ms, len: short(len)?, head_len: short(head_len)?, omitted, stage };
         (name.text() == text).then_some(name)
     }
 
     fn text(&self) -> String {
         let Self { attempt: AttemptRef { graph, node, index, fence }, saved_ms, len, head_len, omitted, .. } = self;
-        let class = if self.is_failure { "failed" } else { "succeeded" };
+        let class = extension(self.stage);
         format!("{}-{}-{index}-{}-{saved_ms}-{len}-{head_len}-{omitted}.{class}", graph.0, node.0, fence.0)
+    }
+
+    /// Whether the file has the retention of a failed attempt's log.
+    fn is_failure(&self) -> bool {
+        self.stage != Stage::Succeeded
     }
 
     fn cost(&self) -> u64 {
         u64::from(self.len).next_multiple_of(BLOCK_BYTES)
+    }
+}
+
+fn extension(stage: Stage) -> &'static str {
+    match stage {
+        Stage::Running => "running",
+        Stage::Failed => "failed",
+        Stage::Succeeded => "succeeded",
     }
 }

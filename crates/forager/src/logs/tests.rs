@@ -6,7 +6,8 @@ use antfarm_storage::{MemoryDisk, SystemDisk};
 use super::files::BLOCK_BYTES;
 use super::*;
 
-const RETENTION: Retention = Retention { max_bytes: 8 * BLOCK_BYTES, max_age: Duration::from_secs(10) };
+const RETENTION: Retention =
+    Retention { max_bytes: 8 * BLOCK_BYTES, max_files: u64::MAX, max_age: Duration::from_secs(10) };
 
 fn attempt(fence: u64) -> AttemptRef {
     AttemptRef { graph: GraphNo(1), node: NodeNo(2), index: 3, fence: Fence(fence) }
@@ -67,6 +68,53 @@ fn logs_are_deleted_when_they_expire_or_exceed_a_lowered_size_limit_but_other_fi
     assert_eq!(stored(&files, 0), [2]);
     files.expire(10_003);
     assert_eq!(disk.list(dir).expect("it exists"), others);
+}
+
+#[test]
+fn the_number_of_logs_is_bounded_by_the_setting_and_by_the_inodes_that_stay_free() {
+    for (max_files, inodes) in [(6, 1_000), (u64::MAX, 8)] {
+        let disk = MemoryDisk::new();
+        disk.report_inodes(inodes);
+        let mut files = open(&disk, Retention { max_bytes: u64::MAX, max_files, ..RETENTION });
+        for fence in 0..100 {
+            files.write(&entry(fence, if fence == 3 { Stage::Failed } else { Stage::Succeeded })).expect("it fits");
+        }
+        assert_eq!(stored(&files, 100), [3, 95, 96, 97, 98, 99]);
+        for fence in 100..110 {
+            files.write(&entry(fence, Stage::Failed)).expect("it fits");
+        }
+        assert_eq!(stored(&files, 110), [99, 105, 106, 107, 108, 109]);
+    }
+}
+
+#[test]
+fn logs_are_deleted_at_startup_and_later_when_inodes_run_low() {
+    let disk = MemoryDisk::new();
+    let mut files = open(&disk, RETENTION);
+    for fence in 0..8 {
+        files.write(&entry(fence, if fence == 0 { Stage::Failed } else { Stage::Succeeded })).expect("it fits");
+    }
+    disk.report_inodes(8);
+    free_inodes(&(Arc::new(disk.clone()) as Arc<dyn Disk>), Path::new("/f"), RETENTION);
+    let mut files = open(&disk, RETENTION);
+    assert_eq!(stored(&files, 8), [0, 3, 4, 5, 6, 7]);
+    for name in ["/f/a", "/f/b"] {
+        disk.create(Path::new(name)).expect("a memory disk accepts writes");
+    }
+    files.expire(8);
+    assert_eq!(stored(&files, 8), [0, 5, 6, 7]);
+}
+
+#[test]
+fn checkpoints_keep_the_name_that_0_1_1_reads_until_a_store_is_used() {
+    let disk = MemoryDisk::new();
+    let mut files = open(&disk, RETENTION);
+    files.write(&entry(1, Stage::Running)).expect("it fits");
+    files.mark_uploaded_before(0);
+    files.mark_uploaded_before(2);
+    open(&disk, RETENTION).write(&entry(2, Stage::Running)).expect("it fits");
+    let names = ["1-2-3-1-1-1-1-0.failed", "1-2-3-2-2-1-1-0.running", "uploaded-before-2"];
+    assert_eq!(disk.list(Path::new("/f/logs")).expect("it exists"), names);
 }
 
 #[test]

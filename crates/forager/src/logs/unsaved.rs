@@ -42,8 +42,12 @@ impl Unsaved {
         }
     }
 
-    pub(super) fn find(&self, attempt: &AttemptRef) -> Option<&Log> {
-        self.entries.iter().find(|(entry, _)| entry.attempt == *attempt).map(|(entry, _)| &*entry.log)
+    pub(super) fn find(&self, attempt: &AttemptRef) -> Option<&Entry> {
+        self.entries().find(|entry| entry.attempt == *attempt)
+    }
+
+    pub(super) fn entries(&self) -> impl Iterator<Item = &Entry> {
+        self.entries.iter().map(|(entry, _)| entry)
     }
 
     pub(super) fn unwritten(&self) -> Vec<Entry> {

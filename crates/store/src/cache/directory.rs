@@ -158,3 +158,19 @@ fn remove_any(path: &Path) {
         let _ = fs::remove_dir_all(path);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_nearly_full_file_system_lowers_the_limits() {
+        let mut disk = rustix::fs::statvfs(std::env::temp_dir()).expect("a file system");
+        (disk.f_frsize, disk.f_blocks, disk.f_bavail, disk.f_files, disk.f_favail) = (4_096, 1_000, 98, 500, 50);
+        let needed = Limits { bytes: 4_096, files: 1 };
+        assert_eq!(shortfall(&disk, needed), Limits { bytes: 3 * 4_096, files: 1 });
+        assert_eq!(allowance(u64::MAX, 10, 1, 3), 8);
+        (disk.f_blocks, disk.f_bavail, disk.f_files, disk.f_favail) = (1 << 30, 1 << 21, 0, 0);
+        assert_eq!(shortfall(&disk, needed), Limits::default(), "the reserve is capped, and inodes are unlimited");
+    }
+}

@@ -1,0 +1,130 @@
+//! Tests that the backends in memory and in a directory behave alike, and what is particular to a directory.
+
+use std::os::unix::fs::PermissionsExt as _;
+
+use antfarm_env::SystemEnvironment;
+
+use super::*;
+use crate::{StoreConfig, Usage, keys};
+
+fn file_store(root: &Path) -> Store {
+    let config = StoreConfig::new(format!("file://{}", root.display()));
+    Store::open(&config, Env::new(SystemEnvironment::current())).expect("a valid URL")
+}
+
+async fn stores(parent: &TempDir) -> [Store; 2] {
+    let memory = Store::with_backend(Arc::new(MemoryBackend::default()), "memory://test", env());
+    let stores = [memory, file_store(&parent.path().join("a b%20#é"))];
+    for store in &stores {
+        assert_eq!((store.has_marker(MARKER).await, store.namespaces().await), (Ok(false), Ok(vec![])));
+        store.write_marker(MARKER).await.expect("it is available");
+    }
+    stores
+}
+
+#[tokio::test]
+async fn a_read_is_cut_at_the_end_of_its_range_its_limit_and_the_object() {
+    let parent = directory();
+    for store in stores(&parent).await {
+        let name = keys::log(key(1));
+        assert_eq!(store.get(&name, Some(0..1), 9).await, Ok(None));
+        for text in ["replaced", "abcde"] {
+            store.put(&name, text.into()).await.expect("it is available");
+        }
+        let cases = [
+            (None, 9, "abcde"),
+            (None, 2, "ab"),
+            (Some(1..3), 9, "bc"),
+            (Some(1..4), 1, "b"),
+            (Some(3..9), 9, "de"),
+            (Some(5..9), 9, ""),
+        ];
+        for (range, max_bytes, expected) in cases {
+            assert_eq!(store.get(&name, range, max_bytes).await, Ok(Some(expected.into())), "{store:?}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn outputs_pass_through_each_backend() {
+    let (parent, root) = (directory(), tree(&[("a", &noise(1, BLOCK + 1)), ("d/b", b"b")]));
+    for store in stores(&parent).await {
+        let (sources, copy) = ([source(upload(&store, 1, root.path()).await)], directory());
+        let cache = Cache::new(parent.path().join("cache"), 0, 0, env());
+        store.download(&sources, copy.path(), &cache, &Progress::default()).await.expect("it is stored");
+        assert_eq!(describe(copy.path()), describe(root.path()));
+    }
+}
+
+#[tokio::test]
+async fn each_deletion_removes_only_its_own_objects() -> Result<(), crate::StoreError> {
+    let (parent, other) = (directory(), ObjectKey { graph: GraphNo(33), ..key(1) });
+    for store in stores(&parent).await {
+        for key in [key(1), key(11), other] {
+            store.put(&keys::block(key, 0), "ab".into()).await?;
+            store.put_log(key, "abc".into()).await?;
+        }
+        store.write_heartbeat(NAMESPACE, 12).await?;
+        assert_eq!((store.heartbeat(NAMESPACE).await?, store.has_marker(MARKER).await?), (Some(12), true));
+        assert_eq!(store.attempts(NAMESPACE, GraphNo(3)).await?, [key(1), key(11)]);
+        assert_eq!(store.usage(NAMESPACE, None).await?, Usage { objects: 8, bytes: 26 });
+
+        assert_eq!(store.delete_attempt(key(1)).await?, Usage { objects: 1, bytes: 2 });
+        assert_eq!(store.attempts(NAMESPACE, GraphNo(3)).await?, [key(11)]);
+        assert_eq!(store.delete_graph(NAMESPACE, GraphNo(3)).await?, Usage { objects: 3, bytes: 8 });
+        assert_eq!(store.delete_graph(NAMESPACE, GraphNo(3)).await?, Usage::default());
+        assert_eq!(store.delete_namespace_metadata(NAMESPACE).await?, Usage { objects: 2, bytes: 11 });
+        assert_eq!(store.graphs(NAMESPACE).await?, [other.graph]);
+        assert_eq!(store.usage(NAMESPACE, Some(other.graph)).await?, Usage { objects: 2, bytes: 5 });
+
+        store.delete_graph(NAMESPACE, other.graph).await?;
+        store.delete_namespace_metadata(NAMESPACE).await?;
+        assert_eq!(store.namespaces().await?, []);
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn names_that_antfarm_does_not_write_are_ignored() -> Result<(), crate::StoreError> {
+    let parent = directory();
+    for store in stores(&parent).await {
+        for name in ["03/x", "+3/x", "notes/x", "3/files/4-5/x", "3/files/4-5-06/x", "3/files/4-5-6-7/x"] {
+            store.put(&keys::child(&keys::graphs(NAMESPACE), name), Bytes::new()).await?;
+        }
+        store.put("lost+found/x", Bytes::new()).await?;
+        assert_eq!((store.namespaces().await?, store.graphs(NAMESPACE).await?), (vec![NAMESPACE], vec![GraphNo(3)]));
+        assert_eq!(store.attempts(NAMESPACE, GraphNo(3)).await?, []);
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn an_empty_mount_point_receives_no_object_but_a_marker() {
+    let root = directory();
+    let error = file_store(root.path()).put_log(key(1), "x".into()).await.expect_err("it has no marker");
+    assert!(error.to_string().contains("check that it is mounted"), "{error}");
+    file_store(&root.path().join("missing")).put_log(key(1), "x".into()).await.expect_err("it does not exist");
+    assert_eq!(fs::read_dir(root.path()).expect("it exists").count(), 0);
+}
+
+#[tokio::test]
+async fn objects_and_directories_get_the_permissions_of_the_root() {
+    let root = directory();
+    fs::set_permissions(root.path(), fs::Permissions::from_mode(0o3770)).expect("a mode");
+    file_store(root.path()).write_marker(MARKER).await.expect("it is available");
+    let mode = |name: String| fs::metadata(root.path().join(name)).expect("it exists").permissions().mode() & 0o7777;
+    assert_eq!(
+        [NAMESPACE.to_string(), keys::markers(NAMESPACE), keys::marker(MARKER)].map(mode),
+        [0o2770, 0o2770, 0o660]
+    );
+}
+
+#[tokio::test]
+async fn the_partial_file_of_a_killed_writer_goes_with_its_attempt() -> Result<(), crate::StoreError> {
+    let root = tree(&[(&format!("{}#1", keys::block(key(1), 0)), b"partial")]);
+    let store = file_store(root.path());
+    assert_eq!(store.attempts(NAMESPACE, GraphNo(3)).await?, [key(1)]);
+    store.delete_attempt(key(1)).await?;
+    assert!(!root.path().join(keys::attempt(key(1))).exists());
+    Ok(())
+}

@@ -1,0 +1,120 @@
+//! Tests the S3 client against a scripted server on loopback, always with explicit credentials.
+
+use std::fmt::Write as _;
+
+use antfarm_env::{Listener, Net, Stream, TcpNetwork};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+
+use super::*;
+use crate::backend::s3::{S3Backend, Variables};
+use crate::{StoreConfig, keys};
+
+const OK: &str = "200 OK";
+
+struct Server {
+    listener: Box<dyn Listener>,
+    connection: Option<Stream>,
+    keys: TempDir,
+}
+
+impl Server {
+    async fn start() -> (Self, Store) {
+        let listener = Net::new(TcpNetwork).listen("127.0.0.1:0").await.expect("a free port");
+        let server = Self { listener, connection: None, keys: directory() };
+        server.set_key("first");
+        let mut config = StoreConfig::new("s3://ants/farm");
+        config.endpoint = Some(format!("http://{}", server.listener.local_address()));
+        config.credentials_file = Some(server.keys.path().join("credentials"));
+        let backend = S3Backend::new(&config, "ants", "farm", Variables::new(), env());
+        (server, Store::with_backend(Arc::new(backend), &config.url, env()))
+    }
+
+    fn set_key(&self, id: &str) {
+        let text = format!("[default]\naws_access_key_id = {id}\naws_secret_access_key = hidden\n");
+        fs::write(self.keys.path().join("credentials"), text).expect("a file");
+    }
+
+    /// Reads one request from the current connection, or from a new one if there is none. Returns its head.
+    async fn receive(&mut self) -> String {
+        if self.connection.is_none() {
+            self.connection = Some(self.listener.accept().await.expect("a connection").0);
+        }
+        let (connection, mut head) = (self.connection.as_mut().expect("it is open"), String::new());
+        while !head.ends_with("\r\n\r\n") {
+            head.push(connection.read_u8().await.expect("a request").into());
+        }
+        let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
+        connection.read_exact(&mut vec![0; length.unwrap_or(0)]).await.expect("a body");
+        head
+    }
+
+    async fn serve(&mut self, status: &str, body: &str) -> String {
+        let head = self.receive().await;
+        let mut response =
+            format!("HTTP/1.1 {status}\r\netag: \"1\"\r\nlast-modified: Thu, 01 Jan 2026 00:00:00 GMT\r\n");
+        write!(response, "content-length: {}\r\n\r\n{body}", body.len()).expect("a string");
+        self.connection.as_mut().expect("it is open").write_all(response.as_bytes()).await.expect("the client reads");
+        head
+    }
+}
+
+#[tokio::test]
+async fn requests_share_a_connection_and_are_signed_with_the_current_key_but_without_their_payload() {
+    let (mut server, store) = Server::start().await;
+    for id in ["first", "rotated"] {
+        server.set_key(id);
+        let (result, head) = tokio::join!(store.write_marker(MARKER), server.serve(OK, ""));
+        assert_eq!(result, Ok(()));
+        assert!(head.starts_with(&format!("PUT /ants/farm/{} HTTP/1.1", keys::marker(MARKER))), "{head}");
+        assert!(head.contains(&format!("Credential={id}/")) && head.contains("UNSIGNED-PAYLOAD"), "{head}");
+        tokio::task::yield_now().await;
+    }
+}
+
+#[tokio::test]
+async fn a_request_on_a_connection_that_the_server_closes_is_repeated_on_a_new_one() {
+    let (mut server, store) = Server::start().await;
+    assert_eq!(tokio::join!(store.has_marker(MARKER), server.serve(OK, "x")).0, Ok(true));
+    tokio::task::yield_now().await;
+    let close = async {
+        server.receive().await;
+        server.connection = None;
+        server.serve(OK, "x").await
+    };
+    assert_eq!(tokio::join!(store.has_marker(MARKER), close).0, Ok(true));
+}
+
+#[tokio::test]
+async fn an_error_names_the_status_and_the_code_but_repeats_nothing_else() {
+    for (status, code, expected) in [
+        ("404 Not Found", "NoSuchKey", Ok(false)),
+        ("404 Not Found", "NoSuchBucket", Err("404 Not Found (NoSuchBucket)")),
+        ("403 Forbidden", "SignatureDoesNotMatch", Err("403 Forbidden (SignatureDoesNotMatch)")),
+        ("503 Service Unavailable", "SlowDown", Err("503 Service Unavailable (SlowDown)")),
+    ] {
+        let (mut server, store) = Server::start().await;
+        let body = format!("<Error><Code>{code}</Code><CanonicalRequest>a token</CanonicalRequest></Error>");
+        let (result, _) = tokio::join!(store.has_marker(MARKER), server.serve(status, &body));
+        let message = |cause| format!("cannot read from the store s3://ants/farm: the server returned {cause}");
+        assert_eq!(result.map_err(|error| error.to_string()), expected.map_err(message));
+    }
+}
+
+#[tokio::test]
+async fn a_server_that_never_responds_causes_a_timeout() {
+    let (mut server, store) = Server::start().await;
+    let stall = async {
+        server.receive().await;
+        tokio::time::pause();
+    };
+    let error = tokio::join!(store.has_marker(MARKER), stall).0.expect_err("there is no response");
+    assert!(error.to_string().ends_with("no response within 20 s"), "{error}");
+}
+
+#[tokio::test]
+async fn an_unusable_credentials_file_is_named_without_its_content() {
+    let (server, store) = Server::start().await;
+    server.set_key("two words");
+    let error = store.has_marker(MARKER).await.expect_err("the key is invalid").to_string();
+    assert!(error.contains("/credentials lacks a valid aws_access_key_id") && !error.contains("hidden"), "{error}");
+}

@@ -6,7 +6,7 @@ use crate::repository::{Package, assert_no_violations, file, files, packages};
 use crate::scanner::production_code;
 
 /// The workspace crates that each crate may depend on, excluding dev-dependencies. The table has no cycles.
-const MAY_DEPEND_ON: [(&str, &[&str]); 23] = [
+const MAY_DEPEND_ON: [(&str, &[&str]); 25] = [
     ("binary", &[]),
     ("fuzzing", &[]),
     ("planted", &[]),
@@ -14,19 +14,34 @@ const MAY_DEPEND_ON: [(&str, &[&str]); 23] = [
     ("report", &[]),
     ("api", &["model"]),
     ("calendar", &["model"]),
+    ("files", &["model"]),
     ("env", &[]),
     ("tls", &["env"]),
     ("scheduler", &["binary", "model", "planted"]),
     ("protocol", &["binary", "model"]),
     ("storage", &["model", "planted"]),
+    ("store", &["env", "files", "model", "protocol", "tls"]),
     ("replication", &["binary", "env", "model", "planted", "scheduler", "storage"]),
     (
         "queen",
-        &["api", "calendar", "env", "model", "planted", "protocol", "replication", "scheduler", "storage", "tls"],
+        &[
+            "api",
+            "calendar",
+            "env",
+            "files",
+            "model",
+            "planted",
+            "protocol",
+            "replication",
+            "scheduler",
+            "storage",
+            "store",
+            "tls",
+        ],
     ),
-    ("forager", &["binary", "env", "model", "planted", "protocol", "storage", "tls"]),
+    ("forager", &["binary", "env", "files", "model", "planted", "protocol", "storage", "store", "tls"]),
     ("client", &["api", "env", "model", "planted", "protocol", "tls"]),
-    ("cli-support", &["client", "env", "forager", "model", "queen", "tls"]),
+    ("cli-support", &["client", "env", "forager", "model", "queen", "store", "tls"]),
     ("drill", &["cli-support", "client", "env", "forager", "model", "queen", "report"]),
     (
         "bench",
@@ -41,6 +56,7 @@ const MAY_DEPEND_ON: [(&str, &[&str]); 23] = [
             "client",
             "drill",
             "env",
+            "files",
             "forager",
             "model",
             "planted",
@@ -48,6 +64,7 @@ const MAY_DEPEND_ON: [(&str, &[&str]); 23] = [
             "replication",
             "scheduler",
             "storage",
+            "store",
             "tls",
         ],
     ),
@@ -59,6 +76,7 @@ const MAY_DEPEND_ON: [(&str, &[&str]); 23] = [
             "calendar",
             "client",
             "env",
+            "files",
             "forager",
             "model",
             "planted",
@@ -68,14 +86,16 @@ const MAY_DEPEND_ON: [(&str, &[&str]); 23] = [
             "report",
             "scheduler",
             "storage",
+            "store",
             "testkit",
         ],
     ),
 ];
 
 /// External libraries, each with the only crate that may use it.
-const ONLY_IN: [(&str, &str); 8] = [
+const ONLY_IN: [(&str, &str); 9] = [
     ("bincode", "binary"),
+    ("object_store", "store"),
     ("openraft", "replication"),
     ("openraft-macros", "replication"),
     ("openraft-rt", "replication"),
@@ -96,7 +116,7 @@ const IMPURE_NAMES: [&str; 9] =
     ["Instant", "SystemTime", "std::fs", "std::net", "std::thread", "std::env", "HashMap", "HashSet", "println!"];
 
 /// Crates whose clocks, tasks and sockets a test must be able to replace.
-const SIMULATED: [&str; 4] = ["client", "forager", "queen", "replication"];
+const SIMULATED: [&str; 5] = ["client", "forager", "queen", "replication", "store"];
 
 /// Names that the `SIMULATED` crates must not use, because `Env` and `Net` replace them.
 const UNSIMULATED_NAMES: [&str; 6] = [

@@ -1,10 +1,14 @@
 //! Fuzzes the decoders of a forager's files and configuration.
 
 use antfarm_fuzzing::Target;
-use antfarm_model::{CostClass, EffectClass, Fence, GraphNo, Incarnation, NodeNo};
+use antfarm_model::{
+    ContentDigest, CostClass, EffectClass, Fence, FilePattern, GraphNo, Incarnation, Namespace, NodeNo, ObjectKey,
+    Outputs,
+};
 use antfarm_protocol::{AttemptRef, FailureKind, ForagerMessage, JsonText, MAX_ATTEMPTS, Outcome, RejectReason};
 
 use crate::config::{ForagerConfig, QueenAddress};
+use crate::files::{ProgramSuccess, WantedOutputs};
 use crate::journal::{JournalState, Record, Registration, decode, encode};
 use crate::process::ProcessMark;
 use crate::report::Report;
@@ -28,6 +32,10 @@ fn attempt(fence: u64) -> AttemptRef {
 fn records() -> Vec<Record> {
     let succeeded = Outcome::Succeeded { result: JsonText::new("[1, {}]").expect("it is JSON") };
     let failed = Outcome::Failed { kind: FailureKind::Exit, message: "exit code 1".into() };
+    let (namespace, success) = (Namespace([1, 2]), ProgramSuccess { result: JsonText::null(), masked: true });
+    let patterns = ["a", "b/*"].map(|pattern| FilePattern::new(pattern).expect("it is a pattern")).into();
+    let key = ObjectKey { namespace, graph: GraphNo(300), node: NodeNo(2), index: 3, fence: Fence(6) };
+    let outputs = Outputs { key, listing: ContentDigest([7; 32]), files: 1, bytes: 6 };
     vec![
         Record::Registered(Registration { incarnation: Incarnation(4), boot_id: "0000-aaaa".into() }),
         Record::Started { attempt: attempt(1), mark: 1 << 60, class: CostClass::Io, effects: EffectClass::Guarded },
@@ -38,6 +46,9 @@ fn records() -> Vec<Record> {
         Record::Ended(vec![Report::rejected(attempt(4), RejectReason::NoSlot)]),
         Record::Ended(vec![Report::returned(attempt(5))]),
         Record::Confirmed(vec![attempt(1), attempt(3)]),
+        Record::Outputs { attempt: attempt(6), outputs: Box::new(WantedOutputs { namespace, patterns }) },
+        Record::Succeeded { attempt: attempt(6), success: success.clone() },
+        Record::Ended(vec![Report::stored(attempt(6), success, outputs)]),
     ]
 }
 

@@ -1,10 +1,14 @@
 //! Tests of what the journal preserves across a process crash and a power cut.
 
-use antfarm_model::{CostClass, EffectClass, Fence, GraphNo, Incarnation, NodeNo};
+use antfarm_model::{
+    ContentDigest, CostClass, EffectClass, Fence, FilePattern, GraphNo, Incarnation, Namespace, NodeNo, ObjectKey,
+    Outputs,
+};
 use antfarm_protocol::{AttemptRef, JsonText, Outcome, RejectReason};
 use antfarm_storage::MemoryDisk;
 
 use super::*;
+use crate::files::{ProgramSuccess, WantedOutputs};
 use crate::process::ProcessMark;
 use crate::report::Report;
 
@@ -143,4 +147,44 @@ fn a_masked_result_is_journaled_in_records_that_version_0_1_1_can_read() {
     encode(&Record::Confirmed(Vec::new()), &mut released);
     encode(&Record::Ended(vec![report]), &mut released);
     assert_eq!(masked, released);
+}
+
+/// The records of an attempt with outputs, after its start.
+fn upload() -> Vec<Record> {
+    let (namespace, success) = (Namespace([4, 5]), ProgramSuccess { result: JsonText::null(), masked: true });
+    let patterns = ["a", "b/*"].map(|pattern| FilePattern::new(pattern).expect("it is a pattern")).into();
+    let key = ObjectKey { namespace, graph: GraphNo(1), node: NodeNo(2), index: 3, fence: Fence(1) };
+    let outputs = Outputs { key, listing: ContentDigest([0x77; 32]), files: 6, bytes: 8 };
+    vec![
+        Record::Outputs { attempt: attempt(1), outputs: Box::new(WantedOutputs { namespace, patterns }) },
+        Record::Succeeded { attempt: attempt(1), success: success.clone() },
+        Record::Ended(vec![Report::stored(attempt(1), success, outputs)]),
+    ]
+}
+
+#[test]
+fn records_about_outputs_match_their_golden_bytes() {
+    let mut batch = Vec::new();
+    for record in upload() {
+        encode(&record, &mut batch);
+    }
+    let hex = batch.iter().fold(String::new(), |hex, byte| format!("{hex}{byte:02x}"));
+    let records = "05010203010405056100622f2a 0601020301046e756c6c01 0701020301046e756c6c010405".replace(' ', "");
+    assert_eq!(hex, format!("0100{records}{}0608", "77".repeat(32)));
+    assert_eq!(decode(&batch), Some(upload()));
+}
+
+#[test]
+fn version_0_1_1_can_read_the_journal_again_once_compaction_has_dropped_the_records_about_outputs() {
+    let disk = disk();
+    let (mut journal, _) = open(&disk);
+    journal.append(&started(1, 0)).expect("a memory disk accepts writes");
+    assert!(journal.is_released());
+    upload().iter().try_for_each(|record| journal.append(record)).expect("a memory disk accepts writes");
+    journal.commit().expect("a memory disk accepts writes");
+    assert!(!journal.is_released() && !open(&disk).0.is_released());
+    journal.compact(upload().pop().into_iter()).expect("a memory disk accepts writes");
+    assert!(!journal.is_released(), "an unconfirmed report keeps its outputs");
+    journal.compact(std::iter::once(started(2, 0))).expect("a memory disk accepts writes");
+    assert!(journal.is_released() && open(&disk).0.is_released());
 }

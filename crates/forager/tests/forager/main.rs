@@ -6,6 +6,7 @@ mod attempts;
 mod binding;
 mod crash;
 mod epochs;
+mod files;
 mod journal;
 mod leases;
 mod queen;

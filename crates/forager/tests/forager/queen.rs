@@ -7,13 +7,16 @@ use std::time::Duration;
 
 use antfarm_env::{Env, Listener, Net, Stream, SystemEnvironment, TcpNetwork};
 use antfarm_forager::{
-    Forager, ForagerConfig, ForagerHandle, Host, KeeperCommand, ProcessMark, QueenAddress, StartError, Status,
-    ToolProgram,
+    Forager, ForagerConfig, ForagerHandle, ForagerOptions, Host, KeeperCommand, ProcessMark, QueenAddress, StartError,
+    Status, ToolProgram,
 };
-use antfarm_model::{CostClass, EffectClass, Epoch, Fence, GraphNo, Incarnation, MemberId, Name, NodeNo};
+use antfarm_model::{
+    CostClass, EffectClass, Epoch, Fence, GraphNo, Incarnation, MemberId, Name, NodeNo, ProtocolLevel,
+};
+use antfarm_protocol::headers::LEVEL;
 use antfarm_protocol::{
-    Assign, AttemptRef, Cancel, CancelReason, Codec, Confirmed, ForagerMessage, Frame, Heartbeat, HeartbeatAck, Hello,
-    JsonText, Outcome, QueenMessage, Recall, TaskResult, Welcome, Work,
+    Assign, AttemptRef, Cancel, CancelReason, Codec, Confirmed, Extension, ForagerMessage, Frame, Heartbeat,
+    HeartbeatAck, Hello, JsonText, Outcome, QueenMessage, Recall, TaskResult, Welcome, Work,
 };
 use antfarm_storage::{Disk, StorageError, SystemDisk};
 use futures_util::{FutureExt, SinkExt, StreamExt};
@@ -48,6 +51,8 @@ pub(crate) struct Session {
     id: MemberId,
     socket: WebSocketStream<Stream>,
     received: VecDeque<ForagerMessage>,
+    extensions: VecDeque<Extension>,
+    level: ProtocolLevel,
 }
 
 impl Fixture {
@@ -126,11 +131,19 @@ pub(crate) async fn start_on(disk: Arc<dyn Disk>, config: ForagerConfig) -> Fora
 }
 
 pub(crate) async fn start_at(host: Host, disk: Arc<dyn Disk>, config: ForagerConfig) -> ForagerHandle {
+    start_with_options(host, disk, (config, ForagerOptions::default())).await
+}
+
+pub(crate) async fn start_with_options(
+    host: Host,
+    disk: Arc<dyn Disk>,
+    config: (ForagerConfig, ForagerOptions),
+) -> ForagerHandle {
     let started = async {
         loop {
             let env = Env::new(SystemEnvironment::current());
             let (disk, net) = (Arc::clone(&disk), Net::new(TcpNetwork));
-            match Forager::start(env, disk, net, host.clone(), config.clone()).await {
+            match Forager::start_with_options(env, disk, net, host.clone(), config.clone()).await {
                 // Retry, because a child that another test has just forked shares this process's locks until it calls
                 // `exec`.
                 Err(StartError::Storage(StorageError::Locked { .. })) => tokio::task::yield_now().await,
@@ -288,7 +301,15 @@ impl Queen {
             Ok(response)
         };
         let socket = timeout(TIMEOUT, accept_hdr_async(stream, subprotocol)).await.expect("the handshake succeeds");
-        Some(Session { id: self.id, socket: socket.ok()?, received: VecDeque::new() })
+        let level = self.headers.iter().find(|(header, _)| *header == LEVEL).map(|(_, level)| *level);
+        let level = ProtocolLevel::LATEST.negotiate(level);
+        Some(Session {
+            id: self.id,
+            level,
+            socket: socket.ok()?,
+            received: VecDeque::new(),
+            extensions: VecDeque::new(),
+        })
     }
 
     /// Whether a live connection is waiting to be accepted.
@@ -355,15 +376,47 @@ impl Session {
     /// The next message, including heartbeats. Returns `None` when the session ends.
     pub(crate) async fn next(&mut self) -> Option<ForagerMessage> {
         while self.received.is_empty() {
-            match timeout(TIMEOUT, self.socket.next()).await.expect("the forager sends a message") {
-                Some(Ok(Message::Binary(bytes))) => {
-                    self.received.extend(Codec::Binary.decode::<ForagerMessage>(&bytes, FRAME_BYTES).expect("a frame"));
-                }
-                Some(Ok(Message::Close(_)) | Err(_)) | None => return None,
-                Some(Ok(other)) => panic!("unexpected frame: {other:?}"),
-            }
+            self.read_frame().await?;
         }
         self.received.pop_front()
+    }
+
+    /// Returns `None` when the session ends.
+    async fn read_frame(&mut self) -> Option<()> {
+        match timeout(TIMEOUT, self.socket.next()).await.expect("the forager sends a message") {
+            Some(Ok(Message::Binary(bytes))) => {
+                self.received.extend(Codec::Binary.decode::<ForagerMessage>(&bytes, FRAME_BYTES).expect("a frame"));
+            }
+            Some(Ok(Message::Text(text))) => {
+                self.extensions.push_back(Extension::decode_at(text.as_bytes(), self.level).expect("an extension"));
+            }
+            Some(Ok(Message::Close(_)) | Err(_)) | None => return None,
+            Some(Ok(other)) => panic!("unexpected frame: {other:?}"),
+        }
+        Some(())
+    }
+
+    pub(crate) async fn send_extension(&mut self, extension: Extension) {
+        self.socket.send(Message::text(extension.encode())).await.expect("the session stays open");
+    }
+
+    /// Waits for an extension that `select` accepts, and drops the earlier ones.
+    pub(crate) async fn extension<T>(&mut self, mut select: impl FnMut(Extension) -> Option<T>) -> T {
+        let found = async {
+            loop {
+                match self.extensions.pop_front().map(&mut select) {
+                    Some(Some(selected)) => return selected,
+                    Some(None) => {}
+                    None => self.read_frame().await.expect("the session stays open"),
+                }
+            }
+        };
+        timeout(TIMEOUT, found).await.expect("the forager sends the extension")
+    }
+
+    /// Whether an extension that has arrived, and that no call has taken or dropped, satisfies `is`.
+    pub(crate) fn has_extension(&self, is: impl Fn(&Extension) -> bool) -> bool {
+        self.extensions.iter().any(is)
     }
 
     /// The next message that is not a heartbeat.

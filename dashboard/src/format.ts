@@ -52,3 +52,8 @@ export function gist(reason: string): string {
 export function shortName(id: string): string {
   return id.length > 20 ? id.replace(/^.*\.(?=[A-Za-z].{3})/, "") : id;
 }
+
+/** A name that a program chose, with control characters and changes of text direction made visible. */
+export function visible(name: string): string {
+  return name.replace(/[\p{Cc}\p{Bidi_Control}]/gu, (character) => `\\u{${character.charCodeAt(0).toString(16)}}`);
+}

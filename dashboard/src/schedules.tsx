@@ -6,6 +6,7 @@ import { overview } from "./api/connection";
 import { usePoll } from "./api/poll";
 import type { Schemas } from "./api/types";
 import { Action } from "./components/action";
+import { Bundle } from "./components/download";
 import { Empty, Loaded } from "./components/feedback";
 import { Json } from "./components/json";
 import { Facts, Pager, Table, Tags } from "./components/layout";
@@ -122,6 +123,7 @@ export function Schedule({ id }: { id: string }): JSX.Element {
                         </div>
                       )),
                     Total: `${count(totals.started)} started, ${count(totals.skipped)} skipped, ${count(totals.refused)} refused`,
+                    Bundle: schedule.bundle && <Bundle digest={schedule.bundle} />,
                     Parameters: Object.keys(params).length > 0 && (
                       <Tags of={Object.entries(params).map((pair) => pair.join("="))} />
                     ),

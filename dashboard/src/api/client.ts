@@ -9,7 +9,7 @@ import { write } from "./write";
 /** For this long after a write, reads go to the leader, so that they show it. */
 const READ_OWN_WRITES_MS = 2_000;
 /** Routes with data that only the leader has. */
-const LEADER_ONLY = /^\/v1\/(foragers|cluster\/restore)|\/(explain|log|log\/chunk)$/;
+const LEADER_ONLY = /^\/v1\/(foragers|store|cluster\/restore)|\/(explain|log|log\/chunk)$/;
 
 let wroteAt = -Infinity;
 

@@ -14,6 +14,7 @@ import { link } from "../router";
 import { Charts, recentRate } from "./charts";
 import { Leaders } from "./leaders";
 import { RestoreNotice } from "./restore";
+import { Store } from "./store";
 
 export function Cluster(): JSX.Element {
   const history = usePoll("history", () => call(api.GET("/v1/cluster/history")), 2_000);
@@ -66,6 +67,7 @@ export function Cluster(): JSX.Element {
         </section>
       </div>
       {history.data && <Charts samples={history.data.samples} nowMs={cluster.wall_ms - (cluster.wall_ms % 1_000)} />}
+      <Store />
     </>
   );
 }

@@ -5,6 +5,7 @@ import { useMemo } from "preact/hooks";
 import { api, call } from "../api/client";
 import { usePoll } from "../api/poll";
 import type { Schemas } from "../api/types";
+import { Bundle } from "../components/download";
 import { Loaded, Message } from "../components/feedback";
 import { Badge, present, ProgressBar, tone } from "../components/state";
 import { count, gist, time, words } from "../format";
@@ -60,6 +61,12 @@ function Summary({ graph }: { graph: Schemas["GraphReport"] }): JSX.Element {
           {submitted_by && ` by ${submitted_by}`} · <Elapsed graph={graph} />
           {run > 1 && ` · run ${run}`}
           {max_parallel != null && ` · at most ${count(max_parallel)} in parallel`}
+          {graph.bundle && (
+            <>
+              {" · bundle "}
+              <Bundle digest={graph.bundle} />
+            </>
+          )}
         </span>
       </p>
       {troubles.map(({ id, state, reason }) => (

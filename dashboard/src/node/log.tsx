@@ -3,6 +3,7 @@
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { api, call } from "../api/client";
+import { saveBlob } from "../api/download";
 import { usePoll } from "../api/poll";
 import { announce } from "../components/action";
 import { Loaded, Message } from "../components/feedback";
@@ -25,6 +26,7 @@ interface Text {
   offset: number;
   isCut: boolean;
   state?: string;
+  isIncomplete?: boolean;
   detail?: string | null;
 }
 
@@ -47,6 +49,7 @@ export function Log({ path, fallback }: { path: Path; fallback?: string | null }
         offset: chunk.next_offset,
         isCut,
         state: more ? "running" : chunk.state,
+        isIncomplete: chunk.incomplete,
         detail: chunk.detail,
       };
       if (more) setPartial(log);
@@ -58,7 +61,7 @@ export function Log({ path, fallback }: { path: Path; fallback?: string | null }
   const polled = usePoll(String(path.fence), load, everyMs);
   return (
     <Loaded from={{ ...polled, data: partial ?? polled.data }}>
-      {({ text, isCut, state, detail }) => (
+      {({ text, isCut, isIncomplete, state, detail }) => (
         <>
           {(text || fallback) && <Tail text={(text || (fallback ?? "")).replace(COLOURS, "")} />}
           <p class="muted">
@@ -68,6 +71,7 @@ export function Log({ path, fallback }: { path: Path; fallback?: string | null }
             {state === "running" && (partial ? "Loading… " : text ? "Following. " : "No output yet. ")}
             {state === "ended" && !text && "No output. "}
             {!text && fallback && "This is its stored message. "}
+            {isIncomplete && "This is the last checkpoint in the object store, and may be incomplete. "}
             {isCut && "Only the end is shown. "}
             {text && <button onClick={() => void download(path)}>Download</button>}
           </p>
@@ -79,10 +83,8 @@ export function Log({ path, fallback }: { path: Path; fallback?: string | null }
 
 async function download(path: Path): Promise<void> {
   try {
-    const request = api.GET("/v1/graphs/{id}/nodes/{node}/attempts/{fence}/log", { params: { path }, parseAs: "text" });
-    const href = URL.createObjectURL(new Blob([await call(request)], { type: "application/octet-stream" }));
-    Object.assign(document.createElement("a"), { href, download: `${path.id}.${path.node}.${path.fence}.log` }).click();
-    URL.revokeObjectURL(href);
+    const request = api.GET("/v1/graphs/{id}/nodes/{node}/attempts/{fence}/log", { params: { path }, parseAs: "blob" });
+    saveBlob(await call(request), `${path.id}.${path.node}.${path.fence}.log`);
   } catch (error) {
     announce((error as Error).message, true);
   }

@@ -14,11 +14,12 @@ import { count, duration, time, words } from "../format";
 import { Retry } from "../graphs/actions";
 import { nodeLink } from "../router";
 import { Decide } from "./decide";
+import { Files } from "./files";
 import { Log } from "./log";
 import { Instances } from "./members";
 import { Panel } from "./panel";
 
-type Node = Schemas["NodeDetails"];
+type Node = Schemas["NodeReport"];
 type Graph = Schemas["GraphDetails"];
 
 const MAX_NEEDS = 10;
@@ -57,6 +58,7 @@ export function NodePanel({
             ) : (
               <Instance graph={graph} node={node} everyMs={isFinal ? 30_000 : 1_000} />
             )}
+            {node.outputs && <Files key={graph.run} graph={graph.id} node={node.id} outputs={node.outputs} />}
             {node.state === "succeeded" && !node.instances && (
               <>
                 <h3>Result</h3>

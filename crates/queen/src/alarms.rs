@@ -1,12 +1,13 @@
 //! Named alarms: conditions that need an operator's attention.
 //!
 //! On every queen, `monitor.rs` collects observations of the queen itself, of the other members (`peers.rs`) and of the
-//! waiting work (`work.rs`). `rules.rs` turns the observations into alarms. Queens exchange their alarms over HTTP, so
-//! every queen reports all alarms even while Raft cannot commit.
+//! waiting work (`work.rs`). `rules.rs` and `store.rs` turn the observations into alarms. Queens exchange their alarms
+//! over HTTP, so every queen reports all alarms even while Raft cannot commit.
 
 mod monitor;
 mod peers;
 mod rules;
+mod store;
 #[cfg(test)]
 mod tests;
 mod work;

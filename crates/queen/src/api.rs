@@ -13,8 +13,10 @@ use std::sync::Arc;
 use antfarm_model::TokenHash;
 use tokio::sync::Semaphore;
 
-use self::http::{authenticate, authorize, locks, once};
+use self::http::{authenticate, authorize, download, locks, once};
 use self::resources::cluster::{backup, digest};
+use self::resources::nodes::{files::listings::Listings, logs};
+use self::resources::{bundles, store::prune};
 use crate::shared::Shared;
 
 pub(crate) use http::server::serve;
@@ -29,8 +31,8 @@ const MAX_INLINE_BYTES: usize = 256 << 10;
 /// have millions of values.
 const MAX_LARGE_GRAPHS: usize = 1;
 
-/// Maximum number of concurrent multi-part graph uploads. Until an upload is submitted, every queen stores both its
-/// bytes and the decoded graph.
+/// Maximum number of concurrent multi-part uploads of graphs and bundles. Until a graph is submitted, every queen
+/// stores both its bytes and the decoded graph.
 const MAX_UPLOADS: usize = 2;
 
 /// Maximum number of open event streams. Further ones are refused.
@@ -52,6 +54,11 @@ pub(crate) struct Parts {
     bodies: Arc<Semaphore>,
     large_graphs: Arc<Semaphore>,
     uploads: Arc<Semaphore>,
+    bundle_uploads: Arc<Semaphore>,
+    downloads: Arc<Semaphore>,
+    prunes: Arc<Semaphore>,
+    listings: Listings,
+    stored_log_reads: Arc<Semaphore>,
     upload_locks: locks::Locks<u64>,
     request_locks: locks::Locks<antfarm_scheduler::RequestId>,
     event_streams: Arc<Semaphore>,
@@ -80,6 +87,11 @@ impl Api {
             bodies: Arc::new(Semaphore::new(MAX_BODIES_KIB)),
             large_graphs: Arc::new(Semaphore::new(MAX_LARGE_GRAPHS)),
             uploads: Arc::new(Semaphore::new(MAX_UPLOADS)),
+            bundle_uploads: Arc::new(Semaphore::new(bundles::MAX_BUNDLE_UPLOADS)),
+            downloads: Arc::new(Semaphore::new(download::MAX_DOWNLOADS)),
+            prunes: Arc::new(Semaphore::new(prune::MAX_PRUNES)),
+            listings: Listings::new(),
+            stored_log_reads: Arc::new(Semaphore::new(logs::MAX_STORED_READS)),
             upload_locks: locks::Locks::new(),
             request_locks: locks::Locks::new(),
             event_streams: Arc::new(Semaphore::new(MAX_EVENT_STREAMS)),

@@ -8,6 +8,7 @@ mod options;
 mod parse;
 mod print;
 mod settings;
+mod store;
 #[cfg(test)]
 mod tests;
 mod text;

@@ -46,12 +46,13 @@ to_api! {
         NotBefore, HeldBack, PreviousCluster, Paused | DeadlineHeld, DeadlinePassed, NoForagerWithTool,
         PinNotMet, NoForagerAvailable,
         NoFreeSlot, InQueue, AboutToBeAssigned, Assigned, Runs, BeingCancelled, ForagerSilent, NeedsDecision, Succeeded,
-        Failed, Expired, Cancelled, Skipped, DisconnectGrace
+        Failed, Expired, Cancelled, Skipped, DisconnectGrace, NoForagerWithStore, Uploading
     }
     antfarm_scheduler::Obstacle => Obstacle {
         Unknown, LacksTool, Lost, Suspect, NotConnected, Draining, Quarantined, ToolQuarantined, BacksOff, HasAttempt,
-        Full, Stopped, Outdated, LacksLabels
+        Full, Stopped, Outdated, LacksLabels, LacksStore
     }
+    antfarm_protocol::StoreStatus => StoreStatus { Unconfigured, Same, Different, Unreachable }
 }
 
 /// Formats bytes as lowercase hexadecimal.

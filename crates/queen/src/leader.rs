@@ -15,6 +15,8 @@
 //!          ├── liveness       when each forager was last seen
 //!          ├── lease          which sessions may renew their leases
 //!          ├── details        records each forager's protocol level, labels and prefetch offer
+//!          ├── files          records which store each forager sees, and its transfers
+//!          │   └── store_upkeep   a task that writes the store's marker and heartbeat, and runs the `sweeper`
 //!          ├── outages        recognizes attempts that an outage interrupted
 //!          ├── results        reported starts and results that are not committed yet
 //!          ├── dispatch       tracks each forager's attempts; sends assignments and cancellations
@@ -33,6 +35,7 @@ mod context;
 mod convert;
 mod details;
 mod dispatch;
+mod files;
 mod foragers;
 mod large_arguments;
 mod leadership;
@@ -48,7 +51,10 @@ mod registration;
 mod results;
 pub(crate) mod schedules;
 mod sessions;
+mod store_upkeep;
+mod sweeper;
 mod task;
+mod task_files;
 #[cfg(planted_bugs)]
 mod uncommitted;
 mod welcome;

@@ -21,6 +21,7 @@ mod sessions;
 mod settings;
 mod shared;
 mod status;
+mod store;
 
 pub use config::{
     EngineKind, InitialMember, InvalidConfig, LeaseConfig, LimitsConfig, Placement, QueenConfig, QueenOptions,

@@ -3,6 +3,7 @@
 //! Only the leader counts assignments and results, so a sum over all queens counts each once. Counters are kept here;
 //! `gauges.rs` reads the other metrics at each scrape.
 
+mod files;
 mod gauges;
 mod page;
 pub(crate) mod ready_age;
@@ -15,6 +16,7 @@ use std::time::Duration;
 use antfarm_model::{CostClass, Epoch, WallTime};
 use antfarm_replication::ElectionCause;
 use antfarm_scheduler::{Ending, InstanceState, RejectReason, RunOutcome, RunRecord, SkipReason};
+use antfarm_store::Usage;
 use axum::http::StatusCode;
 use prometheus::core::Collector;
 use prometheus::{Histogram, HistogramOpts, IntCounter, IntCounterVec, Opts, Registry};
@@ -53,6 +55,9 @@ struct Counters {
     http_errors: IntCounterVec,
     repeated_requests: IntCounter,
     schedule_runs: IntCounterVec,
+    output_bytes: IntCounter,
+    deleted_objects: IntCounter,
+    deleted_bytes: IntCounter,
     assign_latency: Histogram,
     commit_latency: Histogram,
     registry: Registry,
@@ -92,6 +97,9 @@ impl Default for Counters {
                 "Copies of requests that got an earlier answer.",
             ),
             schedule_runs,
+            output_bytes: counter("antfarm_output_bytes_total", "Size of the committed output files, in bytes."),
+            deleted_objects: counter("antfarm_store_deleted_objects_total", "Objects deleted from the store."),
+            deleted_bytes: counter("antfarm_store_deleted_bytes_total", "Size of the deleted objects, in bytes."),
             assign_latency: latency(
                 "antfarm_assign_latency_seconds",
                 "Time from an instance becoming ready to its assignment being sent.",
@@ -165,6 +173,17 @@ impl Metrics {
         self.0.schedule_runs.with_label_values(&[outcome]).inc_by(runs.times.count);
     }
 
+    /// Counts the files that a result committed.
+    pub(crate) fn outputs_committed(&self, bytes: u64) {
+        self.0.output_bytes.inc_by(bytes);
+    }
+
+    /// Counts objects that this queen deleted from the store.
+    pub(crate) fn store_deleted(&self, usage: Usage) {
+        self.0.deleted_objects.inc_by(usage.objects);
+        self.0.deleted_bytes.inc_by(usage.bytes);
+    }
+
     /// Counts attempts that a forager rejected.
     pub(crate) fn rejected(&self, reason: RejectReason, number: u64) {
         self.0.rejects.with_label_values(&[reason.as_str()]).inc_by(number);
@@ -216,6 +235,7 @@ impl Metrics {
         page.gauge("antfarm_is_leader", help, u64::from(self.leads(epoch)));
         page.gauge("antfarm_state_bytes", "Memory used by the replicated state, in bytes.", state_bytes);
         gauges::add(&mut page, shared, &status);
+        files::add(&mut page, shared);
         shared.replica.read(|state| schedules::add(&mut page, state, WallTime(shared.env.wall_ms())));
         page.encode(epoch)
     }

@@ -28,6 +28,7 @@ use crate::proposal_queue::ProposalQueue;
 use crate::sessions::Sessions;
 use crate::settings::ClusterSettings;
 use crate::shared::{Parts, Shared};
+use crate::store::{self, StoreHandle};
 
 /// How long a stopping leader tries to transfer leadership.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -157,6 +158,7 @@ fn start_services(
             alarms: Alarms::default(),
             capacity: Capacity::new(env.clone(), replica.clone()),
             settings: ClusterSettings::new(&config, &options),
+            store: StoreHandle::open(&options, &env),
             config,
             options,
             env: env.clone(),
@@ -177,6 +179,7 @@ fn start_services(
         env.spawn(until_stopped(sampler.run(), stop.subscribe()));
         env.spawn(until_stopped(alarms::run(shared.clone()), stop.subscribe()));
         env.spawn(until_stopped(history::follow_leaders(shared.clone()), stop.subscribe()));
+        env.spawn(until_stopped(store::run(shared.clone()), stop.subscribe()));
         let (ended, leader_ended) = oneshot::channel();
         let inputs = leader::Inputs { requests, session_events, stop: stop.subscribe() };
         let running = leader::run(shared.clone(), inputs);

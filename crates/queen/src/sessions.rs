@@ -1,8 +1,9 @@
 //! Forager sessions: one WebSocket each, on leaders and followers alike.
 //!
 //! The leader task receives from all sessions through one bounded channel, and replies through one bounded channel per
-//! session. Only lease renewals bypass the leader task.
+//! session. Only lease renewals and reads of bundles bypass the leader task.
 
+mod bundles;
 mod cluster_headers;
 mod permitted_name;
 mod presence;
@@ -16,7 +17,8 @@ use std::time::Duration;
 use antfarm_model::{ForagerNo, Labels, ProtocolLevel};
 use antfarm_planted::{Bug, planted};
 use antfarm_protocol::{
-    Extension, ForagerMessage, Goodbye, HistoryChunk, HistoryRead, LogChunk, LongestLease, MaskedResult, QueenMessage,
+    Extension, FilesResult, ForagerMessage, ForagerStore, Goodbye, HistoryChunk, HistoryRead, InputsRead, LogBytes,
+    LongestLease, MaskedResult, QueenMessage, Transfers,
 };
 use antfarm_replication::QueueLength;
 use antfarm_scheduler::AttemptId;
@@ -62,18 +64,29 @@ pub(crate) enum SessionEvent {
     Received(SessionId, Vec<ForagerMessage>, OwnedSemaphorePermit),
     /// The forager sent a result in which it masked a secret.
     MaskedResult(SessionId, MaskedResult, OwnedSemaphorePermit),
+    /// The forager sent a result with stored outputs.
+    FilesResult(SessionId, Box<FilesResult>, OwnedSemaphorePermit),
+    /// The forager sent another message about files.
+    Files(SessionId, FilesMessage, OwnedSemaphorePermit),
     /// The connection is gone.
     Closed(SessionId),
     /// A client requested an attempt's log from this offset on.
     LogRequested(ForagerNo, AttemptId, u64, oneshot::Sender<ForagerLog>),
     /// The forager replied to a log read.
-    LogChunk(SessionId, LogChunk, OwnedSemaphorePermit),
+    LogChunk(SessionId, LogBytes, OwnedSemaphorePermit),
     /// The forager reported its longest recent lease.
     LongestLease(SessionId, LongestLease),
     /// A client requested a part of a forager's history. The leader task sets the request's number.
     HistoryRequested(ForagerNo, HistoryRead, oneshot::Sender<ForagerHistory>),
     /// The forager replied to a history read.
     HistoryChunk(SessionId, HistoryChunk, OwnedSemaphorePermit),
+}
+
+/// A forager's message about files that only a leader handles, and that does not end an attempt.
+pub(crate) enum FilesMessage {
+    Store(ForagerStore),
+    InputsRead(InputsRead),
+    Transfers(Transfers),
 }
 
 /// The reply to a history request.
@@ -110,7 +123,7 @@ impl SessionSender {
 /// A forager's reply to a log request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum ForagerLog {
-    Chunk(LogChunk),
+    Chunk(LogBytes),
     /// The last 64 KiB of the log, if there is one. Sent at protocol level 1, which has no offsets.
     Tail(Option<Arc<str>>),
 }

@@ -19,6 +19,7 @@ use crate::metrics::Metrics;
 use crate::proposal_queue::ProposalQueue;
 use crate::sessions::Sessions;
 use crate::settings::ClusterSettings;
+use crate::store::StoreHandle;
 
 /// A cheap handle to one queen's components.
 #[derive(Clone)]
@@ -44,6 +45,7 @@ pub(crate) struct Parts {
     pub(crate) history: Recorder,
     pub(crate) metrics: Metrics,
     pub(crate) sessions: Sessions,
+    pub(crate) store: StoreHandle,
     /// The leader's forager liveness data and clock reading, as of the last tick. `None` on a follower.
     pub(crate) liveness: RwLock<Option<(Liveness, Now)>>,
 }

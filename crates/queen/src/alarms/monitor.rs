@@ -41,6 +41,7 @@ pub(super) async fn run(shared: &Shared) {
         monitor.observe_resources(shared);
         monitor.observe_certificates(shared);
         monitor.observe_settings(shared, &status);
+        monitor.observed.store.observe(&shared.store);
         shared.alarms.publish(rules::evaluate(&monitor.observed));
         tokio::time::sleep(TICK).await;
     }
@@ -130,6 +131,6 @@ impl Monitor {
 }
 
 /// Adds a tick to `duration` while a condition holds, and resets it otherwise.
-fn tick_while(duration: &mut Duration, holds: bool) {
+pub(super) fn tick_while(duration: &mut Duration, holds: bool) {
     *duration = if holds { *duration + TICK } else { Duration::ZERO };
 }

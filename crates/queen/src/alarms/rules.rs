@@ -9,6 +9,7 @@ use antfarm_model::{MemberId, WallTime};
 use antfarm_tls::Validity;
 
 use super::peers::Peer;
+use super::store::{StoreObservations, store_mismatch, store_unreachable};
 use super::work::WorkScan;
 use crate::capacity::watermarks::{Demand, Pressure, disk_pressure, format_size, headroom, memory_pressure};
 use crate::capacity::{DISK_REMEDY, MEMORY_REMEDY};
@@ -51,6 +52,7 @@ pub(super) struct Observations {
     /// The settings in this queen's configuration file that are ignored because the cluster is at feature level 1.
     pub(super) inactive_settings: Vec<&'static str>,
     pub(super) work: WorkScan,
+    pub(super) store: StoreObservations,
     /// The certificates of this queen, its CA and its foragers, each with a description.
     pub(super) certificates: Vec<(String, Validity)>,
     /// The current time in Unix seconds.
@@ -59,7 +61,15 @@ pub(super) struct Observations {
 
 pub(super) fn evaluate(observed: &Observations) -> Vec<Alarm> {
     let single = [commit_stalled, slow_disk, low_disk, quota, settings_differ, work_unassigned, decision_needed];
-    let per_member = [peer_unreachable, clock_skew, digests_differ, log_regressed, certificate_expiring];
+    let per_member = [
+        peer_unreachable,
+        clock_skew,
+        digests_differ,
+        log_regressed,
+        certificate_expiring,
+        store_unreachable,
+        store_mismatch,
+    ];
     single.iter().filter_map(|rule| rule(observed)).chain(per_member.iter().flat_map(|rule| rule(observed))).collect()
 }
 
@@ -247,7 +257,7 @@ fn decision_needed(observed: &Observations) -> Option<Alarm> {
     Some(warning(AlarmName::DecisionNeeded, None, message))
 }
 
-fn warning(name: AlarmName, member: Option<u64>, message: String) -> Alarm {
+pub(super) fn warning(name: AlarmName, member: Option<u64>, message: String) -> Alarm {
     Alarm { name: name.into(), member, critical: false, message }
 }
 

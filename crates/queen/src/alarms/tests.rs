@@ -7,6 +7,7 @@ use serde_json::json;
 
 use super::peers::Peer;
 use super::rules::{Observations, evaluate};
+use super::store::Affected;
 use crate::peers::Report;
 
 /// Applies `change` to the observations of a healthy queen 1 of three, and checks the resulting alarms. Each is written
@@ -100,4 +101,26 @@ fn an_alarm_is_raised_30_days_before_a_certificate_expires_or_after_two_thirds_o
     check(on_day(363, &[370, 365]), &["certificate_expiring 1!"]);
     check(on_day(20, &[30]), &[]);
     check(on_day(21, &[30]), &["certificate_expiring 1"]);
+}
+
+#[test]
+fn lasting_store_errors_are_a_warning_and_critical_if_they_delay_a_transfer() {
+    let own = |seconds| {
+        move |observed: &mut Observations| {
+            (observed.store.error, observed.store.error_for) = (Some("refused".into()), secs(seconds));
+        }
+    };
+    check(own(2), &[]);
+    check(own(3), &["store_unreachable 1"]);
+    let foragers = |seconds, is_delayed: bool| {
+        move |observed: &mut Observations| {
+            let affected = || Affected { count: 1, first: "forager f: refused".into() };
+            observed.store.foragers.unreachable = Some(affected());
+            observed.store.foragers.delayed = is_delayed.then(affected);
+            observed.store.forager_errors_for = secs(seconds);
+        }
+    };
+    check(foragers(2, true), &[]);
+    check(foragers(3, false), &["store_unreachable 0"]);
+    check(foragers(3, true), &["store_unreachable 0!"]);
 }

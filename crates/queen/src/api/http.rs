@@ -6,6 +6,8 @@
 pub(crate) mod authenticate;
 pub(crate) mod authorize;
 pub(crate) mod body;
+pub(crate) mod catch_up;
+pub(crate) mod download;
 pub(crate) mod extract;
 pub(crate) mod forward;
 pub(crate) mod handler;

@@ -1,5 +1,6 @@
 //! The handlers of the routes, with one module per resource.
 
+pub(crate) mod bundles;
 pub(crate) mod cluster;
 pub(crate) mod dashboard;
 pub(crate) mod drills;
@@ -9,5 +10,6 @@ pub(crate) mod graphs;
 pub(crate) mod health;
 pub(crate) mod nodes;
 pub(crate) mod schedules;
+pub(crate) mod store;
 pub(crate) mod tokens;
 pub(crate) mod tools;

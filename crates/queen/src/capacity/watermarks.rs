@@ -43,6 +43,11 @@ impl Demand {
         let nodes: u64 = graph.nodes.iter().map(|node| NODE_BYTES + INSTANCE_BYTES * u64::from(node.instances())).sum();
         Self { state_bytes: encoded_bytes as u64 + nodes, log_bytes: encoded_bytes as u64 }
     }
+
+    /// The memory and disk that a bundle's archive needs.
+    pub(crate) fn of_bundle(bytes: usize) -> Self {
+        Self { state_bytes: bytes as u64, log_bytes: bytes as u64 }
+    }
 }
 
 /// The default limit is a quarter of the spare memory: a queen holds two states while it installs a snapshot, and the

@@ -9,10 +9,11 @@ use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
 use super::settings::SETTINGS;
+use super::store::InjectedBackend;
 use super::{QueenConfig, Size};
 
 /// TOML sections that contain only `QueenOptions` keys. Version 0.1.0 rejects these sections, even if they are empty.
-pub(super) const SECTIONS: [&str; 3] = ["tls", "auth", "drills"];
+pub(super) const SECTIONS: [&str; 4] = ["tls", "auth", "drills", "store"];
 
 /// Additional settings of a queen. New keys go here, because a new `QueenConfig` field would break callers' struct
 /// literals.
@@ -39,6 +40,9 @@ pub struct QueenOptions {
     /// The size limit of a node's arguments after references are resolved. `None` means 16 MiB.
     #[serde(rename = "limits.args_bytes", skip_serializing_if = "Option::is_none")]
     pub args_bytes: Option<Size>,
+    /// The size limit of a bundle. `None` means 16 MiB.
+    #[serde(rename = "limits.bundle_bytes", skip_serializing_if = "Option::is_none")]
+    pub bundle_bytes: Option<Size>,
     /// The disk headroom below which submissions are refused. `None` derives it from the size of the disk.
     #[serde(rename = "storage.min_free", skip_serializing_if = "Option::is_none")]
     pub min_free: Option<Size>,
@@ -63,6 +67,19 @@ pub struct QueenOptions {
     /// The SHA-256 hash, in hex, of an `operate` token that the cluster accepts until it is revoked.
     #[serde(rename = "auth.bootstrap_token_sha256", skip_serializing_if = "Option::is_none")]
     pub bootstrap_token_sha256: Option<String>,
+    // The keys of `[store]`, which `store` and `set_store` read and write together.
+    #[serde(rename = "store.url", skip_serializing_if = "Option::is_none")]
+    pub(super) store_url: Option<String>,
+    #[serde(rename = "store.endpoint", skip_serializing_if = "Option::is_none")]
+    pub(super) store_endpoint: Option<String>,
+    #[serde(rename = "store.region", skip_serializing_if = "Option::is_none")]
+    pub(super) store_region: Option<String>,
+    #[serde(rename = "store.credentials_file", skip_serializing_if = "Option::is_none")]
+    pub(super) store_credentials_file: Option<PathBuf>,
+    #[serde(rename = "store.ca", skip_serializing_if = "Option::is_none")]
+    pub(super) store_ca: Option<PathBuf>,
+    #[serde(skip)]
+    pub(super) store_backend: Option<InjectedBackend>,
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
@@ -70,11 +87,14 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 }
 
 impl QueenOptions {
-    /// Resolves relative TLS file paths against `directory`, the directory of the configuration file.
+    /// Resolves relative file paths against `directory`, the directory of the configuration file.
     #[must_use]
     pub fn resolved_in(mut self, directory: &Path) -> Self {
         for path in [&mut self.tls_ca, &mut self.tls_cert, &mut self.tls_key].into_iter().flatten() {
             *path = directory.join(&path);
+        }
+        if let Some(store) = self.store() {
+            self.set_store(Some(store.resolved_in(directory)));
         }
         self
     }
@@ -135,7 +155,8 @@ impl QueenOptions {
                 "auth.bootstrap_token_sha256 must be 64 hexadecimal digits",
             ),
         ];
-        hosts.chain(rules.into_iter().filter(|(broken, _)| *broken).map(|(_, error)| error.to_owned()))
+        let broken = rules.into_iter().filter(|(broken, _)| *broken).map(|(_, error)| error.to_owned());
+        hosts.chain(broken).chain(self.store_error())
     }
 }
 

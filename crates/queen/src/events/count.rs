@@ -14,6 +14,10 @@ pub(super) fn count(state: &State, events: &[Event], metrics: &Metrics) {
             metrics.schedule_runs(runs);
         }
         let Event::Instances { instances, state: now, .. } = event else { continue };
+        if *now == InstanceState::Succeeded && state.graph(instances.graph).is_some_and(|it| it.shape().has_outputs()) {
+            let outputs = instances.iter().filter_map(|id| state.instance(id)?.1.outputs());
+            outputs.for_each(|outputs| metrics.outputs_committed(outputs.bytes));
+        }
         match now {
             InstanceState::Assigned => {
                 let Some(graph) = state.graph(instances.graph) else { continue };

@@ -14,10 +14,10 @@ use antfarm_scheduler::{
 use super::assignment::AssignmentBuilder;
 use super::connections::{Connection, Connections};
 use super::context::Context;
-use super::convert;
 use super::large_arguments::{Delivery, LargeArguments};
 use super::proposals::{Item, Origin, Proposals};
 use super::sessions::ActiveSessions;
+use super::{convert, task_files};
 
 /// Pause after a dispatch that used up its rendering budget, so that entries can be applied and messages handled.
 const RESUME_AFTER: Duration = Duration::from_millis(1);
@@ -63,6 +63,21 @@ impl Dispatcher {
         }
     }
 
+    /// Records all of a forager's transfers, each with whether it is an upload. An assignment is not resent while its
+    /// download is listed. An untracked attempt stays untracked, because it starts only after this leader has sent it.
+    pub(super) fn transferring(&mut self, forager: ForagerNo, transfers: impl Iterator<Item = (AttemptId, bool)>) {
+        let Some(attempts) = self.tracked.get_mut(&forager) else { return };
+        for tracked in attempts.values_mut() {
+            tracked.downloading = false;
+        }
+        for (id, is_upload) in transfers {
+            if let Some(tracked) = attempts.get_mut(&id) {
+                tracked.downloading = !is_upload;
+                tracked.acknowledged |= is_upload;
+            }
+        }
+    }
+
     pub(super) fn ended(&mut self, forager: ForagerNo, attempt: AttemptId) {
         if let Some(tracked) = self.tracked_mut(forager, attempt) {
             tracked.ended = true;
@@ -101,7 +116,7 @@ impl Dispatcher {
         }
         for (forager, attempts) in &mut self.tracked {
             let before = attempts.len();
-            attempts.retain(|_, tracked| tracked.acknowledged || tracked.ended || tracked.sent_at.plus(timeout) > now);
+            attempts.retain(|_, tracked| tracked.has_reply() || tracked.sent_at.plus(timeout) > now);
             let mut resend = attempts.len() < before;
             for tracked in attempts.values_mut().filter(|tracked| !tracked.ended) {
                 resend |= tracked.cancelled_at.take_if(|at| at.plus(timeout) <= now).is_some();
@@ -184,6 +199,8 @@ struct TrackedAttempt {
     sent_at: Elapsed,
     /// The forager reported that it runs the attempt.
     acknowledged: bool,
+    /// The forager's latest list of transfers has a download for the attempt.
+    downloading: bool,
     /// The forager reported a result.
     ended: bool,
     /// When the latest cancellation was sent.
@@ -192,7 +209,7 @@ struct TrackedAttempt {
 
 impl TrackedAttempt {
     fn sent(now: Elapsed) -> Self {
-        Self { sent_at: now, acknowledged: false, ended: false, cancelled_at: None }
+        Self { sent_at: now, acknowledged: false, downloading: false, ended: false, cancelled_at: None }
     }
 
     fn acknowledged(now: Elapsed) -> Self {
@@ -201,6 +218,10 @@ impl TrackedAttempt {
 
     fn ended(now: Elapsed) -> Self {
         Self { ended: true, ..Self::acknowledged(now) }
+    }
+
+    fn has_reply(&self) -> bool {
+        self.acknowledged || self.downloading || self.ended
     }
 
     fn is_cancellable(&self) -> bool {
@@ -240,7 +261,9 @@ impl DispatchPass<'_> {
                 if tracked.is_cancellable() {
                     connection.queue(self.cancel(forager, id, tracked, convert::cancel_reason(reason)));
                 }
-            } else if !self.builder.is_budget_exhausted() && !attempts.contains_key(&id) {
+            } else if let Some(tracked) = attempts.get_mut(&id) {
+                tracked.cancelled_at = None; // an upload withdraws a cancellation for a timeout
+            } else if !self.builder.is_budget_exhausted() {
                 unsent.push(id);
             }
         }
@@ -280,7 +303,7 @@ impl DispatchPass<'_> {
     }
 
     /// Builds an assignment, or returns `None` if there is nothing to send. A ready assignment's `for_each` idempotency
-    /// key is added to `keys`.
+    /// key is added to `keys`, and its files are queued.
     fn prepare(
         &mut self,
         forager: &Forager,
@@ -298,6 +321,10 @@ impl DispatchPass<'_> {
             // assignment.
             return Some(Delivery::Undeliverable("the keys of for_each items need a forager newer than 0.1.1".into()));
         }
+        let files = match task_files::for_assignment(self.state, graph.shape(), id, connection) {
+            Ok(files) => files,
+            Err(message) => return Some(Delivery::Undeliverable(message)),
+        };
         let mut key = None;
         if takes_keys && graph.has_item_keys(node) {
             key = self.item_keys.key(graph, node, id.instance.index);
@@ -311,6 +338,9 @@ impl DispatchPass<'_> {
         };
         if let (Delivery::Ready(assign), Some(key)) = (&delivery, key) {
             keys.push(AttemptKey { attempt: assign.attempt, key });
+        }
+        if let (Delivery::Ready(_), Some(files)) = (&delivery, files) {
+            connection.queue_extension(Extension::Files(Box::new(files)));
         }
         Some(delivery)
     }

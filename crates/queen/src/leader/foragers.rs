@@ -18,17 +18,17 @@ use super::connections::{Connection, Connections};
 use super::context::Context;
 use super::details::DetailRecorder;
 use super::dispatch::Dispatcher;
+use super::files::Files;
 use super::lease::Leases;
 use super::liveness::LivenessTracker;
 use super::outages::Outages;
 use super::outbox::Outbox;
 use super::proposals::{Item, Origin, Proposals};
 use super::registration::{Admission, Registrations, admit};
-use super::results::{Confirm, Report, ResultTracker, enforce_size_limit, mark_masked, note_feature_level};
+use super::results::{Confirm, Report, ResultTracker, reported_outcome};
 use super::sessions::{ActiveSessions, Session};
 use super::{convert, welcome};
-use crate::config::Size;
-use crate::sessions::SessionId;
+use crate::sessions::{FilesMessage, SessionId};
 
 /// The leader's in-memory state about its foragers, which is not replicated.
 pub(super) struct Foragers {
@@ -38,6 +38,7 @@ pub(super) struct Foragers {
     liveness: LivenessTracker,
     leases: Leases,
     details: DetailRecorder,
+    files: Files,
     outages: Outages,
     results: ResultTracker,
     dispatcher: Dispatcher,
@@ -53,6 +54,7 @@ impl Foragers {
             liveness: LivenessTracker::new(&context),
             leases: Leases::new(context.clone()),
             details: DetailRecorder::default(),
+            files: Files::new(context.clone()),
             outages: Outages::default(),
             results: ResultTracker::default(),
             dispatcher: Dispatcher::default(),
@@ -145,6 +147,7 @@ impl Foragers {
             }
             self.sessions.insert(session);
             self.details.check_later(forager);
+            self.files.attach(forager);
             self.outages.connected(&self.context, forager, hello.incarnation.is_some());
         }
         let now = self.now();
@@ -174,6 +177,7 @@ impl Foragers {
         self.sessions.remove(forager);
         self.outages.disconnected(forager);
         self.dispatcher.detach(forager);
+        self.files.detach(forager);
     }
 
     pub(super) fn on_session_closed(&mut self, id: SessionId) {
@@ -222,6 +226,22 @@ impl Foragers {
 
     pub(super) fn record_details(&mut self, connections: &mut Connections, proposals: &mut Proposals) {
         self.details.record(&self.context, &self.sessions, connections, proposals);
+        self.files.record_stores(&self.sessions, proposals);
+    }
+
+    /// Drops a message from an unregistered session. The forager repeats it after its registration.
+    pub(super) fn on_files(&mut self, connection: &mut Connection, message: FilesMessage, proposals: &mut Proposals) {
+        if let Some(Session { forager, .. }) = self.sessions.by_id(connection.id()) {
+            self.files.on_message(forager, connection, message, &mut self.dispatcher, proposals);
+        }
+    }
+
+    pub(super) fn follow_marker(&mut self) {
+        self.files.follow_marker(&self.sessions);
+    }
+
+    pub(super) fn on_store_applied(&mut self, session: Session, is_accepted: bool) {
+        self.files.on_store_applied(&self.sessions, session, is_accepted);
     }
 
     /// Records a forager's clean stop. Feature level 1 has no command for that, so the forager's lease simply expires.
@@ -272,10 +292,7 @@ impl Foragers {
             }
             ForagerMessage::Result(TaskResult { attempt, outcome }) => {
                 let attempts = convert::attempt_id(attempt).into();
-                let limit = Size(self.context.settings.limits.result_bytes.into());
-                let outcome = enforce_size_limit(convert::outcome(outcome), limit);
-                let outcome = note_feature_level(&self.context, outcome);
-                let outcome = if report.masked { mark_masked(outcome) } else { outcome };
+                let outcome = reported_outcome(&self.context, convert::outcome(outcome), report.masked, report.outputs);
                 self.on_result(session, attempt, Command::End { forager, attempts, outcome }, proposals);
             }
             ForagerMessage::Cancelled(Cancelled { attempt, started }) => {
@@ -340,6 +357,9 @@ impl Foragers {
         if let Some(session) = self.sessions.by_id(id) {
             self.dispatcher.forget(session.forager, attempts);
         }
+        if let Some(upkeep) = self.files.upkeep() {
+            upkeep.on_confirmed(attempts);
+        }
         for attempt in attempts {
             tracing::debug!(%attempt, "result confirmed");
         }
@@ -351,6 +371,9 @@ impl Foragers {
     /// Handles the events of an entry that was applied at monotonic time `now`.
     pub(super) fn on_events(&mut self, events: &[Event], now: Duration) {
         self.assign_latency.on_events(events, now);
+        if let Some(upkeep) = self.files.upkeep() {
+            upkeep.on_events(events);
+        }
         for event in events {
             // Ignore a revoked forager's further reports. The leader task closes its connection at the next tick.
             if let Event::Access(AccessEvent::ForagerRevoked(name)) = event
@@ -418,6 +441,7 @@ impl Foragers {
             self.outbox.push(session.id, self.welcome(Some(session.incarnation)));
         }
         self.outbox.flush(connections);
+        self.files.announce(&self.sessions, connections);
         let assigned = self.dispatcher.dispatch(&self.context, &self.sessions, in_flight, connections, proposals);
         self.assign_latency.on_sent(&self.context, &assigned);
     }

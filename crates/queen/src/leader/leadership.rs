@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use antfarm_model::{Epoch, ForagerNo, Incarnation};
-use antfarm_protocol::{ForagerMessage, Goodbye, Heartbeat, Hello, MaskedResult, Refused, TaskResult};
+use antfarm_protocol::{FilesResult, ForagerMessage, Goodbye, Heartbeat, Hello, MaskedResult, Refused, TaskResult};
 use antfarm_replication::{NotLeading, ProposeError};
 use antfarm_scheduler::{AccessCommand, Command, Entry, Outcome, Refusal, Settings};
 
@@ -17,7 +17,7 @@ use super::quorum_check::QuorumCheck;
 use super::results::Report;
 use super::schedules::Schedules;
 use crate::proposal_queue::{ProposeFailure, Request};
-use crate::sessions::SessionId;
+use crate::sessions::{FilesMessage, SessionId};
 
 /// With this many items waiting to be proposed, the leader stops taking client requests.
 const MAX_QUEUED: usize = 8_192;
@@ -172,7 +172,7 @@ impl Leadership {
             | ForagerMessage::Log(_)) => {
                 self.foragers.on_report(
                     connection.id(),
-                    Report { message: report, masked: false },
+                    Report { message: report, masked: false, outputs: None },
                     &mut self.proposals,
                 );
             }
@@ -181,7 +181,20 @@ impl Leadership {
 
     pub(super) fn on_masked_result(&mut self, id: SessionId, MaskedResult { attempt, result }: MaskedResult) {
         let message = TaskResult { attempt, outcome: antfarm_protocol::Outcome::Succeeded { result } }.into();
-        self.foragers.on_report(id, Report { message, masked: true }, &mut self.proposals);
+        self.foragers.on_report(id, Report { message, masked: true, outputs: None }, &mut self.proposals);
+    }
+
+    pub(super) fn on_files_result(
+        &mut self,
+        id: SessionId,
+        FilesResult { attempt, result, masked, outputs }: FilesResult,
+    ) {
+        let message = TaskResult { attempt, outcome: antfarm_protocol::Outcome::Succeeded { result } }.into();
+        self.foragers.on_report(id, Report { message, masked, outputs: Some(Box::new(outputs)) }, &mut self.proposals);
+    }
+
+    pub(super) fn on_files(&mut self, connection: &mut Connection, message: FilesMessage) {
+        self.foragers.on_files(connection, message, &mut self.proposals);
     }
 
     /// Handles a forager that reports a higher epoch. One broken forager must not depose a leader, so a quorum read
@@ -274,6 +287,9 @@ impl Leadership {
         self.context.shared.metrics.commit_latency(now.saturating_sub(proposed_at));
         self.foragers.on_events(&outcome.events, now);
         self.schedules.on_applied(items.iter().flat_map(|item| &item.commands), &outcome.events);
+        if items.iter().flat_map(|item| &item.commands).any(|command| matches!(command, Command::Files(_))) {
+            self.foragers.follow_marker();
+        }
         let mut answers = outcome.answers.iter();
         for item in items {
             let own: Vec<_> = answers.by_ref().take(item.commands.len()).cloned().collect();
@@ -283,6 +299,7 @@ impl Leadership {
                     let _ = reply_to.send(Ok(own)); // the client may be gone
                 }
                 Origin::Results(forager, attempts) => self.foragers.on_results_applied(forager, &attempts),
+                Origin::ForagerStore(session) => self.foragers.on_store_applied(session, own.iter().all(Result::is_ok)),
                 Origin::Registration(id) => {
                     self.foragers.on_registration_applied(id, own.into_iter().next(), &mut self.proposals);
                 }

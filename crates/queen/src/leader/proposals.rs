@@ -13,6 +13,7 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use tokio::sync::oneshot;
 
+use super::sessions::Session;
 use crate::proposal_queue::{Answers, ProposeFailure};
 use crate::sessions::SessionId;
 
@@ -21,6 +22,9 @@ const MAX_PENDING: usize = 2;
 
 /// Upper bound on the encoded size of a command, without its variable-length fields.
 pub(super) const COMMAND_BYTES: usize = 128;
+
+/// Upper bound on the encoded size of a result's outputs.
+const OUTPUTS_BYTES: usize = 160;
 
 /// A group of commands that must go into the same log entry.
 pub(super) struct Item {
@@ -39,6 +43,8 @@ pub(super) enum Origin {
     Results(ForagerNo, Vec<AttemptRef>),
     /// A registration whose session waits for its incarnation.
     Registration(SessionId),
+    /// A record of which store this session's forager sees.
+    ForagerStore(Session),
 }
 
 /// Sends `failure` to every client that waits for one of the items.
@@ -166,7 +172,8 @@ impl Proposals {
 fn size_of_command(command: &Command) -> usize {
     let text = match command {
         Command::End { outcome, .. } => {
-            outcome.result().or(outcome.failure().map(|(_, message)| message)).map_or(0, |text| text.len())
+            let text = outcome.result().or(outcome.failure().map(|(_, message)| message));
+            text.map_or(0, |text| text.len()) + outcome.outputs().map_or(0, |_| OUTPUTS_BYTES)
         }
         Command::Upload { bytes, .. } | Command::Submit(GraphSource::Inline(bytes)) => bytes.len(),
         Command::Register(registration) => registration.known.len() * 32 + registration.tools.len() * 130,
@@ -174,6 +181,7 @@ fn size_of_command(command: &Command) -> usize {
         Command::Lease(LeaseCommand::Leave { unconfirmed, .. }) => 130 + unconfirmed.len() * 32,
         Command::Drill(DrillCommand::Start { plan, .. }) => plan.len(),
         Command::Schedule(command) => command.size(),
+        Command::Files(command) => command.size(),
         Command::Request(command) => match **command {
             RequestCommand::Finish { error: Some(_), .. } => COMMAND_BYTES + RequestError::MAX_DETAIL_BYTES,
             RequestCommand::Guard { .. } | RequestCommand::Start(_) | RequestCommand::Finish { .. } => 0,

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use antfarm_model::ForagerNo;
+use antfarm_model::{ForagerNo, Outputs};
 use antfarm_protocol::{AttemptRef, ForagerMessage};
 use antfarm_scheduler::{AttemptId, AttemptOutcome, Command, FailureKind, Rule};
 
@@ -26,6 +26,8 @@ pub(super) struct Report {
     pub(super) message: ForagerMessage,
     /// Whether the report is a result in which the forager masked a secret.
     pub(super) masked: bool,
+    /// The files that the attempt stored, if the report is a result with any.
+    pub(super) outputs: Option<Box<Outputs>>,
 }
 
 #[derive(Default)]
@@ -114,8 +116,26 @@ impl ResultTracker {
     }
 }
 
+/// The outcome to commit for a result that a forager reported.
+pub(super) fn reported_outcome(
+    context: &Context,
+    outcome: AttemptOutcome,
+    masked: bool,
+    outputs: Option<Box<Outputs>>,
+) -> AttemptOutcome {
+    let limit = Size(context.settings.limits.result_bytes.into());
+    let outcome = note_feature_level(context, enforce_size_limit(outcome, limit));
+    let AttemptOutcome::Succeeded { result } = outcome else { return outcome };
+    // Below feature level 3 no node has outputs, and older members would halt on an entry with any.
+    match outputs.filter(|_| context.read(|state| state.follows(Rule::Files))) {
+        Some(outputs) => AttemptOutcome::SucceededWithOutputs { result, masked, outputs },
+        None if masked => AttemptOutcome::SucceededMasked { result },
+        None => AttemptOutcome::Succeeded { result },
+    }
+}
+
 /// Turns an oversized result into a failure. The leader does not rely on the forager's own limit.
-pub(super) fn enforce_size_limit(outcome: AttemptOutcome, limit: Size) -> AttemptOutcome {
+fn enforce_size_limit(outcome: AttemptOutcome, limit: Size) -> AttemptOutcome {
     if let AttemptOutcome::Succeeded { result } = &outcome
         && result.len() as u64 > limit.0
     {
@@ -125,23 +145,16 @@ pub(super) fn enforce_size_limit(outcome: AttemptOutcome, limit: Size) -> Attemp
     outcome
 }
 
-/// Converts a success into `SucceededMasked`, which records that a secret was masked in its result.
-pub(super) fn mark_masked(outcome: AttemptOutcome) -> AttemptOutcome {
-    if let AttemptOutcome::Succeeded { result } = outcome {
-        AttemptOutcome::SucceededMasked { result }
-    } else {
-        outcome
-    }
-}
-
 /// Counts a masked result in the metrics. Below feature level 3 the state cannot record masking, so this also logs a
 /// warning and turns the result into a plain success.
 fn account_for_masking(context: &Context, attempt: AttemptRef, mut command: Command) -> Command {
     if let Command::End { outcome, .. } = &mut command
-        && let AttemptOutcome::SucceededMasked { result } = outcome
+        && outcome.is_masked()
     {
         context.shared.metrics.masked_result();
-        if context.read(|state| !state.follows(Rule::MaskedResults)) {
+        if let AttemptOutcome::SucceededMasked { result } = outcome
+            && context.read(|state| !state.follows(Rule::MaskedResults))
+        {
             tracing::warn!(%attempt, "masking changed a result; run `antfarm cluster upgrade` to record that");
             *outcome = AttemptOutcome::Succeeded { result: result.clone() };
         }
@@ -150,7 +163,7 @@ fn account_for_masking(context: &Context, attempt: AttemptRef, mut command: Comm
 }
 
 /// At feature level 1, extends the message of a permanent failure to explain why it is still retried.
-pub(super) fn note_feature_level(context: &Context, mut outcome: AttemptOutcome) -> AttemptOutcome {
+fn note_feature_level(context: &Context, mut outcome: AttemptOutcome) -> AttemptOutcome {
     if outcome.is_permanent_failure()
         && context.read(|state| !state.follows(Rule::PermanentFailures))
         && let AttemptOutcome::Failed { message, .. } | AttemptOutcome::FailedPermanently { message, .. } = &mut outcome

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_calendar::Calendar;
-use antfarm_model::{Limits, Schedule, ScheduledTime, WallTime};
+use antfarm_model::{ContentDigest, Limits, Schedule, ScheduledTime, WallTime};
 use antfarm_scheduler::{Command, Event, GraphSource, PendingSchedule, Run, RunKind, ScheduleCommand, State};
 use tokio::sync::{Notify, oneshot};
 use tokio::time::sleep;
@@ -65,6 +65,7 @@ impl Schedules {
 /// Encodes the graph of one run. Fails if the graph does not fit in half a log entry.
 pub(crate) fn build_graph(
     schedule: &Schedule,
+    bundle: Option<ContentDigest>,
     kind: RunKind,
     time: ScheduledTime,
     limits: &Limits,
@@ -74,7 +75,8 @@ pub(crate) fn build_graph(
         RunKind::Manual => schedule.manual_run_id(time.at),
     };
     let graph = schedule.run_graph(id, time, limits);
-    let graph = graph.map_err(|errors| errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))?;
+    let mut graph = graph.map_err(|errors| errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))?;
+    graph.bundle = bundle;
     let (bytes, limit) = (GraphSource::encode_graph(&graph), limits.entry_bytes as usize / 2);
     if bytes.len() > limit {
         let (size, limit) = (format_size(bytes.len() as u64), format_size(limit as u64));
@@ -147,7 +149,8 @@ fn plan(pending: &[PendingSchedule], now: WallTime, limits: &Limits) -> Vec<Plan
     let plans: Vec<_> = pending.iter().map(|pending| (pending, plan_times(pending, now))).collect();
     let advances = plans.iter().filter_map(|(_, (command, _))| Some((command.clone()?, None)));
     let starts = plans.iter().flat_map(|(pending, (_, runs))| {
-        runs.iter().map(|&(run, time)| match build_graph(pending.record().definition(), run.kind, time, limits) {
+        let (definition, bundle) = (pending.record().definition(), pending.record().bundle());
+        runs.iter().map(move |&(run, time)| match build_graph(definition, bundle, run.kind, time, limits) {
             Ok((graph, demand)) => (pending.start(run, Ok(graph.into())), Some(demand)),
             Err(cause) => (pending.start(run, Err(Arc::from(cause))), None),
         })

@@ -331,6 +331,15 @@ impl Task {
                 Some(leadership) => leadership.on_masked_result(id, result),
                 None => self.shared.metrics.stale_message("task.result"),
             },
+            SessionEvent::FilesResult(id, result, _permit) => match &mut self.leadership {
+                Some(leadership) => leadership.on_files_result(id, *result),
+                None => self.shared.metrics.stale_message("task.result"),
+            },
+            SessionEvent::Files(id, message, _permit) => {
+                if let (Some(connection), Some(leadership)) = (self.connections.get_mut(id), &mut self.leadership) {
+                    leadership.on_files(connection, message);
+                }
+            }
             SessionEvent::LogRequested(forager, attempt, offset, reply_to) => {
                 let id = self.leadership.as_ref().and_then(|leadership| leadership.session_of(forager));
                 if let Some(connection) = id.and_then(|id| self.connections.get_mut(id)) {

@@ -33,6 +33,11 @@ impl Presence {
         self.all().values().filter(|(_, seen_at)| *seen_at >= since).map(|(process, _)| process.clone()).collect()
     }
 
+    /// The forager name from a session's latest hello.
+    pub(super) fn name(&self, id: SessionId) -> Option<Name> {
+        self.all().get(&id).map(|((name, _), _)| name.clone())
+    }
+
     /// Each session that has sent a hello, with the forager name from its latest hello.
     pub(crate) fn names(&self) -> Vec<(SessionId, Name)> {
         self.all().iter().map(|(id, ((name, _), _))| (*id, name.clone())).collect()

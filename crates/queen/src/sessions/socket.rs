@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_model::ProtocolLevel;
-use antfarm_protocol::{Codec, Extension, ForagerMessage, Frame, QueenMessage, headers, transfer_time};
+use antfarm_protocol::{
+    BundleRead, Codec, Extension, ForagerMessage, Frame, LogBytes, LogChunk, QueenMessage, headers, transfer_time,
+};
 use axum::extract::ws::{CloseFrame, Message, WebSocket, WebSocketUpgrade, close_code};
 use axum::http::HeaderMap;
 use axum::response::Response;
@@ -13,7 +15,7 @@ use futures_util::{SinkExt as _, StreamExt as _};
 use tokio::sync::{mpsc, watch};
 
 use super::cluster_headers::cluster_headers;
-use super::{Batch, PermittedName, SessionEvent, SessionId, Transfer};
+use super::{Batch, FilesMessage, PermittedName, SessionEvent, SessionId, Transfer, bundles};
 use crate::shared::Shared;
 
 /// Timeout of a write to a peer that has stopped reading. The frame's transfer time is added to it.
@@ -35,6 +37,9 @@ const MAX_BATCHES: usize = 64;
 /// Maximum number of unacknowledged parts in a transfer of large arguments. A full window delays a lease renewal by
 /// about a second on the slowest supported link.
 const WINDOW_PARTS: u64 = 8;
+
+/// How many parts of that window a chunk of a bundle takes.
+const PARTS_PER_CHUNK: u64 = 3;
 
 /// Upgrades an HTTP connection to a forager's WebSocket session.
 pub(crate) fn upgrade(shared: Shared, request: &HeaderMap, name: PermittedName, upgrade: WebSocketUpgrade) -> Response {
@@ -84,13 +89,24 @@ async fn run_session(
     }
     let (sink, stream) = socket.split();
     let (pongs, received_parts) = watch::channel(0);
+    let (bundle_reads, unanswered) = mpsc::channel(bundles::MAX_QUEUED_READS);
+    let (answers, bundle_chunks) = mpsc::channel(1);
+    let channels = Channels { replies, pongs, bundle_reads };
     tokio::select! {
         () = outdated => {}
-        () = receive(&shared, id, &name, stream, &replies, &pongs, format) => {}
-        _ = send(&shared, sink, unsent, received_parts, format) => {}
+        () = receive(&shared, id, &name, stream, &channels, format) => {}
+        _ = send(&shared, sink, unsent, bundle_chunks, received_parts, format) => {}
+        () = bundles::serve(&shared, id, &name, unanswered, answers) => {}
     }
     shared.sessions.presence.remove(id);
     let _ = shared.sessions.events.send(SessionEvent::Closed(id)).await; // the leader task may have ended
+}
+
+/// The channels from a session's reader to its other parts.
+struct Channels {
+    replies: mpsc::WeakSender<Batch>,
+    pongs: watch::Sender<u64>,
+    bundle_reads: mpsc::Sender<BundleRead>,
 }
 
 async fn receive(
@@ -98,8 +114,7 @@ async fn receive(
     id: SessionId,
     name: &PermittedName,
     mut stream: SplitStream<WebSocket>,
-    replies: &mpsc::WeakSender<Batch>,
-    pongs: &watch::Sender<u64>,
+    Channels { replies, pongs, bundle_reads }: &Channels,
     Format { codec, bytes, level }: Format,
 ) {
     let silence_limit = || shared.settings.current().policy.heartbeat.to_std() * SILENT_HEARTBEATS;
@@ -135,9 +150,19 @@ async fn receive(
             Err(error) => {
                 let sessions = &shared.sessions;
                 let reserve = || sessions.reserve(frame.len());
+                let files = |message, permit| SessionEvent::Files(id, message, permit);
                 // A send below fails only if the leader task has ended, so its error is ignored.
                 let event = match Extension::decode_at(frame, level) {
-                    Some(Extension::LogChunk(chunk)) => SessionEvent::LogChunk(id, chunk, reserve().await),
+                    Some(Extension::LogChunk(chunk)) => SessionEvent::LogChunk(id, as_bytes(chunk), reserve().await),
+                    Some(Extension::LogBytes(chunk)) => SessionEvent::LogChunk(id, chunk, reserve().await),
+                    Some(Extension::FilesResult(result)) => SessionEvent::FilesResult(id, result, reserve().await),
+                    Some(Extension::ForagerStore(store)) => files(FilesMessage::Store(store), reserve().await),
+                    Some(Extension::InputsRead(read)) => files(FilesMessage::InputsRead(read), reserve().await),
+                    Some(Extension::Transfers(all)) => files(FilesMessage::Transfers(all), reserve().await),
+                    Some(Extension::BundleRead(read)) => {
+                        let _ = bundle_reads.try_send(read); // the forager repeats a read that is dropped
+                        continue;
+                    }
                     Some(Extension::MaskedResult(result)) => SessionEvent::MaskedResult(id, result, reserve().await),
                     Some(Extension::HistoryChunk(chunk)) => SessionEvent::HistoryChunk(id, chunk, reserve().await),
                     Some(Extension::LongestLease(lease)) => SessionEvent::LongestLease(id, lease),
@@ -157,6 +182,10 @@ async fn receive(
     }
 }
 
+fn as_bytes(LogChunk { request, found, running, omitted, text, next, more }: LogChunk) -> LogBytes {
+    LogBytes { request, found, running, omitted, data: text.into_bytes(), next, more }
+}
+
 /// Answers the heartbeats for which this session has a renewal permit. Removes them from `messages`, and returns the
 /// acknowledgements.
 fn renew_leases(shared: &Shared, id: SessionId, messages: &mut Vec<ForagerMessage>) -> Vec<QueenMessage> {
@@ -171,12 +200,21 @@ fn renew_leases(shared: &Shared, id: SessionId, messages: &mut Vec<ForagerMessag
     acks
 }
 
-/// Writes queued batches, and writes parts of a transfer whenever no batch is waiting. For flow control, each part is
-/// followed by a numbered ping; `received_parts` is the number in the latest pong.
+/// What a session writes next.
+enum Next {
+    Batches,
+    /// An encoded `queen.bundle_chunk`.
+    BundleChunk(String),
+    ArgsPart,
+}
+
+/// Writes queued batches, and writes chunks of bundles and parts of a transfer whenever no batch is waiting. For flow
+/// control, each of those is followed by a numbered ping; `received_parts` is the number in the latest pong.
 async fn send(
     shared: &Shared,
     mut sink: SplitSink<WebSocket, Message>,
     mut unsent: mpsc::Receiver<Batch>,
+    mut bundle_chunks: mpsc::Receiver<String>,
     mut received_parts: watch::Receiver<u64>,
     Format { codec, .. }: Format,
 ) -> Option<()> {
@@ -184,30 +222,41 @@ async fn send(
     let mut transfer: Option<(Arc<Transfer>, usize)> = None;
     let mut sent_parts: u64 = 0;
     loop {
-        let has_window = async {
-            received_parts.wait_for(|received| sent_parts.saturating_sub(*received) < WINDOW_PARTS).await.is_ok()
-        };
-        let has_batches = tokio::select! {
-            biased;
-            count = unsent.recv_many(&mut batches, MAX_BATCHES) => if count > 0 { true } else { break },
-            true = has_window, if transfer.is_some() => false,
-        };
-        if has_batches {
-            if let Some(latest) = batches.iter_mut().rev().find_map(|batch| batch.transfer.take()) {
-                transfer = Some((latest, 0));
+        let has_transfer = transfer.is_some();
+        let bulk = async {
+            received_parts.wait_for(|received| sent_parts.saturating_sub(*received) < WINDOW_PARTS).await.ok()?;
+            if has_transfer && bundle_chunks.is_empty() {
+                return Some(Next::ArgsPart);
             }
-            write_batches(shared, &mut sink, &mut batches, codec).await?;
-        } else if let Some((current, offset)) = transfer.take() {
-            let part = current.part(offset);
-            let (end, total) = (offset + part.text.len(), part.total);
-            sent_parts += 1;
-            write(&mut sink, Frame::Text(Extension::ArgsPart(part).encode())).await?;
-            tokio::time::timeout(WRITE_TIMEOUT, sink.send(Message::Ping(sent_parts.to_string().into())))
-                .await
-                .ok()?
-                .ok()?;
-            transfer = (end < total).then_some((current, end));
-        }
+            bundle_chunks.recv().await.map(Next::BundleChunk)
+        };
+        let next = tokio::select! {
+            biased;
+            count = unsent.recv_many(&mut batches, MAX_BATCHES) => if count > 0 { Next::Batches } else { break },
+            Some(next) = bulk => next,
+        };
+        let (text, parts, is_last_part) = match next {
+            Next::Batches => {
+                if let Some(latest) = batches.iter_mut().rev().find_map(|batch| batch.transfer.take()) {
+                    transfer = Some((latest, 0));
+                }
+                write_batches(shared, &mut sink, &mut batches, codec).await?;
+                continue;
+            }
+            Next::BundleChunk(text) => (text, PARTS_PER_CHUNK, false),
+            Next::ArgsPart => {
+                let (current, offset) = transfer.as_mut()?;
+                let part = current.part(*offset);
+                *offset += part.text.len();
+                let is_last_part = *offset >= part.total;
+                (Extension::ArgsPart(part).encode(), 1, is_last_part)
+            }
+        };
+        sent_parts += parts;
+        write(&mut sink, Frame::Text(text)).await?;
+        let ping = Message::Ping(sent_parts.to_string().into());
+        tokio::time::timeout(WRITE_TIMEOUT, sink.send(ping)).await.ok()?.ok()?;
+        transfer.take_if(|_| is_last_part);
     }
     let frame = CloseFrame { code: close_code::NORMAL, reason: "".into() };
     tokio::time::timeout(WRITE_TIMEOUT, sink.send(Message::Close(Some(frame)))).await.ok()?.ok()

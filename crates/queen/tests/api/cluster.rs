@@ -11,6 +11,7 @@ use antfarm_model::{CostClass, FeatureLevel, Manifest, Name, TokenHash};
 use antfarm_queen::{Queen, QueenConfig, QueenHandle, QueenOptions};
 use antfarm_replication::SystemRuntime;
 use antfarm_storage::{MemoryDisk, MemoryEngine};
+use antfarm_store::MemoryBackend;
 use tokio::time::Instant;
 
 use crate::clocks::Clocks;
@@ -60,23 +61,39 @@ impl Cluster {
     /// Like [`Cluster::of`], with one queen per entry of `levels`, which is that queen's highest supported feature
     /// level.
     pub(crate) async fn with_levels(levels: &[FeatureLevel], overrides: &[(&str, &str)]) -> Self {
-        Self::build(levels, overrides, None).await
+        Self::starting(levels, overrides, None).await.with_echo().await
     }
 
     /// Like [`Cluster::with_levels`], with `auth.enabled`. Clients present the bootstrap token.
     pub(crate) async fn with_auth(levels: &[FeatureLevel], overrides: &[(&str, &str)]) -> Self {
-        Self::build(levels, overrides, Some(BOOTSTRAP)).await
+        Self::starting(levels, overrides, Some(BOOTSTRAP)).await.with_echo().await
     }
 
-    async fn build(levels: &[FeatureLevel], overrides: &[(&str, &str)], token: Option<&str>) -> Self {
-        let cluster = Self::starting(levels, overrides, token).await;
+    /// Like [`Cluster::of`], with this store on every queen. It does not wait for the store's marker.
+    pub(crate) async fn with_store(number: usize, backend: &MemoryBackend, overrides: &[(&str, &str)]) -> Self {
+        let levels = vec![FeatureLevel::LATEST; number];
+        Self::starting_with_store(&levels, overrides, None, Some(backend)).await.with_echo().await
+    }
+
+    /// Waits for a leader, and declares the tool `echo`.
+    pub(crate) async fn with_echo(self) -> Self {
         let manifest = Manifest::new(Name::new("echo").expect("a name"), CostClass::Io);
-        cluster.client().put_tool(&ManifestDocument::from(&manifest)).await.expect("a leader is elected");
-        cluster
+        self.client().put_tool(&ManifestDocument::from(&manifest)).await.expect("a leader is elected");
+        self
     }
 
     /// Starts the queens of a new cluster without waiting for a leader.
     pub(crate) async fn starting(levels: &[FeatureLevel], overrides: &[(&str, &str)], token: Option<&str>) -> Self {
+        Self::starting_with_store(levels, overrides, token, None).await
+    }
+
+    /// Like [`Cluster::starting`], with this store on every queen.
+    pub(crate) async fn starting_with_store(
+        levels: &[FeatureLevel],
+        overrides: &[(&str, &str)],
+        token: Option<&str>,
+        backend: Option<&MemoryBackend>,
+    ) -> Self {
         let number = levels.len();
         let network = MemoryNetwork::default();
         let clocks = Clocks::new();
@@ -96,6 +113,9 @@ impl Cluster {
         };
         for id in 1..=number {
             cluster.set_bootstrap_token(id, token);
+            if let Some(backend) = backend {
+                cluster.options(id).set_store_backend(Some(Arc::new(backend.clone())));
+            }
             cluster.start_with_level(id, levels[id - 1]).await;
         }
         cluster
@@ -126,6 +146,11 @@ impl Cluster {
         let options = &mut self.configs[id - 1].1;
         options.auth_enabled = secret.is_some();
         options.bootstrap_token_sha256 = secret.map(|secret| TokenHash::of(secret.as_bytes()).to_string());
+    }
+
+    /// The options for a queen's next start.
+    pub(crate) fn options(&mut self, id: usize) -> &mut QueenOptions {
+        &mut self.configs[id - 1].1
     }
 
     fn client_with(&self, ids: &[usize], token: Option<String>, timeout: Duration) -> Client {

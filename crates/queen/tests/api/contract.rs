@@ -28,11 +28,11 @@ async fn every_path_has_exactly_the_documented_methods_and_accepts_the_documente
         for (method, operation) in methods {
             operations += 1;
             let parameters = operation["parameters"].as_array().expect("parameters").iter();
-            for parameter in parameters.filter(|parameter| parameter["in"] == "query") {
-                let schema = &parameter["schema"];
-                let value =
-                    schema["enum"][0].as_str().unwrap_or(if schema["type"] == "boolean" { "true" } else { "1" });
-                let uri = format!("{path}?{}={value}", parameter["name"].as_str().expect("a name"));
+            let parameters = parameters.filter(|parameter| parameter["in"] == "query");
+            for parameter in parameters.clone() {
+                let others = parameters.clone().filter(|other| other["required"] == true && *other != parameter);
+                let query: Vec<String> = others.chain([parameter]).map(sample).collect();
+                let uri = format!("{path}?{}", query.join("&"));
                 let request = Request::builder().method(method.to_uppercase().as_str()).uri(&uri);
                 assert_ne!(send(&cluster, 1, request, "").await.status(), 400, "{method} {uri}");
             }
@@ -83,6 +83,13 @@ async fn a_missing_result_is_null_in_a_node_view_and_omitted_in_a_node_list() {
     let text = async |path| read(&cluster.client(), path).await.expect("it exists").text();
     assert!(text("/v1/graphs/g/nodes/a").await.ends_with(r#""needs":[],"needs_count":0,"args":[1],"result":null}"#));
     assert!(text("/v1/graphs/g/nodes").await.ends_with(r#""reason":null}],"next":null}"#));
+}
+
+/// A query parameter with a valid value.
+fn sample(parameter: &Value) -> String {
+    let (name, schema) = (parameter["name"].as_str().expect("a name"), &parameter["schema"]);
+    let value = schema["enum"][0].as_str().unwrap_or(if schema["type"] == "boolean" { "true" } else { "1" });
+    format!("{name}={}", value.repeat(if name == "bundle" { 64 } else { 1 }))
 }
 
 fn websocket(version: &str) -> Builder {

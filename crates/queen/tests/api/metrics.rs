@@ -11,7 +11,7 @@ use crate::cluster::{Cluster, read};
 use crate::forager::{Forager, hello};
 use crate::storage_failure::assigned;
 
-async fn metric(cluster: &Cluster, queen: usize, series: &str) -> Option<u64> {
+pub(crate) async fn metric(cluster: &Cluster, queen: usize, series: &str) -> Option<u64> {
     let page = read(&cluster.client_of(&[queen]), "/metrics").await.expect("the queen responds");
     let page = String::from_utf8_lossy(&page.body);
     let value = page.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' '))?;

@@ -11,6 +11,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::problem::{Kind, Problem};
 use crate::api::Api;
+use crate::api::resources::bundles;
 
 /// How long a client may stop sending a body before the request fails.
 const BODY_TIMEOUT: Duration = Duration::from_mins(1);
@@ -20,6 +21,16 @@ const TIME_PER_BYTE: Duration = Duration::from_micros(16);
 
 const KIB: usize = 1 << 10;
 
+/// Selects the maximum size of a route's body.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum BodyLimit {
+    Bytes(u64),
+    /// `limits.graph_bytes`.
+    Graph,
+    /// `limits.bundle_bytes`.
+    Bundle,
+}
+
 /// A complete body, with a permit for its part of the memory budget that all bodies share.
 pub(crate) struct BufferedBody {
     pub(crate) bytes: Bytes,
@@ -27,17 +38,27 @@ pub(crate) struct BufferedBody {
 }
 
 impl Api {
-    /// Reads a body of at most `limit` bytes.
-    pub(crate) async fn read_body(&self, headers: &HeaderMap, body: Body, limit: u64) -> Result<BufferedBody, Problem> {
+    /// Reads a body. One whose `Content-Length` is over the limit is refused unread.
+    pub(crate) async fn read_body(
+        &self,
+        headers: &HeaderMap,
+        body: Body,
+        limit: BodyLimit,
+    ) -> Result<BufferedBody, Problem> {
+        let (limit, too_large): (u64, fn(u64) -> Problem) = match limit {
+            BodyLimit::Bytes(bytes) => (bytes, too_large),
+            BodyLimit::Graph => (self.shared.settings.current().limits.graph_bytes, too_large),
+            BodyLimit::Bundle => (self.shared.options.bundle_limit(), bundles::too_large),
+        };
         let stated = headers.get(header::CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse::<u64>().ok());
         if stated.is_some_and(|stated| stated > limit) {
             return Err(too_large(limit));
         }
-        self.collect(body, limit).await
+        self.collect(body, limit, too_large).await
     }
 
     /// Reserves memory as the bytes arrive, so that a large `Content-Length` alone cannot use up the budget.
-    async fn collect(&self, body: Body, limit: u64) -> Result<BufferedBody, Problem> {
+    async fn collect(&self, body: Body, limit: u64, too_large: fn(u64) -> Problem) -> Result<BufferedBody, Problem> {
         let mut body = Limited::new(body, usize::try_from(limit).unwrap_or(usize::MAX));
         let mut permit = self.reserve_kib(1)?;
         let mut bytes = BytesMut::new();

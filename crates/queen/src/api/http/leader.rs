@@ -4,18 +4,19 @@ use std::pin::pin;
 use std::time::Duration;
 
 use antfarm_api::{Operation, RequestKey, headers};
-use antfarm_model::{Limits, MemberId};
+use antfarm_model::MemberId;
 use antfarm_planted::{Bug, planted};
 use antfarm_replication::Leadership;
 use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::http::request::Parts;
-use axum::http::{HeaderValue, Method};
+use axum::http::{HeaderValue, Method, Uri};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use tokio::time::{Instant, timeout};
 
+use super::body::BodyLimit;
 use super::forward::{FORWARDED, ForwardFailure};
 use super::problem::{EXPIRED, Kind, NOT_LEADING, Problem, is_inconclusive};
 use crate::api::Api;
@@ -69,8 +70,7 @@ struct Delivery<'a> {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct LeaderRoute {
     pub(crate) check: LeaderCheck,
-    /// Returns the maximum body size in bytes.
-    pub(crate) body_bytes: fn(Limits) -> u64,
+    pub(crate) body: BodyLimit,
 }
 
 /// Middleware that runs the handler on the leader, or on this queen for a stale read.
@@ -79,12 +79,11 @@ pub(crate) async fn at_leader(
     request: Request,
     next: Next,
 ) -> Result<Response, Problem> {
-    if is_stale_read(&request) {
+    if is_stale_read(request.method(), request.uri()) {
         return Ok(next.run(request).await);
     }
     let (parts, body) = request.into_parts();
-    let buffered =
-        api.read_body(&parts.headers, body, (route.body_bytes)(api.shared.settings.current().limits)).await?;
+    let buffered = api.read_body(&parts.headers, body, route.body).await?;
     let resend = if operation.takes_request_key() && api.effective_key(&parts.headers)?.is_some() {
         Resend::Keyed
     } else if operation.takes_request_key() && api.request_position().is_some() {
@@ -105,9 +104,8 @@ pub(crate) async fn at_leader(
     Ok(api.run_or_forward(parts, &buffered.bytes, (route.check, resend), run_locally).await)
 }
 
-fn is_stale_read(request: &Request) -> bool {
-    let query = request.uri().query().unwrap_or_default();
-    request.method() == Method::GET && query.split('&').any(|part| part == "consistency=stale")
+pub(super) fn is_stale_read(method: &Method, uri: &Uri) -> bool {
+    method == Method::GET && uri.query().unwrap_or_default().split('&').any(|part| part == "consistency=stale")
 }
 
 impl Api {

@@ -35,6 +35,7 @@ impl From<Refusal> for Problem {
             Refusal::RepeatsIrrevocable { .. } | Refusal::DeadlinePassedInRestore { .. } => {
                 Self::new(Kind::ConfirmationRequired, detail)
             }
+            Refusal::UnknownBundle(_) => Self::new(Kind::UnknownBundle, detail),
             Refusal::TooManyUploads => Self::overloaded(detail),
             Refusal::RequestExpired => Self::new(Kind::RequestExpired, detail),
             Refusal::RequestIdReused => Self::new(Kind::KeyReused, detail),
@@ -58,6 +59,8 @@ impl From<Refusal> for Problem {
             | Refusal::NoSuchToolThere
             | Refusal::PinnedElsewhere
             | Refusal::LabelsNotMet
+            | Refusal::NoStoreThere
+            | Refusal::StoreChanged
             | Refusal::AtLimit
             | Refusal::NothingToDecide
             | Refusal::WrongFence

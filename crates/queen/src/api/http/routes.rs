@@ -9,6 +9,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodFilter, on};
 
 use super::authorize::{as_caller, authorize};
+use super::body::BodyLimit;
 use super::handler::Handler;
 use super::indexed::INDEX;
 use super::leader::{LeaderCheck, LeaderRoute, at_leader};
@@ -21,11 +22,12 @@ use crate::api::resources::cluster::{self, backup, members, overview, restore, u
 use crate::api::resources::drills::{self, faults};
 use crate::api::resources::foragers::{self, session};
 use crate::api::resources::graphs::{self, resume, retry, structure, submit, timeline};
-use crate::api::resources::nodes::{self, attempts, decide, explain, logs, results};
-use crate::api::resources::{dashboard, events, health, schedules, tokens, tools};
+use crate::api::resources::nodes::{self, attempts, decide, explain, files, logs, results};
+use crate::api::resources::store::{self, prune};
+use crate::api::resources::{bundles, dashboard, events, health, schedules, tokens, tools};
 
-/// Maximum body size of every request except a graph submission.
-const MAX_SMALL_BODY: u64 = 1 << 20;
+/// The limit of every request body except a graph or a bundle.
+const SMALL_BODY: BodyLimit = BodyLimit::Bytes(1 << 20);
 
 /// All routes of the API.
 pub(crate) fn router(api: Api) -> Router {
@@ -60,10 +62,10 @@ pub(crate) fn router(api: Api) -> Router {
 
 /// The handler of an operation, and how the leader runs it. Without a `LeaderRoute`, the receiving queen responds itself.
 fn handler(operation: Operation) -> (Handler, Option<LeaderRoute>) {
-    let route = |check, body_bytes: fn(antfarm_model::Limits) -> u64| Some(LeaderRoute { check, body_bytes });
-    let current = route(LeaderCheck::Current, |_| MAX_SMALL_BODY);
-    let proposed = route(LeaderCheck::Quorum, |_| MAX_SMALL_BODY);
-    let submitted = route(LeaderCheck::Quorum, |limits| limits.graph_bytes);
+    let route = |check, body| Some(LeaderRoute { check, body });
+    let current = route(LeaderCheck::Current, SMALL_BODY);
+    let proposed = route(LeaderCheck::Quorum, SMALL_BODY);
+    let submitted = route(LeaderCheck::Quorum, BodyLimit::Graph);
     match operation {
         Operation::FrontPage => (Handler::new(dashboard::show), None),
         Operation::OpenApi => (Handler::new(openapi), None),
@@ -132,6 +134,16 @@ fn handler(operation: Operation) -> (Handler, Option<LeaderRoute>) {
         Operation::EndDrill => (Handler::new(drills::end), proposed),
         Operation::InjectFault => (Handler::new(faults::inject), None),
         Operation::HealFault => (Handler::new(faults::heal), None),
+        Operation::PutBundle => (Handler::new(bundles::put), route(LeaderCheck::Current, BodyLimit::Bundle)),
+        Operation::KeepBundle => (Handler::new(bundles::keep), current),
+        Operation::ReadBundle => (Handler::new(bundles::read), current),
+        Operation::ListFiles => (Handler::new(files::list), None),
+        Operation::ReadFile => (Handler::new(files::content), None),
+        Operation::ReadFiles => (Handler::new(files::archive), None),
+        Operation::ShowStore => (Handler::new(store::show), current),
+        Operation::AdoptStore => (Handler::new(store::adopt), current),
+        Operation::PreviewPrune => (Handler::new(prune::preview), current),
+        Operation::PruneStore => (Handler::new(prune::post), current),
     }
 }
 

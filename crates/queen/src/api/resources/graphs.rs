@@ -80,11 +80,13 @@ pub(crate) async fn show(
     }
     let snapshot = api.snapshot(&id)?;
     let (at, run, max_parallel) = (snapshot.at, snapshot.graph.run(), snapshot.graph.shape().max_parallel());
+    let bundle = snapshot.graph.shape().bundle();
     let (graph, masked_results) =
         api.build_view(snapshot, |snapshot| (snapshot.graph_view(), snapshot.masked_results())).await;
     let submitted_by = api.shared.replica.read(|state| state.submitter(GraphNo(graph.number)).map(ToString::to_string));
     let mut view = GraphReport::from(GraphDetails { graph, submitted_by, run, max_parallel });
     view.masked_results = masked_results;
+    view.bundle = bundle.map(|digest| digest.to_string());
     Ok(Indexed { at, view })
 }
 

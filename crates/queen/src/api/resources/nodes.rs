@@ -3,9 +3,11 @@
 pub(crate) mod attempts;
 pub(crate) mod decide;
 pub(crate) mod explain;
+pub(crate) mod files;
 pub(crate) mod logs;
 mod manner;
 pub(crate) mod results;
+mod transfers;
 pub(crate) mod wording;
 
 use antfarm_api::InstanceState;
@@ -66,9 +68,9 @@ pub(crate) async fn show(api: Api, Path((id, node)): Path<(String, String)>, _: 
     let node_ref = snapshot.node_ref(&node)?;
     let instance = InstanceId { graph: snapshot.graph.no, node: node_ref.node, index: node_ref.index.unwrap_or(0) };
     if api.shared.replica.read(|state| state.has_large_arguments(instance)) {
-        return api.run_with_parse_permit(move || Json(snapshot.node_details(node_ref)).into_response()).await;
+        return api.run_with_parse_permit(move || Json(snapshot.node_report(node_ref)).into_response()).await;
     }
-    Ok(Json(api.build_view(snapshot, move |snapshot| snapshot.node_details(node_ref)).await).into_response())
+    Ok(Json(api.build_view(snapshot, move |snapshot| snapshot.node_report(node_ref)).await).into_response())
 }
 
 /// Parses a path segment as a `Name`.

@@ -6,11 +6,11 @@ mod view;
 use std::sync::Arc;
 
 use antfarm_api::ScheduleFilter;
-use antfarm_api::requests::{NoQuery, Page};
+use antfarm_api::requests::{BundleQuery, NoQuery, Page};
 use antfarm_api::views::{AppliedSchedule, SchedulePage, ScheduleReport, ScheduleView, WarningView};
 use antfarm_model::document::{self, Format, ReadOptions, ScheduleFile};
 use antfarm_model::{Fault, Limits, Name, SHELL_TOOL, Schedule, ScheduledTime, Timing, WallTime};
-use antfarm_scheduler::{Command, Refusal, Reply, RunKind, ScheduleCommand};
+use antfarm_scheduler::{Command, Refusal, Reply, RunKind, ScheduleCommand, ScheduleRecord};
 use axum::Json;
 use axum::extract::Path;
 use axum::http::{HeaderMap, StatusCode, header};
@@ -21,7 +21,9 @@ use self::view::Snapshot;
 use crate::api::Api;
 use crate::api::http::extract::{Params, page_limit, state_filter};
 use crate::api::http::problem::{Kind, Problem};
+use crate::api::resources::bundles::query_digest;
 use crate::api::resources::graphs::submit::{unknown_tools_in_graph, unknown_tools_in_tree};
+use crate::api::resources::store::requirements::first_producer;
 use crate::capacity::watermarks::Demand;
 use crate::leader::schedules::build_graph;
 
@@ -52,24 +54,34 @@ pub(crate) async fn show(api: Api, Path(id): Path<String>, _: NoQuery) -> Result
 pub(crate) async fn put(
     api: Api,
     Path(id): Path<String>,
-    _: NoQuery,
+    Params(query): Params<BundleQuery>,
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<(StatusCode, Json<AppliedSchedule>), Problem> {
     let id = Name::new(&id).map_err(|why| Problem::bad_request(format!("invalid id: {why}")))?;
     let content_type = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
     let mut options = ReadOptions::new(content_type.map_or(Format::Detect, Format::of_media_type));
-    options.id = Some(id.clone());
+    let bundle = query.bundle.as_deref().map(query_digest).transpose()?;
+    (options.id, options.bundle) = (Some(id.clone()), bundle);
     let (limits, tools, now) = (api.shared.settings.current().limits, api.known_tools(), api.wall_time());
     let may_expand = document::may_expand(&body);
     let read = move || read(&body, &options, &limits, &tools, now);
     let read = if may_expand { api.run_with_parse_permit(read).await? } else { api.shared.env.blocking(read).await };
-    let Checked { schedule, mut warnings, run_node } = read.map_err(Problem::invalid)?;
+    let Checked { schedule, mut warnings, run_node, producer } = read.map_err(Problem::invalid)?;
     warnings.extend(run_node.and_then(|node| api.shell_warning(&node)));
 
-    let is_stored =
-        api.shared.replica.read(|state| state.schedule(&id).is_some_and(|old| **old.definition() == schedule));
-    let command = ScheduleCommand::Put(Arc::new(schedule));
+    let is_same = |old: &ScheduleRecord| **old.definition() == schedule && old.bundle() == bundle;
+    let is_stored = api.shared.replica.read(|state| state.schedule(&id).is_some_and(is_same));
+    if bundle.is_some() || producer.is_some() {
+        api.require_files_level().await?;
+    }
+    if let Some(producer) = &producer {
+        if !is_stored && api.earlier_reply().is_none() {
+            api.require_store(producer)?;
+        }
+        warnings.extend(api.store_warning(producer));
+    }
+    let command = ScheduleCommand::put(Arc::new(schedule), bundle);
     let bytes = command.size() as u64;
     let _reservation = match api.shared.capacity.admit(Demand { state_bytes: bytes, log_bytes: bytes }).await {
         Err(shortage) if !is_stored => {
@@ -133,6 +145,8 @@ struct Checked {
     warnings: Vec<Fault>,
     /// The first node with a shell command (`run`).
     run_node: Option<Name>,
+    /// The first node with `outputs`.
+    producer: Option<Name>,
 }
 
 /// Parses and validates a schedule. The graph of its next run gets the same checks as a submission.
@@ -161,11 +175,12 @@ fn read(
     };
     let time = next_time(&schedule.timing, &schedule.timezone).unwrap_or(ScheduledTime::utc(now));
     let invalid = |message| vec![Fault { path: "graph".to_owned(), position: None, message }];
-    build_graph(&schedule, RunKind::Scheduled, time, limits).map_err(invalid)?;
-    let (bytes, most) = (ScheduleCommand::Put(Arc::new(schedule.clone())).size(), limits.entry_bytes as usize / 2);
+    build_graph(&schedule, options.bundle, RunKind::Scheduled, time, limits).map_err(invalid)?;
+    let (bytes, most) =
+        (ScheduleCommand::put(Arc::new(schedule.clone()), options.bundle).size(), limits.entry_bytes as usize / 2);
     if bytes > most {
         return Err(invalid(format!("the schedule takes {bytes} bytes, more than {most}, half of limits.entry_bytes")));
     }
     let run_node = graph.nodes.iter().find(|node| node.tool.as_str() == SHELL_TOOL).map(|node| node.id.clone());
-    Ok(Checked { schedule, warnings: graph.warnings(time.at), run_node })
+    Ok(Checked { schedule, warnings: graph.warnings(time.at), run_node, producer: first_producer(&graph) })
 }

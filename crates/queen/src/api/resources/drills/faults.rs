@@ -16,6 +16,7 @@ use tokio::time::Instant;
 
 use super::drill_id;
 use crate::api::Api;
+use crate::api::http::body::BodyLimit;
 use crate::api::http::extract::json;
 use crate::api::http::problem::{Kind, Problem};
 
@@ -32,7 +33,7 @@ pub(crate) async fn inject(
     body: Body,
 ) -> Result<Json<FaultView>, Problem> {
     let requested_at = Instant::now();
-    let body = api.read_body(&headers, body, MAX_BODY_BYTES).await?;
+    let body = api.read_body(&headers, body, BodyLimit::Bytes(MAX_BODY_BYTES)).await?;
     let (drill, request): (DrillId, FaultRequest) = (drill_id(&id)?, json(&body.bytes)?);
     api.check_request(&request)?;
     let FaultRequest { kind, number, term, duration_ms, .. } = request;

@@ -1,9 +1,11 @@
 //! A snapshot of one graph, from which handlers build views without holding the state lock.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use antfarm_api::views::{
-    CountsView, GraphView, JsonText, MaskedResults, NodeDetails, NodeView, Requirements, TroubleView,
+    CountsView, GraphView, JsonText, MaskedResults, NodeDetails, NodeReport, NodeView, OutputsView, Requirements,
+    StoredFiles, TroubleView,
 };
 use antfarm_model::{Dependency, ForagerNo, InstanceName, LogIndex, Name, NodeNo};
 use antfarm_scheduler::{GraphRecord, GraphSummary, Instance, InstanceId, InstanceState, State};
@@ -195,9 +197,30 @@ impl GraphSnapshot {
         }
     }
 
-    pub(crate) fn node_details(&self, node_ref: NodeRef) -> NodeDetails {
+    pub(crate) fn node_report(&self, node_ref: NodeRef) -> NodeReport {
         let requires = label_map(self.graph.shape().requires(node_ref.node).map(AsRef::as_ref));
-        NodeDetails { node: self.detailed_node_view(node_ref), requirements: Requirements { requires } }
+        let details = NodeDetails { node: self.detailed_node_view(node_ref), requirements: Requirements { requires } };
+        NodeReport { details, stored: StoredFiles { outputs: self.outputs(node_ref) } }
+    }
+
+    /// The indexes of the instances that `node_ref` selects.
+    pub(crate) fn indexes(&self, node_ref: NodeRef) -> Range<u32> {
+        node_ref.index.map_or_else(|| 0..self.graph.instance_count(node_ref.node), |index| index..index + 1)
+    }
+
+    /// The committed outputs of an instance, or their sum for a whole array node. `None` if no instance has any.
+    pub(crate) fn outputs(&self, node_ref: NodeRef) -> Option<OutputsView> {
+        self.graph.shape().files(node_ref.node)?;
+        self.indexes(node_ref)
+            .filter_map(|index| self.graph.instance(node_ref.node, index)?.outputs())
+            .map(|outputs| OutputsView { files: outputs.files.into(), bytes: outputs.bytes })
+            .reduce(|sum, one| OutputsView { files: sum.files + one.files, bytes: sum.bytes.saturating_add(one.bytes) })
+    }
+
+    /// The command that runs a node and its successors again.
+    pub(crate) fn rerun_command(&self, node: NodeNo) -> String {
+        let (graph, node) = (&self.graph.shape().graph().id, self.name(NodeRef { node, index: None }));
+        format!("antfarm graph retry {graph} --from {node}")
     }
 
     /// The state of a node or instance. For a whole array node, also the instance counts by state.

@@ -14,15 +14,13 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 
 use super::resubmit::was_removed;
-use super::upload::acquire_permit;
+use super::upload::{acquire_permit, part_bytes};
 use crate::api::http::extract::Params;
 use crate::api::http::problem::{Kind, Problem};
+use crate::api::resources::bundles::query_digest;
+use crate::api::resources::store::requirements::first_producer;
 use crate::api::{Api, MAX_INLINE_BYTES};
 use crate::capacity::watermarks::{Demand, format_size};
-
-/// The maximum size of a log entry is divided by this to get the space for a graph. The rest is left for other commands
-/// and encoding overhead.
-const GRAPH_SHARE_OF_ENTRY: usize = 2;
 
 /// The maximum number of distinct `requires` sets that a submission checks against the foragers' labels.
 const MAX_CHECKED_REQUIREMENTS: usize = 16;
@@ -36,6 +34,7 @@ pub(crate) async fn submit(
 ) -> Result<Response, Problem> {
     let limits = api.shared.settings.current().limits;
     let options = read_options(&headers, query)?;
+    let has_bundle = options.bundle.is_some();
     if !api.shared.capacity.can_parse(&body) {
         let (member, size) = (api.shared.config.id, format_size(body.len() as u64));
         let detail = format!(
@@ -52,11 +51,19 @@ pub(crate) async fn submit(
     };
     let is_small = body.len() <= MAX_INLINE_BYTES && !document::may_expand(&body);
     let read = if is_small { read() } else { api.run_with_parse_permit(read).await? };
-    let ParsedGraph { id, bytes, demand, mut warnings, run_node, requirements } = read.map_err(Problem::invalid)?;
+    let ParsedGraph { id, bytes, demand, mut warnings, run_node, producer, requirements } =
+        read.map_err(Problem::invalid)?;
+    if has_bundle || producer.is_some() {
+        api.require_files_level().await?;
+    }
+    if let Some(producer) = &producer {
+        api.require_store_unless_submitted(producer, &id, &bytes).await?;
+        warnings.extend(api.store_warning(producer));
+    }
     warnings.extend(run_node.and_then(|node| api.shell_warning(&node)));
     warnings.extend(requirements.iter().filter_map(|(labels, node)| api.label_warning(node, labels)));
     drop(body);
-    let commit = api.commit_graph(&id, bytes, demand, limits.entry_bytes as usize / GRAPH_SHARE_OF_ENTRY);
+    let commit = api.commit_graph(&id, bytes, demand, part_bytes(&limits));
     let new = if planted(Bug::AckBeforeCommit) {
         let Ok(new) = tokio::time::timeout(Duration::from_millis(100), commit).await else {
             return Ok(uncommitted(&id));
@@ -72,7 +79,7 @@ pub(crate) async fn submit(
     Ok((status, [(header::LOCATION, format!("/v1/graphs/{id}"))], view).into_response())
 }
 
-/// Takes the format from `Content-Type`, and `id` and `param.NAME` from the query.
+/// Takes the format from `Content-Type`, and `id`, `bundle` and `param.NAME` from the query.
 fn read_options(headers: &HeaderMap, query: Vec<(String, String)>) -> Result<ReadOptions, Problem> {
     let content_type = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
     let mut options = ReadOptions::new(content_type.map_or(Format::Detect, Format::of_media_type));
@@ -82,9 +89,11 @@ fn read_options(headers: &HeaderMap, query: Vec<(String, String)>) -> Result<Rea
         } else if key == "id" {
             let id = Name::new(&value).map_err(|why| Problem::bad_request(format!("invalid id: {why}")))?;
             options.id.replace(id).is_some()
+        } else if key == "bundle" {
+            options.bundle.replace(query_digest(&value)?).is_some()
         } else {
             return Err(Problem::bad_request(format!(
-                "unknown query parameter `{key}`, expected `id` or `param.NAME`"
+                "unknown query parameter `{key}`, expected `id`, `bundle` or `param.NAME`"
             )));
         };
         if is_repeated {
@@ -106,6 +115,17 @@ fn uncommitted(id: &str) -> Response {
 impl Api {
     pub(crate) fn known_tools(&self) -> Vec<String> {
         self.shared.replica.read(|state| state.manifests().map(|tool| tool.name.to_string()).collect())
+    }
+
+    /// Refuses a graph with outputs if this queen has no store. A duplicate of an accepted graph stays a duplicate.
+    async fn require_store_unless_submitted(&self, producer: &Name, id: &str, bytes: &[u8]) -> Result<(), Problem> {
+        let Err(problem) = self.require_store(producer) else { return Ok(()) };
+        self.shared.replica.read_index().await.map_err(|_| Problem::no_leader())?;
+        if self.earlier_reply().is_some() || self.is_submitted(id, &[bytes.into()]).await? {
+            Ok(())
+        } else {
+            Err(problem)
+        }
     }
 
     /// A warning if `node` would wait because no forager allows shell commands.
@@ -136,7 +156,7 @@ impl Api {
         &self,
         read: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Problem> {
-        let permit = acquire_permit(&self.large_graphs).await?;
+        let permit = acquire_permit(&self.large_graphs, "large graphs are waiting to be parsed").await?;
         // The closure owns the permit, so it is held until parsing ends even if the client disconnects.
         let read = move || (read(), drop(permit)).0;
         Ok(self.shared.env.blocking(read).await)
@@ -153,6 +173,8 @@ pub(crate) struct ParsedGraph {
     warnings: Vec<Fault>,
     /// The first node with a shell command (`run`).
     run_node: Option<Name>,
+    /// The first node with `outputs`.
+    producer: Option<Name>,
     /// Each distinct set of required labels, with the first node that requires it.
     requirements: BTreeMap<Arc<Labels>, Name>,
 }
@@ -186,6 +208,7 @@ pub(crate) fn read(
                 demand,
                 warnings: graph.warnings(now),
                 run_node,
+                producer: first_producer(&graph),
                 requirements,
             })
         }

@@ -1,4 +1,4 @@
-//! Proposes a graph, whole or in parts, so that a large one enters the log once however often it is submitted.
+//! Proposes a graph or bundle, whole or in parts, so that a large one enters the log once however often it is sent.
 //!
 //! An upload's id is a hash of its bytes. Identical submissions run one at a time, and each skips the data that the
 //! state already has: the whole graph, or the parts that an earlier leader committed.
@@ -7,6 +7,7 @@ use std::hash::{DefaultHasher, Hasher};
 use std::sync::Arc;
 use std::time::Duration;
 
+use antfarm_model::Limits;
 use antfarm_planted::{Bug, planted};
 use antfarm_scheduler::{Command, GraphSource, Reply};
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -20,7 +21,11 @@ use crate::capacity::watermarks::Demand;
 /// Graphs up to this size are proposed without checking for a duplicate, which `apply` detects anyway.
 const DEDUPLICATE_BYTES: usize = 16 << 10;
 
-/// How long a large graph may wait for a parsing permit, and then again for an upload permit.
+/// The maximum size of a log entry is divided by this to get the size of a part. The rest is left for other commands and
+/// encoding overhead.
+const PART_SHARE_OF_ENTRY: usize = 2;
+
+/// How long a request may wait for each permit, such as one for parsing and then one for uploading.
 const PERMIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long to wait for the queens to decode the uploaded parts. After that the submission is proposed anyway, and
@@ -29,6 +34,28 @@ const DECODE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Number of parts proposed concurrently. Other writes queue behind them, for one second per part at 5 Mbit/s.
 const CONCURRENT_PARTS: usize = 2;
+
+/// An encoded graph or a bundle's archive, cut into parts that each fit a log entry.
+pub(crate) struct Upload {
+    /// A hash of the bytes. It may differ between builds; then a new leader of another build restarts the upload
+    /// instead of resuming it.
+    pub(crate) id: u64,
+    parts: Vec<Arc<[u8]>>,
+}
+
+impl Upload {
+    pub(crate) fn new(bytes: &[u8], part_bytes: usize) -> Self {
+        let mut hasher = DefaultHasher::new();
+        hasher.write_usize(part_bytes);
+        hasher.write(bytes);
+        Self { id: hasher.finish(), parts: bytes.chunks(part_bytes).map(Arc::from).collect() }
+    }
+}
+
+/// The maximum size of a part.
+pub(crate) const fn part_bytes(limits: &Limits) -> usize {
+    limits.entry_bytes as usize / PART_SHARE_OF_ENTRY
+}
 
 impl Api {
     /// Commits the encoded graph `id` in parts of at most `part_bytes`, and returns whether it is new.
@@ -47,9 +74,9 @@ impl Api {
         {
             return self.propose_graph(GraphSource::Inline(bytes.into())).await;
         }
-        let (upload, parts) = self.shared.env.blocking(move || split(&bytes, part_bytes)).await;
-        let lock = self.upload_locks.lock(upload).await;
-        if !planted(Bug::SubmittedTwice) && self.is_submitted(id, &parts).await? {
+        let upload = self.shared.env.blocking(move || Upload::new(&bytes, part_bytes)).await;
+        let lock = self.upload_locks.lock(upload.id).await;
+        if !planted(Bug::SubmittedTwice) && self.is_submitted(id, &upload.parts).await? {
             return Ok(false);
         }
         let reservation = match self.shared.capacity.admit(demand).await {
@@ -57,25 +84,42 @@ impl Api {
             Err(shortage) => {
                 // Before refusing, confirm leadership and catch up: this graph may be committed but not applied here.
                 self.shared.replica.read_index().await.map_err(|_| Problem::no_leader())?;
-                if self.is_submitted(id, &parts).await? {
+                if self.is_submitted(id, &upload.parts).await? {
                     return Ok(false);
                 }
                 let detail = format!("no room for graph {id}: with it, {shortage}; {}", shortage.remedy());
                 return Err(Problem::new(Kind::OutOfCapacity, detail));
             }
         };
-        let permit = if parts.len() > 1 { Some(acquire_permit(&self.uploads).await?) } else { None };
-        // The task keeps running if the client disconnects, so a retry does not propose parts that are still in flight.
-        let (api, (sender, outcome)) = (self.clone(), oneshot::channel());
+        let (api, held) = (self.clone(), (reservation, self.upload_permit(&upload).await?, lock));
+        self.run_to_completion(async move { api.upload_graph(upload).await }, held).await
+    }
+
+    /// Waits for a permit if the upload has several parts.
+    pub(crate) async fn upload_permit(&self, upload: &Upload) -> Result<Option<OwnedSemaphorePermit>, Problem> {
+        if upload.parts.len() <= 1 {
+            return Ok(None);
+        }
+        acquire_permit(&self.uploads, "large graphs or bundles are being uploaded").await.map(Some)
+    }
+
+    /// Runs `commit` in a task, and then drops `held`. The task keeps running if the client disconnects, so a retry does
+    /// not propose parts that are still in flight.
+    pub(crate) async fn run_to_completion<T: Send + 'static>(
+        &self,
+        commit: impl Future<Output = Result<T, Problem>> + Send + 'static,
+        held: impl Send + 'static,
+    ) -> Result<T, Problem> {
+        let (sender, outcome) = oneshot::channel();
         self.shared.env.spawn(async move {
-            let _ = sender.send(api.propose_parts(upload, parts).await);
-            drop((reservation, permit, lock));
+            let _ = sender.send(commit.await);
+            drop(held);
         });
         outcome.await.unwrap_or_else(|_| Err(Problem::outcome_unknown()))
     }
 
     /// Whether a linearizable read finds an identical graph, or its tombstone.
-    async fn is_submitted(&self, id: &str, parts: &[Arc<[u8]>]) -> Result<bool, Problem> {
+    pub(super) async fn is_submitted(&self, id: &str, parts: &[Arc<[u8]>]) -> Result<bool, Problem> {
         let replica = &self.shared.replica;
         let stored = || replica.read(|state| state.submitted_digest(id));
         if stored().is_none() {
@@ -87,27 +131,42 @@ impl Api {
         Ok(digest.is_some() && digest == stored())
     }
 
-    async fn propose_parts(&self, upload: u64, parts: Vec<Arc<[u8]>>) -> Result<bool, Problem> {
+    async fn upload_graph(&self, upload: Upload) -> Result<bool, Problem> {
+        let id = upload.id;
+        let part = |part, parts, bytes| Command::Upload { upload: id, part, bytes, parts };
+        let source = self.propose_parts(upload, part).await?;
+        if matches!(source, GraphSource::Uploaded { .. }) {
+            // Waiting is only an optimization: a queen that has not decoded the graph yet delays `apply` until it has.
+            let _ = timeout(DECODE_TIMEOUT, self.shared.replica.drafted(id)).await;
+        }
+        self.propose_graph(source).await
+    }
+
+    /// Proposes the parts that the state lacks, and returns the source for the final command. A single part goes into
+    /// that command. `command` takes a part's number, the number of parts, and the part's bytes.
+    pub(crate) async fn propose_parts(
+        &self,
+        Upload { id, parts }: Upload,
+        command: impl Fn(u32, u32, Arc<[u8]>) -> Command,
+    ) -> Result<GraphSource, Problem> {
         if let [whole] = parts.as_slice() {
-            return self.propose_graph(GraphSource::Inline(whole.clone())).await;
+            return Ok(GraphSource::Inline(whole.clone()));
         }
         let count = u32::try_from(parts.len())
             .map_err(|_| Problem::new(Kind::TooLarge, "the graph has too many parts: split it"))?;
         let missing: Vec<Command> = (0..)
             .zip(parts)
             .filter(|(part, bytes)| {
-                self.shared.replica.read(|state| state.uploaded_part(upload, *part)).as_ref() != Some(bytes)
+                self.shared.replica.read(|state| state.uploaded_part(id, *part)).as_ref() != Some(bytes)
             })
-            .map(|(part, bytes)| Command::Upload { upload, part, bytes, parts: count })
+            .map(|(part, bytes)| command(part, count, bytes))
             .collect();
         stream::iter(missing)
             .map(|part| self.propose_without_deduplication(vec![part]))
             .buffer_unordered(CONCURRENT_PARTS)
             .try_for_each(async |_| Ok(()))
             .await?;
-        // Waiting is only an optimization: a queen that has not decoded the graph yet delays `apply` until it has.
-        let _ = timeout(DECODE_TIMEOUT, self.shared.replica.drafted(upload)).await;
-        self.propose_graph(GraphSource::Uploaded { upload, parts: count }).await
+        Ok(GraphSource::Uploaded { upload: id, parts: count })
     }
 
     async fn propose_graph(&self, source: GraphSource) -> Result<bool, Problem> {
@@ -118,21 +177,10 @@ impl Api {
     }
 }
 
-/// Returns the upload's id and parts. The id may differ between builds; then a new leader of another build restarts an
-/// upload instead of resuming it.
-fn split(bytes: &[u8], part_bytes: usize) -> (u64, Vec<Arc<[u8]>>) {
-    let mut hasher = DefaultHasher::new();
-    hasher.write_usize(part_bytes);
-    hasher.write(bytes);
-    (hasher.finish(), bytes.chunks(part_bytes).map(Arc::from).collect())
-}
-
-/// Acquires a permit, or returns `overloaded` after `PERMIT_TIMEOUT`.
-pub(crate) async fn acquire_permit(permits: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, Problem> {
+/// Acquires a permit, or returns `overloaded` after `PERMIT_TIMEOUT`. `busy` completes the message "too many …".
+pub(crate) async fn acquire_permit(permits: &Arc<Semaphore>, busy: &str) -> Result<OwnedSemaphorePermit, Problem> {
     match timeout(PERMIT_TIMEOUT, permits.clone().acquire_owned()).await {
         Ok(Ok(permit)) => Ok(permit),
-        Ok(Err(_)) | Err(_) => {
-            Err(Problem::overloaded("too many large graphs are waiting to be parsed: try again in a moment"))
-        }
+        Ok(Err(_)) | Err(_) => Err(Problem::overloaded(format!("too many {busy}: try again in a moment"))),
     }
 }

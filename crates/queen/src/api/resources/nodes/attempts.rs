@@ -2,7 +2,7 @@
 
 use antfarm_api::AttemptState;
 use antfarm_api::requests::NoQuery;
-use antfarm_api::views::{AttemptPage, AttemptView, DecidedView, OlderView};
+use antfarm_api::views::{AttemptReport, AttemptReportPage, AttemptView, DecidedView, OlderView};
 use antfarm_scheduler::{AttemptId, AttemptTimes, ClosedAttempt, Decided, Ending, InstanceId};
 use axum::Json;
 use axum::extract::Path;
@@ -10,7 +10,7 @@ use axum::extract::Path;
 use super::manner::manner;
 use crate::api::Api;
 use crate::api::http::problem::Problem;
-use crate::api::resources::graphs::snapshot::GraphSnapshot;
+use crate::api::resources::graphs::snapshot::{GraphSnapshot, NodeRef};
 use crate::convert::ToApi;
 
 /// Lists the retained attempts of one instance, oldest first.
@@ -18,11 +18,11 @@ pub(crate) async fn list(
     api: Api,
     Path((id, node)): Path<(String, String)>,
     _: NoQuery,
-) -> Result<Json<AttemptPage>, Problem> {
+) -> Result<Json<AttemptReportPage>, Problem> {
     let snapshot = api.snapshot(&id)?;
     let id = snapshot.instance_id(&node)?;
     let Some(instance) = snapshot.graph.instance(id.node, id.index) else {
-        return Ok(Json(AttemptPage { attempts: Vec::new(), older: Vec::new() }));
+        return Ok(Json(AttemptReportPage::default()));
     };
     let older = instance.older.as_deref().map(|older| {
         let view = |(ending, count): (Ending, u32)| OlderView {
@@ -35,7 +35,14 @@ pub(crate) async fn list(
     let mut attempts: Vec<AttemptView> = instance.closed.iter().map(|attempt| closed(&snapshot, attempt)).collect();
     attempts.extend(api.open_attempts(&snapshot, id));
     attempts.sort_by_key(|view| view.fence);
-    Ok(Json(AttemptPage { attempts, older: older.unwrap_or_default() }))
+    let outputs = snapshot.outputs(NodeRef { node: id.node, index: Some(id.index) });
+    let stored_by = instance.outputs().map(|outputs| outputs.key.fence.0);
+    let report =
+        |attempt: AttemptView| AttemptReport { outputs: outputs.filter(|_| stored_by == Some(attempt.fence)), attempt };
+    Ok(Json(AttemptReportPage {
+        attempts: attempts.into_iter().map(report).collect(),
+        older: older.unwrap_or_default(),
+    }))
 }
 
 fn closed(snapshot: &GraphSnapshot, attempt: &ClosedAttempt) -> AttemptView {

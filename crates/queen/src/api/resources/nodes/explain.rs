@@ -76,6 +76,8 @@ pub(crate) async fn show(
         let review = format!("`antfarm cluster review {id}` shows what the foragers ran or still run");
         view.change = view.change.map(|change| format!("{review}; then {change}"));
     }
+    api.explain_transfer(instance, &explained.reason, &mut view);
+    api.explain_lost_input(&id, instance, &explained.reason, &mut view);
     if is_masked && state == InstanceState::Succeeded {
         view.explanation += MASKED;
         view.change = Some(AVOID_MASKING.to_owned());

@@ -65,7 +65,8 @@ impl Snapshot {
             forager: blocker.forager.as_ref().map(ToString::to_string),
             detail: blocker.to_string(),
         };
-        ScheduleReport { details: self.details(now), blocked_by: self.blockers.iter().map(view).collect() }
+        let bundle = self.record.bundle().map(|digest| digest.to_string());
+        ScheduleReport { details: self.details(now), blocked_by: self.blockers.iter().map(view).collect(), bundle }
     }
 
     fn details(&self, now: WallTime) -> ScheduleDetails {

@@ -1,0 +1,105 @@
+//! Builds one page of a list of files, reading only the listings that the page needs.
+
+use std::fmt;
+use std::str::FromStr;
+
+use antfarm_api::FileKind;
+use antfarm_api::views::{FilePage, FileView};
+use antfarm_files::EntryKind;
+use antfarm_model::{Fence, Outputs};
+use antfarm_store::ListedFile;
+use futures_util::{StreamExt, TryFutureExt, TryStreamExt, stream};
+
+use super::selection::Selection;
+use crate::api::http::problem::Problem;
+
+/// Maximum number of instances on one page.
+const MAX_INSTANCES: usize = 256;
+
+/// Number of listings read concurrently for one page.
+const CONCURRENT_LISTINGS: usize = 8;
+
+/// The first entry of a page, written as `INDEX-FENCE-POSITION`. The fence detects that the instance ran again.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Cursor {
+    index: u32,
+    fence: Fence,
+    position: usize,
+}
+
+pub(super) async fn read(selection: &Selection, after: Option<Cursor>, limit: usize) -> Result<FilePage, Problem> {
+    let (first, mut skipped) = after.map_or((0, 0), |after| (after.index, after.position));
+    let mut candidates = selection.outputs_from(first).peekable();
+    if after.is_some_and(|after| candidates.peek().is_none_or(|outputs| Cursor::at(outputs, skipped) != after)) {
+        return Err(Problem::conflict(
+            "the node ran again after the previous page was read: list its files from the start",
+        ));
+    }
+    // The state counts only regular files, so these instances have at least that many entries.
+    let (mut batch, mut entries) = (Vec::new(), 0);
+    while let Some(outputs) =
+        candidates.next_if(|_| batch.len() < MAX_INSTANCES && entries < skipped.saturating_add(limit))
+    {
+        entries += outputs.files as usize;
+        batch.push(outputs);
+    }
+    let mut next = candidates.next().map(|outputs| Cursor::at(&outputs, 0));
+    let mut listings = stream::iter(batch)
+        .map(|outputs| selection.listing(outputs).map_ok(move |listing| (outputs, listing)))
+        .buffered(CONCURRENT_LISTINGS);
+    let mut files = Vec::new();
+    while let Some((outputs, listing)) = listings.try_next().await? {
+        let (start, prefix) = (std::mem::take(&mut skipped).min(listing.entries.len()), selection.prefix(&outputs));
+        let end = listing.entries.len().min(start + limit - files.len());
+        files.extend(listing.entries[start..end].iter().map(|file| view(&prefix, file)));
+        if end < listing.entries.len() {
+            next = Some(Cursor::at(&outputs, end));
+            break;
+        }
+    }
+    Ok(FilePage {
+        files,
+        total_files: selection.total.files,
+        total_bytes: selection.total.bytes,
+        instances_without_files: selection.without_files,
+        next: next.map(|next| next.to_string()),
+    })
+}
+
+fn view(prefix: &str, ListedFile { entry, digest, .. }: &ListedFile) -> FileView {
+    let (kind, mode, bytes, target) = match &entry.kind {
+        EntryKind::Directory { mode } => (FileKind::Directory, *mode, 0, None),
+        EntryKind::File { mode, size } => (FileKind::File, *mode, *size, None),
+        EntryKind::Link { target } => (FileKind::Link, 0o777, 0, Some(target.clone())),
+    };
+    let digest = digest.map(|digest| digest.to_string());
+    FileView { path: format!("{prefix}{}", entry.path), kind: kind.into(), mode, bytes, digest, target }
+}
+
+impl Cursor {
+    const fn at(outputs: &Outputs, position: usize) -> Self {
+        Self { index: outputs.key.index, fence: outputs.key.fence, position }
+    }
+}
+
+impl fmt::Display for Cursor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}-{}-{}", self.index, self.fence.0, self.position)
+    }
+}
+
+impl FromStr for Cursor {
+    type Err = Problem;
+
+    fn from_str(text: &str) -> Result<Self, Problem> {
+        let cursor = text.split_once('-').and_then(|(index, rest)| {
+            let (fence, position) = rest.split_once('-')?;
+            Some(Self {
+                index: index.parse().ok()?,
+                fence: Fence(fence.parse().ok()?),
+                position: position.parse().ok()?,
+            })
+        });
+        cursor.ok_or_else(|| Problem::bad_request("after must be the `next` value of the previous page"))
+    }
+}

@@ -1,0 +1,150 @@
+//! The committed outputs of the instance or array node that a request names, and the problems of reading them.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use antfarm_api::views::OutputsView;
+use antfarm_model::Outputs;
+use antfarm_protocol::StoreStatus;
+use antfarm_scheduler::{InstanceState, State};
+use antfarm_store::{Listing, ReadError, Store};
+use tokio::time::timeout;
+
+use crate::api::Api;
+use crate::api::http::problem::{Kind, Problem};
+use crate::api::resources::graphs::snapshot::{GraphSnapshot, NodeRef};
+
+/// How long to wait, after a failed read, to learn whether this queen has the cluster's store.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The outputs of one instance or of a whole array node, as of one log index.
+pub(super) struct Selection {
+    api: Api,
+    snapshot: Arc<GraphSnapshot>,
+    node_ref: NodeRef,
+    /// The sum over all selected instances.
+    pub(super) total: OutputsView,
+    /// The number of selected instances that have no outputs.
+    pub(super) without_files: u32,
+}
+
+impl Selection {
+    /// Fails unless a selected instance has outputs, or the node succeeded with an empty `for_each` list.
+    pub(super) async fn new(api: Api, id: &str, node: &str) -> Result<Self, Problem> {
+        let snapshot = Arc::new(api.snapshot(id)?);
+        let node_ref = snapshot.node_ref(node)?;
+        let counted = if node_ref.index.is_some() {
+            count(&snapshot, node_ref)
+        } else {
+            let snapshot = Arc::clone(&snapshot);
+            api.shared.env.blocking(move || count(&snapshot, node_ref)).await
+        };
+        let (total, without_files) = counted?;
+        Ok(Self { api, snapshot, node_ref, total, without_files })
+    }
+
+    /// The outputs of the selected instances whose index is at least `first`, in order.
+    pub(super) fn outputs_from(&self, first: u32) -> impl Iterator<Item = Outputs> {
+        let Range { start, end } = self.snapshot.indexes(self.node_ref);
+        (start.max(first)..end).filter_map(|index| self.outputs_of(index))
+    }
+
+    fn outputs_of(&self, index: u32) -> Option<Outputs> {
+        self.snapshot.graph.instance(self.node_ref.node, index)?.outputs().copied()
+    }
+
+    /// What precedes the paths of these outputs in responses: `INDEX/` for a whole array node, and otherwise nothing.
+    pub(super) fn prefix(&self, outputs: &Outputs) -> String {
+        if self.node_ref.index.is_some() { String::new() } else { format!("{}/", outputs.key.index) }
+    }
+
+    /// Splits a path of a response into its instance's outputs and the path among them.
+    pub(super) fn locate<'p>(&self, path: &'p str) -> Option<(Outputs, &'p str)> {
+        let index = self.node_ref.index.or_else(|| path.split_once('/')?.0.parse().ok())?;
+        let outputs = self.outputs_of(index)?;
+        Some((outputs, path.strip_prefix(&self.prefix(&outputs))?))
+    }
+
+    /// When the graph was submitted, in seconds since the Unix epoch.
+    pub(super) fn submitted_at_s(&self) -> u64 {
+        self.snapshot.graph.summary().submitted_at.0 / 1_000
+    }
+
+    pub(super) fn store(&self) -> Result<&Store, Problem> {
+        self.api.shared.store.get().ok_or_else(|| {
+            let member = self.api.shared.config.id;
+            Problem::new(
+                Kind::StoreUnavailable,
+                format!("queen {member} has no store: set its store.url, or ask another queen"),
+            )
+        })
+    }
+
+    pub(super) async fn listing(&self, outputs: Outputs) -> Result<Arc<Listing>, Problem> {
+        let listing = self.api.listings.read(self.store()?, outputs).await?;
+        self.checked(listing).await
+    }
+
+    /// Converts the error of a read. Files count as gone only if this queen has the cluster's store.
+    pub(super) async fn checked<T>(&self, read: Result<T, ReadError>) -> Result<T, Problem> {
+        let error = match read {
+            Ok(value) => return Ok(value),
+            Err(error) => error,
+        };
+        let shared = &self.api.shared;
+        let (status, detail) = timeout(CHECK_TIMEOUT, shared.check_store())
+            .await
+            .unwrap_or_else(|_| (StoreStatus::Unreachable, "the store does not respond".to_owned()));
+        // A restored cluster has no marker at first. The store's own verdict then applies.
+        if status == StoreStatus::Different && shared.replica.read(State::store_marker).is_some() {
+            return Err(self.api.other_store(self.store()?));
+        }
+        let what = match error {
+            ReadError::Store(error) => return Err(error.into()),
+            ReadError::Gone | ReadError::Corrupt if status == StoreStatus::Unreachable => {
+                return Err(Problem::new(Kind::StoreUnavailable, detail));
+            }
+            ReadError::Gone => "gone from the store",
+            ReadError::Corrupt => "damaged: they do not match their committed digests",
+        };
+        let (name, rerun) = (self.snapshot.name(self.node_ref), self.snapshot.rerun_command(self.node_ref.node));
+        Err(Problem::new(
+            Kind::FilesGone,
+            format!("the files of {name} are {what}; to produce them again, run `{rerun}`"),
+        ))
+    }
+}
+
+/// The sum of the selected outputs, and the number of selected instances without any.
+fn count(snapshot: &GraphSnapshot, node_ref: NodeRef) -> Result<(OutputsView, u32), Problem> {
+    let (graph, name) = (&snapshot.graph, snapshot.name(node_ref));
+    if graph.shape().files(node_ref.node).is_none_or(|files| files.outputs.is_empty()) {
+        return Err(Problem::conflict(format!("{name} has no files: its node declares no `outputs`")));
+    }
+    if let Some(total) = snapshot.outputs(node_ref) {
+        let has_none = |index: &u32| graph.instance(node_ref.node, *index).is_none_or(|one| one.outputs().is_none());
+        return Ok((total, snapshot.indexes(node_ref).filter(has_none).map(|_| 1).sum()));
+    }
+    let has_list = graph.shape().control(node_ref.node).is_some_and(|control| control.for_each.is_some());
+    match snapshot.states(node_ref).0 {
+        InstanceState::Succeeded if has_list && graph.array_len(node_ref.node).is_none() => {
+            Ok((OutputsView::default(), 0))
+        }
+        InstanceState::Succeeded => Err(Problem::conflict(format!(
+            "{name} has no files: an operator marked it as succeeded; to produce them, run `{}`",
+            snapshot.rerun_command(node_ref.node)
+        ))),
+        state @ (InstanceState::Waiting
+        | InstanceState::Ready
+        | InstanceState::Assigned
+        | InstanceState::Running
+        | InstanceState::Failed
+        | InstanceState::Expired
+        | InstanceState::Cancelled
+        | InstanceState::Skipped
+        | InstanceState::NeedsDecision) => {
+            Err(Problem::conflict(format!("{name} has no files: it is {state}; `antfarm node explain` shows why")))
+        }
+    }
+}

@@ -1,0 +1,59 @@
+//! Checks that the cluster can run a graph with files, before the graph or its schedule is proposed.
+
+use antfarm_model::{Fault, GraphDefinition, Name};
+use antfarm_scheduler::{ForagerState, Refusal, Rule, State};
+
+use crate::api::Api;
+use crate::api::http::problem::{Kind, Problem};
+
+/// The first node with `outputs`. A graph needs the store only if it has one, because every input is an output.
+pub(crate) fn first_producer(graph: &GraphDefinition) -> Option<Name> {
+    let producer = graph.nodes.iter().find(|node| node.files.as_ref().is_some_and(|files| !files.outputs.is_empty()));
+    producer.map(|node| node.id.clone())
+}
+
+impl Api {
+    /// Fails below the feature level of files. Runs on the leader.
+    pub(crate) async fn require_files_level(&self) -> Result<(), Problem> {
+        let (needed, level) = (Rule::Files.since(), || self.shared.replica.read(State::feature_level));
+        if level() < needed {
+            // A new leader may not have applied the upgrade yet.
+            self.shared.replica.read_index().await.map_err(|_| Problem::no_leader())?;
+        }
+        let current = level();
+        if current < needed {
+            let refusal = Refusal::UpgradeRequired { needed, current };
+            return Err(Problem::new(Kind::FeatureLevelTooLow, format!("cannot use files yet: {refusal}")));
+        }
+        Ok(())
+    }
+
+    /// Fails if this queen has no store for the outputs of `producer`.
+    pub(crate) fn require_store(&self, producer: &Name) -> Result<(), Problem> {
+        match self.shared.store.get() {
+            Some(_) => Ok(()),
+            None => Err(self.no_store(&format!("the node {producer} has outputs, which need an object store"))),
+        }
+    }
+
+    pub(super) fn no_store(&self, need: &str) -> Problem {
+        let member = self.shared.config.id;
+        Problem::new(
+            Kind::NoStore,
+            format!("{need}, but queen {member} has none: set store.url on every queen and forager"),
+        )
+    }
+
+    /// A warning if `producer` would wait because no forager has found the cluster's store.
+    pub(crate) fn store_warning(&self, producer: &Name) -> Option<Fault> {
+        let is_found = self.shared.replica.read(|state| {
+            let present = state.foragers().filter(|forager| forager.state() != ForagerState::Lost);
+            let mut markers = present.filter_map(|forager| state.forager_store(forager.no));
+            markers.any(|marker| Some(marker) == state.store_marker())
+        });
+        let message = "no forager has the cluster's store, so the node waits; set store.url on a forager, and check \
+                       `antfarm store status`";
+        let path = format!("nodes.{producer}.outputs");
+        (!is_found).then(|| Fault { path, position: None, message: message.to_owned() })
+    }
+}

@@ -1,0 +1,147 @@
+//! The leader's writes to the object store: the marker, the heartbeat and deletions.
+//!
+//! A separate task makes the requests, so that a slow store never delays the leader's loop.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use antfarm_model::StoreMarker;
+use antfarm_protocol::AttemptRef;
+use antfarm_scheduler::{AttemptId, Event, FilesCommand, InstanceState, Instances, Rule, State};
+use antfarm_store::{Store, StoreError};
+use tokio::sync::oneshot;
+use tokio::time::sleep;
+
+use super::context::Context;
+use super::convert;
+use super::files::has_outputs;
+use super::sweeper::{self, Hints};
+use crate::shared::Shared;
+use crate::store::SharedReports;
+
+/// Interval between checks whether the cluster can record a marker, and between tries to write one.
+const MARKER_RETRY: Duration = Duration::from_secs(1);
+
+/// Interval between heartbeats. They show a restored copy that this cluster still uses its objects.
+const HEARTBEAT_INTERVAL: Duration = Duration::from_mins(1);
+
+/// The delay after a heartbeat that could not be written.
+const HEARTBEAT_RETRY: Duration = Duration::from_secs(2);
+
+/// A handle to the task. Dropping it stops the task.
+pub(super) struct StoreUpkeep {
+    context: Context,
+    hints: Arc<Hints>,
+    _stop: oneshot::Sender<()>,
+}
+
+impl StoreUpkeep {
+    /// Returns `None` if this queen has no store.
+    pub(super) fn start(context: &Context, reports: Arc<SharedReports>) -> Option<Self> {
+        let store = context.shared.store.get()?.clone();
+        let (stop, stopped) = oneshot::channel();
+        let hints = Arc::new(Hints::default());
+        let (shared, own) = (context.shared.clone(), Arc::clone(&hints));
+        context.shared.env.spawn(async move {
+            let work = async {
+                establish_marker(&shared, &store, &reports).await;
+                tokio::join!(
+                    write_heartbeats(&shared, &store, &reports),
+                    sweeper::run(&shared, &store, &own, &reports)
+                );
+            };
+            tokio::select! {
+                biased;
+                _ = stopped => {}
+                () = work => {}
+            }
+        });
+        Some(Self { context: context.clone(), hints, _stop: stop })
+    }
+
+    /// Starts a sweep if an applied entry may have made objects unneeded.
+    pub(super) fn on_events(&self, events: &[Event]) {
+        self.context.read(|state| {
+            let stores_outputs = |graph| state.graph(graph).is_some_and(|graph| graph.shape().has_outputs());
+            for event in events {
+                if let Event::GraphRemoved { graph, .. } = event {
+                    self.hints.removed(*graph);
+                } else if let Event::Graph { graph, finished: true, .. } = event
+                    && stores_outputs(*graph)
+                {
+                    self.hints.check(*graph);
+                } else if let Event::Instances { instances, from, state: to, .. } = event
+                    && stores_outputs(instances.graph)
+                    && may_abandon_objects(state, instances, *from, *to)
+                {
+                    self.hints.check(instances.graph);
+                }
+            }
+        });
+    }
+
+    /// Starts a sweep if the ends of these attempts, which are committed or discarded, may have left objects behind.
+    pub(super) fn on_confirmed(&self, attempts: &[AttemptRef]) {
+        self.context.read(|state| {
+            for id in attempts.iter().copied().map(convert::attempt_id) {
+                if state.is_graph_gone(id.instance.graph) {
+                    self.hints.removed(id.instance.graph);
+                } else if has_outputs(state, id) && !is_committed(state, id) {
+                    self.hints.check(id.instance.graph);
+                }
+            }
+        });
+    }
+}
+
+/// Whether instances that changed state may have attempts whose objects are no longer needed.
+fn may_abandon_objects(state: &State, instances: &Instances, from: InstanceState, to: InstanceState) -> bool {
+    use InstanceState::{Assigned, NeedsDecision, Running, Succeeded};
+    match (from, to) {
+        (Assigned | Running, Assigned | Running) => false,
+        (Assigned | Running, Succeeded) => {
+            instances.iter().filter_map(|id| state.instance(id)).any(|(_, one)| one.open.len() + one.closed.len() > 1)
+        }
+        _ => matches!(from, Assigned | Running | NeedsDecision | Succeeded),
+    }
+}
+
+fn is_committed(state: &State, id: AttemptId) -> bool {
+    let outputs = state.instance(id.instance).and_then(|(_, instance)| instance.outputs());
+    outputs.is_some_and(|outputs| outputs.key.fence == id.fence)
+}
+
+/// Returns once the cluster has a marker. If it has none, this queen's store becomes the cluster's.
+async fn establish_marker(shared: &Shared, store: &Store, reports: &SharedReports) {
+    let id = shared.env.random();
+    while shared.replica.read(State::store_marker).is_none() {
+        if let Some(namespace) = shared.replica.read(|state| state.namespace().filter(|_| state.follows(Rule::Files))) {
+            let marker = StoreMarker { namespace, id };
+            if record_write(reports, store.write_marker(marker).await) {
+                let commands = vec![FilesCommand::SetStore { marker, replaces: None }.into()];
+                if matches!(shared.proposal_queue.propose(commands).await.as_deref(), Ok([Ok(_)])) {
+                    return tracing::info!(url = store.url(), %namespace, "recorded the cluster's object store");
+                }
+            }
+        }
+        sleep(MARKER_RETRY).await;
+    }
+}
+
+/// Writes a heartbeat whenever one is due and the store has the cluster's marker. Never returns.
+async fn write_heartbeats(shared: &Shared, store: &Store, reports: &SharedReports) {
+    loop {
+        let is_written = match shared.store.latest().verified() {
+            Some(marker) => record_write(reports, store.write_heartbeat(marker.namespace, shared.env.wall_ms()).await),
+            None => false,
+        };
+        sleep(if is_written { HEARTBEAT_INTERVAL } else { HEARTBEAT_RETRY }).await;
+    }
+}
+
+/// Publishes a write's error for the alarm. Returns whether the write succeeded.
+fn record_write(reports: &SharedReports, result: Result<(), StoreError>) -> bool {
+    let is_written = result.is_ok();
+    reports.lock().write_error = result.err().map(|error| error.to_string());
+    is_written
+}

@@ -1,0 +1,200 @@
+//! Deletes the objects of removed graphs and abandoned attempts from the cluster's own namespace.
+//!
+//! A sweep lists objects first, and then deletes those that the committed state does not need. No later state needs
+//! them either, so even a deposed leader deletes only garbage. Hints decide only when and where to look.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use antfarm_model::{GraphNo, Namespace};
+use antfarm_store::{Store, StoreError};
+use futures_util::{StreamExt as _, stream};
+use tokio::sync::Notify;
+use tokio::time::{sleep, timeout};
+
+use crate::shared::Shared;
+use crate::store::SharedReports;
+
+/// The minimum pause before a sweep, so that a burst of hints causes one sweep.
+const MIN_PAUSE: Duration = Duration::from_secs(1);
+
+/// The maximum pause after a slow or failed sweep.
+const MAX_PAUSE: Duration = Duration::from_secs(30);
+
+/// Interval between sweeps without a hint. They find late uploads, for which no report may ever arrive.
+const IDLE_INTERVAL: Duration = Duration::from_mins(1);
+
+/// How long after a hint its graph is examined once more, for uploads that were still under way.
+const RECHECK_AFTER: Duration = Duration::from_secs(30);
+
+/// Interval between examinations of every graph with outputs. The first is at the start of a leadership.
+const FULL_INTERVAL: Duration = Duration::from_hours(1);
+
+/// Maximum number of graphs without a hint that one sweep examines, so that they delay no hinted graph for long.
+const MAX_UNHINTED: usize = 256;
+
+/// Maximum number of graphs that are swept at once.
+const MAX_CONCURRENT: usize = 8;
+
+/// A sweep ends after this many graphs have failed.
+const MAX_FAILURES: usize = 64;
+
+/// Maximum number of graphs or attempts that are looked up per acquisition of the state lock.
+const LOOKUPS_PER_LOCK: usize = 1_024;
+
+/// The graphs in which objects may have become unneeded.
+#[derive(Default)]
+pub(super) struct Hints {
+    /// Only graphs that are in the state, which bounds the set during an outage.
+    graphs: Mutex<BTreeSet<GraphNo>>,
+    added: Notify,
+}
+
+impl Hints {
+    /// Requests a sweep that examines the attempts of a graph.
+    pub(super) fn check(&self, graph: GraphNo) {
+        self.graphs().insert(graph);
+        self.added.notify_one();
+    }
+
+    /// Requests a sweep. Every sweep finds the removed graphs in its listing.
+    pub(super) fn removed(&self, graph: GraphNo) {
+        self.graphs().remove(&graph);
+        self.added.notify_one();
+    }
+
+    fn graphs(&self) -> MutexGuard<'_, BTreeSet<GraphNo>> {
+        self.graphs.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Sweeps after each hint and periodically, while this queen's store has the cluster's marker. Never returns.
+pub(super) async fn run(shared: &Shared, store: &Store, hints: &Hints, reports: &SharedReports) {
+    let mut sweeper = Sweeper { shared, store, hints, due: BTreeMap::new(), full_at: Duration::ZERO };
+    let mut pause = MIN_PAUSE;
+    loop {
+        sleep(pause).await;
+        let started_at = shared.env.monotonic();
+        // The periodic check may be old, so repeat it before deleting anything.
+        let marker = if shared.store.latest().verified().is_some() { shared.verify_store().await } else { None };
+        let Some(marker) = marker else {
+            (reports.lock().sweep_error, pause) = (None, MIN_PAUSE);
+            continue;
+        };
+        let error = sweeper.sweep(marker.namespace).await.err();
+        reports.lock().sweep_error = error.as_ref().map(ToString::to_string);
+        if let Some(error) = error {
+            tracing::warn!(%error, "cannot delete unneeded objects; retrying");
+            pause = (pause * 2).min(MAX_PAUSE);
+            continue;
+        }
+        let now = shared.env.monotonic();
+        pause = now.saturating_sub(started_at).clamp(MIN_PAUSE, MAX_PAUSE);
+        let due_in = sweeper.due.values().min().map_or(IDLE_INTERVAL, |at| at.saturating_sub(now).min(IDLE_INTERVAL));
+        let _ = timeout(due_in.saturating_sub(pause), hints.added.notified()).await; // either one starts a sweep
+    }
+}
+
+struct Sweeper<'a> {
+    shared: &'a Shared,
+    store: &'a Store,
+    hints: &'a Hints,
+    /// Graphs to examine without a new hint, each with the monotonic time at which that is due.
+    due: BTreeMap<GraphNo, Duration>,
+    /// When every graph with outputs is due next.
+    full_at: Duration,
+}
+
+/// What a sweep does with a graph that has objects.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Step {
+    DeleteGraph,
+    ExamineAttempts,
+}
+
+impl Sweeper<'_> {
+    /// Returns the first error. The graphs that were not swept stay due.
+    async fn sweep(&mut self, namespace: Namespace) -> Result<(), StoreError> {
+        let listed = self.store.graphs(namespace).await?;
+        let now = self.shared.env.monotonic();
+        let hinted = std::mem::take(&mut *self.hints.graphs());
+        let steps = self.plan(&listed, &hinted, now);
+        let (shared, store) = (self.shared, self.store);
+        let work: Vec<_> =
+            steps.into_iter().map(|(graph, step)| sweep_graph(shared, store, namespace, graph, step)).collect();
+        let mut results = stream::iter(work).buffer_unordered(MAX_CONCURRENT);
+        let mut errors = Vec::new();
+        while errors.len() < MAX_FAILURES
+            && let Some((graph, result)) = results.next().await
+        {
+            match result {
+                Ok(()) if hinted.contains(&graph) => drop(self.due.insert(graph, now + RECHECK_AFTER)),
+                Ok(()) => drop(self.due.remove(&graph)),
+                Err(error) => errors.push(error),
+            }
+        }
+        errors.into_iter().next().map_or(Ok(()), Err)
+    }
+
+    /// Chooses the graphs to sweep among those that have objects, and updates `due`.
+    fn plan(&mut self, listed: &[GraphNo], hinted: &BTreeSet<GraphNo>, now: Duration) -> Vec<(GraphNo, Step)> {
+        let (mut steps, mut with_outputs) = (Vec::new(), BTreeSet::new());
+        for some in listed.chunks(LOOKUPS_PER_LOCK) {
+            self.shared.replica.read(|state| {
+                for &graph in some {
+                    if state.is_graph_gone(graph) {
+                        steps.push((graph, Step::DeleteGraph));
+                    } else if state.graph(graph).is_some_and(|record| record.shape().has_outputs()) {
+                        with_outputs.insert(graph);
+                    }
+                }
+            });
+        }
+        if self.full_at <= now {
+            self.full_at = now + FULL_INTERVAL;
+            self.due.extend(with_outputs.iter().map(|graph| (*graph, now)));
+        }
+        self.due.retain(|graph, at| with_outputs.contains(graph) || *at > now);
+        let unhinted = self.due.iter().filter(|(graph, at)| **at <= now && !hinted.contains(graph));
+        let chosen = hinted.intersection(&with_outputs).chain(unhinted.map(|(graph, _)| graph).take(MAX_UNHINTED));
+        steps.extend(chosen.map(|graph| (*graph, Step::ExamineAttempts)));
+        // A hinted graph without objects may be about to get its first one.
+        let due_at = |graph| if with_outputs.contains(graph) { now } else { now + RECHECK_AFTER };
+        self.due.extend(hinted.iter().map(|graph| (*graph, due_at(graph))));
+        steps
+    }
+}
+
+async fn sweep_graph(
+    shared: &Shared,
+    store: &Store,
+    namespace: Namespace,
+    graph: GraphNo,
+    step: Step,
+) -> (GraphNo, Result<(), StoreError>) {
+    let result = match step {
+        Step::DeleteGraph => {
+            store.delete_graph(namespace, graph).await.map(|usage| shared.metrics.store_deleted(usage))
+        }
+        Step::ExamineAttempts => delete_abandoned(shared, store, namespace, graph).await,
+    };
+    (graph, result)
+}
+
+async fn delete_abandoned(
+    shared: &Shared,
+    store: &Store,
+    namespace: Namespace,
+    graph: GraphNo,
+) -> Result<(), StoreError> {
+    let listed = store.attempts(namespace, graph).await?;
+    for some in listed.chunks(LOOKUPS_PER_LOCK) {
+        let unneeded: Vec<_> =
+            shared.replica.read(|state| some.iter().copied().filter(|key| !state.may_need(key)).collect());
+        for key in unneeded {
+            shared.metrics.store_deleted(store.delete_attempt(key).await?);
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,41 @@
+//! Gauges about bundles, the object store and file transfers.
+
+use antfarm_protocol::StoreStatus;
+use antfarm_scheduler::State;
+
+use super::page::Page;
+use crate::shared::Shared;
+
+const STATUSES: [(&str, StoreStatus); 4] = [
+    ("unconfigured", StoreStatus::Unconfigured),
+    ("same", StoreStatus::Same),
+    ("different", StoreStatus::Different),
+    ("unreachable", StoreStatus::Unreachable),
+];
+
+/// Adds the gauges. Takes time linear in the number of transfers.
+pub(super) fn add(page: &mut Page, shared: &Shared) {
+    let (bundles, bytes) = shared.replica.read(State::bundle_totals);
+    page.gauge("antfarm_bundles", "Bundles in the replicated state.", bundles);
+    page.gauge("antfarm_bundle_bytes", "Size of the bundles in the replicated state, in bytes.", bytes);
+    let (current, _) = shared.store.status();
+    let statuses = STATUSES.map(|(label, status)| (label, u64::from(status == current)));
+    page.gauges("antfarm_store_status", "1 for the result of this queen's latest store check.", "status", statuses);
+    let by_direction = |only_delayed: bool| {
+        [("download", false), ("upload", true)].map(|(label, upload)| {
+            let count = shared.store.with_reports(|reports| {
+                let all = reports.transfers().map(|(_, transfer)| transfer);
+                all.filter(|one| one.upload == upload && (one.error.is_some() || !only_delayed)).count()
+            });
+            (label, count)
+        })
+    };
+    page.gauges(
+        "antfarm_transfers",
+        "Attempts that transfer files. 0 on a follower.",
+        "direction",
+        by_direction(false),
+    );
+    let help = "Attempts whose transfer is being retried after an error. 0 on a follower.";
+    page.gauges("antfarm_delayed_transfers", help, "direction", by_direction(true));
+}

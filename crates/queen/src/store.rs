@@ -1,0 +1,83 @@
+//! This queen's access to the object store, and what it knows about the store's health.
+
+mod check;
+mod reports;
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+
+use antfarm_env::Env;
+use antfarm_model::Name;
+use antfarm_protocol::{ForagerStore, StoreStatus, Transfer};
+use antfarm_scheduler::AttemptId;
+use antfarm_store::{ConfigError, Store};
+
+use crate::config::QueenOptions;
+pub(crate) use check::{Check, run};
+pub(crate) use reports::{ForagerReport, Reports, SharedReports};
+
+/// The store of one queen. No method waits for the store or for the state.
+pub(crate) struct StoreHandle {
+    /// `None` if the queen has no `[store]`.
+    opened: Option<Result<Store, ConfigError>>,
+    latest: Mutex<Check>,
+    /// Owned by the current leadership, if there is one.
+    reports: Mutex<Weak<SharedReports>>,
+}
+
+impl StoreHandle {
+    /// Makes no request. An invalid configuration raises an alarm, and does not keep the queen from starting.
+    pub(crate) fn open(options: &QueenOptions, env: &Env) -> Self {
+        let opened = options.open_store(env);
+        let (status, detail) = match &opened {
+            None => (StoreStatus::Unconfigured, check::UNCONFIGURED.to_owned()),
+            Some(Ok(store)) => (StoreStatus::Unreachable, format!("{} has not responded yet", store.url())),
+            Some(Err(error)) => (StoreStatus::Unreachable, error.to_string()),
+        };
+        Self { opened, latest: Mutex::new(Check { marker: None, status, detail }), reports: Mutex::default() }
+    }
+
+    pub(crate) fn get(&self) -> Option<&Store> {
+        self.opened.as_ref()?.as_ref().ok()
+    }
+
+    /// The result of this queen's latest check, with the store's URL or the error.
+    pub(crate) fn status(&self) -> (StoreStatus, String) {
+        let Check { status, detail, .. } = self.latest();
+        (status, detail)
+    }
+
+    pub(crate) fn latest(&self) -> Check {
+        lock(&self.latest).clone()
+    }
+
+    /// The progress that a forager last reported for an attempt. `None` on a follower.
+    pub(crate) fn transfer(&self, attempt: &AttemptId) -> Option<Transfer> {
+        self.with_reports(|reports| reports.foragers.values().find_map(|one| one.transfers.get(attempt)).cloned())
+    }
+
+    /// What the connected foragers reported about the cluster's store, sorted by name. Empty on a follower.
+    pub(crate) fn foragers(&self) -> Vec<(Name, ForagerStore)> {
+        let mut all: Vec<_> = self.with_reports(|reports| {
+            reports.foragers.values().filter_map(|one| Some((one.name.clone(), one.store.clone()?))).collect()
+        });
+        all.sort_by(|a, b| a.0.cmp(&b.0));
+        all
+    }
+
+    /// Reads the leader's reports. Returns the default value on a follower.
+    pub(crate) fn with_reports<T: Default>(&self, f: impl FnOnce(&Reports) -> T) -> T {
+        let reports = lock(&self.reports).upgrade();
+        reports.map(|reports| f(&reports.lock())).unwrap_or_default()
+    }
+
+    /// Starts the reports of a new leadership. They are visible until the returned value is dropped.
+    pub(crate) fn start_reports(&self) -> Arc<SharedReports> {
+        let reports = Arc::default();
+        *lock(&self.reports) = Arc::downgrade(&reports);
+        reports
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

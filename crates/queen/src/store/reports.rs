@@ -1,0 +1,44 @@
+//! What only the leader knows about the store: the foragers' reports, and the failures of its own writes.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard};
+
+use antfarm_model::{ForagerNo, Name};
+use antfarm_protocol::{ForagerStore, Transfer};
+use antfarm_scheduler::AttemptId;
+
+/// Written by the leader's tasks, and read for alarms, metrics and API responses.
+#[derive(Default)]
+pub(crate) struct SharedReports(Mutex<Reports>);
+
+impl SharedReports {
+    /// The caller must not read the replicated state while it holds the guard.
+    pub(crate) fn lock(&self) -> MutexGuard<'_, Reports> {
+        super::lock(&self.0)
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct Reports {
+    /// The foragers with an active session that have reported anything.
+    pub(crate) foragers: BTreeMap<ForagerNo, ForagerReport>,
+    /// Why the latest write of the marker or the heartbeat failed.
+    pub(crate) write_error: Option<String>,
+    /// Why the latest sweep failed.
+    pub(crate) sweep_error: Option<String>,
+}
+
+pub(crate) struct ForagerReport {
+    pub(crate) name: Name,
+    /// Whether the forager sees the cluster's current store.
+    pub(crate) store: Option<ForagerStore>,
+    /// The transfers of its open attempts.
+    pub(crate) transfers: BTreeMap<AttemptId, Transfer>,
+}
+
+impl Reports {
+    /// All transfers in progress, each with the name of its forager.
+    pub(crate) fn transfers(&self) -> impl Iterator<Item = (&Name, &Transfer)> {
+        self.foragers.values().flat_map(|one| one.transfers.values().map(|transfer| (&one.name, transfer)))
+    }
+}

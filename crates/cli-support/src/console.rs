@@ -63,18 +63,24 @@ impl Console {
             return self.print(&text());
         }
         let json = serde_json::to_string(value).context("cannot encode the result as JSON")?;
-        self.write(&format!("{}\n", escape::flattened(&json)))
+        self.write(format!("{}\n", escape::flattened(&json)).as_bytes())
     }
 
     /// Escapes `text` and writes it to standard output. A closed pipe is not an error, so that the command still
     /// finishes and returns its real exit status.
     pub fn print(&self, text: &str) -> anyhow::Result<()> {
-        self.write(&escape::text(text))
+        self.write(escape::text(text).as_bytes())
     }
 
     /// Like [`Console::print`], but leaves the data unchanged unless standard output is a terminal.
     pub fn print_verbatim(&self, data: &str) -> anyhow::Result<()> {
-        if io::stdout().is_terminal() { self.print(data) } else { self.write(data) }
+        self.print_bytes(data.as_bytes())
+    }
+
+    /// Like [`Console::print_verbatim`], for data that need not be UTF-8.
+    #[doc(hidden)]
+    pub fn print_bytes(&self, data: &[u8]) -> anyhow::Result<()> {
+        if io::stdout().is_terminal() { self.print(&String::from_utf8_lossy(data)) } else { self.write(data) }
     }
 
     /// Fails once the reader has closed standard output. Use it only in loops that do nothing but print.
@@ -82,14 +88,14 @@ impl Console {
         if self.0.is_closed.load(Ordering::Relaxed) { Err(OutputClosed) } else { Ok(()) }
     }
 
-    fn write(&self, text: &str) -> anyhow::Result<()> {
+    fn write(&self, data: &[u8]) -> anyhow::Result<()> {
         let progress = self.lock_progress();
         let is_visible = self.0.is_terminal && !progress.is_empty();
         if is_visible {
             let _ = write!(io::stderr().lock(), "\r\x1b[K"); // both streams may be the same terminal
         }
         let mut out = io::stdout().lock();
-        match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
+        match out.write_all(data).and_then(|()| out.flush()) {
             Ok(()) => {}
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => self.0.is_closed.store(true, Ordering::Relaxed),
             Err(error) => return Err(error).context("cannot write to standard output"),

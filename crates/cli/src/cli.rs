@@ -8,7 +8,7 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use crate::commands::{
     check::Check, cluster::Cluster, completions::Completions, config::Config, events::Events, fence::Fence,
     forager::Forager, graph::Graph, keeper::Keeper, keeper::Sentry, man::Man, node::Node, queen::Queen,
-    schedule::Schedule, schema::Schema, submit::Submit, token::Token, tool::Tool, version::Version,
+    schedule::Schedule, schema::Schema, store::Store, submit::Submit, token::Token, tool::Tool, version::Version,
 };
 use crate::console::Console;
 use crate::dev::Dev;
@@ -46,6 +46,7 @@ enum Command {
     Queen(Queen),
     Forager(Forager),
     Cluster(Cluster),
+    Store(Store),
     Token(Token),
     Pki(Pki),
     Drill(Drill),
@@ -87,6 +88,7 @@ impl Cli {
             Command::Forager(forager) => forager.run(global, console),
             Command::Tool(tool) => tool.run(global, console),
             Command::Cluster(cluster) => cluster.run(global, console),
+            Command::Store(store) => store.run(global, console),
             Command::Token(token) => token.run(global, console),
             Command::Pki(pki) => pki.run(console),
             Command::Fence(fence) => fence.run(console),

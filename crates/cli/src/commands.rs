@@ -15,6 +15,7 @@ pub(crate) mod node;
 pub(crate) mod queen;
 pub(crate) mod schedule;
 pub(crate) mod schema;
+pub(crate) mod store;
 pub(crate) mod submit;
 pub(crate) mod token;
 pub(crate) mod tool;

@@ -18,6 +18,7 @@ use antfarm_env::{Env, Identity, SystemEnvironment};
 use antfarm_forager::{ConfigError, ForagerConfig, ForagerOptions, ProcessMark};
 use antfarm_model::Name;
 use antfarm_queen::{InvalidConfig, QueenConfig, QueenOptions};
+use antfarm_store::StoreConfig;
 use anyhow::Context;
 use clap::Args;
 use rustix::process::{Resource, Rlimit, getppid, getrlimit, setrlimit};
@@ -126,6 +127,9 @@ impl ConfigText {
         for (key, path) in files.into_iter().filter_map(|(key, path)| Some((key, path.as_mut()?))) {
             home::expand(key, path, &self.directory()).map_err(|why| self.invalid_error(&self.locate(&why)))?;
         }
+        let mut store = options.store();
+        expand_store(store.as_mut(), &self.directory()).map_err(|why| self.invalid_error(&self.locate(&why)))?;
+        options.set_store(store);
         let options = options.resolved_in(&self.directory());
         if let Some(files) = options.tls_files() {
             files
@@ -195,6 +199,15 @@ fn expand_home(config: &mut ForagerConfig, options: &mut ForagerOptions, base: &
     }
     for (name, tool) in &mut config.tools {
         home::expand_tool(name.as_str(), &mut tool.command, options.programs.get_mut(name), base)?;
+    }
+    expand_store(options.store.as_mut(), base)
+}
+
+/// Expands `~` in the paths of `[store]`.
+fn expand_store(store: Option<&mut StoreConfig>, base: &Path) -> Result<(), String> {
+    let Some(store) = store else { return Ok(()) };
+    for (key, path) in [("store.credentials_file", &mut store.credentials_file), ("store.ca", &mut store.ca)] {
+        path.iter_mut().try_for_each(|path| home::expand(key, path, base))?;
     }
     Ok(())
 }

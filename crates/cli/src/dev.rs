@@ -8,6 +8,7 @@
 mod banner;
 mod exec;
 mod leader;
+mod outputs;
 mod scheduling;
 
 use std::path::{Path, PathBuf};
@@ -16,7 +17,7 @@ use antfarm_cli_support::cluster_dir::ClusterDir;
 use antfarm_cli_support::local_cluster::layout::{Engine, Layout};
 use antfarm_cli_support::local_cluster::supervise::{Group, Pids, Supervision};
 use antfarm_env::{Env, SystemEnvironment};
-use antfarm_model::SHELL_TOOL;
+use antfarm_model::{DEFAULT_BUNDLE_BYTES, SHELL_TOOL};
 use anyhow::Context;
 use clap::Args;
 use tempfile::TempDir;
@@ -25,6 +26,7 @@ use crate::cli::Global;
 use crate::commands::cluster::restore::LoadedBackup;
 use crate::console::Console;
 use crate::daemon;
+use crate::download::target::Target;
 use crate::exit::{Exit, Stop};
 use crate::input::conversion_args::ConversionArgs;
 use crate::input::graph_file::Submission;
@@ -34,6 +36,7 @@ use crate::input::tools_file::{self, Tool};
 use crate::interrupts::Interrupts;
 
 use banner::Cluster;
+use outputs::Outputs;
 use scheduling::{SchedulingArgs, check_requires};
 
 /// Run a local cluster for development
@@ -75,7 +78,7 @@ pub(crate) struct Dev {
     /// Tools file (TOML); manifests are applied to the cluster, and commands to all foragers
     #[arg(long, value_name = "FILE")]
     tools: Option<PathBuf>,
-    /// Let nodes with `run` execute shell commands, in the current directory
+    /// Let nodes with `run` execute shell commands, in the current directory unless they have files, inputs or outputs
     #[arg(long)]
     allow_shell: bool,
     /// Start from this backup; its schedules and open graphs are paused
@@ -87,6 +90,9 @@ pub(crate) struct Dev {
     /// Submit these graphs, wait for them, print a summary and stop
     #[arg(long, value_name = "FILE", num_args = 1..)]
     exec: Vec<PathBuf>,
+    /// With --exec, save the outputs of each node in DIR/GRAPH/NODE
+    #[arg(long, value_name = "DIR", requires = "exec")]
+    download: Option<PathBuf>,
     #[command(flatten)]
     run: RunArgs,
     #[command(flatten)]
@@ -106,10 +112,12 @@ impl Dev {
         let conversion = self.conversion.conversion(None)?;
         let read =
             |file: &PathBuf| Submission::read(file, self.conversion.format, &conversion, self.run.options(file)?);
-        let submissions = self.exec.iter().map(read).collect::<anyhow::Result<Vec<_>>>()?;
+        let mut submissions = self.exec.iter().map(read).collect::<anyhow::Result<Vec<_>>>()?;
         self.check_shell(&submissions)?;
         let scheduling = self.scheduling.scheduling(self.foragers)?;
         submissions.iter().try_for_each(|submission| check_requires(&scheduling, submission))?;
+        submissions.iter_mut().try_for_each(|submission| submission.pack(DEFAULT_BUNDLE_BYTES))?;
+        self.download.as_deref().map(Target::create).transpose()?;
         let backup = self.restore.as_deref().map(LoadedBackup::read).transpose()?;
         let (dir, _temporary) = create_directory(self.dir.as_deref())?;
         let layout = Layout {
@@ -163,8 +171,10 @@ impl Dev {
         };
         let shell_cwd = self.allow_shell.then(std::env::current_dir).transpose();
         let shell_cwd = shell_cwd.context("--allow-shell: cannot resolve the current directory")?;
-        let queen_specs = layout.write_queens(&env)?;
-        let forager_specs = layout.write_foragers(tools, shell_cwd.as_deref())?;
+        // A restored cluster gets this store too, so it cannot change the objects of the cluster that was backed up.
+        let store = layout.create_store()?;
+        let queen_specs = layout.write_queens_with(&env, Some(&store))?;
+        let forager_specs = layout.write_foragers_with(tools, shell_cwd.as_deref(), Some(&store))?;
         if let Some(backup) = backup {
             Box::pin(backup.restore_local(&queen_specs[0].config, console)).await?;
         }
@@ -181,7 +191,8 @@ impl Dev {
                 console.hint("ready; in another terminal: antfarm submit --wait FILE");
                 std::future::pending().await
             } else {
-                exec::run(&client, submissions, console).await
+                let outputs = Outputs { dir: self.download.as_deref(), interrupts: &interrupts };
+                exec::run(&client, submissions, &outputs, console).await
             }
         };
         let exit = tokio::select! {

@@ -1,9 +1,10 @@
-//! Fuzz targets for tools files and workflow files.
+//! Fuzz targets for tools files, workflow files and downloaded archives.
 
 use antfarm_fuzzing::Target;
 use antfarm_model::{Limits, Name, document};
 use serde_json::Map;
 
+use crate::download::{archive, target};
 use crate::input::tools_file;
 use crate::input::wfformat::{Conversion, is_wfformat};
 
@@ -68,5 +69,34 @@ fn fuzzed_wfformat_workflows_are_rejected_or_convert_to_valid_json() {
                     panic!("it is no JSON: {errors:?}");
                 }
             },
+        );
+}
+
+#[test]
+fn fuzzed_archives_of_outputs_are_unpacked_only_inside_their_directory() {
+    use tar::EntryType::{Directory, GNULongName, Regular, Symlink, XHeader};
+    let sample = archive::tests::archive;
+    Target::new(FOLDER, "archives_of_outputs")
+        .sample(sample(&[(Directory, "d", ""), (Regular, "d/a", "text"), (Symlink, "l", "d/a")]))
+        .sample(sample(&[(GNULongName, "././@LongLink", "a/long/name"), (Regular, "a", "text")]))
+        .sample(sample(&[(XHeader, "pax", "15 path=a/name\n"), (Regular, "a", "text")]))
+        .tokens(&["../", "/", "\0", "77777777777"])
+        .beside(target::BUFFER_BYTES)
+        .repaired_by(|archive| {
+            for block in archive.chunks_exact_mut(512).filter(|block| block[257..].starts_with(b"ustar")) {
+                block[148..156].fill(b' ');
+                let sum: u32 = block.iter().copied().map(u32::from).sum();
+                block[148..156].copy_from_slice(format!("{sum:07o}\0").as_bytes());
+            }
+        })
+        .run(
+            |bytes| {
+                let parent = tempfile::tempdir().expect("a directory");
+                let mut target = target::Target::create(&parent.path().join("dir")).expect("a directory");
+                let written = archive::unpack(bytes, |_| true, &mut target).ok();
+                assert_eq!(std::fs::read_dir(parent.path()).expect("a directory").count(), 1);
+                written
+            },
+            |bytes, written| assert!(written.bytes <= bytes.len() as u64),
         );
 }

@@ -1,6 +1,7 @@
 //! Reads the files and options that users write: graphs, schedules, tools and workflows.
 
 pub(crate) mod body;
+pub(crate) mod bundle;
 pub(crate) mod conversion_args;
 pub(crate) mod error_positions;
 pub(crate) mod graph_file;

@@ -4,6 +4,7 @@ mod cli;
 mod commands;
 mod daemon;
 mod dev;
+mod download;
 mod fence;
 #[cfg(test)]
 mod fuzz;

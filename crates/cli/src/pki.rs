@@ -4,6 +4,7 @@ mod hosts;
 mod init;
 mod issue;
 mod rotate;
+mod store;
 
 use std::path::PathBuf;
 use std::time::Duration;

@@ -4,6 +4,7 @@ use std::fs;
 use std::io;
 use std::net::TcpListener;
 use std::ops::Range;
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -12,6 +13,7 @@ use antfarm_env::{Env, Identity};
 use antfarm_forager::{ForagerConfig, ForagerOptions, ProgramOptions, ToolProgram};
 use antfarm_model::{Labels, MemberId, Name, Order, Placement, Span};
 use antfarm_queen::{EngineKind, InitialMember, QueenConfig, QueenOptions, RaftConfig};
+use antfarm_store::StoreConfig;
 use antfarm_tls::Subject;
 use anyhow::Context;
 use clap::ValueEnum;
@@ -233,12 +235,30 @@ impl Layout {
         QueenConfig::parse_with_options(&text, &[]).ok().map(|(config, _)| config)
     }
 
-    /// Writes the queens' configurations.
+    /// Creates a file store in the cluster's directory, or keeps the one that is there. Only the owner can read it,
+    /// because it holds logs.
+    #[doc(hidden)]
+    pub fn create_store(&self) -> anyhow::Result<StoreConfig> {
+        let path = self.folder("store");
+        let created = fs::DirBuilder::new().recursive(true).mode(0o700).create(&path);
+        created.with_context(|| format!("cannot create {}", path.display()))?;
+        let path = path.to_str().with_context(|| format!("the path {} is not UTF-8", path.display()))?;
+        Ok(StoreConfig::new(format!("file://{path}")))
+    }
+
+    /// Writes the queens' configurations, without a store.
     pub fn write_queens(&self, env: &Env) -> anyhow::Result<Vec<Spec>> {
+        self.write_queens_with(env, None)
+    }
+
+    /// Like [`Layout::write_queens`], with this store.
+    #[doc(hidden)]
+    pub fn write_queens_with(&self, env: &Env, store: Option<&StoreConfig>) -> anyhow::Result<Vec<Spec>> {
         let cluster_id = self.cluster_id(env)?;
         let mut options = QueenOptions::default();
         options.allowed_hosts = vec!["localhost".to_owned()];
         options.drills_enabled = true;
+        options.set_store(store.cloned());
         (options.order, options.placement) = (self.scheduling.order, self.scheduling.placement);
         if self.secure {
             secure_queen(&mut options, &self.write_credentials(&cluster_id)?);
@@ -263,12 +283,23 @@ impl Layout {
         queens.collect()
     }
 
-    /// Writes the foragers' configurations. With `shell_cwd`, they run shell commands in that directory.
+    /// Writes the foragers' configurations, without a store. With `shell_cwd`, they run shell commands in that directory.
     pub fn write_foragers(&self, tools: &[Tool], shell_cwd: Option<&Path>) -> anyhow::Result<Vec<Spec>> {
+        self.write_foragers_with(tools, shell_cwd, None)
+    }
+
+    /// Like [`Layout::write_foragers`], with this store.
+    #[doc(hidden)]
+    pub fn write_foragers_with(
+        &self,
+        tools: &[Tool],
+        shell_cwd: Option<&Path>,
+        store: Option<&StoreConfig>,
+    ) -> anyhow::Result<Vec<Spec>> {
         let foragers = (1..=self.foragers).map(|forager| {
             let name = format!("forager-{forager}");
             let labels = self.scheduling.labels.get(usize::from(forager) - 1).cloned().unwrap_or_default();
-            let config = self.forager(&name, labels, tools, shell_cwd)?;
+            let config = self.forager(&name, labels, tools, shell_cwd, store)?;
             self.write("forager", name, &config)
         });
         foragers.collect()
@@ -288,7 +319,14 @@ impl Layout {
         }
     }
 
-    fn forager(&self, name: &str, labels: Labels, tools: &[Tool], shell_cwd: Option<&Path>) -> anyhow::Result<String> {
+    fn forager(
+        &self,
+        name: &str,
+        labels: Labels,
+        tools: &[Tool],
+        shell_cwd: Option<&Path>,
+        store: Option<&StoreConfig>,
+    ) -> anyhow::Result<String> {
         let queens = (1..=self.queens).map(|queen| self.http(queen).parse()).collect::<Result<_, _>>()?;
         let mut config = ForagerConfig::new(Name::new(name)?, queens, self.folder(name).join("data"));
         config.slots = self.slots;
@@ -298,6 +336,7 @@ impl Layout {
         config.tools = commands.map(|(name, command)| (name, ToolProgram { command })).collect();
         let mut options = if self.secure { secure_forager() } else { ForagerOptions::default() };
         options.auto_prefetch = self.prefetch.is_none();
+        options.store = store.cloned();
         options.append_dirs = self.secure.then(|| vec![self.ledgers()]);
         (options.allow_shell, options.shell_cwd) = (shell_cwd.is_some(), shell_cwd.map(Path::to_owned));
         let programs = tools.iter().filter(|tool| tool.options != ProgramOptions::default());

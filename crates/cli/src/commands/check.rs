@@ -1,16 +1,18 @@
 //! `antfarm check`: validates graphs and schedules without a cluster.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use antfarm_model::document::{self, Key, ReadOptions, ScheduleFile, Tree, Value};
-use antfarm_model::{Fault, GraphDefinition, Limits, Manifest, WallTime};
+use antfarm_model::{DEFAULT_BUNDLE_BYTES, Fault, GraphDefinition, Limits, MAX_BUNDLE_BYTES, Manifest, WallTime};
 use clap::Args;
 use serde_json::json;
 
 use crate::console::Console;
 use crate::exit::Exit;
+use crate::input::bundle::{self, Packed, Selection};
+use crate::input::error_positions;
 use crate::input::run_args::ParamArgs;
 use crate::input::schedule_file::{FileError, ScheduleSource};
 use crate::input::source::Source;
@@ -21,7 +23,8 @@ use crate::table;
 /// Validate graphs and schedules without a cluster
 ///
 /// Reports all errors in a file at once, each with its line, column and path. Tool names are checked only with --tools.
-/// A deadline that the graph's own timeouts could exceed is a warning, not an error.
+/// A deadline that the graph's own timeouts could exceed is a warning, not an error. A graph's `files` are packed as
+/// `antfarm submit` would pack them.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/check.txt"))]
 pub(crate) struct Check {
@@ -48,7 +51,7 @@ impl Check {
         for file in &self.files {
             let source = Source::read(file)?;
             let options = self.params.options(file)?;
-            let (report, lines) = match check(&source.bytes, &options, known.as_ref(), now()) {
+            let (report, lines) = match check(file, &source.bytes, &options, known.as_ref(), now()) {
                 Ok(valid_graph) => valid(&source.name, &valid_graph, console),
                 Err(_) if ScheduleFile::is_schedule(&source.bytes, &Limits::default(), options.format) => {
                     let source = ScheduleSource::new(file, source, options);
@@ -80,15 +83,19 @@ struct ValidGraph {
     instances: u64,
     /// Likely mistakes that do not make the graph invalid.
     warnings: Vec<Fault>,
+    bundle: Option<Packed>,
 }
 
 impl ValidGraph {
-    fn of(graph: &GraphDefinition, now: WallTime) -> Self {
-        Self {
-            nodes: graph.nodes.len(),
-            instances: graph.nodes.iter().map(|node| u64::from(node.instances())).sum(),
-            warnings: graph.warnings(now),
+    fn of(graph: &GraphDefinition, bundle: Option<Packed>, now: WallTime) -> Self {
+        let mut warnings = graph.warnings(now);
+        if let Some(bundle) = bundle.as_ref().filter(|bundle| bundle.bytes > DEFAULT_BUNDLE_BYTES) {
+            let (bundle, default) = (bundle.summary(), words::bytes(DEFAULT_BUNDLE_BYTES));
+            let message = format!("{bundle} is refused unless `limits.bundle_bytes` is above its default, {default}");
+            warnings.push(Fault { path: "files".to_owned(), position: None, message });
         }
+        let instances = graph.nodes.iter().map(|node| u64::from(node.instances())).sum();
+        Self { nodes: graph.nodes.len(), instances, warnings, bundle }
     }
 }
 
@@ -98,21 +105,31 @@ pub(crate) fn now() -> WallTime {
 }
 
 fn check(
+    file: &Path,
     bytes: &[u8],
     options: &ReadOptions,
     known_tools: Option<&BTreeSet<String>>,
     now: WallTime,
 ) -> Result<ValidGraph, Vec<Fault>> {
-    let limits = Limits::default();
-    let compiled = document::read_graph(bytes, &limits, options);
-    let unknown = match (known_tools, document::expand(bytes, &limits, options)) {
-        (Some(known), Ok(tree)) => unknown_tools(&tree, known),
-        _ => Vec::new(),
-    };
+    let (limits, mut options) = (Limits::default(), options.clone());
+    options.bundle = Some(bundle::NOT_YET_PACKED);
+    let compiled = document::read_graph(bytes, &limits, &options);
+    let tree = document::expand(bytes, &limits, &options).ok();
+    let mut errors = known_tools.zip(tree.as_ref()).map(|(known, tree)| unknown_tools(tree, known)).unwrap_or_default();
+    let mut bundle = None;
+    // Errors in the patterns themselves are among those of `compiled`.
+    if let Some(tree) = tree.filter(bundle::is_declared)
+        && let Ok(Some(selection)) = Selection::read(file, bytes, &limits, &options)
+    {
+        match selection.pack(MAX_BUNDLE_BYTES) {
+            Ok(packed) => bundle = Some(packed),
+            Err(error) => errors.push(Fault { position: error_positions::position(&tree, &error.path), ..error }),
+        }
+    }
     match compiled {
-        Ok(graph) if unknown.is_empty() => Ok(ValidGraph::of(&graph, now)),
+        Ok(graph) if errors.is_empty() => Ok(ValidGraph::of(&graph, bundle, now)),
         compiled => {
-            let mut errors: Vec<Fault> = compiled.err().into_iter().flatten().chain(unknown).collect();
+            let mut errors: Vec<Fault> = compiled.err().into_iter().flatten().chain(errors).collect();
             errors.sort_by_key(|error| error.position.unwrap_or((u32::MAX, u32::MAX)));
             Err(errors)
         }
@@ -136,7 +153,8 @@ fn check_schedule(
     };
     let calendar = antfarm_calendar::Calendar::of(&schedule).expect("the schedule was checked");
     let times: Vec<_> = calendar.times_after(now).take(5).collect();
-    let valid_graph = ValidGraph::of(&graph, times.first().map_or(now, |time| time.at));
+    let bundle = source.selection(&schedule)?.map(|selection| source.pack(&selection, MAX_BUNDLE_BYTES)).transpose()?;
+    let valid_graph = ValidGraph::of(&graph, bundle, times.first().map_or(now, |time| time.at));
     let times: Vec<String> = times.into_iter().map(antfarm_model::ScheduledTime::local_time).collect();
     let (mut report, line) = valid(source.name(), &valid_graph, console);
     report["next"] = json!(times);
@@ -184,16 +202,20 @@ fn field<'t>(tree: &'t Tree<'_>, name: &str) -> Option<&'t Tree<'t>> {
 
 /// Prints the warnings of a valid file, and returns its report as JSON and as text.
 fn valid(name: &str, graph: &ValidGraph, console: &Console) -> (serde_json::Value, String) {
-    let ValidGraph { nodes, instances, warnings } = graph;
+    let ValidGraph { nodes, instances, warnings, bundle } = graph;
     for warning in warnings {
         console.notice(&format!("antfarm: warning: {name}: {warning}"));
     }
     let warnings: Vec<serde_json::Value> =
         warnings.iter().map(|warning| json!({"path": warning.path, "message": warning.message})).collect();
-    let report = json!({
+    let mut report = json!({
         "file": name, "valid": true, "nodes": nodes, "instances": instances, "faults": [], "warnings": warnings,
     });
-    let sizes = words::sizes(*nodes as u64, *instances);
+    let mut sizes = words::sizes(*nodes as u64, *instances);
+    if let Some(bundle) = bundle {
+        report["bundle"] = json!(bundle);
+        sizes = format!("{sizes}, with {}", bundle.summary());
+    }
     (report, format!("{name}: valid, {sizes}\n"))
 }
 
@@ -219,20 +241,33 @@ mod tests {
     fn validation_errors_and_unknown_tools_are_reported_together() {
         let text = "id: a\nnodes:\n  x: {tool: nop, after: [y]}\n  z: {tool: noop}\n";
         let known: BTreeSet<String> = ["echo".to_owned(), "noop".to_owned()].into();
-        let errors = check(text.as_bytes(), &ReadOptions::default(), Some(&known), WallTime(0)).expect_err("faults");
+        let errors = check(Path::new("-"), text.as_bytes(), &ReadOptions::default(), Some(&known), WallTime(0))
+            .expect_err("faults");
         let (_, lines) = invalid("g.yaml", &errors);
         let expected = expect![[r#"
             g.yaml:3:13: nodes.x.tool: no tool is named "nop"; known tools: echo, noop; did you mean "noop"?
             g.yaml:3:26: nodes.x.after[0]: no node is named "y"
         "#]];
         expected.assert_eq(&lines);
-        assert!(check(b"id: a\nnodes: {x: {tool: nop}}", &ReadOptions::default(), None, WallTime(0)).is_ok());
+        assert!(
+            check(Path::new("-"), b"id: a\nnodes: {x: {tool: nop}}", &ReadOptions::default(), None, WallTime(0))
+                .is_ok()
+        );
+    }
+
+    #[test]
+    fn a_missing_file_is_reported_with_the_graphs_other_errors() {
+        let text = b"id: a\nfiles: [absent.py]\nnodes: {x: {tool: noop, after: [y]}}";
+        let errors = check(Path::new("-"), text, &ReadOptions::default(), None, WallTime(0)).expect_err("two errors");
+        let found: Vec<_> = errors.iter().map(|error| (&*error.path, error.position)).collect();
+        assert_eq!(found, [("files", Some((2, 8))), ("nodes.x.after[0]", Some((3, 33)))]);
+        assert!(errors[0].message.contains("absent.py"), "{errors:?}");
     }
 
     #[test]
     fn check_counts_each_array_element_as_an_instance() {
         let text = r#"{"id": "a", "nodes": [{"id": "x", "tool": "noop", "array": {"count": 7}}, {"id": "y", "tool": "noop"}]}"#;
-        let valid_graph = ValidGraph { nodes: 2, instances: 8, warnings: Vec::new() };
-        assert_eq!(check(text.as_bytes(), &ReadOptions::default(), None, WallTime(0)), Ok(valid_graph));
+        let valid_graph = ValidGraph { nodes: 2, instances: 8, warnings: Vec::new(), bundle: None };
+        assert_eq!(check(Path::new("-"), text.as_bytes(), &ReadOptions::default(), None, WallTime(0)), Ok(valid_graph));
     }
 }

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use antfarm_queen::QueenConfig;
+use antfarm_store::StoreConfig;
 use clap::{Args, Subcommand, ValueEnum};
 use serde_json::json;
 
@@ -45,7 +46,8 @@ struct Print {
 /// Validate a configuration file
 ///
 /// Checks keys, types, ranges and constraints between keys, as the daemon does at startup, without starting it. A
-/// tool's program that cannot be run on this machine is a warning.
+/// tool's program that cannot be run on this machine is a warning, and so is a missing file that `[store]` names. The store
+/// is not contacted; `antfarm store status` does that.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/config-check.txt"))]
 struct Check {
@@ -88,7 +90,7 @@ kill_grace = "2s"
 builtin_tools = true
 # Run the `run` commands of nodes. Anyone who may submit graphs can then run anything as this user. (default false)
 # allow_shell = true
-# Working directory of those commands. Unset gives each attempt an empty one.
+# Working directory of those commands, unless they have files, inputs or outputs. Unset gives each attempt an empty one.
 # shell_cwd = "/srv/jobs"
 # Directories below which the built-in `append` may write. Unset means none with [tls], and all without.
 # append_dirs = ["/var/lib/antfarm/ledgers"]
@@ -97,8 +99,31 @@ builtin_tools = true
 # [logs]
 # Disk space for them; with 0, recent logs are kept in memory only. (default "512MiB")
 # max_bytes = "2GiB"
+# Maximum number of them. Unset means as many as the space and the free inodes allow.
+# max_files = 50000
 # How long each is kept. (default "7d")
 # max_age = "30d"
+
+# The object store for outputs and logs, which must be the queens' store. Without it, this forager gets no node with
+# inputs or outputs.
+# [store]
+# s3://BUCKET/PREFIX, or file:///PATH on a shared file system.
+# url = "s3://antfarm"
+# Address of an S3 server other than AWS.
+# endpoint = "https://s3.example.com"
+# Region of the bucket.
+# region = "eu-central-1"
+# AWS credentials file, relative to this file. Unset means the AWS_* variables or the machine's role.
+# credentials_file = "forager/store-credentials"
+# CA certificates for the endpoint. Unset means the system's.
+# ca = "forager/store-ca.pem"
+
+# The cache of bundles and inputs.
+# [cache]
+# Disk space for it. (default "10GiB")
+# max_bytes = "50GiB"
+# Maximum number of files in it. (default 100000)
+# max_files = 500000
 
 # Mutual TLS: the trusted CAs, and this forager's certificate and key. With it, `queens` starts with https://.
 # [tls]
@@ -123,6 +148,8 @@ builtin_tools = true
 # output = "log"
 # Working directory. Unset gives each attempt an empty one.
 # cwd = "/srv/data"
+# Give the program the graph's files and the node's inputs, and store its outputs. Excludes `cwd`. (default false)
+# allow_files = true
 # Environment variables, and those whose values are read from files and masked in all output.
 # env = { TZ = "UTC" }
 # secret_env = { API_TOKEN = "/etc/antfarm/api-token" }
@@ -151,6 +178,9 @@ impl Config {
                         if let Some(warning) = certificate_address_warning(&config, &options) {
                             console.info(&format!("warning: {warning}"));
                         }
+                        for problem in missing_paths(options.store().as_ref()) {
+                            console.info(&format!("warning: {}", text.locate(&problem)));
+                        }
                     }
                     Role::Forager => {
                         let (config, options) = text.forager()?;
@@ -158,7 +188,9 @@ impl Config {
                             let why = programs::check(tool.command.first()?, options.programs.get(name)).err()?;
                             Some(format!("tools.{name}.command: {why}"))
                         });
-                        for problem in programs.chain(options.unusable_paths()) {
+                        for problem in
+                            programs.chain(options.unusable_paths()).chain(missing_paths(options.store.as_ref()))
+                        {
                             console.info(&format!("warning: {}", text.locate(&problem)));
                         }
                     }
@@ -169,6 +201,18 @@ impl Config {
         }
         Ok(Exit::Done)
     }
+}
+
+/// Describes each path in `[store]` that does not exist on this machine.
+fn missing_paths(store: Option<&StoreConfig>) -> Vec<String> {
+    let Some(store) = store else { return Vec::new() };
+    let paths = [
+        ("url", store.url.strip_prefix("file://").map(Path::new)),
+        ("credentials_file", store.credentials_file.as_deref()),
+        ("ca", store.ca.as_deref()),
+    ];
+    let missing = paths.into_iter().filter_map(|(key, path)| Some((key, path.filter(|path| !path.exists())?)));
+    missing.map(|(key, path)| format!("store.{key}: {} does not exist", path.display())).collect()
 }
 
 impl Role {

@@ -1,7 +1,9 @@
 //! `antfarm node`: the commands that inspect or decide one node, or one instance of an array node.
 
 mod decide;
+mod download;
 mod explain;
+mod files;
 mod logs;
 mod show;
 
@@ -15,7 +17,7 @@ use crate::connection;
 use crate::console::Console;
 use crate::exit::Exit;
 
-/// Inspect a node, read its logs, or resolve an unknown outcome
+/// Inspect a node, get its logs and files, or resolve an unknown outcome
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/node.txt"))]
 pub(crate) struct Node {
@@ -28,6 +30,8 @@ enum Command {
     Show(show::Show),
     Explain(explain::Explain),
     Logs(logs::Logs),
+    Files(files::Files),
+    Download(download::Download),
     Decide(decide::Decide),
 }
 
@@ -37,6 +41,8 @@ impl Node {
             Command::Show(show) => show.run(&client, console).await,
             Command::Explain(explain) => explain.run(&client, console).await,
             Command::Logs(logs) => logs.run(&client, console).await,
+            Command::Files(files) => files.run(&client, console).await,
+            Command::Download(download) => download.run(&client, console).await,
             Command::Decide(decide) => decide.run(&client, console).await,
         })
     }

@@ -11,6 +11,7 @@ use crate::cli::Global;
 use crate::connection;
 use crate::console::Console;
 use crate::exit::{self, Exit, Stop};
+use crate::input::bundle;
 use crate::input::conversion_args::ConversionArgs;
 use crate::input::graph_file::Submission;
 use crate::input::run_args::RunArgs;
@@ -92,7 +93,10 @@ impl Submit {
 
     async fn submit(&self, file: &PathBuf, client: &Client, console: &Console) -> anyhow::Result<(Submitted, Value)> {
         let conversion = self.conversion.conversion(self.id.as_ref())?;
-        let submission = Submission::read(file, self.conversion.format, &conversion, self.run.options(file)?)?;
+        let mut submission = Submission::read(file, self.conversion.format, &conversion, self.run.options(file)?)?;
+        if submission.has_files() {
+            submission.pack(bundle::limit(client).await?)?;
+        }
         let answer = submission.send(client).await?;
         for warning in &answer.graph.warnings {
             console.notice(&format!("antfarm: warning: {}: {}: {}", file.display(), warning.path, warning.message));
@@ -107,9 +111,12 @@ impl Submit {
         let edges: usize =
             submission.graph.nodes.iter().map(|node| node.after.len() + node.args.references.len()).sum();
         let warnings = &answer.graph.warnings;
-        let document = json!({
+        let mut document = json!({
             "file": file, "id": id, "new": answer.new, "nodes": nodes, "edges": edges, "warnings": warnings,
         });
+        if let Some(bundle) = &submission.bundle {
+            document["bundle"] = json!(bundle);
+        }
         Ok((answer, document))
     }
 }

@@ -8,6 +8,7 @@ use antfarm_client::views::GraphView;
 use antfarm_client::{Client, Page};
 use serde_json::{Value, json};
 
+use super::outputs::Outputs;
 use crate::console::Console;
 use crate::escape;
 use crate::exit::{Exit, Stop};
@@ -76,7 +77,12 @@ fn no_leader(queens: &[Spec]) -> anyhow::Error {
 }
 
 /// Submits all graphs, waits for them in order, and prints the outcome of each.
-pub(super) async fn run(client: &Client, submissions: Vec<Submission>, console: &Console) -> anyhow::Result<Exit> {
+pub(super) async fn run(
+    client: &Client,
+    submissions: Vec<Submission>,
+    outputs: &Outputs<'_>,
+    console: &Console,
+) -> anyhow::Result<Exit> {
     let mut submitted = Vec::new();
     for submission in &submissions {
         let answer = submission.send(client).await?;
@@ -95,7 +101,12 @@ pub(super) async fn run(client: &Client, submissions: Vec<Submission>, console: 
         if !console.json() {
             console.print(&summary.text())?;
         }
-        summaries.push(summary.document());
+        let (mut document, producers) =
+            (summary.document(), outputs.deliver(&submission.graph, client, console).await?);
+        if !producers.is_empty() {
+            document["nodes_with_outputs"] = json!(producers);
+        }
+        summaries.push(document);
         graphs.push(summary.finished.graph);
     }
     if console.json() {

@@ -2,12 +2,14 @@
 
 use std::path::Path;
 
-use antfarm_client::{Client, Submitted};
-use antfarm_model::document::{self, ReadOptions, ScheduleFile};
+use antfarm_client::api::ProblemType;
+use antfarm_client::{Client, ClientError, Submitted};
+use antfarm_model::document::{self, ReadOptions, ScheduleFile, Tree};
 use antfarm_model::{Fault, GraphDefinition, Limits, Name};
 use clap::ValueEnum;
 
 use crate::exit::Stop;
+use crate::input::bundle::{self, Packed, Selection};
 use crate::input::source::{self, Source};
 use crate::input::wfformat::{self, Conversion};
 use crate::input::{body, error_positions};
@@ -50,6 +52,10 @@ pub(crate) struct Submission {
     body: String,
     /// Whether the body has one node per line.
     is_ndjson: bool,
+    /// The graph's `files`, if it has any.
+    selection: Option<Selection>,
+    /// Their bundle, after [`Self::pack`].
+    pub(crate) bundle: Option<Packed>,
 }
 
 impl Submission {
@@ -67,11 +73,11 @@ impl Submission {
             let converted = Conversion { id, ..conversion.clone() }.convert(bytes);
             let json = converted.map_err(|errors| invalid_error(name, &errors))?;
             options.format = document::Format::Json;
-            return Self::checked(name, json.as_bytes(), options);
+            return Self::checked(path, name, json.as_bytes(), options);
         }
         options.id.clone_from(&conversion.id);
         let language = options.format;
-        let checked = Self::checked(name, bytes, options).map_err(|error| {
+        let checked = Self::checked(path, name, bytes, options).map_err(|error| {
             if ScheduleFile::is_schedule(bytes, &Limits::default(), language) {
                 return Stop::refused(format!("{name} is a schedule, not a graph; use `antfarm schedule apply`"));
             }
@@ -80,14 +86,44 @@ impl Submission {
         Ok(Self { text: Some(source.bytes), ..checked })
     }
 
-    /// Submits the graph; retries are safe, because submission is idempotent. Adds positions in the file to the
-    /// cluster's validation errors.
+    /// Whether the graph has `files`, which must be packed before it is sent.
+    pub(crate) fn has_files(&self) -> bool {
+        self.selection.is_some()
+    }
+
+    /// Packs the graph's `files` into a bundle of at most `max_bytes`.
+    pub(crate) fn pack(&mut self, max_bytes: u64) -> anyhow::Result<()> {
+        let packed = self.selection.as_ref().map(|selection| selection.pack(max_bytes)).transpose();
+        self.bundle = packed.map_err(|error| {
+            let position = self.tree().and_then(|tree| error_positions::position(&tree, &error.path));
+            let (file, error) = (&self.file, Fault { position, ..error });
+            Stop::refused(format!("{file} was not submitted: its files cannot be packed\n  {file}:{error}"))
+        })?;
+        Ok(())
+    }
+
+    /// Submits the graph with its bundle; retries are safe, because submission is idempotent. Adds positions in the file
+    /// to the cluster's validation errors.
     pub(crate) async fn send(&self, client: &Client) -> anyhow::Result<Submitted> {
         let kind = if self.is_ndjson { "application/x-ndjson" } else { "application/json" };
-        client.submit(self.body.clone(), kind).await.map_err(|error| {
-            let tree = self.text.as_ref().and_then(|text| document::expand(text, &LOCAL_LIMITS, &self.options).ok());
-            error_positions::with_positions(&self.file, tree.as_ref(), error)
-        })
+        let sent = match &self.bundle {
+            None => client.submit(self.body.clone(), kind).await,
+            Some(Packed { digest, archive, .. }) => {
+                let submit = || client.submit_with_bundle(self.body.clone(), kind, *digest);
+                client.with_bundle(*digest, archive.clone(), submit).await
+            }
+        };
+        match sent {
+            Ok(submitted) => Ok(submitted),
+            Err(error) => {
+                let error = or_too_old(error, &self.graph, client).await;
+                Err(error_positions::with_positions(&self.file, self.tree().as_ref(), error))
+            }
+        }
+    }
+
+    fn tree(&self) -> Option<Tree<'_>> {
+        document::expand(self.text.as_ref()?, &LOCAL_LIMITS, &self.options).ok()
     }
 
     /// The node count, and the instance count if it differs.
@@ -102,7 +138,8 @@ impl Submission {
     pub(crate) fn confirmation(&self, answer: &Submitted) -> String {
         let id = self.graph.id.as_str();
         if answer.new {
-            return format!("{id} submitted: {}", self.sizes());
+            let bundle = self.bundle.as_ref().map(|bundle| format!(", with {}", bundle.summary()));
+            return format!("{id} submitted: {}{}", self.sizes(), bundle.unwrap_or_default());
         }
         if answer.graph.finished_at.is_none() {
             return format!("{id} was submitted before; the existing graph continues");
@@ -123,15 +160,26 @@ impl Submission {
 
     /// Validates a graph and builds the request body. The body has parameters and aliases already expanded, so the
     /// cluster does not need `options` and need not support either feature.
-    fn checked(name: &str, bytes: &[u8], options: ReadOptions) -> anyhow::Result<Self> {
+    fn checked(path: &Path, name: &str, bytes: &[u8], mut options: ReadOptions) -> anyhow::Result<Self> {
+        options.bundle = Some(bundle::NOT_YET_PACKED);
         let invalid = |errors: Vec<Fault>| invalid_error(name, &errors);
         let graph = document::read_graph(bytes, &LOCAL_LIMITS, &options).map_err(invalid)?;
         let tree = document::expand(bytes, &LOCAL_LIMITS, &options).map_err(invalid)?;
+        let selection = bundle::is_declared(&tree).then(|| Selection::read(path, bytes, &LOCAL_LIMITS, &options));
+        let selection = selection.transpose().map_err(invalid)?.flatten();
         let json = body::json(&tree);
         let is_ndjson = json.len() > NDJSON_FROM_BYTES;
         let body = if is_ndjson { body::ndjson(&tree) } else { json };
-        Ok(Self { graph, file: name.to_owned(), text: None, options, body, is_ndjson })
+        Ok(Self { graph, file: name.to_owned(), text: None, options, body, is_ndjson, selection, bundle: None })
     }
+}
+
+/// Replaces the validation errors of a queen that does not know `inputs` and `outputs` with the advice to upgrade.
+pub(crate) async fn or_too_old(error: ClientError, graph: &GraphDefinition, client: &Client) -> ClientError {
+    if !error.is_problem(ProblemType::Invalid) || !graph.uses_store() {
+        return error;
+    }
+    client.store().await.err().filter(|old| old.is_problem(ProblemType::FeatureLevelTooLow)).unwrap_or(error)
 }
 
 /// A workflow's default id is its file stem. Standard input has none.

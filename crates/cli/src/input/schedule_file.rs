@@ -1,11 +1,12 @@
 //! Loads a schedule file together with the graph file that it names.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use antfarm_model::document::{Format, ReadOptions, ScheduleFile};
 use antfarm_model::{Fault, GraphDefinition, Limits, Schedule, Timing, WallTime};
 use serde_json::json;
 
+use crate::input::bundle::{Packed, Selection};
 use crate::input::error_positions;
 use crate::input::source::Source;
 
@@ -15,6 +16,8 @@ pub(crate) struct ScheduleSource {
     options: ReadOptions,
     /// The graph file with its format, or the reason why it cannot be read. `None` if the graph is inline.
     graph: Option<anyhow::Result<(Source, Format)>>,
+    /// The file that contains the graph, whose `files` are relative to it.
+    graph_file: PathBuf,
 }
 
 /// An error and the name of the file that its position refers to.
@@ -24,13 +27,15 @@ impl ScheduleSource {
     /// Reads the graph file, if there is one. `schedule` is the content of `path`.
     pub(crate) fn new(path: &Path, schedule: Source, options: ReadOptions) -> Self {
         let file = ScheduleFile::parse(&schedule.bytes, &Limits::default(), options.format).ok();
-        let graph = file.as_ref().and_then(ScheduleFile::graph_path).map(|relative| {
+        let named = file.as_ref().and_then(ScheduleFile::graph_path).map(|relative| {
             let directory = path.parent().filter(|_| relative != "-").unwrap_or(Path::new("."));
-            let path = directory.join(relative);
-            let extension = path.extension().and_then(|extension| extension.to_str());
-            Ok((Source::read(&path)?, extension.map_or(Format::Detect, Format::of_extension)))
+            directory.join(relative)
         });
-        Self { schedule, options, graph }
+        let graph = named.as_ref().map(|path| {
+            let extension = path.extension().and_then(|extension| extension.to_str());
+            Ok((Source::read(path)?, extension.map_or(Format::Detect, Format::of_extension)))
+        });
+        Self { schedule, options, graph, graph_file: named.unwrap_or_else(|| path.to_owned()) }
     }
 
     /// The schedule file's name in messages.
@@ -43,6 +48,24 @@ impl ScheduleSource {
         let next_time = |timing: &Timing, zone: &str| antfarm_calendar::next_time(timing, zone, now);
         let checked = self.parse()?.compile(&Limits::default(), &self.options, &next_time);
         checked.map_err(|errors| errors.into_iter().map(|error| self.in_file(error)).collect())
+    }
+
+    /// The `files` of the graph of `schedule`, which [`Self::check`] returned.
+    pub(crate) fn selection(&self, schedule: &Schedule) -> Result<Option<Selection>, Vec<FileError>> {
+        let patterns = schedule.declared_files(&Limits::default());
+        let patterns =
+            patterns.map_err(|errors| errors.into_iter().map(|error| self.about_graph(error)).collect::<Vec<_>>())?;
+        Ok(Selection::new(&self.graph_file, patterns))
+    }
+
+    /// Packs the graph's `files` into a bundle of at most `max_bytes`.
+    pub(crate) fn pack(&self, selection: &Selection, max_bytes: u64) -> Result<Packed, Vec<FileError>> {
+        selection.pack(max_bytes).map_err(|error| vec![self.about_graph(error)])
+    }
+
+    fn about_graph(&self, error: Fault) -> FileError {
+        let Fault { path, message, .. } = ScheduleFile::in_graph(error);
+        self.locate(path, message)
     }
 
     /// Finds the file and the position of an error that has only a path.

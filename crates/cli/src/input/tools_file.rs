@@ -45,6 +45,8 @@ struct ToolDocument {
     on_masked: OnMasked,
     #[serde(default)]
     no_retry_exit_codes: Vec<i32>,
+    #[serde(default)]
+    allow_files: bool,
     cost_class: CostClass,
     #[serde(default)]
     effects: EffectClass,
@@ -154,7 +156,7 @@ fn check(name: &str, tool: ToolDocument) -> Result<Tool, Vec<String>> {
     let mut options = ProgramOptions::default();
     (options.argv, options.output, options.cwd) = (tool.argv, tool.output, tool.cwd);
     (options.env, options.secret_env, options.on_masked) = (tool.env, tool.secret_env, tool.on_masked);
-    options.no_retry_exit_codes = tool.no_retry_exit_codes;
+    (options.no_retry_exit_codes, options.allow_files) = (tool.no_retry_exit_codes, tool.allow_files);
     errors.extend(options.errors().iter().map(|error| format!("tools.{name}.{error}")));
     let defaults =
         if name == SHELL_TOOL { Manifest::shell() } else { Manifest::new(placeholder_name(), tool.cost_class) };

@@ -8,9 +8,7 @@ use tokio::time::{Instant, sleep_until};
 
 use crate::console::Console;
 use crate::output::outcome::Finished;
-
-/// The width of the progress bar, in characters.
-const BAR_CELLS: u64 = 24;
+use crate::output::words;
 
 /// Waits until a graph ends. An election only delays the wait.
 pub(crate) async fn until_ended(watch: GraphWatch, client: &Client, console: &Console) -> anyhow::Result<Finished> {
@@ -75,13 +73,7 @@ async fn at(time: Option<Instant>) {
 fn line(graph: &GraphView, bar: bool) -> String {
     let nodes = &graph.nodes;
     let ended = nodes.succeeded + nodes.failed + nodes.expired + nodes.cancelled + nodes.skipped;
-    let mut text = String::new();
-    if bar {
-        let cells = (u64::from(ended) * BAR_CELLS).checked_div(nodes.total.into()).unwrap_or(0);
-        let filled = usize::try_from(cells).unwrap_or(0);
-        let empty = usize::try_from(BAR_CELLS - cells).unwrap_or(0);
-        text = format!("[{}{}] ", "#".repeat(filled), "-".repeat(empty));
-    }
+    let mut text = if bar { words::bar(ended.into(), nodes.total.into()) } else { String::new() };
     let _ = write!(text, "{}: {ended} of {} nodes ended", graph.id, nodes.total); // cannot fail
     let states = [
         (nodes.running, "running"),

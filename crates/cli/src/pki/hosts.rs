@@ -10,11 +10,12 @@ use antfarm_env::Identity;
 use antfarm_forager::ForagerConfig;
 use antfarm_model::{Name, WallTime};
 use antfarm_queen::{InitialMember, QueenConfig, QueenOptions};
+use antfarm_store::StoreConfig;
 use antfarm_tls::{Authority, Certificate, Subject};
 use anyhow::Context;
 use serde::Serialize;
 
-use super::CertificateArgs;
+use super::{CertificateArgs, store};
 use crate::exit::Stop;
 use crate::table::Table;
 
@@ -117,8 +118,13 @@ impl Daemon {
         Ok(Written { directory: dir.0.join(&self.host), role: role(&self.identity), name, expires_at })
     }
 
-    pub(super) fn write_config(&self, dir: &ClusterDir, text: &str) -> anyhow::Result<()> {
-        cluster_dir::write(&dir.0.join(&self.host).join(format!("{}.toml", role(&self.identity))), text, PUBLIC)
+    /// Writes the daemon's configuration, and the systemd drop-in that its store needs.
+    pub(super) fn write_config(&self, dir: &ClusterDir, text: &str, store: Option<&StoreConfig>) -> anyhow::Result<()> {
+        let host = dir.0.join(&self.host);
+        if let Some(drop_in) = store.and_then(store::drop_in) {
+            cluster_dir::write(&host.join(store::DROP_IN), &drop_in, PUBLIC)?;
+        }
+        cluster_dir::write(&host.join(format!("{}.toml", role(&self.identity))), text, PUBLIC)
     }
 }
 
@@ -156,16 +162,24 @@ pub(super) fn queen_config(
         let _ = writeln!(text, "bootstrap_token_sha256 = \"{hash}\"");
     }
     let _ = writeln!(text, "\n[drills]\nenabled = {}", options.drills_enabled);
+    if let Some(store) = options.store() {
+        let _ = write!(text, "\n[store]\n{}", toml::to_string(&store).expect("a store's keys are text"));
+    }
     text
 }
 
 /// The configuration of a forager that is named after its host.
-pub(super) fn forager_config(host: &str, cluster: &Name, members: &[InitialMember]) -> anyhow::Result<String> {
+pub(super) fn forager_config(
+    host: &str,
+    cluster: &Name,
+    members: &[InitialMember],
+    store: Option<&StoreConfig>,
+) -> anyhow::Result<String> {
     let queens = members.iter().map(|member| member.http.parse()).collect::<Result<_, _>>()?;
     let mut config = ForagerConfig::new(Name::new(host)?, queens, "/var/lib/antfarm/forager");
     config.cluster_id = Some(cluster.clone());
     let mut options = secure_forager();
-    options.auto_prefetch = true;
+    (options.auto_prefetch, options.store) = (true, store.cloned());
     let text = config.print_with_options(&options).context("cannot print the configuration")?;
     Ok(format!("# `antfarm config print forager` describes all keys.\n{text}"))
 }

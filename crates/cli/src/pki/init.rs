@@ -13,6 +13,7 @@ use clap::{Args, value_parser};
 use serde_json::json;
 
 use super::hosts::{self, Daemon, address};
+use super::store::{self, StoreArgs};
 use super::{CertificateArgs, ExternalCa};
 use crate::console::Console;
 use crate::exit::{Exit, Stop};
@@ -52,11 +53,14 @@ pub(crate) struct Init {
     certificates: CertificateArgs,
     #[command(flatten)]
     external: ExternalCa,
+    #[command(flatten)]
+    store: StoreArgs,
 }
 
 impl Init {
     pub(crate) fn run(&self, console: &Console) -> anyhow::Result<Exit> {
         self.check()?;
+        let store = self.store.config()?;
         let external = self.external.load()?;
         let dir = self.create_directory()?;
         let authority = dir.set_issuer(self.name.as_str(), external)?;
@@ -69,24 +73,30 @@ impl Init {
         let servers: Vec<_> = members.iter().map(|member| format!("https://{}", member.http)).collect();
         let mut options = QueenOptions::default();
         options.drills_enabled = self.allow_drills;
+        options.set_store(store.clone());
         secure_queen(&mut options, &dir.write_client_env(&servers)?);
 
         let mut written = Vec::new();
         let mut write = |host: &String, identity, config: String| {
             let daemon = Daemon { host: host.clone(), identity };
             written.push(daemon.issue(&dir, (&authority, &self.name), &self.certificates)?);
-            daemon.write_config(&dir, &config)
+            daemon.write_config(&dir, &config, store.as_ref())
         };
         for (host, own) in self.queen.iter().zip(&members) {
             write(host, Identity::Queen(own.id.0), hosts::queen_config(own, &self.name, &members, &options))?;
         }
         for host in &self.forager {
-            write(host, Identity::Forager(host.clone()), hosts::forager_config(host, &self.name, &members)?)?;
+            write(
+                host,
+                Identity::Forager(host.clone()),
+                hosts::forager_config(host, &self.name, &members, store.as_ref())?,
+            )?;
         }
         console.result(&json!({"hosts": written, "client_env": dir.client_env()}), || hosts::table(&written))?;
         if members.len() < 3 {
             console.info("warning: a cluster of fewer than three queens stops when one fails");
         }
+        console.hint(&store::next_steps(store.as_ref()));
         console.hint(&format!(
             "on each host, copy the content of its directory to /etc/antfarm and start antfarm-queen or antfarm-forager\n\
              then: . {} && antfarm cluster status",

@@ -49,14 +49,15 @@ impl Issue {
         let inventory = Inventory::read(&self.dir)?;
         let Inventory { dir, cluster, .. } = &inventory;
         let authority = dir.issuer(self.ca_key.as_deref())?;
-        let members = inventory.members();
+        let (members, store) = (inventory.members(), inventory.queens[0].1.store());
         let (mut written, mut next_steps) = (Vec::new(), Vec::new());
         for daemon in self.daemons(&inventory)? {
             written.push(daemon.issue(dir, (&authority, cluster), &self.certificates)?);
             match daemon.identity {
                 _ if inventory.daemons.contains(&daemon) => {}
                 Identity::Forager(_) => {
-                    daemon.write_config(dir, &hosts::forager_config(&daemon.host, cluster, &members)?)?;
+                    let config = hosts::forager_config(&daemon.host, cluster, &members, store.as_ref())?;
+                    daemon.write_config(dir, &config, store.as_ref())?;
                 }
                 Identity::Queen(id) => {
                     let beside = |other: &str| {
@@ -69,7 +70,8 @@ impl Issue {
                         raft: beside(&members[0].raft),
                     };
                     let others: Vec<_> = members.iter().filter(|member| member.raft != own.raft).cloned().collect();
-                    daemon.write_config(dir, &hosts::queen_config(&own, cluster, &others, &inventory.queens[0].1))?;
+                    let config = hosts::queen_config(&own, cluster, &others, &inventory.queens[0].1);
+                    daemon.write_config(dir, &config, store.as_ref())?;
                     next_steps.push(format!("antfarm cluster add --id {id} --http {} --raft {}", own.http, own.raft));
                 }
             }

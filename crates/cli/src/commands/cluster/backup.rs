@@ -17,7 +17,8 @@ use crate::interrupts::Interrupts;
 /// Save the state of a running cluster to a file
 ///
 /// The backup holds every write that was acknowledged before the command started. It is verified, and then replaces
-/// FILE atomically. Only its owner can read it, because it contains all arguments and results.
+/// FILE atomically. Only its owner can read it, because it contains all arguments and results. It also holds the `files` of
+/// graphs, but not outputs and logs, which are in the object store.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/cluster-backup.txt"))]
 pub(super) struct Backup {

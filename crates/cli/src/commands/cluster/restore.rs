@@ -141,7 +141,7 @@ impl LoadedBackup {
         if dir.has_data() {
             return Err(Stop::usage("--dir already holds a cluster: omit --restore to run it, or use another --dir"));
         }
-        let voters = offline::configured_members(&config);
+        let (voters, had_store) = (offline::configured_members(&config), self.state.store_marker().is_some());
         let Restored { index, paused_graphs, paused_schedules, needs_decision, .. } =
             Restored::write(&dir, self.state, &config, voters, &Fences::default()).await?;
         console.info(&format!(
@@ -149,6 +149,9 @@ impl LoadedBackup {
              {needs_decision}, paused schedules: {paused_schedules}",
             self.header.cluster
         ));
+        if had_store {
+            console.hint("outputs are not in a backup; `antfarm graph retry GRAPH --from NODE` produces them again");
+        }
         Ok(())
     }
 }

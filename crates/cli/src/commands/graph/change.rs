@@ -31,7 +31,7 @@ pub(super) struct Pause {
     ids: Vec<String>,
 }
 
-/// Delete finished graphs and their results
+/// Delete finished graphs with their results, outputs and stored logs
 ///
 /// The id of a deleted graph stays reserved for a while, so that a late retry of its submission does not run it again.
 #[derive(Debug, Args)]

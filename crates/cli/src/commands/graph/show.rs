@@ -115,6 +115,7 @@ fn summary(graph: &GraphView, report: Option<&GraphReport>) -> String {
         ("finished", finished),
     ];
     rows.extend(details.and_then(|details| details.max_parallel).map(|most| ("max parallel", most.to_string())));
+    rows.extend(report.and_then(|report| report.bundle.clone()).map(|digest| ("bundle", digest)));
     let mut text = table::fields(&rows);
     text.push_str(&outcome::problem_lines(graph));
     text.extend(report.and_then(|report| report.masked_results.as_ref()).map(outcome::masking));

@@ -2,6 +2,7 @@
 
 mod follow;
 
+use std::io::IsTerminal;
 use std::num::NonZeroUsize;
 
 use antfarm_client::api::ProblemType;
@@ -17,9 +18,9 @@ use crate::output::{hints, words};
 
 /// Print or follow the log of a node
 ///
-/// The forager that ran the attempt keeps its log on disk: up to 1 MiB, from the beginning and the end. Without --attempt
-/// or --fence, prints the log of the latest attempt. Control characters are escaped on a terminal, and unchanged in a pipe
-/// or file.
+/// The forager that ran the attempt keeps its log on disk: up to 1 MiB, from the beginning and the end. If the cluster has
+/// an object store, the log is also kept there. Without --attempt or --fence, prints the log of the latest attempt. Control
+/// characters are escaped on a terminal; a pipe or file gets the exact bytes.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/node-logs.txt"))]
 pub(super) struct Logs {
@@ -53,12 +54,17 @@ impl Logs {
                 hints::path(graph, node)
             )));
         };
-        let log = read(client, &self.node, fence).await?;
+        let (mut log, incomplete) = read(client, &self.node, fence).await?;
         if console.json() {
-            console.result(&json!({"graph": graph, "node": node, "fence": fence, "log": log}), String::new)?;
+            print_json(console, &self.node, fence, &log, incomplete)?;
         } else {
-            let end = if log.is_empty() || log.ends_with('\n') { "" } else { "\n" };
-            console.print_verbatim(&format!("{log}{end}"))?;
+            if std::io::stdout().is_terminal() && log.last().is_some_and(|last| *last != b'\n') {
+                log.push(b'\n');
+            }
+            console.print_bytes(&log)?;
+        }
+        if incomplete {
+            warn(console, LogChunkView::INCOMPLETE);
         }
         if log.is_empty() {
             console.info("the attempt has logged nothing so far");
@@ -88,26 +94,36 @@ impl Logs {
 }
 
 /// Reads an attempt's whole log in chunks, so that `--timeout` applies to each small request and a slow link does not
-/// fail.
-async fn read(client: &Client, NodePath { graph, node }: &NodePath, fence: u64) -> anyhow::Result<String> {
-    let (mut log, mut offset) = (String::new(), 0);
+/// fail. Also returns whether the log may be incomplete.
+async fn read(client: &Client, NodePath { graph, node }: &NodePath, fence: u64) -> anyhow::Result<(Vec<u8>, bool)> {
+    let (mut log, mut offset, mut incomplete) = (Vec::new(), 0, false);
     for _ in 0..LogChunkView::MAX_PER_LOG {
         let chunk = match client.log_chunk(graph, node, fence, offset).await {
             // A 0.1.0 queen returns 404 because it cannot serve chunks, so request the whole log. If the attempt is
             // unknown instead, this request fails too.
-            Err(error) if error.is_not_found() => return Ok(client.log(graph, node, fence).await?),
+            Err(error) if error.is_not_found() => return Ok((client.log(graph, node, fence).await?.into(), false)),
             chunk => chunk?,
         };
         if let Some(detail) = chunk.detail {
             return Err(ClientError::Refused(Problem::new(ProblemType::NotFound, detail)).into());
         }
-        log.push_str(&chunk.marked_text());
-        offset = chunk.next_offset;
+        log.extend(chunk.marked_bytes());
+        (offset, incomplete) = (chunk.next_offset, chunk.incomplete);
         if !chunk.more {
             break;
         }
     }
-    Ok(log)
+    Ok((log, incomplete))
+}
+
+fn print_json(console: &Console, path: &NodePath, fence: u64, log: &[u8], incomplete: bool) -> anyhow::Result<()> {
+    let (NodePath { graph, node }, log) = (path, String::from_utf8_lossy(log));
+    let line = json!({"graph": graph, "node": node, "fence": fence, "log": log, "incomplete": incomplete});
+    console.result(&line, String::new)
+}
+
+fn warn(console: &Console, problem: &str) {
+    console.notice(&format!("antfarm: warning: {problem}"));
 }
 
 /// The number of old attempts that `page` only counts and does not list.

@@ -1,7 +1,7 @@
 //! `antfarm node show`: a node's details and attempts.
 
 use antfarm_client::Client;
-use antfarm_client::views::{AttemptPage, AttemptView, NodeDetails, OlderView};
+use antfarm_client::views::{AttemptPage, AttemptView, NodeDetails, NodeReport, OlderView};
 use clap::Args;
 use serde::Serialize;
 
@@ -9,6 +9,7 @@ use super::NodePath;
 use crate::console::Console;
 use crate::escape;
 use crate::exit::Exit;
+use crate::output::hints;
 use crate::output::words::{self, or_dash};
 use crate::table::{self, Table, shortened};
 
@@ -31,7 +32,7 @@ pub(super) struct Show {
 #[derive(Debug, Serialize)]
 struct Document<'a> {
     #[serde(flatten)]
-    node: &'a NodeDetails,
+    node: &'a NodeReport,
     attempt_list: &'a [AttemptView],
     older_attempts: &'a [OlderView],
 }
@@ -39,18 +40,22 @@ struct Document<'a> {
 impl Show {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
         let NodePath { graph, node } = &self.node;
-        let view = client.node_details(graph, node).await?;
-        let page = match &view.node.instances {
+        let view = client.node_report(graph, node).await?;
+        let page = match &view.details.node.instances {
             None => client.attempts(graph, node).await?,
             Some(_) => AttemptPage { attempts: Vec::new(), older: Vec::new() },
         };
         let document = Document { node: &view, attempt_list: &page.attempts, older_attempts: &page.older };
         console.result(&document, || format!("{}{}", summary(&view), listing(&page)))?;
+        if view.stored.outputs.is_some() {
+            console.hint(&format!("  its outputs: antfarm node files {}", hints::path(graph, node)));
+        }
         Ok(Exit::Done)
     }
 }
 
-fn summary(NodeDetails { node, requirements }: &NodeDetails) -> String {
+fn summary(NodeReport { details, stored }: &NodeReport) -> String {
+    let NodeDetails { node, requirements } = details;
     let state = match &node.instances {
         Some(counts) => format!("{}; {} of {} instances succeeded", node.state, counts.succeeded, counts.total),
         None => node.state.clone(),
@@ -71,6 +76,7 @@ fn summary(NodeDetails { node, requirements }: &NodeDetails) -> String {
     optional("needs", needs.map(|needs| words::listed(needs, node.needs_count.unwrap_or(0))));
     optional("args", node.args.as_ref().map(|args| shortened(&args.to_string(), MAX_JSON_CHARS)));
     optional("result", node.result.as_ref().map(|result| shortened(&result.to_string(), MAX_JSON_CHARS)));
+    optional("outputs", stored.outputs.map(words::files));
     table::fields(&rows)
 }
 

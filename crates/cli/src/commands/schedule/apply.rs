@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use antfarm_client::views::AppliedSchedule;
 use antfarm_client::{Client, ClientError};
-use antfarm_model::Schedule;
+use antfarm_model::{GraphDefinition, Schedule};
 use clap::Args;
 use serde_json::json;
 
@@ -12,6 +12,8 @@ use super::show::next_run;
 use crate::commands::check::now;
 use crate::console::Console;
 use crate::exit::Stop;
+use crate::input::bundle::{self, Packed};
+use crate::input::graph_file::or_too_old;
 use crate::input::run_args::ParamArgs;
 use crate::input::schedule_file::{self, FileError, ScheduleSource};
 use crate::input::source::Source;
@@ -19,7 +21,7 @@ use crate::input::source::Source;
 /// Create or change schedules
 ///
 /// Each file (YAML or JSON) has one schedule. Its graph is inline or a path relative to the file; the cluster stores a
-/// copy, so apply the schedule again after editing the graph. A paused schedule stays paused.
+/// copy of it and of its `files`, so apply the schedule again after editing either. A paused schedule stays paused.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/schedule-apply.txt"))]
 pub(super) struct Apply {
@@ -30,12 +32,20 @@ pub(super) struct Apply {
     params: ParamArgs,
 }
 
+/// A schedule that is ready to be sent.
+struct Checked {
+    source: ScheduleSource,
+    schedule: Schedule,
+    /// The graph of its next run.
+    graph: GraphDefinition,
+    bundle: Option<Packed>,
+}
+
 impl Apply {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<()> {
         let mut applied = Vec::new();
-        for (source, schedule) in self.read()? {
-            let sent = client.apply_schedule(schedule.id.as_str(), schedule_file::body(&schedule), "application/json");
-            let answer = sent.await.map_err(|error| refused(&source, error))?;
+        for checked in self.read(client).await? {
+            let (answer, source) = (checked.send(client).await?, &checked.source);
             if !console.json() {
                 console.print(&summary(&answer))?;
             }
@@ -48,19 +58,41 @@ impl Apply {
         console.result(&json!({"schedules": applied}), String::new)
     }
 
-    /// Reads and validates all files, before any schedule is sent.
-    fn read(&self) -> anyhow::Result<Vec<(ScheduleSource, Schedule)>> {
-        let mut all: Vec<(ScheduleSource, Schedule)> = Vec::new();
+    /// Reads and validates all files and packs their bundles, before any schedule is sent.
+    async fn read(&self, client: &Client) -> anyhow::Result<Vec<Checked>> {
+        let mut all: Vec<Checked> = Vec::new();
         for path in &self.files {
             let source = ScheduleSource::new(path, Source::read(path)?, self.params.options(path)?);
-            let (schedule, _) = source.check(now()).map_err(|faults| invalid(&source, &faults))?;
-            if let Some((earlier, _)) = all.iter().find(|(_, earlier)| earlier.id == schedule.id) {
-                let (first, second, id) = (earlier.name(), source.name(), schedule.id);
+            let invalid = |faults: Vec<FileError>| invalid(&source, &faults);
+            let (schedule, graph) = source.check(now()).map_err(invalid)?;
+            if let Some(earlier) = all.iter().find(|earlier| earlier.schedule.id == schedule.id) {
+                let (first, second, id) = (earlier.source.name(), source.name(), schedule.id);
                 return Err(Stop::usage(format!("{first} and {second} both have the id {id}")));
             }
-            all.push((source, schedule));
+            let bundle = match source.selection(&schedule).map_err(invalid)? {
+                Some(selection) => Some(source.pack(&selection, bundle::limit(client).await?).map_err(invalid)?),
+                None => None,
+            };
+            all.push(Checked { source, schedule, graph, bundle });
         }
         Ok(all)
+    }
+}
+
+impl Checked {
+    async fn send(&self, client: &Client) -> anyhow::Result<AppliedSchedule> {
+        let (id, body, kind) = (self.schedule.id.as_str(), schedule_file::body(&self.schedule), "application/json");
+        let sent = match &self.bundle {
+            None => client.apply_schedule(id, body, kind).await,
+            Some(Packed { digest, archive, .. }) => {
+                let apply = || client.apply_schedule_with_bundle(id, body.clone(), kind, *digest);
+                client.with_bundle(*digest, archive.clone(), apply).await
+            }
+        };
+        match sent {
+            Ok(applied) => Ok(applied),
+            Err(error) => Err(refused(&self.source, or_too_old(error, &self.graph, client).await)),
+        }
     }
 }
 

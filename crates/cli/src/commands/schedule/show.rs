@@ -81,7 +81,7 @@ pub(super) fn next_run(schedule: &ScheduleView) -> String {
     }
 }
 
-fn summary(ScheduleReport { details, blocked_by }: &ScheduleReport) -> String {
+fn summary(ScheduleReport { details, blocked_by, bundle }: &ScheduleReport) -> String {
     let ScheduleDetails { schedule, params, .. } = details;
     let mut fields = vec![
         ("schedule", schedule.id.clone()),
@@ -95,6 +95,7 @@ fn summary(ScheduleReport { details, blocked_by }: &ScheduleReport) -> String {
         let params = params.iter().map(|(name, value)| format!("{name}={}", table::shortened(value, 60)));
         fields.push(("params", params.collect::<Vec<_>>().join("\n")));
     }
+    fields.extend(bundle.clone().map(|digest| ("bundle", digest)));
     let totals = schedule.totals;
     fields.push(("now", format!("{} running, {} queued", schedule.running, schedule.queued)));
     if !blocked_by.is_empty() {

@@ -5,10 +5,9 @@ use std::time::Duration;
 use antfarm_client::api::{AttemptState, InstanceState, LogState};
 use antfarm_client::views::{AttemptPage, AttemptView, LogChunkView};
 use antfarm_client::{Client, ClientError};
-use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use super::{Logs, NodePath, older_count};
+use super::{Logs, NodePath, older_count, print_json, warn};
 use crate::console::Console;
 use crate::exit::{Exit, Stop};
 
@@ -77,18 +76,19 @@ impl Follower<'_> {
         Ok((state, self.client.attempts(graph, node).await?))
     }
 
-    /// Prints one attempt's log to its end. Returns false if part of the log is missing, because the forager is
-    /// unreachable or the attempt is no longer recorded.
+    /// Prints one attempt's log to its end. Returns false if part of the log is missing, because neither the forager
+    /// nor the store provides it, or the attempt is no longer recorded.
     async fn print_attempt(&mut self, attempt: &AttemptView) -> anyhow::Result<bool> {
         let NodePath { graph, node } = self.path;
         let (mut offset, mut reached_at) = (0, Instant::now());
         let (mut is_closed, mut is_superseded) = (attempt.state() != AttemptState::Open, false);
+        let mut incomplete = false;
         let problem = loop {
             let Some(chunk) = self.read(attempt.fence, offset).await? else {
                 break Some(format!("the attempt with fencing token {} is no longer recorded", attempt.fence));
             };
             self.print(attempt.fence, &chunk)?;
-            offset = chunk.next_offset;
+            (offset, incomplete) = (chunk.next_offset, chunk.incomplete);
             let state = chunk.state();
             if state != LogState::Unreachable {
                 reached_at = Instant::now();
@@ -101,6 +101,8 @@ impl Follower<'_> {
                     chunk.detail.inspect(|detail| self.console.info(detail));
                     break None;
                 }
+            } else if chunk.more {
+                continue; // the rest of a checkpoint
             } else if (is_closed || is_superseded) && reached_at.elapsed() >= FORAGER_TIMEOUT {
                 break chunk.detail;
             }
@@ -113,7 +115,10 @@ impl Follower<'_> {
             self.console.print_verbatim("\n")?;
         }
         self.notice = "";
-        Ok(problem.inspect(|problem| self.console.notice(&format!("antfarm: warning: {problem}"))).is_none())
+        if incomplete {
+            warn(self.console, LogChunkView::INCOMPLETE);
+        }
+        Ok(problem.inspect(|problem| warn(self.console, problem)).is_none())
     }
 
     /// Reads the log chunk at `offset`. Returns `None` if the attempt is no longer in the instance's history.
@@ -131,15 +136,15 @@ impl Follower<'_> {
     }
 
     fn print(&mut self, fence: u64, chunk: &LogChunkView) -> anyhow::Result<()> {
-        let (NodePath { graph, node }, log) = (self.path, chunk.marked_text());
+        let log = chunk.marked_bytes();
         if log.is_empty() {
             return Ok(());
         }
         if self.console.json() {
-            self.console.result(&json!({"graph": graph, "node": node, "fence": fence, "log": log}), String::new)?;
+            print_json(self.console, self.path, fence, &log, chunk.incomplete)?;
         } else {
-            self.is_mid_line = !log.ends_with('\n');
-            self.console.print_verbatim(&log)?;
+            self.is_mid_line = !log.ends_with(b"\n");
+            self.console.print_bytes(&log)?;
         }
         Ok(self.console.ensure_open()?)
     }

@@ -1,0 +1,144 @@
+//! `antfarm store`: the commands for the object store that holds outputs and logs.
+
+mod prune;
+
+use antfarm_client::api::StoreStatus;
+use antfarm_client::views::StoreView;
+use clap::{Args, Subcommand};
+
+use crate::cli::Global;
+use crate::console::Console;
+use crate::exit::Exit;
+use crate::output::words::{self, or_dash};
+use crate::table::{self, Table};
+use crate::{connection, escape};
+
+/// Check, replace or prune the object store
+#[derive(Debug, Args)]
+#[command(after_long_help = include_str!("../help/store.txt"))]
+pub(crate) struct Store {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    Status(Status),
+    Adopt(Adopt),
+    Prune(prune::Prune),
+}
+
+/// Show whether the leader and the foragers can use the store
+///
+/// Each process looks for the cluster's marker in its own `store.url`. Only a forager that finds it gets nodes with
+/// inputs or outputs. Also shows the bundles, which the queens hold themselves.
+#[derive(Debug, Args)]
+#[command(after_long_help = include_str!("../help/store-status.txt"))]
+struct Status;
+
+/// Make the leader's store the cluster's store
+///
+/// Use this after pointing `store.url` at an empty store on purpose. It writes a new marker there, and copies nothing:
+/// outputs and logs that are only in the previous store are gone for this cluster. To move a store, copy all its objects
+/// instead, which needs no adoption.
+#[derive(Debug, Args)]
+#[command(after_long_help = include_str!("../help/store-adopt.txt"))]
+struct Adopt;
+
+impl Store {
+    pub(crate) fn run(&self, global: &Global, console: &Console) -> anyhow::Result<Exit> {
+        connection::with(global, async |client| match &self.command {
+            Command::Status(Status) => {
+                let store = client.store().await?;
+                console.result(&store, || summary(&store))?;
+                console.hint(advice(&store));
+                Ok(Exit::Done)
+            }
+            Command::Adopt(Adopt) => {
+                let store = client.adopt_store().await?;
+                console.result(&store, || format!("the cluster's store is now {}\n", or_dash(store.url.as_ref())))?;
+                console.hint("`antfarm store status` shows which foragers have found it");
+                Ok(Exit::Done)
+            }
+            Command::Prune(prune) => prune.run(&client, console).await,
+        })
+    }
+}
+
+fn summary(store: &StoreView) -> String {
+    let (total, limit) = (words::bytes(store.bundle_bytes), words::bytes(store.bundle_limit_bytes));
+    let mut fields = vec![("store", or_dash(store.url.as_ref())), ("status", phrase(&store.status))];
+    if store.status() != StoreStatus::Same && !store.detail.is_empty() {
+        fields.push(("detail", escape::line(&store.detail)));
+    }
+    fields.push(("namespace", or_dash(store.namespace.as_ref())));
+    fields.push(("bundles", format!("{}, {total}; each may have {limit}", store.bundles)));
+    let mut table = Table::new(&["forager", "status", "detail"]);
+    for forager in &store.foragers {
+        table.row([forager.name.clone(), phrase(&forager.status), forager.detail.clone()]);
+    }
+    let foragers = if store.foragers.is_empty() { String::new() } else { format!("\n{}", table.render()) };
+    table::fields(&fields) + &foragers
+}
+
+fn phrase(status: &str) -> String {
+    match status {
+        "same" => "ok",
+        "different" => "not the cluster's store",
+        "unconfigured" => "not configured",
+        other => other,
+    }
+    .to_owned()
+}
+
+fn advice(store: &StoreView) -> &'static str {
+    let status = store.status();
+    if status == StoreStatus::Unconfigured {
+        "`files` works without a store; for `outputs`, set `store.url` on all queens and foragers"
+    } else if status == StoreStatus::Different {
+        "correct the leader's `store.url`; if the store was replaced on purpose, run `antfarm store adopt`"
+    } else if status == StoreStatus::Same && store.foragers.iter().any(|one| one.status() != StoreStatus::Same) {
+        "only foragers whose status is ok get nodes with inputs or outputs; check `[store]` on the others"
+    } else {
+        ""
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use antfarm_client::views::ForagerStoreView;
+    use expect_test::expect;
+
+    use super::*;
+
+    #[test]
+    fn the_status_names_a_forager_that_sees_another_store() {
+        let forager = |name: &str, status: &str, detail: &str| ForagerStoreView {
+            name: name.to_owned(),
+            status: status.to_owned(),
+            detail: detail.to_owned(),
+        };
+        let store = StoreView {
+            url: Some("s3://farm".to_owned()),
+            status: "same".to_owned(),
+            detail: "s3://farm".to_owned(),
+            namespace: Some("00ab".to_owned()),
+            foragers: vec![forager("f1", "same", "s3://farm"), forager("f2", "different", "s3://other")],
+            bundles: 2,
+            bundle_bytes: 3_072,
+            bundle_limit_bytes: 16 << 20,
+        };
+        expect![[r"
+            store      s3://farm
+            status     ok
+            namespace  00ab
+            bundles    2, 3.0 KiB; each may have 16.0 MiB
+
+            FORAGER  STATUS                   DETAIL
+            f1       ok                       s3://farm
+            f2       not the cluster's store  s3://other
+        "]]
+        .assert_eq(&summary(&store));
+        assert!(advice(&store).contains("[store]"));
+    }
+}

@@ -11,6 +11,7 @@ mod facts;
 mod generated;
 mod l10_slow;
 mod l12_maintenance;
+mod l13_no_garbage;
 mod l1_leader;
 mod l2_progress;
 mod l3_no_forager;
@@ -63,6 +64,9 @@ mod s35_concurrency;
 mod s36_rate;
 mod s37_requires;
 mod s39_success_has_cause;
+mod s40_committed_files;
+mod s41_needed_objects;
+mod s42_transfers;
 #[cfg(test)]
 mod sample;
 
@@ -143,6 +147,9 @@ const CHECKERS: &[Checker] = &[
     s36_rate::check,
     s37_requires::check,
     s39_success_has_cause::check,
+    s40_committed_files::check,
+    s41_needed_objects::check,
+    s42_transfers::check,
     l1_leader::check,
     l2_progress::check,
     l3_no_forager::check,
@@ -154,6 +161,7 @@ const CHECKERS: &[Checker] = &[
     l9_terms::check,
     l10_slow::check,
     l12_maintenance::check,
+    l13_no_garbage::check,
 ];
 
 /// The checkers that run over all clusters together, including the attempts that a restore has lost.
@@ -167,6 +175,7 @@ const ACROSS_CLUSTERS: &[Checker] = &[
     s24_fences_rise::check_restores,
     s35_concurrency::check,
     s36_rate::check,
+    s41_needed_objects::check,
 ];
 
 const FENCING: Checker = |evidence| check_ledger_and_foragers(evidence, s04_fencing::check, facts::fencing);

@@ -8,6 +8,7 @@ mod consensus;
 mod coverage;
 mod event_log;
 mod evidence;
+mod files;
 mod graph;
 mod ledger;
 mod record;
@@ -21,6 +22,7 @@ pub(crate) use attempt::{AttemptName, AttemptStep, ClosedBy, HostileEnd, OpenAtt
 pub(crate) use consensus::{Ballot, Claim, DiskStep, EntryId, Membership, Progress, Span};
 pub(crate) use event_log::Event;
 pub(crate) use evidence::{Evidence, Op, Outcome, Success};
+pub(crate) use files::{FileSet, ObjectEvent};
 pub(crate) use graph::{GraphSpec, NodeSpec, Tool};
 pub(crate) use ledger::{Invocation, Line, LineKind};
 pub(crate) use record::{

@@ -21,6 +21,7 @@ mod disk_recorder;
 mod drills;
 mod engine;
 mod features;
+mod files;
 mod hang;
 mod harness;
 mod ledger;
@@ -162,6 +163,14 @@ pub(crate) fn history_with_snapshot() -> Evidence {
     let busy = Plan::with_features(5, Features::default().with([Feature::Workflows, Feature::Schedules]));
     let plan = Plan { faults, pause_ms: 150, snapshot_floor: 36 << 10, entries_kept: 16, ..busy };
     run::run(&plan).expect("it runs").evidence
+}
+
+/// The history of a run with files and schedules, and without faults.
+#[cfg(test)]
+pub(crate) fn history_with_files() -> Evidence {
+    use features::{Feature, Features};
+    let plan = Plan::with_features(1, Features::default().with([Feature::Files, Feature::Schedules]));
+    run::run(&plan.only(&[])).expect("it runs").evidence
 }
 
 /// Runs a series of seeds and prints its coverage. Stops at the first violation unless `keep_going` is set.

@@ -1,5 +1,6 @@
 //! The workload that real and simulated runs share: graphs, programs and operators.
 
+pub(crate) mod files;
 mod graphs;
 pub(crate) mod limits;
 mod operator_context;
@@ -12,7 +13,7 @@ mod workflows;
 
 pub(crate) use graphs::{Timing, graph};
 pub(crate) use operator_context::OperatorContext;
-pub(crate) use programs::{GRACE_MS, LIMITED_PROGRAMS, PROGRAMS, Program};
+pub(crate) use programs::{FILE_PROGRAMS, GRACE_MS, LIMITED_PROGRAMS, PROGRAMS, Program};
 pub(crate) use request::request;
 pub(crate) use schedule_operator::ScheduleOperator;
 pub(crate) use submitted::{RequestOutcome, Submitted, verdict};

@@ -7,7 +7,7 @@ use antfarm_scheduler::{AttemptId, InstanceId};
 
 use super::Violation;
 use crate::history::{
-    AttemptName, AttemptStep, DecidedVerdict, Evidence, Line, LineKind, Record, What, WorkflowHistory,
+    AttemptName, AttemptStep, DecidedVerdict, Evidence, Line, LineKind, Record, Tool, What, WorkflowHistory,
 };
 
 /// One event in an ordered history. Times are in milliseconds on the history's clock.
@@ -110,9 +110,10 @@ impl<'a> Names<'a> {
         ForagerNo(self.foragers.of(name))
     }
 
-    fn started(&mut self, line: &'a Line) -> Fact {
+    fn started(&mut self, evidence: &Evidence, line: &'a Line) -> Fact {
         let (forager, attempt) = (self.forager(&line.forager), self.attempt(name_of(line)));
-        Fact::Started { forager, epoch: Epoch(line.epoch), attempt, may_overlap: false, at: line.at }
+        let may_overlap = evidence.tool(&line.graph, &line.node).is_some_and(Tool::may_overlap);
+        Fact::Started { forager, epoch: Epoch(line.epoch), attempt, may_overlap, at: line.at }
     }
 }
 
@@ -171,7 +172,7 @@ pub(super) fn runs(evidence: &Evidence) -> Vec<Fact> {
             Fact::Ended { attempt, at: line.at }
         });
         let before: Vec<Fact> = before.collect();
-        let started = (line.event == LineKind::Start).then(|| names.started(line));
+        let started = (line.event == LineKind::Start).then(|| names.started(evidence, line));
         let ended = (last_lines.get(&attempt) == Some(&place)).then_some(Fact::Ended { attempt, at: line.at });
         before.into_iter().chain(started).chain(ended).collect::<Vec<_>>()
     });
@@ -204,7 +205,7 @@ pub(super) fn fencing(evidence: &Evidence) -> Vec<Fact> {
     let mut names = Names::of(evidence);
     let mut facts = Vec::new();
     for line in evidence.ledger.iter().filter(|line| line.event == LineKind::Start) {
-        let started = names.started(line);
+        let started = names.started(evidence, line);
         let seen = Fact::EpochSeen { forager: names.forager(&line.forager), epoch: Epoch(line.epoch) };
         facts.push((line.at, started));
         facts.push((line.at + START_SLACK_MS, seen));

@@ -5,6 +5,7 @@
     reason = "a mutant changes one kind of record, whatever others there will be"
 )]
 
+mod files;
 mod inside;
 mod limits;
 mod outside;

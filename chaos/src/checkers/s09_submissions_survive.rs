@@ -1,4 +1,4 @@
-//! S9: an acknowledged submission is never lost.
+//! S9: an acknowledged submission is never lost, unless an operator deletes it.
 
 use super::Violation;
 use crate::history::{Call, Evidence, Outcome};
@@ -16,7 +16,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
         *known = success.returned.min(*known);
         let same = finals.get(id).zip(success.graph).map(|((last, _), first)| last.digest == first.digest);
         // A history has no final reads only if the cluster had no leader at the end, which L1 reports.
-        if same != Some(true) && !finals.is_empty() {
+        if same != Some(true) && !finals.is_empty() && (same.is_some() || !evidence.may_be_deleted(id)) {
             let how = if same.is_some() { "another graph has its id" } else { "it is not there" };
             let what = format!("graph {id} was acknowledged by queen-{}, and at the end {how}", success.op.queen);
             return Err(Violation::new(PROPERTY, what));

@@ -1,9 +1,9 @@
-//! S24: each start of an instance has a higher fence than the previous start.
+//! S24: each start of an instance has a higher fence than the previous start, unless its attempts may overlap.
 
 use std::collections::BTreeMap;
 
 use super::Violation;
-use crate::history::{Evidence, LineKind, What};
+use crate::history::{Evidence, LineKind, Tool, What};
 
 const PROPERTY: &str = "S24 fences rise";
 
@@ -11,6 +11,9 @@ const PROPERTY: &str = "S24 fences rise";
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let mut last = BTreeMap::new();
     for line in evidence.ledger.iter().filter(|line| line.event == LineKind::Start) {
+        if evidence.tool(&line.graph, &line.node).is_some_and(Tool::may_overlap) {
+            continue;
+        }
         let former = last.insert(line.instance(), line.fence);
         if let Some(former) = former.filter(|former| *former > line.fence) {
             let (graph, node, index) = line.instance();

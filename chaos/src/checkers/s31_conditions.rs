@@ -4,7 +4,7 @@ use anyhow::ensure;
 
 use super::Violation;
 use super::runs::{Run, check_each};
-use crate::history::{Evidence, Line, LineKind, Step, When};
+use crate::history::{Evidence, Line, LineKind, Step, Tool, When};
 
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     check_each(evidence, "S31 conditions", |run| {
@@ -34,7 +34,14 @@ fn check_order(evidence: &Evidence, run: &Run<'_>, step: &Step) -> anyhow::Resul
     let since_start =
         run.lines.iter().skip_while(|line| !(line.node == *id && line.event == LineKind::Start && run.has(line.fence)));
     for line in since_start.filter(is_before) {
-        ensure!(is_decided(evidence, line), "{id} started while {} (fence {}) ran", line.node, line.fence);
+        // A lost attempt of a pure tool is closed, although it may still run.
+        let may_overlap = evidence.tool(&line.graph, &line.node).is_some_and(Tool::may_overlap);
+        ensure!(
+            may_overlap || is_decided(evidence, line),
+            "{id} started while {} (fence {}) ran",
+            line.node,
+            line.fence
+        );
     }
     // Include the fences of results, to catch a result of an earlier run that should have been discarded.
     let first = run.starts(id).map(|start| start.fence).chain(run.result_fences(id)).min().unwrap_or(u64::MAX);

@@ -97,7 +97,8 @@ fn check_last_runs(evidence: &Evidence) -> anyhow::Result<()> {
         let late = evidence.ledger.iter().find(|line| line.graph == *id && line.fence > end.index);
         ensure!(late.is_none(), "{id} ran again without a request: {late:?}");
         let results = finals.get(id.as_str()).map(|(_, results)| *results);
-        ensure!(finals.is_empty() || results == Some(&end.results), "the results of {id} changed to {results:?}");
+        let is_gone = finals.is_empty() || (results.is_none() && workflow.may_be_deleted);
+        ensure!(is_gone || results == Some(&end.results), "the results of {id} changed to {results:?}");
     }
     Ok(())
 }

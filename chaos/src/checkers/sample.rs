@@ -290,6 +290,7 @@ impl Sample {
             at,
             exit: None,
             invocation: None,
+            files: None,
         };
         self.ledger.extend([line(LineKind::Start, at), line(LineKind::End, at + 5)]);
     }

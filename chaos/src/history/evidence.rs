@@ -103,6 +103,11 @@ impl Evidence {
         in_graph.or_else(|| Some(&self.step(graph, node)?.tool))
     }
 
+    /// Whether an operator requested the deletion of a graph.
+    pub(crate) fn may_be_deleted(&self, graph: &str) -> bool {
+        self.workflows.get(graph).is_some_and(|workflow| workflow.may_be_deleted)
+    }
+
     /// The zero-based run of a graph that a log index or fence belongs to. A client retries a run only after seeing it
     /// end, so the highest index seen before a retry request is the boundary between two runs.
     pub(crate) fn run_at(&self, graph: &str, index: u64) -> usize {

@@ -4,6 +4,8 @@ use antfarm_model::{OnDeadline, WallTime};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
+use crate::work::files::output_directory;
+
 /// A task graph.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct GraphSpec {
@@ -13,6 +15,9 @@ pub(crate) struct GraphSpec {
     pub(crate) on_deadline: OnDeadline,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) max_parallel: Option<u32>,
+    /// The number of the graph's bundle. With one, each `Work` node also has outputs. Only schedules use this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) bundle: Option<usize>,
     pub(crate) nodes: Vec<NodeSpec>,
 }
 
@@ -57,6 +62,8 @@ pub(crate) enum Tool {
     Capped,
     /// A guarded program with a rate limit.
     Paced,
+    /// A pure program, whose attempts may overlap.
+    Compute,
     /// An irrevocable program.
     Pay,
     /// An irrevocable program whose first attempt exits with status 75, which allows a retry.
@@ -74,6 +81,7 @@ impl Tool {
             Self::Graced => "graced",
             Self::Capped => "capped",
             Self::Paced => "paced",
+            Self::Compute => "compute",
             Self::Pay => "pay",
             Self::PayTwice => "pay-twice",
         }
@@ -82,6 +90,11 @@ impl Tool {
     /// Whether the tool's attempts write to the ledger.
     pub(crate) fn writes_ledger(&self) -> bool {
         !matches!(self, Self::Echo { .. } | Self::Sleep { .. })
+    }
+
+    /// Whether the tool writes to the ledger, and may do so while another attempt of its instance runs.
+    pub(crate) fn may_overlap(&self) -> bool {
+        *self == Self::Compute
     }
 
     pub(crate) fn is_irrevocable(&self) -> bool {
@@ -93,7 +106,14 @@ impl Tool {
             Self::Append { ms, guard } => json!({"path": ledger, "ms": ms, "guard": guard}),
             Self::Echo { word } => json!(word),
             Self::Sleep { ms } => json!({"ms": ms}),
-            Self::Work | Self::Labour | Self::Graced | Self::Capped | Self::Paced | Self::Pay | Self::PayTwice => {
+            Self::Work
+            | Self::Labour
+            | Self::Graced
+            | Self::Capped
+            | Self::Paced
+            | Self::Compute
+            | Self::Pay
+            | Self::PayTwice => {
                 json!({})
             }
         }
@@ -103,7 +123,7 @@ impl Tool {
 impl GraphSpec {
     /// A graph with these nodes and default settings.
     pub(crate) fn new(id: String, nodes: Vec<NodeSpec>) -> Self {
-        Self { id, on_deadline: OnDeadline::default(), max_parallel: None, nodes }
+        Self { id, on_deadline: OnDeadline::default(), max_parallel: None, bundle: None, nodes }
     }
 
     /// The JSON document to submit. `ledger` is the path that `append` nodes write to.
@@ -124,6 +144,9 @@ impl GraphSpec {
             }
             if let Some(zone) = &node.zone {
                 document["requires"] = json!({"zone": zone});
+            }
+            if self.bundle.is_some() && node.tool == Tool::Work {
+                document["outputs"] = output_directory(&node.id).into();
             }
             (node.id.clone(), document)
         });

@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::files::FileSet;
+
 /// One line of the ledger.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Line {
@@ -20,6 +22,9 @@ pub(crate) struct Line {
     /// The program's inputs. Set only on the `Start` line of a workflow's program.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) invocation: Option<Invocation>,
+    /// The files in the program's directory. Set only on the `Start` line of a program with a private directory.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) files: Option<FileSet>,
 }
 
 /// The inputs that a program was started with.

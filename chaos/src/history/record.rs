@@ -15,6 +15,7 @@ use serde_json::Value;
 use super::attempt::{AttemptName, AttemptStep, HostileEnd, OpenAttempt};
 use super::consensus::{Claim, DiskStep, Membership, Progress};
 use super::event_log::Event;
+use super::files::ObjectEvent;
 use super::graph::GraphSpec;
 use super::restores::Restored;
 use super::schedule::ScheduleEvent;
@@ -126,6 +127,8 @@ pub(crate) enum What {
     Schedule { id: String, event: ScheduleEvent },
     /// The graph template that a schedule submits. The template has the schedule's id.
     Template { graph: GraphSpec },
+    /// `sim`: something happened to the objects of the store.
+    Object { event: ObjectEvent },
     /// `sim`: the cluster and its clients were destroyed. Later records are about the rebuilt cluster.
     Destroyed,
     /// `sim`: the rebuilt cluster has been activated.
@@ -220,6 +223,12 @@ pub(crate) enum FaultKind {
     CpuStarvation,
     /// A rolling restart changes the queens' configuration.
     Reconfiguration,
+    /// The object store refuses requests or does not respond.
+    StoreOutage,
+    /// The object store responds slowly.
+    SlowStore,
+    /// Writes to the object store time out, and take effect later.
+    LateWrite,
 }
 
 impl fmt::Display for FaultKind {
@@ -253,6 +262,9 @@ impl fmt::Display for FaultKind {
             Self::Rollback => "rollback",
             Self::CpuStarvation => "cpu-starvation",
             Self::Reconfiguration => "reconfiguration",
+            Self::StoreOutage => "store-outage",
+            Self::SlowStore => "slow-store",
+            Self::LateWrite => "late-write",
         })
     }
 }
@@ -297,6 +309,11 @@ pub(crate) enum Call {
 }
 
 impl Call {
+    /// The bundle that this call needs, if any.
+    pub(crate) fn bundle(&self) -> Option<usize> {
+        if let Self::SubmitWorkflow { workflow } = self { workflow.bundle } else { None }
+    }
+
     /// The id of the graph that this call submits, if any.
     pub(crate) fn submitted(&self) -> Option<&str> {
         match self {
@@ -419,4 +436,6 @@ pub(crate) enum Goal {
     DamageRefused,
     /// A restart or a step of a membership or configuration change is complete.
     Maintenance,
+    /// The store and the foragers hold no file that the cluster does not need, timed from the last late write.
+    NoGarbage,
 }

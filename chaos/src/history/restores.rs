@@ -88,6 +88,7 @@ impl Lineage {
         let is_refusal = |record: &Record| if let What::Fail { op, .. } = record.what { Some(op) } else { None };
         let refused: BTreeSet<u64> = self.records.iter().filter_map(is_refusal).collect();
         let (mut is_past_backup, mut ended) = (false, BTreeSet::new());
+        let deleted = self.deleted_before(restored);
         let mut records = self.records.clone();
         records.retain_mut(|record| match &mut record.what {
             What::Invoke { op, .. } => !is_past_backup && !refused.contains(op),
@@ -104,6 +105,9 @@ impl Lineage {
                 true
             }
             What::Stream { after, .. } => *after <= kept,
+            // A restored cluster may miss files that the original has deleted since, so this is about one cluster only.
+            What::Workflow { event: WorkflowEvent::FilesGone { .. }, .. } => false,
+            What::Workflow { graph, .. } if deleted.contains(graph.as_str()) => true,
             What::Workflow { graph, event } => {
                 let Some(run) = restored.runs.get(graph).filter(|_| !ended.contains(graph)) else { return false };
                 let WorkflowEvent::Finished(end) = event else { return true };
@@ -124,6 +128,15 @@ impl Lineage {
         });
         let fences = self.fences.iter().map(|fences| *fences.start()..=kept.min(*fences.end())).collect();
         Self { records, fences }
+    }
+
+    /// The workflows that had finished before the backup, and that it does not contain.
+    fn deleted_before(&self, restored: &Restored) -> BTreeSet<&str> {
+        let finished = self.records.iter().filter_map(|record| {
+            let What::Workflow { graph, event: WorkflowEvent::Finished(end) } = &record.what else { return None };
+            (end.index <= restored.kept).then_some(graph.as_str())
+        });
+        finished.filter(|graph| !restored.runs.contains_key(*graph)).collect()
     }
 
     /// Appends a rebuilt cluster's workload records. Skips an `Applying` record that repeats an inherited one.

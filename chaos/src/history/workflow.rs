@@ -6,8 +6,13 @@ use antfarm_model::OnDeadline;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
+use super::files::FileSet;
 use super::graph::Tool;
 use super::record::{Record, What};
+use crate::work::files::output_directory;
+
+/// The timeout of a node with files. Its program needs much less, and its transfers often take longer.
+const TIMEOUT_WITH_FILES: &str = "1500ms";
 
 /// A graph that can use `for_each`, `when` and relative deadlines, and so needs feature level 2.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -15,6 +20,9 @@ pub(crate) struct Workflow {
     pub(crate) id: String,
     pub(crate) fail_graph: bool,
     pub(crate) on_deadline: OnDeadline,
+    /// The number of the graph's bundle. With one, nodes have outputs, and take those of their dependencies as inputs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) bundle: Option<usize>,
     pub(crate) steps: Vec<Step>,
 }
 
@@ -71,6 +79,19 @@ pub(crate) enum WorkflowEvent {
     /// The cluster was at feature level 3 before the first submission, so a `for_each` item must keep its idempotency
     /// key even if its position in the list changes.
     KeysFollowItems,
+    /// The operator listed and read all outputs of an instance, after the run had finished and before the next.
+    Downloaded {
+        run: u32,
+        instance: String,
+        files: FileSet,
+    },
+    /// A queen reported that the outputs of the attempt with this fence are not in the store.
+    FilesGone {
+        instance: String,
+        fence: u64,
+    },
+    /// The operator is about to request the deletion of the graph, after its last run.
+    Deleting,
 }
 
 /// A finished run, as linearizable reads showed it.
@@ -101,6 +122,8 @@ pub(crate) struct WorkflowHistory {
     pub(crate) spec: Workflow,
     /// The runs that were requested. Only the last run can be unfinished or refused.
     pub(crate) runs: Vec<Run>,
+    /// Whether the operator requested the deletion of the graph.
+    pub(crate) may_be_deleted: bool,
 }
 
 #[derive(Debug, Default)]
@@ -115,7 +138,8 @@ pub(crate) struct Run {
 
 impl Workflow {
     pub(crate) fn document(&self) -> Value {
-        let nodes: Map<_, _> = self.steps.iter().map(|step| (step.id.clone(), step.document())).collect();
+        let nodes: Map<_, _> =
+            self.steps.iter().map(|step| (step.id.clone(), step.document(self.bundle.is_some()))).collect();
         let on_failure = if self.fail_graph { "fail_graph" } else { "continue" };
         json!({"id": self.id, "on_failure": on_failure, "on_deadline": self.on_deadline, "nodes": nodes})
     }
@@ -150,7 +174,12 @@ impl Step {
         self.when != When::Success && self.after.is_empty()
     }
 
-    fn document(&self) -> Value {
+    /// Whether the node has outputs if its workflow has files. A `when: always` node has no successors.
+    pub(crate) fn has_outputs(&self) -> bool {
+        self.when != When::Always
+    }
+
+    fn document(&self, has_files: bool) -> Value {
         let args = json!({"failing_attempts": self.failing_attempts});
         let mut node = json!({"tool": self.tool.name(), "retries": 0, "args": args, "after": self.after});
         if self.when != When::Success {
@@ -170,6 +199,15 @@ impl Step {
         }
         if let Some(ms) = self.deadline_ms {
             node["deadline"] = format!("{ms}ms").into();
+        }
+        if has_files {
+            node["timeout"] = TIMEOUT_WITH_FILES.into();
+            if !self.after.is_empty() {
+                node["inputs"] = json!(self.after);
+            }
+            if self.has_outputs() {
+                node["outputs"] = output_directory(&self.id).into();
+            }
         }
         node
     }
@@ -193,9 +231,9 @@ impl WorkflowHistory {
             let What::Workflow { graph, event } = &record.what else { continue };
             let requested = || Run { requested_at_us: record.at_us, ..Run::default() };
             if let WorkflowEvent::Submitting(spec) = event {
-                all.insert(graph.clone(), Self { spec: spec.clone(), runs: vec![requested()] });
+                all.insert(graph.clone(), Self { spec: spec.clone(), runs: vec![requested()], may_be_deleted: false });
             }
-            let Some(Self { runs, .. }) = all.get_mut(graph) else { continue };
+            let Some(Self { runs, may_be_deleted, .. }) = all.get_mut(graph) else { continue };
             if matches!(event, WorkflowEvent::Retrying { .. }) && runs.iter().all(|run| run.end.is_some()) {
                 runs.push(requested());
             }
@@ -203,7 +241,12 @@ impl WorkflowHistory {
             match event {
                 WorkflowEvent::Retrying { from, confirmed } => (run.from, run.confirmed) = (from.clone(), *confirmed),
                 WorkflowEvent::Finished(end) => run.end = Some((record.at_us, end.clone())),
-                WorkflowEvent::Submitting(_) | WorkflowEvent::Retried { .. } | WorkflowEvent::KeysFollowItems => {}
+                WorkflowEvent::Deleting => *may_be_deleted = true,
+                WorkflowEvent::Submitting(_)
+                | WorkflowEvent::Retried { .. }
+                | WorkflowEvent::KeysFollowItems
+                | WorkflowEvent::Downloaded { .. }
+                | WorkflowEvent::FilesGone { .. } => {}
             }
         }
         all

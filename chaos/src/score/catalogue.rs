@@ -83,6 +83,8 @@ pub(super) const CASES: [Case; Bug::ALL.len()] = [
     sim(Bug::RetryIgnoresOverlap, 100),
     core(Bug::LostProgramNotCounted, 500),
     sim(Bug::KeyFollowsIndex, 100),
+    sim(Bug::LateOutputsReplace, 100),
+    sim(Bug::SweepDeletesOpenUpload, 100),
 ];
 
 /// The planted bugs that a second test layer must catch too.

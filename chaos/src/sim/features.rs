@@ -26,6 +26,7 @@ pub(super) enum Feature {
     LateResubmission,
     Restore,
     Recovery,
+    Files,
 }
 
 /// Each feature, with the percentage of seeds that draw it. Append new features, so that existing seeds keep their
@@ -48,6 +49,7 @@ const SHARES: &[(Feature, u64)] = &[
     (Feature::LateResubmission, 25),
     (Feature::Restore, 20),
     (Feature::Recovery, 10),
+    (Feature::Files, 40),
 ];
 
 /// A set of features.

@@ -12,6 +12,7 @@ use tokio::sync::watch;
 use super::clock::{Clocks, Time, env};
 use super::collector::{Collector, RecordWriter};
 use super::features::Feature;
+use super::files::Files;
 use super::ledger::{LEDGER, Ledger};
 use super::machine::Machine;
 use super::network::{Fabric, Host};
@@ -41,6 +42,8 @@ pub(super) struct Parts {
     pub(super) fabric: Fabric,
     pub(super) ledger: Ledger,
     pub(super) collector: Collector,
+    /// The store and the foragers' directories, in a run with files.
+    pub(super) files: Option<Files>,
     /// How many of the machines are queens.
     pub(super) queens: u16,
     /// The queens in id order, then the foragers.

@@ -19,6 +19,7 @@ use super::clock::{Clocks, env};
 use super::disk::{Health, SNAPSHOTS, SimulatedDisk};
 use super::disk_recorder::DiskRecorder;
 use super::engine::{SimulatedEngine, SyncBehavior};
+use super::files::MachineFiles;
 use super::ledger::Ledger;
 use super::limits::LimitsSetup;
 use super::network::{Fabric, Host, net};
@@ -49,6 +50,8 @@ pub(super) struct Machine {
     pub(super) host: Host,
     pub(super) clocks: Clocks,
     pub(super) health: Health,
+    /// Set in a run with files.
+    pub(super) files: Option<MachineFiles>,
     daemon: Daemon,
     /// The bootstrap token, if a queen requires tokens.
     secret: Option<&'static str>,
@@ -109,6 +112,7 @@ pub(super) struct MachineParts {
     pub(super) secret: Option<&'static str>,
     pub(super) limited: Option<LimitsSetup>,
     pub(super) auto_prefetch: bool,
+    pub(super) files: Option<MachineFiles>,
 }
 
 impl Machine {
@@ -127,10 +131,11 @@ impl Machine {
             secret,
             limited,
             auto_prefetch,
+            files,
         } = place;
         let health = Health::default();
         let disk = SimulatedDisk::new(health.clone(), ledger.clone(), disk_recorder.clone(), &name);
-        let (programs, keeper) = boot(&name, 1, &clocks, &ledger, &mut random);
+        let (programs, keeper) = boot(&name, 1, &clocks, &ledger, files.as_ref(), &mut random);
         let state = State {
             random,
             process: None,
@@ -152,6 +157,7 @@ impl Machine {
             host,
             clocks,
             health,
+            files,
             daemon,
             secret,
             limited,
@@ -211,7 +217,8 @@ impl Machine {
             state.boots += 1;
             state.is_suspended = false;
             let State { random, boots, .. } = &mut *state;
-            let (programs, keeper) = boot(&self.name, *boots, &self.clocks, &self.ledger, random);
+            self.files.iter().for_each(|files| files.tear(random));
+            let (programs, keeper) = boot(&self.name, *boots, &self.clocks, &self.ledger, self.files.as_ref(), random);
             (state.programs, state.keeper) = (programs, keeper);
         }
         let number = self.start_count.fetch_add(1, Ordering::Relaxed) + 1;
@@ -348,6 +355,12 @@ impl Machine {
         if let (Some(limited), Daemon::Queen(_, variation)) = (self.limited, &self.daemon) {
             limited.configure_queen(&mut config.1, *variation, start_number);
         }
+        let handle = self.handle.clone();
+        let position = move || {
+            let handle = handle.lock().unwrap_or_else(PoisonError::into_inner).clone()?;
+            handle.read(|state| Some((state.namespace()?, state.applied().index.0)))
+        };
+        config.1.set_store_backend(self.files.as_ref().and_then(|files| files.backend(position)));
         let level = FeatureLevel(self.next_level.swap(FeatureLevel::LATEST.0, Ordering::Relaxed));
         process.spawn(Box::pin(async move {
             let queen =
@@ -374,6 +387,7 @@ impl Machine {
         let mut options = ForagerOptions::default();
         options.auto_prefetch = self.auto_prefetch;
         options.allow_shell = self.allow_shell.load(Ordering::Relaxed);
+        self.files.iter().for_each(|files| files.configure_forager(&mut options, &env));
         process.spawn(Box::pin(async move {
             let why = match Forager::start_with_options(env, disk, net, host, (config, options)).await {
                 Ok(forager) => {
@@ -401,9 +415,11 @@ fn boot(
     boots: u32,
     clocks: &Clocks,
     ledger: &Ledger,
+    files: Option<&MachineFiles>,
     random: &mut Random,
 ) -> (SimulatedProcess, SimulatedKeeper) {
     let process = SimulatedProcess::new(&format!("{name}-programs"), boots, Random::new(random.next()));
-    let programs = Programs { forager: name.to_owned(), env: env(&process, clocks), ledger: ledger.clone() };
+    let directory = files.map(|files| files.directory.clone());
+    let programs = Programs { forager: name.to_owned(), env: env(&process, clocks), ledger: ledger.clone(), directory };
     (process, SimulatedKeeper::new(Arc::new(programs)))
 }

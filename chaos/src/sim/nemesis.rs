@@ -96,6 +96,12 @@ impl Injection {
             FaultAction::Replay => self.replay().await,
             FaultAction::Transfer => self.transfer().await,
             FaultAction::SpareQueen => self.add_spare_queen().await,
+            FaultAction::Store(trouble, _) => {
+                let hosts = targets.iter().map(|machine| machine.host).collect();
+                let requests =
+                    self.harness.files.as_ref()?.store.disturb(self.fault.number, trouble, hosts, lasts).await;
+                (requests > 0).then(|| format!("{requests} requests were affected"))
+            }
         }
     }
 
@@ -118,7 +124,9 @@ impl Injection {
             | FaultAction::DiskStall(who)
             | FaultAction::DiskError(who)
             | FaultAction::DiskFull(who)
-            | FaultAction::ClockJump(who) => who,
+            | FaultAction::ClockJump(who)
+            | FaultAction::Store(_, Some(who)) => who,
+            FaultAction::Store(_, None) => return self.harness.all_machines().cloned().collect(),
             FaultAction::Flap => Victim::Follower,
             FaultAction::Bridge => return vec![queens[leader].clone(), queens[other].clone()],
             FaultAction::CutForagerFromLeader => return vec![queens[leader].clone(), forager()],
@@ -151,6 +159,8 @@ impl Injection {
             FaultAction::Slow | FaultAction::Lossy | FaultAction::Replay => {
                 self.harness.machines.iter().map(Arc::as_ref).collect()
             }
+            // No fault of the store excuses the loss of a forager.
+            FaultAction::Store(..) => Vec::new(),
             FaultAction::Break => self.pair().map(|machine| &**machine).to_vec(),
             FaultAction::Impostor => vec![&*self.harness.foragers()[0]],
             FaultAction::Kill(_)
@@ -273,4 +283,7 @@ pub(super) const KINDS: &[FaultKind] = &[
     FaultKind::Membership,
     FaultKind::Impostor,
     FaultKind::Hostile,
+    FaultKind::StoreOutage,
+    FaultKind::SlowStore,
+    FaultKind::LateWrite,
 ];

@@ -9,6 +9,7 @@ use super::harness::{Harness, TIMEOUT, http_request};
 use crate::history::{Call, What};
 use crate::random::Random;
 use crate::work::OperatorContext;
+use crate::work::files::with_bundle;
 
 pub(super) struct SimulatedContext {
     harness: Harness,
@@ -49,7 +50,10 @@ impl OperatorContext for SimulatedContext {
     async fn call(&mut self, call: &Call, random: &mut Random) -> Result<Answer, ClientError> {
         let queen = self.harness.any_queen(random);
         let client = self.harness.client(&[queen], TIMEOUT);
-        self.harness.exchange(&mut self.records, queen, call, client.ask(&http_request(call))).await
+        let ask = http_request(call);
+        self.harness
+            .exchange(&mut self.records, queen, call, with_bundle(&client, call.bundle(), || client.ask(&ask)))
+            .await
     }
 
     async fn decide_all_in(&mut self, graph: &str, random: &mut Random) {

@@ -4,6 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use super::features::{Feature, Features};
+use super::files::{self, Trouble};
 use super::limits::LimitsSetup;
 use super::settings::{self, SettingsVariation};
 use super::slow::{Conditions, ENTRIES_KEPT};
@@ -20,8 +21,8 @@ const LONG_STALL: Duration = Duration::from_secs(6);
 /// In a series of seeds, one in this many runs on slow links and disks.
 const SLOW_EVERY: u64 = 20;
 
-const RECONFIGURING: [Feature; 4] =
-    [Feature::Limits, Feature::Prefetch, Feature::AutoPrefetch, Feature::VariedSettings];
+const RECONFIGURING: [Feature; 5] =
+    [Feature::Files, Feature::Limits, Feature::Prefetch, Feature::AutoPrefetch, Feature::VariedSettings];
 
 const DISASTERS: [Feature; 2] = [Feature::Restore, Feature::Recovery];
 
@@ -122,6 +123,8 @@ pub(super) enum FaultAction {
     Transfer,
     /// A queen is added, promoted to voter and removed.
     SpareQueen,
+    /// The object store mistreats the requests of the victim, or of everyone.
+    Store(Trouble, Option<Victim>),
 }
 
 /// The target of a fault.
@@ -227,7 +230,7 @@ impl Plan {
             faults.push(fault(faults.len() as u64, (at, faults_for), &drawn, &mut random));
             at += Duration::from_millis(1 + random.below(2 * rest));
         }
-        settings::add_to(Self {
+        let plan = settings::add_to(Self {
             seed,
             features,
             queens: QUEENS[random.pick(QUEENS.len()).unwrap_or(0)],
@@ -251,7 +254,8 @@ impl Plan {
             } else {
                 0
             },
-        })
+        });
+        files::add_to(plan)
     }
 
     /// The seed's cluster on slow links and disks. Queens keep few log entries, so that a follower soon needs a
@@ -352,6 +356,9 @@ impl FaultAction {
             Self::Replay => &[FaultKind::Duplication],
             Self::Transfer => &[FaultKind::Transfer],
             Self::SpareQueen => &[FaultKind::Membership],
+            Self::Store(Trouble::Refuses | Trouble::Hangs, _) => &[FaultKind::StoreOutage],
+            Self::Store(Trouble::Slow, _) => &[FaultKind::SlowStore],
+            Self::Store(Trouble::Late, _) => &[FaultKind::LateWrite],
         }
     }
 }

@@ -1,6 +1,7 @@
 //! The programs of a simulated forager. They take virtual time and write ledger lines while they run.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::pin::Pin;
 use std::time::Duration;
 
@@ -8,9 +9,10 @@ use antfarm_env::Env;
 use antfarm_forager::{ProgramCall, ProgramEnd, ProgramSimulator};
 use serde_json::{Value, json};
 
+use super::files::WorkingDirectory;
 use super::ledger::Ledger;
 use crate::history::{Invocation, Line, LineKind};
-use crate::work::{LIMITED_PROGRAMS, PROGRAMS};
+use crate::work::{FILE_PROGRAMS, LIMITED_PROGRAMS, PROGRAMS};
 
 /// The interval between `Tick` lines.
 const TICK: Duration = Duration::from_millis(100);
@@ -28,6 +30,8 @@ pub(super) struct Programs {
     /// The environment of the programs and their keeper.
     pub(super) env: Env,
     pub(super) ledger: Ledger,
+    /// The real directory below which programs may read and write, in a run with files.
+    pub(super) directory: Option<PathBuf>,
 }
 
 impl ProgramSimulator for Programs {
@@ -37,16 +41,22 @@ impl ProgramSimulator for Programs {
 
     fn run(&self, call: ProgramCall) -> Pin<Box<dyn Future<Output = ProgramEnd> + Send>> {
         let (forager, ledger, env) = (self.forager.clone(), self.ledger.clone(), self.env.clone());
+        let directory = self.directory.as_ref().and_then(|root| WorkingDirectory::of(&call.environment, root));
         Box::pin(async move {
             // Use the last argument as the program's name, because a shell command is passed as its shell's last
             // argument.
             let name = call.command.last().map_or("", String::as_str);
-            let Some(program) = PROGRAMS.iter().chain(&LIMITED_PROGRAMS).find(|program| program.name == name) else {
+            let mut programs = PROGRAMS.iter().chain(&LIMITED_PROGRAMS).chain(&FILE_PROGRAMS);
+            let Some(program) = programs.find(|program| program.name == name) else {
                 return ProgramEnd { code: 127, output: String::new() };
             };
             let line = |event, exit| line(&call.environment, &forager, event, exit);
             let invocation = invocation(&call);
-            ledger.write(Line { invocation: invocation.clone(), ..line(LineKind::Start, None) });
+            let files = directory.as_ref().map(WorkingDirectory::consume);
+            let start = Line { invocation: invocation.clone(), files, ..line(LineKind::Start, None) };
+            let write_outputs = |count| directory.iter().for_each(|it| it.write_outputs(&start, count));
+            ledger.write(start.clone());
+            write_outputs(1);
             for _ in 0..program.ticks {
                 let suspended = suspended(&env);
                 tokio::time::sleep(TICK).await;
@@ -55,6 +65,7 @@ impl ProgramSimulator for Programs {
                 }
                 ledger.write(line(LineKind::Tick, None));
             }
+            write_outputs(usize::MAX);
             if program.requests_retry && call.environment.get("ANTFARM_ATTEMPT").is_some_and(|attempt| attempt == "1") {
                 ledger.write(line(LineKind::End, Some(TEMPORARY)));
                 return ProgramEnd { code: TEMPORARY, output: String::new() };
@@ -114,5 +125,6 @@ fn line(environment: &BTreeMap<String, String>, forager: &str, event: LineKind, 
         at: 0,
         exit,
         invocation: None,
+        files: None,
     }
 }

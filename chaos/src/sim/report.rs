@@ -7,7 +7,9 @@ use std::time::Duration;
 use super::features::{Feature, Features, Pairs};
 use super::run::Finished;
 use super::world::{MODEL_SLOTS, PREFETCH};
-use crate::history::{Evidence, FaultKind, ForagerSeen, Goal, Line, LineKind, Tool, What, When};
+use crate::history::{
+    Evidence, FaultKind, ForagerSeen, Goal, Line, LineKind, ObjectEvent, Tool, What, When, WorkflowEvent,
+};
 
 /// The minimum number of seeds for the fault coverage check. With fewer, a kind may be missing by chance.
 const ENOUGH_SEEDS: u64 = 50;
@@ -26,6 +28,9 @@ const FEATURES: [&str; 9] = [
     "confirmed",
     "after a cancel",
 ];
+
+const FILE_EVENTS: [&str; 6] =
+    ["committed outputs", "starts with inputs", "downloads", "deleted graphs", "deleted objects", "late writes"];
 
 /// The features whose use is shown by a recorded liveness goal, each with that goal.
 const GOALS: [(Goal, Feature); 5] = [
@@ -61,6 +66,8 @@ pub(super) struct Report {
     bytes: u64,
     /// How often workflows used each of [`FEATURES`].
     pub(super) features: [usize; FEATURES.len()],
+    /// How often each of [`FILE_EVENTS`] occurred.
+    pub(super) files: [usize; FILE_EVENTS.len()],
     pub(super) pairs: Pairs,
 }
 
@@ -75,6 +82,7 @@ impl Report {
             connections: finished.network.connections,
             bytes: finished.network.bytes,
             features: features(evidence),
+            files: file_events(evidence),
             pairs: Pairs::of(used(finished)),
             ..Self::default()
         };
@@ -131,6 +139,7 @@ impl Report {
         self.connections += other.connections;
         self.bytes += other.bytes;
         self.features.iter_mut().zip(other.features).for_each(|(sum, count)| *sum += count);
+        self.files.iter_mut().zip(other.files).for_each(|(sum, count)| *sum += count);
         self.pairs.add(&other.pairs);
     }
 
@@ -155,9 +164,10 @@ impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let faults = self.faults.iter().map(|(kind, (injected, effective))| format!("{effective}/{injected} {kind}"));
         let features = FEATURES.iter().zip(self.features).map(|(name, count)| format!("{count} {name}"));
+        let files = FILE_EVENTS.iter().zip(self.files).map(|(name, count)| format!("{count} {name}"));
         write!(
             f,
-            "{} seeds, {:.2} simulated hours, {} elections, faults that took effect of those that were tried: {}; {} commits, {} submissions, {} attempts ({} with marks in the ledger, {} of limited tools), {} polls with automatic prefetch, {} lost foragers, {} restores and recoveries, {} snapshots, {} connections, {} MB; workflows: {}",
+            "{} seeds, {:.2} simulated hours, {} elections, faults that took effect of those that were tried: {}; {} commits, {} submissions, {} attempts ({} with marks in the ledger, {} of limited tools), {} polls with automatic prefetch, {} lost foragers, {} restores and recoveries, {} snapshots, {} connections, {} MB; workflows: {}; files: {}",
             self.seeds,
             self.simulated.as_secs_f64() / 3_600.0,
             self.elections,
@@ -174,6 +184,7 @@ impl fmt::Display for Report {
             self.connections,
             self.bytes >> 20,
             features.collect::<Vec<_>>().join(", "),
+            files.collect::<Vec<_>>().join(", "),
         )
     }
 }
@@ -183,7 +194,8 @@ impl fmt::Display for Report {
 pub(super) fn used(finished: &Finished) -> Features {
     let evidence = &finished.evidence;
     let schedules = evidence.schedules();
-    let mut used = finished.marked;
+    let mut used =
+        finished.marked.with(evidence.ledger.iter().any(|line| line.files.is_some()).then_some(Feature::Files));
     for record in &evidence.records {
         if let What::Reached { goal, .. } = &record.what {
             used = used.with(GOALS.iter().filter(|(reached, _)| reached == goal).map(|(_, feature)| *feature));
@@ -194,8 +206,9 @@ pub(super) fn used(finished: &Finished) -> Features {
     }
     for change in evidence.log.changes().filter(|change| change.state == "assigned") {
         let is_limited = matches!(evidence.tool(change.graph, change.node), Some(Tool::Capped | Tool::Paced));
+        let is_workflow = evidence.workflows.get(change.graph).is_some_and(|it| it.spec.bundle.is_none());
         used = used.with(is_limited.then_some(Feature::Limits));
-        used = used.with(evidence.workflows.contains_key(change.graph).then_some(Feature::Workflows));
+        used = used.with(is_workflow.then_some(Feature::Workflows));
         used = used.with(schedules.iter().any(|one| one.owns(change.graph)).then_some(Feature::Schedules));
     }
     used
@@ -235,6 +248,20 @@ fn features(evidence: &Evidence) -> [usize; FEATURES.len()] {
         }
     }
     counts
+}
+
+/// Counts each of [`FILE_EVENTS`].
+fn file_events(evidence: &Evidence) -> [usize; FILE_EVENTS.len()] {
+    let count = |wanted: fn(&What) -> bool| evidence.records.iter().filter(|record| wanted(&record.what)).count();
+    let placed = evidence.ledger.iter().filter_map(|line| line.files.as_ref());
+    [
+        count(|what| matches!(what, What::Object { event: ObjectEvent::Needed { .. } })),
+        placed.filter(|files| files.keys().any(|path| path.contains("out-"))).count(),
+        count(|what| matches!(what, What::Workflow { event: WorkflowEvent::Downloaded { .. }, .. })),
+        count(|what| matches!(what, What::Workflow { event: WorkflowEvent::Deleting, .. })),
+        count(|what| matches!(what, What::Object { event: ObjectEvent::Deleted { .. } })),
+        count(|what| matches!(what, What::Object { event: ObjectEvent::WrittenLate { .. } })),
+    ]
 }
 
 /// All faults of a run, and whether they were confirmed.

@@ -22,6 +22,7 @@ use tokio::time::sleep;
 use self::calls::Calls;
 use self::model::{Change, Subject, Value};
 use self::search::{Action, Call, Outcome};
+use super::features::Feature;
 use super::harness::{Harness, TIMEOUT};
 use super::plan::Plan;
 use super::run::{await_ready, run_script};
@@ -74,7 +75,8 @@ fn routes() -> impl Iterator<Item = Operation> {
 fn check(seed: u64) -> Result<Histories, Violation> {
     let level = if seed % 3 == 2 { FeatureLevel::V2 } else { FeatureLevel::LATEST };
     let conditions = Conditions { level, duplicates: seed.is_multiple_of(3), crashes: seed % 2 == 1 };
-    let plan = Plan { queens: 3, foragers: 2, old_queens: 0, ..Plan::with_fixed_settings(seed) };
+    let plan = Plan::with_fixed_settings(seed);
+    let plan = Plan { queens: 3, foragers: 2, old_queens: 0, features: plan.features.with([Feature::Files]), ..plan };
     let mut histories = Histories::new();
     let result = run_script(&plan, async |harness, plan, _| {
         histories = run(harness, plan, conditions).await?;
@@ -103,6 +105,9 @@ async fn run(harness: &Harness, plan: &Plan, conditions: Conditions) -> anyhow::
     // The leader is predictable only if transfers alone change it, and each transfer has an idempotency key.
     let models_leader = !conditions.crashes && conditions.level >= FeatureLevel::V3;
     routes_of.retain(|subject, _| *subject != Subject::Leader || models_leader);
+    routes_of.retain(|subject, _| {
+        !matches!(subject, Subject::Store | Subject::Inherited) || conditions.level >= FeatureLevel::V3
+    });
 
     let recorder = Recorder {
         calls: Calls::prepare(harness, plan, conditions.duplicates).await?,

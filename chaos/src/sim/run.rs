@@ -24,11 +24,10 @@ use super::network::{Counts, Fabric, Host};
 use super::plan::{CALM, Minority, Plan};
 use super::process::Runtime;
 use super::restores::Backups;
-use super::world::{MODEL_SLOTS, SLOTS, build};
-use super::{budget, closing, hang, mistakes, nemesis, restores, sampler, upgrade};
+use super::world::{MODEL_SLOTS, SLOTS, build, programs};
+use super::{budget, closing, files, hang, mistakes, nemesis, restores, sampler, upgrade};
 use crate::history::{Evidence, Phase, Plan as Planned, What};
 use crate::random::Random;
-use crate::work::PROGRAMS;
 pub(super) use operators::Operators;
 
 /// The time limit for a cluster to start.
@@ -87,9 +86,11 @@ pub(super) fn run_script(
             machine.cut_power();
         }
         harness.clients.end();
+        harness.files.iter().for_each(|files| files.store.record_needed());
         drop(subscriber_guard);
         result?;
         let trace = format!("{}{network:?} {snapshots} snapshots, {simulated:?}\n", collector.text());
+        let trace = harness.files.as_ref().map(|files| files.anonymize(&trace)).unwrap_or(trace);
         let evidence = Evidence::new(collector.records(), harness.ledger.lines());
         Ok(Finished { evidence, trace, simulated, network, snapshots, marked: collector.used() })
     }))
@@ -149,6 +150,7 @@ async fn run_phases(harness: &Harness, plan: &Plan, exited: mpsc::UnboundedRecei
     if is_serving {
         harness.await_idle_clients().await;
         closing::settle(harness, &mut records).await;
+        files::await_no_garbage(harness, &mut records).await;
     }
     harness.await_idle_clients().await;
     power_cycle_and_read(harness, &mut records).await?;
@@ -295,7 +297,7 @@ pub(super) async fn await_ready(harness: &Harness, plan: &Plan) -> anyhow::Resul
         ensure!(Instant::now() < until, "the cluster did not start: {page}");
         sleep(Duration::from_millis(50)).await;
     }
-    for program in &PROGRAMS {
+    for program in programs(plan) {
         let mut manifest = program.manifest();
         manifest["name"] = program.name.into();
         let mut tool: ToolDefinition = serde_json::from_value(manifest)?;

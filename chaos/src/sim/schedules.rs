@@ -9,11 +9,13 @@ use super::plan::Plan;
 use crate::random::Random;
 use crate::work::ScheduleOperator;
 
-/// Starts one operator for each overlap policy.
+/// Starts one operator for each overlap policy. With files, one of the schedules has a bundle.
 pub(super) fn start(harness: &Harness, plan: &Plan) {
     let mut random = Random::new(plan.seed ^ 0xc207);
-    for (overlap, _) in Overlap::NAMED.into_iter().filter(|_| plan.has(Feature::Schedules)) {
+    let bundled = Random::new(plan.seed).pick(Overlap::NAMED.len()).filter(|_| plan.has(Feature::Files));
+    for (position, (overlap, _)) in Overlap::NAMED.into_iter().enumerate().filter(|_| plan.has(Feature::Schedules)) {
         let context = SimulatedContext::new(harness, format!("scheduler-{overlap}"));
-        harness.clients.spawn(Box::pin(ScheduleOperator::new(context, overlap, &mut random).work()));
+        let operator = ScheduleOperator::new(context, overlap, &mut random);
+        harness.clients.spawn(Box::pin(operator.with_bundle(bundled.filter(|it| *it == position)).work()));
     }
 }

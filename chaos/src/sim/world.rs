@@ -12,6 +12,7 @@ use super::collector::Collector;
 use super::disk_recorder::DiskRecorder;
 use super::engine::SyncBehavior;
 use super::features::Feature;
+use super::files::Files;
 use super::harness::{HTTP_PORT, Harness, Parts, RAFT_PORT, http};
 use super::ledger::Ledger;
 use super::limits::LimitsSetup;
@@ -21,7 +22,7 @@ use super::network::{Fabric, Host, net};
 use super::plan::Plan;
 use super::process::SimulatedProcess;
 use crate::random::Random;
-use crate::work::PROGRAMS;
+use crate::work::{FILE_PROGRAMS, PROGRAMS, Program};
 
 pub(super) const SLOTS: u32 = 6;
 
@@ -51,6 +52,7 @@ pub(super) fn build(plan: &Plan, time: Time, collector: Collector) -> (Harness, 
     let fabric = Fabric::new(Random::new(random.next()));
     let ledger = Ledger::new(time);
     let (exits, exited) = mpsc::unbounded_channel();
+    let files = Files::new(plan, &collector);
     let mut machines = Vec::new();
     let mut machine = |name: String, host: Host, daemon: Daemon| {
         let wrong_ms = i64::try_from(random.below(2 * plan.skew_ms + 1)).unwrap_or(0) - plan.skew_ms.cast_signed();
@@ -68,6 +70,7 @@ pub(super) fn build(plan: &Plan, time: Time, collector: Collector) -> (Harness, 
             secret: super::tokens::secret(plan),
             limited: plan.limited,
             auto_prefetch: plan.has(Feature::AutoPrefetch),
+            files: files.as_ref().map(|files| files.of_machine(plan, &collector, host)),
             random: Random::new(random.next()),
         };
         machines.push(Arc::new(Machine::new(place, daemon)));
@@ -92,6 +95,7 @@ pub(super) fn build(plan: &Plan, time: Time, collector: Collector) -> (Harness, 
         time,
         ledger,
         collector,
+        files,
         queens: plan.queens,
         impostor,
         spare_queens,
@@ -103,6 +107,12 @@ pub(super) fn build(plan: &Plan, time: Time, collector: Collector) -> (Harness, 
         machines,
     };
     (Harness::new(parts), exited)
+}
+
+/// The programs of all foragers, apart from those with limits.
+pub(super) fn programs(plan: &Plan) -> impl Iterator<Item = &'static Program> {
+    let has_files = plan.has(Feature::Files);
+    PROGRAMS.iter().chain(FILE_PROGRAMS.iter().filter(move |_| has_files))
 }
 
 fn queen(id: u16, plan: &Plan) -> QueenConfig {
@@ -143,7 +153,7 @@ fn forager(name: &str, plan: &Plan) -> ForagerConfig {
     config.slots = SLOTS;
     config.class_slots.insert(antfarm_model::CostClass::Model, MODEL_SLOTS);
     config.kill_grace = KILL_GRACE.parse().expect("a length of time");
-    for program in &PROGRAMS {
+    for program in programs(plan) {
         let name = Name::new(program.name).expect("a name");
         config.tools.insert(name, ToolProgram { command: vec![program.name.to_owned()] });
     }

@@ -36,6 +36,9 @@ pub(crate) const PROGRAMS: [Program; 6] = [
 pub(crate) const LIMITED_PROGRAMS: [Program; 2] =
     [program("capped", "io", "guarded", 3), program("paced", "cpu", "guarded", 1)];
 
+/// The programs that only graphs with files use.
+pub(crate) const FILE_PROGRAMS: [Program; 1] = [program("compute", "cpu", "pure", 4)];
+
 impl Program {
     /// The tool's manifest as JSON.
     pub(crate) fn manifest(&self) -> Value {

@@ -2,13 +2,17 @@
 
 use serde_json::{Value, json};
 
+use super::files::bundle_digest;
 use crate::history::{Call, DecidedVerdict};
 
 /// The path and body of the request. A read has no body.
 pub(crate) fn request(call: &Call, ledger: &str) -> (String, Option<Value>) {
     match call {
         Call::Submit { graph } => ("/v1/graphs".into(), Some(graph.document(ledger))),
-        Call::SubmitWorkflow { workflow } => ("/v1/graphs".into(), Some(workflow.document())),
+        Call::SubmitWorkflow { workflow } => {
+            let query = workflow.bundle.map(|bundle| format!("?bundle={}", bundle_digest(bundle)));
+            (format!("/v1/graphs{}", query.unwrap_or_default()), Some(workflow.document()))
+        }
         Call::Retry { graph, run, from, confirmed } => {
             let request = json!({"run": run, "from": from, "repeat_irrevocable": confirmed});
             (format!("/v1/graphs/{graph}/retry"), Some(request))

@@ -11,6 +11,7 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use super::OperatorContext;
+use super::files::{bundle_digest, with_bundle};
 use crate::history::{Call, GraphSpec, NodeSpec, ScheduleEnd, ScheduleEvent, Skip, Tool, What};
 use crate::random::Random;
 
@@ -30,12 +31,26 @@ pub(crate) struct ScheduleOperator<S> {
     id: String,
     every_ms: u64,
     overlap: &'static str,
+    bundle: Option<usize>,
 }
 
 impl<S: OperatorContext> ScheduleOperator<S> {
     pub(crate) fn new(context: S, overlap: &'static str, random: &mut Random) -> Self {
         let (id, every_ms) = (format!("{overlap}.schedule"), 1_000 * (1 + random.below(2)));
-        Self { client: context.client(), context, random: Random::new(random.next()), id, every_ms, overlap }
+        Self {
+            client: context.client(),
+            context,
+            random: Random::new(random.next()),
+            id,
+            every_ms,
+            overlap,
+            bundle: None,
+        }
+    }
+
+    /// Gives the schedule's graph this bundle, and with it outputs.
+    pub(crate) fn with_bundle(self, bundle: Option<usize>) -> Self {
+        Self { bundle, ..self }
     }
 
     pub(crate) async fn work(mut self) {
@@ -66,13 +81,21 @@ impl<S: OperatorContext> ScheduleOperator<S> {
             "catch_up": catch_up,
             "graph": graph,
         });
-        self.client.apply_schedule(&self.id, document.to_string(), "application/json").await.map(drop)
+        let (client, id, kind, digest) = (&self.client, &self.id, "application/json", self.bundle.map(bundle_digest));
+        let document = &document;
+        let request = || async move {
+            match digest {
+                Some(digest) => client.apply_schedule_with_bundle(id, document.to_string(), kind, digest).await,
+                None => client.apply_schedule(id, document.to_string(), kind).await,
+            }
+        };
+        with_bundle(client, self.bundle, request).await.map(drop)
     }
 
     fn template(&self, wait_ms: u64) -> GraphSpec {
         let nodes =
             vec![NodeSpec::new("wait", Tool::Sleep { ms: wait_ms }, &[]), NodeSpec::new("work", Tool::Work, &["wait"])];
-        GraphSpec::new(self.id.clone(), nodes)
+        GraphSpec { bundle: self.bundle, ..GraphSpec::new(self.id.clone(), nodes) }
     }
 
     async fn act(&mut self) -> Result<(), ClientError> {

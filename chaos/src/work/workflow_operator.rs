@@ -2,6 +2,8 @@
 //!
 //! One operator owns each workflow and retries it only after reading it, so every fence belongs to a known run.
 
+mod files;
+
 use std::time::Duration;
 
 use antfarm_client::api::requests::RetryRequest;
@@ -11,6 +13,7 @@ use antfarm_model::FeatureLevel;
 use serde_json::Value;
 use tokio::time::sleep;
 
+use super::workflows::add_files;
 use super::{OperatorContext, workflow};
 use crate::history::{Call, InstanceEnd, RunEnd, What, Workflow, WorkflowEvent};
 use crate::random::Random;
@@ -25,11 +28,18 @@ pub(crate) struct WorkflowOperator<S> {
     random: Random,
     /// The id of the current workflow.
     graph: String,
+    /// Whether new workflows have files.
+    has_files: bool,
 }
 
 impl<S: OperatorContext> WorkflowOperator<S> {
     pub(crate) fn new(context: S, seed: u64) -> Self {
-        Self { client: context.client(), context, random: Random::new(seed), graph: String::new() }
+        Self { client: context.client(), context, random: Random::new(seed), graph: String::new(), has_files: false }
+    }
+
+    /// Makes the operator submit workflows with files, download their outputs, and delete some of them.
+    pub(crate) fn with_files(self) -> Self {
+        Self { has_files: true, ..self }
     }
 
     /// Takes over a workflow whose run `run` was unfinished in a backup.
@@ -43,7 +53,10 @@ impl<S: OperatorContext> WorkflowOperator<S> {
         while self.context.has_work() {
             submitted += 1;
             self.graph = format!("w{number}-{submitted}");
-            let spec = workflow(self.graph.clone(), &mut self.random);
+            let mut spec = workflow(self.graph.clone(), &mut self.random);
+            if self.has_files {
+                add_files(&mut spec, &mut self.random);
+            }
             self.operate(&spec).await;
         }
     }
@@ -70,7 +83,10 @@ impl<S: OperatorContext> WorkflowOperator<S> {
             let end = self.wait().await?;
             self.probe(spec).await;
             let has_succeeded = end.state == "succeeded";
-            self.record(WorkflowEvent::Finished(end));
+            self.record(WorkflowEvent::Finished(end.clone()));
+            if spec.bundle.is_some() {
+                self.download_outputs(spec, &end).await;
+            }
             if let Some(request) = &previous {
                 self.send(request).await; // resend the previous retry, whose run number must make it a no-op
             }
@@ -81,10 +97,13 @@ impl<S: OperatorContext> WorkflowOperator<S> {
             let from = from.map(|position| spec.steps[position].id.clone());
             previous = Some(self.retry(RetryRequest { run: Some(run), from, repeat_irrevocable: false }).await?);
         }
+        if spec.bundle.is_some() {
+            self.delete_sometimes().await;
+        }
         Some(())
     }
 
-    /// Submits a workflow, and keeps trying while the cluster is unavailable or at feature level 1.
+    /// Submits a workflow, and keeps trying while the cluster is unavailable or at too low a feature level.
     async fn submit(&mut self, spec: &Workflow) -> Option<()> {
         let _working = self.context.begin_work();
         while self.context.has_work() {

@@ -3,6 +3,7 @@
 use antfarm_model::OnDeadline;
 use serde_json::json;
 
+use super::files::BUNDLES;
 use crate::history::{Items, Step, Tool, When, Workflow};
 use crate::random::Random;
 
@@ -40,7 +41,15 @@ pub(crate) fn workflow(id: String, random: &mut Random) -> Workflow {
         steps.push(Step { when: When::Always, after, input, ..step("clean", &[], random) });
     }
     let on_deadline = choose(&[OnDeadline::FailGraph, OnDeadline::SkipSuccessors, OnDeadline::Continue], random);
-    Workflow { id, fail_graph: random.percent(50), on_deadline, steps }
+    Workflow { id, fail_graph: random.percent(50), on_deadline, bundle: None, steps }
+}
+
+/// Gives a workflow a bundle, inputs and outputs. Some of its guarded nodes become pure, so that attempts overlap.
+pub(super) fn add_files(workflow: &mut Workflow, random: &mut Random) {
+    workflow.bundle = random.pick(BUNDLES);
+    for step in workflow.steps.iter_mut().filter(|step| step.tool == Tool::Work && random.percent(50)) {
+        step.tool = Tool::Compute;
+    }
 }
 
 fn step(id: &str, after: &[&str], random: &mut Random) -> Step {

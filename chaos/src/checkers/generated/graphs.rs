@@ -96,7 +96,14 @@ impl Graph {
         let Node::Succeeded { fence } = &self.nodes[node] else { return None };
         Some(match &self.spec.nodes[node].tool {
             Tool::Echo { word } => json!(word),
-            Tool::Work | Tool::Labour | Tool::Graced | Tool::Capped | Tool::Paced | Tool::Pay | Tool::PayTwice => {
+            Tool::Work
+            | Tool::Labour
+            | Tool::Graced
+            | Tool::Capped
+            | Tool::Paced
+            | Tool::Compute
+            | Tool::Pay
+            | Tool::PayTwice => {
                 json!({"fence": fence})
             }
             Tool::Append { .. } | Tool::Sleep { .. } => Value::Null,
@@ -258,6 +265,7 @@ impl World {
             at,
             exit,
             invocation: None,
+            files: None,
         });
     }
 }

@@ -96,6 +96,17 @@ fn checkers_catch_mutations_of_histories_with_restores() {
     }
 }
 
+#[test]
+fn checkers_catch_mutations_of_histories_with_files() {
+    let evidence = sim::history_with_files();
+    let violations = check_evidence(&evidence);
+    assert!(violations.is_empty(), "{violations:?}");
+    let histories = [History { records: evidence.records, ledger: evidence.ledger }];
+    for mutant in super::files::MUTANTS {
+        assert!(is_caught(mutant, &histories), "{} did not find that {}", mutant.property, mutant.what);
+    }
+}
+
 /// The name of a record's kind, followed by the kind of its claim or step, if any: `disk voted`.
 fn kind(record: &Record) -> String {
     let what = serde_json::to_value(&record.what).expect("a record is plain JSON");

@@ -112,9 +112,9 @@ pub(super) fn is_scheduled(calls: &[Operation<'_>]) -> bool {
 }
 
 fn response<'a>(evidence: &Evidence, op: &'a Op, request: Request) -> Response<'a> {
-    // A refusal for too low a feature level has the same HTTP status as a conflict, but reveals nothing about the
-    // graph.
-    let is_about_graph = |place: usize| !matches!(&evidence.records[place].what, What::Fail { problem, .. } if problem == "feature-level-too-low");
+    // A refusal for too low a feature level or an unknown bundle has the same HTTP status as a conflict, but reveals
+    // nothing about the graph.
+    let is_about_graph = |place: usize| !matches!(&evidence.records[place].what, What::Fail { problem, .. } if problem == "feature-level-too-low" || problem == "unknown-bundle");
     let submits = matches!(request, Request::Submit | Request::SubmitOther);
     match &op.returned {
         Some((_, Outcome::Ok { status, index, graph: Some(graph), .. })) => {

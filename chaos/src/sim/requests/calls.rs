@@ -1,11 +1,13 @@
 //! The HTTP requests that change and read each subject, such as a tool or a schedule.
 
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use antfarm_client::api::{Operation, ProblemType, headers};
 use antfarm_client::{Ask, Client, ClientError, Problem};
 use antfarm_env::Net;
-use antfarm_model::{DrillId, TokenHash};
+use antfarm_model::{DrillId, StoreMarker, TokenHash};
+use antfarm_scheduler::State;
 use anyhow::{Context as _, bail};
 use serde_json::{Value as Json, json};
 use tokio::time::{Instant, sleep};
@@ -24,6 +26,12 @@ const JSON: &str = "application/json";
 const MEMBER: u64 = 99;
 const PORT_BASE: u32 = 9_000;
 
+/// The unique id of another cluster, which has one object in the store.
+const INHERITED: &str = "0123456789abcdef0123456789abcdef";
+
+/// The interval between looks at the marker. An adoption takes longer, because it first writes to the store.
+const MARKER_POLL: Duration = Duration::from_millis(2);
+
 /// How long a read is retried, across any number of failovers.
 const READ_TIMEOUT: Duration = Duration::from_mins(1);
 
@@ -36,6 +44,8 @@ pub(super) struct Calls<'a> {
     secret: Option<&'static str>,
     /// The fence of the attempt that needs a decision.
     fence: u64,
+    /// The markers of the store, in the order in which they were committed.
+    markers: Arc<Mutex<Vec<StoreMarker>>>,
 }
 
 impl<'a> Calls<'a> {
@@ -60,7 +70,10 @@ impl<'a> Calls<'a> {
             lost.cut_power();
         }
         let fence = direct.attempts("decided", "n").await?.attempts.last().context("the node has no attempt")?.fence;
-        Ok(Self { harness, direct, relay, duplicates, secret: tokens::secret(plan), fence })
+        harness.files.iter().for_each(|files| files.store.insert(&format!("{INHERITED}/graphs/1/logs/0-0-1")));
+        let markers = Arc::default();
+        harness.clients.spawn(Box::pin(watch_markers(harness.clone(), Arc::clone(&markers))));
+        Ok(Self { harness, direct, relay, duplicates, secret: tokens::secret(plan), fence, markers })
     }
 
     /// Sends the change in one of three ways: through Antfarm's client library, through that library with the caller's
@@ -95,8 +108,9 @@ impl<'a> Calls<'a> {
             Err(error) => matches!(error, ClientError::NoLeader(_)),
         };
         // Despite the error, the change can still take effect if the request may have a duplicate, or if it is a
-        // leadership transfer, which can complete after its timeout.
-        let is_certain = !self.duplicates && change.operation != Operation::TransferLeadership;
+        // leadership transfer, which can complete after its timeout. An interrupted prune has deleted some objects.
+        let is_atomic = !matches!(change.operation, Operation::TransferLeadership | Operation::PruneStore);
+        let is_certain = !self.duplicates && is_atomic;
         if not_applied && is_certain { Outcome::NotApplied } else { Outcome::Unknown }
     }
 
@@ -138,6 +152,7 @@ impl<'a> Calls<'a> {
             O::PutDrill => json!({"plan": number.to_string()}),
             O::EndDrill => json!({"state": "passed"}),
             O::TransferLeadership => json!({"to": change.queen()}),
+            O::PruneStore => json!({"force": true}),
             _ => json!({}),
         };
         let name = match operation {
@@ -147,6 +162,7 @@ impl<'a> Calls<'a> {
             O::MoveMember | O::RemoveMember => MEMBER.to_string(),
             O::PutDrill => DrillId(number.into()).to_string(),
             O::EndDrill => DrillId(seen.version.into()).to_string(),
+            O::PruneStore => INHERITED.to_owned(),
             _ => "subject".to_owned(),
         };
         let path = operation.path().replace("{id}", &name).replace("{name}", &name).replace("{node}", "n");
@@ -190,8 +206,22 @@ impl<'a> Calls<'a> {
                     .collect()
             }
             Subject::Tool => self.get("/v1/tools/subject").await?,
+            Subject::Store => json!(self.adoptions().await?),
+            Subject::Inherited => self.get("/v1/store/inherited").await?,
         };
         if view.is_null() || view == json!([]) { Ok(Value::default()) } else { value(subject, &view) }
+    }
+
+    /// How many markers have replaced the first. No route shows the marker, so this reads it from a queen that has just
+    /// served a linearizable read.
+    async fn adoptions(&self) -> anyhow::Result<usize> {
+        let leader = self.harness.queens().iter().find(|queen| queen.leads()).context("no queen leads")?;
+        let index = self.direct.ask(&Ask::read("/v1/graphs?limit=1")).await?.index.context("a read has an index")?;
+        let current = |state: &State| state.store_marker().filter(|_| state.applied().index.0 >= index);
+        let marker = leader.with_queen(|queen, _| queen.read(current)).flatten().context("the queen has no marker")?;
+        sleep(2 * MARKER_POLL).await;
+        let markers = self.markers.lock().unwrap_or_else(PoisonError::into_inner);
+        markers.iter().position(|seen| *seen == marker).context("the marker was missed")
     }
 
     /// Reads a path. Returns null if the resource does not exist.
@@ -217,6 +247,19 @@ impl<'a> Calls<'a> {
     }
 }
 
+/// Lists each marker that a queen applies.
+async fn watch_markers(harness: Harness, markers: Arc<Mutex<Vec<StoreMarker>>>) {
+    loop {
+        for queen in harness.queens() {
+            let marker = queen.with_queen(|queen, _| queen.read(State::store_marker)).flatten();
+            let mut markers = markers.lock().unwrap_or_else(PoisonError::into_inner);
+            let new = marker.filter(|marker| !markers.contains(marker));
+            markers.extend(new);
+        }
+        sleep(MARKER_POLL).await;
+    }
+}
+
 fn find(list: &Json, key: &str, wanted: &Json) -> Json {
     list.as_array().into_iter().flatten().find(|item| item[key] == *wanted).cloned().unwrap_or_default()
 }
@@ -239,7 +282,8 @@ fn value(subject: Subject, view: &Json) -> anyhow::Result<Value> {
         Subject::Leader => Value::new(Phase::Active, number(&view["leader"])?, 0),
         Subject::Level => Value::new(Phase::Active, number(&view["feature_level"])?, 0),
         Subject::LiveForager => Value::new(phase()?, 0, 0),
-        Subject::LostForager | Subject::RevokedName => Value::new(Phase::Ended, 0, 0),
+        Subject::Inherited if view["namespaces"][0]["objects"] == 1 => Value::new(Phase::Active, 0, 0),
+        Subject::Inherited | Subject::LostForager | Subject::RevokedName => Value::new(Phase::Ended, 0, 0),
         Subject::Member => {
             let port: u32 = view["http"].as_str().unwrap_or_default().trim_start_matches("nowhere:").parse()?;
             Value::new(Phase::Active, port - PORT_BASE, 0)
@@ -255,5 +299,6 @@ fn value(subject: Subject, view: &Json) -> anyhow::Result<Value> {
             Value::new(phase, 0, u32::try_from(view.as_array().map_or(0, Vec::len))?)
         }
         Subject::Tool => Value::new(Phase::Active, number(&view["retries"])?, 0),
+        Subject::Store => Value::new(Phase::Active, 0, number(view)?),
     })
 }

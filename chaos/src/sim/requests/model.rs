@@ -17,6 +17,10 @@ pub(super) enum Subject {
     Schedule,
     Token,
     Tool,
+    /// The marker of the store.
+    Store,
+    /// The objects of another cluster.
+    Inherited,
 }
 
 /// The state of a subject.
@@ -25,7 +29,7 @@ pub(super) struct Value {
     pub(super) phase: Phase,
     /// The [`Change::number`] of the change that last defined the subject. For `Subject::Leader`, the leader's id.
     pub(super) version: u32,
-    /// The number of runs of a graph or schedule, or the number of tokens that have had the subject's name.
+    /// The number of runs of a graph or schedule, of tokens that have had the subject's name, or of adoptions.
     pub(super) count: u32,
 }
 
@@ -74,6 +78,8 @@ impl Subject {
             | O::BackfillSchedule => Self::Schedule,
             O::CreateToken | O::RevokeToken => Self::Token,
             O::PutTool | O::DeleteTool => Self::Tool,
+            O::AdoptStore => Self::Store,
+            O::PruneStore => Self::Inherited,
             _ => return None,
         })
     }
@@ -111,9 +117,9 @@ impl Change {
     }
 
     /// Whether this change may be refused in any state. A backfill is refused if its schedule changes during the
-    /// request.
+    /// request, and an adoption if the marker does.
     pub(super) fn may_conflict(self) -> bool {
-        self.operation == Operation::BackfillSchedule
+        matches!(self.operation, Operation::BackfillSchedule | Operation::AdoptStore)
     }
 
     /// The subject's state after this change, or `None` if the change must be refused.
@@ -140,7 +146,8 @@ impl Change {
                 _ => (phase == Ended).then_some(counted.with(Active)),
             },
             O::DecideNode => (phase == Paused).then_some(Value::new(Ended, self.number, 0)),
-            O::RevokeForager => Some(value.with(Ended)),
+            O::AdoptStore => Some(counted),
+            O::RevokeForager | O::PruneStore => Some(value.with(Ended)),
             O::CreateToken => (phase != Active).then_some(counted.with(Active)),
             O::RevokeToken => (phase != Absent).then_some(value.with(Ended)),
             O::PutMember => (phase == Absent).then_some(defined),

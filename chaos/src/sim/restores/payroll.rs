@@ -78,5 +78,5 @@ fn payroll(id: String, fail_graph: bool) -> Workflow {
         step("ship", Tool::Work, &["pay"]),
         Step { when: When::Failure, ..step("alert", Tool::Work, &["pay"]) },
     ];
-    Workflow { id, fail_graph, on_deadline: OnDeadline::default(), steps }
+    Workflow { id, fail_graph, on_deadline: OnDeadline::default(), bundle: None, steps }
 }

@@ -1,0 +1,65 @@
+//! S40: a program or a client sees the graph's bundle and the committed attempts' files, complete and unmixed.
+//!
+//! A result names its attempt's fence, and the fence determines that attempt's files.
+
+use anyhow::{Context as _, ensure};
+
+use super::Violation;
+use super::runs::{Run, check_each};
+use crate::history::{Evidence, FileSet, InstanceEnd, LineKind, RunEnd, Step, What, WorkflowEvent};
+use crate::work::files::{bundled, outputs};
+
+const PROPERTY: &str = "S40 only committed files";
+
+pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
+    let whole = check_plain_graphs(evidence).and_then(|()| check_downloads(evidence));
+    whole.map_err(|error| Violation::new(PROPERTY, error.to_string()))?;
+    check_each(evidence, PROPERTY, |run| run.spec.steps.iter().try_for_each(|step| check_inputs(run, step)))
+}
+
+fn check_plain_graphs(evidence: &Evidence) -> anyhow::Result<()> {
+    for line in evidence.ledger.iter().filter(|line| line.event == LineKind::Start) {
+        let Some(graph) = evidence.graphs.get(&line.graph) else { continue };
+        ensure!(line.files == graph.bundle.map(bundled), "a program got other files than its bundle's: {line:?}");
+    }
+    Ok(())
+}
+
+fn check_inputs(run: &Run<'_>, step: &Step) -> anyhow::Result<()> {
+    let expected = run.spec.bundle.map(|bundle| {
+        let mut files = bundled(bundle);
+        for producer in step.after.iter().flat_map(|node| run.end.instances_of(node)) {
+            let place = producer.index.map(|index| format!("{}/{index}/", producer.node)).unwrap_or_default();
+            let placed = committed(&run.spec.id, run.end, producer).into_iter();
+            files.extend(placed.map(|(path, text)| (format!("{place}{path}"), text)));
+        }
+        files
+    });
+    for start in run.starts(&step.id) {
+        let (id, fence, got) = (&step.id, start.fence, &start.files);
+        ensure!(*got == expected, "{id} (fence {fence}) got {got:?}, but the committed files are {expected:?}");
+    }
+    Ok(())
+}
+
+fn check_downloads(evidence: &Evidence) -> anyhow::Result<()> {
+    for record in &evidence.records {
+        let What::Workflow { graph, event: WorkflowEvent::Downloaded { run, instance, files } } = &record.what else {
+            continue;
+        };
+        let end = evidence.workflows.get(graph).and_then(|workflow| workflow.ends().find(|end| end.run == *run));
+        let end = end.with_context(|| format!("run {run} of {graph} was downloaded before it ended"))?;
+        let expected = end.instances.iter().find(|it| it.id == *instance).map(|it| committed(graph, end, it));
+        ensure!(
+            Some(files) == expected.as_ref(),
+            "a client got {files:?} from {graph}/{instance}, but the committed files are {expected:?}"
+        );
+    }
+    Ok(())
+}
+
+/// The outputs of the attempt that produced an instance's result. Empty without a result, or if an operator gave it.
+fn committed(graph: &str, end: &RunEnd, instance: &InstanceEnd) -> FileSet {
+    let fence = end.results.get(&instance.id).and_then(|result| result["fence"].as_u64());
+    fence.map(|fence| outputs((graph, &instance.node, instance.index.unwrap_or(0)), fence)).unwrap_or_default()
+}

@@ -1,0 +1,57 @@
+//! S41: outputs are stored before they are committed, and a cluster deletes no object that it still needs or that
+//! belongs to another cluster.
+//!
+//! A restored cluster may miss files that the original deleted after the backup. That is not a violation.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{bail, ensure};
+
+use super::Violation;
+use crate::history::{Evidence, ObjectEvent, What, WorkflowEvent};
+
+pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
+    let checked = check_objects(evidence).and_then(|()| check_readers(evidence));
+    checked.map_err(|error| Violation::new("S41 needed objects stay", error.to_string()))
+}
+
+fn check_objects(evidence: &Evidence) -> anyhow::Result<()> {
+    let events = || {
+        let all = evidence.records.iter();
+        all.filter_map(|record| if let What::Object { event } = &record.what { Some(event) } else { None })
+    };
+    let mut needed = BTreeMap::new();
+    for event in events() {
+        let ObjectEvent::Needed { prefix, cluster, applied, was_stored } = event else { continue };
+        ensure!(*was_stored, "{prefix} was committed before it was stored");
+        needed.insert((cluster, prefix.as_str()), *applied);
+    }
+    let mut pruning = BTreeSet::new();
+    for event in events() {
+        if let ObjectEvent::Pruning { cluster } = event {
+            pruning.insert(cluster);
+        }
+        let ObjectEvent::Deleted { key, cluster, applied } = event else { continue };
+        let is_own = key.starts_with(cluster);
+        ensure!(is_own || pruning.contains(cluster), "the cluster {cluster} deleted {key} without a prune");
+        ensure!(!is_own || key.contains("/graphs/"), "a cluster deleted its own {key}");
+        let prefix = key.rfind('/').map_or("", |slash| &key[..=slash]);
+        if let Some(until) = needed.get(&(cluster, prefix)).filter(|until| *until >= applied) {
+            bail!("{key} was deleted at index {applied}, and belongs to committed outputs at index {until}");
+        }
+    }
+    Ok(())
+}
+
+/// Checks that only the files of attempts from before a restore are ever reported as gone.
+fn check_readers(evidence: &Evidence) -> anyhow::Result<()> {
+    let mut base = 0;
+    for record in &evidence.records {
+        if let What::Restored(restored) = &record.what {
+            base = restored.base;
+        } else if let What::Workflow { graph, event: WorkflowEvent::FilesGone { instance, fence } } = &record.what {
+            ensure!(*fence < base, "the files of {graph}/{instance} (fence {fence}) were reported as gone");
+        }
+    }
+    Ok(())
+}

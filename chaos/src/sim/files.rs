@@ -1,0 +1,103 @@
+//! The feature Files: an object store, a real directory for each forager, and the operators that use them.
+
+mod directory;
+mod faults;
+mod garbage;
+mod store;
+#[cfg(test)]
+mod tests;
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use antfarm_forager::{ForagerOptions, InjectedStore, ProgramOptions};
+use antfarm_model::Name;
+use antfarm_store::{Backend, Store};
+use tempfile::TempDir;
+
+use super::collector::Collector;
+use super::features::Feature;
+use super::harness::Harness;
+use super::network::Host;
+use super::operator_context::SimulatedContext;
+use super::plan::Plan;
+use super::world::FORAGER_HOSTS;
+use crate::random::Random;
+use crate::work::{FILE_PROGRAMS, PROGRAMS, WorkflowOperator};
+pub(super) use directory::WorkingDirectory;
+pub(super) use faults::add_to;
+pub(super) use garbage::await_no_garbage;
+pub(super) use store::{Position, SimulatedStore, Trouble};
+
+/// The numbers of the operators whose workflows have files. They follow those of the other operators.
+const OPERATORS: [u64; 3] = [4, 5, 6];
+
+/// The store and the directories of a run. Clones share them.
+#[derive(Clone)]
+pub(super) struct Files {
+    pub(super) store: SimulatedStore,
+    root: Arc<TempDir>,
+}
+
+/// One machine's store and directory.
+pub(super) struct MachineFiles {
+    host: Host,
+    store: Option<SimulatedStore>,
+    /// A real directory, in which a forager keeps its cache and its programs' working directories.
+    pub(super) directory: PathBuf,
+}
+
+impl Files {
+    /// Returns `None` unless the plan has the feature.
+    pub(super) fn new(plan: &Plan, collector: &Collector) -> Option<Self> {
+        plan.has(Feature::Files).then(|| Self {
+            store: SimulatedStore::new(collector, plan.seed),
+            root: Arc::new(tempfile::tempdir().expect("a temporary directory can be created")),
+        })
+    }
+
+    /// In half of the seeds, the third forager has no store or a different one.
+    pub(super) fn of_machine(&self, plan: &Plan, collector: &Collector, host: Host) -> MachineFiles {
+        let store = match Random::new(plan.seed ^ 0x0dd_570e).below(4) {
+            0 if host.0 == FORAGER_HOSTS + 3 => None,
+            1 if host.0 == FORAGER_HOSTS + 3 => Some(SimulatedStore::new(collector, plan.seed)),
+            _ => Some(self.store.clone()),
+        };
+        MachineFiles { host, store, directory: self.root.path().join(host.0.to_string()) }
+    }
+
+    /// Removes the random name of the temporary directory from a trace.
+    pub(super) fn anonymize(&self, trace: &str) -> String {
+        trace.replace(&*self.root.path().to_string_lossy(), "/files")
+    }
+}
+
+impl MachineFiles {
+    /// The machine's connection to its store. `position` returns how far its queen has applied the log.
+    pub(super) fn backend(
+        &self,
+        position: impl Fn() -> Option<Position> + Send + Sync + 'static,
+    ) -> Option<Arc<dyn Backend>> {
+        Some(self.store.as_ref()?.connect(self.host, Box::new(position)))
+    }
+
+    pub(super) fn configure_forager(&self, options: &mut ForagerOptions, env: &antfarm_env::Env) {
+        let open = |backend| InjectedStore(Store::with_backend(backend, "memory://store", env.clone()));
+        options.store_backend = self.backend(|| None).map(open);
+        options.files_dir = Some(self.directory.clone());
+        for program in PROGRAMS.iter().chain(&FILE_PROGRAMS) {
+            let mut allowed = ProgramOptions::default();
+            allowed.allow_files = true;
+            options.programs.insert(Name::new(program.name).expect("a name"), allowed);
+        }
+    }
+}
+
+pub(super) fn start(harness: &Harness, plan: &Plan) {
+    let mut random = Random::new(plan.seed ^ 0xf11e5);
+    for number in OPERATORS.into_iter().filter(|_| plan.has(Feature::Files)) {
+        let context = SimulatedContext::new(harness, format!("operator-{number}"));
+        let operator = WorkflowOperator::new(context, random.next()).with_files();
+        harness.clients.spawn(Box::pin(operator.work(number, harness.first_number())));
+    }
+}

@@ -1,0 +1,286 @@
+//! An object store that can refuse, hang, respond slowly, or apply a write long after reporting its failure.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use antfarm_model::{GraphNo, Namespace, ObjectKey};
+use antfarm_scheduler::State;
+use antfarm_store::{Backend, BackendError, Children};
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use tokio::time::sleep;
+
+use crate::history::{ObjectEvent, What};
+use crate::random::Random;
+use crate::sim::collector::{Collector, RecordWriter};
+use crate::sim::network::Host;
+
+/// The maximum time that a request, or its response, takes without a fault, in milliseconds.
+const MAX_LATENCY_MS: u64 = 12;
+
+/// The same under [`Trouble::Slow`].
+const MAX_SLOW_MS: u64 = 700;
+
+/// How long a client waits for a request that gets no response.
+const TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The maximum time from the reported failure of a late write to its effect, in milliseconds.
+const MAX_LATE_MS: u64 = 12_000;
+
+/// A cluster's unique id, and an index of its log.
+pub(in crate::sim) type Position = (Namespace, u64);
+
+/// How the store treats the requests of the hosts that a fault affects.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::sim) enum Trouble {
+    Refuses,
+    Hangs,
+    Slow,
+    /// Writes and deletions time out, and take effect later.
+    Late,
+}
+
+/// A store. Clones share it.
+#[derive(Clone)]
+pub(in crate::sim) struct SimulatedStore(Arc<Mutex<Inner>>);
+
+struct Inner {
+    objects: BTreeMap<String, Bytes>,
+    /// Every key that was ever written.
+    written: BTreeSet<String>,
+    /// The active faults, by number.
+    faults: BTreeMap<u64, ActiveFault>,
+    /// The number of changes that were sent and have not taken effect yet.
+    in_flight: usize,
+    /// By cluster and outputs: the highest index at which they were seen, and whether they were stored at first sight.
+    needed: BTreeMap<(Namespace, ObjectKey), (u64, bool)>,
+    /// The positions of the states that `needed` reflects.
+    seen: BTreeSet<Position>,
+    random: Random,
+    records: RecordWriter,
+}
+
+struct ActiveFault {
+    trouble: Trouble,
+    hosts: Vec<Host>,
+    requests: u64,
+}
+
+/// The fate of one request.
+struct Fate {
+    /// When the request takes effect, if ever.
+    arrives: Option<Duration>,
+    returns: Duration,
+    error: Option<&'static str>,
+}
+
+/// The part of a key that precedes the objects of one attempt's files.
+pub(super) fn prefix_of(ObjectKey { namespace, graph, node, index, fence }: ObjectKey) -> String {
+    format!("{namespace}/graphs/{}/files/{}-{index}-{}/", graph.0, node.0, fence.0)
+}
+
+/// The keys of all committed outputs in a state.
+pub(super) fn committed(state: &State) -> Vec<ObjectKey> {
+    let mut keys = Vec::new();
+    for graph in state.graphs_from(GraphNo(0)).filter(|graph| graph.shape().has_outputs()) {
+        for (node, _) in graph.shape().nodes() {
+            let instances = (0..graph.instance_count(node)).filter_map(|index| graph.instance(node, index));
+            keys.extend(instances.filter_map(|instance| Some(instance.outputs()?.key)));
+        }
+    }
+    keys
+}
+
+impl SimulatedStore {
+    pub(super) fn new(collector: &Collector, seed: u64) -> Self {
+        Self(Arc::new(Mutex::new(Inner {
+            objects: BTreeMap::new(),
+            written: BTreeSet::new(),
+            faults: BTreeMap::new(),
+            in_flight: 0,
+            needed: BTreeMap::new(),
+            seen: BTreeSet::new(),
+            random: Random::new(seed ^ 0x5707e),
+            records: collector.writer("store"),
+        })))
+    }
+
+    pub(super) fn connect(&self, host: Host, position: PositionReader) -> Arc<dyn Backend> {
+        Arc::new(Connection { store: self.clone(), host, position })
+    }
+
+    /// Applies a fault to the requests of `hosts` for a while. Returns the number of requests that it affected.
+    pub(in crate::sim) async fn disturb(&self, fault: u64, trouble: Trouble, hosts: Vec<Host>, lasts: Duration) -> u64 {
+        self.inner().faults.insert(fault, ActiveFault { trouble, hosts, requests: 0 });
+        sleep(lasts).await;
+        self.inner().faults.remove(&fault).map_or(0, |fault| fault.requests)
+    }
+
+    pub(in crate::sim) fn keys(&self) -> Vec<String> {
+        self.inner().objects.keys().cloned().collect()
+    }
+
+    /// Adds an object without a request.
+    pub(in crate::sim) fn insert(&self, key: &str) {
+        self.inner().objects.insert(key.to_owned(), Bytes::from_static(b"inserted"));
+    }
+
+    pub(super) fn has_changes_in_flight(&self) -> bool {
+        self.inner().in_flight > 0
+    }
+
+    /// Notes the outputs that a queen's state refers to.
+    pub(in crate::sim) fn note_needed(&self, state: &State) {
+        let (Some(cluster), applied) = (state.namespace(), state.applied().index.0) else { return };
+        let Inner { needed, written, seen, .. } = &mut *self.inner();
+        if !seen.insert((cluster, applied)) {
+            return;
+        }
+        for key in committed(state) {
+            let first_sight = || (applied, written.contains(&(prefix_of(key) + "listing")));
+            let (last, _) = needed.entry((cluster, key)).or_insert_with(first_sight);
+            *last = applied.max(*last);
+        }
+    }
+
+    /// Records everything that [`Self::note_needed`] has seen.
+    pub(in crate::sim) fn record_needed(&self) {
+        let mut inner = self.inner();
+        for ((cluster, key), (applied, was_stored)) in std::mem::take(&mut inner.needed) {
+            inner.record(ObjectEvent::Needed {
+                prefix: prefix_of(key),
+                cluster: cluster.to_string(),
+                applied,
+                was_stored,
+            });
+        }
+    }
+
+    fn inner(&self) -> MutexGuard<'_, Inner> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Inner {
+    fn draw_fate(&mut self, host: Host, is_change: bool) -> Fate {
+        let applies =
+            |fault: &&mut ActiveFault| fault.hosts.contains(&host) && (is_change || fault.trouble != Trouble::Late);
+        let trouble = self.faults.values_mut().find(applies).map(|fault| {
+            fault.requests += 1;
+            fault.trouble
+        });
+        let mut up_to = |max_ms| Duration::from_millis(1 + self.random.below(max_ms));
+        match trouble {
+            Some(Trouble::Refuses) => {
+                Fate { arrives: None, returns: up_to(MAX_LATENCY_MS), error: Some("connection refused") }
+            }
+            Some(Trouble::Hangs) => Fate { arrives: None, returns: TIMEOUT, error: Some("timed out") },
+            Some(Trouble::Late) => {
+                Fate { arrives: Some(TIMEOUT + up_to(MAX_LATE_MS)), returns: TIMEOUT, error: Some("timed out") }
+            }
+            Some(Trouble::Slow) | None => {
+                let max_ms = if trouble.is_some() { MAX_SLOW_MS } else { MAX_LATENCY_MS };
+                let arrives = up_to(max_ms);
+                Fate { arrives: Some(arrives), returns: arrives + up_to(max_ms), error: None }
+            }
+        }
+    }
+
+    fn record(&mut self, event: ObjectEvent) {
+        self.records.write(What::Object { event });
+    }
+}
+
+type PositionReader = Box<dyn Fn() -> Option<Position> + Send + Sync>;
+
+/// One process's access to the store.
+struct Connection {
+    store: SimulatedStore,
+    host: Host,
+    position: PositionReader,
+}
+
+impl Connection {
+    /// Sends a request, which takes effect even if its sender is paused or killed meanwhile. `effect` learns whether the
+    /// sender was told of a failure.
+    async fn request<T: Send + 'static>(
+        &self,
+        is_change: bool,
+        effect: impl FnOnce(&mut Inner, bool) -> T + Send + 'static,
+    ) -> Result<T, BackendError> {
+        let Fate { arrives, returns, error } = self.store.inner().draw_fate(self.host, is_change);
+        let applied = arrives.map(|after| {
+            let store = self.store.clone();
+            store.inner().in_flight += usize::from(is_change);
+            tokio::spawn(async move {
+                sleep(after).await;
+                let mut inner = store.inner();
+                inner.in_flight -= usize::from(is_change);
+                effect(&mut inner, error.is_some())
+            })
+        });
+        sleep(returns).await;
+        match applied.filter(|_| error.is_none()) {
+            Some(applied) => applied.await.map_err(BackendError::new),
+            None => Err(BackendError::new(error.unwrap_or_default())),
+        }
+    }
+}
+
+impl Backend for Connection {
+    fn put<'a>(&'a self, key: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<(), BackendError>> {
+        let key = key.to_owned();
+        Box::pin(self.request(true, move |inner, is_late| {
+            if is_late {
+                inner.record(ObjectEvent::WrittenLate { key: key.clone() });
+            }
+            inner.written.insert(key.clone());
+            inner.objects.insert(key, bytes);
+        }))
+    }
+
+    fn get<'a>(
+        &'a self,
+        key: &'a str,
+        range: Option<Range<u64>>,
+        max_bytes: u64,
+    ) -> BoxFuture<'a, Result<Option<Bytes>, BackendError>> {
+        let (key, Range { start, end }) = (key.to_owned(), range.unwrap_or(0..u64::MAX));
+        Box::pin(self.request(false, move |inner, _| {
+            let bytes = inner.objects.get(&key)?;
+            let within = |offset: u64| usize::try_from(offset).map_or(bytes.len(), |offset| offset.min(bytes.len()));
+            Some(bytes.slice(within(start)..within(end.min(start.saturating_add(max_bytes)))))
+        }))
+    }
+
+    fn list<'a>(&'a self, prefix: &'a str) -> BoxFuture<'a, Result<Children, BackendError>> {
+        let prefix = if prefix.is_empty() { String::new() } else { format!("{prefix}/") };
+        Box::pin(self.request(false, move |inner, _| {
+            let mut children = Children::default();
+            let below = inner.objects.range(prefix.clone()..);
+            for (rest, bytes) in below.map_while(|(key, bytes)| Some((key.strip_prefix(&prefix)?, bytes))) {
+                match rest.split_once('/') {
+                    Some((name, _)) => children.prefixes.push(name.to_owned()),
+                    None => children.objects.push((rest.to_owned(), bytes.len() as u64)),
+                }
+            }
+            children.prefixes.dedup();
+            children
+        }))
+    }
+
+    fn delete<'a>(&'a self, keys: &'a [String]) -> BoxFuture<'a, Result<(), BackendError>> {
+        let (keys, position) = (keys.to_vec(), (self.position)());
+        Box::pin(self.request(true, move |inner, _| {
+            for key in keys {
+                if inner.objects.remove(&key).is_some() {
+                    let owner = || (key.split('/').next().unwrap_or_default().to_owned(), 0);
+                    let (cluster, applied) = position.map_or_else(owner, |(id, applied)| (id.to_string(), applied));
+                    inner.record(ObjectEvent::Deleted { key, cluster, applied });
+                }
+            }
+        }))
+    }
+}

@@ -13,7 +13,7 @@ use crate::console::Console;
 use crate::exit::{self, Exit, Stop};
 use crate::input::bundle;
 use crate::input::conversion_args::ConversionArgs;
-use crate::input::graph_file::Submission;
+use crate::input::graph_file::{Submission, has_outputs};
 use crate::input::run_args::RunArgs;
 use crate::interrupts::unless_interrupted;
 use crate::output::{hints, outcome, watch};
@@ -40,6 +40,15 @@ pub(crate) struct Submit {
     conversion: ConversionArgs,
 }
 
+/// A graph that the cluster accepted.
+struct Sent {
+    answer: Submitted,
+    /// Its entry in the JSON result.
+    document: Value,
+    /// The last of its nodes that declare outputs.
+    last_producer: Option<String>,
+}
+
 impl Submit {
     pub(crate) fn run(&self, global: &Global, console: &Console) -> anyhow::Result<Exit> {
         if self.id.is_some() && self.files.len() > 1 {
@@ -55,8 +64,8 @@ impl Submit {
         let mut submitted = Vec::new();
         for file in &self.files {
             match self.submit(file, client, console).await {
-                Ok((graph, document)) => {
-                    submitted.push(graph);
+                Ok(Sent { answer, document, last_producer }) => {
+                    submitted.push((answer, last_producer));
                     documents.push(document);
                 }
                 Err(error) => {
@@ -68,7 +77,7 @@ impl Submit {
             }
         }
         if self.wait {
-            for graph in submitted {
+            for (graph, last_producer) in submitted {
                 let id = graph.graph.id.clone();
                 let message = format!("{id} continues; wait for it with `antfarm graph wait {id}`");
                 let ended = watch::until_ended(client.watch_submitted(graph), client, console);
@@ -77,6 +86,9 @@ impl Submit {
                 if !console.json() {
                     console.print(&outcome::summary(&finished))?;
                     console.hint(&hints::of(graph));
+                    if let Some(node) = last_producer.filter(|_| graph.nodes.succeeded == graph.nodes.total) {
+                        console.hint(&format!("  its outputs:  antfarm node download {id}/{node} --to DIR"));
+                    }
                 }
                 worst = worst.max(outcome::worst([graph]));
                 let document = documents.iter_mut().find(|document| document["id"] == *graph.id);
@@ -91,7 +103,7 @@ impl Submit {
         Ok(worst)
     }
 
-    async fn submit(&self, file: &PathBuf, client: &Client, console: &Console) -> anyhow::Result<(Submitted, Value)> {
+    async fn submit(&self, file: &PathBuf, client: &Client, console: &Console) -> anyhow::Result<Sent> {
         let conversion = self.conversion.conversion(self.id.as_ref())?;
         let mut submission = Submission::read(file, self.conversion.format, &conversion, self.run.options(file)?)?;
         if submission.has_files() {
@@ -117,6 +129,7 @@ impl Submit {
         if let Some(bundle) = &submission.bundle {
             document["bundle"] = json!(bundle);
         }
-        Ok((answer, document))
+        let last_producer = submission.graph.nodes.iter().rfind(|node| has_outputs(node));
+        Ok(Sent { answer, document, last_producer: last_producer.map(|node| node.id.to_string()) })
     }
 }

@@ -11,6 +11,7 @@ use anyhow::Context;
 use crate::console::Console;
 use crate::download::Download;
 use crate::download::target::Target;
+use crate::input::graph_file::has_outputs;
 use crate::interrupts::Interrupts;
 use crate::output::words;
 use crate::pages;
@@ -56,8 +57,7 @@ impl Outputs<'_> {
 
 /// The nodes that declare outputs and have an instance that succeeded.
 async fn producers(graph: &GraphDefinition, client: &Client) -> anyhow::Result<Vec<String>> {
-    let declaring =
-        graph.nodes.iter().filter(|node| node.files.as_ref().is_some_and(|files| !files.outputs.is_empty()));
+    let declaring = graph.nodes.iter().filter(|node| has_outputs(node));
     let declaring: BTreeSet<&str> = declaring.map(|node| node.id.as_str()).collect();
     if declaring.is_empty() {
         return Ok(Vec::new());

@@ -5,7 +5,7 @@ use std::path::Path;
 use antfarm_client::api::ProblemType;
 use antfarm_client::{Client, ClientError, Submitted};
 use antfarm_model::document::{self, ReadOptions, ScheduleFile, Tree};
-use antfarm_model::{Fault, GraphDefinition, Limits, Name};
+use antfarm_model::{Fault, GraphDefinition, Limits, Name, NodeDefinition};
 use clap::ValueEnum;
 
 use crate::exit::Stop;
@@ -172,6 +172,11 @@ impl Submission {
         let body = if is_ndjson { body::ndjson(&tree) } else { json };
         Ok(Self { graph, file: name.to_owned(), text: None, options, body, is_ndjson, selection, bundle: None })
     }
+}
+
+/// Whether a node declares `outputs`.
+pub(crate) fn has_outputs(node: &NodeDefinition) -> bool {
+    node.files.as_ref().is_some_and(|files| !files.outputs.is_empty())
 }
 
 /// Replaces the validation errors of a queen that does not know `inputs` and `outputs` with the advice to upgrade.

@@ -39,7 +39,9 @@ impl Prune {
             }
             chosen => {
                 console.result(&json!({"deleted": false, "namespaces": chosen}), || preview(chosen))?;
-                for NamespaceView { id, .. } in chosen.iter().filter(|namespace| !namespace.active) {
+                for NamespaceView { id, .. } in
+                    chosen.iter().filter(|namespace| !namespace.active && namespace.objects > 0)
+                {
                     console.hint(&format!("nothing was deleted; to delete: antfarm store prune --from {id} --yes"));
                 }
                 for NamespaceView { id, .. } in chosen.iter().filter(|namespace| namespace.active) {

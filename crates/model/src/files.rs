@@ -58,6 +58,15 @@ pub struct Input {
     pub place: Option<FilePath>,
 }
 
+impl Input {
+    /// Whether `PLACE/INDEX/PATH`, where the files of an array's instances go, is short enough for a [`FilePath`].
+    pub(crate) fn fits_with_index(&self, producer: &str) -> bool {
+        const INDEX_BYTES: usize = "/4294967295/".len();
+        let above = self.place.as_ref().map_or(producer, FilePath::as_str);
+        above.len() + INDEX_BYTES + self.path.as_ref().map_or(0, |path| path.as_str().len()) <= FilePath::MAX_BYTES
+    }
+}
+
 /// The unique id of the cluster that wrote an object, which is the first part of the object's key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Namespace(pub [u64; 2]);

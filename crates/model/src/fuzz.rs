@@ -5,7 +5,9 @@ mod as_yaml;
 use antfarm_fuzzing::Target;
 
 use crate::document::{self, Key, ManifestDocument, Tree, Value};
-use crate::{Fault, Graph, InstanceName, Limits, Manifest, Name, Span, WallTime, pointer};
+use crate::{
+    ContentDigest, Fault, Graph, GraphDefinition, InstanceName, Limits, Manifest, Name, Span, WallTime, pointer,
+};
 
 const CRATE_DIR: &str = env!("CARGO_MANIFEST_DIR");
 
@@ -271,6 +273,36 @@ fn accepted_graphs_with_max_parallel_or_requires_pass_the_soundness_check() {
                 ))
             },
             |_, workflow| assert_eq!(workflow.check_sound(), Ok(())),
+        );
+}
+
+#[test]
+fn accepted_graphs_with_files_pass_the_soundness_check() {
+    let options =
+        document::ReadOptions { id: Name::new("g").ok(), bundle: Some(ContentDigest([0; 32])), ..Default::default() };
+    Target::new(CRATE_DIR, "accepted_graphs_with_files_pass_the_soundness_check")
+        .sample(
+            "params: {p: x}\nfiles: [a.py, 'lib/**/[!a-c]*.{py,sh}', '{{ p }}']\nnodes:\n  a: {run: t, outputs: [x, d/]}\n  \
+             s: {run: t, array: {count: 3}, inputs: a/d/y, outputs: '*.csv'}\n  \
+             e: {run: t, for_each: {$ref: a}, outputs: .}\n  b: {run: t, inputs: [e, 's[2]', {'i/{{ p }}': s/x.csv}]}\n",
+        )
+        .tokens(&["/", "..", "*", "[", "]", "{", "}", "{{ p }}", ",", ": ", "'", "-", "a", "s[0]", "\u{e9}", "\n  "])
+        .takes(VEC_GROWTH * size_of::<(Key<'_>, Tree<'_>)>() / 2)
+        .beside(ERRORS_BYTES + LOOK_AHEAD_BYTES)
+        .dense(|elements| {
+            let node = |number| format!("n{number:x}: {{run: t, inputs: a/{number:x}x}}");
+            repeated("nodes: {a: {run: t, outputs: .}, ", &(0..elements).map(node).collect::<Vec<_>>().join(","), "}", 1)
+        })
+        .run(
+            |bytes| {
+                let files = format_and_discard_errors(document::declared_files(bytes, &limits(bytes), &options));
+                Some((files, format_and_discard_errors(document::read_graph(bytes, &limits(bytes), &options))?))
+            },
+            |_, (files, graph)| {
+                assert!(files.is_some(), "the files of a valid graph were refused");
+                assert_eq!(graph.check_sound(), Ok(()));
+                assert!(graph.warnings(WallTime(0)).len() <= GraphDefinition::MAX_WARNINGS);
+            },
         );
 }
 

@@ -127,6 +127,11 @@ impl NodeDefinition {
         self.array.unwrap_or(1)
     }
 
+    /// Whether the node is neither an array nor has `for_each`.
+    pub(crate) fn is_plain(&self) -> bool {
+        self.array.is_none() && self.for_each.is_none()
+    }
+
     /// The patterns of the node's `outputs`.
     pub(crate) fn outputs(&self) -> &[FilePattern] {
         self.files.as_ref().map_or(&[], |files| &files.outputs)

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use crate::{
-    Dependency, ForEach, GraphDefinition, MAX_FILE_PATTERNS, MAX_INPUTS, NodeDefinition, NodeFiles, NodeNo, Reference,
-    Variable, labels_fit,
+    Dependency, ForEach, GraphDefinition, Input, MAX_FILE_PATTERNS, MAX_INPUTS, NodeDefinition, NodeFiles, NodeNo,
+    Reference, Variable, labels_fit,
 };
 
 /// A violated graph invariant, which means that the graph was not compiled by this library or that its stored bytes are
@@ -65,19 +65,21 @@ impl GraphDefinition {
         node.is_some_and(|node| of.index.is_none_or(|index| index < node.instances()))
     }
 
-    /// Whether the lists are within their limits, and each input comes from a dependency that has outputs.
+    /// Whether the lists are within their limits, and each input has a valid place and a dependency with outputs.
     fn files_fit(&self, node: &NodeDefinition) -> bool {
         let Some(NodeFiles { inputs, outputs }) = node.files.as_deref() else { return true };
         let dependencies: BTreeSet<Dependency> = node.dependencies().collect();
-        let is_supplied = |of: Dependency| {
-            (dependencies.contains(&of) || dependencies.contains(&of.all()))
-                && self.has(of)
-                && !self.nodes[of.node.0 as usize].outputs().is_empty()
+        let is_supplied = |input: &Input| {
+            let Some(producer) = self.nodes.get(input.of.node.0 as usize) else { return false };
+            (dependencies.contains(&input.of) || dependencies.contains(&input.of.all()))
+                && self.has(input.of)
+                && !producer.outputs().is_empty()
+                && (producer.is_plain() || input.fits_with_index(producer.id.as_str()))
         };
         inputs.len() + outputs.len() > 0
             && inputs.len() <= MAX_INPUTS
             && outputs.len() <= MAX_FILE_PATTERNS
-            && inputs.iter().all(|input| is_supplied(input.of))
+            && inputs.iter().all(is_supplied)
     }
 
     /// Whether the dependencies form no cycle, by Kahn's algorithm (Topological sorting of large networks, 1962).

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::{Fault, GraphDefinition, Manifest, NodeDefinition, NodeFiles};
+use crate::{Fault, FilePath, FilePattern, GraphDefinition, Manifest, NodeFiles};
 
 /// How many paths of one graph are compared to find inputs that collide.
 const MAX_COMPARED_PATHS: usize = 100_000;
@@ -27,14 +27,14 @@ impl GraphDefinition {
 
     /// Finds two inputs that keep the same path. Directories merge, so only a name with an extension is reported.
     fn collision(&self, files: &NodeFiles, paths_left: &mut usize) -> Option<String> {
-        let is_plain = |node: &&NodeDefinition| node.array.is_none() && node.for_each.is_none();
         let mut producers = BTreeMap::new();
         for input in files.inputs.iter().filter(|input| input.place.is_none()) {
-            let Some(producer) = self.nodes.get(input.of.node.0 as usize).filter(is_plain) else { continue };
+            let Some(producer) = self.nodes.get(input.of.node.0 as usize).filter(|node| node.is_plain()) else {
+                continue;
+            };
             let outputs = producer.outputs().iter().filter(|pattern| input.path.is_none() && !pattern.is_glob());
             *paths_left = paths_left.checked_sub(producer.outputs().len())?;
-            for path in outputs.map(crate::FilePattern::as_str).chain(input.path.as_ref().map(crate::FilePath::as_str))
-            {
+            for path in outputs.map(FilePattern::as_str).chain(input.path.as_ref().map(FilePath::as_str)) {
                 let has_extension = std::path::Path::new(path).extension().is_some();
                 if let Some(other) = producers.insert(path, &producer.id).filter(|_| has_extension) {
                     return Some(format!(

@@ -15,6 +15,9 @@ const PATH: Path<'static> = Path::Key(&Path::Root, "files");
 pub(super) const NO_BUNDLE: &str = "no bundle was sent for these files; use `antfarm submit`, or POST a tar archive \
                                     of them to /v1/bundles and add ?bundle=DIGEST to this request";
 
+/// The error for a YAML block scalar, in which some other systems list one path per line.
+pub(super) const LINE_BREAK: &str = "a path cannot contain a line break; write a list, as in [a.txt, b.txt]";
+
 /// Returns the patterns of a graph's `files`, with parameters substituted. The list is empty if it has none.
 ///
 /// Checks only `files` and the parameters that it uses. A document without the word `files` is not parsed at all.
@@ -97,6 +100,7 @@ fn pattern(place: Place<'_, '_>, errors: &mut Errors) -> Option<FilePattern> {
         _ if text.starts_with('!') => {
             "a pattern cannot exclude files; for a name that starts with !, write ./!".to_owned()
         }
+        _ if text.contains('\n') => LINE_BREAK.to_owned(),
         Ok((Ok(()), pattern)) => return Some(pattern),
         Ok((Err(why), _)) => why.to_string(),
         Err(why) => why.to_string(),

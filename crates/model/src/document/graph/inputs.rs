@@ -131,7 +131,12 @@ impl Reader<'_, '_, '_, '_> {
         if let Err(why) = self.producers.check(&input, self.resolver) {
             return place.reject(self.errors, || why);
         }
-        let is_plain = self.resolver.declared.nodes[input.of.node.0 as usize].size == Size::Plain;
+        let producer = &self.resolver.declared.nodes[input.of.node.0 as usize];
+        let is_plain = producer.size == Size::Plain;
+        if !is_plain && !input.fits_with_index(producer.name.unwrap_or_default()) {
+            let message = || format!("with its place and index, the path is longer than {} bytes", FilePath::MAX_BYTES);
+            return place.reject(self.errors, message);
+        }
         let is_whole_array = !is_plain && input.of.index.is_none();
         if let (Some(key), Some(path)) = (key, &input.path)
             && key.text.ends_with('/')
@@ -164,6 +169,7 @@ impl Reader<'_, '_, '_, '_> {
 fn file_path(text: &str) -> Result<FilePath, String> {
     let problem = match FilePath::new(text) {
         Ok(_) if text.contains(['*', '?']) => "an input names one file or directory, not a glob".to_owned(),
+        Ok(_) if text.contains('\n') => files::LINE_BREAK.to_owned(),
         Ok(_) if text.contains("{{") => "the parameter is not declared under params".to_owned(),
         Ok(path) => return Ok(path),
         Err(InvalidPath::Empty) => "the path must name a file or a subdirectory".to_owned(),

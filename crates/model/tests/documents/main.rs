@@ -5,8 +5,10 @@
 mod arbitrary;
 mod controls;
 mod errors;
+mod files;
 mod formats;
 mod graphs;
+mod inputs;
 mod json;
 mod large;
 mod limits;

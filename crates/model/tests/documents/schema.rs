@@ -73,6 +73,9 @@ fn the_schema_accepts_valid_nodes_and_rejects_invalid_ones() {
         "{run: make, output: lines, for_each: {$ref: b}, when: always}",
         "{tool: t, for_each: [1, 2], not_before: 2026-12-01T06:00:00Z}",
         "{tool: t, requires: {gpu: a100, cuda: '12'}}",
+        "{run: make, inputs: b, outputs: out/}",
+        "{run: make, inputs: {in.txt: b/out.txt}, outputs: [a, {$param: p}]}",
+        "{run: make, inputs: [b, {all: c}], outputs: {$param: p}}",
     ];
     let invalid = [
         "{}",
@@ -85,11 +88,28 @@ fn the_schema_accepts_valid_nodes_and_rejects_invalid_ones() {
         "{tool: t, id: a}",
         "{tool: t, requires: [gpu]}",
         "{tool: t, requires: {cuda: 12}}",
+        "{run: make, inputs: [[b]]}",
+        "{run: make, inputs: {in.txt: [b]}}",
+        "{run: make, outputs: {rows: rows.txt}}",
         "{tool: t, for_each: [1], array: {count: 1}}",
     ];
     for node in valid.iter().chain(&invalid) {
         assert_eq!(matches(&format!("{{id: g, x-a: 1, nodes: {{a: {node}}}}}")), valid.contains(node), "{node}");
     }
+}
+
+#[test]
+fn the_schema_accepts_files_in_graphs_and_schedules_and_has_the_limits_of_the_parser() {
+    for (files, is_valid) in
+        [(".", true), ("[a, lib/]", true), ("{$param: p}", true), ("[1]", false), ("{a: b}", false)]
+    {
+        let graph = format!("files: {files}, nodes: {{a: {{run: make}}}}");
+        assert_eq!(matches(&format!("{{id: g, {graph}}}")), is_valid, "{files}");
+        assert_eq!(matches(&format!("{{id: s, every: 1h, graph: {{{graph}}}}}")), is_valid, "{files}");
+    }
+    let definitions = &schema()["definitions"];
+    assert_eq!(definitions["patterns"]["anyOf"][1]["maxItems"], antfarm_model::MAX_FILE_PATTERNS);
+    assert_eq!(definitions["node"]["properties"]["inputs"]["anyOf"][1]["maxItems"], antfarm_model::MAX_INPUTS);
 }
 
 #[test]

@@ -17,6 +17,7 @@ SYSTEMS: dict[str, tuple[list[str], dict[str, int]]] = {
     "hyperqueue": (["program"], {"tasks": 3000, "runs": 3, "workers": 3, "slots": 8}),
     "nomad": (["program", "jobs", *FAULTS], {"tasks": 200, "runs": 3, "slots": 24, "trials": 20}),
     "etcd": (FAULTS, {"trials": 20, "heartbeat": 50, "election": 250}),
+    "rclone": (["large", "small"], {"mib": 2048, "files": 10_000, "bytes": 4096, "runs": 3}),
     "antfarm": (FAULTS, {"trials": 20}),
 }
 HELP = {
@@ -25,6 +26,9 @@ HELP = {
     "trials": "round trips or faults",
     "workers": "number of workers",
     "slots": "concurrent tasks per worker",
+    "mib": "size of the large file in MiB",
+    "files": "number of small files",
+    "bytes": "size of each small file",
     "heartbeat": "heartbeat interval in ms",
     "election": "election timeout in ms, at least five heartbeats",
 }

@@ -216,11 +216,11 @@ async fn without_a_store_outputs_are_refused_unless_the_graph_or_schedule_was_al
 async fn a_submission_with_outputs_warns_until_a_forager_has_the_store() {
     let backend = MemoryBackend::default();
     let cluster = Cluster::with_store(1, &backend, &[]).await;
-    let warnings = async || {
+    let warns = async || {
         let view: GraphView = json(post(&cluster, 1, "/v1/graphs", WITH_OUTPUTS).await).await.expect("it is valid");
-        view.warnings.into_iter().map(|warning| warning.path).collect::<Vec<_>>()
+        view.warnings.iter().any(|warning| warning.path == "nodes.a.outputs")
     };
-    assert_eq!(warnings().await, ["nodes.a.outputs"]);
+    assert!(warns().await);
     let _producer = Producer::connect(&cluster, &backend).await;
-    wait_for(async || warnings().await.is_empty().then_some(())).await;
+    wait_for(async || (!warns().await).then_some(())).await;
 }

@@ -143,7 +143,7 @@ async fn a_whole_array_has_the_files_of_its_finished_instances_under_their_index
     let mut producer = Producer::connect(&cluster, &backend).await;
     submit(&cluster, "{id: g, nodes: {a: {tool: echo, outputs: ., array: {count: 4}}, b: {tool: echo}}}").await;
     let attempts = producer.assignments(5).await;
-    assert_refused(get(&cluster, 1, FILES).await, "conflict", "it is assigned").await;
+    assert_refused(get(&cluster, 1, FILES).await, "conflict", "its state is assigned").await;
     assert_refused(get(&cluster, 1, "/v1/graphs/g/nodes/b/files").await, "conflict", "no `outputs`").await;
     for index in [0, 2, 3] {
         let fill = |directory: &Path| (0..=index).for_each(|n| write(directory, &format!("p{n}"), index.to_string()));
@@ -276,7 +276,7 @@ async fn a_lagging_follower_refuses_rather_than_deny_committed_files() {
     sleep(Duration::from_secs(1)).await;
     let status = cluster.client_of(&[follower]).drill_status().await.expect("it responds");
     let (process, term) = (status.process, status.term);
-    let fault = FaultRequest { kind: FaultKind::Isolate, duration_ms: 10_000, process, term, number: 1 };
+    let fault = FaultRequest { kind: FaultKind::Isolate, duration_ms: 4_000, process, term, number: 1 };
     cluster.client_of(&[follower]).inject_fault(DrillId(1), &fault).await.expect("a majority remains");
     sleep(Duration::from_millis(200)).await;
     produce(&cluster, &backend, |directory| write(directory, "x", "x")).await;
@@ -293,7 +293,7 @@ async fn explain_shows_transfers_with_their_progress_and_errors_and_the_remedy_f
     let cluster = Cluster::with_store(1, &backend, &[]).await;
     let client = cluster.client();
     let mut producer = Producer::connect(&cluster, &backend).await;
-    submit(&cluster, "{id: g, nodes: {a: {tool: echo, outputs: .}, b: {tool: echo, inputs: a}}}").await;
+    submit(&cluster, "{id: g, nodes: {a: {tool: echo, outputs: .}, b: {tool: echo, inputs: a, retries: 0}}}").await;
     let explained = async |node, reason| {
         wait_for(async || Some(client.explain("g", node).await.expect("it exists")).filter(|it| it.reason() == reason))
             .await

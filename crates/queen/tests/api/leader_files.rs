@@ -221,10 +221,10 @@ async fn a_delayed_upload_raises_a_critical_alarm_and_outlasts_its_timeout_and_i
     let incarnation = cluster.queen(leader).read(|state| Some(state.forager_named("f")?.incarnation));
     cluster.stop(leader).await;
     sleep(QUIET).await;
-    assert_eq!(reason(&cluster, "a").await, Reason::Uploading);
     let returning = Hello { incarnation, running: vec![attempt], slots: 8, ..hello("f") };
     let mut producer = Producer::join(&cluster, &backend, returning).await;
     assert_quiet(&mut producer.forager).await;
+    assert_eq!(reason(&cluster, "a").await, Reason::Uploading);
     let outputs = producer.upload(attempt, one_file).await;
     let result = FilesResult { attempt, result: JsonText::null(), masked: true, outputs };
     producer.forager.send_extension(&Extension::FilesResult(Box::new(result))).await;

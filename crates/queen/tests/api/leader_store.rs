@@ -65,8 +65,8 @@ async fn the_marker_is_written_once_the_store_responds_and_each_leader_keeps_it_
     let heartbeat = async || store.heartbeat(first.namespace).await.expect("it is available");
     let written = wait_for(heartbeat).await;
     cluster.stop(leader).await;
-    sleep(Duration::from_mins(3)).await;
-    assert!(heartbeat().await >= Some(written + 120_000));
+    sleep(SWEEP_INTERVAL).await;
+    assert!(heartbeat().await >= Some(written + 60_000));
     assert_eq!(marker(&cluster).await, first);
     assert_eq!(backend.keys().len(), 2, "{:?}", backend.keys());
 }

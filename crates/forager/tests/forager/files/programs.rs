@@ -47,7 +47,8 @@ async fn a_run_node_with_files_runs_in_its_private_directory_instead_of_shell_cw
     let mut farm = Farm::new().await;
     (farm.host, farm.config.1.allow_shell, farm.config.1.shell_cwd) = (host(), true, Some(farm.fixture.path("")));
     let (forager, mut session) = farm.start().await;
-    send(&mut session, with_outputs(10), assign(10, "antfarm.shell", r#"{"run": "printf abc > out"}"#)).await;
+    let args = r#"{"run": "printf abc > out", "env": {}}"#;
+    send(&mut session, with_outputs(10), assign(10, "antfarm.shell", args)).await;
     assert_eq!(files_result(&mut session).await.outputs.bytes, 3);
     assert!(!farm.fixture.path("out").exists());
     forager.stop();

@@ -143,8 +143,8 @@ fn count(snapshot: &GraphSnapshot, node_ref: NodeRef) -> Result<(OutputsView, u3
         | InstanceState::Expired
         | InstanceState::Cancelled
         | InstanceState::Skipped
-        | InstanceState::NeedsDecision) => {
-            Err(Problem::conflict(format!("{name} has no files: it is {state}; `antfarm node explain` shows why")))
-        }
+        | InstanceState::NeedsDecision) => Err(Problem::conflict(format!(
+            "{name} has no files: its state is {state}; `antfarm node explain` shows why"
+        ))),
     }
 }

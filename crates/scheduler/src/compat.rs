@@ -1,19 +1,20 @@
 //! Keeps the commands and functions of releases 0.1.0 and 0.1.1 working.
 //!
-//! Format versions 1 and 2 have three commands that define a tool, and mark a permanent failure by a prefix in its
-//! message. These forms are upgraded when they are applied. A current command is stored in the oldest form that
-//! can express it.
+//! Format versions 1 and 2 have three commands that define a tool, define schedules without a bundle, and mark a
+//! permanent failure by a prefix in its message. These forms are upgraded when they are applied. A current command is
+//! stored in the oldest form that can express it.
 
 #![expect(deprecated, reason = "this module converts the deprecated commands")]
 
 use std::borrow::Cow;
+use std::sync::Arc;
 
 use antfarm_model::{
     FeatureLevel, ForagerNo, Graph, Incarnation, NodeNo, PERMANENT_FAILURE, ProtocolLevel, RenderError, Span,
     ToolLimits, Workflow,
 };
 
-use crate::command::{AttemptOutcome, Command, Entry, GraphSource, LeaseCommand, LimitedTool};
+use crate::command::{AttemptOutcome, Command, Entry, GraphSource, LeaseCommand, LimitedTool, ScheduleCommand};
 use crate::machine::State;
 use crate::state::{AttemptHistory, GraphRecord, Instance, RestorePlan, Tool};
 pub use crate::state::{AttemptHistory as Story, Penalties as Standing, ToolQuarantine as ToolStanding};
@@ -48,6 +49,12 @@ impl Command {
             Self::End { forager, attempts, outcome } => {
                 return Some(Self::End { forager: *forager, attempts: *attempts, outcome: outcome.upgraded()? });
             }
+            Self::Schedule(ScheduleCommand::Put(definition)) => {
+                return Some(Self::Schedule(ScheduleCommand::Define {
+                    definition: Arc::clone(definition),
+                    bundle: None,
+                }));
+            }
             _ => return None,
         };
         Some(Self::define_tool(Tool { manifest: manifest.clone(), disconnect_grace, limits }))
@@ -70,6 +77,9 @@ impl Command {
                 let outcome =
                     AttemptOutcome::Failed { kind: *kind, message: format!("{PERMANENT_FAILURE}{message}").into() };
                 Self::End { forager: *forager, attempts: *attempts, outcome }
+            }
+            Self::Schedule(ScheduleCommand::Define { definition, bundle: None }) => {
+                Self::Schedule(ScheduleCommand::Put(Arc::clone(definition)))
             }
             _ => return Cow::Borrowed(self),
         })

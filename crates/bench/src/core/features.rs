@@ -1,10 +1,9 @@
 //! Measures the overhead of tool limits and schedules, as a ratio to the same work without them.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use antfarm_model::{CatchUp, CostClass, FeatureLevel, Manifest, Overlap, Rate, Schedule, Span, Timing, ToolLimits};
-use antfarm_scheduler::{Command, ScheduleCommand, Tool};
+use antfarm_scheduler::{Command, Tool};
 use serde::Serialize;
 
 use super::BASELINE;
@@ -101,8 +100,7 @@ fn add_schedules(fixture: &mut Fixture, count: u32) {
         graph: r#"{"nodes":{"a":{"tool":"noop"}}}"#.into(),
         params: BTreeMap::new(),
     };
-    fixture
-        .apply((0..count).map(|number| Command::Schedule(ScheduleCommand::Put(Arc::new(schedule(number))))).collect());
+    fixture.apply((0..count).map(|number| Command::define_schedule(schedule(number), None)).collect());
     let now = fixture.state.wall();
     let plans = fixture.state.due_schedules(now).map(|due| due.plan(now, &|_, time| Some(time.plus(interval))));
     let advances = plans.filter_map(|plan| plan.advance).map(Command::Schedule).collect();

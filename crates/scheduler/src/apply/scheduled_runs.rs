@@ -19,8 +19,9 @@ const MAX_CAUSE_BYTES: usize = 512;
 impl Step<'_> {
     pub(super) fn schedule_command(&mut self, command: &ScheduleCommand) -> Answer {
         match command {
-            ScheduleCommand::Put(definition) => self.put_schedule(definition, None),
-            ScheduleCommand::PutWithBundle { definition, bundle } => self.put_schedule(definition, Some(*bundle)),
+            #[expect(deprecated, reason = "released commands stay valid")]
+            ScheduleCommand::Put(_) => unreachable!("upgraded to `Define`"),
+            ScheduleCommand::Define { definition, bundle } => self.put_schedule(definition, *bundle),
             ScheduleCommand::Delete(id) => self.delete_schedule(id),
             ScheduleCommand::Pause(id) => self.pause_schedule(id),
             ScheduleCommand::Resume(id) => self.resume_schedule(id),

@@ -11,8 +11,8 @@ use crate::state::{Advance, Run, definition_bytes};
 /// A change to one schedule. The commands that clients send are safe to resend.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum ScheduleCommand {
-    /// Creates a schedule or replaces its definition; the leader then computes its next run time. An identical
-    /// definition changes nothing. The reply is [`Reply::SchedulePut`](crate::Reply::SchedulePut).
+    /// Defines a schedule without a bundle.
+    #[deprecated(since = "0.2.0", note = "use `Command::define_schedule`")]
     Put(Arc<Schedule>),
     /// Removes a schedule with its queue and history. Its graphs continue.
     Delete(Name),
@@ -50,29 +50,22 @@ pub enum ScheduleCommand {
         /// The encoded graph, or why it could not be built.
         graph: Result<Arc<[u8]>, Arc<str>>,
     },
-    /// Like `Put`, for a schedule whose graphs have a bundle. The bundle must be stored. Needs feature level 3.
-    PutWithBundle {
+    /// Creates a schedule or replaces its definition; the leader then computes its next run time. An identical
+    /// definition changes nothing. The reply is [`Reply::SchedulePut`](crate::Reply::SchedulePut).
+    Define {
         /// The schedule.
         definition: Arc<Schedule>,
-        /// The bundle, which is part of the definition.
-        bundle: ContentDigest,
+        /// The stored bundle of its graphs, which is part of the definition. A bundle needs feature level 3.
+        bundle: Option<ContentDigest>,
     },
 }
 
+#[expect(deprecated, reason = "released commands stay valid")]
 impl ScheduleCommand {
-    /// The oldest command that defines a schedule with this bundle.
-    #[doc(hidden)]
-    pub fn put(definition: Arc<Schedule>, bundle: Option<ContentDigest>) -> Self {
-        match bundle {
-            Some(bundle) => Self::PutWithBundle { definition, bundle },
-            None => Self::Put(definition),
-        }
-    }
-
     /// The id of the schedule that this command changes.
     pub fn id(&self) -> &Name {
         match self {
-            Self::Put(definition) | Self::PutWithBundle { definition, .. } => &definition.id,
+            Self::Put(definition) | Self::Define { definition, .. } => &definition.id,
             Self::Delete(id)
             | Self::Pause(id)
             | Self::Resume(id)
@@ -88,7 +81,7 @@ impl ScheduleCommand {
         const TIME_BYTES: usize = 9;
         let variable = match self {
             Self::Put(schedule) => definition_bytes(schedule),
-            Self::PutWithBundle { definition, bundle } => definition_bytes(definition) + size_of_val(bundle),
+            Self::Define { definition, bundle } => definition_bytes(definition) + size_of_val(bundle.as_slice()),
             Self::Backfill { times, .. } => times.len() * TIME_BYTES,
             Self::Advance(advance) => (advance.due.len() + 4 * advance.skipped.len()) * TIME_BYTES,
             Self::Start { graph, .. } => graph.as_ref().map_or_else(|cause| cause.len(), |bytes| bytes.len()),
@@ -99,6 +92,11 @@ impl ScheduleCommand {
 }
 
 impl Command {
+    /// A [`ScheduleCommand::Define`].
+    pub fn define_schedule(definition: Schedule, bundle: Option<ContentDigest>) -> Self {
+        Self::Schedule(ScheduleCommand::Define { definition: Arc::new(definition), bundle })
+    }
+
     /// The encoded graph that this command submits for a schedule.
     pub fn scheduled_graph(&self) -> Option<&Arc<[u8]>> {
         if let Self::Schedule(ScheduleCommand::Start { graph, .. }) = self { graph.as_ref().ok() } else { None }

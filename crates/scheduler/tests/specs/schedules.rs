@@ -29,6 +29,7 @@ pub(crate) fn every(seconds: u64, overlap: Overlap, catch_up: CatchUp) -> Schedu
     }
 }
 
+#[expect(deprecated, reason = "this is the form that the log returns")]
 pub(crate) fn put(schedule: Schedule) -> Command {
     Command::Schedule(ScheduleCommand::Put(Arc::new(schedule)))
 }

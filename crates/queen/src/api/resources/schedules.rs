@@ -81,7 +81,7 @@ pub(crate) async fn put(
         }
         warnings.extend(api.store_warning(producer));
     }
-    let command = ScheduleCommand::put(Arc::new(schedule), bundle);
+    let command = ScheduleCommand::Define { definition: Arc::new(schedule), bundle };
     let bytes = command.size() as u64;
     let _reservation = match api.shared.capacity.admit(Demand { state_bytes: bytes, log_bytes: bytes }).await {
         Err(shortage) if !is_stored => {
@@ -181,8 +181,8 @@ fn read(
     let time = next_time(&schedule.timing, &schedule.timezone).unwrap_or(ScheduledTime::utc(now));
     let invalid = |message| vec![Fault { path: "graph".to_owned(), position: None, message }];
     build_graph(&schedule, options.bundle, RunKind::Scheduled, time, limits).map_err(invalid)?;
-    let (bytes, most) =
-        (ScheduleCommand::put(Arc::new(schedule.clone()), options.bundle).size(), limits.entry_bytes as usize / 2);
+    let command = ScheduleCommand::Define { definition: Arc::new(schedule.clone()), bundle: options.bundle };
+    let (bytes, most) = (command.size(), limits.entry_bytes as usize / 2);
     if bytes > most {
         return Err(invalid(format!("the schedule takes {bytes} bytes, more than {most}, half of limits.entry_bytes")));
     }

@@ -45,9 +45,9 @@ enum CommandV3 {
         masked: bool,
         outputs: Box<files::OutputsV3>,
     },
-    PutSchedule {
+    DefineSchedule {
         definition: Box<ScheduleV2>,
-        bundle: [u8; 32],
+        bundle: Option<[u8; 32]>,
     },
 }
 
@@ -75,8 +75,8 @@ impl Frozen<Command> for CommandV3 {
                     outputs,
                 }
             }
-            Command::Schedule(ScheduleCommand::PutWithBundle { definition, bundle }) => {
-                Self::PutSchedule { definition: Frozen::freeze(definition), bundle: bundle.0 }
+            Command::Schedule(ScheduleCommand::Define { definition, bundle }) => {
+                Self::DefineSchedule { definition: Frozen::freeze(definition), bundle: Frozen::freeze(bundle) }
             }
             older => Self::V2(CommandV2::freeze(older)),
         }
@@ -98,10 +98,9 @@ impl Frozen<Command> for CommandV3 {
                 attempts: attempts.thaw(),
                 outcome: AttemptOutcome::SucceededWithOutputs { result, masked, outputs: outputs.thaw() },
             },
-            Self::PutSchedule { definition, bundle } => Command::Schedule(ScheduleCommand::PutWithBundle {
-                definition: definition.thaw(),
-                bundle: bundle.thaw(),
-            }),
+            Self::DefineSchedule { definition, bundle } => {
+                Command::Schedule(ScheduleCommand::Define { definition: definition.thaw(), bundle: bundle.thaw() })
+            }
         }
     }
 }

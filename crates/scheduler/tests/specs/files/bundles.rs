@@ -25,7 +25,7 @@ fn remove(cluster: &mut Cluster, graph: GraphNo) {
 }
 
 fn put_schedule(bundle: Option<ContentDigest>) -> Command {
-    Command::Schedule(ScheduleCommand::put(Arc::new(every(10, Overlap::Allow, CatchUp::All)), bundle))
+    Command::define_schedule(every(10, Overlap::Allow, CatchUp::All), bundle)
 }
 
 fn upload(part: u32, bytes: &[u8]) -> Command {
@@ -97,8 +97,8 @@ fn a_schedules_bundle_is_part_of_its_definition_and_lives_as_long() {
     assert!(has_after(&mut cluster, Span::from_secs(3_600)));
     assert_eq!((cluster.schedule().bundle(), cluster.schedule().revision()), (Some(BUNDLE), 4));
 
-    let slower = ScheduleCommand::put(Arc::new(every(20, Overlap::Allow, CatchUp::All)), Some(BUNDLE));
-    cluster.apply_one(Command::Schedule(slower)).expect("the schedule holds its bundle");
+    let slower = Command::define_schedule(every(20, Overlap::Allow, CatchUp::All), Some(BUNDLE));
+    cluster.apply_one(slower).expect("the schedule holds its bundle");
     assert!(has_after(&mut cluster, Span(1)));
     cluster.apply(vec![put_bundle(OTHER), put_schedule(Some(OTHER))]);
     assert!(!has_after(&mut cluster, StoredBundle::KEPT_FOR));

@@ -4,9 +4,7 @@ use std::sync::Arc;
 
 use antfarm_fuzzing::Target;
 use antfarm_model::{CatchUp, Elapsed, Epoch, FeatureLevel, GraphNo, LogIndex, Overlap, WallTime};
-use antfarm_scheduler::{
-    CodecError, Command, Entry, FilesCommand, GraphSource, LoadError, Position, Refusal, ScheduleCommand, State,
-};
+use antfarm_scheduler::{CodecError, Command, Entry, FilesCommand, GraphSource, LoadError, Position, Refusal, State};
 
 use super::{BUNDLE, MARKER, encoded, key, pipeline, put_bundle, reload, stored, submit, without_store};
 use crate::cluster::Cluster;
@@ -33,7 +31,7 @@ fn commands() -> (Cluster, Vec<Command>) {
         FilesCommand::ForagerStore { forager, incarnation, marker: Some(MARKER) }.into(),
         FilesCommand::Uploading { forager, attempt: b }.into(),
         Command::End { forager, attempts: a.into(), outcome: stored(key(a), "1") },
-        Command::Schedule(ScheduleCommand::put(Arc::new(every(10, Overlap::Skip, CatchUp::All)), Some(BUNDLE))),
+        Command::define_schedule(every(10, Overlap::Skip, CatchUp::All), Some(BUNDLE)),
         submit("{id: h, nodes: {a: {run: ./fit}}}", Some(BUNDLE)),
         submit(&format!("{{id: k, {NODES}}}"), None),
         Command::Upload { upload: 2, part: 0, bytes: encoded("{id: m, nodes: {a: {run: x}}}", Some(BUNDLE)), parts: 1 },
@@ -136,4 +134,12 @@ fn fuzzed_snapshot_records_about_files_are_rejected_or_load_without_panicking() 
                 assert_eq!(again.snapshot().digest(), state.snapshot().digest());
             },
         );
+}
+
+#[test]
+fn a_schedule_without_a_bundle_is_stored_as_the_released_command() {
+    let schedule = every(10, Overlap::Skip, CatchUp::All);
+    let current = entry(Command::define_schedule(schedule.clone(), None));
+    assert_eq!(current.feature_level(), FeatureLevel::V2);
+    assert_eq!(current.encode(), entry(crate::schedules::put(schedule)).encode());
 }

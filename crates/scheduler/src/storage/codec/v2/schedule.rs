@@ -24,7 +24,7 @@ frozen! {
         Advance(advance: AdvanceV2),
         Start { id: Name, version: u64, run: RunV2, graph: Result<Arc<[u8]>, Arc<str>> },
     }
-    except ScheduleCommand::PutWithBundle { .. }
+    except ScheduleCommand::Define { .. }
 }
 
 frozen! {

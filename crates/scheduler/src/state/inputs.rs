@@ -48,10 +48,10 @@ impl GraphRecord {
 
     fn placed(&self, Input { of, path, place }: &Input, index: u32) -> Option<PlacedInput> {
         let instance = self.instance(of.node, index).filter(|instance| instance.state == InstanceState::Succeeded)?;
-        if self.lacks_list(of.node) {
-            return None; // a `for_each` node whose list was empty
-        }
         let (name, is_array) = (self.shape.node(of.node)?.id, self.array_len(of.node).is_some());
+        if !is_array && self.shape.control(of.node).is_some_and(|control| control.for_each.is_some()) {
+            return None; // the list is empty, so no program ran
+        }
         let producer = if is_array { format!("{name}[{index}]") } else { name.to_owned() };
         let mut placed =
             PlacedInput { producer, outputs: instance.outputs().copied(), path: path.clone(), place: place.clone() };

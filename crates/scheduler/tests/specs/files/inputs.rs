@@ -94,6 +94,8 @@ fn a_for_each_node_contributes_its_items_and_nothing_for_an_empty_list() {
     let mut none = pipeline(nodes);
     assert_eq!(none.succeed("list", "[]").running(), ["c"]);
     assert_eq!(describe(&none, "c"), "c: \n");
+    let literal = pipeline("nodes: {each: {tool: work, for_each: [], outputs: x}, c: {tool: work, inputs: each}}");
+    assert_eq!((literal.running(), describe(&literal, "c")), (vec!["c".into()], "c: \n".into()));
 }
 
 #[test]

@@ -20,6 +20,7 @@ use tokio::sync::OwnedMutexGuard;
 
 use crate::listing::digest;
 use crate::lock;
+use crate::pool::{Pool, Pooled};
 use directory::{Directory, Limits, disk_bytes};
 
 /// A cheap handle to a cache that evicts the least recently used file.
@@ -65,7 +66,7 @@ impl Cache {
     /// The verified archive of a bundle, if it is cached.
     pub async fn bundle(&self, digest: ContentDigest) -> Option<Vec<u8>> {
         let slot = self.slot(Name::Bundle(digest)).await;
-        self.0.env.blocking(move || slot.read().1).await
+        self.0.env.blocking(move || slot.read(&Pool::default()).1.map(Pooled::into_vec)).await
     }
 
     /// Caches the archive of a bundle, if there is room.
@@ -93,12 +94,12 @@ impl Cache {
 
 impl Slot {
     /// Returns the verified content, and removes a damaged file.
-    pub(crate) fn read(self) -> (Self, Option<Vec<u8>>) {
+    pub(crate) fn read(self, pool: &Pool) -> (Self, Option<Pooled>) {
         let Some((file, size)) = lock(&self.cache.directory).open(self.name) else { return (self, None) };
-        let mut bytes = Vec::with_capacity(usize::try_from(size).unwrap_or_default());
-        if (&file).take(size).read_to_end(&mut bytes).is_ok() && self.name.matches(&bytes) {
+        let mut buffer = pool.take(size);
+        if (&file).take(size).read_to_end(&mut buffer.bytes).is_ok() && self.name.matches(&buffer.bytes) {
             let _ = file.set_modified(self.now()); // only orders the files after a restart
-            return (self, Some(bytes));
+            return (self, Some(buffer));
         }
         tracing::warn!(name = %self.name, "discarding a damaged file of the cache");
         lock(&self.cache.directory).remove(self.name);

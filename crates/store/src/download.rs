@@ -218,9 +218,9 @@ impl Download<'_> {
         // A listing could pair a valid digest with the wrong length.
         let length = object.range.as_ref().map(|range| range.end);
         let has_length = move |bytes: &[u8]| length.is_none_or(|length| bytes.len() as u64 == length);
-        let slot = self.cache.slot(name).await;
-        let (slot, cached) = self.store.env.blocking(move || slot.read()).await;
-        if let Some(bytes) = cached.filter(|bytes| has_length(bytes)) {
+        let (slot, pool) = (self.cache.slot(name).await, self.store.pool.clone());
+        let (slot, cached) = self.store.env.blocking(move || slot.read(&pool)).await;
+        if let Some(bytes) = cached.filter(|cached| has_length(&cached.bytes)) {
             return Ok(Bytes::from_owner(Buffer { bytes, _share: share }));
         }
         let producer = || source.producer.clone();

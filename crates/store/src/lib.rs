@@ -10,9 +10,11 @@ mod download;
 mod error;
 #[cfg(test)]
 mod fuzz;
+mod heartbeat;
 mod keys;
 mod listing;
 mod log;
+mod pool;
 mod read;
 mod store;
 #[cfg(test)]
@@ -25,6 +27,7 @@ pub use cache::Cache;
 pub use config::{ConfigError, StoreConfig};
 pub use download::{DownloadError, Source};
 pub use error::{ReadError, StoreError};
+pub use heartbeat::Heartbeat;
 pub use listing::{ListedFile, Listing};
 pub use log::{Log, Slice, StoredLog};
 pub use store::{Store, Usage};

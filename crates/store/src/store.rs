@@ -12,13 +12,13 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use crate::backend::DirectoryBackend;
 use crate::backend::s3::{S3Backend, process_variables};
 use crate::config::Location;
+use crate::pool::Pool;
 use crate::transfer::Memory;
 use crate::{Backend, BackendError, Children, ConfigError, StoreConfig, StoreError, keys};
 
 const MAX_LOG_BYTES: u64 = 2 << 20;
 
-/// More than the 20 digits of a heartbeat.
-const MAX_METADATA_BYTES: u64 = 64;
+const MAX_MARKER_BYTES: u64 = 64;
 
 /// The number of prefixes that one count or deletion lists at a time.
 const CONCURRENT_LISTS: usize = 8;
@@ -33,6 +33,7 @@ pub struct Store {
     url: Arc<str>,
     pub(crate) env: Env,
     pub(crate) memory: Memory,
+    pub(crate) pool: Pool,
 }
 
 /// A number of objects and their total size.
@@ -53,18 +54,19 @@ enum Walk {
 impl Store {
     /// Builds the client of a configured store, without any I/O.
     pub fn open(config: &StoreConfig, env: Env) -> Result<Self, ConfigError> {
+        let pool = Pool::default();
         let backend: Arc<dyn Backend> = match config.location()? {
             Location::Directory(root) => Arc::new(DirectoryBackend::new(root, env.clone())),
             Location::Bucket { name, prefix } => {
-                Arc::new(S3Backend::new(config, name, prefix, process_variables(), env.clone()))
+                Arc::new(S3Backend::new(config, name, prefix, process_variables(), pool.clone(), env.clone()))
             }
         };
-        Ok(Self::with_backend(backend, &config.url, env))
+        Ok(Self { pool, ..Self::with_backend(backend, &config.url, env) })
     }
 
     /// Builds a store on any backend. `name` takes the place of the URL in messages.
     pub fn with_backend(backend: Arc<dyn Backend>, name: &str, env: Env) -> Self {
-        Self { backend, url: name.into(), env, memory: Memory::new() }
+        Self { backend, url: name.into(), env, memory: Memory::new(), pool: Pool::default() }
     }
 
     /// The store's URL.
@@ -79,18 +81,7 @@ impl Store {
 
     /// Whether the store has this marker.
     pub async fn has_marker(&self, marker: StoreMarker) -> Result<bool, StoreError> {
-        Ok(self.get(&keys::marker(marker), None, MAX_METADATA_BYTES).await?.is_some())
-    }
-
-    /// Records that the cluster was active at `wall_ms`.
-    pub async fn write_heartbeat(&self, namespace: Namespace, wall_ms: u64) -> Result<(), StoreError> {
-        self.put(&keys::heartbeat(namespace), format!("{wall_ms}\n").into()).await
-    }
-
-    /// The time of the cluster's latest heartbeat, if it has a readable one.
-    pub async fn heartbeat(&self, namespace: Namespace) -> Result<Option<u64>, StoreError> {
-        let object = self.get(&keys::heartbeat(namespace), None, MAX_METADATA_BYTES).await?;
-        Ok(object.and_then(|text| String::from_utf8_lossy(&text).trim().parse().ok()))
+        Ok(self.get(&keys::marker(marker), None, MAX_MARKER_BYTES).await?.is_some())
     }
 
     /// The clusters that have objects, in order.

@@ -102,10 +102,11 @@ impl Upload<'_> {
     async fn put_blocks(&mut self) -> Result<(), Interruption<UploadError>> {
         let (store, key, total, reader) = (self.store, self.key, self.total, &self.reader);
         let read = |number| async move {
-            let (span, reader) = (block_span(number, total), Arc::clone(reader));
+            let (span, reader, pool) = (block_span(number, total), Arc::clone(reader), store.pool.clone());
             let share = store.memory.reserve(span.end - span.start).await;
-            let read =
-                move || lock(&reader).read(number).map(|bytes| Bytes::from_owner(Buffer { bytes, _share: share }));
+            let read = move || {
+                lock(&reader).read(number, &pool).map(|bytes| Bytes::from_owner(Buffer { bytes, _share: share }))
+            };
             (number, store.env.blocking(read).await)
         };
         let put = |(number, block): (u64, Result<Bytes, UploadError>)| async move {

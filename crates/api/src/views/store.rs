@@ -76,7 +76,7 @@ pub struct NamespaceView {
     pub kept_objects: u64,
     /// Their total size.
     pub kept_bytes: u64,
-    /// When the other cluster's leader last wrote its heartbeat to the store (RFC 3339).
+    /// The latest heartbeat of that cluster, or of a third one that was restored from it (RFC 3339).
     pub last_active: Option<String>,
     /// Whether that was less than 10 minutes ago. A prune then needs `force`.
     pub active: bool,

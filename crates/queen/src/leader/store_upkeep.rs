@@ -8,7 +8,7 @@ use std::time::Duration;
 use antfarm_model::StoreMarker;
 use antfarm_protocol::AttemptRef;
 use antfarm_scheduler::{AttemptId, Event, FilesCommand, InstanceState, Instances, Rule, State};
-use antfarm_store::{Store, StoreError};
+use antfarm_store::{Heartbeat, Store, StoreError};
 use tokio::sync::oneshot;
 use tokio::time::sleep;
 
@@ -132,7 +132,11 @@ async fn establish_marker(shared: &Shared, store: &Store, reports: &SharedReport
 async fn write_heartbeats(shared: &Shared, store: &Store, reports: &SharedReports) {
     loop {
         let is_written = match shared.store.latest().verified() {
-            Some(marker) => record_write(reports, store.write_heartbeat(marker.namespace, shared.env.wall_ms()).await),
+            Some(marker) => {
+                let inherited = shared.replica.read(State::inherited_namespaces);
+                let heartbeat = Heartbeat { wall_ms: shared.env.wall_ms(), inherited };
+                record_write(reports, store.write_heartbeat(marker.namespace, &heartbeat).await)
+            }
             None => false,
         };
         sleep(if is_written { HEARTBEAT_INTERVAL } else { HEARTBEAT_RETRY }).await;

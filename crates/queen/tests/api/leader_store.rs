@@ -62,7 +62,7 @@ async fn the_marker_is_written_once_the_store_responds_and_each_leader_keeps_it_
     backend.set_available(true);
     let (first, store) = (marker(&cluster).await, store(&cluster, &backend));
     wait_until_cleared(&cluster, leader).await;
-    let heartbeat = async || store.heartbeat(first.namespace).await.expect("it is available");
+    let heartbeat = async || store.heartbeat(first.namespace).await.expect("it is available").map(|it| it.wall_ms);
     let written = wait_for(heartbeat).await;
     cluster.stop(leader).await;
     sleep(SWEEP_INTERVAL).await;

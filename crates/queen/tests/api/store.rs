@@ -6,7 +6,7 @@ use antfarm_api::StoreStatus;
 use antfarm_api::views::{InheritedView, NamespaceView, StoreView};
 use antfarm_env::Env;
 use antfarm_model::{Fence, GraphNo, Namespace, NodeNo, ObjectKey, StoreMarker};
-use antfarm_store::MemoryBackend;
+use antfarm_store::{Heartbeat, MemoryBackend};
 use axum::body::Body;
 use axum::http::{Request, Response};
 
@@ -27,7 +27,8 @@ async fn prune(cluster: &Cluster, queen: usize, namespace: Namespace, body: &'st
 async fn write_other_cluster(cluster: &Cluster, backend: &MemoryBackend, age_ms: u64) {
     let (store, now_ms) = (store(cluster, backend), Env::new(cluster.clocks.without_stalls()).wall_ms());
     store.write_marker(StoreMarker { namespace: OTHER, id: 1 }).await.expect("it is available");
-    store.write_heartbeat(OTHER, now_ms - age_ms).await.expect("it is available");
+    let heartbeat = Heartbeat { wall_ms: now_ms - age_ms, inherited: Vec::new() };
+    store.write_heartbeat(OTHER, &heartbeat).await.expect("it is available");
     for graph in [GraphNo(1), GraphNo(2)] {
         let key = ObjectKey { namespace: OTHER, graph, node: NodeNo(0), index: 0, fence: Fence(1) };
         store.put_log(key, "0123456789".into()).await.expect("it is available");
@@ -115,6 +116,22 @@ async fn the_objects_of_an_active_cluster_are_pruned_only_by_force() {
     assert_eq!(other_keys(&backend).len(), 4);
     assert_eq!(prune(&cluster, 1, OTHER, r#"{"force": true}"#).await.status(), 200);
     assert_eq!(other_keys(&backend), [""; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_objects_that_an_active_cluster_has_inherited_are_not_pruned() {
+    let (backend, restored) = (MemoryBackend::default(), Namespace([3, 4]));
+    let cluster = Cluster::with_store(1, &backend, &[]).await;
+    marker(&cluster).await;
+    write_other_cluster(&cluster, &backend, 3_600_000).await;
+    let (store, now_ms) = (store(&cluster, &backend), Env::new(cluster.clocks.without_stalls()).wall_ms());
+    let heartbeat = |wall_ms| Heartbeat { wall_ms, inherited: vec![OTHER] };
+    store.write_heartbeat(restored, &heartbeat(now_ms)).await.expect("it is available");
+    assert_refused(prune(&cluster, 1, OTHER, "").await, "confirmation-required", &restored.to_string()).await;
+    assert_eq!(other_keys(&backend).len(), 4);
+
+    store.write_heartbeat(restored, &heartbeat(now_ms - 11 * 60_000)).await.expect("it is available");
+    assert_eq!(prune(&cluster, 1, OTHER, "").await.status(), 200);
 }
 
 #[tokio::test(start_paused = true)]

@@ -29,6 +29,12 @@ impl State {
         self.core.cluster_uid.map(|uid| Namespace(uid.bits))
     }
 
+    /// The namespaces of the clusters that this one was restored from, oldest first.
+    #[doc(hidden)]
+    pub fn inherited_namespaces(&self) -> Vec<Namespace> {
+        self.core.files.inherited.iter().map(|(_, namespace)| *namespace).collect()
+    }
+
     /// The marker that identifies the cluster's store.
     #[doc(hidden)]
     pub fn store_marker(&self) -> Option<StoreMarker> {

@@ -4,12 +4,13 @@ use std::error::Error as StdError;
 use std::ops::Range;
 
 use bytes::Bytes;
-use futures_util::{StreamExt as _, stream};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use object_store::client::HttpError;
 use object_store::path::Path;
-use object_store::{Error, GetOptions, ObjectStore, ObjectStoreExt as _};
+use object_store::{Error, GetOptions, GetResult, GetResultPayload, ObjectStore, ObjectStoreExt as _};
 
 use super::{BackendError, Children};
+use crate::pool::Pool;
 
 pub(super) async fn put(objects: &dyn ObjectStore, key: &str, bytes: Bytes) -> Result<(), BackendError> {
     objects.put(&path(key)?, bytes.into()).await.map(drop).map_err(|error| describe(&error))
@@ -20,8 +21,9 @@ pub(super) async fn get(
     key: &str,
     range: Option<Range<u64>>,
     max_bytes: u64,
+    pool: &Pool,
 ) -> Result<Option<Bytes>, BackendError> {
-    match read(objects, &path(key)?, range, max_bytes).await {
+    match read(objects, &path(key)?, range, max_bytes, pool).await {
         Ok(bytes) => Ok(Some(bytes)),
         Err(error) if is_absent(&error) => Ok(None),
         Err(error) => Err(describe(&error)),
@@ -33,25 +35,35 @@ async fn read(
     path: &Path,
     range: Option<Range<u64>>,
     max_bytes: u64,
+    pool: &Pool,
 ) -> Result<Bytes, Error> {
     let range = if let Some(range) = range {
         range.start..range.end.min(range.start.saturating_add(max_bytes))
     } else {
         let whole = objects.get(path).await?;
         if whole.meta.size <= max_bytes {
-            return whole.bytes().await;
+            return collect(whole, pool).await;
         }
         0..max_bytes
     };
     let start = range.start;
     match objects.get_opts(path, GetOptions { range: Some(range.into()), ..GetOptions::default() }).await {
-        Ok(part) => part.bytes().await,
+        Ok(part) => collect(part, pool).await,
         // A range that starts past the end has no error variant of its own.
         Err(error @ Error::Generic { .. }) if !causes(&error).any(<dyn StdError>::is::<HttpError>) => {
             if objects.head(path).await?.size <= start { Ok(Bytes::new()) } else { Err(error) }
         }
         Err(error) => Err(error),
     }
+}
+
+async fn collect(result: GetResult, pool: &Pool) -> Result<Bytes, Error> {
+    let GetResultPayload::Stream(mut chunks) = result.payload else { return result.bytes().await };
+    let mut buffer = pool.take(result.range.end - result.range.start);
+    while let Some(chunk) = chunks.try_next().await? {
+        buffer.bytes.extend_from_slice(&chunk);
+    }
+    Ok(Bytes::from_owner(buffer))
 }
 
 pub(super) async fn list(objects: &dyn ObjectStore, prefix: &str) -> Result<Children, BackendError> {

@@ -18,6 +18,7 @@ use tokio::time::timeout;
 
 use super::{Backend, BackendError, Children, adapter};
 use crate::keys;
+use crate::pool::Pool;
 
 /// A call into a hung file system keeps its thread even after a timeout, so their number is bounded.
 const MAX_REQUESTS: usize = 32;
@@ -102,7 +103,7 @@ impl Backend for DirectoryBackend {
         let (this, key) = (self.clone(), key.to_owned());
         self.request(async move {
             let Some(files) = this.open().await? else { return Ok(None) };
-            adapter::get(&files, &key, range, max_bytes).await
+            adapter::get(&files, &key, range, max_bytes, &Pool::default()).await
         })
     }
 

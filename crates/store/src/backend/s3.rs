@@ -19,6 +19,7 @@ use tokio::time::timeout;
 
 use super::{Backend, BackendError, Children, adapter};
 use crate::config::{endpoint_host, is_name};
+use crate::pool::Pool;
 use crate::{StoreConfig, keys};
 use credentials::{CredentialSource, CredentialsFile};
 
@@ -33,6 +34,7 @@ pub(crate) struct S3Backend {
     prefix: String,
     /// Built by the first request that can, since that reads files.
     bucket: OnceCell<AmazonS3>,
+    pool: Pool,
 }
 
 struct Settings {
@@ -49,9 +51,16 @@ pub(crate) fn process_variables() -> Variables {
 }
 
 impl S3Backend {
-    pub(crate) fn new(config: &StoreConfig, bucket: &str, prefix: &str, variables: Variables, env: Env) -> Self {
+    pub(crate) fn new(
+        config: &StoreConfig,
+        bucket: &str,
+        prefix: &str,
+        variables: Variables,
+        pool: Pool,
+        env: Env,
+    ) -> Self {
         let settings = Settings { config: config.clone(), bucket: bucket.to_owned(), variables, env };
-        Self { settings: Arc::new(settings), prefix: prefix.to_owned(), bucket: OnceCell::new() }
+        Self { settings: Arc::new(settings), prefix: prefix.to_owned(), bucket: OnceCell::new(), pool }
     }
 
     async fn bucket(&self) -> Result<&AmazonS3, BackendError> {
@@ -117,7 +126,7 @@ impl Backend for S3Backend {
         range: Option<Range<u64>>,
         max_bytes: u64,
     ) -> BoxFuture<'a, Result<Option<Bytes>, BackendError>> {
-        bounded(async move { adapter::get(self.bucket().await?, &self.key(key), range, max_bytes).await })
+        bounded(async move { adapter::get(self.bucket().await?, &self.key(key), range, max_bytes, &self.pool).await })
     }
 
     fn list<'a>(&'a self, prefix: &'a str) -> BoxFuture<'a, Result<Children, BackendError>> {

@@ -64,16 +64,17 @@ async fn each_deletion_removes_only_its_own_objects() -> Result<(), crate::Store
             store.put(&keys::block(key, 0), "ab".into()).await?;
             store.put_log(key, "abc".into()).await?;
         }
-        store.write_heartbeat(NAMESPACE, 12).await?;
-        assert_eq!((store.heartbeat(NAMESPACE).await?, store.has_marker(MARKER).await?), (Some(12), true));
+        let heartbeat = crate::Heartbeat { wall_ms: 12, inherited: Vec::new() };
+        store.write_heartbeat(NAMESPACE, &heartbeat).await?;
+        assert_eq!((store.heartbeat(NAMESPACE).await?, store.has_marker(MARKER).await?), (Some(heartbeat), true));
         assert_eq!(store.attempts(NAMESPACE, GraphNo(3)).await?, [key(1), key(11)]);
-        assert_eq!(store.usage(NAMESPACE, None).await?, Usage { objects: 8, bytes: 26 });
+        assert_eq!(store.usage(NAMESPACE, None).await?, Usage { objects: 8, bytes: 52 });
 
         assert_eq!(store.delete_attempt(key(1)).await?, Usage { objects: 1, bytes: 2 });
         assert_eq!(store.attempts(NAMESPACE, GraphNo(3)).await?, [key(11)]);
         assert_eq!(store.delete_graph(NAMESPACE, GraphNo(3)).await?, Usage { objects: 3, bytes: 8 });
         assert_eq!(store.delete_graph(NAMESPACE, GraphNo(3)).await?, Usage::default());
-        assert_eq!(store.delete_namespace_metadata(NAMESPACE).await?, Usage { objects: 2, bytes: 11 });
+        assert_eq!(store.delete_namespace_metadata(NAMESPACE).await?, Usage { objects: 2, bytes: 37 });
         assert_eq!(store.graphs(NAMESPACE).await?, [other.graph]);
         assert_eq!(store.usage(NAMESPACE, Some(other.graph)).await?, Usage { objects: 2, bytes: 5 });
 

@@ -77,4 +77,6 @@ fn a_credentials_file_is_read_by_profile() {
     assert_eq!(keys("default"), Some(("id".into(), "se=cret".into(), None)));
     assert_eq!(keys("farm"), Some(("a".into(), "b".into(), Some("c".into()))));
     assert_eq!(keys("missing"), None);
+    let with_bom = "\u{feff}[farm]\naws_access_key_id = a\naws_secret_access_key = b\n";
+    assert!(parse(with_bom, "farm").is_some() && parse(with_bom, "default").is_none());
 }

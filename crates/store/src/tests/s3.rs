@@ -25,7 +25,7 @@ impl Server {
         let mut config = StoreConfig::new("s3://ants/farm");
         config.endpoint = Some(format!("http://{}", server.listener.local_address()));
         config.credentials_file = Some(server.keys.path().join("credentials"));
-        let backend = S3Backend::new(&config, "ants", "farm", Variables::new(), env());
+        let backend = S3Backend::new(&config, "ants", "farm", Variables::new(), crate::pool::Pool::default(), env());
         (server, Store::with_backend(Arc::new(backend), &config.url, env()))
     }
 

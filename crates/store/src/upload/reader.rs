@@ -8,6 +8,7 @@ use antfarm_model::{ContentDigest, FilePattern, ObjectKey, Outputs};
 
 use super::UploadError;
 use crate::listing::{Contents, MAX_ENTRIES, MAX_LISTING_BYTES, block_span, digest, overlap};
+use crate::pool::{Pool, Pooled};
 use crate::{ListedFile, Listing};
 
 pub(super) struct Reader {
@@ -36,27 +37,28 @@ impl Reader {
     }
 
     /// Reads the next new block, or an earlier one again, which must not have changed.
-    pub(super) fn read(&mut self, number: u64) -> Result<Vec<u8>, UploadError> {
+    pub(super) fn read(&mut self, number: u64, pool: &Pool) -> Result<Pooled, UploadError> {
         let window = block_span(number, self.bytes());
         let Contents { listing: Listing { entries }, blocks } = &mut self.contents;
         let first = entries.partition_point(|file| file.span().end <= window.start);
         let last = entries.partition_point(|file| file.offset < window.end);
-        let mut block = Vec::with_capacity(overlap(&window, &window).len());
+        let mut buffer = pool.take(window.end - window.start);
+        let block = &mut buffer.bytes;
         for file in entries[first..last].iter().filter(|file| file.size() > 0) {
             let (skipped, part) = (window.start.saturating_sub(file.offset), overlap(&file.span(), &window));
             let append = |mut opened: std::fs::File| {
                 opened.seek(SeekFrom::Start(skipped))?;
-                opened.take(part.len() as u64).read_to_end(&mut block)
+                opened.take(part.len() as u64).read_to_end(block)
             };
             open_file(&self.root, &file.entry.path).and_then(append).map_err(|cause| unreadable(file, cause))?;
             if block.len() != part.end {
                 return Err(UploadError::Changed);
             }
         }
-        let block_digest = digest(&block);
+        let block_digest = digest(block);
         if number != blocks.len() as u64 {
             let earlier = usize::try_from(number).ok().and_then(|number| blocks.get(number));
-            return if earlier == Some(&block_digest) { Ok(block) } else { Err(UploadError::Changed) };
+            return if earlier == Some(&block_digest) { Ok(buffer) } else { Err(UploadError::Changed) };
         }
         blocks.push(block_digest);
         for file in entries[first..last].iter_mut().filter(|file| file.size() > 0) {
@@ -66,7 +68,7 @@ impl Reader {
                 self.hasher.reset();
             }
         }
-        Ok(block)
+        Ok(buffer)
     }
 
     /// Encodes the listing, after all blocks have been read.

@@ -24,7 +24,7 @@ pub(super) struct Prune {
     /// Delete the objects; this cannot be undone
     #[arg(long)]
     yes: bool,
-    /// Delete them even if that cluster used the store in the last 10 minutes, and may still be running
+    /// Delete them even if that cluster, or another copy of it, was running in the last 10 minutes
     #[arg(long, requires = "yes")]
     force: bool,
 }
@@ -45,7 +45,7 @@ impl Prune {
                     console.hint(&format!("nothing was deleted; to delete: antfarm store prune --from {id} --yes"));
                 }
                 for NamespaceView { id, .. } in chosen.iter().filter(|namespace| namespace.active) {
-                    console.hint(&format!("nothing was deleted; {id} may belong to a cluster that is still running"));
+                    console.hint(&format!("nothing was deleted; a cluster that is still running may need {id}"));
                 }
             }
         }

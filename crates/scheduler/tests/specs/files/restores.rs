@@ -59,6 +59,7 @@ fn a_log_is_looked_for_in_the_namespace_that_assigned_its_attempt_and_in_all_lat
     }
     reload(&mut cluster);
     let (namespaces, fences): (Vec<_>, Vec<_>) = clusters.into_iter().unzip();
+    assert_eq!(cluster.state.inherited_namespaces(), namespaces[..2]);
     for (at, fence) in fences.into_iter().enumerate() {
         assert_eq!(cluster.state.log_namespaces(fence), namespaces[at..]);
     }

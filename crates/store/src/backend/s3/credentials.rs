@@ -120,7 +120,7 @@ fn read(path: &Path, profile: &str) -> Result<AwsCredential, BackendError> {
 /// Reads one profile of an INI file. Keys before the first section belong to the default profile.
 pub(crate) fn parse(text: &str, profile: &str) -> Option<AwsCredential> {
     let (mut section, mut key_id, mut secret_key, mut token) = (DEFAULT_PROFILE, None, None, None);
-    for line in text.lines().map(str::trim) {
+    for line in text.trim_start_matches('\u{feff}').lines().map(str::trim) {
         if let Some((name, _)) = line.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
             section = name.trim();
         } else if let Some((name, value)) = line.split_once('=').filter(|_| section == profile) {

@@ -2,13 +2,16 @@
 //!
 //! Only the graphs that a restore brought in can refer to another cluster's objects, and those graphs can only be
 //! removed. So a graph that is absent after a linearizable read never needs them again, even if this queen is deposed
-//! during the prune. Whether the other cluster still needs them is known only from its heartbeat.
+//! during the prune. Whether another cluster still needs them is known only from the heartbeats: that of their writer,
+//! and those of other clusters that were restored from it.
+
+use std::collections::BTreeMap;
 
 use antfarm_api::requests::{NoQuery, PruneRequest};
 use antfarm_api::views::{InheritedView, NamespaceView};
 use antfarm_model::{GraphNo, Namespace, Span, WallTime};
 use antfarm_scheduler::State;
-use antfarm_store::{Store, Usage};
+use antfarm_store::{Heartbeat, Store, Usage};
 use axum::Json;
 use axum::extract::Path;
 use bytes::Bytes;
@@ -33,8 +36,8 @@ pub(crate) async fn preview(api: Api, _: NoQuery) -> Result<Json<InheritedView>,
     let (store, own) = api.verified_store().await?;
     let _permit = acquire_permit(&api.prunes, "previews or prunes are in progress").await?;
     let mut namespaces = Vec::new();
-    for namespace in store.namespaces().await?.into_iter().filter(|namespace| *namespace != own) {
-        let Survey { view, .. } = api.survey(store, namespace).await?;
+    for (namespace, last_use) in last_uses(store, own).await? {
+        let Survey { view, .. } = api.survey(store, namespace, last_use).await?;
         let all = store.usage(namespace, None).await?;
         let (objects, bytes) =
             (all.objects.saturating_sub(view.kept_objects), all.bytes.saturating_sub(view.kept_bytes));
@@ -60,13 +63,14 @@ pub(crate) async fn post(
         )));
     }
     let _permit = acquire_permit(&api.prunes, "previews or prunes are in progress").await?;
-    let Survey { view, unused } = api.survey(store, namespace).await?;
+    let last_use = last_uses(store, own).await?.remove(&namespace).flatten();
+    let Survey { view, unused } = api.survey(store, namespace, last_use).await?;
     if api.earlier_reply().is_some() {
         return Ok(Json(view));
     }
-    if let Some(at) = view.last_active.as_ref().filter(|_| view.active && !force) {
+    if let Some(LastUse { at, by }) = last_use.filter(|_| view.active && !force) {
         let detail = format!(
-            "the cluster {namespace} was active at {at}, and may still need its objects: stop it and wait {ACTIVE_FOR}, or \
+            "the cluster {by} was active at {at}, and may still need these objects: stop it and wait {ACTIVE_FOR}, or \
              use --force"
         );
         return Err(Problem::new(Kind::ConfirmationRequired, detail));
@@ -84,6 +88,27 @@ pub(crate) async fn post(
     count(store.delete_namespace_metadata(namespace).await?);
     tracing::info!(%namespace, deleted.objects, deleted.bytes, "pruned another cluster's objects");
     Ok(Json(NamespaceView { objects: deleted.objects, bytes: deleted.bytes, ..view }))
+}
+
+/// The latest heartbeat of a cluster that wrote or inherited a namespace.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct LastUse {
+    at: WallTime,
+    by: Namespace,
+}
+
+/// Each namespace other than `own`, with its last use by a cluster other than `own`.
+async fn last_uses(store: &Store, own: Namespace) -> Result<BTreeMap<Namespace, Option<LastUse>>, Problem> {
+    let others: Vec<_> = store.namespaces().await?.into_iter().filter(|namespace| *namespace != own).collect();
+    let mut uses: BTreeMap<_, _> = others.iter().map(|namespace| (*namespace, None)).collect();
+    for by in others {
+        let Some(Heartbeat { wall_ms, inherited }) = store.heartbeat(by).await? else { continue };
+        let this = Some(LastUse { at: WallTime(wall_ms), by });
+        for namespace in inherited.into_iter().chain([by]) {
+            uses.entry(namespace).and_modify(|last| *last = this.max(*last));
+        }
+    }
+    Ok(uses)
 }
 
 /// The contents of another cluster's namespace.
@@ -109,7 +134,7 @@ impl Api {
         if store.has_marker(marker).await? { Ok((store, own)) } else { Err(self.other_store(store)) }
     }
 
-    async fn survey(&self, store: &Store, namespace: Namespace) -> Result<Survey, Problem> {
+    async fn survey(&self, store: &Store, namespace: Namespace, last_use: Option<LastUse>) -> Result<Survey, Problem> {
         let is_kept = |graph: &GraphNo| self.shared.replica.read(|state| state.graph(*graph).is_some());
         let (kept_graphs, unused): (Vec<_>, _) = store.graphs(namespace).await?.into_iter().partition(is_kept);
         let mut kept = Usage::default();
@@ -119,15 +144,14 @@ impl Api {
         while let Some(usage) = graphs.try_next().await? {
             kept += usage;
         }
-        let heartbeat = store.heartbeat(namespace).await?;
         let view = NamespaceView {
             id: namespace.to_string(),
             objects: 0,
             bytes: 0,
             kept_objects: kept.objects,
             kept_bytes: kept.bytes,
-            last_active: heartbeat.map(|at| WallTime(at).to_string()),
-            active: heartbeat.is_some_and(|at| self.shared.env.wall_ms().saturating_sub(at) < ACTIVE_FOR.0),
+            last_active: last_use.map(|last| last.at.to_string()),
+            active: last_use.is_some_and(|last| self.shared.env.wall_ms().saturating_sub(last.at.0) < ACTIVE_FOR.0),
         };
         Ok(Survey { view, unused })
     }

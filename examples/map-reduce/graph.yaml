@@ -1,32 +1,33 @@
-# Map and reduce: finds files, counts the words of each in parallel, and adds up the counts.
+# Map and reduce: finds files, counts the words of each in parallel, and merges the counts.
+# The scripts and the texts travel with the graph, and the counts through the object store.
 #
-# From the repository root:
-#   antfarm dev --allow-shell --exec examples/map-reduce/graph.yaml
+#   find ──► count[0…] ── counts.txt ──► total ── words.txt
 #
-# Or start `antfarm dev --allow-shell` there, and in another terminal:
-#   antfarm submit --wait --id rust-words --param dir=crates/api --param 'pattern=*.rs' examples/map-reduce/graph.yaml
-#   antfarm graph results rust-words total
-#   antfarm node show 'rust-words/count[0]'   # one file and its count
+#   antfarm dev --allow-shell --exec examples/map-reduce/graph.yaml --download out
 #
-# With foragers on several hosts, `dir` must be an absolute path on a shared file system.
+# Or start `antfarm dev --allow-shell`, and in another terminal:
+#
+#   antfarm submit --wait --id queens --param 'pattern=q*' examples/map-reduce/graph.yaml
+#   antfarm graph results queens total
+#   antfarm node files queens/count               # one file per instance
+#   antfarm node download queens/total --to out   # every word, the most frequent first
 id: map-reduce
 params:
-  dir: docs
+  dir: texts   # beside this file
   pattern: "*.md"
+files: ["*.sh", "{{ dir }}"]
 nodes:
-  files:
-    run: find "$DIR" -type f -name "$PATTERN"
+  find:
+    run: find "./$DIR" -type f -name "$PATTERN"
     args: {DIR: {$param: dir}, PATTERN: {$param: pattern}}
     output: lines
   count:
-    for_each: {$ref: files}
-    run: wc -w < "$FILE"
+    for_each: {$ref: find}
+    run: sh count.sh < "$FILE" > counts.txt
     args: {FILE: {$item: ""}}
-    output: json
+    outputs: [counts.txt]
   total:
-    # COUNTS is the JSON list of all results, such as [120,45].
-    run: |
-      echo "$COUNTS" | tr -d '[]' | awk -F, '
-        { for (i = 1; i <= NF; i++) words += $i; printf "{\"files\": %d, \"words\": %d}", NF, words }'
-    args: {COUNTS: {$ref: count}}
+    run: sh total.sh
+    inputs: [count]   # arrives as count/0/counts.txt, count/1/counts.txt and so on
+    outputs: [words.txt]
     output: json

@@ -4,6 +4,7 @@ mod etl;
 mod first_hour;
 mod http_batch;
 mod map_reduce;
+pub(crate) mod train;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -62,6 +63,7 @@ fn every_example_graph_passes_check_with_the_example_tools() {
     assert_eq!(graphs.len(), 5, "{graphs:?}");
     let mut arguments = vec!["check".to_owned(), "--tools".to_owned(), example("tools.toml")];
     arguments.extend(graphs.iter().map(|path| path.to_str().expect("UTF-8").to_owned()));
+    arguments.extend(["map-reduce/graph.yaml", "train/train.yaml"].map(example));
     let _ = Command::antfarm(&arguments).run().exits(0);
 }
 

@@ -23,6 +23,7 @@ fn retrying_the_fixed_etl_example_does_not_load_the_rows_again() {
         Ok(())
     });
     let run = |line: &str| {
+        let line = &line.replace("\"$PWD\"", copy.folder().to_str().expect("UTF-8"));
         let command = match line.strip_prefix("antfarm ") {
             Some(arguments) => dev.command(&arguments.split_whitespace().collect::<Vec<_>>()),
             None => Command::with_binary(Path::new("/bin/sh"), ["-c", line]),

@@ -25,6 +25,9 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           node-version: 22
+      - uses: mamba-org/setup-micromamba@v2 # .ci/run installs SeaweedFS with it
+        with:
+          init-shell: none
       - name: Prepare the container
         run: |
           rustup component add clippy rustfmt

@@ -5,6 +5,7 @@
 mod commands;
 mod examples;
 mod fence;
+mod files;
 mod foragers;
 mod graphs;
 mod hostile;

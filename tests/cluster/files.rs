@@ -1,0 +1,17 @@
+//! Code and files reach foragers that share no file system, through the queens and a real S3 server.
+
+mod bundles;
+mod cache;
+mod cancel;
+mod commands;
+mod gateway;
+mod isolation;
+mod logs;
+mod machine;
+mod map_reduce;
+mod restore;
+mod s3_server;
+mod site;
+mod store_mismatch;
+mod stored_logs;
+mod two_builds;

@@ -1,0 +1,148 @@
+//! An HTTP proxy between one forager and the S3 server, which records requests and can delay them.
+
+use std::collections::BTreeSet;
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::thread;
+
+use antfarm_testkit::wait_until;
+use anyhow::{Context, ensure};
+
+use crate::support::fixtures::GRAPH_TIMEOUT;
+
+/// Part of the path of every object with outputs.
+pub(super) const FILES: &str = "/files/";
+
+/// Forwards each complete request, even if its sender has gone, as a slow network would.
+pub(super) struct Gateway {
+    address: SocketAddr,
+    shared: Arc<Shared>,
+}
+
+#[derive(Default)]
+struct Shared {
+    traffic: Mutex<Traffic>,
+    released: Condvar,
+}
+
+#[derive(Default)]
+struct Traffic {
+    /// Requests for outputs wait while they have this method.
+    held_method: Option<&'static str>,
+    /// The paths of the requests that wait.
+    held: BTreeSet<String>,
+    /// The method and path of each request that has succeeded.
+    served: Vec<(String, String)>,
+    is_closed: bool,
+}
+
+impl Gateway {
+    pub(super) fn before(server: SocketAddr) -> Self {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("loopback has a free port");
+        let (address, shared) = (listener.local_addr().expect("it is bound"), Arc::<Shared>::default());
+        let own = Arc::clone(&shared);
+        thread::spawn(move || {
+            for client in listener.incoming().flatten().take_while(|_| !own.traffic().is_closed) {
+                let shared = Arc::clone(&own);
+                // After an error, the client sees a closed connection.
+                thread::spawn(move || shared.forward(&client, server));
+            }
+        });
+        Self { address, shared }
+    }
+
+    pub(super) fn url(&self) -> String {
+        format!("http://{}", self.address)
+    }
+
+    /// Delays requests for outputs that have this method, until [`Gateway::release`].
+    pub(super) fn hold(&self, method: &'static str) {
+        self.shared.traffic().held_method = Some(method);
+    }
+
+    /// Waits until requests for `count` objects are held.
+    pub(super) fn wait_until_held(&self, count: usize) {
+        wait_until(&format!("{count} held requests"), GRAPH_TIMEOUT, || {
+            let held = &self.shared.traffic().held;
+            ensure!(held.len() >= count, "it holds {held:?}");
+            Ok(())
+        });
+    }
+
+    /// Forwards the held requests, and waits until they have succeeded.
+    pub(super) fn release(&self) {
+        let (method, held) = {
+            let mut traffic = self.shared.traffic();
+            (traffic.held_method.take().expect("it holds requests"), std::mem::take(&mut traffic.held))
+        };
+        self.shared.released.notify_all();
+        wait_until("the success of the held requests", GRAPH_TIMEOUT, || {
+            let served = self.served(method);
+            ensure!(held.iter().all(|path| served.contains(path)), "of {held:?}, it has served {served:?}");
+            Ok(())
+        });
+    }
+
+    /// The paths of the successful requests for outputs that have this method.
+    pub(super) fn served(&self, method: &str) -> Vec<String> {
+        let traffic = self.shared.traffic();
+        let matching = traffic.served.iter().filter(|(own, path)| own == method && path.contains(FILES));
+        matching.map(|(_, path)| path.clone()).collect()
+    }
+}
+
+impl Drop for Gateway {
+    fn drop(&mut self) {
+        self.shared.traffic().is_closed = true;
+        self.shared.released.notify_all();
+        let _ = TcpStream::connect(self.address); // wakes the thread that is blocked in `accept`
+    }
+}
+
+impl Shared {
+    /// Serves one request. The server's response closes the connection.
+    fn forward(&self, mut client: &TcpStream, server: SocketAddr) -> anyhow::Result<()> {
+        let (head, body) = read_request(client)?;
+        let mut words = head.split(' ');
+        let (method, path) = words.next().zip(words.next()).context("no request line")?;
+        let is_held = |traffic: &mut Traffic| {
+            let is_held = traffic.held_method == Some(method) && path.contains(FILES) && !traffic.is_closed;
+            traffic.held.extend(is_held.then(|| path.to_owned()));
+            is_held
+        };
+        let traffic = self.released.wait_while(self.traffic(), is_held).unwrap_or_else(PoisonError::into_inner);
+        ensure!(!traffic.is_closed, "the test has ended");
+        drop(traffic);
+
+        let (mut server, mut response) = (TcpStream::connect(server)?, Vec::new());
+        server.write_all(&[head.as_bytes(), b"connection: close\r\n\r\n", &body].concat())?;
+        server.read_to_end(&mut response)?;
+        if response.starts_with(b"HTTP/1.1 2") {
+            self.traffic().served.push((method.to_owned(), path.to_owned()));
+        }
+        Ok(client.write_all(&response)?)
+    }
+
+    fn traffic(&self) -> MutexGuard<'_, Traffic> {
+        self.traffic.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Returns a request's head, without the empty line, and its body.
+fn read_request(client: &TcpStream) -> anyhow::Result<(String, Vec<u8>)> {
+    let (mut reader, mut head, mut length) = (BufReader::new(client), String::new(), 0);
+    loop {
+        let mut line = String::new();
+        ensure!(reader.read_line(&mut line)? > 0, "the request has ended early");
+        if line == "\r\n" {
+            let mut body = vec![0; length];
+            reader.read_exact(&mut body)?;
+            return Ok((head, body));
+        }
+        if let Some(value) = line.to_ascii_lowercase().strip_prefix("content-length:") {
+            length = value.trim().parse()?;
+        }
+        head.push_str(&line);
+    }
+}

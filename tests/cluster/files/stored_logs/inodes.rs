@@ -1,0 +1,78 @@
+//! Logs leave inodes for the forager and its programs.
+
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use antfarm_testkit::Cluster;
+use serde_json::json;
+
+use super::ONCE;
+use crate::support::fixtures::{GRAPH_TIMEOUT, array, single};
+
+/// An environment variable that is set when the test is rerun in its own mount namespace.
+const UNSHARED: &str = "ANTFARM_TEST_UNSHARED";
+
+#[test]
+#[ignore = "needs root, unshare and mount"]
+fn logs_leave_inodes_free_and_a_forager_starts_on_a_volume_that_old_logs_have_exhausted() {
+    if std::env::var_os(UNSHARED).is_none() {
+        let name = std::thread::current().name().expect("the thread is named after the test").to_owned();
+        let program = std::env::current_exe().expect("the test has a path");
+        let output = run(Command::new("unshare")
+            .arg("-m")
+            .arg(program)
+            .args(["--ignored", "--exact", &name])
+            .env(UNSHARED, "1"));
+        return assert!(output.contains(" 1 passed"), "{output}");
+    }
+    let cluster = Cluster::spec().foragers(1).slots(2).script("say", "echo line >&2");
+    let cluster = cluster.script("files", "touch $(seq 10)").start();
+    cluster.put_tool("say", ONCE);
+    cluster.put_tool("files", ONCE);
+    let writes_files = |id: &str| {
+        cluster.submit(&single(id, "files", &json!(null)));
+        cluster.wait_for_success(id, GRAPH_TIMEOUT);
+    };
+    let forager = cluster.forager(1);
+    forager.stop();
+    let _volume = Volume::replace(forager.data());
+    forager.start();
+    cluster.submit(&array("many", "say", 300, &json!(null)));
+    cluster.wait_for_success("many", GRAPH_TIMEOUT);
+    writes_files("after-many");
+
+    forager.stop();
+    let old_log =
+        |fence: u32| File::create(forager.data().join(format!("logs/9-0-0-{fence}-9999999999999-1-1-0.failed")));
+    let created = (0..256).take_while(|fence| old_log(*fence).is_ok()).count();
+    assert!((48..128).contains(&created), "{created} inodes were free");
+    forager.start();
+    writes_files("after-restart");
+}
+
+fn run(command: &mut Command) -> String {
+    let output = command.output().expect("the program is installed");
+    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    assert!(output.status.success(), "{command:?}: {text}");
+    text
+}
+
+/// A tmpfs with 256 inodes, mounted until this value is dropped.
+struct Volume(PathBuf);
+
+impl Volume {
+    /// Moves the contents of `folder` to a new volume at the same path.
+    fn replace(folder: &Path) -> Self {
+        let script = r#"mv "$0" "$0.old"; mkdir "$0"; mount -t tmpfs -o size=64m,nr_inodes=256 none "$0"; cp -a "$0.old/." "$0""#;
+        let volume = Self(folder.to_owned());
+        run(Command::new("sh").args(["-ec", script]).arg(folder));
+        volume
+    }
+}
+
+impl Drop for Volume {
+    fn drop(&mut self) {
+        let _ = Command::new("umount").arg("-l").arg(&self.0).status(); // it ends with the namespace in any case
+    }
+}

@@ -9,6 +9,7 @@ mod tests;
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use antfarm_forager::{ForagerOptions, InjectedStore, ProgramOptions};
 use antfarm_model::Name;
@@ -31,6 +32,9 @@ pub(super) use store::{Position, SimulatedStore, Trouble};
 
 /// The numbers of the operators whose workflows have files. They follow those of the other operators.
 const OPERATORS: [u64; 3] = [4, 5, 6];
+
+/// The interval between looks at the committed outputs.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The store and the directories of a run. Clones share them.
 #[derive(Clone)]
@@ -93,11 +97,23 @@ impl MachineFiles {
     }
 }
 
+/// Starts the operators of one cluster, and the sampling of its committed outputs.
 pub(super) fn start(harness: &Harness, plan: &Plan) {
+    let Some(files) = &harness.files else { return };
+    harness.clients.spawn(Box::pin(sample_outputs(harness.clone(), files.store.clone())));
     let mut random = Random::new(plan.seed ^ 0xf11e5);
-    for number in OPERATORS.into_iter().filter(|_| plan.has(Feature::Files)) {
+    for number in OPERATORS {
         let context = SimulatedContext::new(harness, format!("operator-{number}"));
         let operator = WorkflowOperator::new(context, random.next()).with_files();
         harness.clients.spawn(Box::pin(operator.work(number, harness.first_number())));
+    }
+}
+
+async fn sample_outputs(harness: Harness, store: SimulatedStore) {
+    loop {
+        for queen in harness.queens() {
+            queen.with_queen(|handle, _| handle.read(|state| store.note_needed(state)));
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }

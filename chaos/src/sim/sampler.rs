@@ -1,5 +1,5 @@
 //! Samples the internal state of running processes: Raft progress, applied entries, replication status, lost foragers,
-//! open attempts, committed outputs and queue lengths.
+//! open attempts and queue lengths.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hasher};
@@ -35,9 +35,6 @@ pub(super) async fn sample_until_closed(harness: Harness) {
         for queen in harness.queens() {
             let number = queen.host.0;
             queen.with_queen(|handle, engine| sampler.sample_queen((number, queen.start_count()), handle, engine));
-            if let Some(files) = &harness.files {
-                queen.with_queen(|handle, _| handle.read(|state| files.store.note_needed(state)));
-            }
             if sample_number.is_multiple_of(OPEN_EVERY) {
                 queen.with_queen(|handle, _| handle.read(|state| sampler.note_open(number, state)));
             }

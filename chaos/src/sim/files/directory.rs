@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use super::MachineFiles;
@@ -47,6 +48,7 @@ impl MachineFiles {
     /// Truncates some files, as a power loss would.
     pub(in crate::sim) fn tear(&self, random: &mut Random) {
         for path in files_below(&self.directory).into_iter().filter(|_| random.percent(TORN_PERCENT)) {
+            fs::set_permissions(&path, fs::Permissions::from_mode(0o644)).expect("an own file"); // the cache is read-only
             let file = fs::File::options().write(true).open(path);
             file.and_then(|file| file.set_len(file.metadata()?.len() / 2)).expect("a forager's file is writable");
         }

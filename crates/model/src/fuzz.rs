@@ -366,6 +366,7 @@ fn names_times_durations_and_sizes_round_trip_or_are_refused() {
         .samples(["1h 30m", "1.5d", "PT90M", "1.5 GiB", "2026-12-01 06:00 UTC", "Tue, 01 Dec 2026 06:00:00 +0100"])
         .tokens(&[
             "drill-00000000000000ab",
+            "0123456789abcdef0123456789abcdef",
             "0123456789abcdefABCDEF0123456789abcdef0123456789abcdef0123456789",
             "9999-12-31T23:59:60Z",
             "-23:59",
@@ -391,6 +392,8 @@ fn names_times_durations_and_sizes_round_trip_or_are_refused() {
                     again::<Span>(text),
                     again::<crate::Size>(text),
                     again::<crate::DrillId>(text),
+                    again::<crate::ContentDigest>(text),
+                    again::<crate::Namespace>(text),
                 ];
                 all.iter().any(Option::is_some).then_some(all)
             },

@@ -21,7 +21,8 @@ impl Step<'_> {
             let alone = self.instance(id.instance).is_some_and(|instance| {
                 instance.open.len() == 1 && matches!(instance.state, InstanceState::Assigned | InstanceState::Running)
             });
-            if overlaps && alone {
+            // An uploading attempt's program has succeeded, so it is repeated only if the forager is lost.
+            if overlaps && alone && !self.state.is_uploading_outputs(&id) {
                 self.requeue(id.instance);
             }
         }

@@ -285,7 +285,7 @@ impl fmt::Display for Obstacle {
             Self::Unknown => f.write_str("has never registered, or was removed"),
             Self::LacksTool => f.write_str("does not have the tool"),
             Self::LacksLabels => f.write_str("lacks a label that the node requires"),
-            Self::LacksStore => f.write_str("does not have the cluster's store"),
+            Self::LacksStore => f.write_str("has not reached the cluster's store"),
             Self::Lost => f.write_str("is lost"),
             Self::Stopped => f.write_str("has stopped"),
             Self::Outdated => f.write_str(
@@ -315,7 +315,9 @@ impl Obstacle {
             Self::Unknown => format!("start a forager named {forager}"),
             Self::LacksTool => format!("add the tool to the configuration of {forager} and restart it"),
             Self::LacksLabels => format!("set the required `[labels]` on {forager} and restart it"),
-            Self::LacksStore => format!("set or correct `[store]` on {forager}; `antfarm store status` shows why"),
+            Self::LacksStore => {
+                format!("set or correct `[store]` on {forager}, or repair the store; `antfarm store status` shows why")
+            }
             Self::Stopped => format!("start {forager}"),
             Self::Outdated => format!("stop {forager} and start it with the current version"),
             Self::Lost | Self::Suspect | Self::NotConnected => {

@@ -52,8 +52,8 @@ fn a_node_with_outputs_waits_for_a_forager_with_the_clusters_store() {
           → set or correct `[store]` on the queens, or repair the store; `antfarm store status` shows why
         no_forager_with_store: it has inputs or outputs, and no forager with the tool work has the cluster's store
           → set or correct `[store]` on a forager with the tool, or repair the store; `antfarm store status` shows why
-        pin_not_met: it is pinned to forager f, which does not have the cluster's store
-          → set or correct `[store]` on f; `antfarm store status` shows why
+        pin_not_met: it is pinned to forager f, which has not reached the cluster's store
+          → set or correct `[store]` on f, or repair the store; `antfarm store status` shows why
     "]]
     .assert_eq(&text);
     add_forager(&mut cluster, "same", ProtocolLevel::V3, Some(MARKER));

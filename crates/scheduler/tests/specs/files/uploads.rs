@@ -84,3 +84,18 @@ fn an_upload_is_refused_unless_the_forager_holds_an_attempt_with_outputs() {
     assert_eq!(upload(cluster, FORAGER, a), Err(Refusal::UnknownAttempt));
     assert!(!cluster.state.is_uploading_outputs(&a));
 }
+
+#[test]
+fn an_uploading_attempt_that_may_overlap_is_repeated_only_once_its_forager_is_lost() {
+    for (is_uploading, expected) in [(false, InstanceState::Ready), (true, InstanceState::Running)] {
+        let (mut cluster, attempt) = assigned("note");
+        if is_uploading {
+            upload(&mut cluster, FORAGER, attempt).expect("it is open");
+        }
+        let incarnation = cluster.incarnation(FORAGER);
+        cluster.apply_one(Command::Suspect { forager: FORAGER, incarnation }).expect("it is registered");
+        assert_eq!(cluster.instance(attempt.instance).state, expected);
+        lose(&mut cluster, FORAGER);
+        assert_eq!(cluster.instance(attempt.instance).state, InstanceState::Ready);
+    }
+}

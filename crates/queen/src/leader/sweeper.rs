@@ -28,8 +28,12 @@ const IDLE_INTERVAL: Duration = Duration::from_mins(1);
 /// How long after a hint its graph is examined once more, for uploads that were still under way.
 const RECHECK_AFTER: Duration = Duration::from_secs(30);
 
-/// Interval between examinations of every graph with outputs. The first is at the start of a leadership.
-const FULL_INTERVAL: Duration = Duration::from_hours(1);
+/// The maximum interval between examinations of every graph with outputs. They begin with the leadership, and the first
+/// interval is [`RECHECK_AFTER`], because the previous leader's pending rechecks are lost.
+const MAX_FULL_INTERVAL: Duration = Duration::from_hours(1);
+
+/// The factor by which that interval grows.
+const FULL_INTERVAL_GROWTH: u32 = 4;
 
 /// Maximum number of graphs without a hint that one sweep examines, so that they delay no hinted graph for long.
 const MAX_UNHINTED: usize = 256;
@@ -71,7 +75,8 @@ impl Hints {
 
 /// Sweeps after each hint and periodically, while this queen's store has the cluster's marker. Never returns.
 pub(super) async fn run(shared: &Shared, store: &Store, hints: &Hints, reports: &SharedReports) {
-    let mut sweeper = Sweeper { shared, store, hints, due: BTreeMap::new(), full_at: Duration::ZERO };
+    let mut sweeper =
+        Sweeper { shared, store, hints, due: BTreeMap::new(), full_at: Duration::ZERO, full_interval: RECHECK_AFTER };
     let mut pause = MIN_PAUSE;
     loop {
         sleep(pause).await;
@@ -91,7 +96,8 @@ pub(super) async fn run(shared: &Shared, store: &Store, hints: &Hints, reports: 
         }
         let now = shared.env.monotonic();
         pause = now.saturating_sub(started_at).clamp(MIN_PAUSE, MAX_PAUSE);
-        let due_in = sweeper.due.values().min().map_or(IDLE_INTERVAL, |at| at.saturating_sub(now).min(IDLE_INTERVAL));
+        let due_at = sweeper.due.values().copied().fold(sweeper.full_at, Duration::min);
+        let due_in = due_at.saturating_sub(now).min(IDLE_INTERVAL);
         let _ = timeout(due_in.saturating_sub(pause), hints.added.notified()).await; // either one starts a sweep
     }
 }
@@ -104,6 +110,7 @@ struct Sweeper<'a> {
     due: BTreeMap<GraphNo, Duration>,
     /// When every graph with outputs is due next.
     full_at: Duration,
+    full_interval: Duration,
 }
 
 /// What a sweep does with a graph that has objects.
@@ -152,8 +159,11 @@ impl Sweeper<'_> {
             });
         }
         if self.full_at <= now {
-            self.full_at = now + FULL_INTERVAL;
-            self.due.extend(with_outputs.iter().map(|graph| (*graph, now)));
+            self.full_at = now + self.full_interval;
+            self.full_interval = MAX_FULL_INTERVAL.min(self.full_interval * FULL_INTERVAL_GROWTH);
+            for graph in &with_outputs {
+                self.due.entry(*graph).or_insert(now); // a pending recheck must not happen early
+            }
         }
         self.due.retain(|graph, at| with_outputs.contains(graph) || *at > now);
         let unhinted = self.due.iter().filter(|(graph, at)| **at <= now && !hinted.contains(graph));

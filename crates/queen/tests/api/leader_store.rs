@@ -165,6 +165,11 @@ async fn a_new_leader_finds_an_abandoned_upload_that_no_forager_reported() {
     assert_eq!(fences(&backend).len(), 2);
     cluster.stop(cluster.leader().await).await;
     wait_for_fences(&backend, [attempt]).await;
+
+    // This one was still under way during the new leader's first sweep.
+    producer.upload(AttemptRef { fence: Fence(attempt.fence.0 - 1), ..attempt }, one_file).await;
+    sleep(SWEEP_INTERVAL).await;
+    assert_eq!(fences(&backend), [attempt.fence].into());
 }
 
 #[tokio::test(start_paused = true)]

@@ -12,6 +12,7 @@ mod map_reduce;
 mod restore;
 mod s3_server;
 mod site;
+mod small_disks;
 mod store_mismatch;
 mod stored_logs;
 mod two_builds;

@@ -21,7 +21,8 @@ use tokio::sync::OwnedMutexGuard;
 use crate::listing::digest;
 use crate::lock;
 use crate::pool::{Pool, Pooled};
-use directory::{Directory, Limits, disk_bytes};
+use directory::Directory;
+pub(crate) use directory::Space;
 
 /// A cheap handle to a cache that evicts the least recently used file.
 #[derive(Clone)]
@@ -29,7 +30,7 @@ pub struct Cache(Arc<Shared>);
 
 struct Shared {
     directory: Mutex<Directory>,
-    limits: Limits,
+    limits: Space,
     /// The locks of the slots that are held or awaited.
     slots: Mutex<BTreeMap<Name, Weak<tokio::sync::Mutex<()>>>>,
     env: Env,
@@ -54,7 +55,7 @@ impl Cache {
     /// A cache in `dir`, which is created or scanned on first use. It holds at most `max_files` files that occupy at
     /// most `max_bytes`, and fewer if the file system is nearly full.
     pub fn new(dir: PathBuf, max_bytes: u64, max_files: u64, env: Env) -> Self {
-        let limits = Limits { bytes: max_bytes, files: max_files };
+        let limits = Space { bytes: max_bytes, files: max_files };
         Self(Arc::new(Shared {
             directory: Mutex::new(Directory::new(dir, limits)),
             limits,
@@ -75,9 +76,11 @@ impl Cache {
         self.0.env.blocking(move || slot.write(&archive)).await;
     }
 
-    /// Whether files of these sizes are within the configured limits together.
-    pub(crate) fn can_hold(&self, sizes: impl ExactSizeIterator<Item = u64>) -> bool {
-        sizes.len() as u64 <= self.0.limits.files && sizes.map(disk_bytes).sum::<u64>() <= self.0.limits.bytes
+    /// Evicts files until the file system has room for a download's `inputs`. Returns whether its `blocks`, each with
+    /// its size, fit into the cache as well.
+    pub(crate) async fn prepare(&self, inputs: Space, blocks: BTreeMap<Name, u64>) -> bool {
+        let shared = Arc::clone(&self.0);
+        self.0.env.blocking(move || lock(&shared.directory).prepare(inputs, &blocks)).await
     }
 
     pub(crate) async fn slot(&self, name: Name) -> Slot {

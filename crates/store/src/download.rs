@@ -88,7 +88,7 @@ pub enum DownloadError {
     #[error("inputs: {0}")]
     Place(#[from] PlaceError),
     /// The directory cannot be opened, or a file cannot be written.
-    #[error("cannot write the inputs: {0}")]
+    #[error("cannot write the inputs to the forager's data directory: {0}")]
     Write(#[from] io::Error),
 }
 
@@ -127,10 +127,12 @@ impl Store {
             let producers: Vec<_> = sources.iter().map(|source| source.producer.clone()).collect();
             let plan = Arc::new(self.env.blocking(move || planner.finish(&producers)).await?);
             progress.begin(plan.bytes);
+            let blocks = plan.steps.iter().map(|step| (Name::Object(step.digest), step.length)).collect();
+            let should_cache = cache.prepare(plan.space, blocks).await;
 
             let writer = Writer::start(root, Arc::clone(&plan), self.env.clone()).await?;
             let mut written = 0;
-            while retries.repeat(download.copy_blocks(&plan, &writer, &mut written).await).await? {}
+            while retries.repeat(download.copy_blocks(&plan, &writer, should_cache, &mut written).await).await? {}
             Ok(())
         })
     }
@@ -179,9 +181,7 @@ impl Download<'_> {
     }
 
     /// Fetches the blocks from `written` on, several at a time, while it writes them in order.
-    async fn copy_blocks(self, plan: &Plan, writer: &Writer, written: &mut usize) -> Pass {
-        // Inputs that do not fit would only evict everything else, and then themselves.
-        let should_cache = self.cache.can_hold(plan.steps.iter().map(|step| step.length));
+    async fn copy_blocks(self, plan: &Plan, writer: &Writer, should_cache: bool, written: &mut usize) -> Pass {
         // Memory is reserved in order, so a later block never takes the share that an earlier one waits for.
         let reserve = |index: usize| async move { (index, self.store.memory.reserve(plan.steps[index].length).await) };
         let fetch = |(index, share): (usize, OwnedSemaphorePermit)| {

@@ -24,10 +24,10 @@ const CONCURRENT_BLOCKS: usize = 4;
 #[derive(Debug, thiserror::Error)]
 pub enum UploadError {
     /// An output is missing or is not allowed.
-    #[error("outputs: {0}")]
+    #[error(transparent)]
     Select(#[from] SelectError),
     /// An output is a link that leaves the directory.
-    #[error("outputs: {0}")]
+    #[error(transparent)]
     Unsafe(#[from] UnsafeEntry),
     /// A file cannot be read.
     #[error("cannot read the output {:?}: {cause}", path.as_str())]

@@ -1,6 +1,4 @@
-//! Logs keep their exact bytes, leave inodes free, and can be read from the object store after their forager is gone.
-
-mod inodes;
+//! Logs keep their exact bytes, and can be read from the object store after their forager is gone.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -12,10 +10,10 @@ use serde_json::{Value, json};
 
 use crate::support::fixtures::{GRAPH_TIMEOUT, SHORT_TIMEOUT, single};
 
-const ONCE: &str = r#"{"cost_class": "cpu", "effects": "pure", "retries": 0}"#;
+pub(super) const ONCE: &str = r#"{"cost_class": "cpu", "effects": "pure", "retries": 0}"#;
 
 /// A cluster with one forager, whose store is in `shared`.
-fn with_store(shared: &Scratch, queen_settings: &str, forager_settings: &str) -> ClusterSpec {
+pub(super) fn with_store(shared: &Scratch, queen_settings: &str, forager_settings: &str) -> ClusterSpec {
     let store = format!("store.url = 'file://{}'\n", shared.path("store").display());
     let spec = Cluster::spec().foragers(1).queen_settings(&format!("{store}{queen_settings}"));
     spec.forager_settings(&format!("{store}{forager_settings}"))

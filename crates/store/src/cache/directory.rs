@@ -17,17 +17,30 @@ const DISK_BLOCK_BYTES: u64 = 4_096;
 /// The cache leaves one part in this many of its file system's bytes and inodes free, up to `MAX_RESERVE`.
 const RESERVE_DIVISOR: u64 = 10;
 
-const MAX_RESERVE: Limits = Limits { bytes: 4 << 30, files: 100_000 };
+const MAX_RESERVE: Space = Space { bytes: 4 << 30, files: 100_000 };
 
+/// An amount of disk space and inodes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct Limits {
-    pub(super) bytes: u64,
-    pub(super) files: u64,
+pub(crate) struct Space {
+    pub(crate) bytes: u64,
+    pub(crate) files: u64,
+}
+
+impl Space {
+    /// Adds a file of `size` bytes.
+    pub(crate) fn add(&mut self, size: u64) {
+        self.bytes = self.bytes.saturating_add(disk_bytes(size));
+        self.files += 1;
+    }
+
+    fn is_within(self, other: Self) -> bool {
+        self.bytes <= other.bytes && self.files <= other.files
+    }
 }
 
 pub(super) struct Directory {
     path: PathBuf,
-    limits: Limits,
+    limits: Space,
     is_scanned: bool,
     /// Each file's size, and its key in `by_use`.
     files: BTreeMap<Name, (u64, u64)>,
@@ -36,8 +49,28 @@ pub(super) struct Directory {
 }
 
 impl Directory {
-    pub(super) fn new(path: PathBuf, limits: Limits) -> Self {
+    pub(super) fn new(path: PathBuf, limits: Space) -> Self {
         Self { path, limits, is_scanned: false, files: BTreeMap::new(), by_use: BTreeMap::new(), bytes: 0 }
+    }
+
+    /// See [`Cache::prepare`](super::Cache::prepare). The blocks that are already cached are evicted last.
+    pub(super) fn prepare(&mut self, inputs: Space, blocks: &BTreeMap<Name, u64>) -> bool {
+        self.scan();
+        let (mut cached, mut uncached_and_inputs, mut all) = (Space::default(), inputs, Space::default());
+        for (name, size) in blocks {
+            all.add(*size);
+            if let Some(size) = self.forget(*name) {
+                self.record(*name, size);
+                cached.add(size);
+            } else {
+                uncached_and_inputs.add(*size);
+            }
+        }
+        let others = Space { bytes: self.bytes - cached.bytes, files: self.files.len() as u64 - cached.files };
+        // Blocks that do not fit together would only evict everything else, and then each other.
+        let fits = all.is_within(self.limits) && self.missing(uncached_and_inputs).is_within(others);
+        self.evict(Space::default(), self.missing(if fits { uncached_and_inputs } else { inputs }));
+        fits
     }
 
     /// Opens a file and marks it as used. Also gives space back if other writers have filled the file system.
@@ -53,7 +86,7 @@ impl Directory {
             }
             Some((opened.ok()?, size))
         });
-        self.make_room(Limits::default());
+        self.make_room(Space::default());
         found
     }
 
@@ -62,7 +95,7 @@ impl Directory {
         self.scan();
         self.remove(name);
         DirBuilder::new().recursive(true).mode(0o700).create(&self.path)?;
-        let needed = Limits { bytes: disk_bytes(size), files: 1 };
+        let needed = Space { bytes: disk_bytes(size), files: 1 };
         if needed.bytes > self.limits.bytes || !self.make_room(needed) {
             return Ok(None);
         }
@@ -77,9 +110,19 @@ impl Directory {
     }
 
     /// Evicts files until `needed` more are within the limits and leave the reserve free. Returns whether they are.
-    fn make_room(&mut self, needed: Limits) -> bool {
-        let missing = rustix::fs::statvfs(&self.path).map(|disk| shortfall(&disk, needed)).unwrap_or_default();
-        let allowed = Limits {
+    fn make_room(&mut self, needed: Space) -> bool {
+        self.evict(needed, self.missing(needed))
+    }
+
+    /// What the file system lacks to take `needed` and keep its reserve. The cache's directory may not exist yet.
+    fn missing(&self, needed: Space) -> Space {
+        let disk = self.path.ancestors().find_map(|path| rustix::fs::statvfs(path).ok());
+        disk.map(|disk| shortfall(&disk, needed)).unwrap_or_default()
+    }
+
+    /// Evicts files until `needed` more are within the limits and `missing` is freed. Returns whether both hold.
+    fn evict(&mut self, needed: Space, missing: Space) -> bool {
+        let allowed = Space {
             bytes: allowance(self.limits.bytes, self.bytes, needed.bytes, missing.bytes),
             files: allowance(self.limits.files, self.files.len() as u64, needed.files, missing.files),
         };
@@ -130,18 +173,22 @@ impl Directory {
     }
 }
 
-pub(super) fn disk_bytes(size: u64) -> u64 {
+fn disk_bytes(size: u64) -> u64 {
     size.next_multiple_of(DISK_BLOCK_BYTES)
 }
 
 /// How much of the reserve would be missing after writing `needed`. A file system without a fixed number of inodes
 /// reports a total of zero.
-fn shortfall(disk: &StatVfs, needed: Limits) -> Limits {
+fn shortfall(disk: &StatVfs, needed: Space) -> Space {
     let missing = |total: u64, free: u64, max_reserve: u64, needed: u64| {
-        if total == 0 { 0 } else { ((total / RESERVE_DIVISOR).min(max_reserve) + needed).saturating_sub(free) }
+        if total == 0 {
+            0
+        } else {
+            (total / RESERVE_DIVISOR).min(max_reserve).saturating_add(needed).saturating_sub(free)
+        }
     };
     let bytes = |blocks: u64| blocks.saturating_mul(disk.f_frsize);
-    Limits {
+    Space {
         bytes: missing(bytes(disk.f_blocks), bytes(disk.f_bavail), MAX_RESERVE.bytes, needed.bytes),
         files: missing(disk.f_files, disk.f_favail, MAX_RESERVE.files, needed.files),
     }
@@ -167,10 +214,10 @@ mod tests {
     fn a_nearly_full_file_system_lowers_the_limits() {
         let mut disk = rustix::fs::statvfs(std::env::temp_dir()).expect("a file system");
         (disk.f_frsize, disk.f_blocks, disk.f_bavail, disk.f_files, disk.f_favail) = (4_096, 1_000, 98, 500, 50);
-        let needed = Limits { bytes: 4_096, files: 1 };
-        assert_eq!(shortfall(&disk, needed), Limits { bytes: 3 * 4_096, files: 1 });
+        let needed = Space { bytes: 4_096, files: 1 };
+        assert_eq!(shortfall(&disk, needed), Space { bytes: 3 * 4_096, files: 1 });
         assert_eq!(allowance(u64::MAX, 10, 1, 3), 8);
         (disk.f_blocks, disk.f_bavail, disk.f_files, disk.f_favail) = (1 << 30, 1 << 21, 0, 0);
-        assert_eq!(shortfall(&disk, needed), Limits::default(), "the reserve is capped, and inodes are unlimited");
+        assert_eq!(shortfall(&disk, needed), Space::default(), "the reserve is capped, and inodes are unlimited");
     }
 }

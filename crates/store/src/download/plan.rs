@@ -6,6 +6,7 @@ use antfarm_files::{Entry, EntryKind, check_entries};
 use antfarm_model::{ContentDigest, FilePath};
 
 use super::{DownloadError, Source};
+use crate::cache::Space;
 use crate::listing::{BLOCK_BYTES, Contents, block_span, overlap};
 
 /// The maximum number of files, directories and links in all inputs of one attempt.
@@ -18,6 +19,8 @@ pub(super) struct Plan {
     pub(super) steps: Vec<Step>,
     /// The total size of the selected files.
     pub(super) bytes: u64,
+    /// What all entries occupy on the disk.
+    pub(super) space: Space,
 }
 
 /// One block, and what is written from it.
@@ -119,9 +122,13 @@ impl Planner {
         }
         let mut entries: Vec<Entry> = entries.into_iter().map(|(entry, _)| entry).collect();
         check_entries(&entries)?;
+        let mut space = Space::default();
+        for entry in &entries {
+            space.add(if let EntryKind::File { size, .. } = entry.kind { size } else { 0 });
+        }
         entries.retain(|entry| !matches!(entry.kind, EntryKind::File { size: 1.., .. }));
         entries.shrink_to_fit();
         let bytes = steps.iter().flat_map(|step| &step.pieces).map(|piece| piece.range.len() as u64).sum();
-        Ok(Plan { without_content: entries, steps, bytes })
+        Ok(Plan { without_content: entries, steps, bytes, space })
     }
 }

@@ -1,13 +1,13 @@
-//! Logs leave inodes for the forager and its programs.
+//! Logs and the cache leave space and inodes for the forager and its programs.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use antfarm_testkit::Cluster;
+use antfarm_testkit::{Cluster, Scratch};
 use serde_json::json;
 
-use super::ONCE;
+use super::stored_logs::{ONCE, with_store};
 use crate::support::fixtures::{GRAPH_TIMEOUT, array, single};
 
 /// An environment variable that is set when the test is rerun in its own mount namespace.
@@ -17,14 +17,7 @@ const UNSHARED: &str = "ANTFARM_TEST_UNSHARED";
 #[ignore = "needs root, unshare and mount"]
 fn logs_leave_inodes_free_and_a_forager_starts_on_a_volume_that_old_logs_have_exhausted() {
     if std::env::var_os(UNSHARED).is_none() {
-        let name = std::thread::current().name().expect("the thread is named after the test").to_owned();
-        let program = std::env::current_exe().expect("the test has a path");
-        let output = run(Command::new("unshare")
-            .arg("-m")
-            .arg(program)
-            .args(["--ignored", "--exact", &name])
-            .env(UNSHARED, "1"));
-        return assert!(output.contains(" 1 passed"), "{output}");
+        return rerun_unshared();
     }
     let cluster = Cluster::spec().foragers(1).slots(2).script("say", "echo line >&2");
     let cluster = cluster.script("files", "touch $(seq 10)").start();
@@ -51,6 +44,38 @@ fn logs_leave_inodes_free_and_a_forager_starts_on_a_volume_that_old_logs_have_ex
     writes_files("after-restart");
 }
 
+#[test]
+#[ignore = "needs root, unshare and mount"]
+fn the_cache_gives_way_to_an_input_that_fits_on_the_volume_only_once() {
+    if std::env::var_os(UNSHARED).is_none() {
+        return rerun_unshared();
+    }
+    let shared = Scratch::new();
+    let cluster = with_store(&shared, "", "allow_shell = true").foragers(2).start();
+    let forager = cluster.forager(2);
+    forager.stop();
+    let _volume = Volume::replace(forager.data());
+    forager.start();
+    // The first input stays in the cache, and the second needs that space.
+    for size in ["24M", "48M"] {
+        let nodes = json!({
+            "make": {"run": format!("head -c {size} /dev/urandom > data"), "outputs": "data", "pin": "forager-1"},
+            "use": {"run": "rm data", "inputs": "make", "pin": "forager-2", "retries": 0},
+        });
+        cluster.submit(&json!({"id": size, "nodes": nodes}));
+        cluster.wait_for_success(size, GRAPH_TIMEOUT);
+    }
+}
+
+/// Runs the current test in a mount namespace of its own.
+fn rerun_unshared() {
+    let name = std::thread::current().name().expect("the thread is named after the test").to_owned();
+    let program = std::env::current_exe().expect("the test has a path");
+    let output =
+        run(Command::new("unshare").arg("-m").arg(program).args(["--ignored", "--exact", &name]).env(UNSHARED, "1"));
+    assert!(output.contains(" 1 passed"), "{output}");
+}
+
 fn run(command: &mut Command) -> String {
     let output = command.output().expect("the program is installed");
     let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
@@ -58,7 +83,7 @@ fn run(command: &mut Command) -> String {
     text
 }
 
-/// A tmpfs with 256 inodes, mounted until this value is dropped.
+/// A tmpfs with 64 MiB and 256 inodes, mounted until this value is dropped.
 struct Volume(PathBuf);
 
 impl Volume {

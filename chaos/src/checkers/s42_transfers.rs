@@ -67,11 +67,16 @@ fn check_success(
 }
 
 /// Whether the events allow that the attempt's forager was lost by `until`. A pure tool is repeated as soon as its
-/// forager is suspect.
+/// forager is suspect, unless its upload is committed, which no event shows.
 fn may_be_lost(evidence: &Evidence, line: &Line, until: u64) -> bool {
     let (log, may_overlap) = (&evidence.log, evidence.tool(&line.graph, &line.node).is_some_and(Tool::may_overlap));
     let events = || log.entries.range(line.fence..=until).flat_map(|(_, events)| events);
-    let assignment = events().find(|event| event.fence == Some(line.fence) && event.node.as_ref() == Some(&line.node));
+    let assignment = events().find(|event| {
+        let first = event.first.unwrap_or(0);
+        (event.graph.as_ref(), event.node.as_ref(), event.fence)
+            == (Some(&line.graph), Some(&line.node), Some(line.fence))
+            && (first..first + event.count.unwrap_or(1)).contains(&line.index)
+    });
     let mut changes = events().filter(|event| event.r#type == "forager");
     !log.coverage.has_all(line.fence, until)
         || changes.any(|event| {

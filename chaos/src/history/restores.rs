@@ -197,6 +197,7 @@ fn translate(era: &[Record], cluster: usize, restored: &Restored) -> Vec<Record>
                     let resumed_at = event.graph.as_deref().and_then(|graph| resumed.get(graph));
                     !(is_start(event) && resumed_at == Some(index))
                 });
+                events.iter_mut().filter(|it| is_paused(it)).for_each(|it| it.state = Some("running".to_owned()));
                 to_fence(index);
             }
             What::Ok { index, graph, .. } => {
@@ -215,12 +216,18 @@ fn is_start(event: &Event) -> bool {
     event.r#type == "graph" && event.state.as_deref() == Some("running")
 }
 
+/// Whether the event shows a graph as paused. The expansion of a `for_each` node repeats its graph's state.
+fn is_paused(event: &Event) -> bool {
+    event.r#type == "graph" && event.state.as_deref() == Some("paused")
+}
+
 /// For each graph that the restore paused, the log index of its next state change.
 fn resumptions<'a>(era: &'a [Record], restored: &Restored) -> BTreeMap<&'a str, u64> {
     let mut first = BTreeMap::new();
     for record in era {
         let What::Entry { index, events } = &record.what else { continue };
-        let graphs = events.iter().filter(|event| event.r#type == "graph").filter_map(|event| event.graph.as_deref());
+        let changes = events.iter().filter(|event| event.r#type == "graph" && !is_paused(event));
+        let graphs = changes.filter_map(|event| event.graph.as_deref());
         for graph in graphs.filter(|graph| restored.paused.contains(*graph)) {
             first.entry(graph).and_modify(|first| *first = *index.min(first)).or_insert(*index);
         }
@@ -237,4 +244,25 @@ fn bridge(era: &[Record], cluster: usize, restored: &Restored) -> impl Iterator<
     ];
     let at_us = era.first().map_or(0, |record| record.at_us);
     (0..).zip(steps).map(move |(seq, what)| Record { at_us, by: format!("restore {cluster}"), seq, what })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{from_value, json};
+
+    use super::*;
+
+    #[test]
+    fn an_expansion_during_the_pause_after_a_restore_is_not_taken_for_the_resumption() {
+        let entry = |index: u64, states: &[&str]| {
+            let event = |state| from_value(json!({"type": "graph", "graph": "g", "state": state})).expect("an event");
+            What::Entry { index, events: states.iter().map(event).collect() }
+        };
+        let record = |what| Record { at_us: 0, by: String::new(), seq: 0, what };
+        let (runs, paused, changes) = (BTreeMap::new(), ["g".to_owned()].into(), Vec::new());
+        let restored = Restored { source: 0, kept: 0, runs, paused, changes, first_index: 0, base: 0, offset: 0 };
+        let translated = translate(&[entry(1, &["paused"]), entry(2, &["running"])].map(record), 1, &restored);
+        let translated: Vec<_> = translated.into_iter().map(|record| record.what).collect();
+        assert_eq!(translated, [entry(1, &["running"]), entry(2, &[])]);
+    }
 }

@@ -178,10 +178,18 @@ impl Restorer<'_> {
         for id in &restored.paused {
             match client.resume_restored(id, Some(Deadlines::Expire)).await {
                 Err(ClientError::Refused(problem)) if problem.kind() == "conflict" => {} // cancelled by a client
+                Err(error) if error.is_not_found() && self.may_be_deleted(id) => {}
                 resumed => drop(resumed?),
             }
         }
         schedules::resume(&client, self.plan).await
+    }
+
+    /// Whether an operator of the current cluster has requested the deletion of the graph.
+    fn may_be_deleted(&self, id: &str) -> bool {
+        let deleting = What::Workflow { graph: id.to_owned(), event: WorkflowEvent::Deleting };
+        let latest_first = self.harness.collector.records().into_iter().rev().map(|record| record.what);
+        latest_first.take_while(|what| *what != What::Destroyed).any(|what| what == deleting)
     }
 
     fn reachable_queens(&self, restored: &Restored) -> Vec<u16> {

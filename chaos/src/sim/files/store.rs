@@ -231,7 +231,8 @@ impl Connection {
 
 impl Backend for Connection {
     fn put<'a>(&'a self, key: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<(), BackendError>> {
-        let key = key.to_owned();
+        // Keeping `bytes` itself would keep the uploader's share of the store's memory.
+        let (key, bytes) = (key.to_owned(), Bytes::copy_from_slice(&bytes));
         Box::pin(self.request(true, move |inner, is_late| {
             if is_late {
                 inner.record(ObjectEvent::WrittenLate { key: key.clone() });

@@ -12,6 +12,8 @@ pub(crate) mod target;
 
 use std::collections::BTreeSet;
 use std::path::Path;
+use std::pin::pin;
+use std::time::Duration;
 
 use antfarm_client::api::FileKind;
 use antfarm_client::views::{FilePage, FileView, OutputsView};
@@ -35,6 +37,9 @@ const FEW_FILES: u64 = 16;
 
 /// The cost of one request, as the number of bytes that could be downloaded instead.
 const REQUEST_BYTES: u64 = 256 << 10;
+
+/// How long a queen may take to respond before a notice is printed.
+const NOTICE_AFTER: Duration = Duration::from_secs(3);
 
 /// The download of one node's outputs. It needs a multi-threaded runtime, because it blocks on the disk.
 pub(crate) struct Download<'a> {
@@ -60,7 +65,7 @@ impl Download<'_> {
 
     async fn download(&self, paths: &[FilePath], dir: &Path) -> anyhow::Result<OutputsView> {
         let first = Page { limit: Some(1), ..Page::default() };
-        let totals = self.client.files(self.graph, self.node, &first).await?;
+        let totals = with_delay_notice(self.console, self.client.files(self.graph, self.node, &first)).await?;
         warn_of_missing_instances(&totals, self.console);
         if paths.is_empty() {
             return self.fetch_archive(totals.total_bytes, paths, &mut Target::create(dir)?).await;
@@ -131,7 +136,7 @@ impl Download<'_> {
     ) -> anyhow::Result<T> {
         let (done_before, mut tries) = (meter.done, 1);
         loop {
-            let mut body = Body::new(open().await?, meter, self.interrupts);
+            let mut body = Body::new(with_delay_notice(self.console, open()).await?, meter, self.interrupts);
             let written = tokio::task::block_in_place(|| write(&mut body));
             match body.into_broken() {
                 None => return written,
@@ -154,6 +159,16 @@ impl Download<'_> {
     fn name(&self) -> String {
         format!("{}/{}", self.graph, self.node)
     }
+}
+
+/// Awaits a request for outputs, and prints a notice if it is slow. With a hung store, each queen times out in turn.
+pub(crate) async fn with_delay_notice<T>(console: &Console, request: impl Future<Output = T>) -> T {
+    let mut request = pin!(request);
+    if let Ok(response) = tokio::time::timeout(NOTICE_AFTER, &mut request).await {
+        return response;
+    }
+    console.info("waiting for a queen to read the object store");
+    request.await
 }
 
 /// Prints a warning if the list of a whole array node leaves out instances.

@@ -9,7 +9,7 @@ use std::fmt;
 use std::io::Write;
 use std::ops::Range;
 
-use antfarm_model::ContentDigest;
+use antfarm_model::{ContentDigest, FilePath};
 use sha2::{Digest, Sha256};
 
 use crate::{Entry, EntryKind, PlaceError, Placer};
@@ -47,6 +47,11 @@ impl Bundle {
     /// The canonical archive, without a copy.
     pub fn into_archive(self) -> Vec<u8> {
         self.archive
+    }
+
+    /// The paths of the files, links and empty directories, in order.
+    pub fn paths(&self) -> impl Iterator<Item = &FilePath> {
+        self.entries.iter().map(|(entry, _)| &entry.path)
     }
 
     /// The number of regular files.

@@ -7,9 +7,9 @@ use std::ffi::{OsStr, OsString};
 use std::io;
 use std::os::fd::OwnedFd;
 use std::os::unix::ffi::OsStrExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use antfarm_model::FilePattern;
+use antfarm_model::{FilePath, FilePattern};
 use rustix::fs::{AtFlags, Dir, FileType, Stat};
 use rustix::io::Errno;
 
@@ -23,6 +23,9 @@ const MAX_DEPTH: usize = 256;
 
 /// The maximum number of candidates in one directory, unless the caller allows more entries than that.
 const MAX_CANDIDATES: usize = 1 << 20;
+
+/// The maximum number of patterns without a match that one error names.
+const MAX_NAMED_PATTERNS: usize = 8;
 
 /// What a selection leaves out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -52,6 +55,12 @@ pub enum SelectError {
     /// The pattern matches nothing, and would continue below the link at the path.
     #[error("{:?} selects nothing, because {:?} is a symbolic link, and links are not followed", .0.as_str(), .1)]
     BelowLink(FilePattern, String),
+    /// Several patterns match nothing.
+    #[error("{}", list(.0))]
+    Several(Vec<SelectError>),
+    /// A pattern names this link, but none selects its target, whose content would be lost.
+    #[error("{:?} is a symbolic link to {:?}, which is not selected; list the target too", .0.as_str(), .1)]
+    LinkWithoutTarget(FilePath, String),
     /// The pattern is not a valid glob.
     #[error("{:?} is not a valid glob: {}", .0.as_str(), .1.kind())]
     Glob(FilePattern, globset::Error),
@@ -104,9 +113,45 @@ pub fn select(
     let positions = compiled.start();
     let is_selected = walk.record_matches(&positions);
     walk.directory(&directory, Path::new(""), &positions, is_selected)?;
-    walk.outcomes.into_iter().collect::<Result<(), _>>()?;
+    let mut unmatched: Vec<_> = walk.outcomes.into_iter().filter_map(Result::err).collect();
+    match unmatched.len() {
+        0 => {}
+        1 => return Err(unmatched.remove(0)),
+        _ => return Err(SelectError::Several(unmatched)),
+    }
     walk.entries.sort_unstable_by(|a, b| a.path.cmp(&b.path));
+    patterns.iter().try_for_each(|pattern| check_named_link(pattern, &walk.entries))?;
     Ok(walk.entries)
+}
+
+/// Fails if the pattern is the path of a link that leads to none of the sorted entries.
+fn check_named_link(pattern: &FilePattern, entries: &[Entry]) -> Result<(), SelectError> {
+    let named = entries.binary_search_by(|entry| entry.path.as_str().cmp(pattern.as_str())).map(|at| &entries[at]);
+    let Ok(Entry { path, kind: EntryKind::Link { target } }) = named else { return Ok(()) };
+    let mut resolved = PathBuf::from(path.as_str());
+    resolved.pop();
+    for name in target.split('/').filter(|name| !matches!(*name, "" | ".")) {
+        if name == ".." {
+            resolved.pop();
+        } else {
+            resolved.push(name);
+        }
+    }
+    let is_reached = |entry: &Entry| {
+        let (other, is_link) = (Path::new(entry.path.as_str()), matches!(entry.kind, EntryKind::Link { .. }));
+        other.starts_with(&resolved) || (is_link && resolved.starts_with(other))
+    };
+    if entries.iter().any(is_reached) {
+        Ok(())
+    } else {
+        Err(SelectError::LinkWithoutTarget(path.clone(), text(&resolved)))
+    }
+}
+
+fn list(errors: &[SelectError]) -> String {
+    let named = errors.iter().take(MAX_NAMED_PATTERNS).map(ToString::to_string);
+    let rest = (errors.len() > MAX_NAMED_PATTERNS).then(|| format!("and {} more", errors.len() - MAX_NAMED_PATTERNS));
+    named.chain(rest).collect::<Vec<_>>().join("; ")
 }
 
 struct Walk<'p> {

@@ -140,7 +140,9 @@ fn submit_and_schedule_apply_pack_the_bundle_that_check_reports_within_the_clust
     project.write("g.yaml", text);
     let (graph, param) = (path(&project, "g.yaml"), "--param=script=fit.sh");
     assert_mentions(&cluster.antfarm(&["check", &graph]).exits(4), &["g.yaml:3:8: files:", "absent"]);
-    let bundle = cluster.antfarm(&["check", "--json", param, &graph]).exits(0).json()["files"][0]["bundle"].clone();
+    let checked = cluster.antfarm(&["check", "--json", param, &graph]).exits(0).json()["files"][0].clone();
+    assert_eq!(checked["bundle_paths"], serde_json::json!(["fit.sh", "lib/count.sh"]));
+    let bundle = checked["bundle"].clone();
     let digest = bundle["digest"].as_str().expect("a digest");
 
     assert_eq!(cluster.antfarm(&["submit", "--json", param, &graph]).exits(0).json()["submitted"][0]["bundle"], bundle);
@@ -162,7 +164,7 @@ fn submit_and_schedule_apply_pack_the_bundle_that_check_reports_within_the_clust
     assert_eq!(cluster.antfarm(&["store", "status", "--json"]).exits(0).json()["bundles"], 1);
 
     project.write("fit.sh", "true\n");
-    let _ = cluster.antfarm(&["submit", param, &graph]).exits(4);
+    assert_mentions(&cluster.antfarm(&["submit", param, &graph]).exits(4), &["`files`", "--unique"]);
     assert_mentions(&cluster.antfarm(&["schedule", "apply", param, &named]).exits(0), &["named updated"]);
     project.write("lib/weights.bin", &"w".repeat(2 << 20));
     for command in [&["submit", "--unique", param, &graph][..], &["schedule", "apply", param, &named]] {

@@ -24,7 +24,7 @@ use crate::table;
 ///
 /// Reports all errors in a file at once, each with its line, column and path. Tool names are checked only with --tools.
 /// A deadline that the graph's own timeouts could exceed is a warning, not an error. A graph's `files` are packed as
-/// `antfarm submit` would pack them.
+/// `antfarm submit` would pack them, and --json lists them.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/check.txt"))]
 pub(crate) struct Check {
@@ -214,6 +214,7 @@ fn valid(name: &str, graph: &ValidGraph, console: &Console) -> (serde_json::Valu
     let mut sizes = words::sizes(*nodes as u64, *instances);
     if let Some(bundle) = bundle {
         report["bundle"] = json!(bundle);
+        report["bundle_paths"] = json!(bundle.paths);
         sizes = format!("{sizes}, with {}", bundle.summary());
     }
     (report, format!("{name}: valid, {sizes}\n"))

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use antfarm_client::Client;
 use antfarm_files::Bundle;
 use antfarm_model::document::{self, ReadOptions, Tree, Value};
-use antfarm_model::{ContentDigest, Fault, FilePattern, Limits};
+use antfarm_model::{ContentDigest, Fault, FilePath, FilePattern, Limits, MAX_BUNDLE_BYTES};
 use bytes::Bytes;
 use serde::Serialize;
 
@@ -30,6 +30,8 @@ pub(crate) struct Packed {
     /// The size of the archive, which the cluster limits.
     pub(crate) bytes: u64,
     #[serde(skip)]
+    pub(crate) paths: Vec<FilePath>,
+    #[serde(skip)]
     pub(crate) archive: Bytes,
 }
 
@@ -52,15 +54,18 @@ impl Selection {
     /// Packs the files into at most `max_bytes`. The error has the path `files`, and no position.
     pub(crate) fn pack(&self, max_bytes: u64) -> Result<Packed, Fault> {
         let bundle = Bundle::pack(&self.root, &self.patterns, max_bytes).map_err(|error| {
-            let advice = if error.is_too_large() {
+            let advice = if error.is_too_large() && max_bytes >= MAX_BUNDLE_BYTES {
+                "; select fewer files, and let a node fetch large data".to_owned()
+            } else if error.is_too_large() {
                 "; select fewer files, or raise `limits.bundle_bytes` on the queens".to_owned()
             } else {
                 format!(" (in {})", std::path::absolute(&self.root).as_ref().unwrap_or(&self.root).display())
             };
             Fault { path: "files".to_owned(), position: None, message: escape::line(&format!("{error}{advice}")) }
         })?;
+        let paths = bundle.paths().cloned().collect();
         let (digest, files, archive) = (bundle.digest(), bundle.file_count(), Bytes::from(bundle.into_archive()));
-        Ok(Packed { digest, files, bytes: archive.len() as u64, archive })
+        Ok(Packed { digest, files, bytes: archive.len() as u64, paths, archive })
     }
 }
 
@@ -115,5 +120,7 @@ mod tests {
         sparse.set_len(1 << 40).expect("a sparse file");
         let Fault { message, .. } = select(dir.path(), ".").expect("a selection").pack(1 << 20).expect_err("too large");
         assert!(message.contains("huge.bin") && message.contains("limits.bundle_bytes"), "{message}");
+        let at_most = select(dir.path(), ".").expect("a selection").pack(MAX_BUNDLE_BYTES).expect_err("too large");
+        assert!(!at_most.message.contains("raise"), "{at_most}");
     }
 }

@@ -115,6 +115,13 @@ impl Submission {
         };
         match sent {
             Ok(submitted) => Ok(submitted),
+            Err(ClientError::Refused(mut problem))
+                if self.has_files() && problem.problem_type() == ProblemType::Conflict =>
+            {
+                problem.detail +=
+                    "; changing one of its `files` also makes another graph, and --unique gives it a new id";
+                Err(ClientError::Refused(problem).into())
+            }
             Err(error) => {
                 let error = or_too_old(error, &self.graph, client).await;
                 Err(error_positions::with_positions(&self.file, self.tree().as_ref(), error))

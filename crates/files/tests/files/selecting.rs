@@ -51,6 +51,25 @@ fn a_pattern_without_a_match_is_named() {
 }
 
 #[test]
+fn all_patterns_without_a_match_are_named_or_counted() {
+    let root = tree(&["a"]);
+    let two = selected(root.path(), &["*.png", "a", "b"], Filter::Everything);
+    assert_eq!(two, r#""*.png" matches no file; "b" does not exist"#);
+    let ten = selected(root.path(), &["0", "1", "2", "3", "4", "5", "6", "7", "8", "9"], Filter::Everything);
+    assert!(ten.ends_with(r#""7" does not exist; and 2 more"#), "{ten}");
+}
+
+#[test]
+fn a_link_that_a_pattern_names_needs_its_target() {
+    let root = tree(&["runs/7/model", "runs/70", "out/latest -> ../runs/7", "best -> out/latest/model"]);
+    let select = |texts: &[&str]| select(root.path(), &patterns(texts), Filter::Everything, 9).map(|all| all.len());
+    let error = select(&["out/latest", "runs/70"]).expect_err("the model would be lost").to_string();
+    assert_eq!(error, r#""out/latest" is a symbolic link to "runs/7", which is not selected; list the target too"#);
+    assert_eq!(select(&["best", "out/latest", "runs/7/model"]).ok(), Some(3));
+    assert_eq!(select(&["out"]).ok(), Some(2));
+}
+
+#[test]
 fn entries_have_their_sizes_targets_and_modes_without_setuid() {
     let root = tree(&["d/run=12345", "d/up -> ../d/run"]);
     set_mode(root.path().join("d"), 0o1750);

@@ -82,5 +82,5 @@ async fn upload(
 
 /// The leader does not retry a bad result, so a failed upload never repeats a program that has had its effect.
 fn outcome_of(error: &UploadError) -> Outcome {
-    failure(FailureKind::BadResult, format!("the program succeeded, but its files cannot be stored: {error}"))
+    failure(FailureKind::BadResult, format!("the program succeeded, but its outputs are missing or unusable: {error}"))
 }

@@ -7,7 +7,7 @@ use clap::Args;
 
 use super::NodePath;
 use crate::console::Console;
-use crate::download::warn_of_missing_instances;
+use crate::download::{warn_of_missing_instances, with_delay_notice};
 use crate::escape;
 use crate::exit::Exit;
 use crate::output::{hints, words};
@@ -29,7 +29,7 @@ impl Files {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
         let NodePath { graph, node } = &self.node;
         let mut page = Page { limit: Some(Page::MAX_LIMIT), ..Page::default() };
-        let mut all = client.files(graph, node, &page).await?;
+        let mut all = with_delay_notice(console, client.files(graph, node, &page)).await?;
         while let Some(next) = all.next.take() {
             page.after = Some(next);
             let more = client.files(graph, node, &page).await?;

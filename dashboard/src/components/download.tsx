@@ -33,10 +33,11 @@ export function Download({
 
 /** The start of a bundle's digest, which saves its archive. */
 export function Bundle({ digest }: { digest: string }): JSX.Element {
+  const short = digest.slice(0, 12);
   const source = { target: `/v1/bundles/${digest}`, name: `${digest}.tar`, size: 0 };
   return (
-    <Download of={source} label={`Download the bundle ${digest}`} isLink>
-      {digest.slice(0, 12)}
+    <Download of={source} label={`Download the bundle ${short}`} isLink>
+      {short}
     </Download>
   );
 }

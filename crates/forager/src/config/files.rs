@@ -1,5 +1,7 @@
 //! The `[cache]` section, and the object store that tests put in place of `[store]`.
 
+use std::panic::{RefUnwindSafe, UnwindSafe};
+
 use antfarm_model::Size;
 use antfarm_store::Store;
 use serde::{Deserialize, Serialize};
@@ -34,6 +36,10 @@ impl PartialEq for InjectedStore {
 
 impl Eq for InjectedStore {}
 
+// `ForagerOptions` was released with these traits.
+impl UnwindSafe for InjectedStore {}
+impl RefUnwindSafe for InjectedStore {}
+
 #[cfg(test)]
 mod tests {
     use std::path::Path;
@@ -57,6 +63,12 @@ mod tests {
         assert_eq!(ForagerConfig::parse_with_options(&printed), Ok((config, options.clone())));
         let store = options.resolved_in(Path::new("/e")).store.expect("it is configured");
         assert_eq!(store.credentials_file, Some("/e/key".into()));
+    }
+
+    #[test]
+    fn the_options_can_cross_an_unwind_boundary() {
+        let (borrowed, moved) = (&ForagerOptions::default(), ForagerOptions::default());
+        assert_eq!(std::panic::catch_unwind(move || *borrowed == moved).ok(), Some(true));
     }
 
     #[test]

@@ -11,7 +11,7 @@ use tempfile::TempPath;
 
 use crate::exit::Stop;
 
-/// The size of one write.
+/// The maximum size of one write.
 pub(crate) const BUFFER_BYTES: usize = 256 << 10;
 
 /// The bits of a mode that are kept. A program must not make a file on this machine writable by other users.
@@ -21,7 +21,6 @@ const KEPT_MODE: u32 = 0o755;
 pub(crate) struct Target {
     root: PathBuf,
     placer: Placer,
-    buffer: Vec<u8>,
 }
 
 /// What is known about a file before its content arrives.
@@ -38,7 +37,7 @@ impl Target {
         let open = || {
             fs::create_dir_all(root)?;
             let root = root.canonicalize()?;
-            std::io::Result::Ok(Self { placer: Placer::new(&root)?, root, buffer: vec![0; BUFFER_BYTES] })
+            std::io::Result::Ok(Self { placer: Placer::new(&root)?, root })
         };
         open().map_err(|why| Stop::usage(format!("cannot use the directory {}: {why}", root.display())))
     }
@@ -63,10 +62,11 @@ impl Target {
         // The placer has just made sure that no parent is a link, and a rename does not follow the last name.
         let partial = TempPath::try_from_path(self.root.join(partial.as_str()))?;
         let (mut content, mut hasher, mut bytes) = (content.take(expected.bytes), blake3::Hasher::new(), 0);
-        while let read @ 1.. = content.read(&mut self.buffer)? {
-            file.write_all(&self.buffer[..read])?;
+        let mut buffer = vec![0; usize::try_from(expected.bytes).unwrap_or(usize::MAX).min(BUFFER_BYTES)];
+        while let read @ 1.. = content.read(&mut buffer)? {
+            file.write_all(&buffer[..read])?;
             if expected.digest.is_some() {
-                hasher.update(&self.buffer[..read]);
+                hasher.update(&buffer[..read]);
             }
             bytes += read as u64;
         }

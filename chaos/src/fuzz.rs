@@ -27,8 +27,8 @@ const PASSED: &str = "fuzzed ";
 pub(crate) fn fuzz(arguments: &FuzzArguments) -> anyhow::Result<()> {
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command.args(["test", "--release", "--workspace", "--exclude", "chaos", "--exclude", "antfarm-tests"]);
-    command.args(["--lib", "--bins", "--test", "specs", "--no-fail-fast"]);
-    command.args([arguments.target.as_deref().unwrap_or("fuzz::"), "--", "--nocapture"]);
+    command.args(["--tests", "--no-fail-fast"]);
+    command.args([arguments.target.as_deref().unwrap_or("fuzz"), "--", "--nocapture"]);
     command.env("ANTFARM_FUZZ_SECONDS", arguments.seconds.to_string());
     command.envs(arguments.seed.map(|seed| ("ANTFARM_SEED", seed.to_string())));
     let mut tests = command.stdout(Stdio::piped()).spawn().context("cannot start cargo")?;

@@ -3,7 +3,7 @@
 mod queue;
 mod transfers;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, HashSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -34,7 +34,8 @@ pub(crate) struct AttemptTable {
     staged: BTreeMap<AttemptRef, Staged>,
     ended: BTreeMap<AttemptRef, Report>,
     ended_bytes: usize,
-    recent: BTreeSet<AttemptRef>,
+    /// Never iterated, so its order cannot affect a simulation.
+    recent: HashSet<AttemptRef>,
     recent_order: VecDeque<AttemptRef>,
     taken: [u32; CostClass::ALL.len()],
     /// The number of queued attempts per cost class. They are also counted in `taken`.

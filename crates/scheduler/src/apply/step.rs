@@ -140,12 +140,14 @@ impl<'a> Step<'a> {
         if attempts.instances.len == 1 {
             return 1;
         }
-        let open = |id| self.state.forager(forager)?.attempt(&id);
-        let Some(first) = open(attempts.first()) else { return 1 };
+        let Some(mut open) = self.state.forager(forager).and_then(|it| it.attempts_from(attempts.first())) else {
+            return 1;
+        };
+        let Some((_, first)) = open.clone().next() else { return 1 };
         let Some(graph) = self.state.graph(attempts.instances.graph) else { return 1 };
         let Some((all, positions)) = graph.locate(&attempts.instances) else { return 1 };
-        let instances = all.equal(positions);
-        instances.zip(attempts.iter()).take_while(|(_, id)| open(*id) == Some(first)).fold(0, |number, _| number + 1)
+        let is_equal = |id: &AttemptId| open.find(|(next, _)| *next >= id) == Some((id, first));
+        all.equal(positions).zip(attempts.iter().take_while(is_equal)).fold(0, |number, _| number + 1)
     }
 
     /// Moves an instance to another state.

@@ -273,6 +273,14 @@ impl Forager {
         self.open.iter().find_map(|attempts| attempts.get(id))
     }
 
+    /// The attempt and the later ones of its cost class, in order; `None` unless it is open on this forager.
+    pub(crate) fn attempts_from(
+        &self,
+        first: AttemptId,
+    ) -> Option<impl Iterator<Item = (&AttemptId, &Attempt)> + Clone> {
+        Some(self.open.iter().find(|attempts| attempts.contains_key(&first))?.range(first..))
+    }
+
     pub(crate) fn attempt_mut(&mut self, id: &AttemptId) -> Option<&mut Attempt> {
         self.open.iter_mut().find_map(|attempts| attempts.get_mut(id))
     }

@@ -7,7 +7,7 @@ use antfarm_planted::{Bug, planted};
 
 use super::State;
 use crate::levels::{Capability, Rule};
-use crate::state::{AttemptId, FileSupport, Files, GraphRecord, InstanceState, StoredBundle};
+use crate::state::{AttemptId, FileSupport, Files, StoredBundle};
 
 impl State {
     /// The bundle with this digest.
@@ -127,15 +127,5 @@ impl State {
                 assert!(has_started, "{id}: uploading, but not running on forager {}", record.name);
             }
         }
-        core.graphs.values().for_each(|graph| outputs_belong_to_their_instances(graph));
-    }
-}
-
-fn outputs_belong_to_their_instances(graph: &GraphRecord) {
-    for (id, instance) in graph.each_instance() {
-        let Some(outputs) = instance.outputs() else { continue };
-        assert!(instance.state == InstanceState::Succeeded, "{id}: {} with outputs", instance.state);
-        assert!(graph.shape.has_outputs_at(id.node), "{id}: has outputs that its node does not declare");
-        assert_eq!(AttemptId::from(outputs.key).instance, id, "outputs have their instance's key");
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use antfarm_model::{Dependency, EffectClass, ForagerNo, ToolNo};
+use antfarm_model::{Dependency, EffectClass, ForagerNo, NodeNo, ToolNo};
 
 use super::State;
 use crate::collections::Garbage;
@@ -27,18 +27,17 @@ impl State {
     /// If an invariant is violated. The message names the invariant and the record.
     pub fn check(&self) {
         let core = &self.core;
+        let mut at_instances = BTreeMap::new();
         for graph in core.graphs.values() {
-            counts_match_instances(graph);
+            check_instances(graph, &mut at_instances);
             let most = graph.shape.max_parallel().unwrap_or(u32::MAX);
             assert!(self.index.open_attempts.open_of(graph.no) <= most, "graph {}: exceeds max_parallel", graph.no);
-            open_attempts_have_open_states(graph);
-            only_some_effects_overlap(graph);
             progress_matches_instances(graph);
             gates_wait_for_everything_before(graph);
             results_are_indexed(graph);
             finished_graphs_are_finished(graph);
         }
-        attempts_are_known_on_both_sides(core);
+        attempts_are_known_on_both_sides(core, &at_instances);
         foragers_keep_their_slots(core);
         tool_users_are_counted(core);
         self.check_leases();
@@ -110,38 +109,50 @@ impl State {
     }
 }
 
-fn counts_match_instances(graph: &GraphRecord) {
+/// Checks a graph's instances in one pass, and adds their open attempts to `attempts`.
+fn check_instances(graph: &GraphRecord, attempts: &mut BTreeMap<AttemptId, ForagerNo>) {
     let mut counts = Counts::default();
-    graph.each_instance().for_each(|(_, instance)| counts.add(instance.state, 1));
+    for (id, instance) in graph.each_instance() {
+        counts.add(instance.state, 1);
+        open_attempts_have_open_states(id, instance);
+        outputs_belong_to_their_instance(graph, id, instance);
+        for open in instance.open.as_slice() {
+            only_some_effects_overlap(graph, id, instance);
+            attempts.insert(AttemptId { instance: id, fence: open.fence }, open.forager);
+        }
+    }
     assert_eq!(counts, graph.counts, "graph {}: the counts of its instances are true", graph.no);
 }
 
-fn open_attempts_have_open_states(graph: &GraphRecord) {
-    for (id, instance) in graph.each_instance() {
-        let needs_one = matches!(instance.state, InstanceState::Assigned | InstanceState::Running);
-        assert!(!needs_one || !instance.open.is_empty(), "{id}: {} without an open attempt", instance.state);
-        let has_none = matches!(instance.state, InstanceState::Waiting | InstanceState::NeedsDecision);
-        assert!(!has_none || instance.open.is_empty(), "{id}: {} with an open attempt", instance.state);
-        let undecided = instance.closed.last().is_some_and(|last| last.decided.is_none());
-        let needs_decision = instance.state == InstanceState::NeedsDecision;
-        assert!(!needs_decision || undecided, "{id}: {} about nothing, or what was decided", instance.state);
-        assert!(instance.closed.len() <= Instance::MAX_CLOSED, "{id}: remembers {} attempts", instance.closed.len());
-    }
+fn open_attempts_have_open_states(id: InstanceId, instance: &Instance) {
+    let needs_one = matches!(instance.state, InstanceState::Assigned | InstanceState::Running);
+    assert!(!needs_one || !instance.open.is_empty(), "{id}: {} without an open attempt", instance.state);
+    let has_none = matches!(instance.state, InstanceState::Waiting | InstanceState::NeedsDecision);
+    assert!(!has_none || instance.open.is_empty(), "{id}: {} with an open attempt", instance.state);
+    let undecided = instance.closed.last().is_some_and(|last| last.decided.is_none());
+    let needs_decision = instance.state == InstanceState::NeedsDecision;
+    assert!(!needs_decision || undecided, "{id}: {} about nothing, or what was decided", instance.state);
+    assert!(instance.closed.len() <= Instance::MAX_CLOSED, "{id}: remembers {} attempts", instance.closed.len());
 }
 
-fn only_some_effects_overlap(graph: &GraphRecord) {
-    for (id, instance) in graph.each_instance() {
-        let effects = graph.shape.tool(id.node).effects;
-        let most = if effects.may_overlap() { 2 } else { 1 };
-        assert!(instance.open.len() <= most, "{id}: {} open attempts of a tool that is {effects}", instance.open.len());
-        let guarded = matches!(effects, EffectClass::Guarded | EffectClass::Irrevocable);
-        let reissued = instance.state == InstanceState::Ready && !instance.open.is_empty();
-        assert!(!guarded || !reissued, "{id}: ready again while an attempt of a tool that is {effects} is open");
-    }
+fn only_some_effects_overlap(graph: &GraphRecord, id: InstanceId, instance: &Instance) {
+    let effects = graph.shape.tool(id.node).effects;
+    let most = if effects.may_overlap() { 2 } else { 1 };
+    assert!(instance.open.len() <= most, "{id}: {} open attempts of a tool that is {effects}", instance.open.len());
+    let guarded = matches!(effects, EffectClass::Guarded | EffectClass::Irrevocable);
+    let reissued = instance.state == InstanceState::Ready && !instance.open.is_empty();
+    assert!(!guarded || !reissued, "{id}: ready again while an attempt of a tool that is {effects} is open");
+}
+
+fn outputs_belong_to_their_instance(graph: &GraphRecord, id: InstanceId, instance: &Instance) {
+    let Some(outputs) = instance.outputs() else { return };
+    assert!(instance.state == InstanceState::Succeeded, "{id}: {} with outputs", instance.state);
+    assert!(graph.shape.has_outputs_at(id.node), "{id}: has outputs that its node does not declare");
+    assert_eq!(AttemptId::from(outputs.key).instance, id, "outputs have their instance's key");
 }
 
 fn progress_matches_instances(graph: &GraphRecord) {
-    for (node, _) in graph.shape.nodes() {
+    for node in (0..).map(NodeNo).take(graph.shape.node_count()) {
         let progress = graph.progress(node).expect("every node has its progress");
         let succeeded = (0..graph.instance_count(node))
             .filter_map(|index| graph.instance(node, index))
@@ -182,17 +193,10 @@ fn finished_graphs_are_finished(graph: &GraphRecord) {
     assert!(stopped || graph.finished_at.is_none(), "graph {}: a finished graph has a fate", graph.no);
 }
 
-fn attempts_are_known_on_both_sides(core: &Core) {
-    let mut at_instances: BTreeMap<AttemptId, ForagerNo> = BTreeMap::new();
-    for graph in core.graphs.values() {
-        for (instance, record) in graph.each_instance() {
-            at_instances
-                .extend(record.open.iter().map(|open| (AttemptId { instance, fence: open.fence }, open.forager)));
-        }
-    }
+fn attempts_are_known_on_both_sides(core: &Core, at_instances: &BTreeMap<AttemptId, ForagerNo>) {
     let at_foragers: BTreeMap<AttemptId, ForagerNo> =
         core.foragers.values().flat_map(|forager| forager.attempts().map(|(id, _)| (*id, forager.no))).collect();
-    assert_eq!(at_instances, at_foragers, "instances and foragers agree on the open attempts");
+    assert_eq!(*at_instances, at_foragers, "instances and foragers agree on the open attempts");
 }
 
 fn foragers_keep_their_slots(core: &Core) {

@@ -11,9 +11,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_forager::{ForagerOptions, InjectedStore, ProgramOptions};
+use antfarm_forager::{ForagerOptions, ProgramOptions};
 use antfarm_model::Name;
-use antfarm_store::{Backend, Store};
+use antfarm_store::{Backend, InjectedBackend};
 use tempfile::TempDir;
 
 use super::collector::Collector;
@@ -85,9 +85,8 @@ impl MachineFiles {
         Some(self.store.as_ref()?.connect(self.host, Box::new(position)))
     }
 
-    pub(super) fn configure_forager(&self, options: &mut ForagerOptions, env: &antfarm_env::Env) {
-        let open = |backend| InjectedStore(Store::with_backend(backend, "memory://store", env.clone()));
-        options.store_backend = self.backend(|| None).map(open);
+    pub(super) fn configure_forager(&self, options: &mut ForagerOptions) {
+        options.store_backend = self.backend(|| None).map(InjectedBackend);
         options.files_dir = Some(self.directory.clone());
         for program in PROGRAMS.iter().chain(&FILE_PROGRAMS) {
             let mut allowed = ProgramOptions::default();

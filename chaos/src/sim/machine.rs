@@ -387,7 +387,7 @@ impl Machine {
         let mut options = ForagerOptions::default();
         options.auto_prefetch = self.auto_prefetch;
         options.allow_shell = self.allow_shell.load(Ordering::Relaxed);
-        self.files.iter().for_each(|files| files.configure_forager(&mut options, &env));
+        self.files.iter().for_each(|files| files.configure_forager(&mut options));
         process.spawn(Box::pin(async move {
             let why = match Forager::start_with_options(env, disk, net, host, (config, options)).await {
                 Ok(forager) => {

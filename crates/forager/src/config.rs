@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use antfarm_model::{CostClass, Name, Span};
 use serde::{Deserialize, Serialize};
 
-pub use files::{ForagerCache, InjectedStore};
+pub use files::ForagerCache;
 pub use logs::ForagerLogs;
 pub use options::{ForagerOptions, ForagerTls};
 pub use program::{OnMasked, ProgramOptions};

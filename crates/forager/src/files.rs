@@ -71,7 +71,7 @@ struct Context {
 /// Opens the configured object store, without sending a request.
 pub(crate) fn open_store(env: &Env, options: &ForagerOptions) -> Result<Option<Store>, ConfigError> {
     if let Some(injected) = &options.store_backend {
-        return Ok(Some(injected.0.clone()));
+        return Ok(Some(injected.open(env)));
     }
     let opened = options.store.as_ref().map(|config| Store::open(config, env.clone()));
     opened.transpose().map_err(|error| ConfigError::Toml(error.to_string()))

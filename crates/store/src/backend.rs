@@ -2,6 +2,7 @@
 
 mod adapter;
 mod directory;
+mod injected;
 mod memory;
 pub(crate) mod s3;
 
@@ -12,7 +13,8 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 
 pub(crate) use directory::DirectoryBackend;
-pub use memory::MemoryBackend;
+pub use injected::InjectedBackend;
+pub use memory::{MemoryBackend, MemoryObjects};
 pub use s3::credentials::is_credential_variable;
 
 /// The maximum length of an error's text. Foragers send it to the leader, and a server may have chosen it.

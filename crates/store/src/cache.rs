@@ -22,7 +22,7 @@ use crate::listing::digest;
 use crate::lock;
 use crate::pool::{Pool, Pooled};
 use directory::Directory;
-pub(crate) use directory::Space;
+pub use directory::Space;
 
 /// A cheap handle to a cache that evicts the least recently used file.
 #[derive(Clone)]
@@ -30,7 +30,6 @@ pub struct Cache(Arc<Shared>);
 
 struct Shared {
     directory: Mutex<Directory>,
-    limits: Space,
     /// The locks of the slots that are held or awaited.
     slots: Mutex<BTreeMap<Name, Weak<tokio::sync::Mutex<()>>>>,
     env: Env,
@@ -56,12 +55,7 @@ impl Cache {
     /// most `max_bytes`, and fewer if the file system is nearly full.
     pub fn new(dir: PathBuf, max_bytes: u64, max_files: u64, env: Env) -> Self {
         let limits = Space { bytes: max_bytes, files: max_files };
-        Self(Arc::new(Shared {
-            directory: Mutex::new(Directory::new(dir, limits)),
-            limits,
-            slots: Mutex::default(),
-            env,
-        }))
+        Self(Arc::new(Shared { directory: Mutex::new(Directory::new(dir, limits)), slots: Mutex::default(), env }))
     }
 
     /// The verified archive of a bundle, if it is cached.
@@ -155,6 +149,6 @@ impl fmt::Display for Name {
 
 impl fmt::Debug for Cache {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Cache").field(&self.0.limits).finish()
+        f.debug_struct("Cache").finish_non_exhaustive()
     }
 }

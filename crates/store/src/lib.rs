@@ -22,8 +22,10 @@ mod tests;
 mod transfer;
 mod upload;
 
-pub use backend::{Backend, BackendError, Children, MemoryBackend, is_credential_variable};
-pub use cache::Cache;
+pub use backend::{
+    Backend, BackendError, Children, InjectedBackend, MemoryBackend, MemoryObjects, is_credential_variable,
+};
+pub use cache::{Cache, Space};
 pub use config::{ConfigError, StoreConfig};
 pub use download::{DownloadError, Source};
 pub use error::{ReadError, StoreError};

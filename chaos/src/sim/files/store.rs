@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use antfarm_model::{GraphNo, Namespace, ObjectKey};
 use antfarm_scheduler::State;
-use antfarm_store::{Backend, BackendError, Children};
+use antfarm_store::{Backend, BackendError, Children, MemoryObjects};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use tokio::time::sleep;
@@ -47,7 +47,7 @@ pub(in crate::sim) enum Trouble {
 pub(in crate::sim) struct SimulatedStore(Arc<Mutex<Inner>>);
 
 struct Inner {
-    objects: BTreeMap<String, Bytes>,
+    objects: MemoryObjects,
     /// Every key that was ever written.
     written: BTreeSet<String>,
     /// The active faults, by number.
@@ -96,7 +96,7 @@ pub(super) fn committed(state: &State) -> Vec<ObjectKey> {
 impl SimulatedStore {
     pub(super) fn new(collector: &Collector, seed: u64) -> Self {
         Self(Arc::new(Mutex::new(Inner {
-            objects: BTreeMap::new(),
+            objects: MemoryObjects::default(),
             written: BTreeSet::new(),
             faults: BTreeMap::new(),
             in_flight: 0,
@@ -119,12 +119,12 @@ impl SimulatedStore {
     }
 
     pub(in crate::sim) fn keys(&self) -> Vec<String> {
-        self.inner().objects.keys().cloned().collect()
+        self.inner().objects.keys()
     }
 
     /// Adds an object without a request.
     pub(in crate::sim) fn insert(&self, key: &str) {
-        self.inner().objects.insert(key.to_owned(), Bytes::from_static(b"inserted"));
+        self.inner().objects.put(key, b"inserted");
     }
 
     pub(super) fn has_changes_in_flight(&self) -> bool {
@@ -232,13 +232,13 @@ impl Connection {
 impl Backend for Connection {
     fn put<'a>(&'a self, key: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<(), BackendError>> {
         // Keeping `bytes` itself would keep the uploader's share of the store's memory.
-        let (key, bytes) = (key.to_owned(), Bytes::copy_from_slice(&bytes));
+        let (key, bytes) = (key.to_owned(), bytes.to_vec());
         Box::pin(self.request(true, move |inner, is_late| {
             if is_late {
                 inner.record(ObjectEvent::WrittenLate { key: key.clone() });
             }
-            inner.written.insert(key.clone());
-            inner.objects.insert(key, bytes);
+            inner.objects.put(&key, &bytes);
+            inner.written.insert(key);
         }))
     }
 
@@ -248,35 +248,20 @@ impl Backend for Connection {
         range: Option<Range<u64>>,
         max_bytes: u64,
     ) -> BoxFuture<'a, Result<Option<Bytes>, BackendError>> {
-        let (key, Range { start, end }) = (key.to_owned(), range.unwrap_or(0..u64::MAX));
-        Box::pin(self.request(false, move |inner, _| {
-            let bytes = inner.objects.get(&key)?;
-            let within = |offset: u64| usize::try_from(offset).map_or(bytes.len(), |offset| offset.min(bytes.len()));
-            Some(bytes.slice(within(start)..within(end.min(start.saturating_add(max_bytes)))))
-        }))
+        let key = key.to_owned();
+        Box::pin(self.request(false, move |inner, _| inner.objects.get(&key, range, max_bytes)))
     }
 
     fn list<'a>(&'a self, prefix: &'a str) -> BoxFuture<'a, Result<Children, BackendError>> {
-        let prefix = if prefix.is_empty() { String::new() } else { format!("{prefix}/") };
-        Box::pin(self.request(false, move |inner, _| {
-            let mut children = Children::default();
-            let below = inner.objects.range(prefix.clone()..);
-            for (rest, bytes) in below.map_while(|(key, bytes)| Some((key.strip_prefix(&prefix)?, bytes))) {
-                match rest.split_once('/') {
-                    Some((name, _)) => children.prefixes.push(name.to_owned()),
-                    None => children.objects.push((rest.to_owned(), bytes.len() as u64)),
-                }
-            }
-            children.prefixes.dedup();
-            children
-        }))
+        let prefix = prefix.to_owned();
+        Box::pin(self.request(false, move |inner, _| inner.objects.list(&prefix)))
     }
 
     fn delete<'a>(&'a self, keys: &'a [String]) -> BoxFuture<'a, Result<(), BackendError>> {
         let (keys, position) = (keys.to_vec(), (self.position)());
         Box::pin(self.request(true, move |inner, _| {
             for key in keys {
-                if inner.objects.remove(&key).is_some() {
+                if inner.objects.delete(&key) {
                     let owner = || (key.split('/').next().unwrap_or_default().to_owned(), 0);
                     let (cluster, applied) = position.map_or_else(owner, |(id, applied)| (id.to_string(), applied));
                     inner.record(ObjectEvent::Deleted { key, cluster, applied });

@@ -1,9 +1,6 @@
-//! The `[cache]` section, and the object store that tests put in place of `[store]`.
-
-use std::panic::{RefUnwindSafe, UnwindSafe};
+//! The `[cache]` section.
 
 use antfarm_model::Size;
-use antfarm_store::Store;
 use serde::{Deserialize, Serialize};
 
 /// The limits of the cache of bundles and inputs in a forager's data directory.
@@ -22,23 +19,6 @@ impl Default for ForagerCache {
         Self { max_bytes: Size(10 << 30), max_files: 100_000 }
     }
 }
-
-/// An open object store, for tests and the simulator. Two are equal if their URLs are.
-#[derive(Debug, Clone)]
-#[doc(hidden)]
-pub struct InjectedStore(pub Store);
-
-impl PartialEq for InjectedStore {
-    fn eq(&self, other: &Self) -> bool {
-        self.0.url() == other.0.url()
-    }
-}
-
-impl Eq for InjectedStore {}
-
-// `ForagerOptions` was released with these traits.
-impl UnwindSafe for InjectedStore {}
-impl RefUnwindSafe for InjectedStore {}
 
 #[cfg(test)]
 mod tests {

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use antfarm_model::{Name, SHELL_TOOL, TokenSecret};
-use antfarm_store::StoreConfig;
+use antfarm_store::{InjectedBackend, StoreConfig};
 use antfarm_tls::Files;
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
 use super::program::{ProgramsDocument, is_default};
-use super::{ConfigError, ForagerCache, ForagerConfig, ForagerLogs, InjectedStore, ProgramOptions};
+use super::{ConfigError, ForagerCache, ForagerConfig, ForagerLogs, ProgramOptions};
 
 const KEYS: [&str; 7] = ["allow_shell", "shell_cwd", "append_dirs", "logs", "store", "cache", "tls"];
 
@@ -49,7 +49,7 @@ pub struct ForagerOptions {
     /// An object store to use instead of `store`.
     #[serde(skip)]
     #[doc(hidden)]
-    pub store_backend: Option<InjectedStore>,
+    pub store_backend: Option<InjectedBackend>,
     /// A real directory for the cache and the private directories, instead of `files` in the data directory.
     #[serde(skip)]
     #[doc(hidden)]

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use antfarm_model::{Fence, GraphNo, NodeNo};
 use antfarm_protocol::AttemptRef;
 use antfarm_storage::{Disk, DiskInodes, StorageError};
+use antfarm_store::Space;
 
 use super::unsaved::Entry;
 use super::{Retention, Stage};
@@ -48,13 +49,6 @@ pub(super) struct Files {
 struct Class {
     by_age: BTreeSet<(u64, AttemptRef)>,
     bytes: u64,
-}
-
-/// The disk space and inodes that logs use, or may use.
-#[derive(Debug, Clone, Copy)]
-struct Amount {
-    bytes: u64,
-    files: u64,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -119,9 +113,9 @@ impl Files {
 
     /// Deletes the logs that exceed `logs.max_bytes` or `logs.max_files`, or that use inodes which should be free.
     pub(super) fn trim(&mut self) {
-        let budget = Amount { bytes: self.retention.max_bytes, files: self.file_budget() };
+        let budget = Space { bytes: self.retention.max_bytes, files: self.file_budget() };
         for is_failure in [false, true] {
-            self.evict_while(is_failure, |files, _| files.used().exceeds(budget));
+            self.evict_while(is_failure, |files, _| !files.used().is_within(budget));
         }
     }
 
@@ -195,21 +189,21 @@ impl Files {
     /// log. Such logs get at most three quarters of the disk budget, so that logs of successful attempts always have
     /// room.
     fn make_room(&mut self, name: &FileName) -> Result<(), WriteError> {
-        let budget = Amount { bytes: self.byte_budget(), files: self.file_budget() };
-        let cost = Amount { bytes: name.cost(), files: 1 };
+        let budget = Space { bytes: self.byte_budget(), files: self.file_budget() };
+        let cost = Space { bytes: name.cost(), files: 1 };
         let kept = if name.is_failure() {
-            Amount { bytes: budget.bytes / 4, files: budget.files / 4 }
+            Space { bytes: budget.bytes / 4, files: budget.files / 4 }
         } else {
             self.failures.used()
         };
         let limit = budget.minus(kept);
-        if cost.exceeds(limit) {
+        if !cost.is_within(limit) {
             return Err(WriteError::NoRoom);
         }
         if name.is_failure() {
-            self.evict_while(true, |files, _| files.failures.used().exceeds(limit.minus(cost)));
+            self.evict_while(true, |files, _| !files.failures.used().is_within(limit.minus(cost)));
         }
-        self.evict_while(false, |files, _| files.used().exceeds(budget.minus(cost)));
+        self.evict_while(false, |files, _| !files.used().is_within(budget.minus(cost)));
         Ok(())
     }
 
@@ -277,8 +271,8 @@ impl Files {
         if is_failure { &mut self.failures } else { &mut self.successes }
     }
 
-    fn used(&self) -> Amount {
-        Amount { bytes: self.successes.bytes + self.failures.bytes, files: self.index.len() as u64 }
+    fn used(&self) -> Space {
+        Space { bytes: self.successes.bytes + self.failures.bytes, files: self.index.len() as u64 }
     }
 
     /// The data directory, which exists even if the log directory does not.
@@ -300,18 +294,8 @@ fn reserved_inodes(inodes: DiskInodes) -> u64 {
 }
 
 impl Class {
-    fn used(&self) -> Amount {
-        Amount { bytes: self.bytes, files: self.by_age.len() as u64 }
-    }
-}
-
-impl Amount {
-    fn exceeds(self, limit: Self) -> bool {
-        self.bytes > limit.bytes || self.files > limit.files
-    }
-
-    fn minus(self, other: Self) -> Self {
-        Self { bytes: self.bytes.saturating_sub(other.bytes), files: self.files.saturating_sub(other.files) }
+    fn used(&self) -> Space {
+        Space { bytes: self.bytes, files: self.by_age.len() as u64 }
     }
 }
 

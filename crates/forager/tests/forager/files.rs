@@ -12,8 +12,8 @@ use std::time::Duration;
 
 use antfarm_env::{Env, SystemEnvironment};
 use antfarm_forager::{
-    ForagerConfig, ForagerHandle, ForagerOptions, Host, InjectedStore, KeeperKind, ProgramCall, ProgramEnd,
-    ProgramOptions, ProgramSimulator, SimulatedKeeper, ToolProgram,
+    ForagerConfig, ForagerHandle, ForagerOptions, Host, KeeperKind, ProgramCall, ProgramEnd, ProgramOptions,
+    ProgramSimulator, SimulatedKeeper, ToolProgram,
 };
 use antfarm_model::{Epoch, FilePattern, Namespace, StoreMarker};
 use antfarm_protocol::headers::LEVEL;
@@ -22,7 +22,7 @@ use antfarm_protocol::{
     TaskResult, Transfer,
 };
 use antfarm_storage::SystemDisk;
-use antfarm_store::{MemoryBackend, Store};
+use antfarm_store::{InjectedBackend, MemoryBackend, Store};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
@@ -82,7 +82,8 @@ impl Farm {
         let (fixture, mut queen, env) = (Fixture::new(), Queen::new(1).await, Env::new(SystemEnvironment::current()));
         queen.headers.push((LEVEL, "3"));
         let backend = MemoryBackend::default();
-        let store = Store::with_backend(Arc::new(backend.clone()), "memory://test", env.clone());
+        let injected = InjectedBackend(Arc::new(backend.clone()));
+        let store = injected.open(&env);
         store.write_marker(MARKER).await.expect("the store is available");
         let (started, programs) = mpsc::unbounded_channel();
         let keeper = KeeperKind::Simulated(SimulatedKeeper::new(Arc::new(Programs(env, started))));
@@ -91,7 +92,7 @@ impl Farm {
         let mut program = ProgramOptions::default();
         program.allow_files = true;
         options.programs.insert(name("t"), program);
-        options.store_backend = Some(InjectedStore(store.clone()));
+        options.store_backend = Some(injected);
         let host = Host { boot_id: "first".into(), keeper };
         Self { fixture, queen, backend, store, host, config: (config, options), programs }
     }

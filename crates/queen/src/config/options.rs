@@ -4,12 +4,12 @@ use std::path::{Path, PathBuf};
 
 use antfarm_env::{Env, Identity};
 use antfarm_model::{Order, Placement, TokenHash};
+use antfarm_store::InjectedBackend;
 use antfarm_tls::{Files, LoadError, Tls};
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
 use super::settings::SETTINGS;
-use super::store::InjectedBackend;
 use super::{QueenConfig, Size};
 
 /// TOML sections that contain only `QueenOptions` keys. Version 0.1.0 rejects these sections, even if they are empty.

@@ -1,22 +1,12 @@
 //! The options about the object store and bundles.
 
-use std::fmt;
-use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
 use antfarm_env::Env;
 use antfarm_model::DEFAULT_BUNDLE_BYTES;
-use antfarm_store::{Backend, ConfigError, Store, StoreConfig};
+use antfarm_store::{Backend, ConfigError, InjectedBackend, Store, StoreConfig};
 
 use super::QueenOptions;
-
-/// The name of a store whose backend a test or a simulation supplies.
-const INJECTED_URL: &str = "memory://store";
-
-/// A backend that replaces the configured store. Two are equal if they are the same allocation.
-///
-/// The wrapper keeps `QueenOptions` unwind safe, as it was in earlier releases.
-pub(super) struct InjectedBackend(AssertUnwindSafe<Arc<dyn Backend>>);
 
 impl QueenOptions {
     /// The `[store]` section, if `store.url` is set.
@@ -39,7 +29,7 @@ impl QueenOptions {
     /// Makes the queen use `backend` instead of its `[store]`. For tests and simulations.
     #[doc(hidden)]
     pub fn set_store_backend(&mut self, backend: Option<Arc<dyn Backend>>) {
-        self.store_backend = backend.map(|backend| InjectedBackend(AssertUnwindSafe(backend)));
+        self.store_backend = backend.map(InjectedBackend);
     }
 
     /// The size limit of a bundle's canonical archive, in bytes.
@@ -50,7 +40,7 @@ impl QueenOptions {
     /// Builds the client of this queen's store, if it has one. Makes no request.
     pub(crate) fn open_store(&self, env: &Env) -> Option<Result<Store, ConfigError>> {
         match &self.store_backend {
-            Some(backend) => Some(Ok(Store::with_backend(Arc::clone(&backend.0.0), INJECTED_URL, env.clone()))),
+            Some(backend) => Some(Ok(backend.open(env))),
             None => Some(Store::open(&self.store()?, env.clone())),
         }
     }
@@ -61,26 +51,6 @@ impl QueenOptions {
             return Some(format!("{key} needs store.url"));
         };
         store.check().err().map(|error| error.to_string())
-    }
-}
-
-impl Clone for InjectedBackend {
-    fn clone(&self) -> Self {
-        Self(AssertUnwindSafe(Arc::clone(&self.0.0)))
-    }
-}
-
-impl PartialEq for InjectedBackend {
-    fn eq(&self, other: &Self) -> bool {
-        Arc::ptr_eq(&self.0.0, &other.0.0)
-    }
-}
-
-impl Eq for InjectedBackend {}
-
-impl fmt::Debug for InjectedBackend {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("InjectedBackend")
     }
 }
 

@@ -21,9 +21,11 @@ const MAX_RESERVE: Space = Space { bytes: 4 << 30, files: 100_000 };
 
 /// An amount of disk space and inodes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Space {
-    pub(crate) bytes: u64,
-    pub(crate) files: u64,
+pub struct Space {
+    /// The disk space, in bytes.
+    pub bytes: u64,
+    /// The number of inodes.
+    pub files: u64,
 }
 
 impl Space {
@@ -33,7 +35,14 @@ impl Space {
         self.files += 1;
     }
 
-    fn is_within(self, other: Self) -> bool {
+    /// What remains without `other`, at least zero.
+    #[must_use]
+    pub fn minus(self, other: Self) -> Self {
+        Self { bytes: self.bytes.saturating_sub(other.bytes), files: self.files.saturating_sub(other.files) }
+    }
+
+    /// Whether neither amount exceeds that of `other`.
+    pub fn is_within(self, other: Self) -> bool {
         self.bytes <= other.bytes && self.files <= other.files
     }
 }
@@ -66,7 +75,7 @@ impl Directory {
                 uncached_and_inputs.add(*size);
             }
         }
-        let others = Space { bytes: self.bytes - cached.bytes, files: self.files.len() as u64 - cached.files };
+        let others = Space { bytes: self.bytes, files: self.files.len() as u64 }.minus(cached);
         // Blocks that do not fit together would only evict everything else, and then each other.
         let fits = all.is_within(self.limits) && self.missing(uncached_and_inputs).is_within(others);
         self.evict(Space::default(), self.missing(if fits { uncached_and_inputs } else { inputs }));

@@ -13,7 +13,7 @@ async fn a_forager_answers_each_announcement_and_reports_each_change_of_the_stor
     farm.backend.set_available(false);
     let _forager = farm.launch().await;
     let (mut session, _) = farm.lead().await;
-    assert!(wait_for_store(&mut session, MARKER, StoreStatus::Unreachable).await.contains("memory://test"));
+    assert!(wait_for_store(&mut session, MARKER, StoreStatus::Unreachable).await.contains("memory://store"));
     farm.backend.set_available(true);
     wait_for_store(&mut session, MARKER, StoreStatus::Same).await;
     name_store(&mut session, MARKER).await;

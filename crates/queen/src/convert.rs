@@ -45,8 +45,8 @@ to_api! {
         NoForagerWithLabels, FairShare,
         NotBefore, HeldBack, PreviousCluster, Paused | DeadlineHeld, DeadlinePassed, NoForagerWithTool,
         PinNotMet, NoForagerAvailable,
-        NoFreeSlot, InQueue, AboutToBeAssigned, Assigned, Runs, BeingCancelled, ForagerSilent, NeedsDecision, Succeeded,
-        Failed, Expired, Cancelled, Skipped, DisconnectGrace, NoForagerWithStore, Uploading
+        NoFreeSlot, InQueue, AboutToBeAssigned, Assigned, Runs, BeingCancelled, ForagerSilent | UploaderSilent,
+        NeedsDecision, Succeeded, Failed, Expired, Cancelled, Skipped, DisconnectGrace, NoForagerWithStore, Uploading
     }
     antfarm_scheduler::Obstacle => Obstacle {
         Unknown, LacksTool, Lost, Suspect, NotConnected, Draining, Quarantined, ToolQuarantined, BacksOff, HasAttempt,

@@ -97,7 +97,8 @@ pub enum Command {
         /// The forager.
         forager: ForagerNo,
     },
-    /// Marks a silent forager as suspect, and requeues its `pure` and `idempotent` instances.
+    /// Marks a silent forager as suspect, and requeues its `pure` and `idempotent` instances, except those that are
+    /// uploading their outputs.
     Suspect {
         /// The forager.
         forager: ForagerNo,

@@ -6,7 +6,7 @@ mod reason;
 mod text;
 mod words;
 
-use antfarm_model::{EffectClass, Elapsed, Span, WallTime, When};
+use antfarm_model::{Elapsed, Span, WallTime, When};
 
 use crate::decide::{Liveness, Now};
 use crate::machine::State;
@@ -155,13 +155,11 @@ impl View<'_> {
             return Reason::DisconnectGrace { forager: name, grace, left: over_at.since(self.now.elapsed) };
         }
         if !self.liveness.is_connected(forager) {
-            // Like a guarded attempt, an upload is repeated only after the lease.
-            let awaits_lease = tool.effects.may_overlap() && self.state.is_uploading_outputs(&id);
-            return Reason::ForagerSilent {
-                forager: name,
-                lease_left: self.lease_left(forager),
-                effects: if awaits_lease { EffectClass::Guarded } else { tool.effects },
-            };
+            let (lease_left, effects) = (self.lease_left(forager), tool.effects);
+            if self.state.is_uploading_outputs(&id) {
+                return Reason::UploaderSilent { forager: name, lease_left, effects };
+            }
+            return Reason::ForagerSilent { forager: name, lease_left, effects };
         }
         match (attempt.cancel, attempt.started_at) {
             (Some(why), _) => Reason::BeingCancelled { forager: name, fence, why },

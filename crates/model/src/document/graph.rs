@@ -23,6 +23,7 @@ use super::{MAX_LIMIT, ReadOptions, Tree, expansion, read};
 use crate::{ContentDigest, Fault, GraphDefinition, Limits, Name, OnDeadline, OnFailure, Span};
 use declared::Declarations;
 pub use files::declared_files;
+pub(super) use files::no_bundle;
 use node::Compiler;
 
 /// The maximum number of retries that a node or a manifest may specify.
@@ -86,7 +87,7 @@ pub(super) fn compile(
         fields.optional("max_parallel", &mut errors, |place, errors| place.whole_number(1..=MAX_LIMIT, errors));
     fields.optional("files", &mut errors, |place, errors| {
         let lacks_bundle = !files::patterns(place, errors)?.is_empty() && matches!(bundle, Bundle::Submitted(None));
-        lacks_bundle.then(|| place.report(errors, || files::NO_BUNDLE.to_owned()))
+        lacks_bundle.then(|| place.report(errors, || no_bundle("submit")))
     });
     let bundle = if let Bundle::Submitted(digest) = bundle { digest } else { None };
     let defaults = fields.optional("defaults", &mut errors, Defaults::read).unwrap_or_default();

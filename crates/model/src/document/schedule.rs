@@ -23,6 +23,15 @@ impl Schedule {
         let options = ReadOptions { params: self.params.clone(), ..ReadOptions::default() };
         graph::declared_files(self.graph.as_bytes(), limits, &options)
     }
+
+    /// Checks that the schedule can run without a bundle.
+    #[doc(hidden)]
+    pub fn check_without_bundle(&self, limits: &Limits) -> Result<(), Vec<Fault>> {
+        if self.declared_files(limits)?.is_empty() {
+            return Ok(());
+        }
+        Err(vec![Fault { path: "graph.files".to_owned(), position: None, message: graph::no_bundle("schedule apply") }])
+    }
 }
 
 /// Compiles the schedule's graph, `tree`, for one run. The graph may use the time parameters without declaring them.

@@ -167,8 +167,7 @@ impl Files {
 
 /// Whether the attempt's node declares outputs.
 pub(super) fn has_outputs(state: &State, id: AttemptId) -> bool {
-    let files = state.graph(id.instance.graph).and_then(|graph| graph.shape().files(id.instance.node));
-    files.is_some_and(|files| !files.outputs.is_empty())
+    state.graph(id.instance.graph).is_some_and(|graph| graph.shape().has_outputs_at(id.instance.node))
 }
 
 /// Shortens a forager's text to one line without control characters, because it ends up in alarms and terminals.

@@ -77,7 +77,7 @@ impl Step<'_> {
         let (losses, state, open) = (instance.losses, instance.state, instance.open.clone());
         if let ([left], InstanceState::Assigned | InstanceState::Running) = (open.as_slice(), state)
             && self.forager(left.forager).is_ok_and(|record| record.suspect)
-            && !self.state.is_uploading_outputs(&AttemptId { fence: left.fence, ..id })
+            && self.state.is_repeated_on_suspicion(&AttemptId { fence: left.fence, ..id })
         {
             self.requeue(id.instance); // the remaining attempt is on a suspect forager
             return;

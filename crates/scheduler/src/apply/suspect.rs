@@ -4,7 +4,17 @@
 use antfarm_model::{ForagerNo, Incarnation};
 
 use super::{Answer, Step};
+use crate::machine::State;
 use crate::state::{AttemptId, Instance, InstanceState, Reply};
+
+impl State {
+    /// Whether an open attempt gets a second one while its forager is suspect. An uploading attempt's program has
+    /// succeeded, so it is repeated only if the forager is lost.
+    pub(crate) fn is_repeated_on_suspicion(&self, id: &AttemptId) -> bool {
+        let tool = self.graph(id.instance.graph).map(|graph| graph.shape().tool(id.instance.node));
+        tool.is_some_and(|tool| tool.effects.may_overlap()) && !self.is_uploading_outputs(id)
+    }
+}
 
 impl Step<'_> {
     pub(super) fn suspect(&mut self, forager: ForagerNo, incarnation: Incarnation) -> Answer {
@@ -16,13 +26,10 @@ impl Step<'_> {
             record.attempts().filter(|(_, attempt)| attempt.cancel.is_none()).map(|(id, _)| *id).collect();
         self.change_forager(forager, |record| record.suspect = true);
         for id in open {
-            let overlaps =
-                self.shape(id.instance.graph).is_some_and(|shape| shape.tool(id.instance.node).effects.may_overlap());
             let alone = self.instance(id.instance).is_some_and(|instance| {
                 instance.open.len() == 1 && matches!(instance.state, InstanceState::Assigned | InstanceState::Running)
             });
-            // An uploading attempt's program has succeeded, so it is repeated only if the forager is lost.
-            if overlaps && alone && !self.state.is_uploading_outputs(&id) {
+            if alone && self.state.is_repeated_on_suspicion(&id) {
                 self.requeue(id.instance);
             }
         }

@@ -239,6 +239,15 @@ pub enum Reason {
         /// The attempt's fence.
         fence: Fence,
     },
+    /// The program has succeeded, and its forager became silent while storing the outputs.
+    UploaderSilent {
+        /// The forager.
+        forager: Name,
+        /// Maximum time until the forager's lease expires.
+        lease_left: Span,
+        /// The tool's effect class, which determines what happens if the forager is lost.
+        effects: EffectClass,
+    },
 }
 
 /// Why an instance was cancelled or skipped.
@@ -334,7 +343,7 @@ impl Reason {
             Self::Runs { .. } => "runs",
             Self::Uploading { .. } => "uploading",
             Self::BeingCancelled { .. } => "being_cancelled",
-            Self::ForagerSilent { .. } => "forager_silent",
+            Self::ForagerSilent { .. } | Self::UploaderSilent { .. } => "forager_silent",
             Self::DisconnectGrace { .. } => "disconnect_grace",
             Self::NeedsDecision { .. } => "needs_decision",
             Self::Succeeded { .. } => "succeeded",
@@ -376,6 +385,7 @@ impl Reason {
             | Self::Uploading { .. }
             | Self::BeingCancelled { .. }
             | Self::ForagerSilent { .. }
+            | Self::UploaderSilent { .. }
             | Self::DisconnectGrace { .. }
             | Self::NeedsDecision { .. }
             | Self::Succeeded { .. }

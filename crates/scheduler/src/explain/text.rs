@@ -95,6 +95,9 @@ impl fmt::Display for Reason {
             Self::ForagerSilent { forager, .. } => {
                 write!(f, "its forager {forager} is disconnected or has missed heartbeats")
             }
+            Self::UploaderSilent { forager, .. } => {
+                write!(f, "its program succeeded, but forager {forager} stopped responding while storing its outputs")
+            }
             Self::NeedsDecision { why, fence, forager, .. } => {
                 let at = forager.as_ref().map(|forager| format!(" on forager {forager}")).unwrap_or_default();
                 write!(f, "it is unknown whether the attempt{at} (fencing token {fence}) took effect: {why}")
@@ -194,6 +197,7 @@ impl Explanation {
                 format!("it continues if the forager returns; otherwise it is reissued in {}", RoundedSpan(*left))
             }
             Reason::ForagerSilent { lease_left, effects, .. } => silent(*effects, *lease_left),
+            Reason::UploaderSilent { lease_left, effects, .. } => awaits_lease(*effects, *lease_left),
             Reason::NeedsDecision { fence, proven, .. } => decide_command(&self.path, *fence, *proven),
             Reason::Succeeded { .. } | Reason::Skipped(Cause::NoFailure(_)) => return None,
             Reason::Failed { .. } | Reason::Expired { .. } | Reason::Cancelled(_) | Reason::Skipped(_) => {
@@ -225,23 +229,17 @@ fn release(blocker: &Blocker) -> String {
 
 /// Describes what will happen to an attempt whose forager is silent.
 fn silent(effects: EffectClass, lease_left: Span) -> String {
-    let lease = RoundedSpan(lease_left);
-    match effects {
-        EffectClass::Pure | EffectClass::Idempotent => {
-            format!(
-                "it is also assigned to another forager, or continues if its forager returns; the lease expires in \
-                 {lease}"
-            )
-        }
-        EffectClass::Guarded => {
-            format!("it continues if the forager returns; otherwise it is retried when the lease expires, in {lease}")
-        }
-        EffectClass::Irrevocable => {
-            format!(
-                "it continues if the forager returns; otherwise it needs a decision when the lease expires, in {lease}"
-            )
-        }
+    if !effects.may_overlap() {
+        return awaits_lease(effects, lease_left);
     }
+    let lease = RoundedSpan(lease_left);
+    format!("it is also assigned to another forager, or continues if its forager returns; the lease expires in {lease}")
+}
+
+fn awaits_lease(effects: EffectClass, lease_left: Span) -> String {
+    let lease = RoundedSpan(lease_left);
+    let next = if effects == EffectClass::Irrevocable { "needs a decision" } else { "is retried" };
+    format!("it continues if the forager returns; otherwise it {next} when the lease expires, in {lease}")
 }
 
 const fn cancelled(why: CancelReason) -> &'static str {

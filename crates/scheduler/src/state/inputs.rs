@@ -46,12 +46,18 @@ impl GraphRecord {
         (page, None)
     }
 
+    /// Whether the node has a `for_each` without items. If such a node has succeeded, no program ran.
+    #[doc(hidden)]
+    pub fn lacks_items(&self, node: NodeNo) -> bool {
+        self.array_len(node).is_none() && self.shape.control(node).is_some_and(|control| control.for_each.is_some())
+    }
+
     fn placed(&self, Input { of, path, place }: &Input, index: u32) -> Option<PlacedInput> {
+        if self.lacks_items(of.node) {
+            return None;
+        }
         let instance = self.instance(of.node, index).filter(|instance| instance.state == InstanceState::Succeeded)?;
         let (name, is_array) = (self.shape.node(of.node)?.id, self.array_len(of.node).is_some());
-        if !is_array && self.shape.control(of.node).is_some_and(|control| control.for_each.is_some()) {
-            return None; // the list is empty, so no program ran
-        }
         let producer = if is_array { format!("{name}[{index}]") } else { name.to_owned() };
         let mut placed =
             PlacedInput { producer, outputs: instance.outputs().copied(), path: path.clone(), place: place.clone() };

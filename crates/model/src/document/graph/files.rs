@@ -12,8 +12,13 @@ use crate::{Fault, FilePattern, Limits, MAX_FILE_PATTERNS, Schedule};
 const PATH: Path<'static> = Path::Key(&Path::Root, "files");
 
 /// The error for a document with `files` that arrives without a bundle.
-pub(super) const NO_BUNDLE: &str = "no bundle was sent for these files; use `antfarm submit`, or POST a tar archive \
-                                    of them to /v1/bundles and add ?bundle=DIGEST to this request";
+/// The error for `files` without a bundle. `command` is the subcommand that sends one.
+pub(in crate::document) fn no_bundle(command: &str) -> String {
+    format!(
+        "no bundle was sent for these files; use `antfarm {command}`, or POST a tar archive of them to /v1/bundles \
+         and add ?bundle=DIGEST to this request"
+    )
+}
 
 /// The error for a YAML block scalar, in which some other systems list one path per line.
 pub(super) const LINE_BREAK: &str = "a path cannot contain a line break; write a list, as in [a.txt, b.txt]";

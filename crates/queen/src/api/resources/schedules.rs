@@ -173,10 +173,8 @@ fn read(
             return Err(checked.err().into_iter().flatten().chain(unknown).collect());
         }
     };
-    if options.bundle.is_none() && !schedule.declared_files(limits)?.is_empty() {
-        let message = "no bundle was sent for these files; use `antfarm schedule apply`, or POST a tar archive of them \
-                       to /v1/bundles and add ?bundle=DIGEST to this request";
-        return Err(vec![Fault { path: "graph.files".to_owned(), position: None, message: message.to_owned() }]);
+    if options.bundle.is_none() {
+        schedule.check_without_bundle(limits)?;
     }
     let time = next_time(&schedule.timing, &schedule.timezone).unwrap_or(ScheduledTime::utc(now));
     let invalid = |message| vec![Fault { path: "graph".to_owned(), position: None, message }];

@@ -56,7 +56,9 @@ impl Shape {
         self.files.as_ref().is_some_and(|files| !files.nodes.is_empty())
     }
 
-    pub(crate) fn has_outputs_at(&self, node: NodeNo) -> bool {
+    /// Whether the node declares outputs.
+    #[doc(hidden)]
+    pub fn has_outputs_at(&self, node: NodeNo) -> bool {
         self.files(node).is_some_and(|files| !files.outputs.is_empty())
     }
 

@@ -99,3 +99,15 @@ fn an_uploading_attempt_that_may_overlap_is_repeated_only_once_its_forager_is_lo
         assert_eq!(cluster.instance(attempt.instance).state, InstanceState::Ready);
     }
 }
+
+#[test]
+fn explain_says_that_the_upload_of_a_silent_forager_is_repeated_only_after_the_lease() {
+    let (mut cluster, attempt) = assigned("note");
+    upload(&mut cluster, FORAGER, attempt).expect("it is open");
+    cluster.elect();
+    expect![[r"
+        forager_silent: its program succeeded, but forager f stopped responding while storing its outputs
+          → it continues if the forager returns; otherwise it is retried when the lease expires, in 11 s
+    "]]
+    .assert_eq(&cluster.explain("g", "a"));
+}

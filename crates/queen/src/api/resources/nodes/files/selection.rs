@@ -119,18 +119,15 @@ impl Selection {
 /// The sum of the selected outputs, and the number of selected instances without any.
 fn count(snapshot: &GraphSnapshot, node_ref: NodeRef) -> Result<(OutputsView, u32), Problem> {
     let (graph, name) = (&snapshot.graph, snapshot.name(node_ref));
-    if graph.shape().files(node_ref.node).is_none_or(|files| files.outputs.is_empty()) {
+    if !graph.shape().has_outputs_at(node_ref.node) {
         return Err(Problem::conflict(format!("{name} has no files: its node declares no `outputs`")));
     }
     if let Some(total) = snapshot.outputs(node_ref) {
         let has_none = |index: &u32| graph.instance(node_ref.node, *index).is_none_or(|one| one.outputs().is_none());
         return Ok((total, snapshot.indexes(node_ref).filter(has_none).map(|_| 1).sum()));
     }
-    let has_list = graph.shape().control(node_ref.node).is_some_and(|control| control.for_each.is_some());
     match snapshot.states(node_ref).0 {
-        InstanceState::Succeeded if has_list && graph.array_len(node_ref.node).is_none() => {
-            Ok((OutputsView::default(), 0))
-        }
+        InstanceState::Succeeded if graph.lacks_items(node_ref.node) => Ok((OutputsView::default(), 0)),
         InstanceState::Succeeded => Err(Problem::conflict(format!(
             "{name} has no files: an operator marked it as succeeded; to produce them, run `{}`",
             snapshot.rerun_command(node_ref.node)

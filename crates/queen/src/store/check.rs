@@ -69,6 +69,16 @@ impl Shared {
         self.store.status()
     }
 
+    /// Returns the error once the store fails a check. It waits first, so a request that responds quickly causes none.
+    pub(crate) async fn until_store_unreachable(&self) -> String {
+        loop {
+            sleep(SHORT_INTERVAL).await;
+            if let (StoreStatus::Unreachable, detail) = self.check_store().await {
+                return detail;
+            }
+        }
+    }
+
     /// Checks the store with one request. Returns the cluster's marker if the store has it.
     pub(crate) async fn verify_store(&self) -> Option<StoreMarker> {
         let (marker, is_upgraded) = self.replica.read(|state| (state.store_marker(), state.follows(Rule::Files)));

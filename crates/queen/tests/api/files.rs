@@ -186,6 +186,18 @@ async fn pages_come_from_a_cached_listing_and_lost_files_name_the_command_that_p
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_listing_waits_for_a_slow_store_but_not_for_a_hung_one() {
+    let backend = MemoryBackend::default();
+    let cluster = Cluster::with_store(1, &backend, &[]).await;
+    produce(&cluster, &backend, |directory| write(directory, "x", "x")).await;
+    backend.set_delay(Duration::from_hours(1));
+    let response = tokio::time::timeout(Duration::from_secs(8), get(&cluster, 1, FILES)).await;
+    assert_refused(response.expect("the queen gives up"), "store-unavailable", "did not respond").await;
+    backend.set_delay(Duration::from_secs(4));
+    assert_eq!(paths(&cluster, 1, 7).await, ["x"]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_queen_without_the_clusters_store_does_not_report_files_as_gone() {
     let (backend, other) = (MemoryBackend::default(), MemoryBackend::default());
     let mut cluster = Cluster::with_store(3, &backend, &[]).await;

@@ -1,9 +1,9 @@
 //! A backend in memory, for tests and simulations.
 
 use std::collections::BTreeMap;
-use std::future::ready;
 use std::ops::Range;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -19,12 +19,18 @@ pub struct MemoryBackend(Arc<Mutex<State>>);
 struct State {
     objects: MemoryObjects,
     is_down: bool,
+    delay: Duration,
 }
 
 impl MemoryBackend {
-    /// Starts or ends an outage, during which every request fails at once.
+    /// Starts or ends an outage, during which every request fails.
     pub fn set_available(&self, is_available: bool) {
         lock(&self.0).is_down = !is_available;
+    }
+
+    /// Delays the responses to later requests.
+    pub fn set_delay(&self, delay: Duration) {
+        lock(&self.0).delay = delay;
     }
 
     /// The keys of all objects in order, also during an outage.
@@ -39,7 +45,13 @@ impl MemoryBackend {
         let mut state = lock(&self.0);
         let result =
             if state.is_down { Err(BackendError::new("it is unavailable")) } else { Ok(serve(&mut state.objects)) };
-        Box::pin(ready(result))
+        let delay = state.delay;
+        Box::pin(async move {
+            if !delay.is_zero() {
+                tokio::time::sleep(delay).await;
+            }
+            result
+        })
     }
 }
 

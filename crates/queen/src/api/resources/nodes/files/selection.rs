@@ -81,9 +81,13 @@ impl Selection {
         })
     }
 
+    /// Gives up on a hung store long before the request times out, so that the client can try the next queen.
     pub(super) async fn listing(&self, outputs: Outputs) -> Result<Arc<Listing>, Problem> {
-        let listing = self.api.listings.read(self.store()?, outputs).await?;
-        self.checked(listing).await
+        tokio::select! {
+            biased;
+            listing = self.api.listings.read(self.store()?, outputs) => self.checked(listing?).await,
+            detail = self.api.shared.until_store_unreachable() => Err(Problem::new(Kind::StoreUnavailable, detail)),
+        }
     }
 
     /// Converts the error of a read. Files count as gone only if this queen has the cluster's store.

@@ -38,14 +38,14 @@ pub(super) struct UploadQueue {
     /// The attempts whose checkpoints are to be uploaded now.
     due: Vec<AttemptRef>,
     /// A time after that of every log that was added.
-    end_ms: u64,
+    end_ms: Option<u64>,
 }
 
 impl UploadQueue {
     /// Adds a log. A resumed one never replaces one that is waiting.
     pub(super) fn add(&mut self, mut upload: Upload) {
         let (attempt, saved_ms) = (upload.attempt, upload.saved_ms);
-        self.end_ms = self.end_ms.max(saved_ms.saturating_add(1));
+        self.end_ms = self.end_ms.max(Some(saved_ms.saturating_add(1)));
         if !upload.is_final || self.held_bytes + upload.held_bytes() > MAX_HELD_BYTES {
             upload.log = None;
         }
@@ -94,10 +94,10 @@ impl UploadQueue {
         self.finals.is_empty() && self.checkpoints.is_empty()
     }
 
-    /// The time before which no log is waiting.
-    pub(super) fn done_before_ms(&self) -> u64 {
+    /// The time before which no log is waiting; `None` until one is added.
+    pub(super) fn done_before_ms(&self) -> Option<u64> {
         let oldest = self.finals.values().take(1).chain(self.checkpoints.values());
-        oldest.map(|upload| upload.saved_ms).min().unwrap_or(self.end_ms)
+        oldest.map(|upload| upload.saved_ms).min().or(self.end_ms)
     }
 }
 

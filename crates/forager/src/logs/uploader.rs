@@ -21,7 +21,7 @@ use super::unsaved::Entry;
 use super::upload_queue::{Upload, UploadQueue};
 use super::{Shared, Stage, WARNING_INTERVAL};
 
-/// The interval between uploads of a running attempt's log.
+/// The interval between uploads of a running attempt's log, and between records of the progress.
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The first and the longest pause after a failed upload.
@@ -92,6 +92,7 @@ impl Uploads {
         let (mut checkpoints_at, mut warn_at, mut backoff) = (Instant::now(), Instant::now(), Duration::ZERO);
         loop {
             if Instant::now() >= checkpoints_at {
+                self.mark_progress().await;
                 checkpoints_at = Instant::now() + CHECKPOINT_INTERVAL;
                 self.queue().release_checkpoints();
             }
@@ -111,13 +112,13 @@ impl Uploads {
                 () = tokio::time::sleep_until(if is_idle { checkpoints_at } else { Instant::now() + backoff }) => {}
             }
         }
-        while !self.queue().is_empty() {
+        let mut is_complete = true;
+        while is_complete && !self.queue().is_empty() {
             self.queue().release_checkpoints();
-            if self.upload_batch().await.is_err() {
-                return false;
-            }
+            is_complete = self.upload_batch().await.is_ok();
         }
-        true
+        self.mark_progress().await;
+        is_complete
     }
 
     /// Queues the logs that were saved, but perhaps not uploaded, before this task started.
@@ -157,9 +158,13 @@ impl Uploads {
             Ok(())
         });
         let result: Result<(), StoreError> = join_all(puts).await.into_iter().collect();
-        let done_before_ms = self.queue().done_before_ms();
-        self.local.with_files(move |files, _| files.mark_uploaded_before(done_before_ms)).await;
         result.map(|()| batch.len())
+    }
+
+    /// Records how far the uploads are. After a crash, the next process looks for the later logs in the store.
+    async fn mark_progress(&self) {
+        let Some(done_before_ms) = self.queue().done_before_ms() else { return };
+        self.local.with_files(move |files, _| files.mark_uploaded_before(done_before_ms)).await;
     }
 
     /// Uploads one log, unless it was evicted or the store has a later state.

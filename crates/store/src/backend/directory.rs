@@ -76,14 +76,18 @@ impl DirectoryBackend {
     }
 
     async fn write(self, key: String, bytes: Bytes) -> Result<(), BackendError> {
-        let (before, after) = (key.clone(), key.clone());
-        self.blocking(move |root| check_in_use(root, &before).and_then(|()| create_parents(root, &before))).await?;
-        let files = self.open().await?.ok_or_else(|| BackendError::new("the directory does not exist"))?;
+        let path = key.clone();
+        let prepared = self.blocking(move |root| {
+            check_in_use(root, &path)?;
+            create_parents(root, &path)?;
+            Ok(LocalFileSystem::new_with_prefix(root))
+        });
+        let files = prepared.await?.map_err(|error| adapter::describe(&error))?;
         adapter::put(&files.with_fsync(keys::must_be_durable(&key)), &key, bytes).await?;
         self.blocking(move |root| {
             // If a deletion removed the parents in between, `put` has created them with the umask.
-            create_parents(root, &after)?;
-            set_mode(&root.join(after), mode(root)? & FILE_BITS)
+            create_parents(root, &key)?;
+            set_mode(&root.join(key), mode(root)? & FILE_BITS)
         })
         .await
     }
@@ -150,6 +154,11 @@ fn check_in_use(root: &Path, key: &str) -> io::Result<()> {
 /// Creates an object's directories with the root's permissions, whatever the umask is.
 fn create_parents(root: &Path, key: &str) -> io::Result<()> {
     let bits = mode(root)? & DIRECTORY_BITS | 0o700;
+    // Modes are set from the top down, so the last directory shows whether all are ready.
+    let is_ready = |last: &Path| mode(last).is_ok_and(|found| found == bits);
+    if !keys::must_be_durable(key) && root.join(key).parent().is_some_and(is_ready) {
+        return Ok(());
+    }
     let mut parent = root.to_owned();
     for name in key.split('/').take(key.matches('/').count()) {
         let directory = parent.join(name);

@@ -11,7 +11,6 @@ use crate::{Fault, FilePattern, Limits, MAX_FILE_PATTERNS, Schedule};
 
 const PATH: Path<'static> = Path::Key(&Path::Root, "files");
 
-/// The error for a document with `files` that arrives without a bundle.
 /// The error for `files` without a bundle. `command` is the subcommand that sends one.
 pub(in crate::document) fn no_bundle(command: &str) -> String {
     format!(

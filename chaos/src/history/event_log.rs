@@ -126,7 +126,8 @@ impl EventLog {
     /// All state changes of instances, in log order.
     pub(crate) fn changes(&self) -> impl Iterator<Item = Change<'_>> {
         self.entries.iter().flat_map(|(index, events)| {
-            events.iter().flat_map(move |event| {
+            // In a schedule's event, `count` is a number of times, which a wrong clock makes huge.
+            events.iter().filter(|event| event.node.is_some()).flat_map(move |event| {
                 event.instances().filter_map(move |instance| {
                     Some(Change {
                         index: *index,

@@ -92,14 +92,7 @@ enum Tier {
 
 fn main() -> anyhow::Result<()> {
     match Arguments::parse().tier {
-        Tier::Quick => {
-            std::thread::scope(|scope| {
-                let core = scope.spawn(|| core_seeds(0..QUICK_SEEDS)); // runs on one CPU core, beside `sim`
-                sim::quick()?;
-                core.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-            })?;
-            real::quick()
-        }
+        Tier::Quick => quick(),
         Tier::Core { seeds, from } => core_seeds(from..from.saturating_add(seeds)),
         Tier::Restores { seeds, from } => sim::restores::run_seeds(from..from.saturating_add(seeds)),
         Tier::Requests { seeds, from } => sim::requests::run_seeds(from..from.saturating_add(seeds)),
@@ -113,6 +106,15 @@ fn main() -> anyhow::Result<()> {
         Tier::Trial(arguments) => score::trial(&arguments),
         Tier::Sim(arguments) => sim::sim(&arguments),
     }
+}
+
+fn quick() -> anyhow::Result<()> {
+    std::thread::scope(|scope| {
+        let core = scope.spawn(|| core_seeds(0..QUICK_SEEDS)); // runs on one CPU core, beside `sim`
+        sim::quick()?;
+        core.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    })?;
+    real::quick()
 }
 
 fn core_seeds(seeds: Range<u64>) -> anyhow::Result<()> {
@@ -133,4 +135,14 @@ fn core_seeds(seeds: Range<u64>) -> anyhow::Result<()> {
     let ratio = total.simulated.as_secs_f64() / began.elapsed().as_secs_f64().max(f64::EPSILON);
     println!("{} seeds, {simulated:.1} simulated hours, {ratio:.0} times real time; {total}", seeds.end - seeds.start);
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    /// CI runs the tier as a test, so that it compiles this crate only once.
+    #[test]
+    #[ignore = "needs root, /dev/fuse and an otherwise idle machine"]
+    fn the_quick_tier_finds_no_violation() -> anyhow::Result<()> {
+        super::quick()
+    }
 }

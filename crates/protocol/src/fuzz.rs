@@ -5,7 +5,9 @@ use std::fmt::Debug;
 use antfarm_fuzzing::Target;
 use antfarm_model::ProtocolLevel;
 
-use crate::{Codec, Extension, ForagerMessage, JsonText, LARGEST_FRAME_BYTES, MAX_MESSAGES, Message, QueenMessage};
+use crate::{
+    Codec, Extension, ForagerMessage, InputSource, JsonText, LARGEST_FRAME_BYTES, MAX_MESSAGES, Message, QueenMessage,
+};
 
 /// The most memory that one frame's messages can take: the maximum number of messages, in a growing `Vec`. A few bytes
 /// that encode a range can reach it.
@@ -135,9 +137,14 @@ fn fuzzed_json_text_is_refused_or_kept_byte_for_byte() {
 #[test]
 fn fuzzed_protocol_extensions_are_refused_or_round_trip() {
     let decode = |bytes: &[u8]| Extension::decode_at(bytes, ProtocolLevel::LATEST);
+    let source = r#"{"producer":""}"#;
     Target::new(FOLDER, "protocol_extensions")
         .samples(crate::extension::tests::GOLDEN)
         .samples(crate::files::tests::examples())
         .tokens(TOKENS)
+        .takes((GROWTH * size_of::<InputSource>()).div_ceil(source.len()))
+        .dense(move |elements| array(r#"{"type":"task.inputs","sources":["#, source, "]}", elements))
+        .dense(|elements| array(r#"{"type":"forager.prefetch","tools":["#, r#""a""#, "]}", elements))
+        .dense(|elements| array(r#"{"type":"forager.labels","labels":{"a":""#, r"\n", r#""}}"#, elements))
         .run(decode, |_, extension| assert_eq!(decode(extension.encode().as_bytes()), Some(extension)));
 }

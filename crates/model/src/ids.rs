@@ -81,6 +81,16 @@ pub enum InvalidName {
     BadCharacter(char),
 }
 
+/// Which bytes a name may contain. Every queen validates each name of a graph several times.
+static IS_NAME_BYTE: [bool; 256] = {
+    let (mut table, mut byte) = ([false; 256], 0_u8);
+    while byte.is_ascii() {
+        table[byte as usize] = byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-');
+        byte += 1;
+    }
+    table
+};
+
 impl Name {
     /// The maximum length of a name, in characters.
     pub const MAX_LENGTH: usize = 128;
@@ -91,7 +101,8 @@ impl Name {
         if !first.is_ascii_alphanumeric() {
             return Err(InvalidName::BadStart(first));
         }
-        if let Some(bad) = text.chars().find(|c| !c.is_ascii_alphanumeric() && !matches!(c, '.' | '_' | '-')) {
+        let bad_at = text.bytes().position(|byte| !IS_NAME_BYTE[usize::from(byte)]);
+        if let Some(bad) = bad_at.and_then(|at| text[at..].chars().next()) {
             return Err(InvalidName::BadCharacter(bad));
         }
         if text.len() > Self::MAX_LENGTH {

@@ -62,6 +62,11 @@ impl Texts {
         self.ends.range(row).map_or("", |range| &self.all[range])
     }
 
+    /// The bytes of [`Self::get`]. They sort like the string, and slicing them checks no character boundaries.
+    pub(crate) fn sort_key(&self, row: usize) -> &[u8] {
+        self.ends.range(row).map_or(&[], |range| &self.all.as_bytes()[range])
+    }
+
     /// The number of strings.
     pub(crate) fn len(&self) -> usize {
         self.ends.0.len()

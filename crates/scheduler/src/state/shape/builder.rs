@@ -112,7 +112,7 @@ impl Builder {
         for node in &by_name {
             shape.successors.push(std::iter::from_fn(|| edges.next_if(|(of, _)| of == node)).map(|(_, waits)| waits));
         }
-        by_name.sort_unstable_by_key(|no| shape.names.get(no.0 as usize));
+        by_name.sort_unstable_by_key(|no| shape.names.sort_key(no.0 as usize));
         shape.by_name = by_name;
         shape.with_deadline = with_deadline(&shape);
         shape.lookups = Lookups::of(&shape);

@@ -156,3 +156,16 @@ impl std::borrow::Borrow<str> for Name {
         &self.0
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_invalid_name_reports_its_first_bad_character_even_if_that_has_several_bytes() {
+        assert!(Name::new("aZ09._-").is_ok());
+        for bad in ['/', '\x7f', 'ä', '🐜'] {
+            assert_eq!(Name::new(&format!("a{bad} b")), Err(InvalidName::BadCharacter(bad)));
+        }
+    }
+}

@@ -125,9 +125,9 @@ pub(crate) fn parse(text: &str, profile: &str) -> Option<AwsCredential> {
             section = name.trim();
         } else if let Some((name, value)) = line.split_once('=').filter(|_| section == profile) {
             match name.trim() {
-                name if name.eq_ignore_ascii_case("aws_access_key_id") => key_id = Some(value.trim()),
-                name if name.eq_ignore_ascii_case("aws_secret_access_key") => secret_key = Some(value.trim()),
-                name if name.eq_ignore_ascii_case("aws_session_token") => token = Some(value.trim()),
+                name if name.eq_ignore_ascii_case("aws_access_key_id") => key_id = Some(bare(value)),
+                name if name.eq_ignore_ascii_case("aws_secret_access_key") => secret_key = Some(bare(value)),
+                name if name.eq_ignore_ascii_case("aws_session_token") => token = Some(bare(value)),
                 _ => {}
             }
         }
@@ -140,6 +140,28 @@ pub(crate) fn parse(text: &str, profile: &str) -> Option<AwsCredential> {
     })
 }
 
+/// A value without its trailing comment and its quotes.
+fn bare(value: &str) -> &str {
+    let value = value.trim();
+    let commented = value.split_once(char::is_whitespace).filter(|(_, rest)| rest.trim_start().starts_with(['#', ';']));
+    let value = commented.map_or(value, |(value, _)| value);
+    ['"', '\''].into_iter().find_map(|quote| value.strip_prefix(quote)?.strip_suffix(quote)).unwrap_or(value)
+}
+
 fn is_key(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_graphic())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn quotes_and_trailing_comments_are_not_part_of_a_key() {
+        let secret = |value| parse(&format!("aws_access_key_id = a\naws_secret_access_key = {value}"), "default");
+        for value in ["#s;1", "\"#s;1\"", "'#s;1'  ; old", "#s;1\t# old"] {
+            assert_eq!(secret(value).expect(value).secret_key, "#s;1");
+        }
+        assert!(secret("two words").is_none() && secret("''").is_none());
+    }
 }

@@ -3,6 +3,7 @@
 //! `config/settings.rs` lists every key with its bounds and description. [`QueenConfig::print`] prints that list with
 //! the effective values.
 
+mod backup;
 mod check;
 mod options;
 mod parse;

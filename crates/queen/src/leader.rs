@@ -28,6 +28,7 @@
 
 mod assign_latency;
 mod assignment;
+mod backups;
 mod clock;
 mod clock_sync;
 mod connections;

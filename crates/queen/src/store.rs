@@ -19,6 +19,8 @@ pub(crate) use reports::{ForagerReport, Reports, SharedReports};
 pub(crate) struct StoreHandle {
     /// `None` if the queen has no `[store]`.
     opened: Option<Result<Store, ConfigError>>,
+    /// Holds backups and archives.
+    backups: Option<Store>,
     latest: Mutex<Check>,
     /// Owned by the current leadership, if there is one.
     reports: Mutex<Weak<SharedReports>>,
@@ -33,11 +35,22 @@ impl StoreHandle {
             Some(Ok(store)) => (StoreStatus::Unreachable, format!("{} has not responded yet", store.url())),
             Some(Err(error)) => (StoreStatus::Unreachable, error.to_string()),
         };
-        Self { opened, latest: Mutex::new(Check { marker: None, status, detail }), reports: Mutex::default() }
+        Self {
+            opened,
+            backups: options.open_backup_store(env),
+            latest: Mutex::new(Check { marker: None, status, detail }),
+            reports: Mutex::default(),
+        }
     }
 
     pub(crate) fn get(&self) -> Option<&Store> {
         self.opened.as_ref()?.as_ref().ok()
+    }
+
+    /// The store for backups and archives, which is the `[store]` unless `[backup]` names another. In a separate
+    /// directory, writes fail until the leader has written a marker there.
+    pub(crate) fn backups(&self) -> Option<&Store> {
+        self.backups.as_ref()
     }
 
     /// The result of this queen's latest check, with the store's URL or the error.

@@ -27,28 +27,42 @@ pub struct StoreConfig {
 
 /// An invalid `[store]` section. The message omits the value, which may contain a password.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("{}", self.in_section("store"))]
 pub enum ConfigError {
     /// The URL has another scheme.
-    #[error("store.url must be s3://BUCKET/PREFIX or file:///PATH")]
     Scheme,
     /// The URL names no valid directory.
-    #[error("store.url must have an absolute path after file://, as in file:///mnt/antfarm, without `..`")]
     Directory,
     /// The URL names no valid bucket.
-    #[error("store.url must have a bucket's name after s3://, which consists of letters, digits, `.`, `-` and `_`")]
     Bucket,
     /// The part after the bucket is not valid.
-    #[error("store.url must have a prefix without empty names, `.`, `..`, `?`, `#` and control characters")]
     Prefix,
     /// The endpoint is not a plain HTTP URL.
-    #[error("store.endpoint must be https://HOST[:PORT] or http://HOST[:PORT], without a user name or a query")]
     Endpoint,
     /// The region is not a name.
-    #[error("store.region must consist of letters, digits, `.`, `-` and `_`")]
     Region,
     /// A key that only S3 uses is set for a directory.
-    #[error("store.{0} applies only to an s3:// store")]
     OnlyForS3(&'static str),
+}
+
+impl ConfigError {
+    /// The message, for a section that has the keys of `[store]`.
+    pub fn in_section(self, section: &str) -> String {
+        let rule = match self {
+            Self::Scheme => "url must be s3://BUCKET/PREFIX or file:///PATH",
+            Self::Directory => "url must have an absolute path after file://, as in file:///mnt/antfarm, without `..`",
+            Self::Bucket => {
+                "url must have a bucket's name after s3://, which consists of letters, digits, `.`, `-` and `_`"
+            }
+            Self::Prefix => "url must have a prefix without empty names, `.`, `..`, `?`, `#` and control characters",
+            Self::Endpoint => {
+                "endpoint must be https://HOST[:PORT] or http://HOST[:PORT], without a user name or a query"
+            }
+            Self::Region => "region must consist of letters, digits, `.`, `-` and `_`",
+            Self::OnlyForS3(key) => &format!("{key} applies only to an s3:// store"),
+        };
+        format!("{section}.{rule}")
+    }
 }
 
 /// A valid `store.url`.

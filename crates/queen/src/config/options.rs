@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use antfarm_env::{Env, Identity};
-use antfarm_model::{Order, Placement, TokenHash};
+use antfarm_model::{Order, Placement, Span, TokenHash};
 use antfarm_store::InjectedBackend;
 use antfarm_tls::{Files, LoadError, Tls};
 use serde::{Deserialize, Serialize};
@@ -13,7 +13,7 @@ use super::settings::SETTINGS;
 use super::{QueenConfig, Size};
 
 /// TOML sections that contain only `QueenOptions` keys. Version 0.1.0 rejects these sections, even if they are empty.
-pub(super) const SECTIONS: [&str; 4] = ["tls", "auth", "drills", "store"];
+pub(super) const SECTIONS: [&str; 5] = ["tls", "auth", "drills", "store", "backup"];
 
 /// Additional settings of a queen. New keys go here, because a new `QueenConfig` field would break callers' struct
 /// literals.
@@ -67,6 +67,23 @@ pub struct QueenOptions {
     /// The SHA-256 hash, in hex, of an `operate` token that the cluster accepts until it is revoked.
     #[serde(rename = "auth.bootstrap_token_sha256", skip_serializing_if = "Option::is_none")]
     pub bootstrap_token_sha256: Option<String>,
+    /// The interval between automatic backups. `None` turns them off.
+    #[serde(rename = "backup.every", with = "super::text::optional_span", skip_serializing_if = "Option::is_none")]
+    pub backup_every: Option<Span>,
+    /// The number of automatic backups to keep. `None` means 24.
+    #[serde(rename = "backup.keep", skip_serializing_if = "Option::is_none")]
+    pub backup_keep: Option<u32>,
+    /// Where backups and archives are kept. `None` means the `[store]`.
+    #[serde(rename = "backup.url", skip_serializing_if = "Option::is_none")]
+    pub backup_url: Option<String>,
+    #[serde(rename = "backup.endpoint", skip_serializing_if = "Option::is_none")]
+    pub(super) backup_endpoint: Option<String>,
+    #[serde(rename = "backup.region", skip_serializing_if = "Option::is_none")]
+    pub(super) backup_region: Option<String>,
+    #[serde(rename = "backup.credentials_file", skip_serializing_if = "Option::is_none")]
+    pub(super) backup_credentials_file: Option<PathBuf>,
+    #[serde(rename = "backup.ca", skip_serializing_if = "Option::is_none")]
+    pub(super) backup_ca: Option<PathBuf>,
     // The keys of `[store]`, which `store` and `set_store` read and write together.
     #[serde(rename = "store.url", skip_serializing_if = "Option::is_none")]
     pub(super) store_url: Option<String>,
@@ -90,7 +107,8 @@ impl QueenOptions {
     /// Resolves relative file paths against `directory`, the directory of the configuration file.
     #[must_use]
     pub fn resolved_in(mut self, directory: &Path) -> Self {
-        for path in [&mut self.tls_ca, &mut self.tls_cert, &mut self.tls_key].into_iter().flatten() {
+        let of_backups = [&mut self.backup_credentials_file, &mut self.backup_ca];
+        for path in [&mut self.tls_ca, &mut self.tls_cert, &mut self.tls_key].into_iter().chain(of_backups).flatten() {
             *path = directory.join(&path);
         }
         if let Some(store) = self.store() {
@@ -156,7 +174,7 @@ impl QueenOptions {
             ),
         ];
         let broken = rules.into_iter().filter(|(broken, _)| *broken).map(|(_, error)| error.to_owned());
-        hosts.chain(broken).chain(self.store_error())
+        hosts.chain(broken).chain(self.store_error().or_else(|| self.backup_error()))
     }
 }
 

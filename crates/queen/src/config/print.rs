@@ -73,6 +73,8 @@ impl QueenConfig {
                 Some(value) => writeln!(text, "{name} = {value}"),
                 None if SWITCHES.contains(&setting.key) => writeln!(text, "# {name} = true"),
                 None if setting.key == "scheduler.order" => writeln!(text, "# {name} = \"fair\""),
+                None if setting.key == "backup.every" => writeln!(text, "# {name} = \"1h\""),
+                None if setting.key == "backup.keep" => writeln!(text, "# {name} = 24"),
                 None if setting.key == "store.url" => writeln!(text, "# {name} = \"s3://bucket/antfarm\""),
                 None if setting.key == "allowed_hosts" => writeln!(text, "# {name} = [\"antfarm.example.com\"]"),
                 None => writeln!(text, "# {name} = \"\""),

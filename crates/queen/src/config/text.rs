@@ -17,3 +17,18 @@ pub(super) mod span {
         Span::deserialize_text::<D, String>(deserializer)?.parse().map_err(D::Error::custom)
     }
 }
+
+/// Like [`span`], for an option that is skipped if it is `None`.
+pub(super) mod optional_span {
+    use antfarm_model::Span;
+    use serde::{Deserializer, Serialize as _, Serializer};
+
+    #[expect(clippy::ref_option, reason = "serde calls it with a reference")]
+    pub(in super::super) fn serialize<S: Serializer>(span: &Option<Span>, serializer: S) -> Result<S::Ok, S::Error> {
+        span.map(|span| span.to_string()).serialize(serializer)
+    }
+
+    pub(in super::super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Span>, D::Error> {
+        super::span::deserialize(deserializer).map(Some)
+    }
+}

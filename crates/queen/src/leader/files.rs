@@ -8,6 +8,7 @@ use antfarm_model::{ForagerNo, StoreMarker};
 use antfarm_protocol::{ClusterStore, Extension, ForagerStore, StoreStatus, Transfer, Transfers};
 use antfarm_scheduler::{AttemptId, Command, FilesCommand, State};
 
+use super::backups::Backups;
 use super::connections::{Connection, Connections};
 use super::context::Context;
 use super::dispatch::Dispatcher;
@@ -35,6 +36,7 @@ pub(super) struct Files {
     reports: Arc<SharedReports>,
     /// `None` if this queen has no store.
     upkeep: Option<StoreUpkeep>,
+    _backups: Option<Backups>,
 }
 
 impl Files {
@@ -42,7 +44,16 @@ impl Files {
         let reports = context.shared.store.start_reports();
         let upkeep = StoreUpkeep::start(&context, Arc::clone(&reports));
         let (marker, (unannounced, unchecked, proposed)) = (context.read(State::store_marker), Default::default());
-        Self { context, marker, unannounced, unchecked, proposed, reports, upkeep }
+        Self {
+            _backups: Backups::start(&context.shared),
+            context,
+            marker,
+            unannounced,
+            unchecked,
+            proposed,
+            reports,
+            upkeep,
+        }
     }
 
     pub(super) fn upkeep(&self) -> Option<&StoreUpkeep> {

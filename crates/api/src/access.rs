@@ -51,6 +51,7 @@ impl Operation {
             | Self::ListTools
             | Self::ShowTool
             | Self::ShowDrill
+            | Self::ListDrills
             | Self::ReadBundle
             | Self::ListFiles
             | Self::ReadFile

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use self::builder::{Builder, Components};
 use crate::requests::{
-    BundleQuery, ClusterQuery, CommonQuery, DecideRequest, DrillRequest, EndDrillRequest, EventsQuery, FaultRequest,
+    BundleQuery, ClusterQuery, CommonQuery, DecideRequest, DrillReportRequest, DrillRequest, EventsQuery, FaultRequest,
     GraphFilter, GraphQuery, MemberRequest, RemoveMemberQuery, TokenRequest, TransferRequest,
 };
 use crate::{Event, GraphState, InstanceState, OnDeadline, OnFailure, Operation, Problem, headers, views};
@@ -126,8 +126,9 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
         O::CreateToken => op.body::<TokenRequest>().json::<views::TokenView>().or_created(),
         O::RevokeToken => op.empty("204", "Revoked."),
         O::ShowDrill => op.json::<views::DrillStatus>(),
+        O::ListDrills => op.query::<CommonQuery>().json::<views::DrillResults>(),
         O::PutDrill => op.body::<DrillRequest>().json::<views::DrillView>(),
-        O::EndDrill => op.body::<EndDrillRequest>().json::<views::DrillView>(),
+        O::EndDrill => op.body::<DrillReportRequest>().json::<views::DrillView>(),
         O::InjectFault => op.body::<FaultRequest>().json::<views::FaultView>(),
         O::HealFault => op.empty("204", "No fault of this drill is active."),
         O::PutBundle => op.body_as(BYTES, &json!({})).json::<views::BundleView>().or_created(),

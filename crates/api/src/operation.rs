@@ -191,4 +191,6 @@ operations! {
     PreviewPrune: GET "/v1/store/inherited",
     /// Deletes another cluster's objects, except those of graphs that this cluster still has.
     PruneStore: POST "/v1/store/inherited/{id}/prune",
+    /// Returns the results of recent drills, and when each drill last passed.
+    ListDrills: GET "/v1/drills",
 }

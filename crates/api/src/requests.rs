@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::views::JsonText;
+use crate::views::{DrillResultView, JsonText};
 use crate::{DrillState, FaultKind, TokenRole, Verdict};
 
 /// Resolves an instance in `needs_decision`.
@@ -129,11 +129,22 @@ pub struct DrillRequest {
 
 /// Ends a drill.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct EndDrillRequest {
     /// `passed`, `failed` or `aborted`.
     pub state: DrillState,
+}
+
+/// Ends a drill, and optionally reports its results.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = EndDrillRequest))]
+#[serde(deny_unknown_fields)]
+pub struct DrillReportRequest {
+    /// `passed`, `failed` or `aborted`.
+    pub state: DrillState,
+    /// The result of each drill in the run, at most 32. Needs feature level 3.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub results: Vec<DrillResultView>,
 }
 
 /// Injects a fault into the receiving queen. The fields taken from `GET /v1/drill` make a retry safe.

@@ -1,7 +1,7 @@
 //! Drill requests. Status and fault requests apply to the queen that responds, so use a client with only that queen.
 
-use antfarm_api::requests::{DrillRequest, EndDrillRequest, FaultRequest};
-use antfarm_api::views::{DrillStatus, DrillView, FaultView};
+use antfarm_api::requests::{DrillReportRequest, DrillRequest, FaultRequest};
+use antfarm_api::views::{DrillResultView, DrillResults, DrillStatus, DrillView, FaultView};
 use antfarm_api::{DrillState, Operation};
 use antfarm_model::DrillId;
 use hyper::StatusCode;
@@ -29,7 +29,23 @@ impl Client {
 
     /// Ends a drill. The leader then removes its canaries.
     pub async fn end_drill(&self, id: DrillId, state: DrillState) -> Result<DrillView, ClientError> {
-        self.post(path(Operation::EndDrill, &[&id.to_string()]), &EndDrillRequest { state }).await
+        self.report_drill(id, state, Vec::new()).await
+    }
+
+    /// Ends a drill with results, which the cluster keeps. Needs feature level 3, unless `results` is empty.
+    pub async fn report_drill(
+        &self,
+        id: DrillId,
+        state: DrillState,
+        results: Vec<DrillResultView>,
+    ) -> Result<DrillView, ClientError> {
+        self.post(path(Operation::EndDrill, &[&id.to_string()]), &DrillReportRequest { state, results }).await
+    }
+
+    /// The results of recent drills, and when each drill last passed.
+    pub async fn drill_results(&self) -> Result<DrillResults, ClientError> {
+        let results = self.read(path(Operation::ListDrills, &[])).await;
+        results.map_err(|error| error.or_old_queen(StatusCode::NOT_FOUND.as_u16()))
     }
 
     /// Makes the responding queen inject a fault into itself.

@@ -4,17 +4,23 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use antfarm_client::views::DrillStatus;
+use antfarm_client::api::AlarmName;
+use antfarm_client::views::{Alarm, DrillStatus};
 use antfarm_model::DrillId;
 
 /// The default duration of a fault. The actual duration is at least four times the expected failover time, unless that
 /// exceeds the maximum that the queens allow.
 const FAULT_DURATION: Duration = Duration::from_secs(4);
 
+/// Warnings that only remind an operator of a task. A fault is no riskier while they are raised, so they neither block
+/// nor stop a drill.
+const REMINDERS: &[AlarmName] = &[AlarmName::DecisionNeeded];
+
 /// Each queen's status in member order, or the error from requesting it.
 pub(crate) struct Statuses(pub(crate) Vec<Result<DrillStatus, String>>);
 
-/// A cluster with full redundancy: one leader, every queen caught up, no alarm, no fault, and no forager missing.
+/// A cluster with full redundancy: one leader, every queen caught up, no alarm except [`REMINDERS`], no fault, and no
+/// forager missing.
 #[derive(Debug, Clone)]
 pub(crate) struct Healthy {
     pub(crate) queens: Vec<DrillStatus>,
@@ -67,7 +73,9 @@ impl Statuses {
 /// Describes an alarm or a missing forager in `status`. Skips alarms about `ignored` members, and the canary foragers
 /// of `drill`.
 fn problem(status: &DrillStatus, ignored: &BTreeSet<u64>, drill: Option<DrillId>) -> Option<String> {
-    let alarm = status.alarms.iter().find(|alarm| alarm.member.is_none_or(|member| !ignored.contains(&member)));
+    let blocks = |alarm: &&Alarm| alarm.critical || !REMINDERS.contains(&alarm.name());
+    let alarm =
+        status.alarms.iter().filter(blocks).find(|alarm| alarm.member.is_none_or(|member| !ignored.contains(&member)));
     let missing = status.missing_foragers.iter().find(|name| drill.is_none_or(|drill| !drill.owns(name)));
     let alarm = alarm.map(|alarm| format!("alarm {}: {}", alarm.name, alarm.message));
     alarm.or_else(|| missing.map(|name| format!("forager {name} sends no heartbeats to queen {}", status.member)))
@@ -103,8 +111,6 @@ impl Healthy {
 
 #[cfg(test)]
 mod tests {
-    use antfarm_client::views::Alarm;
-
     use super::*;
 
     const DRILL: DrillId = DrillId(1);
@@ -144,6 +150,18 @@ mod tests {
         assert_eq!(problem(|all| all[2].alarms.push(alarm(None))), Err("alarm some: text".to_owned()));
         let missing = problem(|all| all[0].missing_foragers.push("f".to_owned()));
         assert_eq!(missing, Err("forager f sends no heartbeats to queen 1".to_owned()));
+    }
+
+    #[test]
+    fn a_reminder_neither_blocks_nor_stops_a_drill_and_hides_no_other_alarm() {
+        for &name in REMINDERS {
+            let reminder = Alarm { name: name.into(), ..alarm(None) };
+            let with = |alarms: &[&Alarm]| statuses(|all| all[1].alarms.extend(alarms.iter().copied().cloned()));
+            let before = with(&[&reminder]).into_healthy(100).expect("it is healthy");
+            assert_eq!(with(&[&reminder]).real_fault(&before, &BTreeSet::new(), DRILL), None);
+            assert!(with(&[&reminder, &alarm(None)]).into_healthy(100).is_err());
+            assert!(with(&[&Alarm { critical: true, ..reminder }]).into_healthy(100).is_err());
+        }
     }
 
     #[test]

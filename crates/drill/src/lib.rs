@@ -19,6 +19,7 @@ mod outcome;
 mod plan;
 mod queens;
 mod report;
+mod results;
 mod run;
 mod scenario;
 mod session;
@@ -27,10 +28,10 @@ mod trial;
 mod wait;
 mod writer;
 
-use antfarm_cli_support::Global;
 use antfarm_cli_support::console::Console;
 use antfarm_cli_support::exit::Exit;
 use antfarm_cli_support::table::Table;
+use antfarm_cli_support::{Global, connection};
 use clap::{Args, Subcommand, ValueEnum};
 use serde_json::json;
 
@@ -56,6 +57,7 @@ enum Command {
     #[command(after_long_help = include_str!("help/drill-list.txt"))]
     List,
     Run(run::RunArgs),
+    Results(results::ResultsArgs),
 }
 
 impl Drill {
@@ -65,6 +67,7 @@ impl Drill {
         match &self.command {
             Command::List => list(console),
             Command::Run(run) => run.run(global, console),
+            Command::Results(results) => connection::with(global, async |client| results.run(&client, console).await),
         }
     }
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use antfarm_cli_support::table::Table;
 use antfarm_client::api::DrillState;
+use antfarm_client::views::DrillResultView;
 use antfarm_model::WallTime;
 use antfarm_report::{Spread, format_ms, millis};
 use serde::Serialize;
@@ -127,6 +128,36 @@ impl Report {
         }
     }
 
+    /// The result of each drill that began, for the cluster to keep.
+    pub(crate) fn results(&self) -> Vec<DrillResultView> {
+        let result = |drill: &DrillReport| {
+            let (state, detail) = self.verdict(drill)?;
+            let complete = self.outcomes.iter().filter(|outcome| outcome.scenario == drill.name && outcome.complete);
+            let write_gap = complete.filter_map(Outcome::write_gap).max();
+            Some(DrillResultView {
+                name: drill.name.to_string(),
+                state,
+                trials: drill.totals.trials.try_into().unwrap_or(u32::MAX),
+                write_gap_ms: write_gap.and_then(|gap| gap.as_millis().try_into().ok()),
+                detail: detail[..detail.floor_char_boundary(DrillResultView::MAX_DETAIL_BYTES)].to_owned(),
+            })
+        };
+        self.drills.iter().filter_map(result).collect()
+    }
+
+    /// How a drill ended, with its last evidence, its worst violation or the run's error. `None` if it did not begin.
+    fn verdict<'a>(&'a self, drill: &'a DrillReport) -> Option<(DrillState, &'a str)> {
+        if drill.passed {
+            return Some((DrillState::Passed, drill.runs.last().map_or("", |run| &run.evidence)));
+        }
+        let violations = self.violations.iter().filter(|violation| violation.drill == drill.name);
+        if let Some(worst) = violations.min_by_key(|violation| violation.kind == ViolationKind::BudgetMissed) {
+            return Some((DrillState::Failed, &worst.message));
+        }
+        let stopped = self.drills.iter().find(|drill| drill.totals.trials < drill.planned_trials as usize)?;
+        self.error.as_deref().filter(|_| stopped.name == drill.name).map(|error| (DrillState::Aborted, error))
+    }
+
     pub(crate) fn text(&self) -> String {
         let mut table = Table::new(&COLUMNS);
         self.rows().for_each(|row| table.row(row));
@@ -150,15 +181,11 @@ impl Report {
                 format!("{} / {}", format_ms(spread.median_ms), format_ms(spread.max_ms))
             })
         };
-        let is_unfinished = |drill: &&DrillReport| drill.totals.trials < drill.planned_trials as usize;
-        let stopped = self.drills.iter().find(is_unfinished).filter(|_| self.error.is_some()).map(|drill| drill.name);
         self.drills.iter().map(move |drill| {
-            let has_violation = self.violations.iter().any(|violation| violation.drill == drill.name);
-            let result = match (drill.passed, has_violation, stopped != Some(drill.name)) {
-                (true, _, _) => "passed",
-                (false, true, _) => "FAILED",
-                (false, false, true) => "not run",
-                (false, false, false) => "aborted",
+            let result = match self.verdict(drill) {
+                Some((DrillState::Failed, _)) => "FAILED",
+                Some((state, _)) => state.as_str(),
+                None => "not run",
             };
             let totals = &drill.totals;
             [

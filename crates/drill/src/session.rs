@@ -6,7 +6,6 @@ use std::time::Duration;
 use antfarm_cli_support::console::Console;
 use antfarm_cli_support::interrupts::Interrupts;
 use antfarm_client::ClientError;
-use antfarm_client::api::DrillState;
 use antfarm_env::{Env, SystemEnvironment};
 use antfarm_model::{DrillId, WallTime};
 use anyhow::{anyhow, bail, ensure};
@@ -23,7 +22,7 @@ use crate::plan::{Plan, Step};
 use crate::queens::Queens;
 use crate::report::Report;
 use crate::trial::{Trial, Unconfirmed};
-use crate::wait;
+use crate::{results, wait};
 
 const RENEW_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -71,7 +70,7 @@ impl<'a> Session<'a> {
         };
         let mut report = Report::new(&session, started_at, outcomes, ended.err().map(|error| format!("{error:#}")));
         let cleaned = tokio::select! {
-            cleaned = session.clean_up(report.state(), interrupts.any()) => cleaned,
+            cleaned = session.clean_up(&report, interrupts.any()) => cleaned,
             () = interrupts.reach(2) => Err(anyhow!("interrupted again")),
         };
         if let Err(error) = cleaned {
@@ -162,10 +161,12 @@ impl<'a> Session<'a> {
         join_all(queen_indexes.into_iter().map(|queen_index| self.queens.at(queen_index).heal_fault(self.id))).await;
     }
 
-    async fn clean_up(&self, state: DrillState, was_interrupted: bool) -> anyhow::Result<()> {
-        let client = &self.queens.client;
+    async fn clean_up(&self, report: &Report, was_interrupted: bool) -> anyhow::Result<()> {
+        let (client, state) = (&self.queens.client, report.state());
         self.heal(0..client.servers().len()).await;
-        let ended = client.end_drill(self.id, state).await;
+        let keeps_results = self.queens.cluster.feature_level >= results::FEATURE_LEVEL;
+        let ended =
+            client.report_drill(self.id, state, if keeps_results { report.results() } else { Vec::new() }).await;
         if self.console.is_terminal() {
             self.console.progress("removing the canaries");
         }

@@ -3,6 +3,7 @@
 //! Only the leader counts assignments and results, so a sum over all queens counts each once. Counters are kept here;
 //! `gauges.rs` reads the other metrics at each scrape.
 
+mod drills;
 mod files;
 mod gauges;
 mod page;
@@ -237,6 +238,7 @@ impl Metrics {
         gauges::add(&mut page, shared, &status);
         files::add(&mut page, shared);
         shared.replica.read(|state| schedules::add(&mut page, state, WallTime(shared.env.wall_ms())));
+        shared.replica.read(|state| drills::add(&mut page, state, WallTime(shared.env.wall_ms())));
         page.encode(epoch)
     }
 }

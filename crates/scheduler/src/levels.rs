@@ -57,6 +57,8 @@ pub enum Rule {
     RestoreAwaitsToolGrace,
     /// The state holds bundles, the store's marker and the outputs of instances.
     Files,
+    /// The state holds the results of recent drills.
+    DrillHistory,
 }
 
 impl Rule {
@@ -85,6 +87,7 @@ impl Rule {
             | Self::RetryOverlap
             | Self::RestoredGraphs
             | Self::RestoreAwaitsToolGrace
+            | Self::DrillHistory
             | Self::Files => FeatureLevel::V3,
         }
     }

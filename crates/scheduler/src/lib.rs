@@ -66,6 +66,6 @@ pub use levels::{Capability, Rule};
 pub use machine::Subjects;
 #[doc(hidden)]
 pub use state::{
-    PlacedInput, Predecessor, Request, RequestAnswer, RequestCounts, RequestError, RequestId, RestorePause,
-    StoredBundle, Tool,
+    DrillHistory, DrillResult, DrillRun, PlacedInput, Predecessor, Request, RequestAnswer, RequestCounts, RequestError,
+    RequestId, RestorePause, StoredBundle, Tool,
 };

@@ -5,6 +5,7 @@ mod arguments;
 mod backlog;
 mod cluster_uid;
 mod drill;
+mod drill_history;
 mod files;
 mod forager;
 mod gate;
@@ -44,6 +45,7 @@ pub(crate) use arguments::Template;
 pub(crate) use backlog::{Backlog, Change, Checkpoint, Edges, Settled, Task};
 pub use cluster_uid::ClusterUid;
 pub use drill::{Drill, DrillOutcome};
+pub use drill_history::{DrillHistory, DrillResult, DrillRun};
 pub use files::StoredBundle;
 pub(crate) use files::{BundleRecord, Files};
 pub(crate) use forager::{Absence, CLASSES, ForagerFiles, ForagerRecord};
@@ -112,6 +114,7 @@ pub(crate) struct Core {
     pub(crate) restore: Option<Restore>,
     pub(crate) cluster_uid: Option<ClusterUid>,
     pub(crate) drill: Option<Drill>,
+    pub(crate) drill_history: Arc<DrillHistory>,
     pub(crate) schedules: Schedules,
     pub(crate) access: Access,
     pub(crate) requests: Requests,

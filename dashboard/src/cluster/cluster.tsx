@@ -12,6 +12,7 @@ import { Badge } from "../components/state";
 import { bytes, count } from "../format";
 import { link } from "../router";
 import { Charts, recentRate } from "./charts";
+import { Drills } from "./drills";
 import { Leaders } from "./leaders";
 import { RestoreNotice } from "./restore";
 import { Store } from "./store";
@@ -67,6 +68,7 @@ export function Cluster(): JSX.Element {
         </section>
       </div>
       {history.data && <Charts samples={history.data.samples} nowMs={cluster.wall_ms - (cluster.wall_ms % 1_000)} />}
+      <Drills />
       <Store />
     </>
   );

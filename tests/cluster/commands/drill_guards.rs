@@ -120,6 +120,12 @@ fn a_confirmed_drill_is_recorded_and_fails_if_it_exceeds_its_time_budget() {
         "{report}"
     );
     assert_eq!(drill_events(&cluster), ["running", "passed", "running", "failed"]);
+    let kept = cluster.antfarm(&["drill", "results", "--json"]).exits(0).json();
+    let failed = &kept["runs"][0]["results"][0];
+    assert!(failed["state"] == "failed" && failed["detail"] == report["violations"][0]["message"], "{kept}");
+    assert!(failed["write_gap_ms"].is_u64() && kept["last_passes"][0]["name"] == "transfer", "{kept}");
+    let text = cluster.antfarm(&["drill", "results"]).exits(0).stdout;
+    assert!(text.contains("isolate-leader  failed"), "{text}");
     assert_untouched(&cluster);
 }
 

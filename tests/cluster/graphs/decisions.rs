@@ -88,3 +88,15 @@ fn a_decision_to_retry_runs_the_node_once_more() {
         "a repeated decision starts nothing"
     );
 }
+
+#[test]
+fn a_pending_decision_does_not_block_a_drill() {
+    let (cluster, _) = undecided();
+    wait_until("a drill to be allowed during the alarm", GRAPH_TIMEOUT, || {
+        let alarms = cluster.leader().http().get("/v1/drill")?.ok()?["alarms"].take();
+        ensure!(alarms[0]["name"] == "decision_needed", "{alarms}");
+        let checked = cluster.antfarm(&["drill", "run", "transfer", "--dry-run"]);
+        ensure!(checked.code == Some(0), "{}", checked.stderr);
+        Ok(())
+    });
+}

@@ -65,3 +65,64 @@ pub struct FaultView {
     /// Whether an `isolate` or `delay_canaries` fault has stalled any traffic.
     pub held_traffic: bool,
 }
+
+/// The results that the cluster keeps, from feature level 3.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct DrillResults {
+    /// The latest 50 runs that have ended, newest first.
+    pub runs: Vec<DrillRunView>,
+    /// The last pass of each drill, by name, even if its run is no longer kept.
+    pub last_passes: Vec<DrillPass>,
+}
+
+/// A run of one or more drills that has ended.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = DrillRun))]
+pub struct DrillRunView {
+    /// The drill id.
+    pub id: String,
+    /// A description of the plan.
+    pub plan: String,
+    /// How the run ended.
+    pub state: DrillState,
+    /// When the run ended, in RFC 3339.
+    pub ended_at: String,
+    /// One result for each drill that began. Empty if the run expired, or if its client reported none.
+    pub results: Vec<DrillResultView>,
+}
+
+/// What a client measured in one drill of a run.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = DrillResult))]
+pub struct DrillResultView {
+    /// The drill's name, such as `kill-leader`. Any valid name is accepted.
+    pub name: String,
+    /// `passed`, `failed` or `aborted`.
+    pub state: DrillState,
+    /// The number of completed trials.
+    pub trials: u32,
+    /// The longest write gap, if one was measured.
+    #[serde(default)]
+    pub write_gap_ms: Option<u64>,
+    /// What the drill observed, or why it did not pass; at most 256 bytes.
+    #[serde(default)]
+    pub detail: String,
+}
+
+impl DrillResultView {
+    /// The size limit of `detail`.
+    pub const MAX_DETAIL_BYTES: usize = 256;
+}
+
+/// The last time that a drill passed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct DrillPass {
+    /// The drill's name.
+    pub name: String,
+    /// When its run ended, in RFC 3339.
+    pub passed_at: String,
+    /// Milliseconds since then.
+    pub age_ms: u64,
+}

@@ -180,6 +180,9 @@ fn size_of_command(command: &Command) -> usize {
         Command::Decide(_) => 1 << 17,
         Command::Lease(LeaseCommand::Leave { unconfirmed, .. }) => 130 + unconfirmed.len() * 32,
         Command::Drill(DrillCommand::Start { plan, .. }) => plan.len(),
+        Command::Drill(DrillCommand::Report { results, .. }) => {
+            results.iter().map(|result| size_of_val(result) + result.name.as_str().len() + result.detail.len()).sum()
+        }
         Command::Schedule(command) => command.size(),
         Command::Files(command) => command.size(),
         Command::Request(command) => match **command {

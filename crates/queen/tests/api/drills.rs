@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use antfarm_api::requests::FaultRequest;
-use antfarm_api::views::{DrillStatus, FaultView};
+use antfarm_api::views::{DrillResultView, DrillStatus, FaultView};
 use antfarm_api::{DrillState, FaultKind, ProblemType};
+use antfarm_client::Ask;
 use antfarm_model::{DrillId, FeatureLevel};
 use antfarm_queen::ProcessFault;
 use tokio::time::{sleep, timeout};
@@ -115,4 +116,48 @@ async fn an_isolated_leader_is_replaced_and_rejoins_when_the_fault_expires_or_is
         assert_eq!((rejoined.term, rejoined.leader), (majority.term, majority.leader));
         assert!(rejoined.fault.is_some_and(|fault| !fault.active));
     }
+}
+
+fn passed(name: &str) -> DrillResultView {
+    let (name, detail) = (name.to_owned(), "seen".to_owned());
+    DrillResultView { name, state: DrillState::Passed, trials: 2, write_gap_ms: Some(40), detail }
+}
+
+#[tokio::test(start_paused = true)]
+async fn results_outlive_their_leader_and_each_queen_reports_the_age_of_the_last_pass() {
+    let mut cluster = in_drill(3, &[]).await;
+    let results = vec![passed("our-own"), DrillResultView { state: DrillState::Failed, ..passed("transfer") }];
+    cluster.client().report_drill(DRILL, DrillState::Failed, results.clone()).await.expect("it runs");
+    let leader = usize::try_from(status(&cluster, 1).await.leader.expect("one leads")).expect("it is small");
+    cluster.stop(leader).await;
+    sleep(Duration::from_secs(20)).await;
+    let kept = cluster.client().drill_results().await.expect("a majority remains");
+    let ([run], [pass]) = (&kept.runs[..], &kept.last_passes[..]) else { panic!("{kept:?}") };
+    assert_eq!((&run.results, pass.name.as_str(), &pass.passed_at), (&results, "our-own", &run.ended_at));
+    for queen in (1..=3).filter(|queen| *queen != leader) {
+        let page = cluster.client_of(&[queen]).ask(&Ask::read("/metrics")).await.expect("it responds").body;
+        let page = String::from_utf8_lossy(&page);
+        let age =
+            page.lines().find_map(|line| line.strip_prefix("antfarm_drill_last_pass_age_seconds{drill=\"our-own\"} "));
+        assert!(age.and_then(|age| age.parse().ok()).is_some_and(|age: f64| (20.0..30.0).contains(&age)), "{page}");
+        assert!(page.contains("antfarm_drill_last_run_failed 1") && !page.contains("drill=\"transfer"), "{page}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn invalid_results_are_refused_with_the_cause() {
+    let cluster = in_drill(1, &[]).await;
+    for (results, cause) in [
+        (vec![passed("a b")], "invalid drill name"),
+        (vec![passed("a"); 2], "a has two results"),
+        (vec![passed("a"); 33], "at most 32 items"),
+        (vec![DrillResultView { detail: "x".repeat(257), ..passed("a") }], "at most 256 bytes"),
+        (vec![DrillResultView { state: DrillState::Running, ..passed("a") }], "state must be"),
+        (vec![DrillResultView { state: DrillState::Failed, ..passed("a") }], "a did not pass"),
+    ] {
+        let problem =
+            refused(cluster.client().report_drill(DRILL, DrillState::Passed, results).await).expect_err(cause);
+        assert!(problem.status == 400 && problem.detail.contains(cause), "{problem}");
+    }
+    assert_eq!(cluster.client().drill_results().await.expect("it responds").runs, []);
 }

@@ -6,14 +6,16 @@ use antfarm_model::{DrillId, Span};
 
 use super::{Answer, Step};
 use crate::command::{DrillCommand, Event, Refusal};
-use crate::state::{Drill, DrillOutcome, Reply};
+use crate::levels::Rule;
+use crate::state::{Drill, DrillOutcome, DrillResult, DrillRun, Reply};
 
 impl Step<'_> {
     pub(super) fn drill(&mut self, command: &DrillCommand) -> Answer {
         match command {
             DrillCommand::Start { id, plan, ttl } => self.start_drill(*id, plan, *ttl),
             DrillCommand::Renew { id, ttl } => self.renew_drill(*id, *ttl),
-            DrillCommand::End { id, outcome } => self.end_drill(*id, *outcome),
+            DrillCommand::End { id, outcome } => self.end_drill(*id, *outcome, &[]),
+            DrillCommand::Report { id, outcome, results } => self.end_drill(*id, *outcome, results),
         }
     }
 
@@ -38,7 +40,7 @@ impl Step<'_> {
         Ok(Reply::Done)
     }
 
-    fn end_drill(&mut self, id: DrillId, outcome: DrillOutcome) -> Answer {
+    fn end_drill(&mut self, id: DrillId, outcome: DrillOutcome, results: &[DrillResult]) -> Answer {
         let now = self.elapsed();
         let drill = self.state.core.drill.as_mut().filter(|drill| drill.id == id);
         let drill = drill.ok_or(Refusal::DrillNotRunning(id))?;
@@ -47,6 +49,11 @@ impl Step<'_> {
         if drill.outcome.is_none() && !was_renewed {
             drill.outcome = Some(outcome);
             let plan = drill.plan.clone();
+            if self.state.core.follows(Rule::DrillHistory) {
+                let run =
+                    DrillRun { id, plan: plan.clone(), outcome, ended_at: self.wall(), results: results.to_vec() };
+                Arc::make_mut(&mut self.state.core.drill_history).record(run);
+            }
             self.emit(Event::Drill { id, plan, outcome: Some(outcome) });
         }
         Ok(Reply::Done)

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use antfarm_model::{DrillId, Span};
 use serde::{Deserialize, Serialize};
 
-use crate::state::DrillOutcome;
+use crate::state::{DrillOutcome, DrillResult};
 
 /// A change to the drill record. Each command is idempotent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,5 +32,15 @@ pub enum DrillCommand {
         id: DrillId,
         /// How the drill ended.
         outcome: DrillOutcome,
+    },
+    /// Reports what the running drill measured, which also ends it. Needs feature level 3.
+    #[doc(hidden)]
+    Report {
+        /// The latest drill.
+        id: DrillId,
+        /// How the run ended as a whole.
+        outcome: DrillOutcome,
+        /// The result of each drill in the run.
+        results: Vec<DrillResult>,
     },
 }

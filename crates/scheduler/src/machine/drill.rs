@@ -6,12 +6,18 @@ use std::ops::Bound;
 use antfarm_model::{DrillId, Name};
 
 use super::State;
-use crate::state::{Drill, Forager, GraphRecord};
+use crate::state::{Drill, DrillHistory, Forager, GraphRecord};
 
 impl State {
     /// The running drill, or the one that ended last.
     pub fn drill(&self) -> Option<&Drill> {
         self.core.drill.as_ref()
+    }
+
+    /// The results of recent drills.
+    #[doc(hidden)]
+    pub fn drill_history(&self) -> &DrillHistory {
+        &self.core.drill_history
     }
 
     /// Whether any graph, forager or tool of a drill exists.

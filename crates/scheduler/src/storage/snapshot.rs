@@ -20,8 +20,8 @@ use crate::command::CodecError;
 use crate::levels::Rule;
 use crate::machine::State;
 use crate::state::{
-    AttemptId, ClusterUid, Core, Drill, ForagerRecord, GraphSummary, Instance, Limiter, NodeProgress, Position,
-    RequestsRecord, Restore, Settings, Tombstone, ToolRecord, Turns, Upload, of_core,
+    AttemptId, ClusterUid, Core, Drill, DrillHistory, ForagerRecord, GraphSummary, Instance, Limiter, NodeProgress,
+    Position, RequestsRecord, Restore, Settings, Tombstone, ToolRecord, Turns, Upload, of_core,
 };
 use crate::storage::codec;
 pub(crate) use additions::{AccessRecord, LeaseRecord, SchedulesRecord};
@@ -102,6 +102,7 @@ pub(crate) enum Record {
     Restore(Restore),
     ClusterUid(ClusterUid),
     Drill(Drill),
+    DrillHistory(Arc<DrillHistory>),
     /// A part of the schedules. These records follow those of the graphs.
     Schedules(SchedulesRecord),
     Access(AccessRecord),
@@ -193,7 +194,8 @@ fn leading_records(core: &Core) -> Records<'_> {
     let level = (core.feature_level > FeatureLevel::V1).then_some(Record::FeatureLevel(core.feature_level));
     let settings = core.settings.map(|settings| Record::Settings { settings, lease_horizon: core.lease_horizon });
     let (restore, uid) = (core.restore.map(Record::Restore), core.cluster_uid.map(Record::ClusterUid));
-    let singles = [Some(header), level, settings, restore, uid, core.drill.clone().map(Record::Drill)];
+    let drills = (!core.drill_history.runs.is_empty()).then(|| Record::DrillHistory(Arc::clone(&core.drill_history)));
+    let singles = [Some(header), level, settings, restore, uid, core.drill.clone().map(Record::Drill), drills];
     concat([
         Box::new(singles.into_iter().flatten()),
         Box::new(tools),
@@ -285,6 +287,7 @@ fn take(core: &mut Core, partial: &mut Option<(GraphHead, GraphBody)>, record: R
         Record::Restore(restore) => core.restore = Some(restore),
         Record::ClusterUid(uid) => core.cluster_uid = Some(uid),
         Record::Drill(drill) => core.drill = Some(drill),
+        Record::DrillHistory(history) => core.drill_history = history,
         Record::RemovedMembers(removed) => core.removed_members = removed,
         Record::Settings { settings, lease_horizon } => {
             (core.settings, core.lease_horizon) = (Some(settings), lease_horizon);

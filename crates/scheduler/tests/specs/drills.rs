@@ -1,8 +1,11 @@
 //! One drill runs at a time, an abandoned drill expires, and cleanup removes only the drill's own graphs, foragers and
 //! tools.
 
-use antfarm_model::{CostClass, DrillId, EffectClass, Elapsed, Epoch, FeatureLevel, Span, WallTime};
-use antfarm_scheduler::{Command, DrillCommand, DrillOutcome, Entry, LoadError, Refusal, Reply, State};
+use antfarm_model::{CostClass, DrillId, EffectClass, Elapsed, Epoch, FeatureLevel, Name, Span, WallTime};
+use antfarm_scheduler::{
+    Command, DrillCommand, DrillHistory, DrillOutcome, DrillResult, Entry, LoadError, Refusal, Reply, RestorePlan,
+    State,
+};
 use expect_test::expect;
 
 use crate::cluster::Cluster;
@@ -105,4 +108,62 @@ fn drill_commands_and_the_snapshot_record_match_the_golden_bytes() {
         0202000002
         0202000601087472616e73666572fb983a0102"#]]
     .assert_eq(&stored.map(hex).collect::<Vec<_>>().join("\n"));
+}
+
+fn report(id: DrillId, name: &str, outcome: DrillOutcome) -> Command {
+    let name = Name::new(name).expect("it is a name");
+    let results = vec![DrillResult { name, outcome, trials: 3, write_gap: Some(Span(40)), detail: "seen".into() }];
+    Command::Drill(DrillCommand::Report { id, outcome, results })
+}
+
+fn running_at_level_3() -> Cluster {
+    let mut cluster = running();
+    cluster.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::V3 }]);
+    cluster
+}
+
+#[test]
+fn no_results_are_kept_below_feature_level_3() {
+    let mut cluster = running();
+    assert!(matches!(cluster.apply_one(report(A, "a", DrillOutcome::Passed)), Err(Refusal::UpgradeRequired { .. })));
+    cluster.apply_one(end(A, DrillOutcome::Passed)).expect("it runs");
+    assert_eq!(cluster.state.drill_history(), &DrillHistory::default());
+}
+
+#[test]
+fn a_run_is_recorded_once_and_a_report_after_its_expiry_is_no_pass() {
+    let mut cluster = running_at_level_3();
+    cluster.apply(vec![report(A, "a", DrillOutcome::Passed), report(A, "again", DrillOutcome::Passed), start(B)]);
+    cluster.advance_and_work(TTL);
+    cluster.apply(vec![report(B, "late", DrillOutcome::Passed)]);
+    let history = cluster.state.drill_history();
+    let runs: Vec<_> = history.runs.iter().map(|run| (run.id, run.outcome, run.results.len())).collect();
+    assert_eq!(runs, [(A, DrillOutcome::Passed, 1), (B, DrillOutcome::Expired, 0)]);
+    assert!(history.last_passes.keys().map(Name::as_str).eq(["a"]));
+}
+
+#[test]
+fn the_history_is_bounded_and_failures_do_not_displace_a_last_pass() {
+    let mut cluster = running_at_level_3();
+    cluster.apply(vec![end(A, DrillOutcome::Aborted)]);
+    for number in (100..200).rev() {
+        let outcome = if number >= 160 { DrillOutcome::Passed } else { DrillOutcome::Failed };
+        cluster.advance_time(Span(1));
+        cluster.apply(vec![start(DrillId(number)), report(DrillId(number), &format!("d{number}"), outcome)]);
+    }
+    let history = cluster.state.drill_history();
+    assert!(history.runs.iter().map(|run| run.id.0).eq((100..150).rev()));
+    assert!(history.last_passes.keys().map(Name::to_string).eq((160..192).map(|number| format!("d{number}"))));
+}
+
+#[test]
+fn results_survive_the_log_a_snapshot_and_a_restore() {
+    let commands = vec![report(A, "a", DrillOutcome::Passed)];
+    let mut cluster = running_at_level_3();
+    cluster.apply(commands.clone());
+    let entry = Entry { epoch: Epoch(1), wall: WallTime(2), elapsed: Elapsed(3), commands };
+    assert_eq!(Entry::decode(&entry.encode()), Ok(entry));
+    let loaded = State::load(cluster.state.snapshot().records().map(Ok::<_, LoadError>)).expect("it loads");
+    let restored = loaded.into_restored_assuming(RestorePlan { seed: [1, 2], fence_above: 0 }, TTL);
+    assert_eq!((restored.drill_history(), restored.drill_history().runs.len()), (cluster.state.drill_history(), 1));
 }

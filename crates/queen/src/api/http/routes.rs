@@ -130,6 +130,7 @@ fn handler(operation: Operation) -> (Handler, Option<LeaderRoute>) {
         Operation::PutTool => (Handler::new(tools::put), proposed),
         Operation::DeleteTool => (Handler::new(tools::delete), proposed),
         Operation::ShowDrill => (Handler::new(drills::show), None),
+        Operation::ListDrills => (Handler::new(drills::results::list), current),
         Operation::PutDrill => (Handler::new(drills::put), proposed),
         Operation::EndDrill => (Handler::new(drills::end), proposed),
         Operation::InjectFault => (Handler::new(faults::inject), None),

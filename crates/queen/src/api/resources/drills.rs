@@ -1,14 +1,15 @@
 //! Routes that start, renew and end drills, and report this queen's readiness for one.
 
 pub(crate) mod faults;
+pub(crate) mod results;
 
 use std::time::Duration;
 
 use antfarm_api::DrillState;
-use antfarm_api::requests::{DrillRequest, EndDrillRequest, NoQuery};
+use antfarm_api::requests::{DrillReportRequest, DrillRequest, NoQuery};
 use antfarm_api::views::{DrillStatus, DrillView};
 use antfarm_model::{DrillId, Span};
-use antfarm_scheduler::{Command, DrillCommand, DrillOutcome, ForagerState, Refusal};
+use antfarm_scheduler::{Command, DrillCommand, ForagerState, Refusal};
 use axum::Json;
 use axum::extract::Path;
 use bytes::Bytes;
@@ -63,11 +64,15 @@ pub(crate) async fn put(api: Api, Path(id): Path<String>, _: NoQuery, body: Byte
 }
 
 pub(crate) async fn end(api: Api, Path(id): Path<String>, _: NoQuery, body: Bytes) -> Result<Json<DrillView>, Problem> {
-    let (id, EndDrillRequest { state }) = (drill_id(&id)?, json(&body)?);
-    let outcomes = [DrillOutcome::Passed, DrillOutcome::Failed, DrillOutcome::Aborted];
-    let outcome = outcomes.into_iter().find(|outcome| outcome.to_api() == state);
-    let outcome = outcome.ok_or_else(|| Problem::bad_request("state must be passed, failed or aborted"))?;
-    api.change_drill(id, DrillCommand::End { id, outcome }).await
+    let (id, DrillReportRequest { state, results }) = (drill_id(&id)?, json(&body)?);
+    let outcome = results::outcome(state)?;
+    let results = results::checked(results, outcome)?;
+    let command = if results.is_empty() {
+        DrillCommand::End { id, outcome }
+    } else {
+        DrillCommand::Report { id, outcome, results }
+    };
+    api.change_drill(id, command).await
 }
 
 pub(crate) fn drill_id(text: &str) -> Result<DrillId, Problem> {

@@ -222,6 +222,7 @@ macro_rules! other_records {
             | Record::RemovedMembers(_)
             | Record::Requests(_)
             | Record::Files(_)
+            | Record::DrillHistory(_)
     };
 }
 

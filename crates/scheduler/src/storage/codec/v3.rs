@@ -1,5 +1,6 @@
 //! Format version 3: the commands and snapshot records that feature level 3 adds. It may change until it is released.
 
+mod drill;
 pub(super) mod files;
 pub(super) mod instance;
 mod request;
@@ -12,8 +13,9 @@ use serde::{Deserialize, Serialize};
 use super::frozen::{Frozen, frozen};
 use super::v1::entry::AttemptsV1;
 use super::v2::CommandV2;
+use super::v2::drill::DrillOutcomeV2;
 use super::v2::schedule::{ScheduleRecordV2, ScheduleV2};
-use crate::command::{AttemptOutcome, Command, Entry, ScheduleCommand};
+use crate::command::{AttemptOutcome, Command, DrillCommand, Entry, ScheduleCommand};
 use crate::state::ScheduleRecord;
 use crate::storage::snapshot::{Record, SchedulesRecord, WorkflowRecord};
 
@@ -49,6 +51,11 @@ enum CommandV3 {
         definition: Box<ScheduleV2>,
         bundle: Option<[u8; 32]>,
     },
+    ReportDrill {
+        id: u64,
+        outcome: DrillOutcomeV2,
+        results: Vec<drill::DrillResultV3>,
+    },
 }
 
 impl Frozen<Command> for CommandV3 {
@@ -78,6 +85,9 @@ impl Frozen<Command> for CommandV3 {
             Command::Schedule(ScheduleCommand::Define { definition, bundle }) => {
                 Self::DefineSchedule { definition: Frozen::freeze(definition), bundle: Frozen::freeze(bundle) }
             }
+            Command::Drill(DrillCommand::Report { id, outcome, results }) => {
+                Self::ReportDrill { id: id.0, outcome: Frozen::freeze(outcome), results: Frozen::freeze(results) }
+            }
             older => Self::V2(CommandV2::freeze(older)),
         }
     }
@@ -85,6 +95,9 @@ impl Frozen<Command> for CommandV3 {
     fn thaw(self) -> Command {
         match self {
             Self::V2(older) => older.thaw(),
+            Self::ReportDrill { id, outcome, results } => {
+                Command::Drill(DrillCommand::Report { id: id.thaw(), outcome: outcome.thaw(), results: results.thaw() })
+            }
             Self::Restore(command) => Command::Restore(command.thaw()),
             Self::Request(command) => Command::Request(command.thaw()),
             Self::EndMasked { forager, attempts, result } => Command::End {
@@ -118,6 +131,7 @@ pub(super) enum RecordV3 {
     GraphBundle([u8; 32]),
     NodeFiles(Vec<(u32, Box<files::NodeFilesV3>)>),
     Schedule { record: Box<ScheduleRecordV2>, bundle: Option<[u8; 32]> },
+    DrillHistory(Box<drill::DrillHistoryV3>),
 }
 
 impl Frozen<Record> for RecordV3 {
@@ -139,6 +153,7 @@ impl Frozen<Record> for RecordV3 {
                 let older = ScheduleRecord { bundle: None, ..ScheduleRecord::clone(record) };
                 Self::Schedule { record: Box::new(Frozen::freeze(&older)), bundle: Frozen::freeze(&record.bundle) }
             }
+            Record::DrillHistory(history) => Self::DrillHistory(Frozen::freeze(history)),
             older => unreachable!("{older:?} is not a record of format version 3"),
         }
     }
@@ -148,6 +163,7 @@ impl Frozen<Record> for RecordV3 {
             Self::Restore(restore) => Record::Restore(restore.thaw()),
             Self::RestoredGraph(record) => Record::Workflow(WorkflowRecord::Restored(record.thaw())),
             Self::Requests(record) => Record::Requests(record.thaw()),
+            Self::DrillHistory(history) => Record::DrillHistory(history.thaw()),
             Self::ItemKeys => Record::Workflow(WorkflowRecord::ItemKeys),
             Self::Files(record) => Record::Files(record.thaw()),
             Self::GraphBundle(digest) => Record::Workflow(WorkflowRecord::Bundle(digest.thaw())),

@@ -57,6 +57,8 @@ pub enum Rule {
     RestoreAwaitsToolGrace,
     /// The state holds bundles, the store's marker and the outputs of instances.
     Files,
+    /// The Raft configuration may hold spares, and members that have replaced their disk.
+    Repairs,
     /// The state holds the results of recent drills.
     DrillHistory,
 }
@@ -86,6 +88,7 @@ impl Rule {
             | Self::LingeringPrograms
             | Self::RetryOverlap
             | Self::RestoredGraphs
+            | Self::Repairs
             | Self::RestoreAwaitsToolGrace
             | Self::DrillHistory
             | Self::Files => FeatureLevel::V3,

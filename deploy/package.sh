@@ -77,7 +77,7 @@ lay_out() {
   strip --remove-section=.comment -o "$tree/usr/bin/antfarm" "$binary"
   chmod 0755 "$tree/usr/bin/antfarm"
   install -D -m 0755 -t "$tree/usr/lib/antfarm" deploy/package/{grant-files,setup}
-  install -D -m 0644 -t "$tree/usr/lib/systemd/system" deploy/*.service
+  install -D -m 0644 -t "$tree/usr/lib/systemd/system" deploy/*.{service,timer}
   "$binary" completions bash > "$share/bash-completion/completions/antfarm"
   "$binary" completions zsh > "$share/zsh/vendor-completions/_antfarm"
   "$binary" completions fish > "$share/fish/vendor_completions.d/antfarm.fish"

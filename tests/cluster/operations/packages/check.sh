@@ -76,6 +76,8 @@ fresh_deb() {
   [ "$(stat -c %U /etc/unrelated)" = root ]
   [ "$(dpkg-deb --fsys-tarfile antfarm.deb | tar --list | grep -v '/$' | sort)" = "$(cd antfarm && find ./usr -type f | sort)" ]
   ls antfarm/usr/share/{man/man1/antfarm-submit.1.gz,bash-completion/completions/antfarm,doc/antfarm/THIRD-PARTY-LICENSES.gz}
+  ls /usr/lib/systemd/system/antfarm-drill.{service,timer}
+  [ ! -L /etc/systemd/system/timers.target.wants/antfarm-drill.timer ] # drills are opt-in
 
   both stop forager queen
   dpkg --purge --no-triggers antfarm

@@ -57,6 +57,7 @@ impl Operation {
             | Self::ReadFile
             | Self::ReadFiles
             | Self::ShowStore
+            | Self::ListBackups
             | Self::ShowOwnToken => Access::Token(TokenRole::Read),
             Self::SubmitGraph
             | Self::DeleteGraph
@@ -77,6 +78,7 @@ impl Operation {
             | Self::RemoveMember
             | Self::MoveMember
             | Self::Backup
+            | Self::ReadBackup
             | Self::TransferLeadership
             | Self::UpgradeCluster
             | Self::RemoveForager

@@ -79,7 +79,9 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
         O::PutMember => op.body::<MemberRequest>().json::<views::ChangedMember>().or_created(),
         O::RemoveMember => op.query::<RemoveMemberQuery>().empty("204", "Removed."),
         O::MoveMember => op.body::<crate::requests::MoveMemberRequest>().json::<views::ChangedMember>(),
-        O::Backup | O::ReadBundle | O::ReadFiles => op.query::<CommonQuery>().content(BYTES, &json!({})),
+        O::Backup | O::ReadBackup | O::ReadBundle | O::ReadFiles => {
+            op.query::<CommonQuery>().content(BYTES, &json!({}))
+        }
         O::ShowRestore => op.query::<crate::requests::RestoreQuery>().json::<views::RestoreReview>(),
         O::TransferLeadership => op.body::<TransferRequest>().json::<views::Transferred>(),
         O::UpgradeCluster => op.json::<views::Upgraded>(),
@@ -136,6 +138,7 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
         O::ListFiles => op.page().json::<views::FilePage>(),
         O::ReadFile => op.query::<crate::requests::FileQuery>().query::<CommonQuery>().content(BYTES, &json!({})),
         O::ShowStore => op.query::<CommonQuery>().json::<views::StoreView>(),
+        O::ListBackups => op.query::<CommonQuery>().json::<views::BackupList>(),
         O::AdoptStore => op.json::<views::StoreView>(),
         O::PreviewPrune => op.json::<views::InheritedView>(),
         O::PruneStore => op.body::<crate::requests::PruneRequest>().json::<views::NamespaceView>(),

@@ -191,6 +191,10 @@ operations! {
     PreviewPrune: GET "/v1/store/inherited",
     /// Deletes another cluster's objects, except those of graphs that this cluster still has.
     PruneStore: POST "/v1/store/inherited/{id}/prune",
+    /// Lists the verified automatic backups.
+    ListBackups: GET "/v1/cluster/backups",
+    /// Streams the automatic backup with this index, compressed with gzip.
+    ReadBackup: GET "/v1/cluster/backups/{id}",
     /// Returns the results of recent drills, and when each drill last passed.
     ListDrills: GET "/v1/drills",
 }

@@ -224,6 +224,7 @@ string_enum! {
     added {
         StoreUnreachable = "store_unreachable",
         StoreMismatch = "store_mismatch",
+        BackupOverdue = "backup_overdue",
     }
 }
 

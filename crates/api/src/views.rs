@@ -4,6 +4,7 @@
 //! same name returns it as an enum, for example [`GraphView::state()`].
 
 mod attempt;
+mod backup;
 mod cluster;
 mod drawing;
 mod drill;
@@ -22,6 +23,7 @@ mod token;
 mod tool;
 
 pub use attempt::*;
+pub use backup::*;
 pub use cluster::*;
 pub use drawing::*;
 pub use drill::*;

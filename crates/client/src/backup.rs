@@ -1,7 +1,8 @@
-//! Downloads a backup without holding it in memory.
+//! Lists backups, and downloads them without holding them in memory.
 
 use std::time::Duration;
 
+use antfarm_api::views::BackupList;
 use antfarm_api::{Operation, Problem, ProblemType};
 use bytes::Bytes;
 use http_body_util::BodyExt;
@@ -9,10 +10,13 @@ use hyper::StatusCode;
 use hyper::body::Incoming;
 use tokio::time::{Instant, sleep, timeout};
 
+use crate::address::path;
 use crate::answer::read_problem;
 use crate::client::Client;
 use crate::error::ClientError;
+use crate::files::FileStream;
 use crate::search::ROUND_PAUSE;
+use crate::store::or_unknown_route;
 use crate::transport::Ask;
 
 /// How long a queen has to start its response before the client tries the next one.
@@ -27,6 +31,16 @@ pub struct BackupStream {
 }
 
 impl Client {
+    /// Lists the verified automatic backups.
+    pub async fn backups(&self) -> Result<BackupList, ClientError> {
+        self.open(&Ask::read(Operation::ListBackups.path())).await.map_err(or_unknown_route)?.json().await
+    }
+
+    /// Downloads the automatic backup with this index, compressed with gzip.
+    pub async fn read_backup(&self, index: u64) -> Result<FileStream, ClientError> {
+        self.open(&Ask::read(path(Operation::ReadBackup, &[&index.to_string()]))).await
+    }
+
     /// Starts a backup that holds every write acknowledged so far. With `stale`, the first queen that responds sends its
     /// own state, which needs no quorum.
     pub async fn backup(&self, stale: bool) -> Result<BackupStream, ClientError> {

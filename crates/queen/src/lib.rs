@@ -5,6 +5,7 @@
 
 mod alarms;
 mod api;
+mod backups;
 mod capacity;
 mod compat;
 mod config;
@@ -23,6 +24,8 @@ mod shared;
 mod status;
 mod store;
 
+#[doc(hidden)]
+pub use backups::list_backups;
 pub use config::{
     EngineKind, InitialMember, InvalidConfig, LeaseConfig, LimitsConfig, Placement, QueenConfig, QueenOptions,
     RaftConfig, RetentionConfig, SchedulerConfig, Size, StorageConfig,

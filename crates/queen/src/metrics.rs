@@ -59,6 +59,7 @@ struct Counters {
     output_bytes: IntCounter,
     deleted_objects: IntCounter,
     deleted_bytes: IntCounter,
+    backup_failures: IntCounter,
     assign_latency: Histogram,
     commit_latency: Histogram,
     registry: Registry,
@@ -101,6 +102,7 @@ impl Default for Counters {
             output_bytes: counter("antfarm_output_bytes_total", "Size of the committed output files, in bytes."),
             deleted_objects: counter("antfarm_store_deleted_objects_total", "Objects deleted from the store."),
             deleted_bytes: counter("antfarm_store_deleted_bytes_total", "Size of the deleted objects, in bytes."),
+            backup_failures: counter("antfarm_backup_failures_total", "Failed tries to take or delete a backup."),
             assign_latency: latency(
                 "antfarm_assign_latency_seconds",
                 "Time from an instance becoming ready to its assignment being sent.",
@@ -183,6 +185,10 @@ impl Metrics {
     pub(crate) fn store_deleted(&self, usage: Usage) {
         self.0.deleted_objects.inc_by(usage.objects);
         self.0.deleted_bytes.inc_by(usage.bytes);
+    }
+
+    pub(crate) fn backup_failed(&self) {
+        self.0.backup_failures.inc();
     }
 
     /// Counts attempts that a forager rejected.

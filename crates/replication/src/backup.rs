@@ -8,6 +8,7 @@
 //!
 //! Numbers are little endian. The header and the records carry format versions of their own.
 
+mod compressed;
 #[cfg(test)]
 mod fuzz;
 #[cfg(test)]
@@ -21,6 +22,9 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use crate::codec::{self, Kind};
+
+#[doc(hidden)]
+pub use compressed::{compress, unpack_and_load};
 
 const MAGIC: [u8; 8] = *b"ANTFBACK";
 const VERSION: u16 = 1;
@@ -144,9 +148,13 @@ pub fn verify(file: impl Read) -> Result<Verified, BackupError> {
 pub fn load(mut file: impl Read + Seek) -> Result<(Verified, State), BackupError> {
     let verified = verify(&mut file)?;
     file.rewind()?;
+    Ok((verified, read_state(file)?))
+}
+
+fn read_state(mut file: impl Read) -> Result<State, BackupError> {
     read_start(&mut file)?;
     let records = std::iter::from_fn(|| read_frame(&mut file, usize::MAX).transpose()).skip(1);
-    Ok((verified, State::load(records)?))
+    State::load(records)
 }
 
 fn read_start(file: &mut impl Read) -> Result<(), BackupError> {

@@ -66,6 +66,6 @@ pub use levels::{Capability, Rule};
 pub use machine::Subjects;
 #[doc(hidden)]
 pub use state::{
-    DrillHistory, DrillResult, DrillRun, PlacedInput, Predecessor, Request, RequestAnswer, RequestCounts, RequestError,
-    RequestId, RestorePause, StoredBundle, Tool,
+    BackupRecord, Backups, DrillHistory, DrillResult, DrillRun, PlacedInput, Predecessor, Request, RequestAnswer,
+    RequestCounts, RequestError, RequestId, RestorePause, StoredBundle, Tool,
 };

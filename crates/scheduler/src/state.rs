@@ -3,6 +3,7 @@
 mod access;
 mod arguments;
 mod backlog;
+mod backups;
 mod cluster_uid;
 mod drill;
 mod drill_history;
@@ -43,6 +44,7 @@ pub(crate) use access::Access;
 pub use access::{Stamp, Token};
 pub(crate) use arguments::Template;
 pub(crate) use backlog::{Backlog, Change, Checkpoint, Edges, Settled, Task};
+pub use backups::{BackupRecord, Backups};
 pub use cluster_uid::ClusterUid;
 pub use drill::{Drill, DrillOutcome};
 pub use drill_history::{DrillHistory, DrillResult, DrillRun};

@@ -16,6 +16,10 @@ pub(crate) fn heartbeat(namespace: Namespace) -> String {
     format!("{namespace}/heartbeat")
 }
 
+pub(crate) fn backups(namespace: Namespace) -> String {
+    format!("{namespace}/backups")
+}
+
 pub(crate) fn graphs(namespace: Namespace) -> String {
     format!("{namespace}/graphs")
 }
@@ -56,9 +60,13 @@ pub(crate) fn is_marker(key: &str) -> bool {
     key.split('/').nth(1) == Some("markers")
 }
 
+pub(crate) fn is_backup(key: &str) -> bool {
+    key.split('/').nth(1) == Some("backups")
+}
+
 /// Whether the replicated state can refer to the object, which must therefore survive a power failure.
 pub(crate) fn must_be_durable(key: &str) -> bool {
-    is_marker(key) || key.split('/').nth(3) == Some("files")
+    is_marker(key) || is_backup(key) || key.split('/').nth(3) == Some("files")
 }
 
 fn attempt_name(key: ObjectKey) -> String {
@@ -83,6 +91,6 @@ pub(crate) fn parse_attempt(namespace: Namespace, graph: GraphNo, name: &str) ->
     })
 }
 
-fn number<T: FromStr + ToString>(text: &str) -> Option<T> {
+pub(crate) fn number<T: FromStr + ToString>(text: &str) -> Option<T> {
     text.parse().ok().filter(|number: &T| number.to_string() == text)
 }

@@ -4,6 +4,7 @@
 //! crate is internal to Antfarm, and its items may change at any time.
 
 mod backend;
+mod backups;
 mod cache;
 mod config;
 mod download;
@@ -25,6 +26,7 @@ mod upload;
 pub use backend::{
     Backend, BackendError, Children, InjectedBackend, MemoryBackend, MemoryObjects, is_credential_variable,
 };
+pub use backups::{BackupId, BackupReceipt, ListedBackup};
 pub use cache::{Cache, Space};
 pub use config::{ConfigError, StoreConfig};
 pub use download::{DownloadError, Source};

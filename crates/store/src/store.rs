@@ -123,7 +123,9 @@ impl Store {
             self.delete(&[heartbeat]).await?;
             usage += Usage { objects: 1, bytes };
         }
-        if self.list(&keys::graphs(namespace)).await? == Children::default() {
+        if self.list(&keys::graphs(namespace)).await? == Children::default()
+            && self.backup_usage(namespace).await?.objects == 0
+        {
             self.remove_leftovers(&own).await?;
         }
         Ok(usage)
@@ -168,7 +170,7 @@ impl Store {
         StoreError { action, url: Arc::clone(&self.url), cause }
     }
 
-    async fn delete(&self, keys: &[String]) -> Result<(), StoreError> {
+    pub(crate) async fn delete(&self, keys: &[String]) -> Result<(), StoreError> {
         for batch in keys.chunks(MAX_KEYS_PER_DELETE) {
             self.backend.delete(batch).await.map_err(|cause| self.error("delete from", cause))?;
         }

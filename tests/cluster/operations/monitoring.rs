@@ -15,7 +15,8 @@ use crate::support::fixtures::{GRAPH_TIMEOUT, SHORT_TIMEOUT, array};
 const SERIES: &str = include_str!("monitoring/series.txt");
 
 /// Metrics that can be absent on a healthy cluster without TLS. The queen's unit tests cover the counters in this list.
-const OPTIONAL_METRICS: [&str; 6] = [
+const OPTIONAL_METRICS: [&str; 7] = [
+    "antfarm_backup_age_seconds",
     "antfarm_certificate_expiry_seconds",
     "antfarm_drill_last_pass_age_seconds",
     "antfarm_elections_total",

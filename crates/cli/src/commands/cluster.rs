@@ -1,6 +1,8 @@
 //! `antfarm cluster`: status, leadership and membership of the queens.
 
 mod backup;
+mod backup_source;
+mod backups;
 mod decide;
 mod inspect;
 mod members;
@@ -55,6 +57,7 @@ enum Command {
     #[command(after_long_help = include_str!("../help/cluster-upgrade.txt"))]
     Upgrade,
     Backup(backup::Backup),
+    Backups(backups::Backups),
     #[command(flatten)]
     Offline(Offline),
     Review(review::Review),
@@ -97,6 +100,9 @@ impl Cluster {
         if let Command::Init(init) = &self.command {
             return init.run(console);
         }
+        if let Command::Backups(backups) = &self.command {
+            return backups.run(global, console);
+        }
         if let Command::Offline(command) = &self.command {
             return match command {
                 Offline::Inspect(inspect) => inspect.run(console),
@@ -106,7 +112,7 @@ impl Cluster {
             };
         }
         connection::with(global, async |client| match &self.command {
-            Command::Init(_) | Command::Offline(_) => unreachable!("it needs no connection"),
+            Command::Init(_) | Command::Backups(_) | Command::Offline(_) => unreachable!("it needs no connection"),
             Command::Backup(backup) => backup.run(&client, console).await,
             Command::Review(review) => review.run(&client, console).await,
             Command::Decide(decide) => decide.run(&client, console).await,

@@ -8,6 +8,7 @@ use antfarm_api::views::{Alarm, Resources};
 use antfarm_model::{MemberId, WallTime};
 use antfarm_tls::Validity;
 
+use super::backup::backup_overdue;
 use super::peers::Peer;
 use super::store::{StoreObservations, store_mismatch, store_unreachable};
 use super::work::WorkScan;
@@ -69,6 +70,7 @@ pub(super) fn evaluate(observed: &Observations) -> Vec<Alarm> {
         certificate_expiring,
         store_unreachable,
         store_mismatch,
+        backup_overdue,
     ];
     single.iter().filter_map(|rule| rule(observed)).chain(per_member.iter().flat_map(|rule| rule(observed))).collect()
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use antfarm_model::{CostClass, GraphNo, LogIndex};
 use antfarm_scheduler::{Explanation, ForagerState, InstanceId, InstanceState, Obstacle, Reason, State, explain};
 
+use super::backup::Overdue;
 use crate::metrics::ready_age::ReadyAge;
 use crate::shared::Shared;
 
@@ -14,13 +15,14 @@ const INTERVAL: Duration = Duration::from_secs(2);
 /// Maximum number of ready queues scanned per cost class. Each costs O(foragers) while the state lock is held.
 const MAX_QUEUES: usize = 32;
 
-/// The results of the leader's last scan. Empty on a follower.
+/// The results of the last scan. A follower has only `backup`.
 #[derive(Debug, Clone, Default)]
 pub(super) struct WorkScan {
     /// Ready instances that are unassigned despite free slots, each with its waiting time and the reason.
     pub(super) unassigned: BTreeMap<InstanceId, (Duration, Explanation)>,
     /// How many instances need a decision, and the first graph that has one.
     pub(super) undecided: Option<(u64, String)>,
+    pub(super) backup: Option<Overdue>,
 }
 
 pub(super) async fn run(shared: &Shared) {
@@ -38,7 +40,7 @@ pub(super) async fn run(shared: &Shared) {
                 own.replica.checkpoints().take_while_idle();
             }
             own.replica.read(|state| ready_age.sample(state, own.env.monotonic()));
-            (scan(&own, assignments != before.1), ready_age)
+            (WorkScan { backup: Overdue::observe(&own, INTERVAL), ..scan(&own, assignments != before.1) }, ready_age)
         });
         let (work, sampled) = work.await;
         ready_age = sampled;

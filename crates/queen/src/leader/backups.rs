@@ -1,46 +1,226 @@
-//! The leader's writes to the store for backups.
+//! Takes, verifies and prunes automatic backups, in a task beside the leader's loop.
+//!
+//! ```text
+//! BeginBackup ─▶ write ─▶ read back, load ─▶ KeepBackup ─▶ receipt ─▶ ForgetBackups ─▶ delete
+//! ```
+//!
+//! The steps after `KeepBackup` follow from the state, so the next leader completes them. A deletion needs a committed
+//! state in which the backup is obsolete, so a deposed leader deletes nothing that the cluster keeps.
 
+use std::io::Cursor;
+use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_model::StoreMarker;
-use antfarm_scheduler::State;
-use antfarm_store::Store;
+use antfarm_model::{GraphNo, Namespace, Span, StoreMarker, WallTime};
+use antfarm_replication::backup::{self, BackupError};
+use antfarm_scheduler::{BackupRecord, FilesCommand, InstanceState, Refusal, Rule, State};
+use antfarm_store::{BackupId, BackupReceipt, Store, StoreError};
 use tokio::sync::oneshot;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
+use crate::backups::is_due;
+use crate::proposal_queue::ProposeFailure;
 use crate::shared::Shared;
+use crate::store::SharedReports;
 
-const RETRY: Duration = Duration::from_secs(1);
+/// Interval between looks at the state and the clock.
+const POLL: Duration = Duration::from_millis(100);
+
+/// Interval between checks that the store still has the newest backup.
+const CHECK_INTERVAL: Duration = Duration::from_mins(1);
+
+/// The delay after a failure doubles from this value up to [`MAX_RETRY`] or `backup.every`.
+const MIN_RETRY: Duration = Duration::from_secs(1);
+
+const MAX_RETRY: Duration = Duration::from_mins(1);
+
+/// How long a new cluster's first backup waits for the marker of the `[store]`.
+const MARKER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A handle to the task. Dropping it stops the task.
 pub(super) struct Backups {
     _stop: oneshot::Sender<()>,
 }
 
+#[derive(Debug, thiserror::Error)]
+enum Failure {
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error("the leader does not see the cluster's store: {detail}")]
+    OtherStore { detail: String },
+    #[error("the store did not return the backup as it was written")]
+    ReadBack,
+    #[error("the backup does not load: {0}")]
+    Load(#[from] BackupError),
+    #[error("a graph was retried or another backup began before the state was copied")]
+    Overtaken,
+    #[error(transparent)]
+    Propose(#[from] ProposeFailure),
+    #[error(transparent)]
+    Refused(#[from] Refusal),
+}
+
+struct Task {
+    shared: Shared,
+    store: Store,
+    namespace: Namespace,
+}
+
 impl Backups {
     /// Returns `None` if this queen has no store for backups.
-    pub(super) fn start(shared: &Shared) -> Option<Self> {
+    pub(super) fn start(shared: &Shared, reports: Arc<SharedReports>) -> Option<Self> {
         let (store, own) = (shared.store.backups()?.clone(), shared.clone());
         let (stop, stopped) = oneshot::channel();
         shared.env.spawn(async move {
             tokio::select! {
                 biased;
                 _ = stopped => {}
-                () = mark(&own, &store) => {}
+                () = run(own, store, &reports) => {}
             }
         });
         Some(Self { _stop: stop })
     }
 }
 
-/// Writes a marker into a separate store, because a directory accepts no other object first.
-async fn mark(shared: &Shared, store: &Store) {
-    while shared.options.has_separate_backup_store() {
-        if let Some(namespace) = shared.replica.read(State::namespace)
-            && store.write_marker(StoreMarker { namespace, id: 0 }).await.is_ok()
-        {
-            return;
+async fn run(shared: Shared, store: Store, reports: &SharedReports) {
+    let namespace = until(&shared, |state| state.namespace().filter(|_| state.follows(Rule::Files))).await;
+    let task = Task { shared: shared.clone(), store, namespace };
+    let Some(every) = shared.options.backup_every else {
+        // Archives need the marker too.
+        while shared.options.has_separate_backup_store() && task.prepare_store().await.is_err() {
+            sleep(MIN_RETRY).await;
         }
-        sleep(RETRY).await;
+        return;
+    };
+    let mut retry = MIN_RETRY;
+    loop {
+        // Also delete after a failure: the store may be full of failed backups.
+        let error = task.bring_up_to_date(every).await.and(task.delete_obsolete().await).err();
+        reports.lock().backup_error = error.as_ref().map(ToString::to_string);
+        if let Some(error) = error {
+            tracing::warn!(%error, "cannot take or delete a backup; retrying");
+            shared.metrics.backup_failed();
+            sleep(retry).await;
+            retry = (retry * 2).min(MAX_RETRY).min(every.to_std());
+        } else {
+            retry = MIN_RETRY;
+            let due = until(&shared, |state| is_due(state, every, task.now()).then_some(()));
+            let _ = timeout(CHECK_INTERVAL, due).await; // either one starts a round
+        }
     }
+}
+
+async fn until<T>(shared: &Shared, find: impl Fn(&State) -> Option<T>) -> T {
+    loop {
+        if let Some(found) = shared.replica.read(&find) {
+            return found;
+        }
+        sleep(POLL).await;
+    }
+}
+
+impl Task {
+    /// Takes a backup if one is due, or if the store has lost the newest.
+    async fn bring_up_to_date(&self, every: Span) -> Result<(), Failure> {
+        if !self.publish_newest().await? || self.shared.replica.read(|state| is_due(state, every, self.now())) {
+            self.take().await?;
+            self.publish_newest().await?;
+            return Ok(());
+        }
+        self.prepare_store().await
+    }
+
+    async fn take(&self) -> Result<(), Failure> {
+        let (shared, taken_at) = (&self.shared, self.now());
+        self.propose(FilesCommand::BeginBackup { taken_at }).await?;
+        let begun = shared.replica.read(|state| {
+            let pending = state.backups().pending.as_ref()?;
+            (pending.taken_at == taken_at && pins_all_files(pending, state)).then(|| (pending.index, state.snapshot()))
+        });
+        let (index, snapshot) = begun.ok_or(Failure::Overtaken)?;
+        self.prepare_store().await?;
+
+        let (id, cluster) = (BackupId { namespace: self.namespace, index }, shared.config.cluster_id.clone());
+        let pack = move || (backup::compress(cluster, taken_at, &snapshot), snapshot.digest());
+        let (packed, digest) = shared.env.blocking(pack).await;
+        let bytes = packed.len();
+        self.store.put_backup(id, packed.into()).await?;
+
+        let stored = self.store.read_backup(&id.key(), None).await?.ok_or(Failure::ReadBack)?;
+        let load = move || backup::unpack_and_load(Cursor::new(stored)).map(|(_, state)| state.snapshot().digest());
+        if shared.env.blocking(load).await? != digest {
+            return Err(Failure::ReadBack);
+        }
+        self.propose(FilesCommand::KeepBackup { index }).await?;
+        tracing::info!(url = self.store.backup_url(id), bytes, "backup taken and verified");
+        Ok(())
+    }
+
+    /// Gives the newest kept backup its receipt, and only then forgets those beyond `backup.keep`. Returns `false` if the
+    /// store has lost that backup.
+    async fn publish_newest(&self) -> Result<bool, Failure> {
+        let kept = self.shared.replica.read(|state| state.backups().kept.clone());
+        let Some(newest) = kept.last() else { return Ok(true) };
+        let listed = self.store.backups(self.namespace).await?;
+        let Some(listed) = listed.iter().find(|it| it.id.index == newest.index && it.bytes.is_some()) else {
+            return Ok(false);
+        };
+        if !listed.has_receipt {
+            let receipt = BackupReceipt {
+                cluster: self.shared.config.cluster_id.clone(),
+                wall_ms: newest.taken_at.0,
+                graphs: newest.graphs,
+                open_graphs: newest.open_graphs,
+                pinned: newest.pinned.iter().map(|graph| graph.0).collect(),
+            };
+            self.store.put_backup_receipt(listed.id, &receipt).await?;
+        }
+        if let excess @ 1.. = kept.len().saturating_sub(self.shared.options.backups_kept().max(1) as usize) {
+            self.propose(FilesCommand::ForgetBackups { before: kept[excess].index }).await?;
+        }
+        Ok(true)
+    }
+
+    async fn delete_obsolete(&self) -> Result<(), Failure> {
+        let backups = self.shared.replica.read(|state| state.backups().clone());
+        let listed = self.store.backups(self.namespace).await?;
+        // If the queens have different stores by mistake, a forgotten backup can be the last good one in this store.
+        let last_good = listed.iter().rfind(|it| it.has_receipt && it.bytes.is_some()).map(|it| it.id);
+        for id in listed.into_iter().map(|it| it.id) {
+            if backups.is_obsolete(id.index) && Some(id) != last_good {
+                self.store.delete_backup(id).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks that the `[store]` is the cluster's. A separate store gets a marker, because a directory accepts no other
+    /// object first.
+    async fn prepare_store(&self) -> Result<(), Failure> {
+        if self.shared.options.has_separate_backup_store() {
+            let marker = StoreMarker { namespace: self.namespace, id: 0 };
+            if !self.store.has_marker(marker).await? {
+                self.store.write_marker(marker).await?;
+            }
+            return Ok(());
+        }
+        let _ = timeout(MARKER_TIMEOUT, until(&self.shared, State::store_marker)).await; // the check names the cause
+        let marker = self.shared.verify_store().await;
+        marker.map(drop).ok_or_else(|| Failure::OtherStore { detail: self.shared.store.status().1 })
+    }
+
+    async fn propose(&self, command: FilesCommand) -> Result<(), Failure> {
+        let answers = self.shared.proposal_queue.propose(vec![command.into()]).await?;
+        Ok(answers.into_iter().try_for_each(|answer| answer.map(drop))?)
+    }
+
+    fn now(&self) -> WallTime {
+        WallTime(self.shared.env.wall_ms())
+    }
+}
+
+/// Whether a backup pins every open graph that has stored files. The state can be a few entries past its beginning.
+fn pins_all_files(backup: &BackupRecord, state: &State) -> bool {
+    let mut open = state.graphs_from(GraphNo(0)).filter(|it| it.finished_at.is_none() && it.shape().has_outputs());
+    open.all(|graph| backup.pins(graph.no) || graph.counts().of(InstanceState::Succeeded) == 0)
 }

@@ -1,7 +1,7 @@
 //! Deletes the objects of removed graphs and abandoned attempts from the cluster's own namespace.
 //!
-//! A sweep lists objects first, and then deletes those that the committed state does not need. No later state needs
-//! them either, so even a deposed leader deletes only garbage. Hints decide only when and where to look.
+//! A sweep lists objects first, and then deletes those that the committed state and its backups do not need. No later
+//! state needs them either, so even a deposed leader deletes only garbage. Hints decide only when and where to look.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -149,7 +149,7 @@ impl Sweeper<'_> {
         let (mut steps, mut with_outputs) = (Vec::new(), BTreeSet::new());
         for some in listed.chunks(LOOKUPS_PER_LOCK) {
             self.shared.replica.read(|state| {
-                for &graph in some {
+                for &graph in some.iter().filter(|graph| !state.backups().pins(**graph)) {
                     if state.is_graph_gone(graph) {
                         steps.push((graph, Step::DeleteGraph));
                     } else if state.graph(graph).is_some_and(|record| record.shape().has_outputs()) {
@@ -200,8 +200,9 @@ async fn delete_abandoned(
 ) -> Result<(), StoreError> {
     let listed = store.attempts(namespace, graph).await?;
     for some in listed.chunks(LOOKUPS_PER_LOCK) {
-        let unneeded: Vec<_> =
-            shared.replica.read(|state| some.iter().copied().filter(|key| !state.may_need(key)).collect());
+        let unneeded: Vec<_> = shared.replica.read(|state| {
+            some.iter().copied().filter(|key| !state.may_need(key) && !state.backups().pins(graph)).collect()
+        });
         for key in unneeded {
             shared.metrics.store_deleted(store.delete_attempt(key).await?);
         }

@@ -1,9 +1,11 @@
-//! Gauges about bundles, the object store and file transfers.
+//! Gauges about bundles, backups, the object store and file transfers.
 
+use antfarm_model::WallTime;
 use antfarm_protocol::StoreStatus;
 use antfarm_scheduler::State;
 
 use super::page::Page;
+use crate::backups::newest_age;
 use crate::shared::Shared;
 
 const STATUSES: [(&str, StoreStatus); 4] = [
@@ -18,6 +20,12 @@ pub(super) fn add(page: &mut Page, shared: &Shared) {
     let (bundles, bytes) = shared.replica.read(State::bundle_totals);
     page.gauge("antfarm_bundles", "Bundles in the replicated state.", bundles);
     page.gauge("antfarm_bundle_bytes", "Size of the bundles in the replicated state, in bytes.", bytes);
+    let now = WallTime(shared.env.wall_ms());
+    let (backups, age) = shared.replica.read(|state| (state.backups().kept.len(), newest_age(state, now)));
+    page.gauge("antfarm_backups", "Verified automatic backups that the cluster keeps.", backups);
+    if let Some(age) = age {
+        page.gauge("antfarm_backup_age_seconds", "Age of the newest verified automatic backup.", age.0 / 1_000);
+    }
     let (current, _) = shared.store.status();
     let statuses = STATUSES.map(|(label, status)| (label, u64::from(status == current)));
     page.gauges("antfarm_store_status", "1 for the result of this queen's latest store check.", "status", statuses);

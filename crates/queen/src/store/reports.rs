@@ -26,6 +26,8 @@ pub(crate) struct Reports {
     pub(crate) write_error: Option<String>,
     /// Why the latest sweep failed.
     pub(crate) sweep_error: Option<String>,
+    /// Why the latest try to take or delete a backup failed.
+    pub(crate) backup_error: Option<String>,
 }
 
 pub(crate) struct ForagerReport {

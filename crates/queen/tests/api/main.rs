@@ -4,6 +4,7 @@
 
 mod alarms;
 mod authorization;
+mod backups;
 mod bundles;
 mod capacity;
 mod clocks;

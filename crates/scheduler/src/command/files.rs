@@ -1,8 +1,8 @@
-//! The commands about bundles, the object store and uploads of outputs.
+//! The commands about bundles, the object store, uploads of outputs and backups.
 
 use std::sync::Arc;
 
-use antfarm_model::{ContentDigest, ForagerNo, Incarnation, StoreMarker};
+use antfarm_model::{ContentDigest, ForagerNo, Incarnation, LogIndex, StoreMarker, WallTime};
 use serde::{Deserialize, Serialize};
 
 use super::{Command, GraphSource};
@@ -56,6 +56,21 @@ pub enum FilesCommand {
         /// The attempt.
         attempt: AttemptId,
     },
+    /// Begins an automatic backup in place of any pending one, and pins the files of the open graphs.
+    BeginBackup {
+        /// The leader's clock.
+        taken_at: WallTime,
+    },
+    /// Records that the pending backup was read back and loaded. Does nothing if another has begun since.
+    KeepBackup {
+        /// The entry that began the backup.
+        index: LogIndex,
+    },
+    /// Forgets older backups, but never the newest. This permits their deletion.
+    ForgetBackups {
+        /// The oldest backup that stays.
+        before: LogIndex,
+    },
 }
 
 impl FilesCommand {
@@ -69,7 +84,10 @@ impl FilesCommand {
             | Self::KeepBundle { .. }
             | Self::SetStore { .. }
             | Self::ForagerStore { .. }
-            | Self::Uploading { .. } => 0,
+            | Self::Uploading { .. }
+            | Self::BeginBackup { .. }
+            | Self::KeepBackup { .. }
+            | Self::ForgetBackups { .. } => 0,
         }
     }
 }

@@ -7,7 +7,7 @@ use antfarm_planted::{Bug, planted};
 
 use super::State;
 use crate::levels::{Capability, Rule};
-use crate::state::{AttemptId, FileSupport, Files, StoredBundle};
+use crate::state::{AttemptId, Backups, FileSupport, Files, StoredBundle};
 
 impl State {
     /// The bundle with this digest.
@@ -33,6 +33,12 @@ impl State {
     #[doc(hidden)]
     pub fn inherited_namespaces(&self) -> Vec<Namespace> {
         self.core.files.inherited.iter().map(|(_, namespace)| *namespace).collect()
+    }
+
+    /// The automatic backups.
+    #[doc(hidden)]
+    pub fn backups(&self) -> &Backups {
+        &self.core.files.backups
     }
 
     /// The marker that identifies the cluster's store.
@@ -113,6 +119,7 @@ impl State {
         assert!(self.follows(Rule::Files) || *files == Files::default(), "files need level 3");
         assert!(files.marker.is_none_or(|it| Some(it.namespace) == self.namespace()), "the marker is the cluster's");
         assert!(files.inherited.len() <= Files::MAX_INHERITED, "inherited namespaces are bounded");
+        assert!(files.backups.is_ordered(), "backups and their pins are in order");
         let mut users: BTreeMap<ContentDigest, usize> = files.bundles.iter().map(|(digest, _)| (*digest, 0)).collect();
         for digest in core.used_bundles() {
             *users.get_mut(&digest).expect("a bundle that is used is stored") += 1;

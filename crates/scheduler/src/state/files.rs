@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use antfarm_model::{ContentDigest, Elapsed, Fence, Namespace, Span, StoreMarker};
 
-use super::Core;
+use super::{Backups, Core};
 use crate::collections::{COUNTERS, Memo, SharedMap, allocated, of_shared};
 
 /// The replicated state about files that belongs to no graph and no forager. Empty below feature level 3.
@@ -15,6 +15,7 @@ pub(crate) struct Files {
     pub(crate) marker: Option<StoreMarker>,
     /// The namespaces of the clusters that restores replaced, oldest first, each with a lower bound of its fences.
     pub(crate) inherited: Vec<(Fence, Namespace)>,
+    pub(crate) backups: Backups,
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -44,6 +45,7 @@ impl Files {
     /// Forgets the store, which the restored cluster must identify again under its own namespace. `first_fence` is a
     /// lower bound of the replaced cluster's fences.
     pub(crate) fn restore(&mut self, first_fence: Fence) {
+        self.backups = Backups::default();
         self.inherited.extend(self.marker.take().map(|marker| (first_fence, marker.namespace)));
         self.inherited.drain(..self.inherited.len().saturating_sub(Self::MAX_INHERITED));
     }
@@ -51,7 +53,7 @@ impl Files {
     /// Memory use in bytes. O(parts).
     pub(crate) fn bytes(&self) -> usize {
         let archives = self.bundles.iter().map(|(_, record)| record.archive.bytes());
-        self.bundles.bytes() + archives.sum::<usize>() + size_of_val(&*self.inherited)
+        self.bundles.bytes() + archives.sum::<usize>() + size_of_val(&*self.inherited) + self.backups.bytes()
     }
 }
 

@@ -30,6 +30,9 @@ const DIRECTORY_BITS: u32 = 0o2777;
 
 const FILE_BITS: u32 = 0o666;
 
+/// The bits that the directory of backups never gets, because they hold all arguments and results.
+const OTHERS_BITS: u32 = 0o007;
+
 #[derive(Clone)]
 pub(crate) struct DirectoryBackend {
     root: Arc<Path>,
@@ -162,6 +165,7 @@ fn create_parents(root: &Path, key: &str) -> io::Result<()> {
     let mut parent = root.to_owned();
     for name in key.split('/').take(key.matches('/').count()) {
         let directory = parent.join(name);
+        let bits = if keys::is_backup(key) && parent != root { bits & !OTHERS_BITS } else { bits };
         match fs::create_dir(&directory) {
             Err(error) if error.kind() != ErrorKind::AlreadyExists => return Err(error),
             Ok(()) | Err(_) => set_mode(&directory, bits)?,

@@ -62,7 +62,7 @@ pub(super) fn configured_members(config: &QueenConfig) -> BTreeMap<MemberId, Mem
 pub(super) fn load_backup(path: &Path) -> anyhow::Result<(Verified, State)> {
     let name = path.display();
     let unreadable = |error| Stop::usage(format!("cannot read {name}: {error}"));
-    backup::load(BufReader::new(File::open(path).map_err(unreadable)?)).map_err(|error| {
+    backup::unpack_and_load(BufReader::new(File::open(path).map_err(unreadable)?)).map_err(|error| {
         if let BackupError::Io(error) = error { unreadable(error) } else { Stop::refused(format!("{name}: {error}")) }
     })
 }

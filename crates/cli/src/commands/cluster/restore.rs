@@ -7,12 +7,13 @@ use antfarm_env::{Env, SystemEnvironment};
 use antfarm_model::{MemberId, Span, WallTime};
 use antfarm_queen::QueenConfig;
 use antfarm_replication::Member;
-use antfarm_replication::backup::Header;
+use antfarm_replication::backup::{Header, Verified};
 use antfarm_replication::offline::{NewCluster, Store};
 use antfarm_scheduler::{RestorePlan, State};
 use clap::Args;
 use serde::Serialize;
 
+use super::backup_source;
 use super::offline::{self, Summary};
 use crate::console::Console;
 use crate::daemon::data_dir::DataDir;
@@ -33,7 +34,8 @@ const CLOCK_TOLERANCE: Span = Span::from_secs(60);
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/cluster-restore.txt"))]
 pub(super) struct Restore {
-    /// The backup
+    /// The backup: a file, a URL that `antfarm cluster backups` lists, or `latest` for the newest in the configured store
+    #[arg(value_name = "FILE|URL|latest")]
     file: PathBuf,
     #[command(flatten)]
     queen: offline::QueenFile,
@@ -64,6 +66,9 @@ pub(crate) struct LoadedBackup {
 /// The result of a restore or a recovery.
 #[derive(Debug, Serialize)]
 pub(super) struct Restored {
+    /// The path or URL of the backup; absent after a recovery.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    backup: Option<String>,
     cluster_id: String,
     member: MemberId,
     voters: Vec<MemberId>,
@@ -83,14 +88,14 @@ pub(super) struct Restored {
 
 impl Restore {
     pub(super) async fn run(&self, console: &Console) -> anyhow::Result<Exit> {
-        let (config, _) = self.queen.read()?;
+        let (config, options) = self.queen.read()?;
         if config.initial_members.is_empty() {
             return Err(Stop::refused(
                 "this configuration has `join`, so the queen would start a cluster of its own beside the restored one. \
                  Replace `join` with the same `initial_members` on every queen, or start this one empty and add it",
             ));
         }
-        let LoadedBackup { header, state } = LoadedBackup::read(&self.file)?;
+        let (source, (Verified { header, .. }, state)) = backup_source::load(&self.file, &options).await?;
         self.fences.check_clock(header.taken_at)?;
         let dir = DataDir::lock(&config.data_dir)?;
         if dir.has_data() && !self.force {
@@ -102,6 +107,7 @@ impl Restore {
         }
         let restored =
             Restored::write(&dir, state, &config, offline::configured_members(&config), &self.fences).await?;
+        let restored = Restored { backup: Some(source), ..restored };
         console.result(&restored, || restored.render())?;
         if header.cluster != config.cluster_id {
             console.info(&format!(
@@ -175,6 +181,7 @@ impl Restored {
         let previous_lease = state.predecessor().map_or(lease, |old| old.lease).max(config.policy().lease_ttl);
         let graphs = state.graphs_from(antfarm_model::GraphNo(0));
         Ok(Self {
+            backup: None,
             cluster_id: cluster.name.to_string(),
             member: cluster.member,
             voters: cluster.voters.into_keys().collect(),
@@ -207,6 +214,7 @@ impl Restored {
             ),
         ];
         fields.extend((self.paused_schedules > 0).then(|| ("paused schedules", self.paused_schedules.to_string())));
+        fields.extend(self.backup.clone().map(|source| ("backup", source)));
         fields.extend(self.replaced.clone().map(|path| ("previous data", path)));
         table::fields(&fields)
     }

@@ -14,7 +14,8 @@ use crate::table::Table;
 /// Delete the objects that another cluster left in the store
 ///
 /// A cluster deletes only the objects that it wrote, so a restored cluster leaves those of its predecessor. This command
-/// deletes them, except those of graphs that this cluster still has. Without --yes it only shows what it would delete.
+/// deletes them, except backups and the objects of graphs that this cluster or a backup still needs.
+/// Without --yes it only shows what it would delete.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/store-prune.txt"))]
 pub(super) struct Prune {

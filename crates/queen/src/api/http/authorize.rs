@@ -70,7 +70,9 @@ async fn run(api: Api, operation: Operation, handler: Handler, request: Request)
     if is_read && let Err(denial) = api.check_caller() {
         return api.deny(&parts, denial);
     }
-    if let Some(caller) = api.caller.as_ref().filter(|_| !is_read || operation == Operation::Backup) {
+    if let Some(caller) =
+        api.caller.as_ref().filter(|_| !is_read || matches!(operation, Operation::Backup | Operation::ReadBackup))
+    {
         // The path of a failed request may hold anything, even a secret given in place of a name.
         let path = if response.status().is_success() { parts.uri.path() } else { operation.path() };
         let (by, method, status) = (&caller.name, &parts.method, response.status().as_u16());

@@ -18,7 +18,7 @@ use super::origin::refuse_cross_origin;
 use super::problem::{Kind, Problem};
 use super::rejection::as_problem;
 use crate::api::Api;
-use crate::api::resources::cluster::{self, backup, members, overview, restore, upgrade};
+use crate::api::resources::cluster::{self, backup, members, overview, restore, stored_backups, upgrade};
 use crate::api::resources::drills::{self, faults};
 use crate::api::resources::foragers::{self, session};
 use crate::api::resources::graphs::{self, resume, retry, structure, submit, timeline};
@@ -83,6 +83,8 @@ fn handler(operation: Operation) -> (Handler, Option<LeaderRoute>) {
         Operation::RemoveMember => (Handler::new(members::delete), proposed),
         Operation::MoveMember => (Handler::new(members::relocate), proposed),
         Operation::Backup => (Handler::new(backup::get), current),
+        Operation::ListBackups => (Handler::new(stored_backups::list), current),
+        Operation::ReadBackup => (Handler::new(stored_backups::read), current),
         Operation::ShowRestore => (Handler::new(restore::show), current),
         Operation::UpgradeCluster => (Handler::new(upgrade::post), current),
         Operation::TransferLeadership => (Handler::new(cluster::transfer), current),

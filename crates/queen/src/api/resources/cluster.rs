@@ -6,6 +6,7 @@ pub(crate) mod members;
 pub(crate) mod overview;
 pub(crate) mod restore;
 pub(crate) mod status;
+pub(crate) mod stored_backups;
 pub(crate) mod upgrade;
 
 use antfarm_api::Role;

@@ -1,4 +1,4 @@
-//! The snapshot records of bundles, the store's identity and foragers' uploads.
+//! The snapshot records of bundles, the store's identity, backups and foragers' uploads.
 
 use std::sync::Arc;
 
@@ -6,7 +6,7 @@ use antfarm_model::{ContentDigest, Elapsed, Fence, ForagerNo, Namespace, StoreMa
 
 use super::graph::RECORD_BYTES;
 use crate::levels::Rule;
-use crate::state::{BundleRecord, Core, ForagerFiles, StoredBundle};
+use crate::state::{Backups, BundleRecord, Core, ForagerFiles, StoredBundle};
 
 /// A snapshot record about files. These records come after those of the foragers.
 #[derive(Debug)]
@@ -28,6 +28,9 @@ pub(crate) enum FilesRecord {
         digest: ContentDigest,
         bytes: Arc<[u8]>,
     },
+    Backups {
+        backups: Backups,
+    },
 }
 
 impl FilesRecord {
@@ -38,7 +41,8 @@ impl FilesRecord {
         let foragers =
             core.foragers.values().filter_map(|it| Some(Self::Forager { forager: it.no, files: it.files.clone()? }));
         let bundles = core.files.bundles.iter().map(|(&digest, it)| Self::Bundle { digest, kept_until: it.kept_until });
-        store.into_iter().chain(foragers).chain(bundles)
+        let backups = (core.files.backups != Backups::default()).then(|| core.files.backups.clone());
+        store.into_iter().chain(foragers).chain(bundles).chain(backups.map(|backups| Self::Backups { backups }))
     }
 
     pub(super) fn bundle_parts(core: &Core) -> impl Iterator<Item = Self> + Send + '_ {
@@ -61,6 +65,7 @@ impl FilesRecord {
                 core.files.bundles.insert(digest, record);
             }
             Self::BundlePart { digest, bytes } => core.files.bundles.get_mut(&digest)?.archive.push(bytes),
+            Self::Backups { backups } => core.files.backups = backups.is_ordered().then_some(backups)?,
         }
         Some(())
     }

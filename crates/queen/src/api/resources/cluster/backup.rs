@@ -1,6 +1,6 @@
 //! Streams a backup from a copy-on-write snapshot of the state.
 
-use std::convert::Infallible;
+use std::io;
 use std::time::Duration;
 
 use antfarm_api::requests::NoQuery;
@@ -18,7 +18,7 @@ use crate::api::http::problem::Problem;
 /// Maximum number of concurrent backups on one queen. Each keeps one version of the state in memory.
 pub(crate) const MAX_BACKUPS: usize = 2;
 
-/// A backup is aborted if the client reads nothing for this long. The client can detect that by the missing checksum.
+/// A backup is aborted if the client reads nothing for this long. The response then breaks off.
 const SEND_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Number of encoded chunks buffered for the client.
@@ -37,7 +37,8 @@ pub(crate) async fn get(api: Api, _: NoQuery) -> Result<Response, Problem> {
     let (sender, mut chunks) = mpsc::channel(CHUNKS_AHEAD);
     api.shared.env.spawn(async move {
         let mut is_complete = true;
-        for chunk in backup::encode(cluster, WallTime(env.wall_ms()), &snapshot) {
+        // `None` marks the end. If the channel closes without it, the body must not look complete.
+        for chunk in backup::encode(cluster, WallTime(env.wall_ms()), &snapshot).map(Some).chain([None]) {
             if sender.send_timeout(chunk, SEND_TIMEOUT).await.is_err() {
                 is_complete = false;
                 break;
@@ -49,7 +50,11 @@ pub(crate) async fn get(api: Api, _: NoQuery) -> Result<Response, Problem> {
         // The snapshot may hold the last reference to large graphs, so drop it on a blocking thread.
         env.blocking(move || drop(snapshot)).await;
     });
-    let body = stream::poll_fn(move |context| chunks.poll_recv(context).map(|chunk| chunk.map(Ok::<_, Infallible>)));
+    let body = stream::poll_fn(move |context| {
+        chunks
+            .poll_recv(context)
+            .map(|sent| sent.ok_or_else(|| io::Error::other("the backup was abandoned")).transpose())
+    });
     let headers = [(header::CONTENT_TYPE, "application/octet-stream"), (header::CACHE_CONTROL, "no-store")];
     Ok((headers, Body::from_stream(body)).into_response())
 }

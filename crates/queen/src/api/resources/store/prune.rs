@@ -5,7 +5,7 @@
 //! during the prune. Whether another cluster still needs them is known only from the heartbeats: that of their writer,
 //! and those of other clusters that were restored from it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use antfarm_api::requests::{NoQuery, PruneRequest};
 use antfarm_api::views::{InheritedView, NamespaceView};
@@ -46,7 +46,8 @@ pub(crate) async fn preview(api: Api, _: NoQuery) -> Result<Json<InheritedView>,
     Ok(Json(InheritedView { namespaces }))
 }
 
-/// Deletes a namespace, except the graphs that are in the state. An interrupted prune can be repeated.
+/// Deletes a namespace, except its backups and the graphs that the state or a backup needs. An interrupted prune can be
+/// repeated.
 pub(crate) async fn post(
     api: Api,
     Path(id): Path<String>,
@@ -115,7 +116,7 @@ async fn last_uses(store: &Store, own: Namespace) -> Result<BTreeMap<Namespace, 
 struct Survey {
     /// Counts only the kept objects.
     view: NamespaceView,
-    /// The graphs that have objects there and are not in the state.
+    /// The graphs that have objects there and that neither the state nor a backup needs.
     unused: Vec<GraphNo>,
 }
 
@@ -134,10 +135,26 @@ impl Api {
         if store.has_marker(marker).await? { Ok((store, own)) } else { Err(self.other_store(store)) }
     }
 
+    /// The graphs that are open in a backup of the cluster `namespace`, or of a cluster that a restore relates to it.
+    async fn pinned_by_stored_backups(&self, namespace: Namespace) -> Result<BTreeSet<GraphNo>, Problem> {
+        let mut pinned = BTreeSet::new();
+        let Some(store) = self.shared.store.backups() else { return Ok(pinned) };
+        // A restore keeps the first half of the unique id.
+        for (id, _) in store.verified_backups().await?.into_iter().filter(|(id, _)| id.namespace.0[0] == namespace.0[0])
+        {
+            pinned.extend(store.backup_receipt(id).await?.into_iter().flat_map(|receipt| receipt.pinned).map(GraphNo));
+        }
+        Ok(pinned)
+    }
+
     async fn survey(&self, store: &Store, namespace: Namespace, last_use: Option<LastUse>) -> Result<Survey, Problem> {
-        let is_kept = |graph: &GraphNo| self.shared.replica.read(|state| state.graph(*graph).is_some());
+        let pinned = self.pinned_by_stored_backups(namespace).await?;
+        let is_kept = |graph: &GraphNo| {
+            pinned.contains(graph)
+                || self.shared.replica.read(|state| state.graph(*graph).is_some() || state.backups().pins(*graph))
+        };
         let (kept_graphs, unused): (Vec<_>, _) = store.graphs(namespace).await?.into_iter().partition(is_kept);
-        let mut kept = Usage::default();
+        let mut kept = store.backup_usage(namespace).await?;
         let mut graphs = stream::iter(kept_graphs)
             .map(|graph| store.usage(namespace, Some(graph)))
             .buffer_unordered(CONCURRENT_GRAPHS);

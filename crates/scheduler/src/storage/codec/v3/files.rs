@@ -8,7 +8,7 @@ use antfarm_model::{
 use serde::{Deserialize, Serialize};
 
 use crate::command::FilesCommand;
-use crate::state::ForagerFiles;
+use crate::state::{BackupRecord, Backups, ForagerFiles};
 use crate::storage::codec::frozen::{Frozen, frozen, unwrapped};
 use crate::storage::codec::v1::entry::GraphSourceV1;
 use crate::storage::codec::v1::graph::DependencyV1;
@@ -26,6 +26,9 @@ frozen! {
         SetStore { marker: StoreMarkerV3, replaces: Option<StoreMarkerV3> },
         ForagerStore { forager: u32, incarnation: u64, marker: Option<StoreMarkerV3> },
         Uploading { forager: u32, attempt: AttemptIdV1 },
+        BeginBackup { taken_at: u64 },
+        KeepBackup { index: u64 },
+        ForgetBackups { before: u64 },
     }
 }
 
@@ -35,9 +38,21 @@ frozen! {
         Forager { forager: u32, files: Box<ForagerFilesV3> },
         Bundle { digest: [u8; 32], kept_until: u64 },
         BundlePart { digest: [u8; 32], bytes: Arc<[u8]> },
+        Backups { backups: BackupsV3 },
     }
 }
 
+frozen! {
+    struct BackupRecordV3 for BackupRecord {
+        index: u64,
+        taken_at: u64,
+        graphs: u64,
+        open_graphs: u64,
+        pinned: Vec<u64>,
+    }
+}
+
+frozen! { struct BackupsV3 for Backups { kept: Vec<Box<BackupRecordV3>>, pending: Option<Box<BackupRecordV3>> } }
 frozen! { struct StoreMarkerV3 for StoreMarker { namespace: [u64; 2], id: u64 } }
 frozen! { struct ForagerFilesV3 for ForagerFiles { marker: Option<StoreMarkerV3>, uploading: Vec<AttemptIdV1> } }
 frozen! { struct ObjectKeyV3 for ObjectKey { namespace: [u64; 2], graph: u64, node: u32, index: u32, fence: u64 } }

@@ -1,0 +1,52 @@
+//! Responses about automatic backups.
+
+use serde::{Deserialize, Serialize};
+
+/// The settings for automatic backups, and the verified backups of all clusters in their store.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct BackupList {
+    /// Where backups are kept; null if the leader has no store for them.
+    pub url: Option<String>,
+    /// The leader's `backup.every`; null if it takes no backups.
+    pub every_ms: Option<u64>,
+    /// The leader's `backup.keep`.
+    pub keep: u32,
+    /// This cluster's unique id.
+    pub cluster_uid: Option<String>,
+    /// Why the leader's latest try to take or delete a backup failed; null if it succeeded.
+    pub error: Option<String>,
+    /// The backups, by cluster and newest first.
+    pub backups: Vec<BackupView>,
+}
+
+impl BackupList {
+    /// The newest backup of this cluster.
+    pub fn newest(&self) -> Option<&BackupView> {
+        self.backups.iter().find(|backup| Some(&backup.cluster_uid) == self.cluster_uid.as_ref())
+    }
+}
+
+/// A backup that was read back and loaded. The nullable fields are null if its receipt is damaged.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Backup))]
+pub struct BackupView {
+    /// The URL for `antfarm cluster restore`.
+    pub url: String,
+    /// The unique id of the cluster that took it.
+    pub cluster_uid: String,
+    /// The log index at which it began. It has at least the entries up to this one.
+    pub index: u64,
+    /// Its compressed size.
+    pub bytes: u64,
+    /// The name of the cluster that took it.
+    pub cluster_id: Option<String>,
+    /// When it began, in RFC 3339.
+    pub taken_at: Option<String>,
+    /// The time since then.
+    pub age_ms: Option<u64>,
+    /// The number of graphs in it.
+    pub graphs: Option<u64>,
+    /// The number of unfinished graphs in it.
+    pub open_graphs: Option<u64>,
+}

@@ -1,0 +1,79 @@
+//! `antfarm cluster backups`: lists the automatic backups.
+
+use std::path::PathBuf;
+
+use antfarm_client::views::{BackupList, BackupView};
+use antfarm_model::Span;
+use clap::Args;
+
+use super::backup_source::{list, open_configured};
+use super::offline;
+use crate::cli::Global;
+use crate::console::Console;
+use crate::exit::Exit;
+use crate::output::words::or_dash;
+use crate::table::{self, Table};
+use crate::{connection, daemon};
+
+/// List the automatic backups
+///
+/// Shows the backups that were read back and loaded, by cluster and newest first. The leader takes them if its
+/// configuration has `backup.every`.
+#[derive(Debug, Args)]
+#[command(after_long_help = include_str!("../../help/cluster-backups.txt"))]
+pub(super) struct Backups {
+    /// Read the store that this queen's configuration names; needs no running cluster
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+}
+
+impl Backups {
+    pub(super) fn run(&self, global: &Global, console: &Console) -> anyhow::Result<Exit> {
+        let Some(config) = &self.config else {
+            return connection::with(global, async |client| print(&client.backups().await?, console));
+        };
+        let (_, options) = offline::read_config(config, &[])?;
+        daemon::block_on(async {
+            let store = open_configured(&options)?;
+            let found = BackupList {
+                url: Some(store.url().to_owned()),
+                every_ms: options.backup_every.map(|every| every.0),
+                keep: options.backups_kept(),
+                cluster_uid: None,
+                error: None,
+                backups: list(&store).await?,
+            };
+            print(&found, console)
+        })
+    }
+}
+
+fn print(list: &BackupList, console: &Console) -> anyhow::Result<Exit> {
+    console.result(list, || {
+        let schedule = match list.every_ms {
+            Some(every) => format!("every {}, keeping {}", Span(every), list.keep),
+            None => "off; set backup.every on all queens".to_owned(),
+        };
+        let mut fields = vec![("automatic", schedule), ("store", or_dash(list.url.as_ref()))];
+        fields.extend(list.cluster_uid.clone().map(|uid| ("this cluster", uid)));
+        fields.extend(list.error.clone().map(|error| ("latest error", error)));
+        let backups = if list.backups.is_empty() { "no backups\n".to_owned() } else { render(&list.backups) };
+        format!("{}\n{backups}", table::fields(&fields))
+    })?;
+    Ok(Exit::Done)
+}
+
+pub(super) fn render(backups: &[BackupView]) -> String {
+    let mut table = Table::new(&["cluster", "taken", "graphs", "open", "bytes", "url"]);
+    for backup in backups {
+        table.row([
+            or_dash(backup.cluster_id.as_ref()),
+            or_dash(backup.taken_at.as_ref()),
+            or_dash(backup.graphs.as_ref()),
+            or_dash(backup.open_graphs.as_ref()),
+            backup.bytes.to_string(),
+            backup.url.clone(),
+        ]);
+    }
+    table.render()
+}

@@ -1,0 +1,51 @@
+//! When the next automatic backup is due, and the list of those in a store. The leader's task takes them.
+
+use antfarm_api::views::BackupView;
+use antfarm_model::{Span, WallTime};
+use antfarm_scheduler::State;
+use antfarm_store::{Store, StoreError};
+use futures_util::future::BoxFuture;
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+
+/// The longest that a restored cluster waits with its first backup. Until then, `latest` still means the same backup
+/// for the queens that are restored late.
+const AFTER_RESTORE: Span = Span::from_secs(15 * 60);
+
+const CONCURRENT_READS: usize = 8;
+
+/// Whether a backup should begin. A time far in the future counts as old, so that a wrong clock cannot stop backups.
+pub(crate) fn is_due(state: &State, every: Span, now: WallTime) -> bool {
+    match (state.backups().kept.last(), state.restore_base()) {
+        (Some(newest), _) => now.0.abs_diff(newest.taken_at.0) >= every.0,
+        (None, Some(restored_us)) => now.0.abs_diff(restored_us / 1_000) >= every.min(AFTER_RESTORE).0,
+        (None, None) => true,
+    }
+}
+
+/// The age of the newest verified backup.
+pub(crate) fn newest_age(state: &State, now: WallTime) -> Option<Span> {
+    state.backups().kept.last().map(|newest| Span(now.0.saturating_sub(newest.taken_at.0)))
+}
+
+/// Lists the verified backups in a store, by cluster and newest first.
+#[doc(hidden)]
+pub fn list_backups(store: &Store, now: WallTime) -> BoxFuture<'_, Result<Vec<BackupView>, StoreError>> {
+    Box::pin(async move {
+        let views = stream::iter(store.verified_backups().await?.into_iter().rev()).map(|(id, bytes)| async move {
+            let receipt = store.backup_receipt(id).await?;
+            let receipt = receipt.as_ref();
+            Ok(BackupView {
+                url: store.backup_url(id),
+                cluster_uid: id.namespace.to_string(),
+                index: id.index.0,
+                bytes,
+                cluster_id: receipt.map(|it| it.cluster.to_string()),
+                taken_at: receipt.map(|it| WallTime(it.wall_ms).to_string()),
+                age_ms: receipt.map(|it| now.0.saturating_sub(it.wall_ms)),
+                graphs: receipt.map(|it| it.graphs),
+                open_graphs: receipt.map(|it| it.open_graphs),
+            })
+        });
+        views.buffered(CONCURRENT_READS).try_collect().await
+    })
+}

@@ -1,0 +1,157 @@
+//! Automatic backups in a store: one object each, and a receipt that is written once the backup has been verified.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use antfarm_model::{LogIndex, Name, Namespace};
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use crate::{BackendError, Store, StoreError, Usage, keys};
+
+const BACKUP: &str = ".backup.gz";
+const RECEIPT: &str = ".json";
+
+/// The most that S3 accepts in one request.
+const MAX_BACKUP_BYTES: u64 = 5 << 30;
+
+const MAX_RECEIPT_BYTES: u64 = 64 << 20;
+
+/// Names a backup. A cluster's backups are ordered by `index`, whatever the clocks read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct BackupId {
+    /// The cluster's unique id.
+    pub namespace: Namespace,
+    /// The log entry that began the backup.
+    pub index: LogIndex,
+}
+
+/// What a store has of one backup.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ListedBackup {
+    /// The backup.
+    pub id: BackupId,
+    /// Its compressed size; `None` if only the receipt is left.
+    pub bytes: Option<u64>,
+    /// Whether it has a receipt.
+    pub has_receipt: bool,
+}
+
+/// Describes a verified backup to those who lack the cluster's state, as JSON.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BackupReceipt {
+    /// The cluster's name.
+    pub cluster: Name,
+    /// When the backup began, in milliseconds since the Unix epoch.
+    pub wall_ms: u64,
+    /// The number of graphs.
+    pub graphs: u64,
+    /// The number of unfinished graphs.
+    pub open_graphs: u64,
+    /// The numbers of the graphs whose files the backup needs.
+    pub pinned: Vec<u64>,
+}
+
+impl BackupId {
+    /// The key of the backup itself, relative to the store's URL.
+    pub fn key(self) -> String {
+        self.key_with(BACKUP)
+    }
+
+    fn key_with(self, suffix: &str) -> String {
+        format!("{}/{}{suffix}", keys::backups(self.namespace), self.index.0)
+    }
+}
+
+impl BackupReceipt {
+    fn decode(json: &[u8]) -> Option<Self> {
+        serde_json::from_slice(json).ok()
+    }
+}
+
+impl Store {
+    /// Lists a cluster's backups, oldest first, including incomplete ones.
+    pub async fn backups(&self, namespace: Namespace) -> Result<Vec<ListedBackup>, StoreError> {
+        let mut found = BTreeMap::new();
+        for (name, bytes) in self.list(&keys::backups(namespace)).await?.objects {
+            let number = name.strip_suffix(BACKUP).or_else(|| name.strip_suffix(RECEIPT)).and_then(keys::number);
+            let Some(id) = number.map(|index| BackupId { namespace, index: LogIndex(index) }) else { continue };
+            let listed = found.entry(id).or_insert(ListedBackup { id, bytes: None, has_receipt: false });
+            if name.ends_with(BACKUP) {
+                listed.bytes = Some(bytes);
+            } else {
+                listed.has_receipt = true;
+            }
+        }
+        Ok(found.into_values().collect())
+    }
+
+    /// The verified backups of all clusters, in order, with their sizes.
+    pub async fn verified_backups(&self) -> Result<Vec<(BackupId, u64)>, StoreError> {
+        let mut all = Vec::new();
+        for namespace in self.namespaces().await? {
+            let verified = self.backups(namespace).await?.into_iter().filter(|listed| listed.has_receipt);
+            all.extend(verified.filter_map(|listed| Some((listed.id, listed.bytes?))));
+        }
+        Ok(all)
+    }
+
+    /// Counts the objects of a cluster's backups.
+    pub async fn backup_usage(&self, namespace: Namespace) -> Result<Usage, StoreError> {
+        let objects = self.list(&keys::backups(namespace)).await?.objects;
+        Ok(Usage { objects: objects.len() as u64, bytes: objects.iter().map(|(_, bytes)| bytes).sum() })
+    }
+
+    /// The URL that `antfarm cluster restore` takes for a backup.
+    pub fn backup_url(&self, id: BackupId) -> String {
+        format!("{}/{}", self.url().trim_end_matches('/'), id.key())
+    }
+
+    /// Writes a compressed backup.
+    pub async fn put_backup(&self, id: BackupId, bytes: Bytes) -> Result<(), StoreError> {
+        if bytes.len() as u64 > MAX_BACKUP_BYTES {
+            return Err(self.error("write to", BackendError::new("the compressed backup exceeds 5 GiB")));
+        }
+        self.put(&id.key(), bytes).await
+    }
+
+    /// Reads a backup under any key, or a range of it.
+    pub async fn read_backup(&self, key: &str, range: Option<Range<u64>>) -> Result<Option<Bytes>, StoreError> {
+        self.get(key, range, MAX_BACKUP_BYTES).await
+    }
+
+    /// Marks a backup as verified.
+    pub async fn put_backup_receipt(&self, id: BackupId, receipt: &BackupReceipt) -> Result<(), StoreError> {
+        let json = serde_json::to_vec(receipt).map_err(|error| self.error("write to", BackendError::new(error)))?;
+        self.put(&id.key_with(RECEIPT), json.into()).await
+    }
+
+    /// A backup's receipt, if it has a readable one.
+    pub async fn backup_receipt(&self, id: BackupId) -> Result<Option<BackupReceipt>, StoreError> {
+        let object = self.get(&id.key_with(RECEIPT), None, MAX_RECEIPT_BYTES).await?;
+        Ok(object.and_then(|json| BackupReceipt::decode(&json)))
+    }
+
+    /// Deletes a backup and its receipt.
+    pub async fn delete_backup(&self, id: BackupId) -> Result<(), StoreError> {
+        self.delete(&[id.key_with(RECEIPT), id.key()]).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use antfarm_fuzzing::Target;
+
+    use super::*;
+
+    #[test]
+    fn fuzzed_backup_receipts_are_refused_or_round_trip() {
+        let sample = r#"{"cluster":"ants","wall_ms":7,"graphs":3,"open_graphs":2,"pinned":[1,3]}"#;
+        Target::new(env!("CARGO_MANIFEST_DIR"), "backup_receipts").sample(sample).takes(16).run(
+            BackupReceipt::decode,
+            |_, receipt| {
+                assert_eq!(BackupReceipt::decode(&serde_json::to_vec(&receipt).expect("JSON")), Some(receipt));
+            },
+        );
+    }
+}

@@ -1,14 +1,16 @@
 //! An operator who starts, renews, ends and abandons drills during the faults.
 //!
 //! The drills inject no faults of their own. The operator checks their replicated state: a drill cannot overlap the
-//! previous drill, and the last drill expires and loses its canaries without further requests.
+//! previous drill, an acknowledged result is kept exactly once, and the last drill expires and loses its canaries
+//! without further requests.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use antfarm_client::api::DrillState;
-use antfarm_client::views::ToolDefinition;
+use antfarm_client::views::{DrillResultView, DrillResults, ToolDefinition};
 use antfarm_model::{CostClass, DrillId, Manifest, Name};
+use antfarm_scheduler::DrillHistory;
 use anyhow::{bail, ensure};
 use tokio::time::sleep;
 
@@ -60,7 +62,7 @@ impl Operator {
 
 async fn operate(harness: Harness, violation: Arc<OnceLock<String>>, mut random: Random) {
     let client = harness.client(&harness.queen_ids(), TIMEOUT);
-    let mut current = None;
+    let (mut current, mut reported) = (None, None);
     for id in (harness.first_number() + 1..).map(DrillId).take_while(|_| harness.has_work()) {
         if client.start_drill(id, "simulated").await.is_ok() {
             harness.mark_used(Feature::Drills);
@@ -72,11 +74,39 @@ async fn operate(harness: Harness, violation: Arc<OnceLock<String>>, mut random:
             let tool = Manifest::new(Name::new(&format!("{id}.canary")).expect("it is a name"), CostClass::Io);
             let _ = client.define_tool(&ToolDefinition::new(&tool, None)).await; // any request may fail during faults
         } else if let Some(running) = current {
-            let _ = match random.below(3) {
+            let drill = match random.below(4) {
                 0 => client.renew_drill(running).await,
+                1 => client.report_drill(running, DrillState::Failed, vec![result(running)]).await,
                 _ => client.end_drill(running, DrillState::Passed).await,
             };
+            // Only a report ends a drill as failed.
+            if drill.is_ok_and(|drill| drill.state == DrillState::Failed) {
+                reported = Some(running);
+            }
+        }
+        if let Some(id) = reported
+            && let Ok(kept) = client.drill_results().await
+            && !has_result(&kept, id)
+        {
+            violation.get_or_init(|| format!("the result of {id} is not kept exactly once: {kept:?}"));
         }
         sleep(Duration::from_millis(1 + random.below(MAX_PAUSE_MS))).await;
     }
+}
+
+fn result(id: DrillId) -> DrillResultView {
+    DrillResultView {
+        name: id.to_string(),
+        state: DrillState::Passed,
+        trials: 1,
+        write_gap_ms: Some(id.0),
+        detail: String::new(),
+    }
+}
+
+fn has_result(kept: &DrillResults, id: DrillId) -> bool {
+    let result = result(id);
+    let copies = kept.runs.iter().filter(|run| run.results.contains(&result)).count();
+    let may_be_dropped = kept.runs.len() == DrillHistory::MAX_RUNS;
+    (copies == 1 || (copies == 0 && may_be_dropped)) && kept.last_passes.iter().any(|pass| pass.name == result.name)
 }

@@ -15,7 +15,7 @@ const TTL: Span = Span(15_000);
 const A: DrillId = DrillId(1);
 const B: DrillId = DrillId(2);
 
-fn start(id: DrillId) -> Command {
+pub(crate) fn start(id: DrillId) -> Command {
     Command::Drill(DrillCommand::Start { id, plan: "transfer".into(), ttl: TTL })
 }
 
@@ -110,7 +110,7 @@ fn drill_commands_and_the_snapshot_record_match_the_golden_bytes() {
     .assert_eq(&stored.map(hex).collect::<Vec<_>>().join("\n"));
 }
 
-fn report(id: DrillId, name: &str, outcome: DrillOutcome) -> Command {
+pub(crate) fn report(id: DrillId, name: &str, outcome: DrillOutcome) -> Command {
     let name = Name::new(name).expect("it is a name");
     let results = vec![DrillResult { name, outcome, trials: 3, write_gap: Some(Span(40)), detail: "seen".into() }];
     Command::Drill(DrillCommand::Report { id, outcome, results })

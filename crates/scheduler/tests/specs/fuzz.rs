@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use antfarm_fuzzing::Target;
-use antfarm_model::{Args, Elapsed, Epoch, FeatureLevel, Graph, Limits, LogIndex, Node, WallTime, document};
-use antfarm_scheduler::{Command, Entry, GraphSource, LoadError, Position, Reply, State};
+use antfarm_model::{Args, DrillId, Elapsed, Epoch, FeatureLevel, Graph, Limits, LogIndex, Node, WallTime, document};
+use antfarm_scheduler::{Command, DrillOutcome, Entry, GraphSource, LoadError, Position, Reply, State};
 
 use crate::cluster::Cluster;
-use crate::golden;
+use crate::{drills, golden};
 
 const FOLDER: &str = env!("CARGO_MANIFEST_DIR");
 
@@ -31,6 +31,7 @@ fn commands() -> Vec<Command> {
     commands.push(Command::Submit(GraphSource::Inline(GraphSource::encode(&graph).into())));
     let cluster = golden::cluster();
     commands.push(Command::RaiseFeatureLevel { level: FeatureLevel::LATEST });
+    commands.extend(reported_drill());
     for forager in cluster.state.foragers() {
         commands.push(Command::RemoveForager { forager: forager.no });
         for (attempt, _) in forager.attempts() {
@@ -39,6 +40,10 @@ fn commands() -> Vec<Command> {
         }
     }
     commands
+}
+
+fn reported_drill() -> [Command; 2] {
+    [drills::start(DrillId(1)), drills::report(DrillId(1), "transfer", DrillOutcome::Passed)]
 }
 
 const GRAPH: &str = "{id: k, nodes: {a: {tool: t, args: [1], retries: 3, not_before: 2026-01-01T00:00:00Z}, b: {tool: t, array: {count: 3}, args: {x: {$ref: 'a#/y'}}, pin: f, deadline: 2030-01-01T00:00:00Z}, c: {tool: t, after: ['b[2]']}}}";
@@ -139,9 +144,13 @@ fn fuzzed_graph_submissions_are_refused_or_leave_a_valid_state() {
 
 #[test]
 fn fuzzed_snapshots_are_rejected_or_load_without_panicking() {
+    let mut drilled = golden::cluster();
+    drilled.apply(vec![Command::RaiseFeatureLevel { level: FeatureLevel::LATEST }]);
+    drilled.apply(reported_drill().into());
     Target::new(FOLDER, "records_of_snapshots")
         .sample(framed(&golden::cluster().state))
         .sample(framed(&State::new(1)))
+        .sample(framed(&drilled.state))
         .takes(100)
         .run(load, |_, state| {
             // Corrupted bytes may load as a state that violates invariants. Snapshot files have checksums against

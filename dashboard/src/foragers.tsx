@@ -12,7 +12,7 @@ import { Badge, Meter } from "./components/state";
 import { count, duration, plural, words } from "./format";
 import { link, route } from "./router";
 
-type Details = Schemas["ForagerDetails"];
+type Details = Schemas["ForagerStatus"];
 
 const STATES: Schemas["ForagerState"][] = ["ready", "draining", "suspect", "lost", "quarantined", "stopped", "revoked"];
 const MAX_LISTED_TOOLS = 5;
@@ -37,7 +37,7 @@ export function Foragers(): JSX.Element {
               {foragers.length > 0 ? (
                 <Table
                   label="Foragers"
-                  headings={["Forager", "State", "Slots in use", "Lease", "Tools", "Labels", ">Actions"]}
+                  headings={["Forager", "State", "Slots in use", "Lease", "Version", "Tools", "Labels", ">Actions"]}
                 >
                   {foragers
                     .toSorted((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }))
@@ -77,6 +77,7 @@ function Row({ forager }: { forager: Details }): JSX.Element {
       <td>
         <Lease forager={forager} />
       </td>
+      <td>{forager.version ?? "–"}</td>
       <td>
         {/* Built-in tools come first, and say least about a forager. */}
         <Tags of={tools.toReversed().slice(0, MAX_LISTED_TOOLS)} />{" "}
@@ -111,6 +112,7 @@ export function Forager({ name }: { name: string }): JSX.Element {
                   State: <State forager={forager} />,
                   "Slots in use": <Load forager={forager} />,
                   Lease: <Lease forager={forager} />,
+                  Version: forager.version,
                   Prefetch: count(forager.prefetch ?? 0),
                   Incarnation: String(forager.incarnation),
                   Labels: labels(forager).length > 0 && <Tags of={labels(forager)} />,

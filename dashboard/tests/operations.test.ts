@@ -87,3 +87,22 @@ test.describe("with labels", () => {
     await expect(page.locator("html")).toHaveCSS("color-scheme", "dark");
   });
 });
+
+test("the pages show a drill's result and the foragers' versions", async ({ page, cluster }) => {
+  const version = (await cluster.run("--version")).trim().split(" ")[1];
+  await page.goto("#/foragers");
+  await expect(page.getByRole("cell", { name: version, exact: true })).toHaveCount(3);
+  await page.getByRole("link", { name: "Cluster", exact: true }).click();
+  const results = page.getByRole("region", { name: "Drill results" });
+  await expect(results).toContainText("No results yet");
+  const drill = "/v1/drills/drill-0000000000000001";
+  const result = { name: "our-own", state: "passed", trials: 2, write_gap_ms: 40, detail: "<b>text</b>" };
+  await expect(async () => {
+    await page.request.put(drill, { data: { plan: "test" } });
+    await expect(await page.request.post(`${drill}/end`, { data: { state: "passed", results: [result] } })).toBeOK();
+  }).toPass();
+  await page.reload();
+  await expect(results.getByRole("row", { name: /our-own passed/ })).toContainText("40 ms<b>text</b>");
+  await expect(results).toContainText("last passed");
+  await expectAccessible(page);
+});

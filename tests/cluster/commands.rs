@@ -3,7 +3,9 @@
 mod bench;
 mod check;
 mod completions;
+mod debug_bundle;
 mod dev;
+mod drain;
 mod drill;
 mod drill_guards;
 mod events;

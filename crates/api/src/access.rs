@@ -88,6 +88,7 @@ impl Operation {
             | Self::PutTool
             | Self::DeleteTool
             | Self::PutDrill
+            | Self::ShowDiagnostics
             | Self::EndDrill
             | Self::InjectFault
             | Self::HealFault

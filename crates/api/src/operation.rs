@@ -197,4 +197,6 @@ operations! {
     ReadBackup: GET "/v1/cluster/backups/{id}",
     /// Returns the results of recent drills, and when each drill last passed.
     ListDrills: GET "/v1/drills",
+    /// Returns this queen's configuration and recent events, even without a quorum.
+    ShowDiagnostics: GET "/v1/cluster/diagnostics",
 }

@@ -6,6 +6,7 @@
 mod attempt;
 mod backup;
 mod cluster;
+mod diagnostics;
 mod drawing;
 mod drill;
 mod files;
@@ -25,6 +26,7 @@ mod tool;
 pub use attempt::*;
 pub use backup::*;
 pub use cluster::*;
+pub use diagnostics::*;
 pub use drawing::*;
 pub use drill::*;
 pub use files::*;

@@ -6,8 +6,8 @@ use antfarm_drill::Drill;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use crate::commands::{
-    check::Check, cluster::Cluster, completions::Completions, config::Config, events::Events, fence::Fence,
-    forager::Forager, graph::Graph, keeper::Keeper, keeper::Sentry, man::Man, node::Node, queen::Queen,
+    check::Check, cluster::Cluster, completions::Completions, config::Config, debug::DebugArgs, events::Events,
+    fence::Fence, forager::Forager, graph::Graph, keeper::Keeper, keeper::Sentry, man::Man, node::Node, queen::Queen,
     schedule::Schedule, schema::Schema, store::Store, submit::Submit, token::Token, tool::Tool, version::Version,
 };
 use crate::console::Console;
@@ -50,6 +50,7 @@ enum Command {
     Token(Token),
     Pki(Pki),
     Drill(Drill),
+    Debug(DebugArgs),
     Bench(Bench),
     Config(Config),
     Schema(Schema),
@@ -94,6 +95,7 @@ impl Cli {
             Command::Fence(fence) => fence.run(console),
             Command::Events(events) => events.run(global, console),
             Command::Drill(drill) => drill.run(global, console),
+            Command::Debug(debug) => debug.run(global, console),
             Command::Bench(bench) => bench.run(global, console),
             Command::Config(config) => config.run(console),
             Command::Schema(schema) => schema.run(console),

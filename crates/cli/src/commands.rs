@@ -4,6 +4,7 @@ pub(crate) mod check;
 pub(crate) mod cluster;
 pub(crate) mod completions;
 pub(crate) mod config;
+pub(crate) mod debug;
 mod decision;
 pub(crate) mod events;
 pub(crate) mod fence;

@@ -12,6 +12,7 @@ mod bundles;
 mod client;
 mod compat;
 mod connect;
+mod diagnostics;
 mod drills;
 mod error;
 mod events;

@@ -22,3 +22,7 @@ pub const RESTORE_BASE: &str = "antfarm-restore-base";
 /// Request and response header: the forager offers its highest protocol level, and the queen returns the level of the
 /// session.
 pub const LEVEL: &str = "antfarm-level";
+
+/// Request header: the forager's version, which is only shown to operators. It has at most 64 letters, digits and
+/// characters of `.+-_/`; any other value is ignored.
+pub const VERSION: &str = "antfarm-version";

@@ -77,6 +77,11 @@ impl Events {
         waiters.entry(graph).or_insert_with(|| watch::Sender::new(())).subscribe()
     }
 
+    /// All buffered events, oldest first.
+    pub(crate) fn buffered(&self) -> Vec<Arc<ResolvedEvent>> {
+        self.with_ring(|ring| ring.all())
+    }
+
     /// The size of the buffer, in events and in bytes.
     pub(crate) fn queues(&self) -> [QueueLength; 2] {
         self.with_ring(|ring| ring.lengths())

@@ -10,6 +10,7 @@ mod presence;
 mod renewal;
 mod socket;
 mod transfer;
+mod version;
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -26,6 +27,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 pub(crate) use permitted_name::PermittedName;
 use presence::Presence;
+pub(crate) use presence::Versions;
 pub(crate) use renewal::Permit;
 use renewal::Renewals;
 pub(crate) use socket::upgrade;

@@ -83,10 +83,39 @@ pub struct ForagerDetails {
 
 /// One page of foragers.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = ForagerPage))]
 pub struct ForagerDetailsPage {
     /// The foragers on this page.
     pub foragers: Vec<ForagerDetails>,
+    /// The `after` parameter for the next page; null on the last page.
+    pub next: Option<String>,
+}
+
+/// A forager with its labels and its version.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[non_exhaustive]
+pub struct ForagerStatus {
+    /// The forager and its labels.
+    #[serde(flatten)]
+    pub details: ForagerDetails,
+    /// The forager's version; omitted if it is not connected to the responding queen, or announced none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version: Option<String>,
+}
+
+impl ForagerStatus {
+    /// Adds a version to a forager's details.
+    pub fn new(details: ForagerDetails, version: Option<String>) -> Self {
+        Self { details, version }
+    }
+}
+
+/// One page of foragers.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = ForagerPage))]
+pub struct ForagerStatusPage {
+    /// The foragers on this page.
+    pub foragers: Vec<ForagerStatus>,
     /// The `after` parameter for the next page; null on the last page.
     pub next: Option<String>,
 }

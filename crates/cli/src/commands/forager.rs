@@ -1,6 +1,7 @@
 //! `antfarm forager`: runs the daemon, and inspects and manages registered foragers.
 
 mod change;
+mod drain;
 mod list;
 mod run;
 mod show;
@@ -27,7 +28,7 @@ enum Command {
     Run(run::Run),
     List(list::List),
     Show(show::Show),
-    Drain(change::Drain),
+    Drain(drain::Drain),
     Undrain(change::Undrain),
     Remove(change::Remove),
     Revoke(change::Revoke),

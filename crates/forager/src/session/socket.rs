@@ -78,6 +78,7 @@ pub(super) async fn connect(address: &QueenAddress, context: &Context) -> Result
     request.headers_mut().insert("Sec-WebSocket-Protocol", subprotocol);
     request.headers_mut().insert(headers::BINDS, HeaderValue::from_static("1"));
     request.headers_mut().insert(headers::LEVEL, context.level.0.into());
+    request.headers_mut().insert(headers::VERSION, HeaderValue::from_static(env!("CARGO_PKG_VERSION")));
     if let Some(Ok(bearer)) =
         context.canary_token.as_ref().map(|token| HeaderValue::try_from(format!("Bearer {}", token.expose())))
     {

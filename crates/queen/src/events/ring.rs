@@ -68,6 +68,10 @@ impl Ring {
         }
     }
 
+    pub(super) fn all(&self) -> Vec<Arc<ResolvedEvent>> {
+        self.events.iter().cloned().collect()
+    }
+
     /// The size of the buffer, in events and in bytes.
     pub(super) fn lengths(&self) -> [QueueLength; 2] {
         [

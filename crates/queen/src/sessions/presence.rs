@@ -12,16 +12,33 @@ use super::SessionId;
 /// A forager's name and process number.
 type Process = (Name, Option<u64>);
 
-/// The forager process of each session, with the monotonic time of its latest hello or heartbeat.
+/// The version of each forager process.
+pub(crate) type Versions = BTreeMap<Process, String>;
+
+/// The open sessions.
 #[derive(Default)]
-pub(crate) struct Presence(Mutex<BTreeMap<SessionId, (Process, Duration)>>);
+pub(crate) struct Presence(Mutex<BTreeMap<SessionId, Session>>);
+
+#[derive(Default)]
+struct Session {
+    /// The forager process, known after its hello.
+    process: Option<Process>,
+    /// The monotonic time of the latest hello or heartbeat.
+    seen_at: Duration,
+    version: Option<String>,
+}
 
 impl Presence {
+    pub(super) fn open(&self, id: SessionId, version: Option<String>) {
+        self.all().insert(id, Session { version, ..Session::default() });
+    }
+
     pub(super) fn observe(&self, id: SessionId, message: &ForagerMessage, now: Duration) {
         if let ForagerMessage::Hello(hello) = message {
-            self.all().insert(id, ((hello.name.clone(), hello.process), now));
+            let process = Some((hello.name.clone(), hello.process));
+            self.all().entry(id).and_modify(|session| (session.process, session.seen_at) = (process, now));
         } else if let ForagerMessage::Heartbeat(_) = message {
-            self.all().entry(id).and_modify(|(_, seen_at)| *seen_at = now);
+            self.all().entry(id).and_modify(|session| session.seen_at = now);
         }
     }
 
@@ -30,20 +47,29 @@ impl Presence {
     }
 
     pub(crate) fn seen_since(&self, since: Duration) -> BTreeSet<Process> {
-        self.all().values().filter(|(_, seen_at)| *seen_at >= since).map(|(process, _)| process.clone()).collect()
+        self.all().values().filter(|it| it.seen_at >= since).filter_map(|it| it.process.clone()).collect()
     }
 
     /// The forager name from a session's latest hello.
     pub(super) fn name(&self, id: SessionId) -> Option<Name> {
-        self.all().get(&id).map(|((name, _), _)| name.clone())
+        Some(self.all().get(&id)?.process.clone()?.0)
     }
 
     /// Each session that has sent a hello, with the forager name from its latest hello.
     pub(crate) fn names(&self) -> Vec<(SessionId, Name)> {
-        self.all().iter().map(|(id, ((name, _), _))| (*id, name.clone())).collect()
+        self.all().iter().filter_map(|(id, session)| Some((*id, session.process.clone()?.0))).collect()
     }
 
-    fn all(&self) -> MutexGuard<'_, BTreeMap<SessionId, (Process, Duration)>> {
+    /// The known versions of the connected processes whose name is wanted.
+    pub(crate) fn versions(&self, is_wanted: impl Fn(&Name) -> bool) -> Versions {
+        let version = |session: &Session| {
+            let process = session.process.as_ref().filter(|(name, _)| is_wanted(name))?;
+            Some((process.clone(), session.version.clone()?))
+        };
+        self.all().values().filter_map(version).collect()
+    }
+
+    fn all(&self) -> MutexGuard<'_, BTreeMap<SessionId, Session>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

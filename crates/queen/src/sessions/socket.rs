@@ -15,6 +15,7 @@ use futures_util::{SinkExt as _, StreamExt as _};
 use tokio::sync::{mpsc, watch};
 
 use super::cluster_headers::cluster_headers;
+use super::version::forager_version;
 use super::{Batch, FilesMessage, PermittedName, SessionEvent, SessionId, Transfer, bundles};
 use crate::shared::Shared;
 
@@ -56,9 +57,11 @@ pub(crate) fn upgrade(shared: Shared, request: &HeaderMap, name: PermittedName, 
     // Each release has raised the feature and protocol levels together, so a queen that emulates an older release also
     // uses that release's protocol.
     let format = Format { codec, bytes, level: ProtocolLevel(shared.replica.max_level().0).negotiate(offer) };
+    let version = forager_version(request, codec).map(str::to_owned);
     // axum runs this callback on a task of its own, so spawn the session on this queen's `Env`.
-    let mut response = upgrade
-        .on_upgrade(async move |socket| shared.env.clone().spawn(run_session(shared, socket, name, format, outdated)));
+    let mut response = upgrade.on_upgrade(async move |socket| {
+        shared.env.clone().spawn(run_session(shared, socket, name, version, format, outdated));
+    });
     response.headers_mut().extend(identity);
     response.headers_mut().insert(headers::LEVEL, format.level.0.into());
     response
@@ -78,6 +81,7 @@ async fn run_session(
     shared: Shared,
     socket: WebSocket,
     name: PermittedName,
+    version: Option<String>,
     format: Format,
     outdated: impl Future<Output = ()>,
 ) {
@@ -87,6 +91,7 @@ async fn run_session(
     if shared.sessions.events.send(SessionEvent::Opened(id, sender, format.level)).await.is_err() {
         return;
     }
+    shared.sessions.presence.open(id, version);
     let (sink, stream) = socket.split();
     let (pongs, received_parts) = watch::channel(0);
     let (bundle_reads, unanswered) = mpsc::channel(bundles::MAX_QUEUED_READS);

@@ -1,4 +1,4 @@
-//! `antfarm forager drain`, `undrain`, `remove` and `revoke`: the commands that change a forager's state.
+//! `antfarm forager undrain`, `remove` and `revoke`: the commands that change a forager's state at once.
 
 use antfarm_client::Client;
 use antfarm_client::views::ForagerView;
@@ -9,17 +9,6 @@ use serde_json::json;
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::table;
-
-/// Stop assigning work to foragers; running attempts continue
-///
-/// Use it before maintenance: a forager with no open attempts can be stopped without rerunning anything.
-#[derive(Debug, Args)]
-#[command(after_long_help = include_str!("../../help/forager-drain.txt"))]
-pub(super) struct Drain {
-    /// Forager names
-    #[arg(required = true, value_name = "NAME")]
-    names: Vec<String>,
-}
 
 /// Resume assigning work to foragers
 ///
@@ -75,16 +64,6 @@ impl Remove {
     }
 }
 
-impl Drain {
-    pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
-        let mut foragers = Vec::new();
-        for name in &self.names {
-            foragers.push(client.drain(name).await?);
-        }
-        print(&foragers, console)
-    }
-}
-
 impl Undrain {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
         let mut foragers = Vec::new();
@@ -95,7 +74,7 @@ impl Undrain {
     }
 }
 
-fn print(foragers: &[ForagerView], console: &Console) -> anyhow::Result<Exit> {
+pub(super) fn print(foragers: &[ForagerView], console: &Console) -> anyhow::Result<Exit> {
     let lines = || table::lines(foragers.iter().map(|forager| format!("{} {}", forager.name, forager.state)));
     console.result(&json!({"foragers": foragers}), lines)?;
     Ok(Exit::Done)

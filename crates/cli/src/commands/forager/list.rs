@@ -1,7 +1,7 @@
 //! `antfarm forager list`: the foragers of a cluster.
 
 use antfarm_client::api::ForagerState;
-use antfarm_client::views::{ForagerDetails, ForagerView};
+use antfarm_client::views::{ForagerDetails, ForagerStatus, ForagerView};
 use antfarm_client::{Client, Page};
 use clap::Args;
 use serde_json::json;
@@ -14,7 +14,8 @@ use crate::table::{Table, shortened};
 
 /// List foragers in order of first registration
 ///
-/// Shows each forager's state, slots, tools and labels. By default, work is assigned to foragers in this order.
+/// Shows each forager's state, slots, version, tools and labels. By default, work is assigned to foragers in this
+/// order. A forager that is not connected to the leader shows no version.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/forager-list.txt"))]
 pub(super) struct List {
@@ -25,18 +26,18 @@ pub(super) struct List {
 
 impl List {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
-        let mut foragers = all_with_labels(client).await?;
+        let mut foragers = statuses(client).await?;
         let none_registered = foragers.is_empty();
         if self.active {
-            foragers.retain(|ForagerDetails { forager, .. }| {
-                !matches!(forager.state(), ForagerState::Lost | ForagerState::Stopped | ForagerState::Revoked)
+            foragers.retain(|ForagerStatus { details, .. }| {
+                !matches!(details.forager.state(), ForagerState::Lost | ForagerState::Stopped | ForagerState::Revoked)
             });
         }
         let revoked = if self.active { Vec::new() } else { client.revoked_foragers().await? };
-        let columns = ["forager", "state", "slots", "free", "running", "heartbeat", "tools", "labels"];
-        let columns = &columns[..columns.len() - usize::from(foragers.iter().all(|one| one.labels.is_empty()))];
+        let columns = ["forager", "state", "slots", "free", "running", "heartbeat", "version", "tools", "labels"];
+        let columns = &columns[..columns.len() - usize::from(foragers.iter().all(|one| one.details.labels.is_empty()))];
         let mut table = Table::new(columns);
-        for ForagerDetails { forager, labels } in &foragers {
+        for ForagerStatus { details: ForagerDetails { forager, labels }, version, .. } in &foragers {
             let open = forager.open_attempts.cpu + forager.open_attempts.io + forager.open_attempts.model;
             let queued = open.saturating_sub(forager.slots.into());
             let row = [
@@ -46,12 +47,15 @@ impl List {
                 forager.free_slots.to_string(),
                 if queued > 0 { format!("{} + {queued} queued", forager.slots) } else { open.to_string() },
                 forager.heard_ms_ago.map_or_else(|| "-".to_owned(), |ms| format!("{ms} ms ago")),
+                version.clone().unwrap_or_else(|| "-".to_owned()),
                 shortened(&forager.tools.join(", "), 80),
                 words::labels(labels).map_or_else(|| "-".to_owned(), |labels| shortened(&labels, 80)),
             ];
             table.row(row.into_iter().take(columns.len()));
         }
-        for revoked in revoked.iter().filter(|revoked| foragers.iter().all(|one| one.forager.name != revoked.name)) {
+        for revoked in
+            revoked.iter().filter(|revoked| foragers.iter().all(|one| one.details.forager.name != revoked.name))
+        {
             let known = [revoked.name.clone(), ForagerState::Revoked.into()];
             table.row(known.into_iter().chain(std::iter::repeat("-".to_owned())).take(columns.len()));
         }
@@ -69,10 +73,10 @@ impl List {
 
 /// All foragers that have registered.
 pub(crate) async fn all(client: &Client) -> anyhow::Result<Vec<ForagerView>> {
-    Ok(all_with_labels(client).await?.into_iter().map(|details| details.forager).collect())
+    Ok(statuses(client).await?.into_iter().map(|status| status.details.forager).collect())
 }
 
-async fn all_with_labels(client: &Client) -> anyhow::Result<Vec<ForagerDetails>> {
-    let fetch = async |page: &Page| client.foragers_with_labels(page).await.map(|list| (list.foragers, list.next));
+async fn statuses(client: &Client) -> anyhow::Result<Vec<ForagerStatus>> {
+    let fetch = async |page: &Page| client.forager_statuses(page).await.map(|list| (list.foragers, list.next));
     Ok(pages::all(Page::default(), fetch).await?)
 }

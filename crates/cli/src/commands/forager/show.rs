@@ -2,7 +2,7 @@
 
 use antfarm_client::Client;
 use antfarm_client::api::ForagerState;
-use antfarm_client::views::{ForagerDetails, ForagerView, RevokedForager};
+use antfarm_client::views::{ForagerDetails, ForagerStatus, ForagerView, RevokedForager};
 use clap::Args;
 
 use crate::commands::token::time_and_author;
@@ -24,17 +24,18 @@ pub(super) struct Show {
 
 impl Show {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
-        let details = client.forager_details(&self.name).await?;
-        let forager = &details.forager;
+        let status = client.forager_status(&self.name).await?;
+        let forager = &status.details.forager;
         let revoked =
             if forager.state() == ForagerState::Revoked { client.revoked_foragers().await? } else { Vec::new() };
         let revoked = revoked.iter().find(|revoked| revoked.name == forager.name);
-        console.result(&details, || format!("{}{}", summary(&details, revoked), listing(forager)))?;
+        console.result(&status, || format!("{}{}", summary(&status, revoked), listing(forager)))?;
         Ok(Exit::Done)
     }
 }
 
-fn summary(ForagerDetails { forager, labels }: &ForagerDetails, revoked: Option<&RevokedForager>) -> String {
+fn summary(status: &ForagerStatus, revoked: Option<&RevokedForager>) -> String {
+    let ForagerDetails { forager, labels } = &status.details;
     let open = &forager.open_attempts;
     let limits =
         [("cpu", forager.class_slots.cpu), ("io", forager.class_slots.io), ("model", forager.class_slots.model)];
@@ -57,6 +58,7 @@ fn summary(ForagerDetails { forager, labels }: &ForagerDetails, revoked: Option<
     rows.extend(
         (forager.prefetch > 0).then(|| ("prefetch", format!("{} attempts beyond its slots", forager.prefetch))),
     );
+    rows.extend(status.version.clone().map(|version| ("version", version)));
     rows.extend(words::labels(labels).map(|labels| ("labels", labels)));
     rows.extend(
         revoked.map(|revoked| ("revoked", time_and_author(&revoked.revoked_at, revoked.revoked_by.as_deref()))),

@@ -78,6 +78,7 @@ fn handler(operation: Operation) -> (Handler, Option<LeaderRoute>) {
         Operation::ShowCluster => (Handler::new(cluster::show), None),
         Operation::ShowOverview => (Handler::new(overview::show), None),
         Operation::ShowHistory => (Handler::new(overview::history), None),
+        Operation::ShowDiagnostics => (Handler::new(cluster::diagnostics::show), None),
         Operation::ShowPosition => (Handler::new(cluster::position), current),
         Operation::PutMember => (Handler::new(members::put), proposed),
         Operation::RemoveMember => (Handler::new(members::delete), proposed),

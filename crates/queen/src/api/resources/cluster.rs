@@ -1,6 +1,7 @@
 //! Routes for the cluster status, the log position for idempotency keys, and leadership transfer.
 
 pub(crate) mod backup;
+pub(crate) mod diagnostics;
 pub(crate) mod digest;
 pub(crate) mod members;
 pub(crate) mod overview;

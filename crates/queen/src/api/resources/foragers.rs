@@ -5,8 +5,8 @@ pub(crate) mod session;
 use antfarm_api::ForagerState;
 use antfarm_api::requests::{NoQuery, Page};
 use antfarm_api::views::{
-    BackoffView, ByClass, ForagerDetails, ForagerDetailsPage, ForagerView, HeldView, QuarantineView, RevokedForager,
-    RevokedForagerList, ToolQuarantineView,
+    BackoffView, ByClass, ForagerDetails, ForagerStatus, ForagerStatusPage, ForagerView, HeldView, QuarantineView,
+    RevokedForager, RevokedForagerList, ToolQuarantineView,
 };
 use antfarm_model::{Elapsed, ForagerNo, Name};
 use antfarm_scheduler::{AccessCommand, Command, Forager, Liveness, Now, Penalties, Stamp, State};
@@ -18,14 +18,16 @@ use crate::api::Api;
 use crate::api::http::extract::{Params, page_limit};
 use crate::api::http::problem::Problem;
 use crate::convert::{ToApi, label_map};
+use crate::sessions::Versions;
 
 /// Maximum number of open attempts listed for a forager.
 const MAX_ATTEMPTS: usize = 1_000;
 
 /// Lists foragers in registration order. The `after` cursor is a forager name.
-pub(crate) async fn list(api: Api, Params(page): Params<Page>) -> Result<Json<ForagerDetailsPage>, Problem> {
+pub(crate) async fn list(api: Api, Params(page): Params<Page>) -> Result<Json<ForagerStatusPage>, Problem> {
     let limit = page_limit(&page)?;
     let liveness = api.shared.published_liveness();
+    let versions = api.shared.sessions.presence.versions(|_| true);
     let (foragers, next) = api.shared.replica.read(|state| {
         let all: Box<dyn Iterator<Item = &Forager>> = match &page.after {
             Some(after) => Box::new(state.foragers_after(find(state, after)?.no)),
@@ -37,20 +39,23 @@ pub(crate) async fn list(api: Api, Params(page): Params<Page>) -> Result<Json<Fo
         let mut foragers = all.filter(wanted);
         let shown: Vec<&Forager> = foragers.by_ref().take(limit).collect();
         let next = foragers.next().and(shown.last()).map(|last| last.name.to_string());
-        Ok::<_, Problem>((shown.into_iter().map(|forager| details(state, forager, liveness.as_ref())).collect(), next))
+        Ok::<_, Problem>((
+            shown.into_iter().map(|forager| status(state, forager, liveness.as_ref(), &versions)).collect(),
+            next,
+        ))
     })?;
-    Ok(Json(ForagerDetailsPage { foragers, next }))
+    Ok(Json(ForagerStatusPage { foragers, next }))
 }
 
-pub(crate) async fn show(api: Api, Path(name): Path<String>, _: NoQuery) -> Result<Json<ForagerDetails>, Problem> {
+pub(crate) async fn show(api: Api, Path(name): Path<String>, _: NoQuery) -> Result<Json<ForagerStatus>, Problem> {
     api.forager_view(&name).map(Json)
 }
 
-pub(crate) async fn drain(api: Api, Path(name): Path<String>, _: NoQuery) -> Result<Json<ForagerDetails>, Problem> {
+pub(crate) async fn drain(api: Api, Path(name): Path<String>, _: NoQuery) -> Result<Json<ForagerStatus>, Problem> {
     change(&api, &name, |forager| Command::Drain { forager }).await
 }
 
-pub(crate) async fn undrain(api: Api, Path(name): Path<String>, _: NoQuery) -> Result<Json<ForagerDetails>, Problem> {
+pub(crate) async fn undrain(api: Api, Path(name): Path<String>, _: NoQuery) -> Result<Json<ForagerStatus>, Problem> {
     change(&api, &name, |forager| Command::Undrain { forager }).await
 }
 
@@ -72,15 +77,16 @@ pub(crate) async fn list_revoked(api: Api, _: NoQuery) -> Json<RevokedForagerLis
     Json(RevokedForagerList { revoked })
 }
 
-async fn change(api: &Api, name: &str, command: fn(ForagerNo) -> Command) -> Result<Json<ForagerDetails>, Problem> {
+async fn change(api: &Api, name: &str, command: fn(ForagerNo) -> Command) -> Result<Json<ForagerStatus>, Problem> {
     let forager = api.shared.replica.read(|state| find(state, name).map(|forager| forager.no))?;
     api.propose(command(forager)).await?;
     api.forager_view(name).map(Json)
 }
 
 impl Api {
-    fn forager_view(&self, name: &str) -> Result<ForagerDetails, Problem> {
+    fn forager_view(&self, name: &str) -> Result<ForagerStatus, Problem> {
         let liveness = self.shared.published_liveness();
+        let versions = self.shared.sessions.presence.versions(|connected| connected.as_str() == name);
         self.shared.replica.read(|state| {
             let forager = find(state, name)?;
             let attempts = forager.attempts().take(MAX_ATTEMPTS).map(|(id, attempt)| {
@@ -95,9 +101,9 @@ impl Api {
                     cancelled: attempt.cancel.is_some(),
                 }
             });
-            let mut details = details(state, forager, liveness.as_ref());
-            details.forager.attempts = Some(attempts.collect());
-            Ok(details)
+            let mut status = status(state, forager, liveness.as_ref(), &versions);
+            status.details.forager.attempts = Some(attempts.collect());
+            Ok(status)
         })
     }
 }
@@ -113,8 +119,10 @@ fn find<'a>(state: &'a State, name: &str) -> Result<&'a Forager, Problem> {
     })
 }
 
-fn details(state: &State, forager: &Forager, liveness: Option<&(Liveness, Now)>) -> ForagerDetails {
-    ForagerDetails { forager: view(state, forager, liveness), labels: label_map(state.forager_labels(forager.no)) }
+fn status(state: &State, forager: &Forager, liveness: Option<&(Liveness, Now)>, versions: &Versions) -> ForagerStatus {
+    let details =
+        ForagerDetails { forager: view(state, forager, liveness), labels: label_map(state.forager_labels(forager.no)) };
+    ForagerStatus::new(details, versions.get(&(forager.name.clone(), forager.process)).cloned())
 }
 
 pub(crate) fn shown_state(state: &State, forager: &Forager) -> ForagerState {

@@ -85,6 +85,8 @@ pub(super) const CASES: [Case; Bug::ALL.len()] = [
     sim(Bug::KeyFollowsIndex, 100),
     sim(Bug::LateOutputsReplace, 100),
     sim(Bug::SweepDeletesOpenUpload, 100),
+    sim(Bug::EmptyQueenVotes, 100),
+    sim(Bug::ConcurrentRepairs, 300),
 ];
 
 /// The planted bugs that a second test layer must catch too.

@@ -146,6 +146,10 @@ bugs! {
         "S40: only the committed attempt's files exist";
     56 SweepDeletesOpenUpload: "The objects of an open attempt count as garbage.",
         "S41: needed objects are never deleted";
+    57 EmptyQueenVotes: "A queen with an empty disk is accepted under its old Raft identity.",
+        "S19: a queen that lost its disk never votes under its old identity";
+    58 ConcurrentRepairs: "A repair starts while another one is unfinished.",
+        "S43: repairs run one at a time";
 }
 
 impl Bug {

@@ -11,13 +11,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_model::MemberId;
 use openraft::Raft;
 use openraft::errors::{InitializeError, RaftError};
 
 use crate::error::Failure;
 use crate::levels::agree_on_initial;
-use crate::member::Member;
+use crate::member::RaftMember;
+use crate::raft_id::RaftId;
 use crate::state_machine::StateMachine;
 use crate::transport::{Context, JoinResponse, Peers, Purpose, Refusal, Request, Response, StatusV1, try_join};
 use crate::types::Types;
@@ -32,8 +32,8 @@ const JOIN_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 pub(crate) struct Bootstrap {
     pub(crate) context: Arc<Context>,
-    pub(crate) member: MemberId,
-    pub(crate) initial_members: BTreeMap<MemberId, Member>,
+    pub(crate) member: RaftId,
+    pub(crate) initial_members: BTreeMap<RaftId, RaftMember>,
     pub(crate) peers: Arc<Peers>,
 }
 
@@ -79,7 +79,11 @@ impl Bootstrap {
             if let Some((member, refusal)) = self.context.refusals.borrow().clone() {
                 let is_removed = refusal == Refusal::Removed(self.member);
                 let reason = refusal.to_string();
-                return Err(if is_removed { Failure::Removed } else { Failure::Refused { member, reason } });
+                return Err(if is_removed {
+                    Failure::Removed
+                } else {
+                    Failure::Refused { member: member.member(), reason }
+                });
             }
             if self.is_first()
                 && self.may_bootstrap(&statuses)
@@ -99,7 +103,8 @@ impl Bootstrap {
 
     /// Initialises a cluster of the initial members. It is not an error if the cluster is already initialised.
     async fn initialise(&self, raft: &Raft<Types, StateMachine>) {
-        let members: BTreeMap<u64, Member> = self.initial_members.iter().map(|(id, at)| (id.0, at.clone())).collect();
+        let members: BTreeMap<u64, RaftMember> =
+            self.initial_members.iter().map(|(id, at)| (id.0, at.clone())).collect();
         match raft.initialize(members).await {
             Ok(()) | Err(RaftError::APIError(InitializeError::NotAllowed(_))) => {}
             Err(error) => tracing::error!(%error, "the cluster could not be initialised"),
@@ -110,7 +115,7 @@ impl Bootstrap {
         self.initial_members.keys().next() == Some(&self.member)
     }
 
-    async fn request_statuses(&self) -> BTreeMap<MemberId, StatusV1> {
+    async fn request_statuses(&self) -> BTreeMap<RaftId, StatusV1> {
         let others = self.initial_members.iter().filter(|(id, _)| **id != self.member);
         let requests = others.map(async |(id, member)| {
             let answer = self.peers.call(*id, &member.raft, Purpose::Control, &Request::Status, STATUS_TIMEOUT).await;
@@ -120,7 +125,7 @@ impl Bootstrap {
     }
 
     /// Whether all other members reported that they are empty and have the same initial members.
-    fn may_bootstrap(&self, statuses: &BTreeMap<MemberId, StatusV1>) -> bool {
+    fn may_bootstrap(&self, statuses: &BTreeMap<RaftId, StatusV1>) -> bool {
         let ours: Vec<u64> = self.initial_members.keys().map(|id| id.0).collect();
         for (id, status) in statuses {
             if status.initial_members != ours {

@@ -23,6 +23,10 @@ pub(crate) enum Kind {
     BackupHeader = 7,
     /// The feature level agreed at bootstrap.
     InitialLevel = 8,
+    /// The payload of a membership log entry with spares or repaired members.
+    MembershipV3 = 9,
+    /// The metadata of a snapshot with spares or repaired members.
+    SnapshotHeadV3 = 10,
     /// The first frame of a connection, sent by the connecting side.
     Hello = 16,
     /// The reply to `Hello`.
@@ -33,6 +37,8 @@ pub(crate) enum Kind {
     Response = 19,
     /// The last frame of a handshake in protocol version 2.
     Lineage = 20,
+    /// The Raft id that a leader gives an empty replica.
+    Admission = 21,
 }
 
 /// Why a value could not be decoded.
@@ -55,6 +61,10 @@ pub(crate) fn encode<T: Serialize>(kind: Kind, value: &T) -> Vec<u8> {
     bytes.extend_from_slice(&VERSION.to_le_bytes());
     bytes.extend_from_slice(&antfarm_binary::encode(value));
     bytes
+}
+
+pub(crate) fn is_of_kind(kind: Kind, bytes: &[u8]) -> bool {
+    bytes.first() == Some(&(kind as u8))
 }
 
 pub(crate) fn decode<T: DeserializeOwned>(kind: Kind, bytes: &[u8]) -> Result<T, CodecError> {

@@ -140,6 +140,12 @@ impl ReplicaConfig {
         Ok(())
     }
 
+    /// The Raft addresses of the other queens that this configuration names.
+    pub(crate) fn peer_addresses(&self) -> Vec<String> {
+        let initial = self.initial_members.iter().filter(|(id, _)| **id != self.member);
+        initial.map(|(_, member)| &member.raft).chain(&self.join).cloned().collect()
+    }
+
     /// The size limit for a batch of entries; a single larger entry is sent alone. A batch must fit within the frame
     /// limit of a peer that runs Antfarm 0.1.0 with the same settings.
     pub(crate) fn entries_bytes(&self) -> usize {

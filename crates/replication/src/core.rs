@@ -23,14 +23,15 @@ use crate::error::{ChangeError, Failure, NotLeading, ProposeError, TransferError
 use crate::failover::Campaigns;
 use crate::feed::Feed;
 use crate::levels::{self, SupportedLevels};
-use crate::member::Member;
+use crate::member::{Member, RaftMember};
 use crate::membership::{Change, Changed};
 use crate::metrics::Metrics;
+use crate::raft_id::RaftId;
 use crate::replica::ConfirmedLeadership;
 use crate::state_machine::StateMachine;
 use crate::status::{Leadership, ReplicaStatus};
 use crate::transport::{Context, Peers, Purpose, Request, Response};
-use crate::types::{Payload, Types};
+use crate::types::{Payload, StoredMembership, Types};
 
 /// A proposal in flight. Resolves to its outcome.
 pub(crate) type Proposal = BoxFuture<'static, Result<Arc<Outcome>, ProposeError>>;
@@ -64,6 +65,9 @@ pub(crate) trait Core: Send + Sync {
     fn change_membership<'a>(&'a self, change: &'a Change) -> BoxFuture<'a, Result<Changed, ChangeError>>;
     fn shutdown(&self) -> BoxFuture<'_, ()>;
     fn supported_levels(&self) -> BoxFuture<'_, SupportedLevels>;
+    fn set_spare(&self, member: MemberId, is_spare: bool) -> BoxFuture<'_, Result<Changed, ChangeError>>;
+    /// The effective configuration, as a hint.
+    fn membership(&self) -> Arc<StoredMembership>;
     fn context(&self) -> &Context;
     fn has_failed(&self) -> bool;
     fn failed(&self) -> BoxFuture<'_, Failure>;
@@ -121,7 +125,7 @@ impl Core for RaftCore {
         Box::pin(async move {
             self.drafting.drafted(upload).await;
             let mut others = self.metrics.voters();
-            others.remove(&self.config.member);
+            others.remove(&self.id());
             self.drafting.wait_for_voters(others, &self.peers, upload).await;
         })
     }
@@ -150,12 +154,17 @@ impl Core for RaftCore {
         Box::pin(async move {
             let voters = self.metrics.voters();
             let env = &self.context.env;
-            let read = async |(id, member)| (id, self.wall_clock(id, &member, within).await, env.monotonic());
+            let read = async |(id, member): (RaftId, RaftMember)| {
+                (id, self.wall_clock(id, &member, within).await, env.monotonic())
+            };
             let readings = join_all(voters.into_iter().map(read)).await;
             // Add the time spent waiting for slower voters to each clock reading, so that all refer to the same
             // instant.
             let age = |read_at| Span(u64::try_from(env.monotonic().saturating_sub(read_at).as_millis()).unwrap_or(0));
-            readings.into_iter().map(|(id, clock, read_at)| (id, clock.map(|clock| clock.plus(age(read_at))))).collect()
+            readings
+                .into_iter()
+                .map(|(id, clock, read_at)| (id.member(), clock.map(|clock| clock.plus(age(read_at)))))
+                .collect()
         })
     }
 
@@ -179,9 +188,17 @@ impl Core for RaftCore {
 
     fn supported_levels(&self) -> BoxFuture<'_, SupportedLevels> {
         Box::pin(async {
-            let members = self.metrics.status().members.into_iter().map(|(id, status)| (id, status.member)).collect();
+            let members = self.metrics.configuration().nodes().map(|(id, at)| (RaftId(*id), at.clone())).collect();
             levels::supported_by(&self.context, &members).await
         })
+    }
+
+    fn set_spare(&self, member: MemberId, is_spare: bool) -> BoxFuture<'_, Result<Changed, ChangeError>> {
+        Box::pin(self.mark_spare(member, is_spare))
+    }
+
+    fn membership(&self) -> Arc<StoredMembership> {
+        self.metrics.configuration()
     }
 
     fn context(&self) -> &Context {
@@ -205,6 +222,10 @@ impl Core for RaftCore {
 }
 
 impl RaftCore {
+    pub(crate) fn id(&self) -> RaftId {
+        self.context.identity.id
+    }
+
     pub(crate) fn seems_to_lead(&self) -> bool {
         matches!(*self.leadership.borrow(), Leadership::Leading { .. })
     }
@@ -248,7 +269,7 @@ impl RaftCore {
 
     /// The leader that openraft's redirect `forward` names, unless that leader is this member.
     pub(crate) fn other_leader(&self, forward: &ForwardToLeader<Types>) -> Option<MemberId> {
-        forward.leader_id.map(MemberId).filter(|leader| *leader != self.config.member)
+        forward.leader_id.map(|id| RaftId(id).member()).filter(|leader| *leader != self.config.member)
     }
 
     async fn queue(&self, entry: &Entry) -> Result<Proposal, ProposeError> {
@@ -278,7 +299,7 @@ impl RaftCore {
             match wait.await {
                 Ok(Ok(written)) => written.data.ok_or(ProposeError::OutcomeUnknown),
                 Ok(Err(ClientWriteError::ForwardToLeader(forward))) => {
-                    let leader = forward.leader_id.map(MemberId).filter(|leader| *leader != member);
+                    let leader = forward.leader_id.map(|id| RaftId(id).member()).filter(|leader| *leader != member);
                     Err(ProposeError::NotLeading { leader })
                 }
                 Ok(Err(
@@ -291,8 +312,8 @@ impl RaftCore {
         }))
     }
 
-    async fn wall_clock(&self, id: MemberId, member: &Member, within: Duration) -> Option<WallTime> {
-        if id == self.config.member {
+    async fn wall_clock(&self, id: RaftId, member: &RaftMember, within: Duration) -> Option<WallTime> {
+        if id == self.id() {
             return Some(WallTime(self.context.env.wall_ms()));
         }
         // Skip a former leader that has stopped responding: waiting for its clock would prolong the failover.
@@ -308,13 +329,29 @@ impl RaftCore {
         }
     }
 
+    /// Picks the target of a leadership transfer: `to`, or by default the voter with the longest log. The target must
+    /// respond first, because a leader accepts no writes once it has begun a transfer.
+    async fn successor(&self, to: Option<MemberId>) -> Result<RaftId, TransferError> {
+        let mut candidates = Vec::from_iter(self.metrics.voters());
+        candidates.retain(|(id, _)| *id != self.id() && to.is_none_or(|to| id.member() == to));
+        let timing = &self.context.timing;
+        candidates.sort_by_cached_key(|(id, _)| (timing.is_following(*id), self.metrics.matched(*id)));
+        for (id, member) in candidates.iter().rev() {
+            if self.responds(*id, member).await {
+                return Ok(*id);
+            }
+        }
+        Err(candidates.last().map_or(TransferError::NoSuchVoter, |(id, _)| TransferError::NotTaken(id.member())))
+    }
+
     async fn transfer_leadership(&self, to: Option<MemberId>) -> Result<MemberId, TransferError> {
         let mut leadership = self.leadership.subscribe();
         if let Leadership::Following { leader } = *leadership.borrow_and_update() {
             return Err(TransferError::NotLeader { leader });
         }
-        let to = self.metrics.successor(to).ok_or(TransferError::NoSuchVoter)?;
-        self.raft.trigger().transfer_leader(to.0).await.map_err(|_| TransferError::Stopped)?;
+        let successor = self.successor(to).await?;
+        self.raft.trigger().transfer_leader(successor.0).await.map_err(|_| TransferError::Stopped)?;
+        let to = successor.member();
         let taken = leadership.wait_for(|now| *now == Leadership::Following { leader: Some(to) });
         let within =
             TRANSFER_TIMEOUT.max(self.config.election_timeout_max * 2) + self.context.timing.latency().failover();
@@ -332,6 +369,7 @@ pub(crate) async fn watch_metrics(
     metrics: Metrics,
     mut disk_stalled: watch::Receiver<bool>,
     (leadership, members): (watch::Sender<Leadership>, watch::Sender<BTreeMap<MemberId, Member>>),
+    peers: watch::Sender<BTreeMap<RaftId, RaftMember>>,
     failure: watch::Sender<Option<Failure>>,
 ) {
     let mut receiver = metrics.receiver();
@@ -341,7 +379,10 @@ pub(crate) async fn watch_metrics(
             now @ (Leadership::Leading { .. } | Leadership::Following { .. }) => now,
         };
         leadership.send_if_modified(|known| std::mem::replace(known, now) != now);
-        members.send_if_modified(|known| metrics.update_members(known));
+        if peers.send_if_modified(|known| metrics.update_members(known)) {
+            let addresses = peers.borrow().iter().map(|(id, member)| (id.member(), member.addresses())).collect();
+            members.send_if_modified(|known| std::mem::replace(known, addresses) != *known);
+        }
         if let Some(stopped) = metrics.failure() {
             failure.send_replace(Some(stopped));
             return;

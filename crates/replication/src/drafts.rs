@@ -10,14 +10,15 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use antfarm_env::Env;
-use antfarm_model::{LogIndex, MemberId};
+use antfarm_model::LogIndex;
 use antfarm_scheduler::{Command, Draft, Drafts, Entry, GraphSource};
 use futures_util::future::join_all;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 use crate::feed::Feed;
-use crate::member::Member;
+use crate::member::RaftMember;
+use crate::raft_id::RaftId;
 use crate::transport::{DraftQueryV1, Peers, Purpose, Request, Response};
 
 /// An inline graph up to this size is compiled on the state machine's task, and a larger graph on a blocking thread.
@@ -139,7 +140,7 @@ impl Drafting {
 
     /// Waits until `others` have their drafts too, because a replica that reaches the submission without its draft
     /// delays the entries after it. This affects only latency, not correctness.
-    pub(crate) async fn wait_for_voters(&self, others: BTreeMap<MemberId, Member>, peers: &Peers, upload: u64) {
+    pub(crate) async fn wait_for_voters(&self, others: BTreeMap<RaftId, RaftMember>, peers: &Peers, upload: u64) {
         let query = DraftQueryV1 { upload, applied: self.checked_index.load(Ordering::Acquire) };
         let all = others.iter().map(|(id, member)| wait_for_draft(peers, *id, member, query));
         let _ = timeout(VOTERS_TIMEOUT, join_all(all)).await;
@@ -157,7 +158,7 @@ impl Drafting {
 }
 
 /// Polls a member until it has its draft. Gives up if a request fails.
-async fn wait_for_draft(peers: &Peers, id: MemberId, member: &Member, query: DraftQueryV1) {
+async fn wait_for_draft(peers: &Peers, id: RaftId, member: &RaftMember, query: DraftQueryV1) {
     let request = Request::HasDraft(query);
     let poll = || peers.call(id, &member.raft, Purpose::Control, &request, RESPONSE_TIMEOUT);
     while let Ok(Response::HasDraft(false)) = poll().await {

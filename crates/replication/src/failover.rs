@@ -21,7 +21,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_model::MemberId;
 use openraft::Raft;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::Fatal;
@@ -29,7 +28,8 @@ use openraft::raft::{TransferLeaderError, TransferLeaderRequest, TransferLeaderR
 use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
 
-use crate::member::Member;
+use crate::member::RaftMember;
+use crate::raft_id::RaftId;
 use crate::state_machine::StateMachine;
 use crate::transport::{Context, FailureReportV1, LinkState, Peers, ProbeResult, Purpose, Request, probe};
 use crate::types::{Types, Vote};
@@ -75,7 +75,7 @@ pub(crate) struct Failover {
     raft: Raft<Types, StateMachine>,
     member: u64,
     election: Election,
-    received_reports: mpsc::Receiver<(MemberId, FailureReportV1)>,
+    received_reports: mpsc::Receiver<(RaftId, FailureReportV1)>,
     campaigns: Campaigns,
     /// The vote and connection state at the last probe of the leader.
     probed: Option<(Vote, LinkState)>,
@@ -91,10 +91,10 @@ impl Failover {
         context: Arc<Context>,
         peers: Arc<Peers>,
         raft: Raft<Types, StateMachine>,
-        received_reports: mpsc::Receiver<(MemberId, FailureReportV1)>,
+        received_reports: mpsc::Receiver<(RaftId, FailureReportV1)>,
         campaigns: Campaigns,
     ) -> Self {
-        let member = context.identity.member.0;
+        let member = context.identity.id.0;
         let election = Election::new(member, context.timing.election_max);
         Self {
             context,
@@ -153,7 +153,7 @@ impl Failover {
     }
 
     /// Reads the Raft state and the members. Returns `None` if the replica has stopped.
-    async fn read_view(&self) -> Option<(View, BTreeMap<u64, Member>)> {
+    async fn read_view(&self) -> Option<(View, BTreeMap<u64, RaftMember>)> {
         let reading = self.raft.with_raft_state(|state| {
             let membership = state.membership_state.effective().membership();
             let view = View {
@@ -168,7 +168,7 @@ impl Failover {
 
     /// Probes the leader, sends a failure report or campaigns, as needed. Returns the delay until the next step, or
     /// `None` to wait for an event.
-    async fn step(&mut self, view: &View, members: &BTreeMap<u64, Member>) -> Option<Duration> {
+    async fn step(&mut self, view: &View, members: &BTreeMap<u64, RaftMember>) -> Option<Duration> {
         if let Some(leader) = view.leader().filter(|leader| *leader != self.member) {
             self.probe_leader(view, leader, members.get(&leader)?).await;
         }
@@ -186,7 +186,7 @@ impl Failover {
     }
 
     /// Sends this member's failure report if it is due. Returns when the next report is due.
-    fn report_if_due(&mut self, view: &View, members: &BTreeMap<u64, Member>, now: Duration) -> Duration {
+    fn report_if_due(&mut self, view: &View, members: &BTreeMap<u64, RaftMember>, now: Duration) -> Duration {
         let due = self.last_report.filter(|(of, _)| *of == view.vote).map_or(now, |(_, at)| at + REPORT_INTERVAL);
         if now < due {
             return due;
@@ -197,8 +197,8 @@ impl Failover {
     }
 
     /// Probes the leader's address after its connections broke, once for each change of the vote or connection state.
-    async fn probe_leader(&mut self, view: &View, leader: u64, member: &Member) {
-        let leader = MemberId(leader);
+    async fn probe_leader(&mut self, view: &View, leader: u64, member: &RaftMember) {
+        let leader = RaftId(leader);
         let link_state = self.context.links.link_state(leader);
         if link_state.breaks == 0 || self.probed == Some((view.vote, link_state)) {
             return;
@@ -223,11 +223,11 @@ impl Failover {
     }
 
     /// Sends this member's failure report to all other members except the leader, without waiting for replies.
-    fn send_report(&self, view: &View, members: &BTreeMap<u64, Member>) {
+    fn send_report(&self, view: &View, members: &BTreeMap<u64, RaftMember>) {
         let report = FailureReportV1 { vote: view.vote.into(), last: view.last.map(Into::into) };
         let others = members.iter().filter(|(id, _)| **id != self.member && Some(**id) != view.leader());
         for (id, member) in others {
-            let (peers, id, address) = (self.peers.clone(), MemberId(*id), member.raft.clone());
+            let (peers, id, address) = (self.peers.clone(), RaftId(*id), member.raft.clone());
             self.context.tasks.spawn(async move {
                 // Errors are ignored, because the report is resent for as long as the leader is considered failed.
                 let _ =

@@ -1,10 +1,10 @@
 //! Shares the replicated state with readers: a lock for short reads, and an ordered stream of outcomes.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use antfarm_model::{Epoch, LogIndex, MemberId, WallTime};
-use antfarm_scheduler::{Drafts, Entry, Event, Garbage, InstanceState, Outcome, Position, State, Subjects};
+use antfarm_scheduler::{Drafts, Entry, Event, Garbage, InstanceState, Outcome, Position, Rule, State, Subjects};
 use tokio::sync::{broadcast, watch};
 
 use crate::state_lock::StateLock;
@@ -19,6 +19,8 @@ pub(crate) struct Feed {
     applied: watch::Sender<LogIndex>,
     /// The epoch of term 0, cached so that a proposal does not wait for the state lock.
     epoch_base: Arc<AtomicU64>,
+    /// Whether the state follows [`Rule::Repairs`], cached for the same reason.
+    stores_repairs: Arc<AtomicBool>,
     /// Broadcasts the outcomes to subscribers. `None` once the replica has stopped.
     outcomes: Arc<Mutex<Option<broadcast::Sender<Item>>>>,
 }
@@ -72,6 +74,7 @@ impl Feed {
             state: Arc::new(StateLock::new(state)),
             applied,
             epoch_base,
+            stores_repairs: Arc::default(),
             outcomes: Arc::new(Mutex::new(Some(outcomes))),
         }
     }
@@ -99,10 +102,23 @@ impl Feed {
         self.applied.send_replace(position.index);
     }
 
-    /// Advances past a membership entry and records the members that it removed.
-    pub(crate) fn skip_membership(&self, position: Position, removed: impl IntoIterator<Item = MemberId>) {
-        self.write(|state| state.skip_membership(position, removed));
-        self.applied.send_replace(position.index);
+    /// Advances past a membership entry, records the Raft ids that it removed, and publishes its events, if any.
+    pub(crate) fn skip_membership(
+        &self,
+        position: Position,
+        removed: impl IntoIterator<Item = MemberId>,
+        events: Vec<Event>,
+    ) {
+        let (wall, subjects) = self.write(|state| {
+            state.skip_membership(position, removed);
+            (state.wall(), Subjects::of(state, &events))
+        });
+        if events.is_empty() {
+            self.applied.send_replace(position.index);
+        } else {
+            let outcome = Arc::new(Outcome { position, answers: Vec::new(), events });
+            self.publish(Item::Applied(outcome, wall, Arc::new(subjects)), position.index);
+        }
     }
 
     /// Replaces the state, and returns the old state for the caller to free.
@@ -120,6 +136,10 @@ impl Feed {
     /// The Raft term of `epoch`, or `None` if the epoch belongs to another generation.
     pub(crate) fn term(&self, epoch: Epoch) -> Option<u64> {
         epoch.0.checked_sub(self.epoch_base.load(Ordering::Acquire)).filter(|term| *term < TERM_LIMIT)
+    }
+
+    pub(crate) fn stores_repairs(&self) -> bool {
+        self.stores_repairs.load(Ordering::Acquire)
     }
 
     pub(crate) fn applied(&self) -> watch::Receiver<LogIndex> {
@@ -140,6 +160,7 @@ impl Feed {
         self.state.write(|state| {
             let result = f(state);
             self.epoch_base.store(state.epoch(0).0, Ordering::Release);
+            self.stores_repairs.store(Rule::Repairs.applies_at(state.feature_level()), Ordering::Release);
             result
         })
     }

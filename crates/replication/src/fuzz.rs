@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use antfarm_fuzzing::Target;
-use antfarm_model::{MemberId, Name};
+use antfarm_model::Name;
 use antfarm_scheduler::State;
 use antfarm_storage::{MemoryDisk, SnapshotFiles};
 use bytes::Bytes;
@@ -16,7 +16,8 @@ use serde::de::DeserializeOwned;
 
 use crate::codec::{self, Kind};
 use crate::identity::Identity;
-use crate::member::Member;
+use crate::member::RaftMember;
+use crate::raft_id::RaftId;
 use crate::record;
 use crate::snapshot::{self, SnapshotHead};
 use crate::types::{Membership, Payload, RaftEntry, SnapshotMeta, StoredMembership, Vote, log_id};
@@ -37,13 +38,18 @@ pub(crate) fn assert_round_trips<T: Serialize + DeserializeOwned + PartialEq + D
     assert_eq!(codec::decode::<T>(kind, &codec::encode(kind, value)).as_ref(), Ok(value));
 }
 
-fn member(number: u64) -> Member {
-    Member { raft: format!("r:{number}"), http: format!("h:{number}") }
+fn member(number: u64) -> RaftMember {
+    RaftMember { raft: format!("r:{number}"), http: format!("h:{number}"), ..RaftMember::default() }
 }
 
 fn membership() -> Membership {
     let members = (1..4).map(|number| (number, member(number))).collect::<BTreeMap<_, _>>();
     Membership::new(vec![BTreeSet::from([1, 2]), BTreeSet::from([2, 3])], members).expect("it is valid")
+}
+
+pub(crate) fn repaired() -> Membership {
+    let learner = RaftMember { is_spare: true, replaces: Some(RaftId(3)), disk: Some(7), ..member(2) };
+    Membership::new(vec![BTreeSet::from([1])], BTreeMap::from([(1, member(1)), (2, learner)])).expect("it is valid")
 }
 
 pub(crate) fn head() -> SnapshotHead {
@@ -57,13 +63,15 @@ fn fuzzed_records_of_the_log_are_rejected_or_round_trip() {
         EntryPayload::Blank,
         EntryPayload::Normal(Payload(Bytes::from_static(b"ab"))),
         EntryPayload::Membership(membership()),
+        EntryPayload::Membership(repaired()),
     ];
     let encode = |payload| record::encode_entry(&RaftEntry { log_id: log_id(3, 9), payload });
     Target::new(FOLDER, "records_of_the_log")
         .samples(entries.map(|payload| encode(payload).to_vec()))
         .takes(2 * TREE_ELEMENT_BYTES)
         .dense(move |elements| {
-            let members = (0..elements as u64).map(|number| (number, Member::default())).collect::<BTreeMap<_, _>>();
+            let members =
+                (0..elements as u64).map(|number| (number, RaftMember::default())).collect::<BTreeMap<_, _>>();
             let voters = members.keys().copied().collect();
             encode(EntryPayload::Membership(Membership::new(vec![voters], members).expect("it is valid"))).to_vec()
         })
@@ -96,21 +104,22 @@ fn fuzzed_votes_and_log_ids_are_rejected_or_round_trip() {
 #[test]
 fn fuzzed_snapshot_headers_are_rejected_or_round_trip() {
     Target::new(FOLDER, "snapshot_headers")
+        .sample(snapshot::encode_meta(&SnapshotMeta {
+            last_log_id: None,
+            last_membership: StoredMembership::new(None, repaired()),
+        }))
         .sample(codec::encode(Kind::SnapshotHead, &head()))
         .sample(codec::encode(Kind::SnapshotHead, &SnapshotHead::from(&SnapshotMeta::default())))
         .takes(2 * TREE_ELEMENT_BYTES)
         .run(
-            |bytes| {
-                let head: SnapshotHead = codec::decode(Kind::SnapshotHead, bytes).ok()?;
-                SnapshotMeta::try_from(head).ok()
-            },
-            |_, meta| assert_round_trips(Kind::SnapshotHead, &SnapshotHead::from(&meta)),
+            |bytes| snapshot::decode_meta(bytes).ok(),
+            |_, meta| assert_eq!(snapshot::decode_meta(&snapshot::encode_meta(&meta)).ok(), Some(meta)),
         );
 }
 
 #[test]
 fn fuzzed_replica_identities_and_peer_disk_ids_are_rejected_or_round_trip() {
-    let identity = Identity { cluster: Name::new("ants").expect("a name"), member: MemberId(3), disk: 1 << 40 };
+    let identity = Identity { cluster: Name::new("ants").expect("a name"), id: RaftId(3), disk: 1 << 40 };
     Target::new(FOLDER, "identities_and_disks_of_peers")
         .sample(codec::encode(Kind::Identity, &identity))
         .sample(codec::encode(Kind::PeerDisk, &7_u64))

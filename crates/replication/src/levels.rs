@@ -9,7 +9,8 @@ use futures_util::future::join_all;
 
 use crate::codec::{self, Kind};
 use crate::log_store::durable;
-use crate::member::Member;
+use crate::member::RaftMember;
+use crate::raft_id::RaftId;
 use crate::transport::{Context, Request, request_level};
 
 /// The highest level that each member supports; `None` for a member that did not respond.
@@ -46,25 +47,28 @@ impl Levels {
     }
 }
 
-pub(crate) async fn supported_by(context: &Context, members: &BTreeMap<MemberId, Member>) -> SupportedLevels {
+pub(crate) async fn supported_by(context: &Context, members: &BTreeMap<RaftId, RaftMember>) -> SupportedLevels {
     send_to_all(context, members, &Request::SupportedLevel).await
 }
 
 /// Picks the highest feature level that all initial members support and sends it to them, because any of them may
 /// become the first leader. Returns `None` if a member does not respond or cannot store the level.
-pub(crate) async fn agree_on_initial(context: &Context, members: &BTreeMap<MemberId, Member>) -> Option<FeatureLevel> {
+pub(crate) async fn agree_on_initial(
+    context: &Context,
+    members: &BTreeMap<RaftId, RaftMember>,
+) -> Option<FeatureLevel> {
     let common = |levels: SupportedLevels| levels.into_values().min().flatten(); // `None` sorts first
     let level = common(supported_by(context, members).await)?;
     context.levels.set_initial(level).await.ok()?; // a failed write stops the replica
     common(send_to_all(context, members, &Request::InitialLevel(level.0)).await).filter(|again| *again == level)
 }
 
-async fn send_to_all(context: &Context, members: &BTreeMap<MemberId, Member>, request: &Request) -> SupportedLevels {
+async fn send_to_all(context: &Context, members: &BTreeMap<RaftId, RaftMember>, request: &Request) -> SupportedLevels {
     let responses = members.iter().map(async |(id, member)| {
-        if *id == context.identity.member {
-            (*id, Some(context.levels.supported))
+        if *id == context.identity.id {
+            (id.member(), Some(context.levels.supported))
         } else {
-            (*id, request_level(context, *id, &member.raft, request).await)
+            (id.member(), request_level(context, *id, &member.raft, request).await)
         }
     });
     join_all(responses).await.into_iter().collect()

@@ -29,8 +29,10 @@ mod member;
 mod membership;
 mod metrics;
 pub mod offline;
+mod raft_id;
 mod record;
 mod regressions;
+mod repair;
 mod replica;
 mod runtime;
 mod simulated_runtime;
@@ -66,8 +68,12 @@ pub use levels::SupportedLevels;
 pub use member::Member;
 pub use membership::{Change, Changed};
 pub use openraft::AsyncRuntime;
+#[doc(hidden)]
+pub use raft_id::split_raft_id;
 pub use record::{StoredVote, stored_vote, term_of_record};
 pub use regressions::LogRegression;
+#[doc(hidden)]
+pub use repair::{MemberRole, Redundancy, RepairConfig, Waiting};
 pub use replica::{ConfirmedLeadership, Pending, Replica};
 pub use simulated_runtime::{SimulatedRuntime, TaskOwner};
 pub use status::{Leadership, MemberStatus, ReplicaStatus};

@@ -7,12 +7,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use antfarm_model::MemberId;
 use antfarm_scheduler::ClusterUid;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 use crate::identity::{Identity, PeerDisks};
+use crate::raft_id::RaftId;
 
 /// The maximum number of members that a handshake lists, so that the message stays within the frame size limit.
 const MAX_DESCRIBED_MEMBERS: usize = 128;
@@ -33,9 +33,9 @@ struct Known {
     /// to it.
     seed: Option<[u64; 2]>,
     /// Current and former members. Empty if there is no log.
-    members: BTreeSet<MemberId>,
+    members: BTreeSet<RaftId>,
     /// The last member that opened a connection to send entries.
-    source: Option<MemberId>,
+    source: Option<RaftId>,
 }
 
 /// The origin of a replica's log, as sent in the handshake.
@@ -43,7 +43,7 @@ struct Known {
 pub(crate) struct LineageV2 {
     uid: Option<[u64; 2]>,
     /// The disk id of each member, if the sender has seen it. Empty if the sender has no log.
-    disks: Vec<(MemberId, Option<u64>)>,
+    disks: Vec<(RaftId, Option<u64>)>,
     seed: Option<[u64; 2]>,
 }
 
@@ -72,11 +72,11 @@ impl Lineage {
         known.uid.or(known.seed).is_some()
     }
 
-    pub(crate) fn add_members(&self, members: impl IntoIterator<Item = MemberId>) {
+    pub(crate) fn add_members(&self, members: impl IntoIterator<Item = RaftId>) {
         self.known().members.extend(members);
     }
 
-    pub(crate) fn set_source(&self, member: MemberId) {
+    pub(crate) fn set_source(&self, member: RaftId) {
         self.known().source = Some(member);
     }
 
@@ -94,13 +94,13 @@ impl Lineage {
 
     /// Describes the origin of this replica's log for a handshake. The listed members include `peer`, because the entry
     /// that added it may not be applied yet.
-    pub(crate) fn describe(&self, own: &Identity, disks: &PeerDisks, peer: MemberId) -> LineageV2 {
+    pub(crate) fn describe(&self, own: &Identity, disks: &PeerDisks, peer: RaftId) -> LineageV2 {
         let known = self.known();
-        let mut members: BTreeSet<MemberId> = known.members.iter().copied().take(MAX_DESCRIBED_MEMBERS).collect();
+        let mut members: BTreeSet<RaftId> = known.members.iter().copied().take(MAX_DESCRIBED_MEMBERS).collect();
         if !members.is_empty() {
-            members.extend([peer, own.member].into_iter().chain(known.source));
+            members.extend([peer, own.id].into_iter().chain(known.source));
         }
-        let disk = |member| if member == own.member { Some(own.disk) } else { disks.recorded(member) };
+        let disk = |member| if member == own.id { Some(own.disk) } else { disks.recorded(member) };
         LineageV2 {
             uid: known.uid,
             disks: members.into_iter().map(|member| (member, disk(member))).collect(),
@@ -125,7 +125,7 @@ impl LineageV2 {
     }
 
     /// Whether the two replicas belong to different clusters. Symmetric, so both ends of a handshake agree.
-    pub(crate) fn is_foreign_to(&self, other: &Self, ends: [MemberId; 2]) -> bool {
+    pub(crate) fn is_foreign_to(&self, other: &Self, ends: [RaftId; 2]) -> bool {
         if let (Some(ours), Some(theirs)) = (self.uid, other.uid) {
             return ours != theirs;
         }
@@ -138,7 +138,7 @@ impl LineageV2 {
         if self.disks.is_empty() || other.disks.is_empty() {
             return false;
         }
-        let theirs: BTreeMap<MemberId, Option<u64>> = other.disks.iter().copied().collect();
+        let theirs: BTreeMap<RaftId, Option<u64>> = other.disks.iter().copied().collect();
         let (mut share_third_member, mut disks_differ, mut known_ends) = (false, false, 0);
         for (member, ours) in &self.disks {
             let Some(theirs) = theirs.get(member) else { continue };
@@ -163,7 +163,7 @@ mod tests {
 
     /// Builds a lineage. Zero stands for an unknown cluster id or disk id.
     fn lineage(uid: u64, disks: &[(u64, u64)]) -> LineageV2 {
-        let disks = disks.iter().map(|(member, disk)| (MemberId(*member), (*disk > 0).then_some(*disk))).collect();
+        let disks = disks.iter().map(|(member, disk)| (RaftId(*member), (*disk > 0).then_some(*disk))).collect();
         LineageV2 { uid: (uid > 0).then_some([uid; 2]), disks, seed: None }
     }
 
@@ -181,7 +181,7 @@ mod tests {
             ("a cluster of its own", lineage(0, &[(4, 94)]), true),
             ("other members", lineage(0, &[(4, 94), (5, 95), (6, 96)]), true),
         ] {
-            let ends = [MemberId(1), MemberId(4)];
+            let ends = [RaftId(1), RaftId(4)];
             assert_eq!(
                 (ours.is_foreign_to(&theirs, ends), theirs.is_foreign_to(&ours, ends)),
                 (is_foreign, is_foreign),
@@ -194,7 +194,7 @@ mod tests {
     fn a_restored_replica_without_a_cluster_uid_refuses_peers_whose_data_is_not_from_the_same_restore() {
         let restored = |uid, seed| LineageV2 { seed: Some([seed; 2]), ..lineage(uid, &[(1, 11), (2, 0), (3, 0)]) };
         let others = [restored(0, 5), restored(7, 5), lineage(0, &[]), restored(0, 6), lineage(7, &[(1, 11), (3, 0)])];
-        let ends = [MemberId(1), MemberId(2)];
+        let ends = [RaftId(1), RaftId(2)];
         assert_eq!(others.map(|other| restored(0, 5).is_foreign_to(&other, ends)), [false, false, false, true, true]);
         assert!(restored(7, 5).is_foreign_to(&restored(8, 5), ends), "one backup was restored twice");
     }

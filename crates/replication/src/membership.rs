@@ -29,11 +29,13 @@ use tokio::time::{sleep, timeout};
 
 use crate::core::{Core as _, RaftCore};
 use crate::error::{ChangeError, NotLeading, TransferError};
-use crate::member::Member;
+use crate::member::{Member, RaftMember};
+use crate::raft_id::RaftId;
 use crate::replica::ConfirmedLeadership;
 use crate::transport::{Purpose, Request, Response, is_at};
 use crate::types::{Membership, StoredMembership};
 
+pub(crate) use plan::{Draft, edited, is_voter, raft_id};
 pub(crate) use removed::{Removed, wait_for_removal};
 
 /// A member that responds within this time is considered reachable.
@@ -91,9 +93,27 @@ pub struct Changed {
 impl RaftCore {
     /// Commits a change. Also succeeds if it is already in effect, for example because the request was repeated.
     pub(crate) async fn change(&self, change: &Change) -> Result<Changed, ChangeError> {
-        let changed = self.commit_change(change).await?;
-        // Wait until openraft's metrics include the change. Callers read the members from the metrics, which lag behind
-        // openraft's reply.
+        self.await_published(self.commit_change(change).await?).await
+    }
+
+    /// Marks a learner as a spare, or removes the mark. Leaves a voter unchanged.
+    pub(crate) async fn mark_spare(&self, member: MemberId, is_spare: bool) -> Result<Changed, ChangeError> {
+        let leadership = self.confirm_for_change().await?;
+        let stored = self.configuration().await?;
+        self.await_applied(&stored).await?;
+        let removed = self.feed.read(|state| state.removed_members().clone());
+        let (id, known) = plan::find(stored.membership(), &removed, member)?;
+        let mut changed = Changed { index: leadership.index, new: false };
+        if known.is_spare != is_spare && !is_voter(stored.membership(), id) {
+            let next = edited(stored.membership(), id, |member| member.is_spare = is_spare);
+            changed = Changed { index: self.append_configuration(next, &stored, leadership).await?, new: true };
+        }
+        self.await_published(changed).await
+    }
+
+    /// Waits until openraft's metrics include a change. Callers read the members from the metrics, which lag behind
+    /// openraft's reply.
+    async fn await_published(&self, changed: Changed) -> Result<Changed, ChangeError> {
         let mut metrics = self.metrics.receiver();
         while self.metrics.status().applied_index < changed.index {
             metrics.changed().await.map_err(|_| ChangeError::Stopped)?;
@@ -118,8 +138,7 @@ impl RaftCore {
             if matches!(change, Change::Remove { id, .. } if *id == self.config.member) {
                 return Err(self.transfer_before_removal().await);
             }
-            let term = self.feed.term(leadership.epoch).ok_or(ChangeError::NotLeader { leader: None })?;
-            match self.append_configuration(change, next, &stored, term).await {
+            match self.append_configuration(next, &stored, leadership).await {
                 Err(ChangeError::UnderWay) => has_concurrent_change = true,
                 appended => {
                     let index = appended?;
@@ -136,17 +155,18 @@ impl RaftCore {
             Change::Add { .. } | Change::Remove { forced: true, .. } => Ok(()),
             Change::Remove { .. } if planted(Bug::QuorumNotAsked) => Ok(()),
             Change::Promote { id } => {
+                let id = raft_id(next, id);
                 self.await_caught_up(id, committed).await?;
                 self.check_quorum(next, Some(id)).await
             }
             Change::Remove { .. } => self.check_quorum(next, None).await,
-            Change::Move { id, ref member } => self.check_move(next, id, member).await,
+            Change::Move { id, ref member } => self.check_move(next, raft_id(next, id), member).await,
         }
     }
 
     /// Checks that a quorum remains after an address change. The moved member counts only if it already responds at its
     /// new address.
-    async fn check_move(&self, next: &Membership, id: MemberId, member: &Member) -> Result<(), ChangeError> {
+    async fn check_move(&self, next: &Membership, id: RaftId, member: &Member) -> Result<(), ChangeError> {
         let mut reachable = self.responding(next).await;
         if is_at(&self.context, id, &member.raft).await {
             reachable.insert(id);
@@ -157,7 +177,7 @@ impl RaftCore {
     }
 
     /// Waits until a configuration is committed and applied. Returns true if no wait was needed.
-    async fn await_applied(&self, stored: &StoredMembership) -> Result<bool, ChangeError> {
+    pub(crate) async fn await_applied(&self, stored: &StoredMembership) -> Result<bool, ChangeError> {
         let index = LogIndex(stored.log_id().as_ref().map_or(0, |id| id.index));
         let mut applied = self.feed.applied();
         if *applied.borrow_and_update() >= index {
@@ -170,7 +190,7 @@ impl RaftCore {
         }
     }
 
-    async fn confirm_for_change(&self) -> Result<ConfirmedLeadership, ChangeError> {
+    pub(crate) async fn confirm_for_change(&self) -> Result<ConfirmedLeadership, ChangeError> {
         self.confirm_leadership().await.map_err(|error| match error {
             NotLeading::NotLeader { leader } => ChangeError::NotLeader { leader },
             NotLeading::NoQuorum => ChangeError::NotLeader { leader: None },
@@ -179,13 +199,13 @@ impl RaftCore {
     }
 
     /// The effective configuration, which may not be committed yet.
-    async fn configuration(&self) -> Result<Arc<StoredMembership>, ChangeError> {
+    pub(crate) async fn configuration(&self) -> Result<Arc<StoredMembership>, ChangeError> {
         let reading = self.raft.with_raft_state(|state| state.membership_state.effective().clone());
         reading.await.map_err(|_| ChangeError::Stopped)
     }
 
     /// Waits until a learner has the entries up to `committed`, the commit index at the time of the request.
-    async fn await_caught_up(&self, id: MemberId, committed: LogIndex) -> Result<(), ChangeError> {
+    pub(crate) async fn await_caught_up(&self, id: RaftId, committed: LogIndex) -> Result<(), ChangeError> {
         let mut metrics = self.metrics.receiver();
         let caught_up = async {
             while self.metrics.matched(id) < Some(committed) {
@@ -198,31 +218,31 @@ impl RaftCore {
                 return Err(ChangeError::NotLeader { leader: None });
             }
             let behind = committed.0 - self.metrics.matched(id).map_or(0, |matched| matched.0.min(committed.0));
-            Err(ChangeError::NotCaughtUp { id, behind })
+            Err(ChangeError::NotCaughtUp { id: id.member(), behind })
         })
     }
 
     /// Checks that a quorum of the voters in `next` responds, and that the member `required`, if any, responds too.
-    async fn check_quorum(&self, next: &Membership, required: Option<MemberId>) -> Result<(), ChangeError> {
+    pub(crate) async fn check_quorum(&self, next: &Membership, required: Option<RaftId>) -> Result<(), ChangeError> {
         let reachable = self.responding(next).await;
         if let Some(id) = required.filter(|id| !reachable.contains(id)) {
-            return Err(ChangeError::NotReachable(id));
+            return Err(ChangeError::NotReachable(id.member()));
         }
         require_quorum(next, &reachable)
     }
 
     /// The voters of a configuration that respond.
-    async fn responding(&self, next: &Membership) -> BTreeSet<MemberId> {
-        let voters: Vec<MemberId> = next.voter_ids().map(MemberId).collect();
+    async fn responding(&self, next: &Membership) -> BTreeSet<RaftId> {
+        let voters: Vec<RaftId> = next.voter_ids().map(RaftId).collect();
         let request = voters.iter().map(async |id| {
             let member = next.get_node(&id.0)?;
-            let is_reachable = *id == self.config.member || self.responds(*id, member).await;
+            let is_reachable = *id == self.id() || self.responds(*id, member).await;
             is_reachable.then_some(*id)
         });
         join_all(request).await.into_iter().flatten().collect()
     }
 
-    async fn responds(&self, id: MemberId, member: &Member) -> bool {
+    pub(crate) async fn responds(&self, id: RaftId, member: &RaftMember) -> bool {
         let request = async {
             loop {
                 let answer =
@@ -257,25 +277,25 @@ impl RaftCore {
         }
     }
 
-    /// Appends a configuration, provided that `before` is still the latest configuration and this member still leads in
-    /// `term`.
-    async fn append_configuration(
+    /// Appends a configuration, provided that `before` is still the latest configuration and `leadership` has not ended.
+    pub(crate) async fn append_configuration(
         &self,
-        change: &Change,
         next: Membership,
         before: &StoredMembership,
-        term: u64,
+        leadership: ConfirmedLeadership,
     ) -> Result<LogIndex, ChangeError> {
+        let term = self.feed.term(leadership.epoch).ok_or(ChangeError::NotLeader { leader: None })?;
         let conditions = [
             Precondition::LastMembershipLogId { last_membership_log_id: *before.log_id() },
             Precondition::CommittedLeaderId { committed_leader_id: CommittedLeaderId::new(term) },
         ];
         let appended = async {
-            if let Change::Move { id, member } = change {
-                // `append_membership` refuses address changes, so use `SetNodes`. It leaves the voters unchanged, so
-                // openraft appends one entry and no joint configuration.
-                let moved = ChangeMembers::SetNodes([(id.0, member.clone())].into());
-                return self.raft.change_membership_if(moved, true, conditions).await;
+            let edit = next.nodes().find(|(id, member)| before.get_node(id).is_some_and(|known| known != *member));
+            if let Some((id, member)) = edit {
+                // `append_membership` refuses to change a member's record, so use `SetNodes`. It leaves the voters
+                // unchanged, so openraft appends one entry and no joint configuration.
+                let edit = ChangeMembers::SetNodes([(*id, member.clone())].into());
+                return self.raft.change_membership_if(edit, true, conditions).await;
             }
             self.raft.append_membership(next, EntryPayload::Blank, conditions).await
         };
@@ -313,8 +333,9 @@ impl RaftCore {
 }
 
 /// Fails unless a majority of the voters in `next` is in `reachable`.
-fn require_quorum(next: &Membership, reachable: &BTreeSet<MemberId>) -> Result<(), ChangeError> {
+fn require_quorum(next: &Membership, reachable: &BTreeSet<RaftId>) -> Result<(), ChangeError> {
     let voters = next.voter_ids().count();
-    let silent: Vec<MemberId> = next.voter_ids().map(MemberId).filter(|id| !reachable.contains(id)).collect();
+    let silent: Vec<MemberId> =
+        next.voter_ids().map(RaftId).filter(|id| !reachable.contains(id)).map(RaftId::member).collect();
     if voters - silent.len() > voters / 2 { Ok(()) } else { Err(ChangeError::NoQuorumLeft { voters, silent }) }
 }

@@ -13,23 +13,24 @@ use openraft::{Instant, RaftMetrics, ServerState};
 
 use crate::durations::Timed;
 use crate::error::Failure;
-use crate::member::Member;
+use crate::member::RaftMember;
+use crate::raft_id::RaftId;
 use crate::status::{Leadership, MemberStatus, ReplicaStatus};
-use crate::types::{LogId, Types};
+use crate::types::{LogId, StoredMembership, Types};
 
 type Receiver = WatchReceiverOf<Types, RaftMetrics<Types>>;
 
 /// The latest metrics of a replica. They can be stale, so use them only as hints.
 #[derive(Clone)]
 pub(crate) struct Metrics {
-    member: MemberId,
+    member: RaftId,
     receiver: Receiver,
     /// The highest commit index reported so far.
     commit_index: Arc<AtomicU64>,
 }
 
 impl Metrics {
-    pub(crate) fn new(member: MemberId, receiver: Receiver) -> Self {
+    pub(crate) fn new(member: RaftId, receiver: Receiver) -> Self {
         Self { member, receiver, commit_index: Arc::default() }
     }
 
@@ -65,19 +66,18 @@ impl Metrics {
     }
 
     /// The voters of the effective configuration.
-    pub(crate) fn voters(&self) -> BTreeMap<MemberId, Member> {
+    pub(crate) fn voters(&self) -> BTreeMap<RaftId, RaftMember> {
         self.read(|metrics| {
             let membership = metrics.membership_config.membership();
-            let voters =
-                membership.voter_ids().filter_map(|id| Some((MemberId(id), membership.get_node(&id)?.clone())));
+            let voters = membership.voter_ids().filter_map(|id| Some((RaftId(id), membership.get_node(&id)?.clone())));
             voters.collect()
         })
     }
 
     /// Updates `known` to the current members, and returns whether it changed.
-    pub(crate) fn update_members(&self, known: &mut BTreeMap<MemberId, Member>) -> bool {
+    pub(crate) fn update_members(&self, known: &mut BTreeMap<RaftId, RaftMember>) -> bool {
         self.read(|metrics| {
-            let members = || metrics.membership_config.nodes().map(|(id, member)| (MemberId(*id), member));
+            let members = || metrics.membership_config.nodes().map(|(id, member)| (RaftId(*id), member));
             let has_changed = !members().eq(known.iter().map(|(id, member)| (*id, member)));
             if has_changed {
                 *known = members().map(|(id, member)| (id, member.clone())).collect();
@@ -86,18 +86,13 @@ impl Metrics {
         })
     }
 
-    /// Picks the target of a leadership transfer: `to` if it is another voter, or by default the voter with the longest
-    /// log.
-    pub(crate) fn successor(&self, to: Option<MemberId>) -> Option<MemberId> {
-        let others = self.voters().into_keys().filter(|id| *id != self.member);
-        match to {
-            Some(to) => others.into_iter().find(|id| *id == to),
-            None => self.read(|metrics| others.into_iter().max_by_key(|id| matched(metrics, *id))),
-        }
+    /// The effective configuration.
+    pub(crate) fn configuration(&self) -> Arc<StoredMembership> {
+        self.read(|metrics| metrics.membership_config.clone())
     }
 
     /// The last entry that a member has acknowledged. Only the leader knows this.
-    pub(crate) fn matched(&self, member: MemberId) -> Option<LogIndex> {
+    pub(crate) fn matched(&self, member: RaftId) -> Option<LogIndex> {
         self.read(|metrics| matched(metrics, member))
     }
 
@@ -112,17 +107,17 @@ impl Metrics {
         self.read(|metrics| {
             let membership = metrics.membership_config.membership();
             let voters: Vec<u64> = membership.voter_ids().collect();
-            let member = |(id, member): (&u64, &Member)| {
+            let member = |(id, member): (&u64, &RaftMember)| {
                 let status = MemberStatus {
-                    member: member.clone(),
+                    member: member.addresses(),
                     voter: voters.contains(id),
-                    matched_index: matched(metrics, MemberId(*id)),
+                    matched_index: matched(metrics, RaftId(*id)),
                     heard: heard(metrics, *id),
                 };
-                (MemberId(*id), status)
+                (RaftId(*id).member(), status)
             };
             ReplicaStatus {
-                member: self.member,
+                member: self.member.member(),
                 leader: leader(metrics),
                 term: metrics.current_term,
                 initialised: !voters.is_empty(),
@@ -144,7 +139,7 @@ impl Metrics {
 /// The presumed leader. Returns this member only if it leads now, not if it merely won an election before restarting.
 fn leader(metrics: &RaftMetrics<Types>) -> Option<MemberId> {
     let leads = metrics.state == ServerState::Leader;
-    metrics.current_leader.filter(|leader| leads || *leader != metrics.id).map(MemberId)
+    metrics.current_leader.filter(|leader| leads || *leader != metrics.id).map(|leader| RaftId(leader).member())
 }
 
 fn is_alone(metrics: &RaftMetrics<Types>) -> bool {
@@ -161,7 +156,7 @@ fn quorum_acked(metrics: &RaftMetrics<Types>) -> Option<Duration> {
     metrics.last_quorum_acked.as_ref().map(|acked| acked.elapsed())
 }
 
-fn matched(metrics: &RaftMetrics<Types>, id: MemberId) -> Option<LogIndex> {
+fn matched(metrics: &RaftMetrics<Types>, id: RaftId) -> Option<LogIndex> {
     let replication = metrics.replication.as_ref()?;
     replication.get(&id.0).copied().flatten().map(|matched| LogIndex(matched.index))
 }

@@ -16,10 +16,10 @@ use antfarm_storage::{Fact, LogEngine, SnapshotFiles, StorageError};
 use futures_util::future::BoxFuture;
 use sha2::{Digest, Sha256};
 
-use crate::codec::{self, Kind};
 use crate::identity::Identity;
 use crate::log_store::durable;
-use crate::member::Member;
+use crate::member::{Member, RaftMember};
+use crate::raft_id::RaftId;
 use crate::record::{encode_log_id, encode_vote};
 use crate::snapshot;
 use crate::types::{Membership, SnapshotMeta, StoredMembership, Vote, log_id};
@@ -97,7 +97,7 @@ impl Store {
             let plan = RestorePlan { seed: seed(&state, cluster, lease), fence_above: cluster.fence_above };
             let state = state.into_restored_assuming(plan, lease);
             let last = log_id(state.applied().term, state.applied().index.0);
-            let members: BTreeMap<u64, Member> = cluster.voters.iter().map(|(id, at)| (id.0, at.clone())).collect();
+            let members: BTreeMap<u64, RaftMember> = cluster.voters.iter().map(|(id, at)| (id.0, at.into())).collect();
             let membership =
                 Membership::new(vec![members.keys().copied().collect()], members).expect("every voter is a member");
             let meta = SnapshotMeta {
@@ -106,7 +106,8 @@ impl Store {
             };
             snapshot::write(&self.files, &meta, &state.snapshot(), |_| {})?;
 
-            let identity = Identity { cluster: cluster.name.clone(), member: cluster.member, disk: env.random() };
+            let identity =
+                Identity { cluster: cluster.name.clone(), id: RaftId::first(cluster.member), disk: env.random() };
             self.save_fact(Fact::Purged, encode_log_id(last)).await?;
             durable(|done| self.engine.purge_to(last.index, done)).await?;
             self.save_fact(Fact::Committed, encode_log_id(last)).await?;
@@ -114,7 +115,7 @@ impl Store {
             durable(|done| self.engine.save_vote(encode_vote(&Vote::new(last.leader_id.term, 0)), done)).await?;
             // Write the identity last: a replica refuses a log without an identity, so an incomplete restore cannot
             // start.
-            self.save_fact(Fact::Identity, codec::encode(Kind::Identity, &identity)).await?;
+            identity.save(self.engine.as_ref()).await?;
             Ok(state)
         })
     }

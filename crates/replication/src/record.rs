@@ -8,10 +8,12 @@ use std::io;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use openraft::EntryPayload;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::codec::{self, Kind};
-use crate::member::Member;
+use crate::member::RaftMember;
+use crate::raft_id::RaftId;
 use crate::types::{LogId, Membership, Payload, RaftEntry, StoredMembership, Vote, log_id};
 
 const VERSION: u16 = 1;
@@ -111,6 +113,28 @@ pub(crate) struct StoredMembershipV1 {
     configuration: Configuration,
 }
 
+/// What level 3 adds to a [`Configuration`]. Lists only spares and repaired members.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct RepairsV3(Vec<MemberV3>);
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct MemberV3 {
+    id: u64,
+    is_spare: bool,
+    replaces: Option<RaftId>,
+    disk: Option<u64>,
+}
+
+impl RepairsV3 {
+    /// `None` if the membership fits a [`Configuration`].
+    pub(crate) fn of(membership: &Membership) -> Option<Self> {
+        let listed = membership.nodes().filter_map(|(&id, &RaftMember { is_spare, replaces, disk, .. })| {
+            (is_spare || replaces.is_some() || disk.is_some()).then_some(MemberV3 { id, is_spare, replaces, disk })
+        });
+        Some(Self(listed.collect())).filter(|repairs| !repairs.0.is_empty())
+    }
+}
+
 pub(crate) fn encode_vote(vote: &Vote) -> Vec<u8> {
     codec::encode(Kind::Vote, &VoteV1::from(*vote))
 }
@@ -128,12 +152,27 @@ pub(crate) fn decode_log_id(bytes: &[u8]) -> io::Result<LogId> {
 }
 
 fn encode_membership(membership: &Membership) -> Vec<u8> {
-    codec::encode(Kind::Membership, &Configuration::from(membership))
+    let configuration = Configuration::from(membership);
+    match RepairsV3::of(membership) {
+        None => codec::encode(Kind::Membership, &configuration),
+        Some(repairs) => codec::encode(Kind::MembershipV3, &(configuration, repairs)),
+    }
 }
 
 fn decode_membership(bytes: &[u8]) -> io::Result<Membership> {
-    let configuration: Configuration = codec::decode(Kind::Membership, bytes).map_err(invalid)?;
-    Membership::try_from(configuration)
+    let (configuration, repairs) = decode_with_repairs::<Configuration>([Kind::Membership, Kind::MembershipV3], bytes)?;
+    configuration.into_membership(repairs)
+}
+
+/// Decodes a value of the kind `released`, or of the kind `v3`, in which repairs follow it.
+pub(crate) fn decode_with_repairs<T: DeserializeOwned>(
+    [released, v3]: [Kind; 2],
+    bytes: &[u8],
+) -> io::Result<(T, RepairsV3)> {
+    if codec::is_of_kind(v3, bytes) {
+        return codec::decode(v3, bytes).map_err(invalid);
+    }
+    Ok((codec::decode(released, bytes).map_err(invalid)?, RepairsV3::default()))
 }
 
 pub(crate) fn invalid(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::Error {
@@ -171,21 +210,24 @@ impl From<&Membership> for Configuration {
             voters: membership.get_joint_config().clone(),
             members: membership
                 .nodes()
-                .map(|(id, Member { raft, http })| (*id, (raft.clone(), http.clone())))
+                .map(|(id, RaftMember { raft, http, .. })| (*id, (raft.clone(), http.clone())))
                 .collect(),
         }
     }
 }
 
-impl TryFrom<Configuration> for Membership {
-    type Error = io::Error;
-
-    fn try_from(configuration: Configuration) -> io::Result<Self> {
-        if configuration == Configuration::from(&Self::default()) {
-            return Ok(Self::default());
+impl Configuration {
+    fn into_membership(self, repairs: RepairsV3) -> io::Result<Membership> {
+        if self == Self::from(&Membership::default()) {
+            return Ok(Membership::default());
         }
-        let members = configuration.members.into_iter().map(|(id, (raft, http))| (id, Member { raft, http }));
-        Self::new(configuration.voters, members.collect::<BTreeMap<_, _>>()).map_err(invalid)
+        let member = |(id, (raft, http))| (id, RaftMember { raft, http, ..RaftMember::default() });
+        let mut members: BTreeMap<u64, RaftMember> = self.members.into_iter().map(member).collect();
+        for MemberV3 { id, is_spare, replaces, disk } in repairs.0 {
+            let member = members.get_mut(&id).ok_or_else(|| invalid("a repair names an unknown member"))?;
+            (member.is_spare, member.replaces, member.disk) = (is_spare, replaces, disk);
+        }
+        Membership::new(self.voters, members).map_err(invalid)
     }
 }
 
@@ -195,11 +237,9 @@ impl From<&StoredMembership> for StoredMembershipV1 {
     }
 }
 
-impl TryFrom<StoredMembershipV1> for StoredMembership {
-    type Error = io::Error;
-
-    fn try_from(stored: StoredMembershipV1) -> io::Result<Self> {
-        Ok(Self::new(stored.log_id.map(LogId::from), stored.configuration.try_into()?))
+impl StoredMembershipV1 {
+    pub(crate) fn into_stored(self, repairs: RepairsV3) -> io::Result<StoredMembership> {
+        Ok(StoredMembership::new(self.log_id.map(LogId::from), self.configuration.into_membership(repairs)?))
     }
 }
 
@@ -207,7 +247,7 @@ impl TryFrom<StoredMembershipV1> for StoredMembership {
 mod tests {
     use super::*;
 
-    fn round_trip(payload: EntryPayload<Payload, u64, Member>) -> Bytes {
+    fn round_trip(payload: EntryPayload<Payload, u64, RaftMember>) -> Bytes {
         let entry = RaftEntry { log_id: log_id(3, 9), payload };
         let bytes = encode_entry(&entry);
         let again = decode_entry(9, &bytes).expect("it was just encoded");
@@ -220,7 +260,7 @@ mod tests {
         assert_eq!(round_trip(EntryPayload::Blank).as_ref(), [1, 1, 0, 3, 0, 0, 0, 0, 0, 0, 0]);
         let normal = round_trip(EntryPayload::Normal(Payload(Bytes::from_static(b"ab"))));
         assert_eq!(normal.as_ref(), [2, 1, 0, 3, 0, 0, 0, 0, 0, 0, 0, b'a', b'b']);
-        let member = Member { raft: "r:1".into(), http: "h:2".into() };
+        let member = RaftMember { raft: "r:1".into(), http: "h:2".into(), ..RaftMember::default() };
         let membership =
             Membership::new(vec![BTreeSet::from([7])], BTreeMap::from([(7, member)])).expect("it is valid");
         assert_eq!(

@@ -10,6 +10,8 @@ use antfarm_model::{LogIndex, MemberId};
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
 use tokio::time::Instant;
 
+use crate::membership::Removed;
+use crate::raft_id::RaftId;
 use crate::types::{LogId, Types};
 
 /// How long a follower's loss of entries stays reported after the repair. A repair can take milliseconds, which
@@ -30,7 +32,7 @@ pub struct LogRegression {
 
 /// Tracks the last entry that each follower acknowledged to this process, to detect when a follower loses entries.
 #[derive(Default)]
-pub(crate) struct Regressions(Mutex<BTreeMap<MemberId, Follower>>);
+pub(crate) struct Regressions(Mutex<BTreeMap<RaftId, Follower>>);
 
 #[derive(Default)]
 struct Follower {
@@ -44,7 +46,7 @@ struct Follower {
 /// An append request or heartbeat that waits for its response.
 pub(crate) struct Sent<'a> {
     regressions: &'a Regressions,
-    member: MemberId,
+    member: RaftId,
     term: u64,
     /// The follower's last acknowledged entry, if that is at or after the request's `prev_log_id`. A conflict response
     /// then proves that the follower lost entries.
@@ -55,7 +57,7 @@ pub(crate) struct Sent<'a> {
 impl Regressions {
     /// Notes which entries the follower must already have. Call before sending `request`, and pass the response to
     /// [`Sent::on_response`].
-    pub(crate) fn sending(&self, member: MemberId, request: &AppendEntriesRequest<Types>) -> Sent<'_> {
+    pub(crate) fn sending(&self, member: RaftId, request: &AppendEntriesRequest<Types>) -> Sent<'_> {
         let (term, previous) = (request.vote.leader_id.term, request.prev_log_id);
         let followers = self.followers();
         let acknowledged =
@@ -65,13 +67,13 @@ impl Regressions {
         Sent { regressions: self, member, term, must_have, last }
     }
 
-    pub(crate) fn recent(&self) -> Vec<LogRegression> {
+    pub(crate) fn recent(&self, removed: &Removed) -> Vec<LogRegression> {
         let followers = self.followers();
-        let reports = followers.values().filter_map(|follower| follower.regression);
+        let reports = followers.iter().filter(|(id, _)| !removed.contains(**id)).filter_map(|(_, one)| one.regression);
         reports.filter(|(_, until)| Instant::now() < *until).map(|(regression, _)| regression).collect()
     }
 
-    fn followers(&self) -> MutexGuard<'_, BTreeMap<MemberId, Follower>> {
+    fn followers(&self) -> MutexGuard<'_, BTreeMap<RaftId, Follower>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -107,15 +109,17 @@ impl Follower {
         }
     }
 
-    fn regress(&mut self, member: MemberId, lost_index: LogIndex) {
+    fn regress(&mut self, member: RaftId, lost_index: LogIndex) {
         if self.acknowledged.take().is_some() {
             tracing::error!(
                 %member, %lost_index,
                 "follower lost acknowledged entries: it was started from an old copy of its data, or its disk ignores \
                  fsync; replicating them again"
             );
-            self.regression =
-                Some((LogRegression { member, lost_index, repaired: false }, Instant::now() + REPORT_FOR));
+            self.regression = Some((
+                LogRegression { member: member.member(), lost_index, repaired: false },
+                Instant::now() + REPORT_FOR,
+            ));
         }
     }
 }

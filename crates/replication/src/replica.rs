@@ -23,8 +23,9 @@ use crate::failover::ElectionCause;
 use crate::feed::{Feed, Outcomes};
 use crate::levels::SupportedLevels;
 use crate::member::Member;
-use crate::membership::{Change, Changed};
+use crate::membership::{Change, Changed, raft_id};
 use crate::regressions::LogRegression;
+use crate::repair::{Redundancy, RepairConfig, Waiting};
 use crate::runtime::Hooks;
 use crate::status::{Leadership, ReplicaStatus};
 use crate::timing::Latency;
@@ -72,7 +73,22 @@ impl Replica {
         snapshots: &Path,
         max_level: FeatureLevel,
     ) -> Result<Self, StartError> {
-        crate::start::start(Hooks::of::<R>(), (config, max_level), env, net, engine, disk, snapshots).await
+        let config = (config, RepairConfig::default());
+        Self::start_with_repair::<R>(config, env, net, engine, disk, snapshots, max_level).await
+    }
+
+    /// [`Replica::start_with_max_level`], with the settings for self-repair and spares.
+    #[doc(hidden)]
+    pub async fn start_with_repair<R: AsyncRuntime>(
+        (config, repair): (ReplicaConfig, RepairConfig),
+        env: Env,
+        net: Net,
+        engine: Arc<dyn LogEngine>,
+        disk: Arc<dyn Disk>,
+        snapshots: &Path,
+        max_level: FeatureLevel,
+    ) -> Result<Self, StartError> {
+        crate::start::start(Hooks::of::<R>(), (config, repair, max_level), env, net, engine, disk, snapshots).await
     }
 
     /// Calls `f` with the replicated state. `f` must return quickly, because no entry can be applied meanwhile.
@@ -153,7 +169,7 @@ impl Replica {
     /// A timer for a short request to `member` that starts now. Resolves after `base` plus three round trips. While the
     /// member keeps sending on its Raft connections, the timer is extended by up to about 4 s.
     pub async fn peer_timeout(&self, member: MemberId, base: Duration) {
-        self.core.context().timing.peer_timeout(member, base).await;
+        self.core.context().timing.peer_timeout(raft_id(self.core.membership().membership(), member), base).await;
     }
 
     /// The current status, for display and metrics.
@@ -203,7 +219,7 @@ impl Replica {
         self.read(|state| state.wall() == WallTime::default() && state.feature_level() < level).then_some(level)
     }
 
-    /// Transfers leadership to `to`, or by default to the voter with the longest log. Returns the new leader.
+    /// Transfers leadership to `to`, or by default to the responding voter with the longest log. Returns the new leader.
     pub async fn transfer(&self, to: Option<MemberId>) -> Result<MemberId, TransferError> {
         self.core.transfer(to).await
     }
@@ -230,8 +246,7 @@ impl Replica {
         let context = self.core.context();
         // A former leader omits unrepaired regressions, because it would never learn that its successor repaired them.
         let leads = matches!(*self.leadership().borrow(), Leadership::Leading { .. });
-        let is_current = |found: &LogRegression| (leads || found.repaired) && !context.removed.contains(found.member);
-        context.regressions.recent().into_iter().filter(is_current).collect()
+        context.regressions.recent(&context.removed).into_iter().filter(|found| leads || found.repaired).collect()
     }
 
     /// Checks that the queen at a Raft address does not belong to another cluster. An unreachable queen passes: the
@@ -246,6 +261,25 @@ impl Replica {
     /// [`ChangeError::NotLeader`].
     pub async fn change_membership(&self, change: &Change) -> Result<Changed, ChangeError> {
         self.core.change_membership(change).await
+    }
+
+    /// Marks a learner as a spare, or removes the mark. Leaves a voter unchanged. The caller must have checked that the
+    /// cluster is at level 3.
+    #[doc(hidden)]
+    pub async fn set_spare(&self, member: MemberId, is_spare: bool) -> Result<Changed, ChangeError> {
+        self.core.set_spare(member, is_spare).await
+    }
+
+    /// The members' roles in repairs, and how many more may fail, as this replica sees it.
+    #[doc(hidden)]
+    pub fn redundancy(&self) -> Redundancy {
+        Redundancy::of(self.core.membership().membership(), self.core.context())
+    }
+
+    /// What this replica waits for, if it started empty with self-repair on and has not been admitted.
+    #[doc(hidden)]
+    pub fn awaits_admission(&self) -> Option<Waiting> {
+        self.core.context().admission.waiting()
     }
 
     /// Stops the replica. Afterwards it applies no entries and sends no messages. Dropping the last handle frees the

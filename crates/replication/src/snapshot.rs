@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::codec::{self, Kind};
 use crate::compaction::Compaction;
 use crate::durations::Durations;
-use crate::record::{LogIdV1, StoredMembershipV1, invalid};
+use crate::record::{LogIdV1, RepairsV3, StoredMembershipV1, decode_with_repairs, invalid};
 use crate::types::{LogId, SnapshotMeta, StoredMembership, Types};
 
 /// The snapshot data type that openraft passes around.
@@ -31,7 +31,7 @@ pub(crate) enum SnapshotContent {
 pub(crate) type RaftSnapshot = openraft::Snapshot<
     openraft::vote::leader_id_std::CommittedLeaderId<u64>,
     u64,
-    crate::member::Member,
+    crate::member::RaftMember,
     SnapshotContent,
 >;
 
@@ -48,19 +48,29 @@ impl From<&SnapshotMeta> for SnapshotHead {
     }
 }
 
-impl TryFrom<SnapshotHead> for SnapshotMeta {
-    type Error = io::Error;
-
-    fn try_from(head: SnapshotHead) -> io::Result<Self> {
-        Ok(Self { last_log_id: head.last.map(LogId::from), last_membership: head.membership.try_into()? })
+impl SnapshotHead {
+    pub(crate) fn into_meta(self, repairs: RepairsV3) -> io::Result<SnapshotMeta> {
+        let last_membership = self.membership.into_stored(repairs)?;
+        Ok(SnapshotMeta { last_log_id: self.last.map(LogId::from), last_membership })
     }
+}
+
+pub(crate) fn encode_meta(meta: &SnapshotMeta) -> Vec<u8> {
+    match RepairsV3::of(meta.last_membership.membership()) {
+        None => codec::encode(Kind::SnapshotHead, &SnapshotHead::from(meta)),
+        Some(repairs) => codec::encode(Kind::SnapshotHeadV3, &(SnapshotHead::from(meta), repairs)),
+    }
+}
+
+pub(crate) fn decode_meta(bytes: &[u8]) -> io::Result<SnapshotMeta> {
+    let (head, repairs) = decode_with_repairs::<SnapshotHead>([Kind::SnapshotHead, Kind::SnapshotHeadV3], bytes)?;
+    head.into_meta(repairs)
 }
 
 /// Starts writing a snapshot file with this metadata.
 pub(crate) fn begin(files: &SnapshotFiles, meta: &SnapshotMeta) -> io::Result<SnapshotWriter> {
     let index = meta.last_log_id.map_or(0, |last| last.index);
-    let head = codec::encode(Kind::SnapshotHead, &SnapshotHead::from(meta));
-    files.begin(index, &head).map_err(io::Error::other)
+    files.begin(index, &encode_meta(meta)).map_err(io::Error::other)
 }
 
 /// Opens a snapshot file and reads its metadata. If a newer snapshot has just replaced the file, opens the newer one.
@@ -70,8 +80,7 @@ pub(crate) fn open(files: &SnapshotFiles, file: &SnapshotFile) -> io::Result<(Sn
         other => other,
     };
     let reader = reader.map_err(io::Error::other)?;
-    let head: SnapshotHead = codec::decode(Kind::SnapshotHead, reader.meta()).map_err(invalid)?;
-    Ok((head.try_into()?, reader))
+    Ok((decode_meta(reader.meta())?, reader))
 }
 
 /// Loads the state from a file. Also returns the size of its encoded records.

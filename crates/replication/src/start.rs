@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 
 use antfarm_env::{Env, Net};
-use antfarm_model::{FeatureLevel, MemberId};
+use antfarm_model::FeatureLevel;
 use antfarm_scheduler::State;
 use antfarm_storage::{Disk, LogEngine, SnapshotFiles};
 use futures_util::future::BoxFuture;
@@ -17,7 +17,7 @@ use crate::config::ReplicaConfig;
 use crate::core::{RaftCore, watch_metrics};
 use crate::disk_watch::DiskWatch;
 use crate::election::{Timer, Voter};
-use crate::error::StartError;
+use crate::error::{Failure, StartError};
 use crate::failover::{self, Campaigns, Failover};
 use crate::feed::Feed;
 use crate::identity::{Identity, PeerDisks};
@@ -26,8 +26,10 @@ use crate::lineage::Lineage;
 use crate::log_store::LogStore;
 use crate::membership::{Removed, wait_for_removal};
 use crate::metrics::Metrics;
+use crate::raft_id::RaftId;
 use crate::record::decode_vote;
 use crate::regressions::Regressions;
+use crate::repair::{Admission, Describer, RepairConfig, Repairer, await_admission, needs_admission};
 use crate::replica::Replica;
 use crate::runtime::Hooks;
 use crate::state_machine::StateMachine;
@@ -44,19 +46,18 @@ use crate::watched_engine::WatchedEngine;
 #[inline(never)]
 pub(crate) fn start(
     hooks: Hooks,
-    (config, max_level): (ReplicaConfig, FeatureLevel),
+    config: (ReplicaConfig, RepairConfig, FeatureLevel),
     env: Env,
     net: Net,
     engine: Arc<dyn LogEngine>,
     disk: Arc<dyn Disk>,
     snapshots: &Path,
 ) -> BoxFuture<'_, Result<Replica, StartError>> {
-    Box::pin(hooks.scope(assemble(config, max_level, env, net, engine, disk, snapshots)))
+    Box::pin(hooks.scope(assemble(config, env, net, engine, disk, snapshots)))
 }
 
 async fn assemble(
-    config: ReplicaConfig,
-    max_level: FeatureLevel,
+    (config, repair, max_level): (ReplicaConfig, RepairConfig, FeatureLevel),
     env: Env,
     net: Net,
     engine: Arc<dyn LogEngine>,
@@ -69,12 +70,14 @@ async fn assemble(
     let (disk_watch, disk_stalled) = (DiskWatch::new(env.clone()), watch::Sender::new(false));
     let engine: Arc<dyn LogEngine> = Arc::new(WatchedEngine::new(engine, failure.clone(), disk_watch.clone()));
     let identity = Identity::establish(engine.as_ref(), &config, &env).await?;
+    let id = identity.id;
     let files = SnapshotFiles::open(disk, snapshots)?;
     let feed = Feed::new(State::new(config.generation), config.outcomes_kept);
     let (tasks, removed) = (Tasks::new(env.clone()), Removed::default());
     let context = Arc::new(Context {
         env: env.clone(),
         net: net.clone(),
+        admission: Admission::new(repair.enabled && needs_admission(id, engine.as_ref())),
         identity,
         disks: PeerDisks::new(engine.clone(), removed.clone()),
         removed: removed.clone(),
@@ -82,7 +85,7 @@ async fn assemble(
         refusals: watch::Sender::new(None),
         leader_contact: LeaderContact::new(env.clone()),
         links: Links::default(),
-        timing: Timing::new(env.clone(), &config),
+        timing: Timing::new(env.clone(), &config, id),
         levels: Levels::new(max_level, engine.clone()),
         lineage: Lineage::default(),
         regressions: Regressions::default(),
@@ -99,16 +102,16 @@ async fn assemble(
     let (snapshots, stalls, drafting) = (machine.snapshots.clone(), machine.stalls.clone(), machine.drafting.clone());
     let (compaction, checkpoints) = (machine.compaction.clone(), machine.checkpoints.clone());
     let log = log.timed_by(context.timing.last_sync.clone());
-    let raft = Raft::<Types, _>::build(config.member.0, raft_config, network, log, machine);
+    let raft = Raft::<Types, _>::build(id.0, raft_config, network, log, machine);
     let raft = raft.await.map_err(|fatal| stored(&fatal))?;
     let listener = net.listen(&config.raft_listen).await;
     let listener = listener.map_err(|source| StartError::Listen { address: config.raft_listen.clone(), source })?;
-    let metrics = Metrics::new(config.member, raft.metrics());
+    let metrics = Metrics::new(id, raft.metrics());
     raft.run();
     context.lineage.add_members(logged_members(&raft).await?);
     tasks.spawn(compaction.clone().run(raft.clone(), metrics.clone()));
 
-    let core = RaftCore {
+    let core = Arc::new(RaftCore {
         raft: raft.clone(),
         metrics: metrics.clone(),
         feed: feed.clone(),
@@ -116,7 +119,7 @@ async fn assemble(
         peers,
         context: context.clone(),
         leadership: watch::Sender::new(Leadership::Following { leader: None }),
-        members,
+        members: watch::Sender::default(),
         failure,
         in_flight: Arc::new(Semaphore::new(config.proposals_in_flight)),
         campaigns: Campaigns::default(),
@@ -124,9 +127,9 @@ async fn assemble(
         stalls,
         drafting,
         config,
-    };
+    });
     let hints = (core.leadership.clone(), core.members.clone());
-    tasks.spawn(watch_metrics(metrics, disk_stalled.subscribe(), hints, core.failure.clone()));
+    tasks.spawn(watch_metrics(metrics, disk_stalled.subscribe(), hints, members.clone(), core.failure.clone()));
     tasks.spawn(disk_watch.clone().run(core.config.disk_stall_limit(), disk_stalled.clone()));
     let (failure_reports, received_reports) = mpsc::channel(failover::MAX_QUEUED_REPORTS);
     let failover =
@@ -134,9 +137,10 @@ async fn assemble(
     tasks.spawn(failover.run());
     let voter = Arc::new(Voter::new(context.clone(), raft.clone()));
     tasks.spawn(Timer::new(context.clone(), raft.clone(), voter.clone()).run());
-    tasks.spawn(transport::ping_members(context.clone(), core.peers.clone(), core.members.subscribe()));
+    tasks.spawn(transport::ping_members(context.clone(), core.peers.clone(), members.subscribe()));
     let handler = Handler {
         voter,
+        describer: Describer { core: core.clone(), is_enabled: repair.enabled },
         installer: transport::Installer::new(raft.clone(), tasks.clone()),
         disk_stalled: disk_stalled.subscribe(),
         context,
@@ -151,38 +155,43 @@ async fn assemble(
         connections: Mutex::default(),
     };
     tasks.spawn(transport::serve(listener, Arc::new(handler)));
-    spawn_membership_tasks(&core);
-    Ok(Replica { core: Arc::new(core), feed, compaction, checkpoints, disk_watch })
+    spawn_membership_tasks(&core, repair);
+    Ok(Replica { core, feed, compaction, checkpoints, disk_watch })
 }
 
-/// Spawns the tasks that bootstrap or join the cluster if necessary, and that detect this member's removal.
-fn spawn_membership_tasks(core: &RaftCore) {
-    let (member, removed, failure) = (core.config.member, core.context.removed.clone(), core.failure.clone());
-    let refusals = core.context.refusals.clone();
-    core.context.tasks.spawn(async move {
-        failure.send_replace(Some(wait_for_removal(member, removed, refusals).await));
+/// Spawns the tasks that enter the cluster if necessary, repair it, and detect this member's removal.
+fn spawn_membership_tasks(core: &Arc<RaftCore>, repair: RepairConfig) {
+    let Context { tasks, removed, refusals, .. } = &*core.context;
+    let (removal, failure) = (wait_for_removal(core.id(), removed.clone(), refusals.clone()), core.failure.clone());
+    tasks.spawn(async move {
+        failure.send_replace(Some(removal.await));
     });
-    let joining = Joining { context: core.context.clone(), addresses: core.config.join.clone() };
-    let bootstrap = Bootstrap {
-        context: core.context.clone(),
-        member: core.config.member,
-        initial_members: core.config.initial_members.clone(),
-        peers: core.peers.clone(),
-    };
-    let (raft, failure) = (core.raft.clone(), core.failure.clone());
-    core.context.tasks.spawn(async move {
-        let begun = if joining.addresses.is_empty() { bootstrap.run(&raft).await } else { joining.run(&raft).await };
-        if let Err(refused) = begun {
-            failure.send_replace(Some(refused));
+    tasks.spawn(Repairer::new(core.clone(), repair).run());
+    let core = core.clone();
+    tasks.spawn(async move {
+        if let Err(refused) = enter_cluster(&core).await {
+            core.failure.send_replace(Some(refused));
         }
     });
 }
 
+/// Bootstraps or joins the cluster, unless the replica has a log.
+async fn enter_cluster(core: &RaftCore) -> Result<(), Failure> {
+    await_admission(core).await?;
+    let (context, config) = (core.context.clone(), &core.config);
+    if config.join.is_empty() && core.id().generation() == 0 {
+        let initial_members = config.initial_members.iter().map(|(id, at)| (RaftId::first(*id), at.into())).collect();
+        Bootstrap { context, member: core.id(), initial_members, peers: core.peers.clone() }.run(&core.raft).await
+    } else {
+        Joining { context, addresses: config.peer_addresses() }.run(&core.raft).await
+    }
+}
+
 /// The members of the latest configuration in the log. The applied state is not used, because after a restart it can
 /// lag behind or even be empty.
-async fn logged_members(raft: &Raft<Types, StateMachine>) -> Result<Vec<MemberId>, StartError> {
+async fn logged_members(raft: &Raft<Types, StateMachine>) -> Result<Vec<RaftId>, StartError> {
     let members =
-        raft.with_raft_state(|state| state.membership_state.effective().nodes().map(|(id, _)| MemberId(*id)).collect());
+        raft.with_raft_state(|state| state.membership_state.effective().nodes().map(|(id, _)| RaftId(*id)).collect());
     members.await.map_err(|fatal| stored(&fatal))
 }
 

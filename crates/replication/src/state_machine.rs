@@ -19,7 +19,9 @@ use crate::durations::Durations;
 use crate::feed::Feed;
 use crate::lineage::Lineage;
 use crate::membership::Removed;
+use crate::raft_id::RaftId;
 use crate::record::invalid;
+use crate::repair;
 use crate::snapshot::{self, RaftSnapshot, SnapshotBuilder, SnapshotContent};
 use crate::types::{EntryOutcome, LogId, Payload, SnapshotMeta, StoredMembership, Types};
 
@@ -81,7 +83,7 @@ impl StateMachine {
     async fn apply_one(
         &mut self,
         id: LogId,
-        payload: EntryPayload<Payload, u64, crate::member::Member>,
+        payload: EntryPayload<Payload, u64, crate::member::RaftMember>,
     ) -> io::Result<EntryOutcome> {
         let position = Position { index: LogIndex(id.index), term: id.leader_id.term };
         self.last = Some(id);
@@ -153,7 +155,11 @@ impl StateMachine {
         if position.index > LogIndex(0) {
             let remains = |id: &u64| self.membership.get_node(id).is_some();
             let gone = before.nodes().map(|(id, _)| *id).filter(|id| !remains(id)).map(MemberId);
-            self.feed.skip_membership(position, gone);
+            self.feed.skip_membership(
+                position,
+                gone,
+                repair::events(before.membership(), self.membership.membership()),
+            );
             let voters: Vec<u64> = self.membership.voter_ids().collect();
             tracing::debug!(index = position.index.0, ?voters, "membership applied");
         }
@@ -163,9 +169,10 @@ impl StateMachine {
     /// state lock.
     fn publish_identity(&self) {
         self.feed.read(|state| {
-            let members = self.membership.nodes().map(|(id, _)| MemberId(*id));
-            self.removed.update(state.removed_members());
-            self.lineage.add_members(members.chain(state.removed_members().iter().copied()));
+            let members = || self.membership.nodes().map(|(id, _)| RaftId(*id));
+            let removed = || state.removed_members().iter().map(|id| RaftId(id.0));
+            self.removed.update(removed(), members());
+            self.lineage.add_members(members().chain(removed()));
             self.lineage.set_seed(state.restore_seed());
             self.lineage.set_uid(state.cluster_uid());
         });

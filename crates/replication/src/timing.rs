@@ -7,9 +7,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use antfarm_env::Env;
-use antfarm_model::MemberId;
 
 use crate::config::ReplicaConfig;
+use crate::raft_id::RaftId;
 
 /// Interval between two pings to a peer.
 pub(crate) const PING_INTERVAL: Duration = Duration::from_millis(250);
@@ -74,14 +74,14 @@ pub(crate) struct Timing {
     pub(crate) election_max: Duration,
     pub(crate) last_sync: LastSync,
     env: Env,
-    member: MemberId,
+    member: RaftId,
     measured: Mutex<Measured>,
 }
 
 #[derive(Default)]
 struct Measured {
-    voters: BTreeSet<MemberId>,
-    peers: BTreeMap<MemberId, Peer>,
+    voters: BTreeSet<RaftId>,
+    peers: BTreeMap<RaftId, Peer>,
 }
 
 /// The measurements for one peer. Times are on the monotonic clock.
@@ -93,6 +93,10 @@ struct Peer {
     seen_at: Option<Duration>,
     /// When the peer last granted a vote or responded to replication.
     followed_at: Option<Duration>,
+    /// The time spent on failed pings since bytes last arrived from the peer.
+    silent_for: Duration,
+    /// When an empty replica at the peer's address last refused a connection.
+    empty_at: Option<Duration>,
 }
 
 impl Peer {
@@ -102,23 +106,23 @@ impl Peer {
 }
 
 impl Timing {
-    pub(crate) fn new(env: Env, config: &ReplicaConfig) -> Self {
+    pub(crate) fn new(env: Env, config: &ReplicaConfig, member: RaftId) -> Self {
         Self {
             heartbeat: config.heartbeat,
             election_min: config.election_timeout_min,
             election_max: config.election_timeout_max,
             last_sync: LastSync::default(),
             env,
-            member: config.member,
+            member,
             measured: Mutex::default(),
         }
     }
 
-    pub(crate) fn set_voters(&self, voters: BTreeSet<MemberId>) {
+    pub(crate) fn set_voters(&self, voters: BTreeSet<RaftId>) {
         self.measured().voters = voters;
     }
 
-    pub(crate) fn record_round_trip(&self, member: MemberId, took: Duration) {
+    pub(crate) fn record_round_trip(&self, member: RaftId, took: Duration) {
         self.update(member, |peer, now| {
             peer.round_trips.push_front(took.min(MAX_SAMPLE));
             peer.round_trips.truncate(SAMPLES);
@@ -127,21 +131,45 @@ impl Timing {
     }
 
     /// Records that bytes arrived from a peer.
-    pub(crate) fn record_seen(&self, member: MemberId) {
-        self.update(member, |peer, now| peer.seen_at = Some(now));
+    pub(crate) fn record_seen(&self, member: RaftId) {
+        self.update(member, |peer, now| (peer.seen_at, peer.silent_for) = (Some(now), Duration::ZERO));
+    }
+
+    pub(crate) fn add_silence(&self, member: RaftId, silence: Duration) {
+        self.update(member, |peer, _| peer.silent_for += silence);
+    }
+
+    /// How long this process has tried in vain to reach a peer that sends nothing either.
+    pub(crate) fn silent_for(&self, member: RaftId) -> Duration {
+        self.measured().peers.get(&member).map_or(Duration::ZERO, |peer| peer.silent_for)
+    }
+
+    /// Whether `member` is this replica, or a peer that has sent something since its last failed ping.
+    pub(crate) fn is_alive(&self, member: RaftId) -> bool {
+        member == self.member || (self.seen_at(member).is_some() && self.silent_for(member).is_zero())
+    }
+
+    /// Records that a replica which awaits admission listens at a peer's address.
+    pub(crate) fn record_empty(&self, member: RaftId) {
+        self.update(member, |peer, now| peer.empty_at = Some(now));
+    }
+
+    pub(crate) fn seems_empty(&self, member: RaftId) -> bool {
+        let empty_at = self.measured().peers.get(&member).and_then(|peer| peer.empty_at);
+        empty_at.is_some_and(|at| self.env.monotonic() <= at + SAMPLE_LIFETIME)
     }
 
     /// Records that a peer granted a vote or responded to replication.
-    pub(crate) fn record_following(&self, member: MemberId) {
+    pub(crate) fn record_following(&self, member: RaftId) {
         self.update(member, |peer, now| peer.followed_at = Some(now));
     }
 
-    pub(crate) fn seen_at(&self, member: MemberId) -> Option<Duration> {
+    pub(crate) fn seen_at(&self, member: RaftId) -> Option<Duration> {
         self.measured().peers.get(&member)?.seen_at
     }
 
     /// The estimated round trip to `member`, or zero if unknown.
-    pub(crate) fn round_trip(&self, member: MemberId) -> Duration {
+    pub(crate) fn round_trip(&self, member: RaftId) -> Duration {
         self.measured().peers.get(&member).and_then(|peer| peer.round_trip(self.env.monotonic())).unwrap_or_default()
     }
 
@@ -160,7 +188,7 @@ impl Timing {
     /// Time since a quorum last responded to this member, counted from the arrival of the responses.
     pub(crate) fn quorum_silence(&self) -> Duration {
         let (measured, now) = (self.measured(), self.env.monotonic());
-        let silence = |id: &MemberId| {
+        let silence = |id: &RaftId| {
             let at = if *id == self.member { Some(now) } else { measured.peers.get(id).and_then(|p| p.followed_at) };
             at.map_or(Duration::MAX, |at| now.saturating_sub(at))
         };
@@ -170,7 +198,7 @@ impl Timing {
     }
 
     /// Whether a peer responded to replication within the [contact timeout](Self::contact_timeout).
-    pub(crate) fn is_following(&self, member: MemberId) -> bool {
+    pub(crate) fn is_following(&self, member: RaftId) -> bool {
         let followed_at = self.measured().peers.get(&member).and_then(|peer| peer.followed_at);
         followed_at.is_some_and(|at| self.env.monotonic() < at + self.contact_timeout())
     }
@@ -187,7 +215,7 @@ impl Timing {
 
     /// Resolves when a request to `member` should time out. See
     /// [`Replica::peer_timeout`](crate::Replica::peer_timeout).
-    pub(crate) async fn peer_timeout(&self, member: MemberId, base: Duration) {
+    pub(crate) async fn peer_timeout(&self, member: RaftId, base: Duration) {
         tokio::time::sleep(base + 3 * self.round_trip(member)).await;
         let extended = self.env.monotonic() + EXTENSION;
         loop {
@@ -204,7 +232,7 @@ impl Timing {
         }
     }
 
-    fn update(&self, member: MemberId, change: impl FnOnce(&mut Peer, Duration)) {
+    fn update(&self, member: RaftId, change: impl FnOnce(&mut Peer, Duration)) {
         change(self.measured().peers.entry(member).or_default(), self.env.monotonic());
     }
 

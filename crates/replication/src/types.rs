@@ -9,7 +9,7 @@ use openraft::impls::leader_id_std;
 use openraft::vote::leader_id_std::CommittedLeaderId;
 use openraft::{EntryPayload, OptionalSend, RaftTypeConfig};
 
-use crate::member::Member;
+use crate::member::RaftMember;
 use crate::runtime::Runtime;
 
 /// This crate's `RaftTypeConfig`.
@@ -20,11 +20,11 @@ impl RaftTypeConfig for Types {
     type D = Payload;
     type R = EntryOutcome;
     type NodeId = u64;
-    type Node = Member;
+    type Node = RaftMember;
     type Term = u64;
     type LeaderId = LeaderId;
     type Vote = openraft::Vote<Self::LeaderId>;
-    type Payload = EntryPayload<Payload, u64, Member>;
+    type Payload = EntryPayload<Payload, u64, RaftMember>;
     type Entry = openraft::Entry<CommittedLeaderId<u64>, Self::Payload>;
     type AsyncRuntime = Runtime;
     type Responder<T>
@@ -41,10 +41,10 @@ impl RaftTypeConfig for Types {
 pub(crate) type LogId = openraft::LogId<CommittedLeaderId<u64>>;
 pub(crate) type LeaderId = leader_id_std::LeaderId<u64, u64>;
 pub(crate) type Vote = openraft::Vote<LeaderId>;
-pub(crate) type RaftEntry = openraft::Entry<CommittedLeaderId<u64>, EntryPayload<Payload, u64, Member>>;
-pub(crate) type Membership = openraft::Membership<u64, Member>;
-pub(crate) type StoredMembership = openraft::StoredMembership<CommittedLeaderId<u64>, u64, Member>;
-pub(crate) type SnapshotMeta = openraft::SnapshotMeta<CommittedLeaderId<u64>, u64, Member>;
+pub(crate) type RaftEntry = openraft::Entry<CommittedLeaderId<u64>, EntryPayload<Payload, u64, RaftMember>>;
+pub(crate) type Membership = openraft::Membership<u64, RaftMember>;
+pub(crate) type StoredMembership = openraft::StoredMembership<CommittedLeaderId<u64>, u64, RaftMember>;
+pub(crate) type SnapshotMeta = openraft::SnapshotMeta<CommittedLeaderId<u64>, u64, RaftMember>;
 
 /// Builds the log id of the entry at `index` in `term`.
 pub(crate) fn log_id(term: u64, index: u64) -> LogId {

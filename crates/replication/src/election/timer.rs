@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_model::MemberId;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::Fatal;
 use openraft::raft::TransferLeaderRequest;
@@ -11,6 +10,7 @@ use openraft::{Raft, ServerState};
 use tokio::time::timeout;
 
 use super::Voter;
+use crate::raft_id::RaftId;
 use crate::state_machine::StateMachine;
 use crate::timing::Latency;
 use crate::transport::Context;
@@ -64,7 +64,7 @@ impl Timer {
         loop {
             let leads = {
                 let server = server.borrow_watched();
-                self.context.timing.set_voters(server.membership_config.voter_ids().map(MemberId).collect());
+                self.context.timing.set_voters(server.membership_config.voter_ids().map(RaftId).collect());
                 server.state == ServerState::Leader
             };
             let Ok(pause) = (if leads { self.lead().await } else { self.follow().await }) else { return };
@@ -88,7 +88,7 @@ impl Timer {
 
     /// Campaigns if the election timeout has passed, and returns the time until the next check.
     async fn follow(&mut self) -> Result<Duration, Fatal<Types>> {
-        let id = self.context.identity.member.0;
+        let id = self.context.identity.id.0;
         // openraft replies only after a pending vote is durable, so a slow sync does not count towards the timeout.
         let read = self.raft.with_raft_state(move |state| {
             let (effective, committed) = (state.membership_state.effective(), state.membership_state.committed());
@@ -145,7 +145,7 @@ impl Timer {
         self.countdown = Countdown::start(&self.context);
         // openraft starts no pre-vote while it considers the leader's lease valid. A leadership transfer to a dummy id
         // ends that lease and has no other effect.
-        let other = !self.context.identity.member.0;
+        let other = !self.context.identity.id.0;
         let _ = self.raft.handle_transfer_leader(TransferLeaderRequest::new(vote, other, None)).await?;
         self.raft.trigger().elect(true).await
     }

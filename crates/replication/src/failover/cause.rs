@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use antfarm_model::MemberId;
 
+use crate::raft_id::RaftId;
 use crate::types::Vote;
 
 /// The cause of an election that this member won.
@@ -57,7 +58,7 @@ pub(crate) struct Campaigns(Arc<Mutex<Option<(u64, ElectionCause)>>>);
 impl Campaigns {
     /// Records that this member is campaigning because the leader of `vote` crashed.
     pub(super) fn on_leader_crash(&self, vote: &Vote) {
-        let former = MemberId(vote.leader_id.voted_for);
+        let former = RaftId(vote.leader_id.voted_for).member();
         self.record(vote, ElectionCause::Proof { former });
     }
 

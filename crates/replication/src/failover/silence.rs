@@ -7,10 +7,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_model::MemberId;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
+use crate::raft_id::RaftId;
 use crate::transport::{Context, Peers};
 
 /// The wait for a ping's reply is split into this many sleeps. If this process stalls, the stall uses up only one of
@@ -20,7 +20,7 @@ const STEPS: u32 = 4;
 /// A leader that has not responded since `seen_at`, on the monotonic clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Silence {
-    pub(super) leader: MemberId,
+    pub(super) leader: RaftId,
     seen_at: Duration,
 }
 

@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use antfarm_model::MemberId;
 
 use crate::error::ChangeError;
-use crate::member::Member;
+use crate::member::{Member, RaftMember};
 use crate::membership::Change;
+use crate::raft_id::RaftId;
 use crate::types::Membership;
 
 /// The maximum number of members. It includes learners, which cost the leader as much as voters.
@@ -18,81 +19,107 @@ pub(super) fn next(
     removed: &BTreeSet<MemberId>,
     change: &Change,
 ) -> Result<Option<Membership>, ChangeError> {
-    let mut voters: BTreeSet<u64> = current.voter_ids().collect();
-    let mut members: BTreeMap<u64, Member> = current.nodes().map(|(id, member)| (*id, member.clone())).collect();
+    let mut draft = Draft::of(current);
+    let Draft { voters, members } = &mut draft;
     match change {
         Change::Add { id, member } => {
-            if !may_be_added(&members, removed, *id, member)? {
-                return Ok(None);
+            if let Some(known) = members.get(&raft_id(current, *id).0).map(RaftMember::addresses) {
+                return if known == *member { Ok(None) } else { Err(ChangeError::IdTaken { id: *id, member: known }) };
             }
-            members.insert(id.0, member.clone());
+            if removed.contains(id) {
+                return Err(ChangeError::WasRemoved(*id));
+            }
+            check_room(members, member)?;
+            members.insert(id.0, member.into());
         }
         Change::Promote { id } => {
-            check_is_member(&members, removed, *id)?;
-            if !voters.insert(id.0) {
+            if !voters.insert(find(current, removed, *id)?.0.0) {
                 return Ok(None);
             }
         }
         Change::Move { id, member } => {
-            check_is_member(&members, removed, *id)?;
-            if members.remove(&id.0).as_ref() == Some(member) {
+            let (id, known) = find(current, removed, *id)?;
+            if known.addresses() == *member {
                 return Ok(None);
             }
-            may_be_added(&members, removed, *id, member)?;
-            members.insert(id.0, member.clone());
+            members.remove(&id.0);
+            check_room(members, member)?;
+            members.insert(id.0, known.moved_to(member));
         }
-        Change::Remove { id, .. } => {
-            if removed.contains(id) {
-                return Ok(None);
-            }
-            check_is_member(&members, removed, *id)?;
+        Change::Remove { id: member, .. } => {
+            let (id, _) = match find(current, removed, *member) {
+                Err(ChangeError::WasRemoved(_)) => return Ok(None),
+                found => found?,
+            };
             voters.remove(&id.0);
             members.remove(&id.0);
             if voters.is_empty() {
-                return Err(ChangeError::LastVoter(*id));
+                return Err(ChangeError::LastVoter(*member));
             }
         }
     }
-    Ok(Some(Membership::new(vec![voters], members).expect("every voter is a member, and one is left")))
+    Ok(Some(draft.finish()))
 }
 
-/// Whether the member is new. Returns false if it already exists with these addresses, and fails on a conflict or if
-/// the cluster is full.
-fn may_be_added(
-    members: &BTreeMap<u64, Member>,
+/// A configuration that is being changed.
+pub(crate) struct Draft {
+    pub(crate) voters: BTreeSet<u64>,
+    pub(crate) members: BTreeMap<u64, RaftMember>,
+}
+
+impl Draft {
+    pub(crate) fn of(current: &Membership) -> Self {
+        let members = current.nodes().map(|(id, member)| (*id, member.clone())).collect();
+        Self { voters: current.voter_ids().collect(), members }
+    }
+
+    pub(crate) fn finish(self) -> Membership {
+        Membership::new(vec![self.voters], self.members).expect("every voter is a member, and one is left")
+    }
+}
+
+/// `current` with the record of member `id` changed.
+pub(crate) fn edited(current: &Membership, id: RaftId, edit: impl FnOnce(&mut RaftMember)) -> Membership {
+    let mut draft = Draft::of(current);
+    draft.members.entry(id.0).and_modify(edit);
+    draft.finish()
+}
+
+pub(crate) fn is_voter(current: &Membership, id: RaftId) -> bool {
+    current.voter_ids().any(|voter| voter == id.0)
+}
+
+/// The Raft id that `member` has in a configuration, or would get if it were added.
+pub(crate) fn raft_id(current: &Membership, member: MemberId) -> RaftId {
+    current.nodes().map(|(id, _)| RaftId(*id)).find(|id| id.member() == member).unwrap_or(RaftId::first(member))
+}
+
+pub(super) fn find<'a>(
+    current: &'a Membership,
     removed: &BTreeSet<MemberId>,
-    id: MemberId,
-    member: &Member,
-) -> Result<bool, ChangeError> {
-    if removed.contains(&id) {
-        return Err(ChangeError::WasRemoved(id));
+    member: MemberId,
+) -> Result<(RaftId, &'a RaftMember), ChangeError> {
+    let id = raft_id(current, member);
+    match current.get_node(&id.0) {
+        Some(known) => Ok((id, known)),
+        None if removed.contains(&member) => Err(ChangeError::WasRemoved(member)),
+        None => Err(ChangeError::Unknown(member)),
     }
-    if let Some(known) = members.get(&id.0) {
-        let is_same = known == member;
-        return if is_same { Ok(false) } else { Err(ChangeError::IdTaken { id, member: known.clone() }) };
-    }
+}
+
+/// Fails if another member has one of the addresses, or the cluster is full.
+fn check_room(members: &BTreeMap<u64, RaftMember>, member: &Member) -> Result<(), ChangeError> {
     for (other, known) in members {
         for address in [&member.raft, &member.http] {
             if *address == known.raft || *address == known.http {
-                return Err(ChangeError::AddressTaken { address: address.clone(), id: MemberId(*other) });
+                return Err(ChangeError::AddressTaken { address: address.clone(), id: RaftId(*other).member() });
             }
         }
     }
     if members.len() >= MAX_MEMBERS {
         return Err(ChangeError::TooMany(MAX_MEMBERS));
     }
-    Ok(true)
-}
-
-fn check_is_member(
-    members: &BTreeMap<u64, Member>,
-    removed: &BTreeSet<MemberId>,
-    id: MemberId,
-) -> Result<(), ChangeError> {
-    if members.contains_key(&id.0) {
-        return Ok(());
-    }
-    Err(if removed.contains(&id) { ChangeError::WasRemoved(id) } else { ChangeError::Unknown(id) })
+    Ok(())
 }
 
 #[cfg(test)]
@@ -105,7 +132,7 @@ mod tests {
 
     /// A membership with voters 1 to 3 and learner 4.
     fn current() -> Membership {
-        let members: BTreeMap<u64, Member> = (1..=4).map(|id| (id, member(id))).collect();
+        let members: BTreeMap<u64, RaftMember> = (1..=4).map(|id| (id, (&member(id)).into())).collect();
         Membership::new(vec![BTreeSet::from([1, 2, 3])], members).expect("it is sound")
     }
 
@@ -170,7 +197,7 @@ mod tests {
 
     #[test]
     fn the_last_voter_cannot_be_removed() {
-        let alone = Membership::new(vec![BTreeSet::from([1])], BTreeMap::from([(1, member(1)), (2, member(2))]));
+        let alone = Membership::new(vec![BTreeSet::from([1])], Draft::of(&current()).members);
         let refused = next(&alone.expect("it is sound"), &BTreeSet::new(), &remove(1));
         assert_eq!(refused, Err(ChangeError::LastVoter(MemberId(1))));
     }

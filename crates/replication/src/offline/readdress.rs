@@ -12,7 +12,8 @@ use openraft::EntryPayload;
 use super::{OfflineError, Store};
 use crate::levels::INITIAL_LEVEL;
 use crate::log_store::durable;
-use crate::member::Member;
+use crate::member::{Member, RaftMember};
+use crate::raft_id::RaftId;
 use crate::record::encode_entry;
 use crate::snapshot;
 use crate::types::{Membership, StoredMembership};
@@ -30,8 +31,10 @@ impl Store {
             let mut mentioned = BTreeSet::new();
             let mut rewrite = |membership: &Membership| {
                 mentioned.extend(membership.nodes().map(|(id, _)| *id));
-                let moved = |(id, at): (&u64, &Member)| (*id, addresses.get(&MemberId(*id)).unwrap_or(at).clone());
-                let members: BTreeMap<u64, Member> = membership.nodes().map(moved).collect();
+                let moved = |(id, member): (&u64, &RaftMember)| {
+                    (*id, addresses.get(&RaftId(*id).member()).map_or_else(|| member.clone(), |to| member.moved_to(to)))
+                };
+                let members: BTreeMap<u64, RaftMember> = membership.nodes().map(moved).collect();
                 Membership::new(membership.get_joint_config().clone(), members).expect("the ids are unchanged")
             };
             if let Some(file) = self.files.latest()? {

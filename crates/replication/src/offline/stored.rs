@@ -14,6 +14,7 @@ use super::{OfflineError, PeerState, Store};
 use crate::codec::{self, Kind};
 use crate::identity::Identity;
 use crate::member::Member;
+use crate::raft_id::RaftId;
 use crate::record::{decode_entry, decode_log_id, invalid};
 use crate::snapshot;
 use crate::transport::survey;
@@ -44,7 +45,7 @@ impl Stored {
 
     /// The member that the data belongs to.
     pub fn member(&self) -> MemberId {
-        self.identity.member
+        self.identity.id.member()
     }
 
     /// Checks which other members are running. `peers` is the network that the replica would use, and `tcp` is that
@@ -52,7 +53,7 @@ impl Stored {
     pub fn survey<'a>(&'a self, tcp: &'a Net, peers: &'a Net) -> BoxFuture<'a, BTreeMap<MemberId, PeerState>> {
         Box::pin(async move {
             let uid = self.state.cluster_uid().map(|uid| uid.bits);
-            let others = self.members.iter().filter(|(id, _)| **id != self.identity.member);
+            let others = self.members.iter().filter(|(id, _)| **id != self.member());
             let requests = others.map(async |(id, at)| (*id, survey(tcp, peers, &self.identity, uid, &at.raft).await));
             join_all(requests).await.into_iter().collect()
         })
@@ -80,12 +81,13 @@ impl Store {
                 replay(&mut state, &mut membership, entry)?;
             }
         }
-        let members: BTreeMap<_, _> = membership.nodes().map(|(id, member)| (MemberId(*id), member.clone())).collect();
+        let members: BTreeMap<_, _> =
+            membership.nodes().map(|(id, member)| (RaftId(*id).member(), member.addresses())).collect();
         if members.is_empty() {
             return Err(OfflineError::Empty);
         }
         let (voters, committed) =
-            (membership.voter_ids().map(MemberId).collect(), committed.min(state.applied().index));
+            (membership.voter_ids().map(|id| RaftId(id).member()).collect(), committed.min(state.applied().index));
         Ok(Stored { state, committed, members, voters, identity })
     }
 

@@ -4,11 +4,11 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_model::MemberId;
 use antfarm_planted::{Bug, planted};
 use bytes::Bytes;
 use tokio::time::{sleep, timeout};
 
+use crate::raft_id::RaftId;
 use crate::transport::gate::Gate;
 use crate::transport::peers::{CallError, Context, Peers};
 use crate::transport::wire::{AppendResponseV1, AppendV1, Purpose, Request, Response};
@@ -26,7 +26,7 @@ pub(super) struct Appender {
     pub(super) context: Arc<Context>,
     pub(super) peers: Arc<Peers>,
     pub(super) gate: Gate,
-    pub(super) target: MemberId,
+    pub(super) target: RaftId,
     pub(super) address: String,
     pub(super) purpose: Purpose,
     /// The lowest index that the follower was found to lack.

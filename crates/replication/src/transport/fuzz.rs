@@ -7,14 +7,15 @@ use futures_util::FutureExt as _;
 use super::frame::FrameReader;
 use super::hello::{HelloV1, WelcomeV1};
 use super::wire::{
-    AppendResponseV1, AppendV1, DraftQueryV1, FailureReportV1, ProcessStartV1, Request, Response, SnapshotEndV1,
-    StatusV1, TransferResponseV1, TransferV1, VoteRequestV1, VoteResponseV1,
+    AppendResponseV1, AppendV1, ContactV3, DraftQueryV1, FailureReportV1, ProcessStartV1, Request, Response,
+    SnapshotEndV1, StatusV1, TransferResponseV1, TransferV1, VoteRequestV1, VoteResponseV1,
 };
 use crate::codec::{self, Kind};
-use crate::fuzz::{FOLDER, GROWTH, assert_round_trips, decode, head};
+use crate::fuzz::{FOLDER, GROWTH, assert_round_trips, decode, head, repaired};
 use crate::lineage::LineageV2;
-use crate::record::{self, LogIdV1, VoteV1};
-use crate::types::{SnapshotMeta, Vote, log_id};
+use crate::raft_id::RaftId;
+use crate::record::{self, LogIdV1, RepairsV3, VoteV1};
+use crate::types::{Vote, log_id};
 
 fn append(entries: Vec<Bytes>) -> Request {
     let (vote, last) = (VoteV1::from(Vote::new(7, 2)), Some(LogIdV1::from(log_id(6, 300))));
@@ -36,6 +37,8 @@ fn fuzzed_requests_of_peers_are_rejected_or_round_trip() {
         Request::SnapshotEnd(SnapshotEndV1 { vote, bytes: 4, crc: 5 }),
         Request::ProcessStart,
         Request::SupportedLevel,
+        Request::Contact(RaftId(3)),
+        Request::SnapshotBeginV3(head(), RepairsV3::of(&repaired()).expect("it has a repair")),
         Request::InitialLevel(2),
         Request::LeaderFailed(FailureReportV1 { vote, last }),
         Request::HasDraft(DraftQueryV1 { upload: 5, applied: 300 }),
@@ -53,11 +56,13 @@ fn fuzzed_requests_of_peers_are_rejected_or_round_trip() {
                         let _ = record::decode_entry(index, entry);
                     }
                 }
-                Request::SnapshotBegin(head) => drop(SnapshotMeta::try_from(head)),
+                Request::SnapshotBegin(head) => drop(head.into_meta(RepairsV3::default())),
+                Request::SnapshotBeginV3(head, repairs) => drop(head.into_meta(repairs)),
                 Request::Vote(_)
                 | Request::PreVote(_)
                 | Request::Transfer(_)
                 | Request::Status
+                | Request::Contact(_)
                 | Request::SnapshotChunk(_)
                 | Request::SnapshotEnd(_)
                 | Request::ProcessStart
@@ -85,6 +90,7 @@ fn fuzzed_responses_of_peers_are_rejected_or_round_trip() {
         Response::Failed,
         Response::ProcessStart(ProcessStartV1 { started_after_term: 7 }),
         Response::Progress,
+        Response::Contact(ContactV3 { silent_ms: 2_000, disk: Some(7) }),
     ];
     Target::new(FOLDER, "responses_of_peers")
         .samples(responses.iter().map(|response| codec::encode(Kind::Response, response)))
@@ -101,6 +107,8 @@ fn fuzzed_handshake_messages_are_rejected_or_round_trip() {
     Target::new(FOLDER, "handshake_messages")
         .sample(hello)
         .samples(welcomes)
+        .sample([17, 1, 0, 3, 0, 7])
+        .sample([17, 1, 0, 3, 2, 1, 1, 3])
         .sample([17, 1, 0, 2, 2, 7, 0, 1, 1, 1, 11, 0, 1, 4])
         .takes(GROWTH * size_of::<(u64, Option<u64>)>())
         .run(

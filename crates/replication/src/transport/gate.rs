@@ -8,10 +8,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_model::MemberId;
 use antfarm_planted::{Bug, planted};
 use tokio::sync::watch;
 
+use crate::raft_id::RaftId;
 use crate::transport::peers::Context;
 
 /// Decides when a leader must not send to a follower. Cheap to clone.
@@ -42,7 +42,7 @@ impl Gate {
     }
 
     /// Whether the leader must not send to `target`. Sending resumes when a quorum responds to the requests in flight.
-    pub(super) fn is_closed(&self, target: MemberId) -> bool {
+    pub(super) fn is_closed(&self, target: RaftId) -> bool {
         let timing = &self.context.timing;
         if timing.is_alone() || planted(Bug::NeverSilent) {
             return false;
@@ -55,7 +55,7 @@ impl Gate {
             || (is_paused(timing.quorum_silence().min(age), timing.contact_timeout()) && !is_needed())
     }
 
-    pub(super) async fn wait_until_open(&self, target: MemberId) {
+    pub(super) async fn wait_until_open(&self, target: RaftId) {
         while self.is_closed(target) {
             tokio::time::sleep(self.context.timing.heartbeat).await;
         }

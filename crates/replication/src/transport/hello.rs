@@ -21,8 +21,10 @@ use tokio::io::{ReadHalf, WriteHalf};
 use crate::codec::{self, Kind};
 use crate::identity;
 use crate::lineage::LineageV2;
+use crate::raft_id::RaftId;
 use crate::record::invalid;
 use crate::transport::frame::{FrameReader, MAX_FRAME_BYTES, write_frame};
+use crate::transport::inquiry::DescriptionV3;
 use crate::transport::peers::Context;
 use crate::transport::wire::{Purpose, Request, Response};
 
@@ -34,6 +36,9 @@ pub(super) const PROTOCOL: u16 = 1;
 /// The newest protocol version that this build supports.
 const NEWEST_PROTOCOL: u16 = 2;
 
+/// The protocol version of a hello that starts an [inquiry](super::inquiry) instead of a handshake.
+const INQUIRY_PROTOCOL: u16 = 3;
+
 /// The frame size limit during the handshake. No valid handshake message is longer.
 const MAX_BYTES: usize = 4 << 10;
 
@@ -41,7 +46,7 @@ const MAX_BYTES: usize = 4 << 10;
 pub(super) const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The target member id that matches any member.
-pub(super) const ANY_MEMBER: MemberId = MemberId(0);
+pub(super) const ANY_MEMBER: RaftId = RaftId(0);
 
 /// The read and write halves of a peer connection.
 pub(super) struct Connection {
@@ -54,8 +59,8 @@ pub(super) struct HelloV1 {
     magic: [u8; 8],
     protocol: u16,
     cluster: Name,
-    from: MemberId,
-    to: MemberId,
+    from: RaftId,
+    to: RaftId,
     disk: u64,
     purpose: Purpose,
 }
@@ -63,17 +68,19 @@ pub(super) struct HelloV1 {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum WelcomeV1 {
     Welcome {
-        member: MemberId,
+        member: RaftId,
         disk: u64,
     },
     Refused(Refusal),
     /// The response to a hello in protocol version 2.
     Introduction {
-        member: MemberId,
+        member: RaftId,
         disk: u64,
         lineage: LineageV2,
         refusal: Option<Refusal>,
     },
+    /// The response to an inquiry.
+    Description(DescriptionV3),
 }
 
 /// Why one end of a handshake refuses the other.
@@ -82,15 +89,15 @@ pub(crate) enum Refusal {
     #[error("it belongs to cluster {theirs}, this one to {ours}")]
     OtherCluster { ours: Name, theirs: Name },
     #[error("this address belongs to member {ours}, not member {asked}")]
-    OtherMember { ours: MemberId, asked: MemberId },
+    OtherMember { ours: RaftId, asked: RaftId },
     #[error("member {0} came back with another disk; remove it and add it under a new member id")]
-    OtherDisk(MemberId),
+    OtherDisk(RaftId),
     #[error("it uses protocol version {theirs}, this one {ours}")]
     OtherProtocol { ours: u16, theirs: u16 },
-    #[error("it cannot record a disk identity now")]
+    #[error("it has no data and awaits admission, or cannot record a disk identity now")]
     Busy,
     #[error("member {0} was removed from the cluster, and its id is never used again")]
-    Removed(MemberId),
+    Removed(RaftId),
     /// The peer's log belongs to another cluster. This refusal is never sent, because each end detects it itself.
     #[error("it holds the log of another cluster with the same name")]
     ForeignLog,
@@ -123,7 +130,7 @@ pub(super) enum HandshakeError {
 pub(super) async fn connect(
     context: &Context,
     address: &str,
-    to: MemberId,
+    to: RaftId,
     purpose: Purpose,
     min_protocol: u16,
 ) -> Result<Connection, HandshakeError> {
@@ -140,17 +147,32 @@ pub(super) async fn inspect(context: &Context, address: &str) -> Result<(), Hand
 
 /// Sends a hello to any queen at `address` and returns its response, without completing the handshake.
 pub(super) async fn request_welcome(net: &Net, own: &identity::Identity, address: &str) -> io::Result<WelcomeV1> {
+    Ok(send_hello(net, own, address, (ANY_MEMBER, Purpose::Probe), NEWEST_PROTOCOL).await?.1)
+}
+
+/// Sends an inquiry to member `to` in any generation, or to [`ANY_MEMBER`].
+pub(super) async fn send_inquiry(context: &Context, address: &str, to: RaftId) -> io::Result<(Connection, WelcomeV1)> {
+    send_hello(&context.net, &context.identity, address, (to, Purpose::Probe), INQUIRY_PROTOCOL).await
+}
+
+async fn send_hello(
+    net: &Net,
+    own: &identity::Identity,
+    address: &str,
+    (to, purpose): (RaftId, Purpose),
+    protocol: u16,
+) -> io::Result<(Connection, WelcomeV1)> {
     let mut connection = Connection::new(net.connect(address).await?);
-    let (cluster, from, disk, purpose) = (own.cluster.clone(), own.member, own.disk, Purpose::Probe);
-    let hello = HelloV1 { magic: MAGIC, protocol: NEWEST_PROTOCOL, cluster, from, to: ANY_MEMBER, disk, purpose };
-    connection.send(Kind::Hello, &hello).await?;
-    connection.receive(Kind::Welcome).await
+    let (cluster, from, disk) = (own.cluster.clone(), own.id, own.disk);
+    connection.send(Kind::Hello, &HelloV1 { magic: MAGIC, protocol, cluster, from, to, disk, purpose }).await?;
+    let welcome = connection.receive(Kind::Welcome).await?;
+    Ok((connection, welcome))
 }
 
 struct Dial<'a> {
     context: &'a Context,
     address: &'a str,
-    to: MemberId,
+    to: RaftId,
     purpose: Purpose,
     /// Whether to refuse a peer that runs Antfarm 0.1.0 as foreign, unless the peer is empty or its disk id is already
     /// recorded.
@@ -176,11 +198,7 @@ impl Dial<'_> {
 
     async fn send_hello(&self, protocol: u16) -> io::Result<(Connection, WelcomeV1)> {
         let Self { context: Context { net, identity, .. }, address, to, purpose, .. } = *self;
-        let mut connection = Connection::new(net.connect(address).await?);
-        let (cluster, from, disk) = (identity.cluster.clone(), identity.member, identity.disk);
-        connection.send(Kind::Hello, &HelloV1 { magic: MAGIC, protocol, cluster, from, to, disk, purpose }).await?;
-        let welcome = connection.receive(Kind::Welcome).await?;
-        Ok((connection, welcome))
+        send_hello(net, identity, address, (to, purpose), protocol).await
     }
 
     /// Validates the peer's response to the hello, completes the handshake, and returns the peer's member id and disk
@@ -189,12 +207,13 @@ impl Dial<'_> {
         &self,
         welcome: WelcomeV1,
         connection: &mut Connection,
-    ) -> Result<(MemberId, u64), HandshakeError> {
+    ) -> Result<(RaftId, u64), HandshakeError> {
         let Context { identity, disks, lineage, .. } = self.context;
         let foreign = Err(HandshakeError::Refused(Refusal::ForeignLog));
         match welcome {
             WelcomeV1::Refused(Refusal::OtherDisk(_) | Refusal::Removed(_)) if self.distrust_legacy_peer => foreign,
             WelcomeV1::Refused(refusal) => Err(HandshakeError::RefusedByPeer(refusal)),
+            WelcomeV1::Description(_) => Err(io::Error::from(io::ErrorKind::InvalidData).into()),
             WelcomeV1::Welcome { member, disk } => {
                 if self.distrust_legacy_peer
                     && disks.recorded(member) != Some(disk)
@@ -206,7 +225,7 @@ impl Dial<'_> {
             }
             WelcomeV1::Introduction { member, disk, lineage: theirs, refusal } => {
                 let ours = lineage.describe(identity, disks, member);
-                let is_foreign = ours.is_foreign_to(&theirs, [identity.member, member]);
+                let is_foreign = ours.is_foreign_to(&theirs, [identity.id, member]);
                 if !is_foreign && refusal.is_none() {
                     // Verify before sending our lineage, so that an empty peer that we refuse does not bind itself to
                     // this cluster.
@@ -222,18 +241,22 @@ impl Dial<'_> {
     }
 }
 
+/// An incoming connection, with its sender.
+pub(super) enum Accepted {
+    /// The handshake is complete, and requests follow.
+    Peer(RaftId, Purpose, Connection),
+    /// The sender awaits the response to an inquiry.
+    Inquiry(RaftId, Connection),
+}
+
 /// Performs the handshake on an accepted stream. The caller sets the timeout.
-pub(super) async fn receive(
-    stream: Stream,
-    peer: &Peer,
-    context: &Context,
-) -> Result<(MemberId, Purpose, Connection), HandshakeError> {
+pub(super) async fn receive(stream: Stream, peer: &Peer, context: &Context) -> Result<Accepted, HandshakeError> {
     let Context { identity, disks, lineage, .. } = context;
-    let (member, disk) = (identity.member, identity.disk);
+    let (member, disk) = (identity.id, identity.disk);
     let certified = certified_member(peer)?;
     let mut connection = Connection::new(stream);
     let hello: HelloV1 = connection.receive(Kind::Hello).await?;
-    if let Some(certified) = certified.filter(|certified| *certified != hello.from) {
+    if let Some(certified) = certified.filter(|certified| *certified != hello.from.member()) {
         return Err(denied(format!(
             "it claims to be queen {}, but has the certificate of queen {certified}",
             hello.from
@@ -246,11 +269,10 @@ pub(super) async fn receive(
         connection.send(Kind::Welcome, &WelcomeV1::Refused(refusal.clone())).await?;
         return Err(HandshakeError::Refused(refusal));
     }
-    let refusal = if hello.from == member {
-        Some(Refusal::OtherDisk(member))
-    } else {
-        disks.verify(hello.from, hello.disk).err()
-    };
+    if hello.protocol == INQUIRY_PROTOCOL {
+        return Ok(Accepted::Inquiry(hello.from, connection));
+    }
+    let refusal = check_identities(&hello, context).err();
     if hello.protocol == PROTOCOL {
         let welcome = refusal.clone().map_or(WelcomeV1::Welcome { member, disk }, WelcomeV1::Refused);
         connection.send(Kind::Welcome, &welcome).await?;
@@ -273,7 +295,7 @@ pub(super) async fn receive(
         lineage.set_source(hello.from);
     }
     connection.reader.set_max_bytes(MAX_FRAME_BYTES);
-    Ok((hello.from, hello.purpose, connection))
+    Ok(Accepted::Peer(hello.from, hello.purpose, connection))
 }
 
 /// The member id in a TLS peer's certificate. The listener, not this function, decides whether to admit plaintext
@@ -296,18 +318,34 @@ fn denied(cause: String) -> HandshakeError {
 /// Checks a hello's protocol version, cluster name and target member.
 fn check_hello(hello: &HelloV1, Context { identity, disks, lineage, .. }: &Context) -> Result<(), Refusal> {
     let other_protocol = Err(Refusal::OtherProtocol { ours: NEWEST_PROTOCOL, theirs: hello.protocol });
-    if !(PROTOCOL..=NEWEST_PROTOCOL).contains(&hello.protocol) {
+    if !(PROTOCOL..=INQUIRY_PROTOCOL).contains(&hello.protocol) {
         return other_protocol;
     }
     if hello.cluster != identity.cluster {
         return Err(Refusal::OtherCluster { ours: identity.cluster.clone(), theirs: hello.cluster.clone() });
     }
-    if hello.to != ANY_MEMBER && hello.to != identity.member {
-        return Err(Refusal::OtherMember { ours: identity.member, asked: hello.to });
+    if hello.to != ANY_MEMBER && hello.to.member() != identity.id.member() {
+        return Err(Refusal::OtherMember { ours: identity.id, asked: hello.to });
     }
     // A cluster with a unique id accepts a peer that runs Antfarm 0.1.0 only if the peer's disk id is already recorded.
     if hello.protocol == PROTOCOL && lineage.has_uid() && disks.recorded(hello.from) != Some(hello.disk) {
         return other_protocol;
+    }
+    Ok(())
+}
+
+/// Checks that both ends hold the Raft ids that a hello names.
+fn check_identities(hello: &HelloV1, Context { identity, disks, admission, .. }: &Context) -> Result<(), Refusal> {
+    if admission.is_pending() {
+        return Err(Refusal::Busy);
+    }
+    if hello.from == identity.id {
+        return Err(Refusal::OtherDisk(identity.id));
+    }
+    // The sender comes first: an old disk must learn of its removal even if all its peers were repaired since.
+    disks.verify(hello.from, hello.disk)?;
+    if hello.to != ANY_MEMBER && hello.to != identity.id {
+        return Err(Refusal::OtherMember { ours: identity.id, asked: hello.to });
     }
     Ok(())
 }
@@ -318,11 +356,11 @@ impl Connection {
         Self { reader: FrameReader::new(reader, MAX_BYTES), writer }
     }
 
-    async fn send(&mut self, kind: Kind, message: &impl Serialize) -> io::Result<()> {
+    pub(super) async fn send(&mut self, kind: Kind, message: &impl Serialize) -> io::Result<()> {
         write_frame(&mut self.writer, &codec::encode(kind, message)).await
     }
 
-    async fn receive<T: DeserializeOwned>(&mut self, kind: Kind) -> io::Result<T> {
+    pub(super) async fn receive<T: DeserializeOwned>(&mut self, kind: Kind) -> io::Result<T> {
         codec::decode(kind, &self.reader.next().await?).map_err(invalid)
     }
 
@@ -358,22 +396,22 @@ mod tests {
             magic: MAGIC,
             protocol: PROTOCOL,
             cluster,
-            from: MemberId(1),
-            to: MemberId(2),
+            from: RaftId(1),
+            to: RaftId(2),
             disk: 300,
             purpose: Purpose::Append,
         };
         expect!["10 01 00 41 4e 54 46 51 55 45 4e 01 04 61 6e 74 73 01 02 fb 2c 01 02"]
             .assert_eq(&hex(&codec::encode(Kind::Hello, &hello)));
-        let welcome = WelcomeV1::Welcome { member: MemberId(2), disk: 7 };
+        let welcome = WelcomeV1::Welcome { member: RaftId(2), disk: 7 };
         expect!["11 01 00 00 02 07"].assert_eq(&hex(&codec::encode(Kind::Welcome, &welcome)));
         let lineage = codec::decode(Kind::Lineage, &[20, 1, 0, 0, 0, 0]).expect("it is an empty lineage");
         let introduction =
-            WelcomeV1::Introduction { member: MemberId(2), disk: 7, lineage, refusal: Some(Refusal::Busy) };
+            WelcomeV1::Introduction { member: RaftId(2), disk: 7, lineage, refusal: Some(Refusal::Busy) };
         expect!["11 01 00 02 02 07 00 00 00 01 04"].assert_eq(&hex(&codec::encode(Kind::Welcome, &introduction)));
-        let refused = WelcomeV1::Refused(Refusal::OtherDisk(MemberId(1)));
+        let refused = WelcomeV1::Refused(Refusal::OtherDisk(RaftId(1)));
         expect!["11 01 00 01 02 01"].assert_eq(&hex(&codec::encode(Kind::Welcome, &refused)));
-        let removed = WelcomeV1::Refused(Refusal::Removed(MemberId(1)));
+        let removed = WelcomeV1::Refused(Refusal::Removed(RaftId(1)));
         expect!["11 01 00 01 05 01"].assert_eq(&hex(&codec::encode(Kind::Welcome, &removed)));
     }
 }

@@ -4,7 +4,7 @@ use std::io;
 
 use antfarm_storage::{SnapshotFiles, SnapshotWriter};
 
-use crate::snapshot::{self, RaftSnapshot, SnapshotContent, SnapshotHead};
+use crate::snapshot::{self, RaftSnapshot, SnapshotContent};
 use crate::transport::wire::SnapshotEndV1;
 use crate::types::SnapshotMeta;
 
@@ -17,8 +17,7 @@ pub(super) struct Incoming {
 }
 
 impl Incoming {
-    pub(super) fn begin(files: &SnapshotFiles, head: SnapshotHead) -> io::Result<Self> {
-        let meta = SnapshotMeta::try_from(head)?;
+    pub(super) fn begin(files: &SnapshotFiles, meta: SnapshotMeta) -> io::Result<Self> {
         let writer = Box::new(snapshot::begin(files, &meta)?);
         Ok(Self { meta, writer, bytes: 0, crc: 0 })
     }

@@ -5,9 +5,10 @@
 
 use std::time::Duration;
 
-use antfarm_model::{FeatureLevel, MemberId};
+use antfarm_model::FeatureLevel;
 use tokio::time::timeout;
 
+use crate::raft_id::RaftId;
 use crate::transport::hello::{HandshakeError, Refusal};
 use crate::transport::peers::Context;
 use crate::transport::probe::call_once;
@@ -20,7 +21,7 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 /// not respond.
 pub(crate) async fn request_level(
     context: &Context,
-    member: MemberId,
+    member: RaftId,
     address: &str,
     request: &Request,
 ) -> Option<FeatureLevel> {

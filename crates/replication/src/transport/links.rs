@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use antfarm_model::MemberId;
 use tokio::sync::watch;
+
+use crate::raft_id::RaftId;
 
 /// The connections with all peers, in both directions. Clones share the state.
 #[derive(Clone, Default)]
@@ -13,7 +14,7 @@ pub(crate) struct Links(Arc<Inner>);
 #[derive(Default)]
 struct Inner {
     /// The connection state of each peer that has completed a handshake.
-    peers: Mutex<BTreeMap<MemberId, Peer>>,
+    peers: Mutex<BTreeMap<RaftId, Peer>>,
     changed: watch::Sender<()>,
 }
 
@@ -38,7 +39,7 @@ pub(crate) struct LinkState {
 /// A guard that counts a connection as open until it is dropped.
 pub(super) struct Link {
     links: Links,
-    member: MemberId,
+    member: RaftId,
 }
 
 impl Links {
@@ -47,13 +48,13 @@ impl Links {
         self.0.changed.subscribe()
     }
 
-    pub(crate) fn link_state(&self, member: MemberId) -> LinkState {
+    pub(crate) fn link_state(&self, member: RaftId) -> LinkState {
         let peers = self.peers();
         let peer = peers.get(&member);
         LinkState { is_open: peer.is_some_and(|peer| peer.open > 0), breaks: peer.map_or(0, |peer| peer.breaks) }
     }
 
-    pub(super) fn open(&self, member: MemberId) -> Link {
+    pub(super) fn open(&self, member: RaftId) -> Link {
         let first = {
             let mut peers = self.peers();
             let peer = peers.entry(member).or_default();
@@ -66,7 +67,7 @@ impl Links {
         Link { links: self.clone(), member }
     }
 
-    fn peers(&self) -> MutexGuard<'_, BTreeMap<MemberId, Peer>> {
+    fn peers(&self) -> MutexGuard<'_, BTreeMap<RaftId, Peer>> {
         self.0.peers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -100,7 +101,7 @@ impl Drop for Link {
 mod tests {
     use super::*;
 
-    const PEER: MemberId = MemberId(2);
+    const PEER: RaftId = RaftId(2);
 
     fn link_state(links: &Links) -> (bool, u64) {
         let LinkState { is_open, breaks } = links.link_state(PEER);

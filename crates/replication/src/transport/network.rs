@@ -5,7 +5,6 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_model::MemberId;
 use antfarm_storage::SnapshotFiles;
 use openraft::errors::{ErrorSource, NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
 use openraft::network::RPCOption;
@@ -15,7 +14,9 @@ use openraft::raft::{
 };
 use openraft::{OptionalSend, RPCTypes, RaftNetworkFactory, RaftNetworkV2, StorageError};
 
-use crate::member::Member;
+use crate::member::RaftMember;
+use crate::raft_id::RaftId;
+use crate::record::RepairsV3;
 use crate::snapshot::{self, RaftSnapshot, SnapshotContent, SnapshotHead};
 use crate::transport::append::{Appender, TRANSFER_TIMEOUT};
 use crate::transport::convert;
@@ -40,16 +41,16 @@ pub(crate) struct Network {
     context: Arc<Context>,
     peers: Arc<Peers>,
     files: SnapshotFiles,
-    target: MemberId,
+    target: RaftId,
     address: String,
     gate: Gate,
     appender: Appender,
 }
 
 impl NetworkFactory {
-    fn client(&self, target: u64, member: &Member, purpose: Purpose) -> Network {
+    fn client(&self, target: u64, member: &RaftMember, purpose: Purpose) -> Network {
         let (context, peers, gate) = (self.context.clone(), self.peers.clone(), self.gate.reopened());
-        let (target, address) = (MemberId(target), member.raft.clone());
+        let (target, address) = (RaftId(target), member.raft.clone());
         let appender = Appender {
             context: context.clone(),
             peers: peers.clone(),
@@ -66,15 +67,15 @@ impl NetworkFactory {
 impl RaftNetworkFactory<Types> for NetworkFactory {
     type Network = Network;
 
-    async fn new_client(&mut self, target: u64, node: &Member) -> Network {
+    async fn new_client(&mut self, target: u64, node: &RaftMember) -> Network {
         self.client(target, node, Purpose::Append)
     }
 
-    async fn new_heartbeat_client(&mut self, target: u64, node: &Member) -> Network {
+    async fn new_heartbeat_client(&mut self, target: u64, node: &RaftMember) -> Network {
         self.client(target, node, Purpose::Heartbeat)
     }
 
-    async fn new_snapshot_client(&mut self, target: u64, node: &Member) -> Network {
+    async fn new_snapshot_client(&mut self, target: u64, node: &RaftMember) -> Network {
         self.client(target, node, Purpose::Snapshot)
     }
 }
@@ -92,7 +93,7 @@ impl Network {
             CallError::Unreachable { .. } | CallError::Failed => RPCError::Unreachable(Unreachable::new(error)),
             CallError::Broken => RPCError::Network(NetworkError::new(error)),
             CallError::Timeout => {
-                let (id, target) = (self.context.identity.member.0, self.target.0);
+                let (id, target) = (self.context.identity.id.0, self.target.0);
                 RPCError::Timeout(Timeout { action, id, target, timeout: within })
             }
         }
@@ -107,7 +108,11 @@ impl Network {
             return Err(storage_error(io::Error::other("a snapshot that is still arriving cannot be sent")));
         };
         let (meta, mut reader) = snapshot::open(&self.files, &file).map_err(storage_error)?;
-        self.snapshot_step(Request::SnapshotBegin(SnapshotHead::from(&meta))).await?;
+        let begin = match RepairsV3::of(meta.last_membership.membership()) {
+            None => Request::SnapshotBegin(SnapshotHead::from(&meta)),
+            Some(repairs) => Request::SnapshotBeginV3(SnapshotHead::from(&meta), repairs),
+        };
+        self.snapshot_step(begin).await?;
         let (mut bytes, mut crc) = (0, 0);
         while let Some(chunk) = reader.next_chunk().map_err(|error| storage_error(io::Error::other(error)))? {
             bytes += chunk.len() as u64;

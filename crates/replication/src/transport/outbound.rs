@@ -8,16 +8,16 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_model::MemberId;
 use antfarm_planted::{Bug, planted};
 use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until, timeout};
 
 use crate::codec::{self, Kind};
+use crate::raft_id::RaftId;
 use crate::record::invalid;
 use crate::transport::frame::{encode_frame, write_rest};
-use crate::transport::hello::{self, Connection, HandshakeError};
+use crate::transport::hello::{self, Connection, HandshakeError, Refusal};
 use crate::transport::peers::{CallError, Context};
 use crate::transport::wire::{Purpose, Request, Response};
 
@@ -59,7 +59,7 @@ struct Call {
 
 impl OutboundConnection {
     /// Starts the connection's task, which connects at the first request.
-    pub(super) fn open(context: Arc<Context>, member: MemberId, address: &str, purpose: Purpose) -> Self {
+    pub(super) fn open(context: Arc<Context>, member: RaftId, address: &str, purpose: Purpose) -> Self {
         let (calls, queue) = mpsc::channel(MAX_QUEUED);
         let address: Arc<str> = address.into();
         let tasks = context.tasks.clone();
@@ -91,7 +91,7 @@ impl OutboundConnection {
 
 struct ConnectionTask {
     context: Arc<Context>,
-    member: MemberId,
+    member: RaftId,
     address: Arc<str>,
     purpose: Purpose,
     queue: mpsc::Receiver<Call>,
@@ -179,7 +179,11 @@ impl ConnectionTask {
     }
 
     async fn attempt(&self) -> Result<Connection, HandshakeError> {
-        hello::connect(&self.context, &self.address, self.member, self.purpose, hello::PROTOCOL).await
+        let connected = hello::connect(&self.context, &self.address, self.member, self.purpose, hello::PROTOCOL).await;
+        if matches!(connected, Err(HandshakeError::RefusedByPeer(Refusal::Busy))) {
+            self.context.timing.record_empty(self.member);
+        }
+        connected
     }
 
     /// Returns the backoff after a failed connection attempt. Logs only the first failure of a series.
@@ -190,7 +194,7 @@ impl ConnectionTask {
             tracing::warn!(member = %self.member, address = %self.address, %error, "no connection to a peer");
         }
         match error {
-            HandshakeError::Io(_) => {
+            HandshakeError::Io(_) | HandshakeError::RefusedByPeer(Refusal::Busy) => {
                 let doubled = MIN_BACKOFF * 2_u32.saturating_pow(self.backoff.failures - 1).min(1 << 10);
                 doubled.min(MAX_BACKOFF)
             }
@@ -320,12 +324,12 @@ mod tests {
     fn context(member: u64, net: Net) -> Arc<Context> {
         let (env, removed) = (Env::new(SystemEnvironment::current()), Removed::default());
         let cluster = Name::new("ants").expect("it is a name");
-        let config = crate::ReplicaConfig::new(cluster.clone(), MemberId(member), String::new(), [].into());
+        let config = crate::ReplicaConfig::new(cluster.clone(), RaftId(member).member(), String::new(), [].into());
         Arc::new(Context {
-            timing: Timing::new(env.clone(), &config),
+            timing: Timing::new(env.clone(), &config, RaftId(member)),
             levels: crate::levels::Levels::new(antfarm_model::FeatureLevel::LATEST, Arc::new(MemoryEngine::new())),
             net,
-            identity: Identity { cluster, member: MemberId(member), disk: member },
+            identity: Identity { cluster, id: RaftId(member), disk: member },
             disks: PeerDisks::new(Arc::new(MemoryEngine::new()), removed.clone()),
             removed,
             tasks: Tasks::new(env.clone()),
@@ -334,6 +338,7 @@ mod tests {
             links: Links::default(),
             lineage: crate::lineage::Lineage::default(),
             regressions: crate::regressions::Regressions::default(),
+            admission: crate::repair::Admission::new(false),
             env,
         })
     }
@@ -343,14 +348,13 @@ mod tests {
         let (streams, mut accepted) = mpsc::unbounded_channel();
         let net = Net::new(ToPeer(streams));
         let (own, peer) = (context(1, net.clone()), context(2, net));
-        let outbound = OutboundConnection::open(own, MemberId(2), "peer", Purpose::Snapshot);
+        let outbound = OutboundConnection::open(own, RaftId(2), "peer", Purpose::Snapshot);
         let vote = Vote::new_committed(7, 1).into();
         let end = Request::SnapshotEnd(SnapshotEndV1 { vote, bytes: 0, crc: 0 });
         let mut serve = async |installing: u32| {
             let stream = accepted.recv().await.expect("it connects");
-            let (_, _, mut connection) = hello::receive(stream, &antfarm_env::Peer::plaintext(String::new()), &peer)
-                .await
-                .expect("they know each other");
+            let received = hello::receive(stream, &antfarm_env::Peer::plaintext(String::new()), &peer).await;
+            let Ok(hello::Accepted::Peer(_, _, mut connection)) = received else { panic!("the handshake failed") };
             connection.reader.next().await.expect("it asks");
             for _ in 0..installing {
                 tokio::time::sleep(STALLED_AFTER / 2).await;

@@ -5,7 +5,6 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use antfarm_env::{Env, Net};
-use antfarm_model::MemberId;
 use antfarm_planted::{Bug, planted};
 use antfarm_storage::QueueLength;
 use tokio::sync::watch;
@@ -13,16 +12,18 @@ use tokio::sync::watch;
 use crate::identity::{Identity, PeerDisks};
 use crate::levels::Levels;
 use crate::lineage::Lineage;
-use crate::member::Member;
+use crate::member::RaftMember;
 use crate::membership::Removed;
+use crate::raft_id::RaftId;
 use crate::regressions::Regressions;
+use crate::repair::Admission;
 use crate::tasks::Tasks;
 use crate::timing::Timing;
 use crate::transport::hello::Refusal;
 use crate::transport::leader_contact::LeaderContact;
 use crate::transport::links::Links;
 use crate::transport::outbound::{self, OutboundConnection};
-use crate::transport::wire::{Purpose, Request, Response};
+use crate::transport::wire::{ContactV3, Purpose, Request, Response};
 
 /// The state that all of a replica's connections share.
 pub(crate) struct Context {
@@ -39,16 +40,24 @@ pub(crate) struct Context {
     pub(crate) levels: Levels,
     pub(crate) lineage: Lineage,
     pub(crate) regressions: Regressions,
+    pub(crate) admission: Admission,
+}
+
+impl Context {
+    pub(crate) fn contact(&self, member: RaftId) -> ContactV3 {
+        let silent_ms = u64::try_from(self.timing.silent_for(member).as_millis()).unwrap_or(u64::MAX);
+        ContactV3 { silent_ms, disk: self.disks.recorded(member) }
+    }
 }
 
 /// The last peer that permanently refused this member, and the reason.
-pub(crate) type Refusals = watch::Sender<Option<(MemberId, Refusal)>>;
+pub(crate) type Refusals = watch::Sender<Option<(RaftId, Refusal)>>;
 
 /// Why a request got no response.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum CallError {
     #[error("member {member} at {address} cannot be reached: {reason}")]
-    Unreachable { member: MemberId, address: String, reason: String },
+    Unreachable { member: RaftId, address: String, reason: String },
     #[error("the connection to the peer broke")]
     Broken,
     #[error("the peer did not respond in time")]
@@ -60,12 +69,12 @@ pub(crate) enum CallError {
 /// A replica's outgoing connections to its peers.
 pub(crate) struct Peers {
     context: Arc<Context>,
-    connections: Mutex<BTreeMap<(MemberId, Purpose), OutboundConnection>>,
-    members: watch::Receiver<BTreeMap<MemberId, Member>>,
+    connections: Mutex<BTreeMap<(RaftId, Purpose), OutboundConnection>>,
+    members: watch::Receiver<BTreeMap<RaftId, RaftMember>>,
 }
 
 impl Peers {
-    pub(crate) fn new(context: Arc<Context>, members: watch::Receiver<BTreeMap<MemberId, Member>>) -> Self {
+    pub(crate) fn new(context: Arc<Context>, members: watch::Receiver<BTreeMap<RaftId, RaftMember>>) -> Self {
         Self { context, connections: Mutex::default(), members }
     }
 
@@ -73,7 +82,7 @@ impl Peers {
     /// connection.
     pub(crate) async fn call(
         &self,
-        member: MemberId,
+        member: RaftId,
         address: &str,
         purpose: Purpose,
         request: &Request,
@@ -90,7 +99,7 @@ impl Peers {
     }
 
     /// Pings a member. A reply updates [`Timing::seen_at`].
-    pub(crate) async fn ping(&self, member: MemberId, within: Duration) {
+    pub(crate) async fn ping(&self, member: RaftId, within: Duration) {
         let Some(address) = self.members.borrow().get(&member).map(|at| at.raft.clone()) else { return };
         let _ =
             tokio::time::timeout(within, self.call(member, &address, Purpose::Control, &Request::ProcessStart, within))
@@ -104,7 +113,7 @@ impl Peers {
         QueueLength { name: "calls to a peer", length, limit: outbound::MAX_QUEUED }
     }
 
-    fn connection(&self, member: MemberId, address: &str, purpose: Purpose) -> OutboundConnection {
+    fn connection(&self, member: RaftId, address: &str, purpose: Purpose) -> OutboundConnection {
         // openraft keeps its clients when a member moves, so the caller's address may be out of date.
         let current = self.members.borrow().get(&member).filter(|at| at.raft != address).map(|at| at.raft.clone());
         let address = current.as_deref().unwrap_or(address);
@@ -114,6 +123,7 @@ impl Peers {
         {
             return connection.clone();
         }
+        connections.retain(|(member, _), _| !self.context.removed.contains(*member));
         // This replaces any connection to an old address. The old connection closes when its last caller finishes.
         let connection = OutboundConnection::open(self.context.clone(), member, address, purpose);
         connections.insert((member, purpose), connection.clone());

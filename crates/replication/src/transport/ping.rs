@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_model::MemberId;
 use futures_util::future::join_all;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
-use crate::member::Member;
+use crate::member::RaftMember;
+use crate::raft_id::RaftId;
 use crate::timing::PING_INTERVAL;
 use crate::transport::peers::{Context, Peers};
 use crate::transport::wire::{Purpose, Request};
@@ -20,11 +20,11 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 pub(crate) async fn ping_members(
     context: Arc<Context>,
     peers: Arc<Peers>,
-    mut members: watch::Receiver<BTreeMap<MemberId, Member>>,
+    mut members: watch::Receiver<BTreeMap<RaftId, RaftMember>>,
 ) {
     loop {
         let mut others = members.borrow_and_update().clone();
-        others.remove(&context.identity.member);
+        others.retain(|id, _| id.member() != context.identity.id.member());
         let pings = join_all(others.iter().map(|(id, member)| ping(&context, &peers, *id, &member.raft)));
         tokio::select! {
             biased;
@@ -35,7 +35,7 @@ pub(crate) async fn ping_members(
 }
 
 /// Pings one member periodically and records the round-trip times. Never returns.
-async fn ping(context: &Context, peers: &Peers, member: MemberId, address: &str) {
+async fn ping(context: &Context, peers: &Peers, member: RaftId, address: &str) {
     // The first reply on a connection is not a valid sample, because its round trip includes the handshake.
     let mut is_connected = false;
     loop {
@@ -46,6 +46,10 @@ async fn ping(context: &Context, peers: &Peers, member: MemberId, address: &str)
         let took = context.env.monotonic().saturating_sub(sent_at);
         if replied && is_connected {
             context.timing.record_round_trip(member, took);
+        }
+        if !replied && context.timing.seen_at(member) < Some(sent_at) {
+            // The cap keeps a pause of this process from counting as the peer's silence.
+            context.timing.add_silence(member, took.clamp(PING_INTERVAL, TIMEOUT));
         }
         is_connected = replied;
         sleep(PING_INTERVAL.saturating_sub(took)).await;

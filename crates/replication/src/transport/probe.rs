@@ -3,9 +3,9 @@
 use std::io;
 use std::time::Duration;
 
-use antfarm_model::MemberId;
 use tokio::time::timeout;
 
+use crate::raft_id::RaftId;
 use crate::transport::hello::{self, HandshakeError};
 use crate::transport::peers::Context;
 use crate::transport::wire::{Purpose, Request, Response};
@@ -29,7 +29,7 @@ pub(crate) enum ProbeResult {
 }
 
 /// Probes whether a member that led in `term` is still running. The timeout grows with `attempt`, which counts from 1.
-pub(crate) async fn probe(context: &Context, member: MemberId, address: &str, term: u64, attempt: u32) -> ProbeResult {
+pub(crate) async fn probe(context: &Context, member: RaftId, address: &str, term: u64, attempt: u32) -> ProbeResult {
     // One round trip each for TCP, TLS, the hello and the request.
     let within = TIMEOUT * attempt + 4 * context.timing.round_trip(member);
     match timeout(within, request_start_term(context, member, address)).await {
@@ -42,9 +42,9 @@ pub(crate) async fn probe(context: &Context, member: MemberId, address: &str, te
 }
 
 /// Whether `member` responds at `address`. `member` may be this replica.
-pub(crate) async fn is_at(context: &Context, member: MemberId, address: &str) -> bool {
+pub(crate) async fn is_at(context: &Context, member: RaftId, address: &str) -> bool {
     let request = async {
-        if member == context.identity.member {
+        if member == context.identity.id {
             let welcome = hello::request_welcome(&context.net, &context.identity, address).await;
             return matches!(welcome, Ok(hello::WelcomeV1::Introduction { disk, .. }) if disk == context.identity.disk);
         }
@@ -65,7 +65,7 @@ fn classify(kind: io::ErrorKind) -> ProbeResult {
 }
 
 /// Requests the term of the vote that the member's process started with.
-async fn request_start_term(context: &Context, member: MemberId, address: &str) -> Result<u64, HandshakeError> {
+async fn request_start_term(context: &Context, member: RaftId, address: &str) -> Result<u64, HandshakeError> {
     let Response::ProcessStart(process_start) = call_once(context, member, address, &Request::ProcessStart).await?
     else {
         return Err(io::Error::from(io::ErrorKind::InvalidData).into());
@@ -76,7 +76,7 @@ async fn request_start_term(context: &Context, member: MemberId, address: &str) 
 /// Sends one request over a new connection. The caller sets the timeout.
 pub(super) async fn call_once(
     context: &Context,
-    member: MemberId,
+    member: RaftId,
     address: &str,
     request: &Request,
 ) -> Result<Response, HandshakeError> {

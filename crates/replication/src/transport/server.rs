@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use antfarm_env::{Handshake, Listener, Stream};
-use antfarm_model::{FeatureLevel, MemberId};
+use antfarm_model::FeatureLevel;
 use antfarm_storage::{LogEngine, SnapshotFiles};
 use bytes::Bytes;
 use openraft::Raft;
@@ -22,11 +22,15 @@ use crate::drafts::Drafting;
 use crate::election::Voter;
 use crate::failover::{Campaigns, take_over};
 use crate::log_store::durable;
+use crate::raft_id::RaftId;
+use crate::record::RepairsV3;
+use crate::repair::Describer;
 use crate::state_machine::StateMachine;
 use crate::transport::convert;
 use crate::transport::frame::write_frame;
-use crate::transport::hello::{self, Connection};
+use crate::transport::hello::{self, Accepted, Connection, HandshakeError, Refusal};
 use crate::transport::incoming::Incoming;
+use crate::transport::inquiry;
 use crate::transport::installer::Installer;
 use crate::transport::peers::Context;
 use crate::transport::wire::{FailureReportV1, ProcessStartV1, Purpose, Request, Response, StatusV1};
@@ -56,14 +60,15 @@ pub(crate) struct Handler {
     pub(crate) initial_members: Vec<u64>,
     pub(crate) process_start: ProcessStartV1,
     /// Passes peers' reports of a failed leader to the failover task.
-    pub(crate) failure_reports: mpsc::Sender<(MemberId, FailureReportV1)>,
+    pub(crate) failure_reports: mpsc::Sender<(RaftId, FailureReportV1)>,
     pub(crate) campaigns: Campaigns,
     pub(crate) drafting: Drafting,
+    pub(crate) describer: Describer,
     pub(crate) voter: Arc<Voter>,
     /// Whether the disk has stalled. During a stall, heartbeats are acknowledged only after pending writes are durable.
     pub(crate) disk_stalled: watch::Receiver<bool>,
     /// One shutdown handle per peer and purpose. A new connection replaces the handle, which closes the old connection.
-    pub(crate) connections: Mutex<BTreeMap<(MemberId, Purpose), oneshot::Sender<()>>>,
+    pub(crate) connections: Mutex<BTreeMap<(RaftId, Purpose), oneshot::Sender<()>>>,
 }
 
 /// How a connection ended.
@@ -109,7 +114,7 @@ pub(crate) async fn serve(mut listener: Box<dyn Listener>, handler: Arc<Handler>
 }
 
 impl Handler {
-    async fn accept_peer(self: Arc<Self>, handshake: Handshake) -> Option<(MemberId, Purpose, Connection)> {
+    async fn accept_peer(self: Arc<Self>, handshake: Handshake) -> Option<(RaftId, Purpose, Connection)> {
         let (stream, peer) = handshake.await.ok()?;
         match timeout(
             hello::TIMEOUT + self.context.timing.latency().commit(),
@@ -117,17 +122,21 @@ impl Handler {
         )
         .await
         {
-            Ok(Ok(accept_peer)) => Some(accept_peer),
+            Ok(Ok(Accepted::Peer(member, purpose, connection))) => Some((member, purpose, connection)),
+            Ok(Ok(Accepted::Inquiry(from, connection))) => {
+                let _ = inquiry::answer(&self.context, self.describer.describe(from), connection).await; // the sender repeats it
+                None
+            }
+            Ok(Err(HandshakeError::Refused(Refusal::Busy))) | Err(_) => None,
             Ok(Err(error)) => {
                 tracing::warn!(from = peer.address, %error, "a connection to the peer port was refused");
                 None
             }
-            Err(_) => None,
         }
     }
 
     /// Serves a connection until it breaks or its peer opens another connection for the same purpose.
-    async fn serve_peer(&self, member: MemberId, purpose: Purpose, connection: Connection) {
+    async fn serve_peer(&self, member: RaftId, purpose: Purpose, connection: Connection) {
         let (replace, mut replaced) = oneshot::channel();
         let link = match purpose {
             Purpose::Probe => None,
@@ -145,7 +154,7 @@ impl Handler {
 
     async fn serve_requests(
         &self,
-        member: MemberId,
+        member: RaftId,
         purpose: Purpose,
         mut connection: Connection,
         replaced: &mut oneshot::Receiver<()>,
@@ -187,12 +196,7 @@ impl Handler {
     }
 
     /// Reads the next frame, and sends progress reports while the frame arrives slowly.
-    async fn receive(
-        &self,
-        member: MemberId,
-        purpose: Purpose,
-        connection: &mut Connection,
-    ) -> Result<Bytes, ClosedBy> {
+    async fn receive(&self, member: RaftId, purpose: Purpose, connection: &mut Connection) -> Result<Bytes, ClosedBy> {
         let mut reported_at = None;
         loop {
             let frame = connection.reader.advance().await.map_err(|error| {
@@ -248,7 +252,7 @@ impl Handler {
 
     async fn answer(
         &self,
-        member: MemberId,
+        member: RaftId,
         purpose: Purpose,
         request: Request,
         incoming: &mut Option<Incoming>,
@@ -277,7 +281,7 @@ impl Handler {
             }
             Request::Transfer(request) => {
                 let request = convert::transfer_from_wire(request);
-                if *request.to_node_id() == self.context.identity.member.0 {
+                if *request.to_node_id() == self.context.identity.id.0 {
                     self.campaigns.on_transfer(request.from_leader());
                 }
                 let answer = take_over(&self.context, raft, request).await.map_err(io::Error::other)?;
@@ -299,9 +303,14 @@ impl Handler {
             }
             Request::HasDraft(query) => Response::HasDraft(self.drafting.has_draft(query)),
             Request::SnapshotBegin(head) => {
-                *incoming = Some(Incoming::begin(&self.files, head)?);
+                *incoming = Some(Incoming::begin(&self.files, head.into_meta(RepairsV3::default())?)?);
                 Response::Ack
             }
+            Request::SnapshotBeginV3(head, repairs) => {
+                *incoming = Some(Incoming::begin(&self.files, head.into_meta(repairs)?)?);
+                Response::Ack
+            }
+            Request::Contact(other) => Response::Contact(self.context.contact(other)),
             Request::SnapshotChunk(content) => {
                 let mut snapshot = incoming.take().ok_or(io::ErrorKind::InvalidInput)?;
                 let written = self.context.env.blocking(move || snapshot.chunk(&content).map(|()| snapshot));

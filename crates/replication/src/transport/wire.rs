@@ -3,7 +3,8 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::record::{LogIdV1, VoteV1};
+use crate::raft_id::RaftId;
+use crate::record::{LogIdV1, RepairsV3, VoteV1};
 use crate::snapshot::SnapshotHead;
 
 /// The kind of traffic on a connection. Each purpose has its own connection, to avoid head-of-line blocking.
@@ -48,6 +49,10 @@ pub(crate) enum Request {
     /// Announces the feature level of a cluster that is being bootstrapped. The response is
     /// [`Response::SupportedLevel`].
     InitialLevel(u16),
+    /// [`Request::SnapshotBegin`] for a configuration with spares or repaired members. Needs level 3.
+    SnapshotBeginV3(SnapshotHead, RepairsV3),
+    /// Asks for the receiver's contact with another member. The response is [`Response::Contact`]. Needs level 3.
+    Contact(RaftId),
 }
 
 impl Request {
@@ -75,6 +80,16 @@ pub(crate) enum Response {
     /// message at any time.
     Progress,
     SupportedLevel(u16),
+    Contact(ContactV3),
+}
+
+/// What one member knows of another.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ContactV3 {
+    /// How long the other member has neither answered a ping nor sent anything.
+    pub(crate) silent_ms: u64,
+    /// The disk id that is recorded for it.
+    pub(crate) disk: Option<u64>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -131,3 +131,22 @@ async fn leadership_cannot_be_confirmed_without_a_quorum() {
     cluster.assert_converges(again.index).await;
     cluster.shutdown().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_leadership_transfer_never_goes_to_a_dead_follower() {
+    for position in 0..2 {
+        let mut cluster = Cluster::running(3).await;
+        cluster.assert_converges(cluster.commit().await).await;
+        let (leader, leadership) = cluster.leader().await;
+        let mut followers: Vec<_> = (1..=3).filter(|id| *id != leader).map(MemberId).collect();
+        let dead = followers.remove(position);
+        cluster.crash(dead.0).await;
+        assert_eq!(cluster.replicas[&leader].transfer(None).await, Ok(followers[0]));
+
+        let (leader, next) = cluster.leader().await;
+        assert_eq!(next.epoch.0, leadership.epoch.0 + 1);
+        assert_eq!(cluster.replicas[&leader].transfer(Some(dead)).await, Err(TransferError::NotTaken(dead)));
+        propose(&cluster.replicas[&leader], next.epoch).await.await.expect("it still leads");
+        cluster.shutdown().await;
+    }
+}

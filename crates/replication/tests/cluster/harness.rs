@@ -6,9 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_env::Env;
-use antfarm_model::{Elapsed, Epoch, LogIndex, MemberId, Name, WallTime};
+use antfarm_model::{Elapsed, Epoch, FeatureLevel, LogIndex, MemberId, Name, WallTime};
 use antfarm_replication::{
-    Change, ChangeError, Changed, ConfirmedLeadership, Member, Pending, Replica, ReplicaConfig, StartError,
+    Change, ChangeError, Changed, ConfirmedLeadership, Member, Pending, RepairConfig, Replica, ReplicaConfig,
+    StartError,
 };
 use antfarm_scheduler::{Entry, State};
 use antfarm_storage::{MemoryDisk, MemoryEngine};
@@ -48,6 +49,7 @@ pub(crate) struct Cluster {
     pub(crate) storages: BTreeMap<u64, Storage>,
     pub(crate) members: u64,
     pub(crate) configure: fn(&mut ReplicaConfig),
+    pub(crate) repair: RepairConfig,
 }
 
 pub(crate) fn address(id: u64) -> String {
@@ -76,6 +78,7 @@ impl Cluster {
             storages: (1..=members).map(|id| (id, Storage::empty())).collect(),
             members,
             configure: |_| (),
+            repair: RepairConfig::default(),
         }
     }
 
@@ -115,7 +118,15 @@ impl Cluster {
     pub(crate) async fn start_replica(&self, config: ReplicaConfig, storage: Storage) -> Result<Replica, StartError> {
         let (env, net) = (self.env.clone(), self.switch.at(&config.raft_listen));
         let Storage { engine, disk } = storage;
-        let start = Replica::start::<Runtime>(config, env, net, engine, Arc::new(disk), Path::new("/snapshots"));
+        let start = Replica::start_with_repair::<Runtime>(
+            (config, self.repair),
+            env,
+            net,
+            engine,
+            Arc::new(disk),
+            Path::new("/snapshots"),
+            FeatureLevel::LATEST,
+        );
         Runtime::scope(self.env.random(), start).await
     }
 

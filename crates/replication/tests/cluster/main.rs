@@ -13,6 +13,7 @@ mod limits;
 mod members;
 mod overload;
 mod propose;
+mod repair;
 mod restart;
 mod rollback;
 mod snapshot;

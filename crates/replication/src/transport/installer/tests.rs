@@ -17,7 +17,7 @@ use super::*;
 use crate::feed::Feed;
 use crate::lineage::Lineage;
 use crate::log_store::LogStore;
-use crate::member::Member;
+use crate::member::RaftMember;
 use crate::membership::Removed;
 use crate::runtime::Hooks;
 use crate::snapshot::{self, SnapshotContent};
@@ -124,7 +124,7 @@ struct NoNetwork;
 impl RaftNetworkFactory<Types> for NoNetwork {
     type Network = Self;
 
-    async fn new_client(&mut self, _: u64, _: &Member) -> Self {
+    async fn new_client(&mut self, _: u64, _: &RaftMember) -> Self {
         Self
     }
 }

@@ -7,7 +7,9 @@ use std::time::Duration;
 use antfarm_api::views::Alarm;
 use antfarm_env::{Env, Net};
 use antfarm_model::{FeatureLevel, MemberId};
-use antfarm_replication::{AsyncRuntime, Failure, Leadership, QueueLength, Replica, ReplicaStatus};
+use antfarm_replication::{
+    AsyncRuntime, Failure, Leadership, QueueLength, Redundancy, Replica, ReplicaStatus, Waiting,
+};
 use antfarm_scheduler::{Command, State};
 use antfarm_storage::{Disk, LogEngine, Reserve, SnapshotFiles, StorageError};
 use antfarm_tls::{LoadError, Tls};
@@ -122,9 +124,9 @@ impl Queen {
             Some(tls) => tls.network(net, options.tls_allow_plaintext),
             None => net,
         });
-        let (replicated, theirs) = (config.replica(), consensus.clone());
+        let (replicated, theirs) = ((config.replica(), options.repair()), consensus.clone());
         let replica = consensus.within(async move {
-            Replica::start_with_max_level::<R>(replicated, theirs, peers, engine, disk, &snapshots, max_level).await
+            Replica::start_with_repair::<R>(replicated, theirs, peers, engine, disk, &snapshots, max_level).await
         });
         start_services(env, (net, tls), log, files, replica.await?, (config, options), faults).await
     }
@@ -250,6 +252,18 @@ impl QueenHandle {
     /// Waits for a fatal failure of the queen and returns the cause. The caller must report it and exit the process.
     pub async fn failed(&self) -> Failure {
         self.shared.replica.failed().await
+    }
+
+    /// Whether [`QueenHandle::failed`] has returned only because a repair gave this queen a new Raft identity. The
+    /// caller should then start it again with the same data. That happens only with `repair.enabled`.
+    pub fn awaits_restart(&self) -> bool {
+        self.shared.replica.awaits_admission() == Some(Waiting::ForRestart)
+    }
+
+    /// The members' roles in repairs, as this queen sees them.
+    #[doc(hidden)]
+    pub fn redundancy(&self) -> Redundancy {
+        self.shared.replica.redundancy()
     }
 
     /// Waits until a drill requests a fault of the whole process. That happens only with `drills.enabled`.

@@ -63,6 +63,13 @@ impl Identity {
     }
 }
 
+/// The generation of the member that a log belongs to, for tools that inspect a replica.
+#[doc(hidden)]
+pub fn stored_generation(engine: &dyn LogEngine) -> u16 {
+    let identity = engine.fact(Fact::Identity).and_then(|bytes| codec::decode::<Identity>(Kind::Identity, &bytes).ok());
+    identity.map_or(0, |identity| identity.id.generation())
+}
+
 /// Whether a replica has neither entries nor a vote.
 pub(crate) fn is_empty(engine: &dyn LogEngine) -> bool {
     engine.bounds().last.is_none() && engine.vote().is_none() && engine.fact(Fact::Purged).is_none()

@@ -64,6 +64,8 @@ pub use durations::Timed;
 pub use error::{ChangeError, Failure, NotLeading, ProposeError, StartError, TransferError};
 pub use failover::ElectionCause;
 pub use feed::{Gap, Outcomes};
+#[doc(hidden)]
+pub use identity::stored_generation;
 pub use levels::SupportedLevels;
 pub use member::Member;
 pub use membership::{Change, Changed};

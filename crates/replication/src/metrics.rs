@@ -181,7 +181,7 @@ mod tests {
     #[test]
     fn the_commit_index_does_not_decrease_when_a_new_leader_reports_a_lower_one() {
         let (sender, receiver) = Types::watch_channel(RaftMetrics::<Types>::new_initial(1));
-        let metrics = Metrics::new(MemberId(1), receiver);
+        let metrics = Metrics::new(RaftId(1), receiver);
         let reported = [138, 137, 143].map(|index| {
             let cluster_committed = Some(log_id(1, index));
             assert!(sender.send(RaftMetrics { cluster_committed, ..RaftMetrics::new_initial(1) }).is_ok());

@@ -112,7 +112,7 @@ impl Follower {
     fn regress(&mut self, member: RaftId, lost_index: LogIndex) {
         if self.acknowledged.take().is_some() {
             tracing::error!(
-                %member, %lost_index,
+                member = %member.member(), %lost_index,
                 "follower lost acknowledged entries: it was started from an old copy of its data, or its disk ignores \
                  fsync; replicating them again"
             );

@@ -115,12 +115,14 @@ async fn serve(run: &Run, config: QueenConfig, options: QueenOptions, mut orphan
     let mut restart = false;
     tokio::select! {
         () = until_restart(run, &queen) => restart = true,
-        failure = queen.failed() => {
+        failure = queen.failed() => if queen.awaits_restart() {
+            restart = true;
+        } else {
             // Exit with status 0 if this queen was removed from the cluster, so that a supervisor does not restart it.
             anyhow::ensure!(failure == Failure::Removed, "the queen stopped: {failure}");
             tracing::warn!("{failure}");
             return Ok(Exit::Done);
-        }
+        },
         () = interrupts.reach(1) => {}
         () = orphaned.wait() => {
             tracing::info!("the parent process exited");

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use antfarm_env::{Env, Identity};
 use antfarm_model::{Order, Placement, Span, TokenHash};
+use antfarm_replication::RepairConfig;
 use antfarm_store::InjectedBackend;
 use antfarm_tls::{Files, LoadError, Tls};
 use serde::{Deserialize, Serialize};
@@ -13,7 +14,7 @@ use super::settings::SETTINGS;
 use super::{QueenConfig, Size};
 
 /// TOML sections that contain only `QueenOptions` keys. Version 0.1.0 rejects these sections, even if they are empty.
-pub(super) const SECTIONS: [&str; 5] = ["tls", "auth", "drills", "store", "backup"];
+pub(super) const SECTIONS: [&str; 6] = ["tls", "auth", "drills", "repair", "store", "backup"];
 
 /// Additional settings of a queen. New keys go here, because a new `QueenConfig` field would break callers' struct
 /// literals.
@@ -23,6 +24,7 @@ pub(super) const SECTIONS: [&str; 5] = ["tls", "auth", "drills", "store", "backu
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 #[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "each is a key of the configuration file")]
 pub struct QueenOptions {
     /// Names accepted in the `Host` header, besides IP addresses and the queen's own address. An empty list accepts any
     /// name.
@@ -49,6 +51,15 @@ pub struct QueenOptions {
     /// Whether drills may make this queen inject faults into itself.
     #[serde(rename = "drills.enabled", skip_serializing_if = "std::ops::Not::not")]
     pub drills_enabled: bool,
+    /// Whether a queen that has lost its disk is replaced without an operator.
+    #[serde(rename = "repair.enabled", skip_serializing_if = "std::ops::Not::not")]
+    pub repair_enabled: bool,
+    /// The minimum time between the starts of two repairs. `None` means 5 s.
+    #[serde(rename = "repair.interval", skip_serializing_if = "Option::is_none")]
+    pub repair_interval: Option<Span>,
+    /// How long a voter must be silent before a spare takes its place. `None` means 10 minutes.
+    #[serde(rename = "repair.spare_after", skip_serializing_if = "Option::is_none")]
+    pub spare_after: Option<Span>,
     /// The PEM file of trusted CA certificates. Setting `tls_ca`, `tls_cert` and `tls_key` together enables TLS.
     #[serde(rename = "tls.ca", skip_serializing_if = "Option::is_none")]
     pub tls_ca: Option<PathBuf>,
@@ -115,6 +126,15 @@ impl QueenOptions {
             self.set_store(Some(store.resolved_in(directory)));
         }
         self
+    }
+
+    pub(crate) fn repair(&self) -> RepairConfig {
+        let default = RepairConfig::default();
+        RepairConfig {
+            enabled: self.repair_enabled,
+            interval: self.repair_interval.map_or(default.interval, Span::to_std),
+            spare_after: self.spare_after.map_or(default.spare_after, Span::to_std),
+        }
     }
 
     /// The TLS files, if TLS is on.

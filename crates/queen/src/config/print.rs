@@ -16,7 +16,7 @@ use super::{
 const REQUIRED: [&str; 6] = ["id", "cluster_id", "data_dir", "http", "initial_members", "raft.address"];
 
 /// Options that are off unless set to `true`.
-const SWITCHES: [&str; 3] = ["tls.allow_plaintext", "auth.enabled", "drills.enabled"];
+const SWITCHES: [&str; 4] = ["tls.allow_plaintext", "auth.enabled", "repair.enabled", "drills.enabled"];
 
 impl QueenConfig {
     /// A single queen on loopback with default settings. `antfarm config print queen` prints this when given no file.
@@ -75,6 +75,8 @@ impl QueenConfig {
                 None if setting.key == "scheduler.order" => writeln!(text, "# {name} = \"fair\""),
                 None if setting.key == "backup.every" => writeln!(text, "# {name} = \"1h\""),
                 None if setting.key == "backup.keep" => writeln!(text, "# {name} = 24"),
+                None if setting.key == "repair.interval" => writeln!(text, "# {name} = \"5s\""),
+                None if setting.key == "repair.spare_after" => writeln!(text, "# {name} = \"10m\""),
                 None if setting.key == "store.url" => writeln!(text, "# {name} = \"s3://bucket/antfarm\""),
                 None if setting.key == "allowed_hosts" => writeln!(text, "# {name} = [\"antfarm.example.com\"]"),
                 None => writeln!(text, "# {name} = \"\""),

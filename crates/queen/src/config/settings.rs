@@ -195,6 +195,17 @@ pub(super) const SETTINGS: &[Setting] = &[
         "SHA-256 hash of an operate token that is valid until it is revoked.",
     ),
     option(
+        "repair.enabled",
+        Unbounded,
+        "Whether a queen that has lost its disk replaces itself. Set it on all queens. Defaults to false.",
+    ),
+    option("repair.interval", Span("1s", "1d"), "Minimum time between the starts of two repairs. Defaults to 5s."),
+    option(
+        "repair.spare_after",
+        Span("2s", "30d"),
+        "How long a voter must be dead before a spare takes its place. Defaults to 10m.",
+    ),
+    option(
         "drills.enabled",
         Unbounded,
         "Whether `antfarm drill` may kill, pause or isolate this queen. Defaults to false.",

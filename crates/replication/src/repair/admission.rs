@@ -144,6 +144,7 @@ fn reason_to_wait(responses: &[Option<Result<DescriptionV3, Refusal>>], is_initi
         match *response {
             Ok(DescriptionV3::Empty { .. }) => empty += 1,
             Ok(DescriptionV3::Restored) => is_restored = true,
+            Ok(DescriptionV3::Starting) => {}
             Ok(DescriptionV3::Member { has_leader, allows_repairs, sender }) => {
                 senders.push(sender);
                 any_leader |= has_leader;
@@ -175,7 +176,8 @@ mod tests {
 
     #[test]
     fn an_empty_replica_admits_itself_only_to_a_new_or_restored_cluster_or_an_old_release() {
-        let (empty, restored) = (Some(Ok(DescriptionV3::Empty { disk: 1 })), Some(Ok(DescriptionV3::Restored)));
+        let (empty, restored) =
+            (Some(Ok(DescriptionV3::Empty { disk: 1, max_level: 3 })), Some(Ok(DescriptionV3::Restored)));
         let member =
             Some(Ok(DescriptionV3::Member { has_leader: false, allows_repairs: true, sender: SenderV3::Silent }));
         let old = Some(Err(Refusal::OtherProtocol { ours: 2, theirs: 3 }));
@@ -184,6 +186,8 @@ mod tests {
             (&empty, &empty, false, Some(Waiting::ForPeers)),
             (&empty, &None, true, Some(Waiting::ForPeers)),
             (&empty, &member, true, Some(Waiting::ForQuorum)),
+            (&empty, &Some(Ok(DescriptionV3::Starting)), true, Some(Waiting::ForPeers)),
+            (&restored, &Some(Ok(DescriptionV3::Starting)), true, None),
             (&restored, &None, true, None),
             (&restored, &member, true, Some(Waiting::ForQuorum)),
             (&old, &None, false, None),

@@ -19,10 +19,13 @@ impl Describer {
         let core = &self.core;
         let Context { identity, lineage, removed, timing, leader_contact, .. } = &*core.context;
         if identity.id.generation() == 0 && is_empty(core.engine.as_ref()) {
-            return DescriptionV3::Empty { disk: identity.disk };
+            return DescriptionV3::Empty { disk: identity.disk, max_level: core.context.levels.supported.0 };
+        }
+        let stored = core.metrics.configuration();
+        if stored.nodes().next().is_none() {
+            return DescriptionV3::Starting;
         }
         // A repaired replica replays the restore too, but does not find its own id in that configuration.
-        let stored = core.metrics.configuration();
         if lineage.is_restored()
             && lineage.applied_uid().borrow().is_none()
             && stored.get_node(&identity.id.0).is_some()

@@ -113,7 +113,7 @@ impl Repairer {
         let is_stable = matches!(self.learners.get(&id), Some(Progress::CaughtUp { at }) if now >= *at + STABLE_FOR);
         let mut found = Finding { is_stable, ..Finding::default() };
         if context.timing.seems_empty(id)
-            && let Some(Ok(DescriptionV3::Empty { disk })) = inquire(context, Some(id), &member.raft).await
+            && let Some(Ok(DescriptionV3::Empty { disk, .. })) = inquire(context, Some(id), &member.raft).await
         {
             found.empty_disk = Some(disk);
         }

@@ -107,7 +107,7 @@ fn fuzzed_handshake_messages_are_rejected_or_round_trip() {
     Target::new(FOLDER, "handshake_messages")
         .sample(hello)
         .samples(welcomes)
-        .sample([17, 1, 0, 3, 0, 7])
+        .sample([17, 1, 0, 3, 0, 7, 3])
         .sample([17, 1, 0, 3, 2, 1, 1, 3])
         .sample([17, 1, 0, 2, 2, 7, 0, 1, 1, 1, 11, 0, 1, 4])
         .takes(GROWTH * size_of::<(u64, Option<u64>)>())

@@ -26,11 +26,13 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum DescriptionV3 {
     /// It has no log and no vote.
-    Empty { disk: u64 },
+    Empty { disk: u64, max_level: u16 },
     /// It was restored, and its cluster has not had a leader yet.
     Restored,
     /// It belongs to a cluster.
     Member { has_leader: bool, allows_repairs: bool, sender: SenderV3 },
+    /// It has voted or was admitted, but has no configuration yet.
+    Starting,
 }
 
 /// What a member knows about the member id of an inquiry's sender.
@@ -62,7 +64,7 @@ pub(crate) async fn inquire(
 pub(crate) async fn admit(context: &Context, id: RaftId, disk: u64, address: &str) -> io::Result<()> {
     let exchange = async {
         let (mut connection, welcome) = hello::send_inquiry(context, address, id).await?;
-        if welcome == WelcomeV1::Description(DescriptionV3::Empty { disk }) {
+        if matches!(welcome, WelcomeV1::Description(DescriptionV3::Empty { disk: found, .. }) if found == disk) {
             connection.send(Kind::Admission, &id).await?;
             // Wait until the peer closes the connection, because closing it here could discard the message.
             let _ = connection.reader.next().await;

@@ -10,6 +10,7 @@ use tokio::time::timeout;
 
 use crate::raft_id::RaftId;
 use crate::transport::hello::{HandshakeError, Refusal};
+use crate::transport::inquiry::{DescriptionV3, inquire};
 use crate::transport::peers::Context;
 use crate::transport::probe::call_once;
 use crate::transport::wire::{Request, Response};
@@ -28,6 +29,13 @@ pub(crate) async fn request_level(
     match timeout(TIMEOUT, call_once(context, member, address, request)).await.ok()? {
         Ok(Response::SupportedLevel(level)) => Some(FeatureLevel(level)),
         Err(HandshakeError::RefusedByPeer(Refusal::OtherProtocol { ours: 1, .. })) => Some(FeatureLevel::V1),
+        // An empty member must not block the upgrade that its repair needs.
+        Err(HandshakeError::RefusedByPeer(Refusal::Busy)) if *request == Request::SupportedLevel => {
+            let DescriptionV3::Empty { max_level, .. } = inquire(context, Some(member), address).await?.ok()? else {
+                return None;
+            };
+            Some(FeatureLevel(max_level))
+        }
         Ok(_) | Err(_) => None,
     }
 }

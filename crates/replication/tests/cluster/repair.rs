@@ -93,12 +93,12 @@ async fn each_wiped_member_votes_again_within_ten_seconds_from_the_log_or_a_snap
     let mut cluster = Cluster::repairing(3).await;
     for round in 1..=2 {
         for id in 1..=3 {
-            let (index, began) = (cluster.commit().await, Instant::now());
+            let began = Instant::now();
             cluster.wipe(id).await;
             cluster.restart_when_admitted(id).await;
             cluster.await_voters(&[1, 2, 3]).await;
             assert!(began.elapsed() < Duration::from_secs(10), "{:?}", began.elapsed());
-            cluster.assert_converges(index).await;
+            cluster.assert_converges(cluster.commit().await).await;
             assert_eq!(cluster.replicas[&id].redundancy().failure_tolerance, Some(1));
         }
         assert_eq!(cluster.generations(1), [round; 3]);
@@ -185,6 +185,8 @@ async fn a_repair_waits_for_feature_level_3() {
     let mut cluster = Cluster::at_level_1(3).await;
     cluster.wipe(3).await;
     cluster.assert_keeps_waiting(3, Waiting::ForPermission).await;
+    let levels = cluster.replicas[&cluster.leader().await.0].supported_levels().await;
+    assert_eq!(levels[&MemberId(3)], Some(FeatureLevel::LATEST), "the empty member must not block the upgrade");
     cluster.upgrade().await;
     cluster.restart_when_admitted(3).await;
     cluster.shutdown().await;

@@ -8,6 +8,7 @@ mod dev;
 mod drain;
 mod drill;
 mod drill_guards;
+mod drill_restore;
 mod events;
 pub(crate) mod explain;
 mod inputs;

@@ -14,7 +14,7 @@ const FAULT_DURATION: Duration = Duration::from_secs(4);
 
 /// Warnings that only remind an operator of a task. A fault is no riskier while they are raised, so they neither block
 /// nor stop a drill.
-const REMINDERS: &[AlarmName] = &[AlarmName::DecisionNeeded];
+const REMINDERS: &[AlarmName] = &[AlarmName::DecisionNeeded, AlarmName::BackupOverdue];
 
 /// Each queen's status in member order, or the error from requesting it.
 pub(crate) struct Statuses(pub(crate) Vec<Result<DrillStatus, String>>);

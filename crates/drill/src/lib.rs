@@ -19,6 +19,7 @@ mod outcome;
 mod plan;
 mod queens;
 mod report;
+mod restore;
 mod results;
 mod run;
 mod scenario;

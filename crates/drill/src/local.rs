@@ -16,6 +16,9 @@ use anyhow::Context;
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
+use crate::plan::Plan;
+use crate::scenario::Scenario;
+
 const QUEENS: u16 = 3;
 
 /// The temporary cluster. Queens are identified by their index, as in [`Queens`](crate::queens::Queens).
@@ -31,6 +34,7 @@ impl Local {
     pub(crate) fn start(
         env: &Env,
         engine: Option<Engine>,
+        plan: &Plan,
         global: &Global,
         console: &Console,
         interrupts: &Interrupts,
@@ -40,7 +44,9 @@ impl Local {
         let dir = directory.path().canonicalize()?;
         let layout = Layout { dir, queens: QUEENS, engine, ..Layout::default() };
         let layout = layout.on_free_ports(env)?;
-        let (specs, pids) = (layout.write_queens(env)?, Pids::default());
+        let needs_backup = plan.drills.iter().any(|step| step.name == Scenario::Restore);
+        let store = needs_backup.then(|| layout.create_store()).transpose()?;
+        let (specs, pids) = (layout.write_queens_with(env, store.as_ref())?, Pids::default());
         let supervision =
             Supervision { pids: pids.clone(), console: console.clone(), quiet: true, interrupts: interrupts.clone() };
         let group = Group::start(specs.clone(), true, &supervision)?;

@@ -6,6 +6,7 @@ use std::time::Duration;
 use antfarm_report::{Write, format_ms, longest_gap, millis};
 use serde::Serialize;
 
+use crate::restore::Restored;
 use crate::scenario::Scenario;
 use crate::sightings::{Kind, Sighting};
 
@@ -31,6 +32,7 @@ pub(crate) struct Outcome {
     /// The number of attempts that the cluster correctly started again after a lease had ended.
     pub(crate) reissued: usize,
     pub(crate) violations: Vec<Violation>,
+    pub(crate) restored: Option<Restored>,
 }
 
 #[derive(Debug, Clone)]
@@ -57,6 +59,7 @@ pub(crate) enum ViolationKind {
     WriteWithoutQuorum,
     CanaryFailed,
     BudgetMissed,
+    RestoreFailed,
 }
 
 impl ViolationKind {
@@ -68,6 +71,7 @@ impl ViolationKind {
             Self::WriteWithoutQuorum => "write without quorum",
             Self::CanaryFailed => "canary failed",
             Self::BudgetMissed => "budget missed",
+            Self::RestoreFailed => "unusable backup",
         }
     }
 }
@@ -92,6 +96,7 @@ impl Outcome {
             sightings: Vec::new(),
             reissued: 0,
             violations: Vec::new(),
+            restored: None,
         }
     }
 
@@ -103,9 +108,9 @@ impl Outcome {
         self.violations.iter().filter(|violation| violation.kind == kind).count()
     }
 
-    /// Whether the trial broke a safety guarantee, as opposed to only exceeding a time budget.
+    /// Whether the trial broke a safety guarantee, as opposed to only exceeding a time budget or lacking a backup.
     pub(crate) fn is_unsafe(&self) -> bool {
-        self.violations.len() > self.count(ViolationKind::BudgetMissed)
+        self.violations.len() > self.count(ViolationKind::BudgetMissed) + self.count(ViolationKind::RestoreFailed)
     }
 
     /// The longest wait for a write, from the first fault to the end of the recovery.

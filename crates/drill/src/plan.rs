@@ -46,7 +46,13 @@ impl Plan {
             .for_each(|step| table.row([step.name.to_string(), step.trials.to_string(), step.name.about()]));
         let mut text = format!("Plan for {cluster}:\n\n{}\n", table.render());
         // Writing to a String cannot fail.
-        let _ = writeln!(text, "Canaries run on {FORAGERS} temporary foragers on this host. Your foragers get none.");
+        if self.drills.iter().any(|step| step.name != Scenario::Restore) {
+            let _ =
+                writeln!(text, "Canaries run on {FORAGERS} temporary foragers on this host. Your foragers get none.");
+        }
+        if self.drills.iter().any(|step| step.name == Scenario::Restore) {
+            let _ = writeln!(text, "The backup is loaded on this host, which needs a queen's memory. No work runs.");
+        }
         if self.drills.iter().any(|step| step.name == Scenario::KillLeader) {
             let _ = writeln!(text, "A killed queen stays down unless a supervisor, such as systemd, restarts it.");
         }

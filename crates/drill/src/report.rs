@@ -14,6 +14,7 @@ use serde::Serialize;
 
 use crate::outcome::{Outcome, Violation, ViolationKind};
 use crate::plan::Step;
+use crate::restore::Restored;
 use crate::scenario::Scenario;
 use crate::session::Session;
 use crate::sightings::Kind;
@@ -84,6 +85,8 @@ struct RunReport {
     first_assignment_ms: Option<f64>,
     terms: u64,
     rejected: Vec<Rejection>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    restore: Option<Restored>,
 }
 
 #[derive(Debug, Serialize)]
@@ -162,8 +165,9 @@ impl Report {
         let mut table = Table::new(&COLUMNS);
         self.rows().for_each(|row| table.row(row));
         let mut text = format!("\n{}\n{}\n\n", table.render(), LEGEND.replace(". ", ".\n"));
-        for problem in self.problems() {
-            let _ = writeln!(text, "{problem}"); // writing to a String cannot fail
+        let restores = self.outcomes.iter().filter(|outcome| outcome.restored.is_some());
+        for line in restores.map(|outcome| format!("restore: {}", outcome.evidence)).chain(self.problems()) {
+            let _ = writeln!(text, "{line}"); // writing to a String cannot fail
         }
         let Totals { trials, acknowledged_writes, lost_writes, duplicate_starts, .. } = self.totals;
         let verdict = self.state().as_str().to_uppercase();
@@ -267,6 +271,7 @@ impl RunReport {
             first_assignment_ms: outcome.first_assignment().map(millis),
             terms: outcome.terms(),
             rejected: rejected.collect(),
+            restore: outcome.restored.clone(),
         }
     }
 }

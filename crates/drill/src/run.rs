@@ -40,10 +40,10 @@ pub(crate) struct RunArgs {
     /// The drills to run, in this order
     #[arg(value_name = "NAME", value_enum, required_unless_present = "all", conflicts_with = "all")]
     names: Vec<Scenario>,
-    /// Run every drill except manual; lose-quorum and lose-disk only with --local
+    /// Run every drill except manual; lose-quorum, lose-disk and restore only with --local
     #[arg(long)]
     all: bool,
-    /// Trials of each drill [default: 3, and 1 for manual]
+    /// Trials of each drill [default: 3, and 1 for manual and restore]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1_000))]
     trials: Option<u32>,
     /// Fail if a write gap, or the time to the new leader's first assignment, exceeds this, such as 1500ms; lose-quorum is exempt
@@ -86,13 +86,14 @@ impl RunArgs {
         if let Some(scenario) = self.names.iter().find(|scenario| scenario.is_local_only() && !self.local) {
             return Err(Stop::usage(format!("{scenario} is unsafe on a real cluster and runs only with --local")));
         }
-        let is_in_all = |one: &&Scenario| self.all && **one != Scenario::Manual && (self.local || !one.is_local_only());
+        let is_routine = |one: Scenario| !one.is_local_only() && one != Scenario::Restore;
+        let is_in_all = |one: &&Scenario| self.all && **one != Scenario::Manual && (self.local || is_routine(**one));
         let mut drills: Vec<Step> = Vec::new();
         for &name in self.names.iter().chain(Scenario::value_variants().iter().filter(is_in_all)) {
             if drills.iter().any(|step| step.name == name) {
                 return Err(Stop::usage(format!("{name} is named twice; use --trials to repeat a drill")));
             }
-            let default = if name == Scenario::Manual { 1 } else { DEFAULT_TRIALS };
+            let default = if matches!(name, Scenario::Manual | Scenario::Restore) { 1 } else { DEFAULT_TRIALS };
             drills.push(Step { name, trials: self.trials.unwrap_or(default) });
         }
         Ok(Plan { drills, budget: self.budget, recovery: self.recovery_timeout })
@@ -137,7 +138,8 @@ impl RunArgs {
 
     async fn on_local(&self, plan: &Plan, global: &Global, console: &Console) -> anyhow::Result<Exit> {
         let interrupts = Interrupts::listen()?;
-        let local = Local::start(&Env::new(SystemEnvironment::current()), self.engine, global, console, &interrupts)?;
+        let local =
+            Local::start(&Env::new(SystemEnvironment::current()), self.engine, plan, global, console, &interrupts)?;
         let started = wait::until("the temporary cluster did not start", LOCAL_START_TIMEOUT, async || {
             let queens = Queens::discover(&local.client, global).await?;
             plan.check(&queens).await.map(|healthy| (queens, healthy))

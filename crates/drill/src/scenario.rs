@@ -41,6 +41,8 @@ pub(crate) enum Scenario {
     LoseQuorum,
     /// Destroy the leader's data, and replace that queen
     LoseDisk,
+    /// Load the newest backup into a temporary cluster
+    Restore,
 }
 
 impl Scenario {
@@ -54,12 +56,12 @@ impl Scenario {
 
     /// Whether this drill requires a queen to inject a fault into itself, which needs `drills.enabled`.
     pub(crate) fn injects(self) -> bool {
-        !matches!(self, Self::Transfer | Self::LoseForager | Self::Manual) && !self.is_local_only()
+        !matches!(self, Self::Transfer | Self::LoseForager | Self::Manual | Self::Restore) && !self.is_local_only()
     }
 
     /// The fewest voters that a cluster needs for this drill.
     pub(crate) fn min_voters(self) -> usize {
-        if matches!(self, Self::LoseForager | Self::Manual) {
+        if matches!(self, Self::LoseForager | Self::Manual | Self::Restore) {
             1
         } else if self == Self::Transfer {
             2
@@ -74,6 +76,7 @@ impl Scenario {
             (self.injects(), "3 queens"),
             (self.injects(), "drills.enabled"),
             (self == Self::KillLeader, "supervisor"),
+            (self == Self::Restore, "backup.every"),
             (self.is_local_only(), "--local"),
         ];
         needs.into_iter().filter_map(|(is_needed, name)| is_needed.then_some(name)).collect()
@@ -89,6 +92,7 @@ impl Scenario {
             Self::LoseForager => forager::lose_forager(trial).boxed_local(),
             Self::RollingRestart => process::rolling_restart(trial).boxed_local(),
             Self::StaleLeader => transfer::stale_leader(trial).boxed_local(),
+            Self::Restore => unreachable!("it has no fault and no canaries, so the session runs it without a `Trial`"),
             Self::Manual => manual::manual(trial).boxed_local(),
             Self::LoseQuorum => destructive::lose_quorum(trial).boxed_local(),
             Self::LoseDisk => destructive::lose_disk(trial).boxed_local(),

@@ -21,8 +21,9 @@ use crate::outcome::Outcome;
 use crate::plan::{Plan, Step};
 use crate::queens::Queens;
 use crate::report::Report;
+use crate::scenario::Scenario;
 use crate::trial::{Trial, Unconfirmed};
-use crate::{results, wait};
+use crate::{restore, results, wait};
 
 const RENEW_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -96,6 +97,12 @@ impl<'a> Session<'a> {
 
     async fn run_trial(&self, step: Step, number: u32, outcomes: &mut Vec<Outcome>) -> anyhow::Result<()> {
         let title = format!("{} {number}/{}", step.name, step.trials);
+        if step.name == Scenario::Restore {
+            let outcome = restore::trial(self, number).await?;
+            self.console.info(&format!("{title}: {}", outcome.line()));
+            outcomes.push(outcome);
+            return Ok(());
+        }
         for _ in 0..TRIES {
             let trial = tokio::select! {
                 biased;

@@ -251,7 +251,7 @@ impl Layout {
         self.write_queens_with(env, None)
     }
 
-    /// Like [`Layout::write_queens`], with this store.
+    /// Like [`Layout::write_queens`], with this store and automatic backups in it.
     #[doc(hidden)]
     pub fn write_queens_with(&self, env: &Env, store: Option<&StoreConfig>) -> anyhow::Result<Vec<Spec>> {
         let cluster_id = self.cluster_id(env)?;
@@ -259,6 +259,7 @@ impl Layout {
         options.allowed_hosts = vec!["localhost".to_owned()];
         options.drills_enabled = true;
         options.set_store(store.cloned());
+        options.backup_every = store.map(|_| QueenOptions::SUGGESTED_BACKUP_EVERY);
         (options.order, options.placement) = (self.scheduling.order, self.scheduling.placement);
         if self.secure {
             secure_queen(&mut options, &self.write_credentials(&cluster_id)?);

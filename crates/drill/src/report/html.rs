@@ -7,6 +7,7 @@ use antfarm_report::{Block, Distribution, Lane, Mark, Page, Table, Timeline, Ton
 
 use super::{COLUMNS, DrillReport, LEGEND, Report};
 use crate::outcome::{Outcome, length};
+use crate::scenario::Scenario;
 use crate::sightings::Kind;
 
 /// A trial's timeline starts this long before its fault.
@@ -71,6 +72,10 @@ impl Report {
     fn details(&self, drill: &DrillReport) -> Vec<Block> {
         let worst = self.outcomes_of(drill).max_by_key(|outcome| (outcome.is_unsafe(), outcome.write_gap()));
         let Some(worst) = worst else { return Vec::new() };
+        if drill.name == Scenario::Restore {
+            let runs = drill.runs.iter().map(|run| Block::Paragraph(format!("Trial {}: {}", run.trial, run.evidence)));
+            return std::iter::once(Block::Heading(drill.name.to_string())).chain(runs).collect();
+        }
         let time = |ms: Option<f64>| ms.map_or("-".to_owned(), format_ms);
         let rows = drill.runs.iter().map(|run| {
             let times = [run.write_gap_ms, run.first_assignment_ms].map(time);

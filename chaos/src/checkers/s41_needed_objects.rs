@@ -1,7 +1,7 @@
 //! S41: outputs are stored before they are committed, and a cluster deletes no object that it still needs or that
 //! belongs to another cluster.
 //!
-//! A restored cluster may miss files that the original deleted after the backup. That is not a violation.
+//! A restored cluster may miss files that the original deleted after a manual backup. That is not a violation.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,10 +31,13 @@ fn check_objects(evidence: &Evidence) -> anyhow::Result<()> {
         if let ObjectEvent::Pruning { cluster } = event {
             pruning.insert(cluster);
         }
+        if let ObjectEvent::BackupHarmed { key, backup } = event {
+            bail!("{key} was deleted, and the kept backup {backup} needs it");
+        }
         let ObjectEvent::Deleted { key, cluster, applied } = event else { continue };
         let is_own = key.starts_with(cluster);
         ensure!(is_own || pruning.contains(cluster), "the cluster {cluster} deleted {key} without a prune");
-        ensure!(!is_own || key.contains("/graphs/"), "a cluster deleted its own {key}");
+        ensure!(!is_own || key.contains("/graphs/") || key.contains("/backups/"), "a cluster deleted its own {key}");
         let prefix = key.rfind('/').map_or("", |slash| &key[..=slash]);
         if let Some(until) = needed.get(&(cluster, prefix)).filter(|until| *until >= applied) {
             bail!("{key} was deleted at index {applied}, and belongs to committed outputs at index {until}");

@@ -19,6 +19,8 @@ pub(crate) enum ObjectEvent {
     Needed { prefix: String, cluster: String, applied: u64, was_stored: bool },
     /// A write took effect after its sender was told that it had failed.
     WrittenLate { key: String },
+    /// A deleted object was a kept backup, or a file of a graph that is open in it.
+    BackupHarmed { key: String, backup: String },
     /// An operator is about to ask a cluster to prune the objects of other clusters.
     Pruning { cluster: String },
 }

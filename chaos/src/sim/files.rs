@@ -1,5 +1,6 @@
 //! The feature Files: an object store, a real directory for each forager, and the operators that use them.
 
+mod backups;
 mod directory;
 mod faults;
 mod garbage;
@@ -13,6 +14,7 @@ use std::time::Duration;
 
 use antfarm_forager::{ForagerOptions, ProgramOptions};
 use antfarm_model::Name;
+use antfarm_queen::QueenOptions;
 use antfarm_store::{Backend, InjectedBackend};
 use tempfile::TempDir;
 
@@ -47,6 +49,7 @@ pub(super) struct Files {
 pub(super) struct MachineFiles {
     host: Host,
     store: Option<SimulatedStore>,
+    takes_backups: bool,
     /// A real directory, in which a forager keeps its cache and its programs' working directories.
     pub(super) directory: PathBuf,
 }
@@ -60,14 +63,19 @@ impl Files {
         })
     }
 
-    /// In half of the seeds, the third forager has no store or a different one.
+    /// In half of the seeds, the third forager has no store or a different one. In a quarter, the queens take backups.
     pub(super) fn of_machine(&self, plan: &Plan, collector: &Collector, host: Host) -> MachineFiles {
         let store = match Random::new(plan.seed ^ 0x0dd_570e).below(4) {
             0 if host.0 == FORAGER_HOSTS + 3 => None,
             1 if host.0 == FORAGER_HOSTS + 3 => Some(SimulatedStore::new(collector, plan.seed)),
             _ => Some(self.store.clone()),
         };
-        MachineFiles { host, store, directory: self.root.path().join(host.0.to_string()) }
+        MachineFiles {
+            host,
+            store,
+            takes_backups: plan.seed % 4 == 3,
+            directory: self.root.path().join(host.0.to_string()),
+        }
     }
 
     /// Removes the random name of the temporary directory from a trace.
@@ -83,6 +91,12 @@ impl MachineFiles {
         position: impl Fn() -> Option<Position> + Send + Sync + 'static,
     ) -> Option<Arc<dyn Backend>> {
         Some(self.store.as_ref()?.connect(self.host, Box::new(position)))
+    }
+
+    pub(super) fn configure_queen(&self, options: &mut QueenOptions) {
+        if self.takes_backups {
+            (options.backup_every, options.backup_keep) = (Some(backups::EVERY), Some(backups::KEEP));
+        }
     }
 
     pub(super) fn configure_forager(&self, options: &mut ForagerOptions) {

@@ -360,6 +360,7 @@ impl Machine {
             let handle = handle.lock().unwrap_or_else(PoisonError::into_inner).clone()?;
             handle.read(|state| Some((state.namespace()?, state.applied().index.0)))
         };
+        self.files.iter().for_each(|files| files.configure_queen(&mut config.1));
         config.1.set_store_backend(self.files.as_ref().and_then(|files| files.backend(position)));
         let level = FeatureLevel(self.next_level.swap(FeatureLevel::LATEST.0, Ordering::Relaxed));
         process.spawn(Box::pin(async move {

@@ -36,6 +36,8 @@ async fn check(harness: &Harness, files: &Files, operator: &mut RecordWriter) ->
     for inherited in namespaces.into_iter().filter(|namespace| *namespace != own) {
         operator.write(What::Object { event: ObjectEvent::Pruning { cluster: own.clone() } });
         harness.client(&harness.queen_ids(), 4 * TIMEOUT).prune_store(inherited, true).await?;
+        // The first prune has to spare the files that those backups need.
+        files.store.delete_backups_except(&own);
     }
     ensure!(garbage.is_empty(), "the store still has {garbage:?}");
     let of_foragers = harness.foragers().iter().filter_map(|forager| forager.files.as_ref());

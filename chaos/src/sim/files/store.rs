@@ -12,6 +12,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use tokio::time::sleep;
 
+use super::backups::harmed_by_deleting;
 use crate::history::{ObjectEvent, What};
 use crate::random::Random;
 use crate::sim::collector::{Collector, RecordWriter};
@@ -125,6 +126,13 @@ impl SimulatedStore {
     /// Adds an object without a request.
     pub(in crate::sim) fn insert(&self, key: &str) {
         self.inner().objects.put(key, b"inserted");
+    }
+
+    /// Deletes the backups of all clusters but one, as an operator does with the store's own tools.
+    pub(super) fn delete_backups_except(&self, own: &str) {
+        for key in self.keys().iter().filter(|key| key.contains("/backups/") && !key.starts_with(own)) {
+            self.inner().objects.delete(key);
+        }
     }
 
     pub(super) fn has_changes_in_flight(&self) -> bool {
@@ -261,7 +269,11 @@ impl Backend for Connection {
         let (keys, position) = (keys.to_vec(), (self.position)());
         Box::pin(self.request(true, move |inner, _| {
             for key in keys {
+                let harmed = harmed_by_deleting(&inner.objects, &key);
                 if inner.objects.delete(&key) {
+                    if let Some(backup) = harmed {
+                        inner.record(ObjectEvent::BackupHarmed { key: key.clone(), backup });
+                    }
                     let owner = || (key.split('/').next().unwrap_or_default().to_owned(), 0);
                     let (cluster, applied) = position.map_or_else(owner, |(id, applied)| (id.to_string(), applied));
                     inner.record(ObjectEvent::Deleted { key, cluster, applied });

@@ -51,6 +51,15 @@ fn files_violate_no_property_in_a_cluster_that_is_upgraded_and_then_restored() {
 }
 
 #[test]
+fn automatic_backups_are_taken_and_pruned_under_faults_without_harming_a_kept_one() {
+    let plan = plan(7, []);
+    report_of_sound(&plan);
+    assert!(
+        run(&plan).expect("it runs").trace.lines().any(|line| line.contains("deleted") && line.contains("/backups/"))
+    );
+}
+
+#[test]
 fn programs_survive_a_long_store_outage_in_which_all_foragers_and_the_leader_restart() {
     let fault = |number, at, lasts, action| Fault {
         number,

@@ -213,6 +213,7 @@ fn cluster_init_gives_the_store_to_every_host_including_later_ones() {
         for (host, role) in [("q1", "queen"), ("q2", "queen"), ("f1", "forager"), ("f2", "forager")] {
             let printed = antfarm(&format!("config print {role} --config {dir}/{host}/{role}.toml")).exits(0);
             assert_mentions(&printed, &lines);
+            assert_eq!(printed.stdout.contains("\nevery = \"1h\""), role == "queen", "backups of {host}");
             assert_eq!(scratch.path(&format!("{dir}/{host}/store.conf")).exists(), dir == "nfs");
         }
     }

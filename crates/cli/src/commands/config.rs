@@ -178,7 +178,11 @@ impl Config {
                         if let Some(warning) = certificate_address_warning(&config, &options) {
                             console.info(&format!("warning: {warning}"));
                         }
-                        for problem in missing_paths(options.store().as_ref()) {
+                        let store = options.store();
+                        let backups = options.backup_store().filter(|own| Some(own) != store.as_ref());
+                        for problem in
+                            [missing_paths("store", store.as_ref()), missing_paths("backup", backups.as_ref())].concat()
+                        {
                             console.info(&format!("warning: {}", text.locate(&problem)));
                         }
                     }
@@ -188,8 +192,9 @@ impl Config {
                             let why = programs::check(tool.command.first()?, options.programs.get(name)).err()?;
                             Some(format!("tools.{name}.command: {why}"))
                         });
-                        for problem in
-                            programs.chain(options.unusable_paths()).chain(missing_paths(options.store.as_ref()))
+                        for problem in programs
+                            .chain(options.unusable_paths())
+                            .chain(missing_paths("store", options.store.as_ref()))
                         {
                             console.info(&format!("warning: {}", text.locate(&problem)));
                         }
@@ -203,8 +208,8 @@ impl Config {
     }
 }
 
-/// Describes each path in `[store]` that does not exist on this machine.
-fn missing_paths(store: Option<&StoreConfig>) -> Vec<String> {
+/// Describes each path in `[store]` or `[backup]` that does not exist on this machine.
+fn missing_paths(section: &str, store: Option<&StoreConfig>) -> Vec<String> {
     let Some(store) = store else { return Vec::new() };
     let paths = [
         ("url", store.url.strip_prefix("file://").map(Path::new)),
@@ -212,7 +217,7 @@ fn missing_paths(store: Option<&StoreConfig>) -> Vec<String> {
         ("ca", store.ca.as_deref()),
     ];
     let missing = paths.into_iter().filter_map(|(key, path)| Some((key, path.filter(|path| !path.exists())?)));
-    missing.map(|(key, path)| format!("store.{key}: {} does not exist", path.display())).collect()
+    missing.map(|(key, path)| format!("{section}.{key}: {} does not exist", path.display())).collect()
 }
 
 impl Role {

@@ -165,6 +165,10 @@ pub(super) fn queen_config(
     if let Some(store) = options.store() {
         let _ = write!(text, "\n[store]\n{}", toml::to_string(&store).expect("a store's keys are text"));
     }
+    let backup = options.backup_section();
+    if !backup.is_empty() {
+        let _ = write!(text, "\n[backup]\n{backup}");
+    }
     text
 }
 

@@ -74,6 +74,7 @@ impl Init {
         let mut options = QueenOptions::default();
         options.drills_enabled = self.allow_drills;
         options.set_store(store.clone());
+        options.backup_every = store.as_ref().map(|_| QueenOptions::SUGGESTED_BACKUP_EVERY);
         secure_queen(&mut options, &dir.write_client_env(&servers)?);
 
         let mut written = Vec::new();
@@ -97,6 +98,10 @@ impl Init {
             console.info("warning: a cluster of fewer than three queens stops when one fails");
         }
         console.hint(&store::next_steps(store.as_ref()));
+        if store.is_some() {
+            console
+                .hint("hourly backups go to the store; to keep them from the foragers, set `backup.url` on the queens");
+        }
         console.hint(&format!(
             "on each host, copy the content of its directory to /etc/antfarm and start antfarm-queen or antfarm-forager\n\
              then: . {} && antfarm cluster status",

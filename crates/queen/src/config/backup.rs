@@ -34,6 +34,14 @@ impl QueenOptions {
         Some(own)
     }
 
+    /// The keys of `[backup]` that are set, as TOML.
+    #[doc(hidden)]
+    pub fn backup_section(&self) -> String {
+        let keys =
+            self.table().into_iter().filter_map(|(key, value)| Some((key.strip_prefix("backup.")?.to_owned(), value)));
+        keys.collect::<toml::Table>().to_string()
+    }
+
     /// Whether backups and archives are kept elsewhere than in the `[store]`.
     pub(crate) fn has_separate_backup_store(&self) -> bool {
         let place = |store: StoreConfig| (store.url, store.endpoint);

@@ -28,6 +28,9 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_mins(1);
 /// The delay after a heartbeat that could not be written.
 const HEARTBEAT_RETRY: Duration = Duration::from_secs(2);
 
+/// Interval between checks whether backups have released files.
+const PIN_INTERVAL: Duration = Duration::from_secs(1);
+
 /// A handle to the task. Dropping it stops the task.
 pub(super) struct StoreUpkeep {
     context: Context,
@@ -47,6 +50,7 @@ impl StoreUpkeep {
                 establish_marker(&shared, &store, &reports).await;
                 tokio::join!(
                     write_heartbeats(&shared, &store, &reports),
+                    follow_pins(&shared, &own),
                     sweeper::run(&shared, &store, &own, &reports)
                 );
             };
@@ -140,6 +144,27 @@ async fn write_heartbeats(shared: &Shared, store: &Store, reports: &SharedReport
             None => false,
         };
         sleep(if is_written { HEARTBEAT_INTERVAL } else { HEARTBEAT_RETRY }).await;
+    }
+}
+
+/// Starts a sweep of the graphs that no backup pins any more. Never returns.
+async fn follow_pins(shared: &Shared, hints: &Hints) {
+    let read = || shared.replica.read(|state| state.backups().clone());
+    let mut before = read();
+    loop {
+        sleep(PIN_INTERVAL).await;
+        let now = read();
+        if now == before {
+            continue;
+        }
+        for graph in before.pinned().filter(|graph| !now.pins(*graph)) {
+            if shared.replica.read(|state| state.is_graph_gone(graph)) {
+                hints.removed(graph);
+            } else {
+                hints.check(graph);
+            }
+        }
+        before = now;
     }
 }
 

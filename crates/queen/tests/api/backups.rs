@@ -80,7 +80,7 @@ async fn files_of_a_graph_that_is_open_in_a_kept_backup_survive_its_retry_its_re
     assert!(verified(&cluster, &backend).await.contains(&backup));
     assert_eq!(count(&backend, "/listing"), 3);
 
-    sleep(Duration::from_secs(90)).await;
+    sleep(5 * EVERY).await;
     assert_eq!(count(&backend, "/files/"), 0, "the backup is no longer kept");
 }
 

@@ -38,6 +38,11 @@ impl Backups {
         self.all().any(|backup| backup.pins(graph))
     }
 
+    /// The graphs that [`Self::pins`] accepts. One can appear twice.
+    pub fn pinned(&self) -> impl Iterator<Item = GraphNo> {
+        self.all().flat_map(|backup| backup.pinned.iter().copied())
+    }
+
     /// Whether neither this state nor a later one keeps a backup. If there is a kept backup, this is false for the newest.
     pub fn is_obsolete(&self, index: LogIndex) -> bool {
         self.all().any(|backup| backup.index > index) && self.all().all(|backup| backup.index != index)

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use self::builder::{Builder, Components};
 use crate::requests::{
     BundleQuery, ClusterQuery, CommonQuery, DecideRequest, DrillReportRequest, DrillRequest, EventsQuery, FaultRequest,
-    GraphFilter, GraphQuery, MemberRequest, RemoveMemberQuery, TokenRequest, TransferRequest,
+    GraphFilter, GraphQuery, MemberChangeRequest, RemoveMemberQuery, TokenRequest, TransferRequest,
 };
 use crate::{Event, GraphState, InstanceState, OnDeadline, OnFailure, Operation, Problem, headers, views};
 
@@ -70,13 +70,13 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
         }
         O::ForagerSession => op.empty("101", "Upgraded to a WebSocket."),
         O::ShowCluster => {
-            let either = [op.components.add::<views::ClusterStatus>(), op.components.add::<views::LocalStatus>()];
+            let either = [op.components.add::<views::ClusterDetails>(), op.components.add::<views::LocalStatus>()];
             op.query::<ClusterQuery>().content(JSON, &json!({"oneOf": either}))
         }
-        O::ShowOverview => op.json::<views::Overview>(),
+        O::ShowOverview => op.json::<views::OverviewDetails>(),
         O::ShowHistory => op.json::<views::History>(),
         O::ShowPosition => op.json::<views::PositionView>(),
-        O::PutMember => op.body::<MemberRequest>().json::<views::ChangedMember>().or_created(),
+        O::PutMember => op.body::<MemberChangeRequest>().json::<views::ChangedMember>().or_created(),
         O::RemoveMember => op.query::<RemoveMemberQuery>().empty("204", "Removed."),
         O::MoveMember => op.body::<crate::requests::MoveMemberRequest>().json::<views::ChangedMember>(),
         O::Backup | O::ReadBackup | O::ReadBundle | O::ReadFiles => {

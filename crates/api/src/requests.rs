@@ -46,23 +46,43 @@ pub struct RetryRequest {
     pub repeat_irrevocable: bool,
 }
 
-/// Adds a learner, or promotes one to voter.
+/// A [`MemberChangeRequest`] without `spare`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct MemberRequest {
+    /// The member id.
+    pub id: u64,
+    /// Address for clients and foragers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub http: Option<String>,
+    /// Address for other queens.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub raft: Option<String>,
+    /// Promote an existing learner.
+    #[serde(default)]
+    pub voter: bool,
+}
+
+/// Adds a learner, marks one as a spare, or promotes one to voter.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = MemberRequest))]
+#[serde(deny_unknown_fields)]
+pub struct MemberChangeRequest {
     /// The member id. The id of a removed member cannot be reused.
     #[cfg_attr(test, schema(minimum = 1))]
     pub id: u64,
-    /// Address for clients and foragers (`host:port`); optional for a promotion.
+    /// Address for clients and foragers (`host:port`); optional for an existing learner.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub http: Option<String>,
-    /// Address for other queens (`host:port`); optional for a promotion.
+    /// Address for other queens (`host:port`); optional for an existing learner.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub raft: Option<String>,
     /// Promote an existing learner, which must have caught up.
     #[serde(default)]
     pub voter: bool,
+    /// Whether the learner takes the place of a dead voter; unchanged if absent. Needs feature level 3.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub spare: Option<bool>,
 }
 
 /// Transfers leadership.

@@ -224,6 +224,8 @@ string_enum! {
     added {
         StoreUnreachable = "store_unreachable",
         StoreMismatch = "store_mismatch",
+        RepairPending = "repair_pending",
+        RefusedByForagers = "refused_by_foragers",
         BackupOverdue = "backup_overdue",
     }
 }
@@ -247,6 +249,9 @@ string_enum! {
         Pause = "pause",
         Isolate = "isolate",
         DelayCanaries = "delay_canaries",
+    }
+    added {
+        LoseDisk = "lose_disk",
     }
 }
 

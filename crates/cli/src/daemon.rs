@@ -4,6 +4,7 @@ pub(crate) mod data_dir;
 pub(crate) mod huge_pages;
 pub(crate) mod log;
 pub(crate) mod log_fields;
+pub(crate) mod lost_disk;
 pub(crate) mod pid_1;
 pub(crate) mod process_fault;
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use antfarm_api::Operation;
 use antfarm_api::requests::RetryRequest;
-use antfarm_api::requests::{MemberRequest, Page, TransferRequest};
+use antfarm_api::requests::{MemberChangeRequest, Page, TransferRequest};
 use antfarm_env::{Env, Net};
 use antfarm_tls::Trust;
 use bytes::Bytes;
@@ -24,9 +24,9 @@ use crate::events::EventStream;
 use crate::search::Search;
 use crate::transport::{Ask, Copies, Transport};
 use crate::views::{
-    AttemptPage, ChangedMember, ClusterStatus, ClusterView, DecidedNode, ExplanationView, ForagerDetails,
-    ForagerDetailsPage, ForagerPage, ForagerView, GraphPage, GraphView, LeaderView, LogChunkView, NodeDetails,
-    NodePage, NodeReport, NodeView, ResultPage, RetriedGraph, Transferred, Upgraded,
+    AttemptPage, ChangedMember, ClusterDetails, ClusterStatus, ClusterView, DecidedNode, ExplanationView,
+    ForagerDetails, ForagerDetailsPage, ForagerPage, ForagerView, GraphPage, GraphView, LeaderView, LogChunkView,
+    NodeDetails, NodePage, NodeReport, NodeView, ResultPage, RetriedGraph, Transferred, Upgraded,
 };
 
 pub(crate) const JSON: &str = "application/json";
@@ -338,6 +338,11 @@ impl Client {
         self.read(path(Operation::ShowCluster, &[])).await
     }
 
+    /// Like [`Client::cluster_status`], with the cluster's redundancy.
+    pub async fn cluster_details(&self) -> Result<ClusterDetails, ClientError> {
+        self.read(path(Operation::ShowCluster, &[])).await
+    }
+
     /// Raises the feature level to the highest that the members support. This rules out a rollback.
     pub async fn upgrade(&self) -> Result<Upgraded, ClientError> {
         let answer = self.ask(&Ask::change(Method::POST, Operation::UpgradeCluster.path())).await;
@@ -384,8 +389,14 @@ impl Client {
 
     /// Adds a queen as a learner, and returns its membership record.
     pub async fn add_member(&self, id: u64, http: &str, raft: &str) -> Result<ChangedMember, ClientError> {
-        self.put_member(&MemberRequest { id, http: Some(http.to_owned()), raft: Some(raft.to_owned()), voter: false })
-            .await
+        self.put_member(&MemberChangeRequest {
+            id,
+            http: Some(http.to_owned()),
+            raft: Some(raft.to_owned()),
+            voter: false,
+            spare: None,
+        })
+        .await
     }
 
     /// Changes the addresses of a member.
@@ -396,7 +407,12 @@ impl Client {
 
     /// Promotes a learner to voter. The learner must have caught up with the committed log.
     pub async fn promote_member(&self, id: u64) -> Result<ChangedMember, ClientError> {
-        self.put_member(&MemberRequest { id, http: None, raft: None, voter: true }).await
+        self.put_member(&MemberChangeRequest { id, http: None, raft: None, voter: true, spare: None }).await
+    }
+
+    /// Marks a learner as a spare, which takes the place of a dead voter, or removes the mark. Needs feature level 3.
+    pub async fn set_spare(&self, id: u64, spare: bool) -> Result<ChangedMember, ClientError> {
+        self.put_member(&MemberChangeRequest { id, spare: Some(spare), ..MemberChangeRequest::default() }).await
     }
 
     /// Removes a member permanently. With `force`, does so even if no quorum of the remaining voters is reachable.
@@ -405,7 +421,7 @@ impl Client {
         self.delete(with_query(&path(Operation::RemoveMember, &[&id.to_string()]), &[("force", force)])).await
     }
 
-    async fn put_member(&self, member: &MemberRequest) -> Result<ChangedMember, ClientError> {
+    async fn put_member(&self, member: &MemberChangeRequest) -> Result<ChangedMember, ClientError> {
         self.post(path(Operation::PutMember, &[]), member).await
     }
 

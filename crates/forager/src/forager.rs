@@ -242,6 +242,7 @@ fn session_context(
         level: level.protocol_level(),
         goodbye: std::sync::OnceLock::new(),
         labels: session::labels_message(&config.labels),
+        refused: watch::Sender::default(),
         reachability: std::sync::Mutex::default(),
     }
 }

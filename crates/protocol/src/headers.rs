@@ -5,6 +5,9 @@
 /// during the session, the queen closes the session, so that the next handshake delivers the id.
 pub const BINDS: &str = "antfarm-binds";
 
+/// Request header: the unique id of the last cluster that the forager refused although its own has the same name.
+pub const REFUSES: &str = "antfarm-refuses";
+
 /// Response header: the cluster's name.
 pub const CLUSTER_NAME: &str = "antfarm-cluster-name";
 

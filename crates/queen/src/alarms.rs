@@ -5,6 +5,7 @@
 //! over HTTP, so every queen reports all alarms even while Raft cannot commit.
 
 mod backup;
+mod lost_data;
 mod monitor;
 mod peers;
 mod rules;
@@ -35,6 +36,8 @@ struct AlarmState {
     all: Vec<Alarm>,
     peers: BTreeMap<MemberId, Peer>,
     work: WorkScan,
+    /// When a forager last reported that it refuses this cluster.
+    refused_at: Option<Duration>,
     ready_since: [Option<Duration>; CostClass::ALL.len()],
 }
 
@@ -57,6 +60,15 @@ impl Alarms {
     /// This queen's own `commit_stalled` alarm, if it is raised.
     pub(crate) fn stall(&self) -> Option<Alarm> {
         self.alarm_state().own.iter().find(|alarm| alarm.name() == AlarmName::CommitStalled).cloned()
+    }
+
+    /// The `refused_by_foragers` alarm of any member, if it is raised.
+    pub(crate) fn refusal(&self) -> Option<Alarm> {
+        self.alarm_state().all.iter().find(|alarm| alarm.name() == AlarmName::RefusedByForagers).cloned()
+    }
+
+    pub(crate) fn record_refusal(&self, now: Duration) {
+        self.alarm_state().refused_at = Some(now);
     }
 
     /// Another member's version and its lag in entries, if it responded to the last poll.

@@ -164,7 +164,7 @@ impl Faults {
 fn process_fault(kind: FaultKind, duration: Duration) -> Option<ProcessFault> {
     match kind {
         FaultKind::Kill => Some(ProcessFault::Kill),
-        FaultKind::Restart => Some(ProcessFault::Restart),
+        FaultKind::Restart | FaultKind::LoseDisk => Some(ProcessFault::Restart),
         FaultKind::Pause => Some(ProcessFault::Pause(duration)),
         FaultKind::Isolate | FaultKind::DelayCanaries | FaultKind::Unrecognized | _ => None,
     }

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
+use antfarm_api::FaultKind;
 use antfarm_api::views::Alarm;
 use antfarm_env::{Env, Net};
 use antfarm_model::{FeatureLevel, MemberId};
@@ -269,6 +270,13 @@ impl QueenHandle {
     /// Waits until a drill requests a fault of the whole process. That happens only with `drills.enabled`.
     pub async fn process_fault(&self) -> ProcessFault {
         self.shared.faults.next_process_fault().await
+    }
+
+    /// Whether the latest [`ProcessFault::Restart`] stands for a lost disk. The caller must then restart the queen
+    /// without its data.
+    #[doc(hidden)]
+    pub fn must_lose_disk(&self) -> bool {
+        self.shared.faults.latest().is_some_and(|fault| fault.kind == FaultKind::LoseDisk)
     }
 
     /// Transfers leadership if this queen is the leader, then stops the queen.

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use antfarm_api::views::Checkpoint;
+use antfarm_api::views::{Checkpoint, MemberRedundancy, Redundancy};
 use antfarm_model::MemberId;
 use antfarm_replication::{Leadership, ReplicaStatus};
+use antfarm_scheduler::{Rule, State};
 
 use crate::convert::hex;
 use crate::shared::Shared;
@@ -42,6 +43,24 @@ impl Shared {
     /// Whether this queen leads, and a quorum has recently acknowledged its leadership.
     pub(crate) fn is_confirmed_leader(&self) -> bool {
         self.may_commit() && self.replica.quorum_acked().is_some()
+    }
+
+    pub(crate) fn redundancy(&self) -> Redundancy {
+        let found = self.replica.redundancy();
+        let spares = found.members.values().filter(|role| role.is_spare && role.is_alive && role.replaces.is_none());
+        let members = found.members.iter().map(|(id, role)| MemberRedundancy {
+            id: id.0,
+            generation: role.generation,
+            spare: role.is_spare,
+            replaces: role.replaces.map(|id| id.0),
+        });
+        Redundancy {
+            failure_tolerance: found.failure_tolerance.map(|voters| voters as u64),
+            spares: spares.count() as u64,
+            self_repair: self.options.repair_enabled
+                && Rule::Repairs.applies_at(self.replica.read(State::feature_level)),
+            members: members.collect(),
+        }
     }
 
     pub(crate) fn checkpoints(&self) -> Vec<Checkpoint> {

@@ -59,7 +59,8 @@ export function Cluster(): JSX.Element {
             ))}
           </Table>
           <p class="muted">
-            As seen by queen {cluster.member}. {cluster.alarms.length === 0 && "No alarms."}
+            {cluster.redundancy && `${survives(cluster.redundancy)} `}As seen by queen {cluster.member}.{" "}
+            {cluster.alarms.length === 0 && "No alarms."}
           </p>
         </section>
         <section class="card">
@@ -72,6 +73,12 @@ export function Cluster(): JSX.Element {
       <Store />
     </>
   );
+}
+
+function survives({ failure_tolerance: left, spares, self_repair }: Schemas["Redundancy"]): string {
+  const failures =
+    left == null ? "No majority responds" : `Survives ${left} more ${left === 1 ? "failure" : "failures"}`;
+  return `${failures}. Spares: ${spares}. Self-repair is ${self_repair ? "on" : "off"}.`;
 }
 
 function Alarms({ alarms }: { alarms: Schemas["Alarm"][] }): JSX.Element | null {
@@ -95,6 +102,8 @@ function Alarms({ alarms }: { alarms: Schemas["Alarm"][] }): JSX.Element | null 
 
 function Queen({ member, cluster }: { member: Schemas["MemberOverview"]; cluster: Overview }): JSX.Element {
   const { id, url, role, reachable, lag_entries, disk_free_bytes, version } = member;
+  const repair = cluster.redundancy?.members.find((one) => one.id === id);
+  const shown = repair?.replaces != null ? "repairing" : repair?.spare ? "spare" : role;
   const transfer = async (): Promise<string> => {
     const { leader } = await call(api.POST("/v1/cluster/transfer", { body: { to: id } }));
     return `Queen ${leader} leads.`;
@@ -106,7 +115,7 @@ function Queen({ member, cluster }: { member: Schemas["MemberOverview"]; cluster
         <small>{url.replace(/^https?:\/\//, "")}</small>
       </th>
       <td>
-        <Badge state={reachable ? role : "unreachable"} />
+        <Badge state={reachable ? shown : "unreachable"} />
       </td>
       <td class="number">{lag_entries == null ? "–" : count(lag_entries)}</td>
       <td class="number">{disk_free_bytes == null ? "–" : bytes(disk_free_bytes)}</td>

@@ -257,7 +257,7 @@ impl Layout {
         let cluster_id = self.cluster_id(env)?;
         let mut options = QueenOptions::default();
         options.allowed_hosts = vec!["localhost".to_owned()];
-        options.drills_enabled = true;
+        (options.repair_enabled, options.drills_enabled) = (true, true);
         options.set_store(store.cloned());
         options.backup_every = store.map(|_| QueenOptions::SUGGESTED_BACKUP_EVERY);
         (options.order, options.placement) = (self.scheduling.order, self.scheduling.placement);

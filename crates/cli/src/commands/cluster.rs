@@ -15,7 +15,7 @@ mod review;
 use std::time::Duration;
 
 use antfarm_client::Client;
-use antfarm_client::views::{Alarm, ClusterStatus, ClusterView};
+use antfarm_client::views::{Alarm, ClusterDetails, ClusterStatus, ClusterView, Redundancy};
 use clap::{Args, Subcommand};
 use serde_json::json;
 
@@ -47,6 +47,7 @@ enum Command {
     Status(Status),
     Add(members::Add),
     Promote(members::Promote),
+    Spare(members::Spare),
     Remove(members::Remove),
     Move(members::Move),
     Transfer(Transfer),
@@ -90,7 +91,7 @@ struct Status {
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/cluster-transfer.txt"))]
 struct Transfer {
-    /// Member id of the new leader; defaults to the member with the longest log
+    /// Member id of the new leader; defaults to the responding voter with the longest log
     #[arg(long, value_name = "ID")]
     to: Option<u64>,
 }
@@ -120,6 +121,7 @@ impl Cluster {
             Command::Status(status) => status.run(&client, console).await,
             Command::Add(add) => add.run(&client, global.timeout.to_std(), console).await,
             Command::Promote(promote) => promote.run(&client, console).await,
+            Command::Spare(spare) => spare.run(&client, console).await,
             Command::Remove(remove) => remove.run(&client, console).await,
             Command::Upgrade => {
                 let upgraded = client.upgrade().await?;
@@ -140,17 +142,19 @@ impl Cluster {
 
 impl Status {
     async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
-        let mut status = client.cluster_status().await?;
-        let mut goal = end_of_leaders_log(&status.cluster);
+        let mut details = client.cluster_details().await?;
+        let mut goal = end_of_leaders_log(&details.status.cluster);
         for _ in 1..MAX_POLLS {
-            if !self.all || unready_members(&status.cluster, goal).is_empty() {
+            if !self.all || unready_members(&details.status.cluster, goal).is_empty() {
                 break;
             }
             tokio::time::sleep(POLL_INTERVAL).await;
-            status = client.cluster_status().await?;
-            goal = goal.or(end_of_leaders_log(&status.cluster));
+            details = client.cluster_details().await?;
+            goal = goal.or(end_of_leaders_log(&details.status.cluster));
         }
-        console.result(&status, || format!("{}\n{}{}", summary(&status), listing(&status), alarms(&status.alarms)))?;
+        let status = &details.status;
+        console
+            .result(&details, || format!("{}\n{}{}", summary(&details), listing(&details), alarms(&status.alarms)))?;
         if status.cluster.leader.is_none() {
             console.info(if status.cluster.members.is_empty() {
                 "there is no leader, because this queen has not joined a cluster: a new cluster bootstraps once all its \
@@ -161,7 +165,9 @@ impl Status {
             });
             return Ok(Exit::Unknown);
         }
-        let unready_members = unready_members(&status.cluster, goal);
+        let mut unready_members = unready_members(&status.cluster, goal);
+        let repairing = details.redundancy.iter().flat_map(|all| &all.members).filter(|one| one.replaces.is_some());
+        unready_members.extend(repairing.map(|member| format!("queen {} is being repaired", member.id)));
         if self.all && !unready_members.is_empty() {
             console.info(&format!("not all members are ready: {}", unready_members.join(", ")));
             return Ok(Exit::Unknown);
@@ -212,7 +218,16 @@ fn feature_level(ClusterStatus { cluster, feature_level, versions, .. }: &Cluste
     }
 }
 
-fn summary(status: &ClusterStatus) -> String {
+fn survives(Redundancy { failure_tolerance, spares, self_repair, .. }: &Redundancy) -> String {
+    let failures = match failure_tolerance {
+        None => "nothing: no majority of the voters responds".to_owned(),
+        Some(1) => "1 more failure".to_owned(),
+        Some(count) => format!("{count} more failures"),
+    };
+    format!("{failures} (spares: {spares}, self-repair: {})", if *self_repair { "on" } else { "off" })
+}
+
+fn summary(ClusterDetails { status, redundancy }: &ClusterDetails) -> String {
     let cluster = &status.cluster;
     let ready = &cluster.ready;
     let epoch = status.restore_base.unwrap_or(0).saturating_add(cluster.term);
@@ -226,18 +241,24 @@ fn summary(status: &ClusterStatus) -> String {
         ("ready", format!("{} cpu, {} io, {} model", ready.cpu, ready.io, ready.model)),
         ("open", format!("{} attempts", cluster.open_attempts)),
         ("level", feature_level(status)),
+        ("survives", or_dash(redundancy.as_ref().map(survives))),
         ("alarms", status.alarms.len().to_string()),
     ])
 }
 
-fn listing(ClusterStatus { cluster, versions, .. }: &ClusterStatus) -> String {
+fn listing(ClusterDetails { status: ClusterStatus { cluster, versions, .. }, redundancy }: &ClusterDetails) -> String {
     let mut table = Table::new(&["member", "role", "http", "raft", "term", "log", "applied", "skew", "version"]);
     for member in &cluster.members {
-        let role = if member.reachable { member.role.clone() } else { "unreachable".to_owned() };
+        let role = match redundancy.iter().flat_map(|all| &all.members).find(|one| one.id == member.id) {
+            _ if !member.reachable => "unreachable",
+            Some(learner) if learner.replaces.is_some() => "repairing",
+            Some(learner) if learner.spare => "spare",
+            Some(_) | None => &member.role,
+        };
         let version = versions.iter().find(|version| version.id == member.id);
         table.row([
             member.id.to_string(),
-            role,
+            role.to_owned(),
             member.http.clone(),
             member.raft.clone(),
             or_dash(member.term),

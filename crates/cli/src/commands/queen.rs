@@ -1,5 +1,6 @@
 //! `antfarm queen run`: runs a replica of the scheduler.
 
+use std::path::Path;
 use std::sync::Arc;
 
 use antfarm_env::{Env, Net, SystemEnvironment, TcpNetwork};
@@ -12,7 +13,7 @@ use anyhow::Context;
 use clap::{Args, Subcommand};
 
 use crate::daemon::{self, ConsensusThreads, DaemonArgs, Orphaned};
-use crate::daemon::{data_dir, huge_pages, process_fault};
+use crate::daemon::{data_dir, huge_pages, lost_disk, process_fault};
 use crate::exit::Exit;
 use crate::interrupts::Interrupts;
 
@@ -100,6 +101,7 @@ async fn serve(run: &Run, config: QueenConfig, options: QueenOptions, mut orphan
     antfarm_queen::Queen::make_room(&disk, &config.data_dir).context("cannot free space on the full disk")?;
     let engine = data_dir::open_log(&config.data_dir, config.storage.engine).context("cannot open the log")?;
     let (env, net) = (Env::new(SystemEnvironment::current()), Net::new(TcpNetwork));
+    let directory = config.data_dir.clone();
     let consensus = ConsensusThreads::start()?;
     let started = antfarm_queen::Queen::start_with_options::<SystemRuntime>(
         env,
@@ -114,7 +116,8 @@ async fn serve(run: &Run, config: QueenConfig, options: QueenOptions, mut orphan
     tracing::info!(http = queen.http_address(), "queen started");
     let mut restart = false;
     tokio::select! {
-        () = until_restart(run, &queen) => restart = true,
+        restarting = until_restart(run, &queen, &directory) => restart = restarting.map(|()| true)?,
+        () = lost_disk::delete_after_repair(directory.clone(), &queen) => {}
         failure = queen.failed() => if queen.awaits_restart() {
             restart = true;
         } else {
@@ -141,12 +144,21 @@ async fn serve(run: &Run, config: QueenConfig, options: QueenOptions, mut orphan
     Ok(Exit::Done)
 }
 
-/// Injects the process faults that a drill requests. Returns when the drill requests a restart.
-async fn until_restart(run: &Run, queen: &QueenHandle) {
+/// Injects the process faults that a drill requests. Returns when the drill requests a clean restart.
+async fn until_restart(run: &Run, queen: &QueenHandle, data_dir: &Path) -> anyhow::Result<()> {
     loop {
         match queen.process_fault().await {
             ProcessFault::Restart => match run.config() {
-                Ok(_) => return,
+                Ok((_, options)) if queen.must_lose_disk() && !options.repair_enabled => {
+                    tracing::error!(
+                        "not losing the disk for the drill, because the configuration has lost `repair.enabled`"
+                    );
+                }
+                Ok(_) if queen.must_lose_disk() => match lost_disk::request(data_dir) {
+                    Ok(()) => return Err(process_fault::restart()), // without a leadership transfer, as in a real loss
+                    Err(error) => tracing::error!("not losing the disk for the drill: {error:#}"),
+                },
+                Ok(_) => return Ok(()),
                 Err(error) => {
                     tracing::error!("not restarting for the drill, because the queen would not start: {error:#}");
                 }

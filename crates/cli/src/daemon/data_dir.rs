@@ -21,8 +21,8 @@ use anyhow::Context;
 
 use crate::exit::Stop;
 
-const LOG: &str = "log";
-const SNAPSHOTS: &str = "snapshots";
+pub(super) const LOG: &str = "log";
+pub(super) const SNAPSHOTS: &str = "snapshots";
 const STAGING: &str = "staging";
 const INCOMING: &str = "incoming-";
 const REPLACED: &str = "replaced-";
@@ -154,9 +154,10 @@ fn open_store(data_dir: &Path, engine: EngineKind) -> Result<Store, StorageError
     Ok(Store::new(open_log(data_dir, engine)?, SnapshotFiles::open(Arc::new(SystemDisk), &data_dir.join(SNAPSHOTS))?))
 }
 
-/// Completes a replacement of the log and snapshots that was committed as `incoming-N`, if any. The directory must be
-/// locked.
+/// Completes a replacement of the log and snapshots that was committed as `incoming-N` or requested by a drill, if any.
+/// The directory must be locked.
 pub(crate) fn complete_replacement(data_dir: &Path) -> anyhow::Result<()> {
+    super::lost_disk::set_aside(data_dir)?;
     for name in SystemDisk.list(data_dir)? {
         let Some(number) = name.strip_prefix(INCOMING) else { continue };
         let (incoming, replaced) = (data_dir.join(&name), data_dir.join(format!("{REPLACED}{number}")));
@@ -172,7 +173,7 @@ pub(crate) fn complete_replacement(data_dir: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn rename(from: &Path, to: &Path) -> anyhow::Result<()> {
+pub(super) fn rename(from: &Path, to: &Path) -> anyhow::Result<()> {
     fs::rename(from, to).with_context(|| format!("cannot move {} to {}", from.display(), to.display()))?;
     Ok([to, from].iter().filter_map(|path| path.parent()).try_for_each(|dir| SystemDisk.sync_folder(dir))?)
 }

@@ -161,6 +161,12 @@ pub(super) fn queen_config(
     if let Some(hash) = &options.bootstrap_token_sha256 {
         let _ = writeln!(text, "bootstrap_token_sha256 = \"{hash}\"");
     }
+    if options.repair_enabled || options.spare_after.is_some() {
+        let _ = writeln!(text, "\n[repair]\nenabled = {}", options.repair_enabled);
+        for (key, span) in [("interval", options.repair_interval), ("spare_after", options.spare_after)] {
+            text.extend(span.map(|span| format!("{key} = \"{span}\"\n")));
+        }
+    }
     let _ = writeln!(text, "\n[drills]\nenabled = {}", options.drills_enabled);
     if let Some(store) = options.store() {
         let _ = write!(text, "\n[store]\n{}", toml::to_string(&store).expect("a store's keys are text"));

@@ -72,7 +72,7 @@ impl Init {
         let members: Vec<_> = self.queen.iter().zip(1..).map(member).collect();
         let servers: Vec<_> = members.iter().map(|member| format!("https://{}", member.http)).collect();
         let mut options = QueenOptions::default();
-        options.drills_enabled = self.allow_drills;
+        (options.repair_enabled, options.drills_enabled) = (true, self.allow_drills);
         options.set_store(store.clone());
         options.backup_every = store.as_ref().map(|_| QueenOptions::SUGGESTED_BACKUP_EVERY);
         secure_queen(&mut options, &dir.write_client_env(&servers)?);

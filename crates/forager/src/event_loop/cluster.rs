@@ -122,6 +122,9 @@ impl Cluster {
         if is_admitted {
             self.sessions.insert(session, address, cluster, outgoing);
         } else {
+            if let Some(uid) = cluster.uid.clone().filter(|_| cluster.name == self.binding.cluster_name()) {
+                self.sessions.report_refusal(uid);
+            }
             self.binding.log_refusal(address, cluster, &self.config, self.epoch(), self.env.monotonic());
         }
         is_admitted

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use antfarm_model::{Epoch, MemberId};
+use antfarm_model::{Epoch, MemberId, Name};
 use antfarm_protocol::{Extension, ForagerMessage, Goodbye, MemberAddress};
 use antfarm_storage::QueueLength;
 use tokio::sync::mpsc;
@@ -51,6 +51,11 @@ impl Sessions {
     /// Starts connecting to each configured queen.
     pub(super) fn connect(context: Context, queens: Vec<QueenAddress>) -> Self {
         Self { connectors: Connectors::new(Arc::new(context), queens), open: BTreeMap::new(), leader: None }
+    }
+
+    /// Makes later handshakes report that this forager refuses the cluster with this unique id.
+    pub(super) fn report_refusal(&self, uid: Name) {
+        self.connectors.context().refused.send_replace(Some(uid));
     }
 
     pub(super) fn insert(

@@ -5,10 +5,10 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use antfarm_env::{Env, Net};
-use antfarm_model::{ProtocolLevel, TokenSecret};
+use antfarm_model::{Name, ProtocolLevel, TokenSecret};
 use antfarm_planted::{Bug, planted};
 use antfarm_protocol::{Extension, Goodbye};
-use tokio::sync::{Notify, mpsc, oneshot};
+use tokio::sync::{Notify, mpsc, oneshot, watch};
 
 use crate::config::QueenAddress;
 use crate::session::pump::{Pump, pump};
@@ -59,6 +59,8 @@ pub(crate) struct Context {
     pub(crate) labels: Option<Extension>,
     /// The goodbye message, which every session sends last. It is set when the forager stops cleanly.
     pub(crate) goodbye: OnceLock<Goodbye>,
+    /// The unique id of the last refused cluster that has the same name as this forager's.
+    pub(crate) refused: watch::Sender<Option<Name>>,
     /// Tracks connection failures across all addresses, to warn when no queen is reachable.
     pub(crate) reachability: Mutex<Reachability>,
 }

@@ -79,6 +79,9 @@ pub(super) async fn connect(address: &QueenAddress, context: &Context) -> Result
     request.headers_mut().insert(headers::BINDS, HeaderValue::from_static("1"));
     request.headers_mut().insert(headers::LEVEL, context.level.0.into());
     request.headers_mut().insert(headers::VERSION, HeaderValue::from_static(env!("CARGO_PKG_VERSION")));
+    if let Some(Ok(uid)) = context.refused.borrow().as_ref().map(|uid| HeaderValue::from_str(uid.as_str())) {
+        request.headers_mut().insert(headers::REFUSES, uid);
+    }
     if let Some(Ok(bearer)) =
         context.canary_token.as_ref().map(|token| HeaderValue::try_from(format!("Bearer {}", token.expose())))
     {

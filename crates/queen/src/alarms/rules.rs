@@ -9,6 +9,7 @@ use antfarm_model::{MemberId, WallTime};
 use antfarm_tls::Validity;
 
 use super::backup::backup_overdue;
+use super::lost_data::{LostData, refused_by_foragers, repair_pending};
 use super::peers::Peer;
 use super::store::{StoreObservations, store_mismatch, store_unreachable};
 use super::work::WorkScan;
@@ -53,6 +54,7 @@ pub(super) struct Observations {
     /// The settings in this queen's configuration file that are ignored because the cluster is at feature level 1.
     pub(super) inactive_settings: Vec<&'static str>,
     pub(super) work: WorkScan,
+    pub(super) lost_data: LostData,
     pub(super) store: StoreObservations,
     /// The certificates of this queen, its CA and its foragers, each with a description.
     pub(super) certificates: Vec<(String, Validity)>,
@@ -70,6 +72,8 @@ pub(super) fn evaluate(observed: &Observations) -> Vec<Alarm> {
         certificate_expiring,
         store_unreachable,
         store_mismatch,
+        repair_pending,
+        refused_by_foragers,
         backup_overdue,
     ];
     single.iter().filter_map(|rule| rule(observed)).chain(per_member.iter().flat_map(|rule| rule(observed))).collect()
@@ -263,6 +267,6 @@ pub(super) fn warning(name: AlarmName, member: Option<u64>, message: String) -> 
     Alarm { name: name.into(), member, critical: false, message }
 }
 
-fn critical(name: AlarmName, member: u64, message: String) -> Alarm {
+pub(super) fn critical(name: AlarmName, member: u64, message: String) -> Alarm {
     Alarm { critical: true, ..warning(name, Some(member), message) }
 }

@@ -1,7 +1,7 @@
 //! Fuzzes the decoders of request bodies, peer responses and configuration files.
 
 use antfarm_api::RequestKey;
-use antfarm_api::requests::{DecideRequest, MemberRequest, TransferRequest};
+use antfarm_api::requests::{DecideRequest, MemberChangeRequest, TransferRequest};
 use antfarm_api::views::LocalStatus;
 use antfarm_fuzzing::Target;
 use antfarm_model::{Limits, Manifest, WallTime, document};
@@ -134,7 +134,7 @@ fn arbitrary_membership_bodies_decode_without_panic_in_bounded_memory() {
         .tokens(TOKENS)
         .takes(GROWTH + 1)
         .dense(|elements| format!("{{\"id\":4,\"http\":\"\\n{}\"}}", "x".repeat(elements)).into())
-        .run(|bytes| json::<MemberRequest>(bytes).ok(), |_, wanted| drop(wanted));
+        .run(|bytes| json::<MemberChangeRequest>(bytes).ok(), |_, wanted| drop(wanted));
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! The metrics that are read from the queen's components at each scrape.
 
 use antfarm_api::AlarmName;
+use antfarm_api::views::Redundancy;
 use antfarm_model::{CostClass, GraphNo};
 use antfarm_replication::ReplicaStatus;
 use antfarm_scheduler::{ForagerState, InstanceState, RestorePause, State};
@@ -26,6 +27,7 @@ pub(super) fn add(page: &mut Page, shared: &Shared, status: &ReplicaStatus) {
         ages,
     );
     alarms(page, shared);
+    redundancy(page, &shared.redundancy());
     resources(page, shared);
     if let Some(tls) = &shared.tls {
         let Expiry { own, ca, forager } = tls.expiry();
@@ -111,6 +113,14 @@ fn work(page: &mut Page, state: &State) {
     page.gauges("antfarm_foragers", "Registered foragers.", "state", foragers);
     let slots = [("taken", taken), ("free", slots.saturating_sub(taken))];
     page.gauges("antfarm_slots", "Slots of the foragers that are not lost.", "state", slots);
+}
+
+fn redundancy(page: &mut Page, redundancy: &Redundancy) {
+    let help = "Voters that may still fail at once. Also 0 without a majority.";
+    page.gauge("antfarm_failure_tolerance", help, redundancy.failure_tolerance.unwrap_or(0));
+    page.gauge("antfarm_spare_queens", "Spare queens that respond.", redundancy.spares);
+    let generations = redundancy.members.iter().map(|member| (member.id.to_string(), u64::from(member.generation)));
+    page.gauges("antfarm_member_generation", "How often a member has replaced its disk.", "member", generations);
 }
 
 fn alarms(page: &mut Page, shared: &Shared) {

@@ -20,8 +20,11 @@ pub(super) fn cluster_headers(shared: &Shared, request: &HeaderMap) -> (HeaderMa
     let value = |text: &str| HeaderValue::from_str(text).expect("names and ids are printable ASCII");
     let mut response = HeaderMap::new();
     response.insert(headers::CLUSTER_NAME, value(shared.config.cluster_id.as_str()));
-    if let Some(uid) = uid {
-        response.insert(headers::CLUSTER_UID, value(&uid.to_string()));
+    if let Some(uid) = uid.map(|uid| value(&uid.to_string())) {
+        if request.get(headers::REFUSES) == Some(&uid) {
+            shared.alarms.record_refusal(shared.env.monotonic());
+        }
+        response.insert(headers::CLUSTER_UID, uid);
     }
     if uid.is_some()
         && let Some(base) = shared.replica.restore_base()

@@ -18,8 +18,6 @@ pub(crate) fn events(before: &Membership, after: &Membership) -> Vec<Event> {
             None
         } else if is_voter(after, id) {
             member.replaces.map(|_| ("repair_finished", id))
-        } else if known.is_spare != member.is_spare {
-            Some((if member.is_spare { "spare_marked" } else { "spare_unmarked" }, id))
         } else if known.replaces != member.replaces {
             Some((if member.replaces.is_some() { "spare_chosen" } else { "spare_released" }, id))
         } else {

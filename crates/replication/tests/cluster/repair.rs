@@ -230,7 +230,7 @@ async fn a_spare_replaces_a_voter_only_after_the_set_time_and_a_plain_learner_ne
     cluster.await_voters(&[2, 3, 5]).await;
     cluster.assert_converges(cluster.commit().await).await;
     assert_eq!((cluster.replicas[&2].redundancy().failure_tolerance, cluster.generations(2)), (Some(1), vec![0; 4]));
-    assert_eq!(announced(&mut outcomes), ["spare_marked 5", "spare_chosen 5", "member_retired 1", "repair_finished 5"]);
+    assert_eq!(announced(&mut outcomes), ["spare_chosen 5", "member_retired 1", "repair_finished 5"]);
     cluster.start(1).await.expect("it starts");
     assert_eq!(timeout(TEST_TIMEOUT, cluster.replicas[&1].failed()).await, Ok(Failure::Removed));
     cluster.shutdown().await;

@@ -1,4 +1,4 @@
-//! `antfarm cluster add`, `promote`, `remove` and `move`: change the cluster's membership, one queen at a time.
+//! `antfarm cluster add`, `promote`, `spare`, `remove` and `move`: change the cluster's membership, one queen at a time.
 
 use std::time::Duration;
 
@@ -31,6 +31,22 @@ pub(super) struct Add {
     /// Address for the other queens (host:port)
     #[arg(long, value_name = "ADDR")]
     raft: String,
+    /// Mark the learner as a spare, which takes the place of a dead voter
+    #[arg(long)]
+    spare: bool,
+}
+
+/// Mark a learner as a spare, which takes the place of a dead voter
+///
+/// A voter that has been dead for `repair.spare_after` is then removed permanently. A retry is safe.
+#[derive(Debug, Args)]
+#[command(after_long_help = include_str!("../../help/cluster-spare.txt"))]
+pub(super) struct Spare {
+    /// The member id of the learner
+    id: u64,
+    /// Remove the mark, for example before long maintenance of a voter
+    #[arg(long)]
+    off: bool,
 }
 
 /// Promote a learner to voter after it has caught up
@@ -87,14 +103,20 @@ impl Move {
 impl Add {
     pub(super) async fn run(&self, client: &Client, timeout: Duration, console: &Console) -> anyhow::Result<Exit> {
         let added = client.add_member(self.id, &self.http, &self.raft).await?;
+        if self.spare {
+            client.set_spare(self.id, true).await?;
+        }
+        let role = if self.spare { "was added as a spare" } else { "was added as a learner" };
         let progress = if added.voter { JoinProgress::Voter } else { self.watch(client, timeout, console).await? };
         console.end_progress();
         let document = json!({"id": added.id, "voter": added.voter, "caught_up": progress.has_caught_up()});
-        console.result(&document, || {
-            format!("queen {} {}\n", self.id, if added.voter { "is a voter" } else { "was added as a learner" })
-        })?;
+        console
+            .result(&document, || format!("queen {} {}\n", self.id, if added.voter { "is a voter" } else { role }))?;
         console.hint(&match progress {
             JoinProgress::Voter => String::new(),
+            JoinProgress::CaughtUp | JoinProgress::Behind { .. } if self.spare => {
+                "it takes the place of a voter that has been dead for `repair.spare_after`".to_owned()
+            }
             JoinProgress::CaughtUp => {
                 format!("it has caught up: `antfarm cluster promote {}` makes it a voter", self.id)
             }
@@ -138,6 +160,15 @@ impl Promote {
         let member = client.promote_member(self.id).await?;
         console
             .result(&json!({"id": member.id, "voter": member.voter}), || format!("queen {} is a voter\n", member.id))?;
+        Ok(Exit::Done)
+    }
+}
+
+impl Spare {
+    pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
+        client.set_spare(self.id, !self.off).await?;
+        let text = || format!("queen {} is {}a spare\n", self.id, if self.off { "not " } else { "" });
+        console.result(&json!({"id": self.id, "spare": !self.off}), text)?;
         Ok(Exit::Done)
     }
 }

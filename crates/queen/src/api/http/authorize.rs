@@ -103,8 +103,10 @@ impl Api {
         let Some(Peer { identity: Some(Identity::Queen(id)), .. }) = request.extensions.get::<Peer>() else {
             return false;
         };
-        let is_status =
-            |target: &str| [peers::PATH, Operation::ShowDrill.path(), Operation::ShowHistory.path()].contains(&target);
+        let is_status = |target: &str| {
+            [peers::PATH, Operation::ShowDrill.path(), Operation::ShowHistory.path(), Operation::ShowOverview.path()]
+                .contains(&target)
+        };
         // A queen that has not joined yet knows no members, and has no state to protect.
         let is_member = |members: &BTreeMap<MemberId, _>| members.is_empty() || members.contains_key(&MemberId(*id));
         request.method == Method::GET

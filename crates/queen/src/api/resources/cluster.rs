@@ -12,7 +12,7 @@ pub(crate) mod upgrade;
 
 use antfarm_api::Role;
 use antfarm_api::requests::{ClusterQuery, NoQuery, Scope, TransferRequest};
-use antfarm_api::views::{ByClass, ClusterStatus, ClusterView, PositionView, Transferred};
+use antfarm_api::views::{ByClass, ClusterDetails, ClusterStatus, ClusterView, PositionView, Transferred};
 use antfarm_model::MemberId;
 use antfarm_replication::TransferError;
 use axum::Json;
@@ -51,8 +51,8 @@ pub(crate) async fn show(api: Api, Params(query): Params<ClusterQuery>) -> Respo
     let (alarms, settings) = (api.shared.alarms.all(), settings::values(&api.shared.settings.current()));
     let cluster_uid = api.shared.replica.cluster_uid().borrow().map(|uid| uid.to_string());
     let restore_base = api.shared.replica.restore_base();
-    Json(ClusterStatus { cluster: view, cluster_uid, restore_base, feature_level, versions, alarms, settings })
-        .into_response()
+    let status = ClusterStatus { cluster: view, cluster_uid, restore_base, feature_level, versions, alarms, settings };
+    Json(ClusterDetails { status, redundancy: Some(api.shared.redundancy()) }).into_response()
 }
 
 pub(crate) async fn position(api: Api, _: NoQuery) -> Json<PositionView> {

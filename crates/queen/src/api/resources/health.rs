@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use antfarm_replication::Leadership;
+use antfarm_replication::{Leadership, Waiting};
 use axum::http::header;
 use axum::response::IntoResponse;
 use tokio::time::timeout;
@@ -18,12 +18,22 @@ pub(crate) async fn alive() -> &'static str {
     "alive\n"
 }
 
-/// Succeeds if this queen knows a leader, has applied all committed entries, and commits are not stalled.
+/// Succeeds if this queen knows a leader, has applied all committed entries, and commits are not stalled. A cluster
+/// without foragers also must not be refused by any.
 ///
 /// Other alarms do not affect readiness. A memory or disk shortage affects all queens at once, and clients must still
 /// reach one of them to delete graphs.
 pub(crate) async fn ready(api: Api) -> Result<&'static str, Problem> {
     let replica = &api.shared.replica;
+    if let Some(reason) = replica.awaits_admission().filter(|reason| *reason != Waiting::ToBeAdded) {
+        return Err(Problem::not_ready(format!("this queen has no data: {reason}")));
+    }
+    // A stray forager must not take a cluster that is in use out of service.
+    if let Some(alarm) = api.shared.alarms.refusal()
+        && replica.read(|state| state.foragers().next().is_none())
+    {
+        return Err(Problem::not_ready(alarm.message));
+    }
     let leadership = *replica.leadership().borrow();
     let leads = match leadership {
         Leadership::Leading { .. } => true,

@@ -1,9 +1,10 @@
 //! Membership routes: add a learner, promote it to voter, change a member's addresses, and remove a member.
 
-use antfarm_api::requests::{MemberRequest, MoveMemberRequest, NoQuery, RemoveMemberQuery};
+use antfarm_api::requests::{MemberChangeRequest, MoveMemberRequest, NoQuery, RemoveMemberQuery};
 use antfarm_api::views::ChangedMember;
 use antfarm_model::MemberId;
-use antfarm_replication::{Change, ChangeError, Changed, Member};
+use antfarm_replication::{Change, ChangeError, Changed, Member, split_raft_id};
+use antfarm_scheduler::{Refusal, Rule, State};
 use axum::Json;
 use axum::extract::Path;
 use axum::http::StatusCode;
@@ -14,28 +15,37 @@ use crate::api::Api;
 use crate::api::http::extract::{Params, json};
 use crate::api::http::problem::{Kind, Problem};
 
-/// Adds a learner, or promotes one to voter.
+/// Adds a learner, marks one as a spare, or promotes one to voter.
 pub(crate) async fn put(api: Api, _: NoQuery, body: Bytes) -> Result<Response, Problem> {
-    let MemberRequest { id, http, raft, voter } = json(&body)?;
+    let MemberChangeRequest { id, http, raft, voter, spare } = json(&body)?;
     let id = nonzero_id(id)?;
     let addresses = match (http, raft) {
         (Some(http), Some(raft)) => Some(Member { http: address("http", http)?, raft: address("raft", raft)? }),
-        (None, None) if voter => None,
+        (None, None) if voter || spare.is_some() => None,
         _ => return Err(Problem::bad_request("http and raft must be given together (host:port)")),
     };
-    let change = match addresses {
+    if spare.is_some() {
+        api.check_spare_request(voter)?;
+    }
+    let mut is_new = match addresses {
+        None if !voter => false,
         Some(member) if !voter => {
+            if split_raft_id(id.0).1 > 0 {
+                return Err(Problem::bad_request(format!("the id {id} is reserved: use one below 2^63")));
+            }
             let checked = api.shared.replica.check_not_foreign(&member.raft).await;
             checked.map_err(|foreign| Problem::conflict(foreign.to_string()))?;
-            Change::Add { id, member }
+            api.change(Change::Add { id, member }).await?.new
         }
         Some(_) | None => {
             api.check_addresses(id, addresses.as_ref())?;
-            Change::Promote { id }
+            api.change(Change::Promote { id }).await?.new
         }
     };
-    let changed = api.change(change).await?;
-    api.changed_response(id, changed)
+    if let Some(spare) = spare.filter(|_| api.earlier_reply().is_none()) {
+        is_new |= api.set_spare(id, spare).await?;
+    }
+    api.changed_response(id, is_new)
 }
 
 /// Changes the addresses of a member.
@@ -83,6 +93,28 @@ impl Api {
         Ok(changed)
     }
 
+    fn check_spare_request(&self, voter: bool) -> Result<(), Problem> {
+        let (needed, current) = (Rule::Repairs.since(), self.shared.replica.read(State::feature_level));
+        if voter {
+            Err(Problem::bad_request("voter and spare exclude each other: a spare is a learner"))
+        } else if current < needed {
+            Err(Refusal::UpgradeRequired { needed, current }.into())
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Returns whether the mark has changed.
+    async fn set_spare(&self, id: MemberId, spare: bool) -> Result<bool, Problem> {
+        let is_new = self.shared.replica.set_spare(id, spare).await?.new;
+        if spare && !is_new && self.shared.replica.status().members.get(&id).is_some_and(|member| member.voter) {
+            return Err(Problem::conflict(format!("member {id} is a voter, and only a learner can be a spare")));
+        }
+        let action = if spare { "spare_marked" } else { "spare_unmarked" };
+        self.record_cluster_change(action, Some(id)).await.map_err(|_| Problem::outcome_unknown())?;
+        Ok(is_new)
+    }
+
     /// Checks that the addresses in a promotion request, if given, match those of the member.
     fn check_addresses(&self, id: MemberId, addresses: Option<&Member>) -> Result<(), Problem> {
         let members = self.shared.replica.status().members;
@@ -95,7 +127,7 @@ impl Api {
     }
 
     /// Builds the response to a successful change. Fails if another request has removed the member since.
-    fn changed_response(&self, id: MemberId, changed: Changed) -> Result<Response, Problem> {
+    fn changed_response(&self, id: MemberId, is_new: bool) -> Result<Response, Problem> {
         let members = self.shared.replica.status().members;
         let status = members.get(&id).ok_or_else(|| Problem::request_applied(&ChangeError::WasRemoved(id)))?;
         let document = ChangedMember {
@@ -104,7 +136,7 @@ impl Api {
             http: status.member.http.clone(),
             raft: status.member.raft.clone(),
         };
-        let status = if changed.new { StatusCode::CREATED } else { StatusCode::OK };
+        let status = if is_new { StatusCode::CREATED } else { StatusCode::OK };
         Ok((status, Json(document)).into_response())
     }
 }

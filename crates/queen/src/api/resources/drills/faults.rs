@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use antfarm_api::requests::{FaultRequest, NoQuery};
-use antfarm_api::views::{DrillStatus, FaultView};
+use antfarm_api::views::{DrillStatus, FaultView, OverviewDetails};
 use antfarm_api::{FaultKind, Operation};
 use antfarm_model::{DrillId, MemberId};
 use antfarm_scheduler::Refusal;
@@ -43,6 +43,9 @@ pub(crate) async fn inject(
         return Ok(Json(fault));
     }
     api.check_majority().await?;
+    if kind == FaultKind::LoseDisk {
+        api.check_repairable().await?;
+    }
     if !api.shared.replica.read(|state| state.drill().is_some_and(|one| one.id == drill && one.outcome.is_none())) {
         return Err(Refusal::DrillNotRunning(drill).into());
     }
@@ -97,6 +100,30 @@ impl Api {
                 status.member
             );
             return Err(Problem::new(Kind::QuorumAtRisk, detail));
+        }
+        Ok(())
+    }
+
+    /// Checks that every member would repair this queen, and is in contact with all voters.
+    async fn check_repairable(&self) -> Result<(), Problem> {
+        let status = self.shared.replica.status();
+        if u32::try_from(status.member.0).is_err() || self.shared.config.initial_members.len() == 1 {
+            return Err(Problem::conflict(
+                "this queen cannot be repaired: its id is too large, or it is the only one of its initial_members",
+            ));
+        }
+        let tolerance = (status.members.values().filter(|member| member.voter).count() as u64 - 1) / 2;
+        for (id, member) in &status.members {
+            let overview = self.shared.fetch_json(&member.member.http, Operation::ShowOverview.path(), PEER_TIMEOUT);
+            let reported = overview.await.and_then(|overview: OverviewDetails| overview.redundancy);
+            let Some(reported) = reported.filter(|reported| reported.self_repair) else {
+                let detail =
+                    format!("queen {id} does not report self-repair: it needs `repair.enabled` and feature level 3");
+                return Err(Problem::conflict(detail));
+            };
+            if reported.failure_tolerance < Some(tolerance) || reported.members.iter().any(|it| it.replaces.is_some()) {
+                return Err(Problem::new(Kind::QuorumAtRisk, format!("queen {id} reports reduced redundancy")));
+            }
         }
         Ok(())
     }

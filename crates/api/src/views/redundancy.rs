@@ -1,0 +1,58 @@
+//! The redundancy of a cluster, which extends its status and its overview.
+
+use serde::{Deserialize, Serialize};
+
+use super::{ClusterStatus, Overview};
+
+/// A [`ClusterStatus`] with the cluster's redundancy.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct ClusterDetails {
+    /// The members, the replication progress and the alarms.
+    #[serde(flatten)]
+    pub status: ClusterStatus,
+    /// Absent if the responding queen is older than 0.2.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub redundancy: Option<Redundancy>,
+}
+
+/// An [`Overview`] with the cluster's redundancy.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct OverviewDetails {
+    /// The members, the load and the alarms.
+    #[serde(flatten)]
+    pub overview: Overview,
+    /// Absent if the responding queen is older than 0.2.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub redundancy: Option<Redundancy>,
+}
+
+/// How many more failures the cluster can survive, as the responding queen sees it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Redundancy {
+    /// How many of the responding voters may fail at once; null if no majority responds.
+    #[cfg_attr(test, schema(required))]
+    pub failure_tolerance: Option<u64>,
+    /// The number of responding spares.
+    pub spares: u64,
+    /// Whether this queen has `repair.enabled`, and the cluster's feature level allows repairs.
+    pub self_repair: bool,
+    /// Each member's part in repairs.
+    pub members: Vec<MemberRedundancy>,
+}
+
+/// A member's part in repairs.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct MemberRedundancy {
+    /// The member id.
+    pub id: u64,
+    /// How often the member has replaced its disk.
+    pub generation: u16,
+    /// Whether the member is a learner that may take a dead voter's place.
+    pub spare: bool,
+    /// During a repair, the voter whose place this learner is taking. After a lost disk, that is its own id.
+    pub replaces: Option<u64>,
+}

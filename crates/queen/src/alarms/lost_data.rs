@@ -1,0 +1,58 @@
+//! The alarms about queens that have lost their data.
+
+use std::time::Duration;
+
+use antfarm_api::AlarmName;
+use antfarm_api::views::Alarm;
+use antfarm_model::MemberId;
+use antfarm_replication::Waiting;
+
+use super::monitor::tick_while;
+use super::rules::{Observations, critical};
+use crate::shared::Shared;
+
+/// How long an empty queen may wait for its admission. A new learner waits for a moment too.
+const WAITING_LIMIT: Duration = Duration::from_secs(2);
+
+/// How long a forager's refusal counts. It exceeds the longest pause between two of its connections.
+const REFUSAL_LIFETIME: Duration = Duration::from_secs(10);
+
+#[derive(Debug, Default)]
+pub(super) struct LostData {
+    waiting: Option<Waiting>,
+    waiting_for: Duration,
+    /// On the leader: the learners that are to become voters, and whether each responds.
+    unfinished: Vec<(MemberId, bool)>,
+    is_refused: bool,
+}
+
+impl LostData {
+    pub(super) fn observe(&mut self, shared: &Shared) {
+        let is_new = |waiting: &Waiting| matches!(waiting, Waiting::ForPeers | Waiting::ToBeAdded);
+        self.waiting = shared.replica.awaits_admission().filter(|waiting| !is_new(waiting));
+        tick_while(&mut self.waiting_for, self.waiting.is_some());
+        let members = shared.replica.redundancy().members.into_iter();
+        let unfinished = members.filter(|(_, role)| role.replaces.is_some() && shared.may_commit());
+        self.unfinished = unfinished.map(|(id, role)| (id, role.is_alive)).collect();
+        let refused_at = shared.alarms.alarm_state().refused_at;
+        self.is_refused = refused_at.is_some_and(|at| shared.env.monotonic() < at + REFUSAL_LIFETIME);
+    }
+}
+
+pub(super) fn repair_pending(Observations { member, lost_data, .. }: &Observations) -> Vec<Alarm> {
+    let waiting = lost_data.waiting.filter(|_| lost_data.waiting_for >= WAITING_LIMIT);
+    let waiting = waiting.map(|reason| (*member, format!("queen {member} has no data: {reason}")));
+    let unfinished = lost_data.unfinished.iter().map(|&(id, is_alive)| {
+        let state = if is_alive { "it votes once it has caught up" } else { "it does not respond; start or remove it" };
+        (id.0, format!("queen {id} is replacing a lost voter: {state}"))
+    });
+    waiting.into_iter().chain(unfinished).map(|(id, message)| critical(AlarmName::RepairPending, id, message)).collect()
+}
+
+pub(super) fn refused_by_foragers(observed: &Observations) -> Vec<Alarm> {
+    let message = "foragers of another cluster with this name refuse this one; if the queens lost their data, stop them \
+                   and run `antfarm cluster restore`, otherwise see the foragers' logs";
+    let alarm =
+        || Alarm { member: None, ..critical(AlarmName::RefusedByForagers, observed.member, message.to_owned()) };
+    observed.lost_data.is_refused.then(alarm).into_iter().collect()
+}

@@ -3,6 +3,7 @@
 //! The crate is pure: it uses no clock, socket, disk, thread or random number. External input is parsed into one of
 //! these types, or into a list of [`Fault`]s that locates every error by its path.
 
+mod archive;
 mod compat;
 mod control;
 mod digest;
@@ -35,6 +36,8 @@ mod token;
 mod tool_limits;
 mod warnings;
 
+#[doc(hidden)]
+pub use archive::{BatchId, Series};
 pub use compat::{Graph, Node, Workflow};
 pub use control::{Constraints, Control, ForEach, Placeholder, Variable, When};
 pub use drill_id::{DrillId, InvalidDrillId};

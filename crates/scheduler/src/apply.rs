@@ -1,6 +1,7 @@
 //! State transitions: one file per command, plus shared helpers.
 
 mod access;
+mod archive;
 mod assign;
 mod bundles;
 mod cancel_graph;
@@ -44,6 +45,7 @@ mod successors;
 mod suspect;
 mod sweep;
 mod timers;
+mod token_changes;
 mod tools;
 mod upload;
 mod work;
@@ -97,7 +99,7 @@ impl State {
         step.begin_phase();
         step.fire_timers();
         step.begin_phase();
-        let apply = |command| step.at_most_once(|step| step.attributed(|step| step.apply(command)));
+        let apply = |command| step.at_most_once(|step| step.attributed(|step| step.apply_recorded(command)));
         let answers = entry.commands.iter().map(apply).collect();
         step.begin_phase();
         step.run_backlog();

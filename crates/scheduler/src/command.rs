@@ -1,6 +1,7 @@
 //! The commands in the Raft log. Their stored forms are in `codec`.
 
 mod access;
+mod archive;
 mod blocker;
 mod codec_error;
 mod drill;
@@ -24,6 +25,7 @@ use crate::state::{
     AttemptId, Attempts, FailureKind, InstanceId, Instances, RejectReason, Settings, Tool, VerdictKind,
 };
 pub use access::{AccessCommand, AccessEvent};
+pub use archive::ArchiveCommand;
 pub use blocker::{Blocker, BlockerState};
 pub use codec_error::CodecError;
 pub use drill::DrillCommand;

@@ -57,7 +57,9 @@ pub use storage::{LoadError, Snapshot};
 
 // The following exports are for Antfarm's own crates, and may change in any release.
 #[doc(hidden)]
-pub use command::{Blocker, BlockerState, FilesCommand, PassedDeadlines, RequestCommand, RestoreCommand};
+pub use command::{
+    ArchiveCommand, Blocker, BlockerState, FilesCommand, PassedDeadlines, RequestCommand, RestoreCommand,
+};
 #[doc(hidden)]
 pub use decide::ItemKeys;
 #[doc(hidden)]
@@ -66,6 +68,6 @@ pub use levels::{Capability, Rule};
 pub use machine::Subjects;
 #[doc(hidden)]
 pub use state::{
-    BackupRecord, Backups, DrillHistory, DrillResult, DrillRun, PlacedInput, Predecessor, Request, RequestAnswer,
-    RequestCounts, RequestError, RequestId, RestorePause, StoredBundle, Tool,
+    ArchiveRoot, BackupRecord, Backups, DrillHistory, DrillResult, DrillRun, PlacedInput, Predecessor, Request,
+    RequestAnswer, RequestCounts, RequestError, RequestId, RestorePause, StoredBundle, TokenChange, Tool,
 };

@@ -1,6 +1,7 @@
 //! [`State`]: the stored records together with their indexes, and the queries on them.
 
 mod access;
+mod archive;
 mod blockers;
 mod drill;
 mod files;

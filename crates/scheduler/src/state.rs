@@ -1,6 +1,7 @@
 //! The records that snapshots store. They do not depend on commands, indexes or stored formats.
 
 mod access;
+mod archive;
 mod arguments;
 mod backlog;
 mod backups;
@@ -42,6 +43,8 @@ use crate::collections::SharedMap;
 use crate::levels::Rule;
 pub(crate) use access::Access;
 pub use access::{Stamp, Token};
+pub(crate) use archive::Archive;
+pub use archive::{ArchiveRoot, TokenChange};
 pub(crate) use arguments::Template;
 pub(crate) use backlog::{Backlog, Change, Checkpoint, Edges, Settled, Task};
 pub use backups::{BackupRecord, Backups};

@@ -20,6 +20,7 @@ impl Step<'_> {
                 self.registration(*forager, *incarnation)?.change_files(|files| files.marker = *marker);
                 Ok(Reply::Done)
             }
+            FilesCommand::Archive(command) => self.archive(command),
             FilesCommand::Uploading { forager, attempt } => self.uploading(*forager, *attempt),
             FilesCommand::BeginBackup { taken_at } => Ok(self.begin_backup(*taken_at)),
             FilesCommand::KeepBackup { index } => {

@@ -26,7 +26,7 @@ pub(super) struct Step<'a> {
     /// The author of the next command.
     pub(super) next_author: Option<Name>,
     pub(super) guarded: Option<super::request::Guarded>,
-    events: Vec<Event>,
+    pub(super) events: Vec<Event>,
     /// Foragers whose index entries `finish` must refresh.
     changed: BTreeSet<ForagerNo>,
     /// Tools whose limit usage has changed, so that `finish` must refresh their index entries.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use antfarm_model::{ContentDigest, ForagerNo, Incarnation, LogIndex, StoreMarker, WallTime};
 use serde::{Deserialize, Serialize};
 
-use super::{Command, GraphSource};
+use super::{ArchiveCommand, Command, GraphSource};
 use crate::state::AttemptId;
 
 /// A command about files. Each is safe to repeat.
@@ -71,12 +71,15 @@ pub enum FilesCommand {
         /// The oldest backup that stays.
         before: LogIndex,
     },
+    /// A change of the archive in the store.
+    Archive(ArchiveCommand),
 }
 
 impl FilesCommand {
     /// The size of the command's variable-length fields.
     pub fn size(&self) -> usize {
         match self {
+            Self::Archive(command) => command.size(),
             Self::UploadBundle { bytes, .. } | Self::PutBundle { source: GraphSource::Inline(bytes), .. } => {
                 bytes.len()
             }

@@ -11,7 +11,7 @@ const MAX_REMOVALS: usize = 256;
 
 /// Removes the oldest graphs whose retention has ended. Between ticks (when `sweep` is false), does so only if at least
 /// `MAX_REMOVALS` are due. Rare removals thus cost at most one entry per tick, and frequent ones do not wait for a
-/// tick.
+/// tick. While the archive is on, the command that archives a graph removes it instead.
 pub(super) fn remove_expired(
     state: &State,
     in_flight: &InFlight,
@@ -20,7 +20,7 @@ pub(super) fn remove_expired(
     sweep: bool,
 ) -> Vec<Command> {
     let due = state.index.finished.iter().take_while(|(finished, _)| finished.plus(policy.retention) <= now.elapsed);
-    if !sweep && due.clone().nth(MAX_REMOVALS - 1).is_none() {
+    if state.archive().is_on() || (!sweep && due.clone().nth(MAX_REMOVALS - 1).is_none()) {
         return Vec::new();
     }
     due.map(|(_, graph)| *graph)

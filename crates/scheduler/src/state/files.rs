@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use antfarm_model::{ContentDigest, Elapsed, Fence, Namespace, Span, StoreMarker};
 
-use super::{Backups, Core};
+use super::{Archive, Backups, Core};
 use crate::collections::{COUNTERS, Memo, SharedMap, allocated, of_shared};
 
 /// The replicated state about files that belongs to no graph and no forager. Empty below feature level 3.
@@ -15,6 +15,7 @@ pub(crate) struct Files {
     pub(crate) marker: Option<StoreMarker>,
     /// The namespaces of the clusters that restores replaced, oldest first, each with a lower bound of its fences.
     pub(crate) inherited: Vec<(Fence, Namespace)>,
+    pub(crate) archive: Archive,
     pub(crate) backups: Backups,
 }
 
@@ -29,10 +30,10 @@ pub(crate) struct BundleRecord {
 
 /// The archive of a bundle, in the parts in which it arrived. Cheap to clone.
 #[derive(Clone, Default)]
-pub struct StoredBundle(Arc<Archive>);
+pub struct StoredBundle(Arc<Contents>);
 
 #[derive(Clone, Default)]
-struct Archive {
+struct Contents {
     parts: Vec<Arc<[u8]>>,
     size: u64,
     digest: Memo<[u8; 32]>,
@@ -53,7 +54,11 @@ impl Files {
     /// Memory use in bytes. O(parts).
     pub(crate) fn bytes(&self) -> usize {
         let archives = self.bundles.iter().map(|(_, record)| record.archive.bytes());
-        self.bundles.bytes() + archives.sum::<usize>() + size_of_val(&*self.inherited) + self.backups.bytes()
+        self.archive.bytes()
+            + self.bundles.bytes()
+            + archives.sum::<usize>()
+            + size_of_val(&*self.inherited)
+            + self.backups.bytes()
     }
 }
 
@@ -107,7 +112,7 @@ impl StoredBundle {
 
     fn bytes(&self) -> usize {
         let parts = self.parts().iter().map(|part| size_of_val(part) + allocated(COUNTERS + part.len()));
-        of_shared::<Archive>() + parts.sum::<usize>()
+        of_shared::<Contents>() + parts.sum::<usize>()
     }
 }
 

@@ -3,6 +3,7 @@
 mod additions;
 mod backlog;
 mod digest;
+mod excerpt;
 mod files;
 mod graph;
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! The snapshot records of bundles, the store's identity, backups and foragers' uploads.
+//! The snapshot records of bundles, the store's identity, the archive, backups and foragers' uploads.
 
 use std::sync::Arc;
 
@@ -6,7 +6,7 @@ use antfarm_model::{ContentDigest, Elapsed, Fence, ForagerNo, Namespace, StoreMa
 
 use super::graph::RECORD_BYTES;
 use crate::levels::Rule;
-use crate::state::{Backups, BundleRecord, Core, ForagerFiles, StoredBundle};
+use crate::state::{ArchiveRoot, Backups, BundleRecord, Core, ForagerFiles, StoredBundle, TokenChange};
 
 /// A snapshot record about files. These records come after those of the foragers.
 #[derive(Debug)]
@@ -31,6 +31,11 @@ pub(crate) enum FilesRecord {
     Backups {
         backups: Backups,
     },
+    Archive(Box<ArchiveRoot>),
+    PendingChange {
+        number: u64,
+        change: TokenChange,
+    },
 }
 
 impl FilesRecord {
@@ -42,7 +47,16 @@ impl FilesRecord {
             core.foragers.values().filter_map(|it| Some(Self::Forager { forager: it.no, files: it.files.clone()? }));
         let bundles = core.files.bundles.iter().map(|(&digest, it)| Self::Bundle { digest, kept_until: it.kept_until });
         let backups = (core.files.backups != Backups::default()).then(|| core.files.backups.clone());
-        store.into_iter().chain(foragers).chain(bundles).chain(backups.map(|backups| Self::Backups { backups }))
+        let archive = &core.files.archive;
+        let root = (archive.root != ArchiveRoot::default()).then(|| Self::Archive(Box::new(archive.root)));
+        let changes = archive.pending.iter().map(|(&number, it)| Self::PendingChange { number, change: it.clone() });
+        store
+            .into_iter()
+            .chain(foragers)
+            .chain(bundles)
+            .chain(root)
+            .chain(changes)
+            .chain(backups.map(|backups| Self::Backups { backups }))
     }
 
     pub(super) fn bundle_parts(core: &Core) -> impl Iterator<Item = Self> + Send + '_ {
@@ -64,6 +78,8 @@ impl FilesRecord {
                 let record = BundleRecord { archive: StoredBundle::default(), kept_until, users: 0 };
                 core.files.bundles.insert(digest, record);
             }
+            Self::Archive(root) => core.files.archive.root = *root,
+            Self::PendingChange { number, change } => core.files.archive.pending.insert(number, change),
             Self::BundlePart { digest, bytes } => core.files.bundles.get_mut(&digest)?.archive.push(bytes),
             Self::Backups { backups } => core.files.backups = backups.is_ordered().then_some(backups)?,
         }

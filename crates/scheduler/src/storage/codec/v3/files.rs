@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use antfarm_model::{
-    ContentDigest, FilePath, FilePattern, GraphDefinition, Input, Namespace, NodeFiles, ObjectKey, Outputs, StoreMarker,
+    BatchId, ContentDigest, FilePath, FilePattern, GraphDefinition, Input, Name, Namespace, NodeFiles, ObjectKey,
+    Outputs, StoreMarker,
 };
 use serde::{Deserialize, Serialize};
 
-use crate::command::FilesCommand;
-use crate::state::{BackupRecord, Backups, ForagerFiles};
+use crate::command::{ArchiveCommand, FilesCommand};
+use crate::state::{ArchiveRoot, BackupRecord, Backups, ForagerFiles, TokenChange};
 use crate::storage::codec::frozen::{Frozen, frozen, unwrapped};
 use crate::storage::codec::v1::entry::GraphSourceV1;
 use crate::storage::codec::v1::graph::DependencyV1;
@@ -29,6 +30,7 @@ frozen! {
         BeginBackup { taken_at: u64 },
         KeepBackup { index: u64 },
         ForgetBackups { before: u64 },
+        Archive(command: ArchiveCommandV3),
     }
 }
 
@@ -39,9 +41,33 @@ frozen! {
         Bundle { digest: [u8; 32], kept_until: u64 },
         BundlePart { digest: [u8; 32], bytes: Arc<[u8]> },
         Backups { backups: BackupsV3 },
+        Archive(root: Box<ArchiveRootV3>),
+        PendingChange { number: u64, change: TokenChangeV3 },
     }
 }
 
+frozen! {
+    enum ArchiveCommandV3 for ArchiveCommand {
+        SetRetention(retention: u64),
+        Expire(horizon: u64),
+        Graphs { replaces: Option<BatchIdV3>, head: Option<BatchIdV3>, archived: Vec<(u64, u32)> },
+        Changes { replaces: Option<BatchIdV3>, head: Option<BatchIdV3>, through: u64 },
+    }
+}
+
+frozen! {
+    struct ArchiveRootV3 for ArchiveRoot {
+        retention: Option<u64>,
+        horizon: u64,
+        predecessor: Option<[u64; 2]>,
+        dropped_changes: u64,
+        next_change: u64,
+        heads: [Option<BatchIdV3>; 2],
+    }
+}
+
+frozen! { struct TokenChangeV3 for TokenChange { index: u64, at: u64, by: Name, action: Arc<str>, subject: Arc<str> } }
+frozen! { struct BatchIdV3 for BatchId { at: u64, namespace: [u64; 2], nonce: u64 } }
 frozen! {
     struct BackupRecordV3 for BackupRecord {
         index: u64,

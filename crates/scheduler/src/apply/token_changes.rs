@@ -1,0 +1,102 @@
+//! Keeps a record of each change made with a token until the leader has archived it, so that a failover loses none.
+
+use antfarm_model::{GraphNo, Name};
+
+use super::{Answer, Step};
+use crate::command::{AccessEvent, Command, Event, FilesCommand, RestoreCommand, ScheduleCommand};
+use crate::state::{InstanceId, ScheduleEvent, TokenChange, VerdictKind};
+
+impl Step<'_> {
+    /// Applies a command, and records it if it has an author and changes something.
+    pub(super) fn apply_recorded(&mut self, command: &Command) -> Answer {
+        let Some(by) = self.author.clone().filter(|_| self.state.archive().is_on()) else { return self.apply(command) };
+        let first_event = self.events.len();
+        let reply = self.apply(command)?;
+        if let Some((action, subject)) = self.describe(command, &self.events[first_event..]) {
+            let (index, at) = (self.state.applied().index, self.wall());
+            let change = TokenChange { index, at, by, action: action.into(), subject: subject.into() };
+            let limit = TokenChange::MAX_PENDING / if matches!(command, Command::Submit(_)) { 2 } else { 1 };
+            let archive = &mut self.state.core.files.archive;
+            if archive.pending.len() < limit {
+                archive.pending.insert(archive.root.next_change, change);
+                archive.root.next_change = archive.root.next_change.saturating_add(1);
+            } else {
+                archive.root.dropped_changes = archive.root.dropped_changes.saturating_add(1);
+            }
+        }
+        Ok(reply)
+    }
+
+    /// The action and the subject. A command that was repeated without effect has no events, and returns `None`.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "the events describe all other commands")]
+    fn describe<'a>(&self, command: &Command, events: &'a [Event]) -> Option<(&'a str, String)> {
+        let of_graph = |action, graph| Some((action, self.graph_id(graph)?.to_string())).filter(|_| !events.is_empty());
+        let of_forager = |action, forager| Some((action, self.state.forager(forager)?.name.to_string()));
+        match command {
+            Command::Submit(_) => events.iter().find_map(|event| match event {
+                Event::Graph { graph, .. } => of_graph("graph_submitted", *graph),
+                _ => None,
+            }),
+            Command::CancelGraph { graph } => of_graph("graph_cancelled", *graph),
+            Command::PauseGraph { graph } => of_graph("graph_paused", *graph),
+            Command::ResumeGraph { graph } | Command::Restore(RestoreCommand::Resume { graph, .. }) => {
+                of_graph("graph_resumed", *graph)
+            }
+            Command::RetryGraph(retry) => of_graph("graph_retried", retry.graph),
+            Command::Decide(decision) => {
+                let action = match decision.verdict.kind() {
+                    VerdictKind::Retry => "node_decided_retry",
+                    VerdictKind::Succeed => "node_decided_succeed",
+                    VerdictKind::Fail => "node_decided_fail",
+                };
+                Some((action, self.instance_path(decision.instance)?))
+            }
+            Command::Drain { forager } => of_forager("forager_drained", *forager),
+            Command::Undrain { forager } => of_forager("forager_undrained", *forager),
+            Command::DeleteTool { name } => Some(("tool_deleted", name.to_string())),
+            Command::Schedule(ScheduleCommand::Trigger { id, .. }) => Some(("schedule_triggered", id.to_string())),
+            Command::Schedule(ScheduleCommand::Backfill { id, .. }) => Some(("schedule_backfilled", id.to_string())),
+            Command::Files(command) => match **command {
+                FilesCommand::PutBundle { digest, .. } => Some(("bundle_uploaded", digest.to_string())),
+                FilesCommand::SetStore { .. } => Some(("store_adopted", String::new())),
+                _ => None,
+            },
+            // The last event counts, because creating a token can first revoke an expired one.
+            _ => events.iter().rev().find_map(describe_event),
+        }
+    }
+
+    fn graph_id(&self, graph: GraphNo) -> Option<&Name> {
+        Some(&self.state.graph(graph)?.shape().graph().id)
+    }
+
+    fn instance_path(&self, InstanceId { graph, node, index }: InstanceId) -> Option<String> {
+        let record = self.state.graph(graph)?;
+        let index = record.array_len(node).map(|_| format!("[{index}]")).unwrap_or_default();
+        Some(format!("{}/{}{index}", self.graph_id(graph)?, record.shape().node(node)?.id))
+    }
+}
+
+#[expect(clippy::wildcard_enum_match_arm, reason = "the other events are consequences of a change")]
+fn describe_event(event: &Event) -> Option<(&str, String)> {
+    let (action, name) = match event {
+        Event::GraphRemoved { id, .. } => ("graph_deleted", id),
+        Event::ForagerForgotten { name, .. } => ("forager_removed", name),
+        Event::Tool { name } => ("tool_applied", name),
+        Event::Schedule { id, change: ScheduleEvent::Applied } => ("schedule_applied", id),
+        Event::Schedule { id, change: ScheduleEvent::Paused } => ("schedule_paused", id),
+        Event::Schedule { id, change: ScheduleEvent::Resumed } => ("schedule_resumed", id),
+        Event::Schedule { id, change: ScheduleEvent::Deleted } => ("schedule_deleted", id),
+        Event::Access(AccessEvent::Token { name, revoked: false }) => ("token_created", name),
+        Event::Access(AccessEvent::Token { name, revoked: true }) => ("token_revoked", name),
+        Event::Access(AccessEvent::ForagerRevoked(name)) => ("forager_revoked", name),
+        Event::Access(AccessEvent::Announced { action, member }) => {
+            return Some((action.as_str(), member.map(|member| member.to_string()).unwrap_or_default()));
+        }
+        Event::Drill { id, outcome, .. } => {
+            return Some((if outcome.is_some() { "drill_ended" } else { "drill_started" }, id.to_string()));
+        }
+        _ => return None,
+    };
+    Some((action, name.to_string()))
+}

@@ -4,6 +4,9 @@ use std::str::FromStr;
 
 use antfarm_model::{Fence, GraphNo, Namespace, NodeNo, ObjectKey, StoreMarker};
 
+/// The prefix of all clusters' archives. It is outside their namespaces, so that a prune leaves it.
+pub(crate) const ARCHIVE: &str = "archive";
+
 pub(crate) fn markers(namespace: Namespace) -> String {
     format!("{namespace}/markers")
 }
@@ -44,8 +47,12 @@ pub(crate) fn listing(key: ObjectKey) -> String {
     format!("{}/listing", attempt(key))
 }
 
+pub(crate) fn logs(namespace: Namespace, number: GraphNo) -> String {
+    format!("{}/logs", graph(namespace, number))
+}
+
 pub(crate) fn log(key: ObjectKey) -> String {
-    format!("{}/logs/{}", graph(key.namespace, key.graph), attempt_name(key))
+    format!("{}/{}", logs(key.namespace, key.graph), attempt_name(key))
 }
 
 pub(crate) fn log_checkpoint(key: ObjectKey) -> String {
@@ -66,7 +73,7 @@ pub(crate) fn is_backup(key: &str) -> bool {
 
 /// Whether the replicated state can refer to the object, which must therefore survive a power failure.
 pub(crate) fn must_be_durable(key: &str) -> bool {
-    is_marker(key) || is_backup(key) || key.split('/').nth(3) == Some("files")
+    key.starts_with(ARCHIVE) || is_marker(key) || is_backup(key) || key.split('/').nth(3) == Some("files")
 }
 
 fn attempt_name(key: ObjectKey) -> String {

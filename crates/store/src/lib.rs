@@ -3,6 +3,7 @@
 //! A [`Store`] defines the keys and formats on top of a [`Backend`], which is S3, a shared directory or memory. This
 //! crate is internal to Antfarm, and its items may change at any time.
 
+mod archive;
 mod backend;
 mod backups;
 mod cache;
@@ -17,12 +18,14 @@ mod listing;
 mod log;
 mod pool;
 mod read;
+mod seal;
 mod store;
 #[cfg(test)]
 mod tests;
 mod transfer;
 mod upload;
 
+pub use archive::{Archive, ArchiveError, ArchivedGraph, ArchivedLog, Batch, Cursor, Entry, Extent, Page};
 pub use backend::{
     Backend, BackendError, Children, InjectedBackend, MemoryBackend, MemoryObjects, is_credential_variable,
 };

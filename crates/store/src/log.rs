@@ -4,7 +4,7 @@
 
 #[cfg(test)]
 mod fuzz;
-mod object;
+pub(crate) mod object;
 #[cfg(test)]
 mod tests;
 

@@ -181,13 +181,17 @@ impl Store {
         self.backend.remove_leftovers(prefix).await.map_err(|cause| self.error("delete from", cause))
     }
 
-    async fn prefixes<T: Ord>(&self, prefix: &str, parse: impl Fn(&str) -> Option<T>) -> Result<Vec<T>, StoreError> {
+    pub(crate) async fn prefixes<T: Ord>(
+        &self,
+        prefix: &str,
+        parse: impl Fn(&str) -> Option<T>,
+    ) -> Result<Vec<T>, StoreError> {
         let mut found: Vec<T> = self.list(prefix).await?.prefixes.iter().filter_map(|name| parse(name)).collect();
         found.sort_unstable();
         Ok(found)
     }
 
-    async fn delete_prefix(&self, prefix: String) -> Result<Usage, StoreError> {
+    pub(crate) async fn delete_prefix(&self, prefix: String) -> Result<Usage, StoreError> {
         let usage = self.walk(prefix.clone(), Walk::Delete).await?;
         self.remove_leftovers(&prefix).await?;
         Ok(usage)

@@ -53,7 +53,7 @@ impl Environment for Inline {
     }
 }
 
-fn env() -> Env {
+pub(crate) fn env() -> Env {
     Env::new(Inline::default())
 }
 

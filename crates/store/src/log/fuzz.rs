@@ -2,8 +2,9 @@
 
 use antfarm_fuzzing::Target;
 
-use super::object::{decode, encode, seal};
+use super::object::{decode, encode};
 use super::tests::GOLDEN_BODY;
+use crate::seal::seal;
 
 #[test]
 fn fuzzed_stored_logs_are_refused_or_round_trip() {

@@ -6,6 +6,7 @@
 use antfarm_model::ObjectKey;
 
 use super::Log;
+use crate::seal::{seal, unseal};
 use crate::{Store, StoreError};
 
 const VERSION: u8 = 1;
@@ -45,25 +46,17 @@ impl Store {
     }
 }
 
-pub(super) fn encode(log: &Log) -> Vec<u8> {
+pub(crate) fn encode(log: &Log) -> Vec<u8> {
     let head_len = u32::try_from(log.head.len()).unwrap_or(u32::MAX);
     let (front, back) = log.tail.as_slices();
     seal([&[VERSION][..], &head_len.to_le_bytes(), &log.omitted.to_le_bytes(), &log.head, front, back].concat())
 }
 
-pub(super) fn seal(mut body: Vec<u8>) -> Vec<u8> {
-    let digest = blake3::hash(&body);
-    body.reserve_exact(blake3::OUT_LEN);
-    body.extend_from_slice(digest.as_bytes());
-    body
-}
-
-pub(super) fn decode(object: &[u8]) -> Option<Log> {
-    let (body, digest) = object.split_last_chunk::<{ blake3::OUT_LEN }>()?;
-    let (head_len, rest) = body.strip_prefix(&[VERSION])?.split_first_chunk()?;
+pub(crate) fn decode(object: &[u8]) -> Option<Log> {
+    let (head_len, rest) = unseal(object)?.strip_prefix(&[VERSION])?.split_first_chunk()?;
     let (omitted, kept) = rest.split_first_chunk()?;
     let (head, tail) = kept.split_at_checked(u32::from_le_bytes(*head_len) as usize)?;
     let omitted = u64::from_le_bytes(*omitted);
-    let is_valid = blake3::hash(body) == *digest && omitted.checked_add(kept.len() as u64).is_some();
+    let is_valid = omitted.checked_add(kept.len() as u64).is_some();
     is_valid.then(|| Log { head: head.to_vec(), omitted, tail: tail.to_vec().into() })
 }

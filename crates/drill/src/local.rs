@@ -1,7 +1,5 @@
 //! The temporary cluster of `--local`: three supervised queens on loopback.
 
-use std::fs;
-
 use antfarm_cli_support::Global;
 use antfarm_cli_support::console::Console;
 use antfarm_cli_support::interrupts::Interrupts;
@@ -10,8 +8,6 @@ use antfarm_cli_support::local_cluster::layout::{Engine, Layout};
 use antfarm_cli_support::local_cluster::supervise::{Group, Pids, Supervision};
 use antfarm_client::Client;
 use antfarm_env::Env;
-use antfarm_model::MemberId;
-use antfarm_queen::QueenConfig;
 use anyhow::Context;
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
@@ -44,7 +40,7 @@ impl Local {
         let dir = directory.path().canonicalize()?;
         let layout = Layout { dir, queens: QUEENS, engine, ..Layout::default() };
         let layout = layout.on_free_ports(env)?;
-        let needs_backup = plan.drills.iter().any(|step| step.name == Scenario::Restore);
+        let needs_backup = plan.has(Scenario::Restore);
         let store = needs_backup.then(|| layout.create_store()).transpose()?;
         let (specs, pids) = (layout.write_queens_with(env, store.as_ref())?, Pids::default());
         let supervision =
@@ -61,23 +57,6 @@ impl Local {
     pub(crate) fn kill(&self, queen_index: usize) -> anyhow::Result<()> {
         let pid = self.pid(queen_index).and_then(Pid::from_raw).context("the queen is not running")?;
         kill_process(pid, Signal::KILL).context("cannot kill the queen")
-    }
-
-    /// Configures a queen to come back as the new member `id`, with an empty data directory at the same addresses.
-    /// Returns its old configuration.
-    pub(crate) fn prepare_replacement(
-        &self,
-        queen_index: usize,
-        id: u64,
-        join: Vec<String>,
-    ) -> anyhow::Result<QueenConfig> {
-        let path = &self.specs[queen_index].config;
-        let (old, options) = QueenConfig::parse_with_options(&fs::read_to_string(path)?, &[])?;
-        let data_dir = old.data_dir.with_file_name(format!("data-{id}"));
-        let new = QueenConfig { id: MemberId(id), data_dir, initial_members: Vec::new(), join, ..old.clone() };
-        fs::write(path, new.print_with_options(&options))
-            .with_context(|| format!("cannot write {}", path.display()))?;
-        Ok(old)
     }
 
     pub(crate) async fn stop(self) {

@@ -34,6 +34,10 @@ pub(crate) struct Step {
 }
 
 impl Plan {
+    pub(crate) fn has(&self, scenario: Scenario) -> bool {
+        self.drills.iter().any(|step| step.name == scenario)
+    }
+
     /// The drills' names, for the event log.
     pub(crate) fn summary(&self) -> String {
         self.drills.iter().map(|step| step.name.to_string()).collect::<Vec<_>>().join(", ")
@@ -50,14 +54,17 @@ impl Plan {
             let _ =
                 writeln!(text, "Canaries run on {FORAGERS} temporary foragers on this host. Your foragers get none.");
         }
-        if self.drills.iter().any(|step| step.name == Scenario::Restore) {
+        if self.has(Scenario::Restore) {
             let _ = writeln!(text, "The backup is loaded on this host, which needs a queen's memory. No work runs.");
         }
-        if self.drills.iter().any(|step| step.name == Scenario::KillLeader) {
+        if self.has(Scenario::KillLeader) {
             let _ = writeln!(text, "A killed queen stays down unless a supervisor, such as systemd, restarts it.");
         }
+        if self.has(Scenario::LoseDisk) {
+            let _ = writeln!(text, "The leader's data is set aside, and deleted once that queen votes again.");
+        }
         if let Some(budget) = self.budget {
-            let has_outage = self.drills.iter().any(|step| step.name == Scenario::LoseQuorum);
+            let has_outage = self.has(Scenario::LoseQuorum);
             let exempt = if has_outage { ", except in lose-quorum" } else { "" };
             let _ = writeln!(text, "Each failover must take at most {}{exempt}.", format_ms(millis(budget)));
         }
@@ -77,6 +84,9 @@ impl Plan {
         let healthy = queens.healthy("unhealthy", HEALTHY_TIMEOUT).await.map_err(|error| {
             Stop::refused(format!("the cluster is not healthy: {}; see `antfarm cluster status`", error.root_cause()))
         })?;
+        if self.has(Scenario::LoseDisk) {
+            check_self_repair(queens, &healthy).await?;
+        }
         let voters = queens.cluster.cluster.members.iter().filter(|member| member.voter).count();
         match self.drills.iter().find_map(|step| Some((step.name, unmet_requirement(step.name, &healthy, voters)?))) {
             Some((scenario, unmet_requirement)) => {
@@ -85,6 +95,19 @@ impl Plan {
             None => Ok(healthy),
         }
     }
+}
+
+async fn check_self_repair(queens: &Queens, healthy: &Healthy) -> anyhow::Result<()> {
+    for (queen_index, status) in healthy.queens.iter().enumerate() {
+        if !queens.at(queen_index).cluster_details().await?.redundancy.is_some_and(|it| it.self_repair) {
+            return Err(Stop::refused(format!(
+                "cannot run lose-disk: self-repair is off on queen {}; it needs `[repair]` with `enabled = true` on each \
+                 queen, and feature level 3. Nothing was changed",
+                status.member
+            )));
+        }
+    }
+    Ok(())
 }
 
 fn unmet_requirement(scenario: Scenario, healthy: &Healthy, voters: usize) -> Option<String> {

@@ -23,8 +23,7 @@ pub(crate) struct Queens {
     pub(crate) cluster: ClusterStatus,
     /// The options with the CA and token for connecting to the queens.
     pub(crate) global: Global,
-    /// One client per queen, indexed like `cluster.members`. A replacement queen takes the index of the queen that it
-    /// replaces.
+    /// One client per queen, indexed like `cluster.members`.
     clients: Vec<Client>,
 }
 

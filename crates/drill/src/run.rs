@@ -55,6 +55,9 @@ pub(crate) struct RunArgs {
     /// Do not ask for confirmation
     #[arg(long, short)]
     yes: bool,
+    /// Confirm that lose-disk may take away the leader's data on a real cluster
+    #[arg(long, conflicts_with = "all")]
+    allow_disk_loss: bool,
     /// Write a self-contained HTML report
     #[arg(long, value_name = "FILE")]
     report: Option<PathBuf>,
@@ -86,7 +89,10 @@ impl RunArgs {
         if let Some(scenario) = self.names.iter().find(|scenario| scenario.is_local_only() && !self.local) {
             return Err(Stop::usage(format!("{scenario} is unsafe on a real cluster and runs only with --local")));
         }
-        let is_routine = |one: Scenario| !one.is_local_only() && one != Scenario::Restore;
+        if self.names.contains(&Scenario::LoseDisk) && !self.local && !self.allow_disk_loss {
+            return Err(Stop::usage("lose-disk takes away a queen's data, so it runs only with --local or --allow-disk-loss"));
+        }
+        let is_routine = |one: Scenario| !one.is_local_only() && !matches!(one, Scenario::Restore | Scenario::LoseDisk);
         let is_in_all = |one: &&Scenario| self.all && **one != Scenario::Manual && (self.local || is_routine(**one));
         let mut drills: Vec<Step> = Vec::new();
         for &name in self.names.iter().chain(Scenario::value_variants().iter().filter(is_in_all)) {

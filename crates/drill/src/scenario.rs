@@ -39,7 +39,7 @@ pub(crate) enum Scenario {
     Manual,
     /// Kill two of three queens; no write may succeed
     LoseQuorum,
-    /// Destroy the leader's data, and replace that queen
+    /// Take away the leader's data; it must repair itself
     LoseDisk,
     /// Load the newest backup into a temporary cluster
     Restore,
@@ -51,7 +51,7 @@ impl Scenario {
     }
 
     pub(crate) fn is_local_only(self) -> bool {
-        matches!(self, Self::LoseQuorum | Self::LoseDisk)
+        self == Self::LoseQuorum
     }
 
     /// Whether this drill requires a queen to inject a fault into itself, which needs `drills.enabled`.
@@ -76,6 +76,7 @@ impl Scenario {
             (self.injects(), "3 queens"),
             (self.injects(), "drills.enabled"),
             (self == Self::KillLeader, "supervisor"),
+            (self == Self::LoseDisk, "repair.enabled"),
             (self == Self::Restore, "backup.every"),
             (self.is_local_only(), "--local"),
         ];
@@ -95,7 +96,7 @@ impl Scenario {
             Self::Restore => unreachable!("it has no fault and no canaries, so the session runs it without a `Trial`"),
             Self::Manual => manual::manual(trial).boxed_local(),
             Self::LoseQuorum => destructive::lose_quorum(trial).boxed_local(),
-            Self::LoseDisk => destructive::lose_disk(trial).boxed_local(),
+            Self::LoseDisk => process::lose_disk(trial).boxed_local(),
         }
     }
 }

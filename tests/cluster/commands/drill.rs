@@ -58,7 +58,8 @@ fn long_check_every_drill_passes_on_the_segments_storage_engine() {
 fn listing_drills_and_a_dry_run_need_no_cluster() {
     let list = Command::antfarm(["drill", "list", "--json"]).run().exits(0).json();
     assert_eq!(list["drills"].as_array().map(Vec::len), Some(12));
-    assert_eq!(drill(&list, "lose-disk")["needs"][0], "--local");
+    assert_eq!(drill(&list, "lose-quorum")["needs"][0], "--local");
+    assert_eq!(drill(&list, "lose-disk")["needs"][2], "repair.enabled");
     let plan = Command::antfarm(["drill", "run", "manual", "transfer", "--local", "--dry-run", "--json"])
         .run()
         .exits(0)

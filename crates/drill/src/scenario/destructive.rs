@@ -1,4 +1,4 @@
-//! Drills that could endanger users' work, and therefore run only on the temporary cluster.
+//! A drill that could endanger users' work, and therefore runs only on the temporary cluster.
 
 use anyhow::{Context, ensure};
 
@@ -38,40 +38,7 @@ pub(super) async fn lose_quorum(trial: &mut Trial<'_>) -> anyhow::Result<String>
     Ok(format!("queens {first} and {second} were dead for {}, and {acked} writes succeeded meanwhile", since(start)))
 }
 
-/// Destroys the leader's data, and replaces that queen by the procedure "Replace a queen" in `docs/membership.md`.
-pub(super) async fn lose_disk(trial: &mut Trial<'_>) -> anyhow::Result<String> {
-    let (local, before, session) = (local(trial)?, trial.before.clone(), trial.session);
-    let (client, within, queen_index) = (&session.queens.client, session.plan.recovery, before.leader);
-    let members = &session.queens.cluster.cluster.members;
-    let old = before.leader_id();
-    let new = before.queens.iter().map(|queen| queen.member).max().unwrap_or(0) + 1;
-    let join = before.followers(0).into_iter().map(|queen_index| members[queen_index].raft.clone()).collect();
-    let (config, old_pid) = (local.prepare_replacement(queen_index, new, join)?, local.pid(queen_index));
-    let start = trial.begin_fault(format!("destroy queen {old}")).await;
-    local.kill(queen_index)?;
-    wait::until("the queen did not die", within, async || {
-        (local.pid(queen_index) != old_pid).then_some(()).context("it runs")
-    })
-    .await?;
-    std::fs::remove_dir_all(&config.data_dir).context("cannot remove the queen's data")?;
-    trial.failover(before.term(), start, within).await?;
-    wait::until("the old member was not removed", within, async || match client.remove_member(old, false).await {
-        Err(error) if !error.is_not_found() => Err(error.into()),
-        Ok(()) | Err(_) => Ok(()),
-    })
-    .await?;
-    let (http, raft) = (&members[queen_index].http, &members[queen_index].raft);
-    wait::until("the replacement was not added", within, async || {
-        session.queens.status(queen_index).await?;
-        Ok(client.add_member(new, http, raft).await?)
-    })
-    .await?;
-    wait::until("the replacement was not promoted", within, async || Ok(client.promote_member(new).await?)).await?;
-    trial.end_fault();
-    Ok(format!("queen {old} lost its data, and queen {new} replaced it as a voter after {}", since(start)))
-}
-
-/// Returns the temporary cluster, and marks all queens as disturbed, since any may raise alarms in these drills.
+/// Returns the temporary cluster, and marks all queens as disturbed, since any may raise alarms in this drill.
 fn local<'a>(trial: &Trial<'a>) -> anyhow::Result<&'a Local> {
     trial.target(0..trial.before.queens.len());
     trial.session.local.context("this drill needs --local")

@@ -1,10 +1,10 @@
-//! Drills that kill, pause or restart a queen's process.
+//! Drills that kill, pause or restart a queen's process, with or without its data.
 
 use std::time::Duration;
 
 use antfarm_client::api::FaultKind;
 use antfarm_report::{format_ms, millis};
-use anyhow::{anyhow, ensure};
+use anyhow::{Context, anyhow, ensure};
 use tokio::time::timeout;
 
 use crate::health::Healthy;
@@ -59,6 +59,29 @@ pub(super) async fn rolling_restart(trial: &mut Trial<'_>) -> anyhow::Result<Str
         cluster = trial.recover().await?;
     }
     Ok(format!("queens {} came back as new processes and caught up, one at a time", members.join(", ")))
+}
+
+/// The leader restarts without its data, and must become a voter again by self-repair.
+pub(super) async fn lose_disk(trial: &mut Trial<'_>) -> anyhow::Result<String> {
+    let (before, queens, within) = (trial.before.clone(), trial.session.queens, trial.session.plan.recovery);
+    let member = before.leader_id();
+    let role = async || {
+        let redundancy = queens.at(before.followers(0)[0]).cluster_details().await?.redundancy;
+        redundancy.into_iter().flat_map(|all| all.members).find(|role| role.id == member).context("it is not a member")
+    };
+    let old = role().await?.generation;
+    let start = trial.inject(&before, before.leader, FaultKind::LoseDisk).await?;
+    new_process(trial, &before, before.leader).await?;
+    trial.failover(before.term(), start, within).await?;
+    let failure = format!("queen {member} was not repaired, and keeps its old data in `set-aside` in its data directory");
+    let new = wait::until(&failure, within, async || {
+        let role = role().await?;
+        ensure!(role.generation > old && role.replaces.is_none(), "see `antfarm cluster status`");
+        Ok(role.generation)
+    })
+    .await?;
+    trial.end_fault();
+    Ok(format!("queen {member} lost its data, and was a voter again in generation {new} after {}", since(start)))
 }
 
 async fn new_process(trial: &mut Trial<'_>, before: &Healthy, queen_index: usize) -> anyhow::Result<()> {

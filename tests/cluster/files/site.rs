@@ -35,6 +35,8 @@ impl Site {
         let site = Self::configure(s3, queens, foragers);
         site.launch();
         site.wait_for_stores(&vec!["same"; foragers]);
+        // If a retry of the first backup found a test's graph open, its files would never be deleted.
+        site.wait_for(&["cluster", "backups"], |list| list["backups"][0].is_object());
         site
     }
 

@@ -69,6 +69,7 @@ test("outputs are listed in pages and saved, but never shown as a page", async (
   await expect(page.getByRole("button", { name: "Download the bundle" })).toBeVisible();
   await page.getByRole("link", { name: "Cluster", exact: true }).click();
   await expect(page.getByRole("region", { name: "Object store" })).toContainText(/Statusreachable.*file:.*3 of 3/);
+  await expect(page.getByRole("region", { name: "Backups" })).toContainText(/Kept1, at most 24.*\.backup\.gz/);
   await expectAccessible(page);
   await page.screenshot({ path: info.outputPath("store.png"), fullPage: true });
 });

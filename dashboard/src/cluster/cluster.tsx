@@ -11,6 +11,7 @@ import { Table } from "../components/layout";
 import { Badge } from "../components/state";
 import { bytes, count } from "../format";
 import { link } from "../router";
+import { Backups } from "./backups";
 import { Charts, recentRate } from "./charts";
 import { Drills } from "./drills";
 import { Leaders } from "./leaders";
@@ -71,6 +72,7 @@ export function Cluster(): JSX.Element {
       {history.data && <Charts samples={history.data.samples} nowMs={cluster.wall_ms - (cluster.wall_ms % 1_000)} />}
       <Drills />
       <Store />
+      <Backups />
     </>
   );
 }

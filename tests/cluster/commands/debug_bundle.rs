@@ -24,7 +24,7 @@ fn path(scratch: &Scratch, name: &str) -> String {
 
 #[test]
 fn a_bundle_of_a_secure_cluster_has_no_secrets_arguments_results_or_failure_messages() {
-    let (dev, scratch) = (Dev::start_secure(), Scratch::new());
+    let (dev, scratch) = (Dev::start_secure_with(&["--allow-shell"]), Scratch::new());
     let graph = json!({"id": "payroll", "nodes": {
         "copy": {"tool": "echo", "args": "PLANTED-argument"},
         "print": {"run": "echo PLANTED-result; echo PLANTED-log >&2"},

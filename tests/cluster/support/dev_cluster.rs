@@ -76,7 +76,12 @@ impl Dev {
     /// Starts `dev --secure`, and waits until its three foragers are ready. [`Dev::command`] then uses the cluster's
     /// `client.env`.
     pub(crate) fn start_secure() -> Self {
-        let dev = Self::start(&["--secure"]);
+        Self::start_secure_with(&[])
+    }
+
+    /// Like [`Dev::start_secure`], with more arguments.
+    pub(crate) fn start_secure_with(arguments: &[&str]) -> Self {
+        let dev = Self::start(&[&["--secure"], arguments].concat());
         wait_until("three ready foragers", GRAPH_TIMEOUT, || {
             let listed = dev.command(&["forager", "list", "--json"]).run();
             ensure!(listed.code == Some(0), "{}", listed.stderr);

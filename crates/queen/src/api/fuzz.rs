@@ -138,6 +138,17 @@ fn arbitrary_membership_bodies_decode_without_panic_in_bounded_memory() {
 }
 
 #[test]
+fn arbitrary_drill_reports_decode_without_panic_in_bounded_memory() {
+    const SMALLEST: &str = r#"["","",0]"#;
+    Target::new(FOLDER, "arbitrary_drill_reports_decode_without_panic_in_bounded_memory")
+        .sample(r#"{"state": "failed", "results": [{"name": "a", "state": "passed", "trials": 1, "detail": "x"}]}"#)
+        .tokens(TOKENS)
+        .takes(GROWTH * size_of::<antfarm_api::views::DrillResultView>() / SMALLEST.len())
+        .dense(|elements| format!(r#"{{"state":"","results":[{}]}}"#, vec![SMALLEST; elements].join(",")).into())
+        .run(|bytes| json::<antfarm_api::requests::DrillReportRequest>(bytes).ok(), |_, report| drop(report));
+}
+
+#[test]
 fn arbitrary_transfer_bodies_and_peer_responses_decode_without_panic() {
     Target::new(FOLDER, "arbitrary_transfer_bodies_and_peer_responses_decode_without_panic")
         .samples(["{\"to\": 3}", "", "{\"to\": null}"])

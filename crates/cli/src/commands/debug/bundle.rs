@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io;
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
@@ -58,6 +59,7 @@ impl Bundle {
         for queen in &queens {
             for (part, error) in &queen.errors {
                 let (address, error) = (&queen.address, collect::describe(error));
+                let error = error.trim_start_matches(&format!("{address}: "));
                 console.notice(&escape::line(&format!("warning: no {part} from {address}: {error}")));
             }
         }
@@ -73,8 +75,9 @@ fn draft(path: &Path) -> io::Result<NamedTempFile> {
     if path.symlink_metadata().is_ok() {
         return Err(io::Error::other("it already exists"));
     }
-    // Keep only the error's kind, because its text names the temporary file.
-    NamedTempFile::new_in(path.parent().unwrap_or(path)).map_err(|error| error.kind().into())
+    // `NamedTempFile::new_in` would add the temporary name to an error.
+    let create = |draft: &Path| File::options().write(true).create_new(true).mode(0o600).open(draft);
+    tempfile::Builder::new().make_in(path.parent().unwrap_or(path), create)
 }
 
 fn summary(queen: &QueenReport) -> Value {

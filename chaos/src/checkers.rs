@@ -67,6 +67,7 @@ mod s39_success_has_cause;
 mod s40_committed_files;
 mod s41_needed_objects;
 mod s42_transfers;
+mod s43_repairs;
 #[cfg(test)]
 mod sample;
 
@@ -150,6 +151,7 @@ const CHECKERS: &[Checker] = &[
     s40_committed_files::check,
     s41_needed_objects::check,
     s42_transfers::check,
+    s43_repairs::check,
     l1_leader::check,
     l2_progress::check,
     l3_no_forager::check,

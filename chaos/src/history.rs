@@ -19,7 +19,9 @@ mod schedule;
 mod workflow;
 
 pub(crate) use attempt::{AttemptName, AttemptStep, ClosedBy, HostileEnd, OpenAttempt};
-pub(crate) use consensus::{Ballot, Claim, DiskStep, EntryId, Membership, Progress, Span};
+pub(crate) use consensus::{
+    Ballot, Claim, DiskStep, EntryId, Membership, NOT_ADMITTED, Progress, Span, identity, split_identity,
+};
 pub(crate) use event_log::Event;
 pub(crate) use evidence::{Evidence, Op, Outcome, Success};
 pub(crate) use files::{FileSet, ObjectEvent};

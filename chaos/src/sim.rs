@@ -37,6 +37,7 @@ mod panics;
 mod plan;
 mod process;
 mod programs;
+mod repairs;
 mod report;
 pub(crate) mod requests;
 pub(crate) mod restores;

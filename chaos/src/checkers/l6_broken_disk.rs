@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Violation;
 use super::l1_leader::{self, check_goal};
-use crate::history::{Claim, DiskStep, Evidence, Goal, QueenStatus, What};
+use crate::history::{Claim, DiskStep, Evidence, Goal, QueenStatus, What, split_identity};
 
 const PROPERTY: &str = "L6 a leader without a disk";
 
@@ -16,6 +16,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
     let mut broken = BTreeMap::new();
     for record in &evidence.records {
         if let What::Disk { queen, life, step } = &record.what {
+            let (queen, _) = &split_identity(*queen);
             match step {
                 DiskStep::Failed { .. } => {
                     broken.entry((*queen, *life)).or_insert(record.at_us);
@@ -50,7 +51,7 @@ fn leader(what: &What) -> Option<(u16, u32)> {
     if let What::Status(QueenStatus { queen, life, leads: true, .. }) = what {
         Some((*queen, *life))
     } else if let What::Claim { queen, life, claim: Claim::Committed { .. } | Claim::Dispatched { .. } } = what {
-        Some((*queen, *life))
+        Some((split_identity(*queen).0, *life))
     } else {
         None
     }

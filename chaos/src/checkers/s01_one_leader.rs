@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Violation;
-use crate::history::{Claim, Evidence, QueenStatus, What};
+use crate::history::{Claim, Evidence, QueenStatus, What, split_identity};
 
 /// Identifies leaders from polled metrics, log messages and dispatched assignments.
 pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
@@ -14,7 +14,7 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
         } else if let What::Status(QueenStatus { queen, life, epoch, leads: true }) = &record.what {
             (*queen, *life, *epoch)
         } else if let What::Claim { queen, life, claim: Claim::Dispatched { epoch, .. } } = &record.what {
-            (*queen, *life, *epoch)
+            (split_identity(*queen).0, *life, *epoch)
         } else {
             continue;
         };

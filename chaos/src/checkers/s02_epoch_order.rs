@@ -1,10 +1,10 @@
-//! S2: a queen's epoch and a forager's highest seen epoch never decrease, even across restarts. Terms never decrease
-//! along the log.
+//! S2: the epoch of a Raft identity and a forager's highest seen epoch never decrease, even across restarts. Terms never
+//! decrease along the log.
 
 use std::collections::BTreeMap;
 
 use super::Violation;
-use crate::history::{Evidence, Progress, QueenStatus, What};
+use crate::history::{Evidence, Progress, QueenStatus, What, split_identity};
 
 const PROPERTY: &str = "S2 epoch order";
 
@@ -15,13 +15,18 @@ pub(super) fn check(evidence: &Evidence) -> Result<(), Violation> {
 
 fn epochs_never_decrease(evidence: &Evidence) -> Result<(), Violation> {
     let mut highest: BTreeMap<String, u64> = BTreeMap::new();
+    let mut identities = BTreeMap::new(); // the Raft identity of each queen process
     for record in &evidence.records {
-        let (who, epoch) = if let What::Status(QueenStatus { queen, epoch, .. }) = &record.what {
-            (format!("queen-{queen}"), *epoch)
+        if let What::Disk { queen, life, .. } = &record.what {
+            identities.insert((split_identity(*queen).0, *life), *queen);
+        }
+        let name = |queen: &u16, life: &u32| format!("queen-{}", identities.get(&(*queen, *life)).unwrap_or(queen));
+        let (who, epoch) = if let What::Status(QueenStatus { queen, life, epoch, .. }) = &record.what {
+            (name(queen, life), *epoch)
         } else if let What::Learnt { forager, epoch, .. } = &record.what {
             (forager.clone(), *epoch)
-        } else if let What::Progress(Progress { queen, term, .. }) = &record.what {
-            (format!("the vote of queen-{queen}"), *term)
+        } else if let What::Progress(Progress { queen, life, term, .. }) = &record.what {
+            (format!("the vote of {}", name(queen, life)), *term)
         } else {
             continue;
         };

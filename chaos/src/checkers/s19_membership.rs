@@ -1,4 +1,4 @@
-//! S19: voters change one at a time or through a joint configuration, and a queen that lost its disk never votes again.
+//! S19: voters change one at a time or through a joint configuration, and an identity that lost its disk never votes again.
 //!
 //! All queens must see the same configuration at an index, each configuration must have voters, and the quorums of
 //! successive configurations must intersect. This does not check that the reachable members still form a quorum after a
@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::Violation;
 use super::disks::{self, Disks};
-use crate::history::{Claim, DiskStep, Evidence, Membership, What};
+use crate::history::{Claim, DiskStep, Evidence, Membership, NOT_ADMITTED, What, split_identity};
 
 const PROPERTY: &str = "S19 membership";
 
@@ -59,6 +59,16 @@ fn no_vote_after_losing_a_disk(evidence: &Evidence) -> Result<(), Violation> {
                 wiped.remove(queen)
             };
         }
+        if let What::Disk {
+            queen,
+            step: step @ (DiskStep::Voted(_) | DiskStep::Kept { .. } | DiskStep::Snapshot { .. }),
+            ..
+        } = &record.what
+            && let (member, NOT_ADMITTED) = split_identity(*queen)
+        {
+            let what = format!("queen-{member} stored {step:?} on an empty disk, without a new Raft identity");
+            return Err(Violation::new(PROPERTY, what));
+        }
         disks::replay(&mut disks, &record.what);
         if let Some((queen, claim @ (Claim::Voted(_) | Claim::Matched { .. }), _)) = disks::claim(&disks, &record.what)
             && wiped.contains(&queen)
@@ -73,7 +83,7 @@ fn no_vote_after_losing_a_disk(evidence: &Evidence) -> Result<(), Violation> {
 #[cfg(test)]
 mod tests {
     use crate::checkers::sample::{BALLOT, assert_violates, claim, disk, sample_with};
-    use crate::history::{Claim, DiskStep, Membership, What};
+    use crate::history::{Claim, DiskStep, Membership, NOT_ADMITTED, What, identity};
 
     fn members(index: u64, voters: &[u16]) -> What {
         let voters = vec![voters.iter().copied().collect()];
@@ -88,6 +98,12 @@ mod tests {
     #[test]
     fn changing_several_voters_in_one_step_violates_s19() {
         assert_violates("S19", &sample_with(|sample| sample.add("queen-2", members(30, &[1, 4]))));
+    }
+
+    #[test]
+    fn storing_a_vote_before_admission_violates_s19() {
+        let vote = disk(identity(3, NOT_ADMITTED), DiskStep::Voted(BALLOT));
+        assert_violates("S19", &sample_with(|sample| sample.add("queen-3", vote)));
     }
 
     #[test]

@@ -5,6 +5,21 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
+/// Disks, claims, ballots and voters name a Raft identity: the member id plus this number for each generation.
+const PER_GENERATION: u16 = 100;
+
+/// The generation in the records of an empty disk that has replaced a lost one, until it is given a Raft identity.
+pub(crate) const NOT_ADMITTED: u16 = 600;
+
+pub(crate) fn identity(member: u16, generation: u16) -> u16 {
+    member + generation * PER_GENERATION
+}
+
+/// The member id and the generation of a Raft identity.
+pub(crate) fn split_identity(identity: u16) -> (u16, u16) {
+    (identity % PER_GENERATION, identity / PER_GENERATION)
+}
+
 /// Identifies a log entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct EntryId {

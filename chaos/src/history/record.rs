@@ -438,4 +438,6 @@ pub(crate) enum Goal {
     Maintenance,
     /// The store and the foragers hold no file that the cluster does not need, timed from the last late write.
     NoGarbage,
+    /// Every lost disk or dead voter is replaced, timed from the end of the faults.
+    Redundant,
 }

@@ -1,5 +1,6 @@
 //! Collects the records and the daemons' log lines of a simulated run.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -24,6 +25,8 @@ struct Inner {
     from_logs: u64,
     /// The features that were explicitly marked as having taken effect. Other features are inferred from the records.
     used: Features,
+    /// The Raft identity that each queen last started with.
+    identities: BTreeMap<u16, u16>,
 }
 
 #[derive(Debug)]
@@ -69,6 +72,14 @@ impl Collector {
         inner.from_logs += 1;
         drop(inner);
         self.write("logs", seq, what);
+    }
+
+    pub(super) fn set_identity(&self, queen: u16, identity: u16) {
+        self.inner().identities.insert(queen, identity);
+    }
+
+    pub(super) fn identity(&self, queen: u16) -> u16 {
+        self.inner().identities.get(&queen).copied().unwrap_or(queen)
     }
 
     pub(super) fn mark_used(&self, feature: Feature) {

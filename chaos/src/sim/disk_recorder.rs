@@ -1,12 +1,13 @@
 //! Records what becomes durable on a queen's disk.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use antfarm_replication::{StoredVote, stored_vote, term_of_record};
+use antfarm_replication::{StoredVote, split_raft_id, stored_generation, stored_vote, term_of_record};
 use antfarm_storage::{LogEngine, MemoryEngine, OnDurable, Record, StorageError};
 
 use super::collector::{Collector, RecordWriter};
-use crate::history::{Ballot, DiskStep, EntryId, Span, What};
+use crate::history::{Ballot, DiskStep, EntryId, NOT_ADMITTED, Span, What, identity};
 
 /// Records one queen's disk events across restarts. Clones share their state.
 #[derive(Clone)]
@@ -16,8 +17,11 @@ struct Inner {
     records: RecordWriter,
     queen: u16,
     life: u32,
-    /// The latest durable vote that the queen cast.
-    cast: Option<Ballot>,
+    collector: Collector,
+    /// Whether the current disk began empty, in place of a lost one.
+    is_replacement: bool,
+    /// The latest durable vote that each Raft identity cast.
+    cast: BTreeMap<u16, Ballot>,
     /// The last index in the newest snapshot, 0 without one.
     snapshot: u64,
 }
@@ -28,13 +32,25 @@ const READ_BYTES: usize = 1 << 20;
 impl DiskRecorder {
     pub(super) fn new(collector: &Collector, queen: u16) -> Self {
         let records = collector.writer(format!("disk-{queen}"));
-        Self(Arc::new(Mutex::new(Inner { records, queen, life: 0, cast: None, snapshot: 0 })))
+        Self(Arc::new(Mutex::new(Inner {
+            records,
+            queen,
+            life: 0,
+            collector: collector.clone(),
+            is_replacement: false,
+            cast: BTreeMap::new(),
+            snapshot: 0,
+        })))
     }
 
     /// Notes that the queen has started for the `life`-th time, with a snapshot that ends at index `snapshot`.
     pub(super) fn on_start(&self, life: u32, snapshot: u64) {
         let mut inner = self.inner();
         (inner.life, inner.snapshot) = (life, snapshot);
+    }
+
+    pub(super) fn set_replacement(&self, is_replacement: bool) {
+        self.inner().is_replacement = is_replacement;
     }
 
     /// Records a durable snapshot that ends at `index`, unless an equally new or newer snapshot is already recorded.
@@ -58,6 +74,11 @@ impl DiskRecorder {
             log.extend(spans(&records));
         }
         let mut inner = self.inner();
+        let generation = match stored_generation(engine) {
+            0 if inner.is_replacement => NOT_ADMITTED,
+            stored => stored,
+        };
+        inner.collector.set_identity(inner.queen, identity(inner.queen, generation));
         let ballot = engine.vote().as_deref().and_then(stored_vote).map(|vote| inner.ballot(vote));
         let (purged, snapshot) = (bounds.first.saturating_sub(1), inner.snapshot);
         inner.write(DiskStep::Found { ballot, log, purged, snapshot });
@@ -82,7 +103,7 @@ impl DiskRecorder {
         let Some(vote) = stored_vote(vote).filter(|vote| !vote.leads) else { return on_durable };
         self.when_durable(on_durable, move |inner| {
             let ballot = inner.ballot(vote);
-            inner.cast = Some(ballot);
+            inner.cast.insert(inner.identity(), ballot);
             inner.write(DiskStep::Voted(ballot));
         })
     }
@@ -117,16 +138,26 @@ impl DiskRecorder {
     }
 }
 
+/// The history's number for an id in a vote or a configuration.
+pub(super) fn identity_of(raft_id: u64) -> u16 {
+    let (member, generation) = split_raft_id(raft_id);
+    u16::try_from(member.0).map_or(u16::MAX, |member| identity(member, generation))
+}
+
 impl Inner {
+    fn identity(&self) -> u16 {
+        self.collector.identity(self.queen)
+    }
+
     /// Converts a stored vote to a ballot. If the stored vote only marks a leader as elected, prefers the vote that the
     /// queen cast in that term.
     fn ballot(&self, vote: StoredVote) -> Ballot {
-        let cast = self.cast.filter(|cast| vote.leads && cast.term == vote.term);
-        cast.unwrap_or(Ballot { term: vote.term, candidate: u16::try_from(vote.candidate).unwrap_or(u16::MAX) })
+        let cast = self.cast.get(&self.identity()).copied().filter(|cast| vote.leads && cast.term == vote.term);
+        cast.unwrap_or(Ballot { term: vote.term, candidate: identity_of(vote.candidate) })
     }
 
     fn write(&mut self, step: DiskStep) {
-        let (queen, life) = (self.queen, self.life);
+        let (queen, life) = (self.identity(), self.life);
         self.records.write(What::Disk { queen, life, step });
     }
 }

@@ -27,6 +27,8 @@ pub(super) enum Feature {
     Restore,
     Recovery,
     Files,
+    LostDisks,
+    Spares,
 }
 
 /// Each feature, with the percentage of seeds that draw it. Append new features, so that existing seeds keep their
@@ -50,6 +52,8 @@ const SHARES: &[(Feature, u64)] = &[
     (Feature::Restore, 20),
     (Feature::Recovery, 10),
     (Feature::Files, 40),
+    (Feature::LostDisks, 30),
+    (Feature::Spares, 15),
 ];
 
 /// A set of features.

@@ -8,6 +8,7 @@ use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Level, Metadata, Subscriber, level_filters::LevelFilter};
 
 use super::collector::Collector;
+use super::disk_recorder::identity_of;
 use super::process::SimulatedProcess;
 use super::sampler::numbered;
 use crate::history::{AttemptName, AttemptStep, Ballot, Claim, Membership, What};
@@ -71,7 +72,7 @@ impl Subscriber for LogSubscriber {
         if *event.metadata().level() <= Level::INFO {
             self.0.log_line(&process, &format!("{} {}{}", event.metadata().level(), parsed.message, parsed.fields));
         }
-        if let Some(what) = parsed.to_record(&process, self.0.now_us()) {
+        if let Some(what) = parsed.to_record(&process, &self.0) {
             self.0.note(what);
         }
     }
@@ -92,7 +93,7 @@ struct EventFields {
 
 impl EventFields {
     /// The history record for this log event, if it has one.
-    fn to_record(&self, process: &SimulatedProcess, now_us: u64) -> Option<What> {
+    fn to_record(&self, process: &SimulatedProcess, collector: &Collector) -> Option<What> {
         let number = |name| self.numbers.get(name).copied();
         let queen = || process.name().strip_prefix("queen-").and_then(|queen| queen.parse::<u16>().ok());
         let (forager, life) = (process.name().to_owned(), process.number());
@@ -105,8 +106,8 @@ impl EventFields {
             LEADS => Some(What::Leads { queen: queen()?, life, epoch: number("epoch")? }),
             LEARNED => Some(What::Learnt { epoch: number("epoch")?, forager, life }),
             VOTED => {
-                let ballot = Ballot { term: number("term")?, candidate: u16::try_from(number("candidate")?).ok()? };
-                Some(What::Claim { queen: queen()?, life, claim: Claim::Voted(ballot) })
+                let ballot = Ballot { term: number("term")?, candidate: identity_of(number("candidate")?) };
+                Some(What::Claim { queen: collector.identity(queen()?), life, claim: Claim::Voted(ballot) })
             }
             CONFIGURED => {
                 let membership = Membership { index: number("index")?, voters: vec![self.voters.clone()] };
@@ -119,11 +120,11 @@ impl EventFields {
                 forager: numbered(u32::try_from(number("forager")?).ok()?),
                 incarnation: number("incarnation")?,
                 // This is an upper bound, because the forager counts the lease from when it sent the heartbeat.
-                until_us: now_us + number("lease_ms")? * 1_000,
+                until_us: collector.now_us() + number("lease_ms")? * 1_000,
             }),
             SENT => {
                 let claim = Claim::Dispatched { epoch: number("epoch")?, fence: number("fence")? };
-                Some(What::Claim { queen: queen()?, life, claim })
+                Some(What::Claim { queen: collector.identity(queen()?), life, claim })
             }
             BEGINS => step(AttemptStep::Starts { epoch: number("epoch")? }),
             CONFIRMED => step(AttemptStep::Confirmed),
@@ -157,7 +158,11 @@ impl Visit for EventFields {
         }
         if field.name() == "voters" {
             let text = format!("{value:?}");
-            self.voters = text.split(|digit: char| !digit.is_ascii_digit()).filter_map(|id| id.parse().ok()).collect();
+            self.voters = text
+                .split(|digit: char| !digit.is_ascii_digit())
+                .filter_map(|id| id.parse().ok())
+                .map(identity_of)
+                .collect();
         }
         // Writing to a `String` cannot fail.
         let _ = if field.name() == "message" {

@@ -25,6 +25,7 @@ use super::limits::LimitsSetup;
 use super::network::{Fabric, Host, net};
 use super::process::{Runtime, SimulatedProcess};
 use super::programs::Programs;
+use super::repairs::SPARE_AFTER;
 use super::settings::SettingsVariation;
 use crate::random::Random;
 
@@ -57,6 +58,7 @@ pub(super) struct Machine {
     secret: Option<&'static str>,
     limited: Option<LimitsSetup>,
     auto_prefetch: bool,
+    self_repair: bool,
     /// Records a queen's disk events. Unused on a forager's machine.
     disk_recorder: DiskRecorder,
     disk: SimulatedDisk,
@@ -90,6 +92,8 @@ struct State {
     programs: SimulatedProcess,
     keeper: SimulatedKeeper,
     boots: u32,
+    /// Whether the queen runs on a disk that it had lost, and that the cluster may have replaced.
+    has_old_disk: bool,
     /// Whether the machine is suspended. A daemon that is started meanwhile stays paused.
     is_suspended: bool,
     has_power: bool,
@@ -112,6 +116,7 @@ pub(super) struct MachineParts {
     pub(super) secret: Option<&'static str>,
     pub(super) limited: Option<LimitsSetup>,
     pub(super) auto_prefetch: bool,
+    pub(super) self_repair: bool,
     pub(super) files: Option<MachineFiles>,
 }
 
@@ -131,6 +136,7 @@ impl Machine {
             secret,
             limited,
             auto_prefetch,
+            self_repair,
             files,
         } = place;
         let health = Health::default();
@@ -145,6 +151,7 @@ impl Machine {
             programs,
             keeper,
             boots: 1,
+            has_old_disk: false,
             is_suspended: false,
             has_power: true,
             failed_before: 0,
@@ -162,6 +169,7 @@ impl Machine {
             secret,
             limited,
             auto_prefetch,
+            self_repair,
             disk_recorder,
             disk,
             ledger,
@@ -355,6 +363,7 @@ impl Machine {
         if let (Some(limited), Daemon::Queen(_, variation)) = (self.limited, &self.daemon) {
             limited.configure_queen(&mut config.1, *variation, start_number);
         }
+        (config.1.repair_enabled, config.1.spare_after) = (self.self_repair, Some(SPARE_AFTER));
         let handle = self.handle.clone();
         let position = move || {
             let handle = handle.lock().unwrap_or_else(PoisonError::into_inner).clone()?;

@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
-pub(super) use spare_queens::remove_spare_queens;
+pub(super) use spare_queens::{MemberChange, remove_spare_queens};
 
 use super::disk::FailureMode;
 use super::harness::Harness;

@@ -21,8 +21,15 @@ const LONG_STALL: Duration = Duration::from_secs(6);
 /// In a series of seeds, one in this many runs on slow links and disks.
 const SLOW_EVERY: u64 = 20;
 
-const RECONFIGURING: [Feature; 5] =
-    [Feature::Files, Feature::Limits, Feature::Prefetch, Feature::AutoPrefetch, Feature::VariedSettings];
+const RECONFIGURING: [Feature; 7] = [
+    Feature::LostDisks,
+    Feature::Spares,
+    Feature::Files,
+    Feature::Limits,
+    Feature::Prefetch,
+    Feature::AutoPrefetch,
+    Feature::VariedSettings,
+];
 
 const DISASTERS: [Feature; 2] = [Feature::Restore, Feature::Recovery];
 

@@ -146,6 +146,7 @@ impl Restorer<'_> {
         self.sleep_up_to(5_000).await;
         self.clean_up(leftovers, &restored)?;
 
+        super::repairs::await_redundancy(&self.harness, self.plan).await;
         self.await_catch_up().await?;
         let fresh = format!("fresh-restored-{}", self.cluster);
         closing::await_service(&self.harness, &mut self.records, &self.harness.queen_ids(), &fresh).await;

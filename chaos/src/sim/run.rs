@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use antfarm_client::views::ToolDefinition;
 use antfarm_model::FeatureLevel;
+use antfarm_replication::Failure;
 use antfarm_scheduler::State;
 use anyhow::{Context, ensure};
 use serde_json::Value;
@@ -25,7 +26,7 @@ use super::plan::{CALM, Minority, Plan};
 use super::process::Runtime;
 use super::restores::Backups;
 use super::world::{MODEL_SLOTS, SLOTS, build, programs};
-use super::{budget, closing, files, hang, mistakes, nemesis, restores, sampler, upgrade};
+use super::{budget, closing, files, hang, mistakes, nemesis, repairs, restores, sampler, upgrade};
 use crate::history::{Evidence, Phase, Plan as Planned, What};
 use crate::random::Random;
 pub(super) use operators::Operators;
@@ -123,13 +124,14 @@ async fn run_phases(harness: &Harness, plan: &Plan, exited: mpsc::UnboundedRecei
     }
     mistakes::make_under_load(harness, plan, &mut records).await;
     budget::lower(harness, plan);
-    nemesis::inject_all(harness, &plan.faults).await;
+    repairs::lose_disks_during(harness, plan, nemesis::inject_all(harness, &plan.faults)).await;
     if harness.spare_queens().iter().any(|spare| spare.start_count() > 0) {
         for queen in harness.queens() {
             queen.start();
         }
         nemesis::remove_spare_queens(harness).await?;
     }
+    repairs::replace_by_spare(harness, plan).await?;
     check_majority(harness, plan, &mut records, &mut random).await;
     if plan.has(Feature::HangingDisk) {
         heal(harness).await?;
@@ -265,11 +267,18 @@ async fn restart_exited(harness: Harness, mut exited: mpsc::UnboundedReceiver<Ex
     let mut records = harness.collector.writer("warden");
     while let Some(Exit { machine, start_number, why }) = exited.recv().await {
         let Some(machine) = harness.all_machines().find(|one| one.number == machine).cloned() else { continue };
+        let awaits_restart = machine.with_queen(|handle, _| handle.awaits_restart()) == Some(true);
         let Some(disk_failed) = machine.reap(start_number) else { continue };
+        if awaits_restart {
+            machine.start();
+            continue;
+        }
         if machine.is_exit_expected() {
             continue;
         }
-        if !disk_failed {
+        if machine.has_old_disk() && why == Failure::Removed.to_string() {
+            machine.lose_disk(); // as the message advises
+        } else if !disk_failed {
             records.write(What::Died { process: machine.name.clone(), life: start_number, status: why });
         }
         tokio::spawn(start_again(machine));

@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use antfarm_model::MemberId;
 use antfarm_queen::QueenHandle;
-use antfarm_replication::{ReplicaStatus, term_of_record};
+use antfarm_replication::{Redundancy, ReplicaStatus, term_of_record};
 use antfarm_scheduler::State;
 use antfarm_storage::{LogEngine, QueueLength};
 
 use super::collector::RecordWriter;
 use super::engine::SimulatedEngine;
 use super::harness::Harness;
-use crate::history::{AttemptName, Claim, ClosedBy, EntryId, Membership, OpenAttempt, Progress, What};
+use crate::history::{AttemptName, Claim, ClosedBy, EntryId, Membership, OpenAttempt, Progress, What, identity};
 
 /// The sampling interval.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -72,11 +72,12 @@ impl Sampler {
         let status = handle.status();
         let leads = handle.leads();
         self.note_progress(queen, life, &status, leads);
-        self.note_members(queen, &status);
+        let roles = handle.redundancy();
+        self.note_members(queen, &status, &roles);
         self.note_queues(&format!("queen-{queen}"), handle.queues());
         self.note_applied(queen, life, status.applied_index.0, engine);
         if leads {
-            self.note_claims(queen, life, &status, engine);
+            self.note_claims(identity(queen, roles.generation), life, &status, &roles, engine);
         }
         handle.read(|state| self.note_losses(state));
     }
@@ -101,13 +102,13 @@ impl Sampler {
         }
     }
 
-    fn note_members(&mut self, queen: u16, status: &ReplicaStatus) {
+    fn note_members(&mut self, queen: u16, status: &ReplicaStatus, roles: &Redundancy) {
         let index = status.configuration_index.0;
         // Skip a membership entry that is not yet applied, because it may still be truncated and replaced.
         if index > status.applied_index.0 || self.known.configuration.get(&queen) == Some(&index) {
             return;
         }
-        let voters = status.members.iter().filter(|(_, member)| member.voter).map(|(id, _)| small(*id));
+        let voters = status.members.iter().filter(|(_, member)| member.voter).map(|(id, _)| identity_in(roles, *id));
         let voters: BTreeSet<u16> = voters.collect();
         if !voters.is_empty() {
             self.known.configuration.insert(queen, index);
@@ -147,10 +148,17 @@ impl Sampler {
     }
 
     /// Records the followers' matched indexes and the commit index, as a leader reports them.
-    fn note_claims(&mut self, leader: u16, life: u32, status: &ReplicaStatus, engine: &SimulatedEngine) {
+    fn note_claims(
+        &mut self,
+        leader: u16,
+        life: u32,
+        status: &ReplicaStatus,
+        roles: &Redundancy,
+        engine: &SimulatedEngine,
+    ) {
         for (id, member) in status.members.iter().filter(|(id, _)| **id != status.member) {
             let Some(upto) = member.matched_index.map(|index| index.0) else { continue };
-            let (queen, term) = (small(*id), status.term);
+            let (queen, term) = (identity_in(roles, *id), status.term);
             if self.known.matched.insert((leader, queen), (term, upto)) != Some((term, upto)) {
                 // Use start count 0, because the leader does not know which of the follower's processes sent the
                 // acknowledgement.
@@ -203,6 +211,6 @@ pub(super) fn numbered(forager: u32) -> String {
     format!("forager number {forager}")
 }
 
-fn small(id: MemberId) -> u16 {
-    u16::try_from(id.0).unwrap_or(u16::MAX)
+fn identity_in(roles: &Redundancy, id: MemberId) -> u16 {
+    u16::try_from(id.0).map_or(u16::MAX, |member| identity(member, roles.members[&id].generation))
 }

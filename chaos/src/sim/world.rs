@@ -38,7 +38,7 @@ const LEASE_HEARTBEAT: &str = "300ms";
 const KILL_GRACE: &str = "500ms";
 
 /// The number of spare queens. Their ids follow those of the initial members.
-const SPARE_QUEENS: u16 = 3;
+const SPARE_QUEENS: u16 = 4;
 
 /// The base of the foragers' host numbers. Forager `n` has this number plus `n`, and the impostor has the base itself.
 pub(super) const FORAGER_HOSTS: u16 = 10;
@@ -69,6 +69,7 @@ pub(super) fn build(plan: &Plan, time: Time, collector: Collector) -> (Harness, 
             exits: exits.clone(),
             secret: super::tokens::secret(plan),
             limited: plan.limited,
+            self_repair: plan.has(Feature::LostDisks),
             auto_prefetch: plan.has(Feature::AutoPrefetch),
             files: files.as_ref().map(|files| files.of_machine(plan, &collector, host)),
             random: Random::new(random.next()),

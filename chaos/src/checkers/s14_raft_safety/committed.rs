@@ -1,11 +1,11 @@
 //! An entry that a leader reports as committed is on a quorum of disks, and in the log of every later leader.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::super::Violation;
 use super::super::disks::{self, Disks};
 use super::violation;
-use crate::history::{Claim, EntryId, Evidence, What};
+use crate::history::{Claim, EntryId, Evidence, What, split_identity};
 
 /// The number of low bits of an epoch that hold the Raft term. The higher bits hold the cluster's generation, which a
 /// restore raises.
@@ -33,14 +33,18 @@ pub(super) fn on_a_quorum(evidence: &Evidence) -> Result<(), Violation> {
 pub(super) fn in_every_leaders_log(evidence: &Evidence) -> Result<(), Violation> {
     let mut disks = Disks::new();
     let mut committed: BTreeSet<(u64, u64)> = BTreeSet::new(); // (term, index) of each entry
+    let mut identities = BTreeMap::new(); // each member's current Raft identity
     for record in &evidence.records {
+        if let What::Disk { queen, .. } = &record.what {
+            identities.insert(split_identity(*queen).0, *queen);
+        }
         disks::replay(&mut disks, &record.what);
         if let Some((_, Claim::Committed { upto }, _)) = disks::claim(&disks, &record.what) {
             committed.insert((upto.term, upto.index));
         }
         let What::Leads { queen, epoch, .. } = &record.what else { continue };
         let term = epoch & ((1 << TERM_BITS) - 1);
-        let Some(disk) = disks.get(queen) else { continue };
+        let Some(disk) = identities.get(queen).and_then(|identity| disks.get(identity)) else { continue };
         let last = committed.range(..(term, 0)).next_back().map(|(term, index)| EntryId { index: *index, term: *term });
         if let Some(last) = last.filter(|last| !disk.holds(*last)) {
             let what = format!("queen-{queen} leads in term {term} without {last:?}, which was committed before");

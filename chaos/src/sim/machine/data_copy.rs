@@ -24,11 +24,37 @@ impl DataCopy {
 impl Machine {
     /// Copies the queen's durable data. Returns `None` unless this machine is a running queen.
     pub(in crate::sim) fn copy_data(&self) -> Option<DataCopy> {
+        let log = self.state().engine.as_ref()?.after_crash(0);
+        self.copy_with(log)
+    }
+
+    /// Cuts the queen's power and gives it an empty disk. Returns the old data.
+    pub(in crate::sim) fn lose_disk(&self) -> Option<DataCopy> {
+        self.cut_power();
+        let log = std::mem::replace(&mut self.state().durable, MemoryEngine::held());
+        let old = self.copy_with(log);
+        self.wipe_data().expect("memory does not fail");
+        self.disk_recorder.set_replacement(true);
+        old
+    }
+
+    /// Cuts the queen's power and puts back a disk that it had lost.
+    pub(in crate::sim) fn return_disk(&self, old: DataCopy) {
+        self.cut_power();
+        self.restore_data(old);
+        self.disk_recorder.set_replacement(false);
+        self.state().has_old_disk = true;
+    }
+
+    pub(in crate::sim) fn has_old_disk(&self) -> bool {
+        self.state().has_old_disk
+    }
+
+    fn copy_with(&self, log: MemoryEngine) -> Option<DataCopy> {
         let Daemon::Queen(config, _) = &self.daemon else { return None };
         let (folder, files) = (config.data_dir.join(SNAPSHOTS), self.disk.files());
         let paths = files.list(&folder).ok()?.into_iter().map(|name| folder.join(name));
         let snapshots = paths.filter_map(|path| Some((path.clone(), files.read(&path).ok()?))).collect();
-        let log = self.state().engine.as_ref()?.after_crash(0);
         Some(DataCopy { log, newest_snapshot: self.disk.newest_snapshot(&folder), folder, snapshots })
     }
 

@@ -24,7 +24,9 @@ impl Machine {
         files.create_folders(&folder)?;
         files.list(&folder)?.iter().try_for_each(|name| files.remove(&folder.join(name)))?;
         files.sync_folder(&folder)?;
-        self.state().durable = MemoryEngine::held();
+        self.disk_recorder.set_replacement(false);
+        let mut state = self.state();
+        (state.durable, state.has_old_disk) = (MemoryEngine::held(), false);
         Ok(())
     }
 

@@ -59,17 +59,18 @@ async fn remove_spare_queen(harness: &Harness, spare: &Arc<Machine>, until: Inst
     was_removed
 }
 
-/// A membership change: add, promote or remove.
+/// A membership change: add, mark as a spare, promote or remove.
 #[derive(Debug, Clone, Copy)]
-enum MemberChange {
+pub(in crate::sim) enum MemberChange {
     Add,
+    Mark,
     Promote,
     Remove,
 }
 
 impl MemberChange {
     /// Retries the change until it succeeds or `until` passes. Returns whether it succeeded.
-    async fn retry_until(self, harness: &Harness, spare: Host, until: Instant) -> bool {
+    pub(in crate::sim) async fn retry_until(self, harness: &Harness, spare: Host, until: Instant) -> bool {
         let client = harness.client(&harness.queen_ids(), TIMEOUT);
         while Instant::now() < until {
             if self.request(&client, spare).await.is_ok() {
@@ -84,6 +85,7 @@ impl MemberChange {
         let id = u64::from(spare.0);
         match self {
             Self::Add => client.add_member(id, &http(spare.0), &spare.address(RAFT_PORT)).await.map(drop),
+            Self::Mark => client.set_spare(id, true).await.map(drop),
             Self::Promote => client.promote_member(id).await.map(drop),
             Self::Remove => match client.remove_member(id, false).await {
                 Err(ClientError::Refused(problem)) if problem.status == 404 => Ok(()), // removed, or never added

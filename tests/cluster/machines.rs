@@ -10,4 +10,5 @@ mod guide_followed;
 mod leader_cut_off;
 mod leader_one_way;
 mod leader_reset;
+mod repairs;
 mod site;

@@ -121,6 +121,11 @@ fn every_drill_passes(site: &Site, trials: u32) {
     start_drill(site, &format!("--all --trials {trials}"));
     assert_eq!(finish_drill(site, trials)["drills"].as_array().map(Vec::len), Some(8));
     run_manual_drill(site, trials);
+    start_drill(site, &format!("lose-disk --allow-disk-loss --trials {trials}"));
+    finish_drill(site, trials);
+    for queen in QUEENS {
+        site.shell(queen, "while [ -e /var/lib/antfarm/queen/set-aside ]; do sleep 0.1; done");
+    }
     assert_work_was_undisturbed(site);
 }
 

@@ -1,6 +1,7 @@
 //! Backup, restore and recovery, as docs/backup.md describes them.
 
 mod review;
+mod self_repair;
 mod under_load;
 
 use std::fs;

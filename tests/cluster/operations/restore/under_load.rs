@@ -1,4 +1,4 @@
-//! Measures backup, restore and recovery of a large state while a client keeps writing.
+//! Measures backup, restore, recovery and repair of a large state while a client keeps writing.
 //!
 //! `ANTFARM_OPEN_NODES` sets the number of nodes, which defaults to a million. Run with `--nocapture` to see the
 //! figures.
@@ -11,6 +11,7 @@ use antfarm_testkit::{Cluster, wait_until};
 use anyhow::ensure;
 use serde_json::{Map, Value, json};
 
+use super::self_repair::{REPAIR, await_repair, restart_empty};
 use super::{get, offline, path, run_graph, wipe};
 use crate::support::fixtures::{GRAPH_TIMEOUT, append, single};
 
@@ -20,7 +21,7 @@ const GRAPHS: usize = 10;
 /// the number of nodes.
 fn large_cluster() -> (Cluster, usize) {
     let nodes = std::env::var("ANTFARM_OPEN_NODES").map_or(1_000_000, |text| text.parse().expect("a number"));
-    let cluster = Cluster::spec().default_timeouts().exclusive().foragers(2).start();
+    let cluster = Cluster::spec().default_timeouts().exclusive().foragers(2).queen_settings(REPAIR).start();
     cluster.put_tool("absent", r#"{"cost_class": "cpu", "effects": "pure"}"#);
     for graph in 0..GRAPHS {
         let node = |number: usize| {
@@ -184,4 +185,24 @@ fn long_check_recovery_from_two_lost_disks_succeeds_under_load() {
         lost.iter().map(|write| &write.id).eq(tail.iter().map(|write| &write.id)),
         "only the latest writes may be lost"
     );
+}
+
+#[test]
+#[ignore = "long: repairs queens with a million open nodes"]
+fn long_check_wiped_queens_repair_themselves_under_load() {
+    let (cluster, nodes) = large_cluster();
+    let ((), writes) = Load::run(&cluster, |load| {
+        for queen in cluster.followers() {
+            load.await_more(200);
+            timed(&format!("from a wipe to full redundancy, with {nodes} open nodes"), || {
+                restart_empty(&cluster, &[queen]);
+                await_repair(queen);
+            });
+        }
+    });
+    println!("longest of {} writes: {:.1?}", writes.len(), writes.iter().map(|write| write.took).max());
+    for write in &writes {
+        cluster.wait_for_success(&write.id, GRAPH_TIMEOUT);
+    }
+    cluster.agrees();
 }

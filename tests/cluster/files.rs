@@ -6,6 +6,7 @@ mod cache;
 mod cancel;
 mod commands;
 mod gateway;
+mod history;
 mod isolation;
 mod logs;
 mod machine;

@@ -35,6 +35,10 @@ fn check_objects(evidence: &Evidence) -> anyhow::Result<()> {
             bail!("{key} was deleted, and the kept backup {backup} needs it");
         }
         let ObjectEvent::Deleted { key, cluster, applied } = event else { continue };
+        if let Some(archived) = key.strip_prefix("archive/") {
+            ensure!(archived.starts_with(cluster), "the cluster {cluster} deleted {key} of another cluster's archive");
+            continue;
+        }
         let is_own = key.starts_with(cluster);
         ensure!(is_own || pruning.contains(cluster), "the cluster {cluster} deleted {key} without a prune");
         ensure!(!is_own || key.contains("/graphs/") || key.contains("/backups/"), "a cluster deleted its own {key}");

@@ -31,6 +31,8 @@ impl Operation {
             | Self::ShowRestore
             | Self::ShowPosition
             | Self::ListGraphs
+            | Self::ListArchivedGraphs
+            | Self::ShowDurations
             | Self::ShowGraph
             | Self::ShowStructure
             | Self::ShowProgress
@@ -96,6 +98,7 @@ impl Operation {
             | Self::PreviewPrune
             | Self::PruneStore
             | Self::ListTokens
+            | Self::ListTokenChanges
             | Self::CreateToken
             | Self::RevokeToken => Access::Token(TokenRole::Operate),
         }

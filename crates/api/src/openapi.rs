@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use self::builder::{Builder, Components};
 use crate::requests::{
     BundleQuery, ClusterQuery, CommonQuery, DecideRequest, DrillReportRequest, DrillRequest, EventsQuery, FaultRequest,
-    GraphFilter, GraphQuery, MemberChangeRequest, RemoveMemberQuery, TokenRequest, TransferRequest,
+    GraphFilter, GraphQuery, MemberChangeRequest, RemoveMemberQuery, SearchQuery, TokenRequest, TransferRequest,
 };
 use crate::{Event, GraphState, InstanceState, OnDeadline, OnFailure, Operation, Problem, headers, views};
 
@@ -92,6 +92,9 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
         O::CancelGraph | O::PauseGraph => op.json::<views::GraphView>(),
         O::ResumeGraph => op.query::<crate::requests::ResumeQuery>().json::<views::GraphView>(),
         O::RetryGraph => op.body::<crate::requests::RetryRequest>().json::<views::RetriedGraph>(),
+        O::ListArchivedGraphs => op.page_by_state::<GraphState>().query::<SearchQuery>().json::<views::GraphPage>(),
+        O::ListTokenChanges => op.page().query::<SearchQuery>().json::<views::TokenChangePage>(),
+        O::ShowDurations => op.query::<CommonQuery>().json::<views::Durations>(),
         O::ShowStructure => op.query::<CommonQuery>().json::<views::Structure>(),
         O::ShowProgress => op.query::<CommonQuery>().json::<views::Progress>(),
         O::ShowTimeline => {

@@ -199,4 +199,10 @@ operations! {
     ListDrills: GET "/v1/drills",
     /// Returns this queen's configuration and recent events, even without a quorum.
     ShowDiagnostics: GET "/v1/cluster/diagnostics",
+    /// Lists archived graphs, most recently finished first; the routes that read a graph also find them.
+    ListArchivedGraphs: GET "/v1/archive/graphs",
+    /// Lists the archived changes that were made with tokens, newest first.
+    ListTokenChanges: GET "/v1/archive/changes",
+    /// Returns the state and duration of a graph's first 200 nodes.
+    ShowDurations: GET "/v1/graphs/{id}/durations",
 }

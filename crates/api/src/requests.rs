@@ -276,6 +276,15 @@ impl GraphFilter {
     pub const KEYS: [&str; 2] = ["search", "order"];
 }
 
+/// The query parameter that the archive's lists accept in addition to those of a [`Page`].
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
+#[non_exhaustive]
+pub struct SearchQuery {
+    /// Only graphs whose id, or changes whose token, action or subject, contains this text, ignoring case.
+    pub search: Option<String>,
+}
+
 /// The order of a list.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]

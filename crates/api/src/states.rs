@@ -224,6 +224,7 @@ string_enum! {
     added {
         StoreUnreachable = "store_unreachable",
         StoreMismatch = "store_mismatch",
+        ArchiveStalled = "archive_stalled",
         RepairPending = "repair_pending",
         RefusedByForagers = "refused_by_foragers",
         BackupOverdue = "backup_overdue",

@@ -3,6 +3,7 @@
 //! A field with a fixed set of values is a `String`, which preserves values added by newer queens. The method of the
 //! same name returns it as an enum, for example [`GraphView::state()`].
 
+mod archive;
 mod attempt;
 mod backup;
 mod cluster;
@@ -24,6 +25,7 @@ mod store;
 mod token;
 mod tool;
 
+pub use archive::*;
 pub use attempt::*;
 pub use backup::*;
 pub use cluster::*;

@@ -21,6 +21,19 @@ pub(crate) async fn collect<T>(
     }
 }
 
+/// Collects at most `limit` items with as few requests as possible, and also returns whether there are more.
+pub(crate) async fn up_to<T>(
+    page: Page,
+    limit: usize,
+    fetch: impl AsyncFn(&Page) -> Result<(Vec<T>, Option<String>), ClientError>,
+) -> Result<(Vec<T>, bool), ClientError> {
+    let enough = limit.saturating_add(1);
+    let mut items = collect(Page { limit: Some(enough.min(Page::MAX_LIMIT)), ..page }, enough, fetch).await?;
+    let has_more = items.len() > limit;
+    items.truncate(limit);
+    Ok((items, has_more))
+}
+
 /// Collects the items of `page` and all following pages.
 pub(crate) async fn all<T>(
     page: Page,

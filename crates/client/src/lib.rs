@@ -7,6 +7,7 @@
 
 mod address;
 mod answer;
+mod archive;
 mod backup;
 mod bundles;
 mod client;

@@ -4,6 +4,7 @@
 //! waiting work (`work.rs`). `rules.rs` and `store.rs` turn the observations into alarms. Queens exchange their alarms
 //! over HTTP, so every queen reports all alarms even while Raft cannot commit.
 
+mod archive;
 mod backup;
 mod lost_data;
 mod monitor;

@@ -16,10 +16,11 @@ use tokio::sync::Semaphore;
 use self::http::{authenticate, authorize, download, locks, once};
 use self::resources::cluster::{backup, digest};
 use self::resources::nodes::{files::listings::Listings, logs};
-use self::resources::{bundles, store::prune};
+use self::resources::{archive, bundles, store::prune};
 use crate::shared::Shared;
 
 pub(crate) use http::server::serve;
+pub(crate) use resources::graphs::snapshot::graph_view;
 
 /// Maximum total size of the buffered request bodies, in KiB. Further requests with a body are refused.
 const MAX_BODIES_KIB: usize = 256 << 10;
@@ -58,6 +59,8 @@ pub(crate) struct Parts {
     downloads: Arc<Semaphore>,
     prunes: Arc<Semaphore>,
     listings: Listings,
+    archive_reads: Semaphore,
+    large_archived_graph: archive::lookup::LargeGraph,
     stored_log_reads: Arc<Semaphore>,
     upload_locks: locks::Locks<u64>,
     request_locks: locks::Locks<antfarm_scheduler::RequestId>,
@@ -91,6 +94,8 @@ impl Api {
             downloads: Arc::new(Semaphore::new(download::MAX_DOWNLOADS)),
             prunes: Arc::new(Semaphore::new(prune::MAX_PRUNES)),
             listings: Listings::new(),
+            archive_reads: Semaphore::new(archive::MAX_ARCHIVE_READS),
+            large_archived_graph: archive::lookup::LargeGraph::default(),
             stored_log_reads: Arc::new(Semaphore::new(logs::MAX_STORED_READS)),
             upload_locks: locks::Locks::new(),
             request_locks: locks::Locks::new(),

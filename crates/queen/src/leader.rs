@@ -26,6 +26,7 @@
 //! Nothing here is stored. A new leader reads from the replicated state which attempts foragers should run, and
 //! learns from their hellos which attempts they have.
 
+mod archiver;
 mod assign_latency;
 mod assignment;
 mod backups;

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use antfarm_model::{CostClass, Epoch, WallTime};
+use antfarm_model::{CostClass, Epoch, Series, WallTime};
 use antfarm_replication::ElectionCause;
 use antfarm_scheduler::{Ending, InstanceState, RejectReason, RunOutcome, RunRecord, SkipReason};
 use antfarm_store::Usage;
@@ -59,6 +59,7 @@ struct Counters {
     output_bytes: IntCounter,
     deleted_objects: IntCounter,
     deleted_bytes: IntCounter,
+    archived: IntCounterVec,
     backup_failures: IntCounter,
     assign_latency: Histogram,
     commit_latency: Histogram,
@@ -77,6 +78,10 @@ impl Default for Counters {
         // Initialize each series to zero, or Prometheus would miss its first increase.
         for kind in antfarm_api::ProblemType::ALL {
             http_errors.with_label_values(&[kind.status().to_string()]).reset();
+        }
+        let archived = by_label("antfarm_archived_total", "kind", "Graphs and changes that this queen archived.");
+        for series in Series::ALL {
+            archived.with_label_values(&[series.as_str()]).reset();
         }
         let schedule_runs = by_label("antfarm_schedule_runs_total", "outcome", "Runs of schedules.");
         for outcome in SkipReason::ALL.map(SkipReason::as_str).into_iter().chain(["started", "refused"]) {
@@ -99,6 +104,7 @@ impl Default for Counters {
                 "Copies of requests that got an earlier answer.",
             ),
             schedule_runs,
+            archived,
             output_bytes: counter("antfarm_output_bytes_total", "Size of the committed output files, in bytes."),
             deleted_objects: counter("antfarm_store_deleted_objects_total", "Objects deleted from the store."),
             deleted_bytes: counter("antfarm_store_deleted_bytes_total", "Size of the deleted objects, in bytes."),
@@ -185,6 +191,10 @@ impl Metrics {
     pub(crate) fn store_deleted(&self, usage: Usage) {
         self.0.deleted_objects.inc_by(usage.objects);
         self.0.deleted_bytes.inc_by(usage.bytes);
+    }
+
+    pub(crate) fn archived(&self, series: Series, count: usize) {
+        self.0.archived.with_label_values(&[series.as_str()]).inc_by(count as u64);
     }
 
     pub(crate) fn backup_failed(&self) {

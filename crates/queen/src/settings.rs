@@ -6,10 +6,14 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use antfarm_model::{FeatureLevel, Limits, Order, Placement};
-use antfarm_scheduler::{Policy, Rule, Settings, State};
+use antfarm_model::{FeatureLevel, Limits, Order, Placement, Span};
+use antfarm_scheduler::{ArchiveCommand, Policy, Rule, Settings, State};
 
 use crate::config::{QueenConfig, QueenOptions, Size};
+
+const ARCHIVE_KEY: &str = "retention.archive";
+
+const DEFAULT_ARCHIVE: Span = Span::from_secs(90 * 24 * 3_600);
 
 /// Values as written in a configuration file, by key.
 pub(crate) type Values = BTreeMap<String, String>;
@@ -17,12 +21,16 @@ pub(crate) type Values = BTreeMap<String, String>;
 /// This queen's view of the settings. Reading it does not wait for `apply`.
 pub(crate) struct ClusterSettings {
     configured: Settings,
+    /// The configured `retention.archive`, which is replicated with the archive.
+    archive: Span,
+    can_archive: bool,
     observed: Mutex<Observed>,
 }
 
 #[derive(Default)]
 struct Observed {
     stored: Option<Settings>,
+    archive: Option<Span>,
     /// Whether a majority of the voters has the same configured values as this queen.
     has_majority: bool,
 }
@@ -34,7 +42,8 @@ impl ClusterSettings {
         let args_bytes = args_bytes.unwrap_or(Settings::DEFAULT_ARGS_BYTES);
         let (poison_limit, order, placement) = (config.scheduler.poison_limit, options.order, options.placement);
         let configured = Settings { policy, limits, poison_limit, args_bytes, order, placement };
-        Self { configured, observed: Mutex::default() }
+        let archive = options.archive_retention.unwrap_or(DEFAULT_ARCHIVE);
+        Self { configured, archive, can_archive: options.has_archive_store(), observed: Mutex::default() }
     }
 
     /// The effective settings: the replicated ones, or this queen's own if none are replicated yet. `scheduler.order`
@@ -58,12 +67,20 @@ impl ClusterSettings {
 
     /// The values in this queen's configuration file.
     pub(crate) fn configured(&self) -> Values {
-        values(&self.configured)
+        // Omit the default, so that the values equal those of an older queen with the same file.
+        with_archive(&self.configured, Some(self.archive).filter(|archive| *archive != DEFAULT_ARCHIVE))
+    }
+
+    /// The effective values.
+    pub(crate) fn effective(&self) -> Values {
+        let archive = self.observed().archive;
+        with_archive(&self.current(), archive)
     }
 
     /// Updates the cached copy of the replicated settings, and returns the effective settings.
     pub(crate) fn refresh(&self, state: &State) -> Settings {
         self.observed().stored = state.settings();
+        self.observed().archive = state.archive().retention;
         self.current()
     }
 
@@ -76,15 +93,23 @@ impl ClusterSettings {
 
     /// The settings that this queen should propose if it leads a cluster at feature level `level`.
     pub(crate) fn pending(&self, level: FeatureLevel) -> Option<Settings> {
-        let Observed { stored, has_majority } = *self.observed();
+        let Observed { stored, has_majority, .. } = *self.observed();
         let is_due = stored.is_none_or(|stored| stored != self.configured && has_majority);
         (Rule::ReplicatedSettings.applies_at(level) && is_due).then_some(self.configured)
     }
 
+    /// Like [`pending`](Self::pending), for `retention.archive`. The first leader with a store sets it.
+    pub(crate) fn pending_archive(&self, state: &State, level: FeatureLevel) -> Option<ArchiveCommand> {
+        let differs = |stored| stored != self.archive && self.observed().has_majority;
+        let is_due = state.archive().retention.map_or(self.can_archive, differs);
+        (Rule::Files.applies_at(level) && is_due).then_some(ArchiveCommand::SetRetention(self.archive))
+    }
+
     /// Describes each value in this queen's configuration file that differs from the replicated value.
     pub(crate) fn differences(&self) -> Vec<String> {
-        let stored = self.observed().stored;
-        stored.map(|stored| differences(&self.configured(), &values(&stored))).unwrap_or_default()
+        let Observed { stored, archive, .. } = *self.observed();
+        let own = with_archive(&self.configured, Some(self.archive));
+        stored.map(|stored| differences(&own, &with_archive(&stored, archive))).unwrap_or_default()
     }
 
     fn observed(&self) -> MutexGuard<'_, Observed> {
@@ -98,6 +123,12 @@ pub(crate) fn differences(actual: &Values, expected: &Values) -> Vec<String> {
         expected.get(key).filter(|other| *other != value).map(|other| format!("{key} is {value} instead of {other}"))
     };
     actual.iter().filter_map(phrase).collect()
+}
+
+fn with_archive(settings: &Settings, archive: Option<Span>) -> Values {
+    let mut all = values(settings);
+    all.extend(archive.map(|archive| (ARCHIVE_KEY.to_owned(), archive.to_string())));
+    all
 }
 
 pub(crate) fn values(Settings { policy, limits, poison_limit, args_bytes, order, placement }: &Settings) -> Values {

@@ -90,11 +90,14 @@ pub struct GraphReport {
     /// The digest of the bundle with the graph's `files`; omitted if it has none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bundle: Option<String>,
+    /// Whether the graph was read from the archive, where it cannot change and has no files; omitted if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub archived: bool,
 }
 
 impl From<GraphDetails> for GraphReport {
     fn from(details: GraphDetails) -> Self {
-        Self { details, masked_results: None, bundle: None }
+        Self { details, masked_results: None, bundle: None, archived: false }
     }
 }
 

@@ -62,9 +62,10 @@ impl FromStr for NodePath {
         let Some((graph, node)) = text.split_once('/') else {
             return Err("write it as GRAPH/NODE, such as nightly/clean or 'nightly/fan[3]'".to_owned());
         };
-        let graph = Name::new(graph).map_err(|why| format!("the graph: {why}"))?;
+        let numbered = graph.split_once('@').filter(|(_, number)| number.parse::<u64>().is_ok());
+        Name::new(numbered.map_or(graph, |(id, _)| id)).map_err(|why| format!("the graph: {why}"))?;
         let node: InstanceName = node.parse().map_err(|why| format!("the node: {why}"))?;
-        Ok(Self { graph: graph.to_string(), node: node.to_string() })
+        Ok(Self { graph: graph.to_owned(), node: node.to_string() })
     }
 }
 
@@ -77,7 +78,8 @@ mod tests {
         let path = |graph: &str, node: &str| Ok(NodePath { graph: graph.to_owned(), node: node.to_owned() });
         assert_eq!("nightly/clean".parse(), path("nightly", "clean"));
         assert_eq!("nightly/fan[3]".parse(), path("nightly", "fan[3]"));
-        for text in ["nightly", "/clean", "nightly/", "nightly/a/b", "nightly/fan[x]"] {
+        assert_eq!("nightly@7/clean".parse(), path("nightly@7", "clean"));
+        for text in ["nightly", "nightly@x/clean", "/clean", "nightly/", "nightly/a/b", "nightly/fan[x]"] {
             assert!(text.parse::<NodePath>().is_err(), "{text}");
         }
     }

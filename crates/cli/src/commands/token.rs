@@ -1,5 +1,7 @@
 //! `antfarm token`: creates, lists, shows and revokes API tokens, and generates a bootstrap token.
 
+mod changes;
+
 use antfarm_cli_support::cluster_dir::new_secret;
 use antfarm_client::api::{self, TokenState};
 use antfarm_client::views::TokenView;
@@ -39,6 +41,7 @@ enum Command {
     #[command(after_long_help = include_str!("../help/token-show.txt"))]
     Show,
     Revoke(Revoke),
+    Changes(changes::Changes),
     /// Generate a bootstrap token without contacting a cluster
     ///
     /// Prints a new secret and its hash. Use it after losing the last operate token: set auth.bootstrap_token_sha256 to
@@ -83,6 +86,7 @@ impl Token {
             Command::List => connection::with(global, async |client| list(&client, console).await),
             Command::Show => connection::with(global, async |client| show(&client, console).await),
             Command::Revoke(revoke) => connection::with(global, async |client| revoke.run(&client, console).await),
+            Command::Changes(list) => connection::with(global, async |client| list.run(&client, console).await),
             Command::Generate => generate(console),
         }
     }

@@ -32,6 +32,14 @@ pub(crate) fn of(graph: &GraphView) -> String {
     table::lines(hints.into_iter().map(|hint| format!("  {hint}")))
 }
 
+/// Like [`of`], for an archived graph that the user named as `reference`.
+pub(crate) fn of_archived(reference: &str, graph: &GraphView) -> String {
+    match graph.troubles.iter().find(|trouble| trouble.state == "failed") {
+        Some(trouble) => format!("  inspect it:   antfarm node logs {}\n", path(reference, &trouble.id)),
+        None => format!("  its results:  antfarm graph results {reference}\n"),
+    }
+}
+
 /// The next graph id in the series `nightly`, `nightly-2`, `nightly-3`.
 pub(crate) fn next_id(id: &str) -> String {
     // Increment only a one-digit suffix, because a longer number may be part of a date.

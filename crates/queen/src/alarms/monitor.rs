@@ -42,6 +42,7 @@ pub(super) async fn run(shared: &Shared) {
         monitor.observe_certificates(shared);
         monitor.observe_settings(shared, &status);
         monitor.observed.store.observe(&shared.store);
+        monitor.observed.archive.observe(&shared.store);
         monitor.observed.lost_data.observe(shared);
         shared.alarms.publish(rules::evaluate(&monitor.observed));
         tokio::time::sleep(TICK).await;

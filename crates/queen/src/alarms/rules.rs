@@ -8,6 +8,7 @@ use antfarm_api::views::{Alarm, Resources};
 use antfarm_model::{MemberId, WallTime};
 use antfarm_tls::Validity;
 
+use super::archive::{ArchiveObservations, archive_stalled};
 use super::backup::backup_overdue;
 use super::lost_data::{LostData, refused_by_foragers, repair_pending};
 use super::peers::Peer;
@@ -56,6 +57,7 @@ pub(super) struct Observations {
     pub(super) work: WorkScan,
     pub(super) lost_data: LostData,
     pub(super) store: StoreObservations,
+    pub(super) archive: ArchiveObservations,
     /// The certificates of this queen, its CA and its foragers, each with a description.
     pub(super) certificates: Vec<(String, Validity)>,
     /// The current time in Unix seconds.
@@ -72,6 +74,7 @@ pub(super) fn evaluate(observed: &Observations) -> Vec<Alarm> {
         certificate_expiring,
         store_unreachable,
         store_mismatch,
+        archive_stalled,
         repair_pending,
         refused_by_foragers,
         backup_overdue,

@@ -45,6 +45,13 @@ pub struct QueenOptions {
     /// The size limit of a bundle. `None` means 16 MiB.
     #[serde(rename = "limits.bundle_bytes", skip_serializing_if = "Option::is_none")]
     pub bundle_bytes: Option<Size>,
+    /// How long graphs and changes stay in the archive. `None` means 90 days, and zero turns the archive off.
+    #[serde(
+        rename = "retention.archive",
+        with = "super::text::optional_span",
+        skip_serializing_if = "Option::is_none"
+    )]
+    pub archive_retention: Option<Span>,
     /// The disk headroom below which submissions are refused. `None` derives it from the size of the disk.
     #[serde(rename = "storage.min_free", skip_serializing_if = "Option::is_none")]
     pub min_free: Option<Size>,

@@ -73,6 +73,7 @@ impl QueenConfig {
                 Some(value) => writeln!(text, "{name} = {value}"),
                 None if SWITCHES.contains(&setting.key) => writeln!(text, "# {name} = true"),
                 None if setting.key == "scheduler.order" => writeln!(text, "# {name} = \"fair\""),
+                None if setting.key == "retention.archive" => writeln!(text, "# {name} = \"90d\""),
                 None if setting.key == "backup.every" => writeln!(text, "# {name} = \"1h\""),
                 None if setting.key == "backup.keep" => writeln!(text, "# {name} = 24"),
                 None if setting.key == "repair.interval" => writeln!(text, "# {name} = \"5s\""),

@@ -153,6 +153,11 @@ pub(super) const SETTINGS: &[Setting] = &[
     setting("retention.finished", Span("0ms", "3650d"), "How long a finished graph is kept."),
     setting("retention.dedupe_window", Span("0ms", "3650d"), "How long the id of a removed graph stays reserved."),
     option(
+        "retention.archive",
+        Span("0ms", "3650d"),
+        "With a store, how long removed graphs stay in the archive; 0s turns it off. Defaults to 90d.",
+    ),
+    option(
         "store.url",
         Unbounded,
         "Object store for outputs and logs: s3://BUCKET/PREFIX, or file:///PATH on a shared file system.",

@@ -45,6 +45,11 @@ impl QueenOptions {
         }
     }
 
+    /// Whether this queen has a store that can hold the archive.
+    pub(crate) fn has_archive_store(&self) -> bool {
+        self.store_backend.is_some() || self.backup_store().is_some()
+    }
+
     pub(super) fn store_error(&self) -> Option<String> {
         let Some(store) = self.store() else {
             let key = self.table().keys().find(|key| key.starts_with("store."))?.clone();

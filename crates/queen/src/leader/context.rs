@@ -56,7 +56,10 @@ impl Context {
         let initial_level = initial_level(shared, level).await;
         let raise = initial_level.map(|level| shared.commands_to_raise(level));
         let configure = shared.settings.pending(initial_level.unwrap_or(level)).map(Box::new).map(Command::Configure);
-        let commands: Vec<Command> = raise.into_iter().flatten().chain(configure).collect();
+        // The archive must be on before the first decision, which could remove graphs.
+        let archive = replica.read(|state| shared.settings.pending_archive(state, initial_level.unwrap_or(level)));
+        let commands: Vec<Command> =
+            raise.into_iter().flatten().chain(configure).chain(archive.map(Command::from)).collect();
         if led_before || !commands.is_empty() {
             commit_barrier(shared, epoch, commands).await?;
         }

@@ -8,6 +8,7 @@ use antfarm_model::{ForagerNo, StoreMarker};
 use antfarm_protocol::{ClusterStore, Extension, ForagerStore, StoreStatus, Transfer, Transfers};
 use antfarm_scheduler::{AttemptId, Command, FilesCommand, State};
 
+use super::archiver::Archiver;
 use super::backups::Backups;
 use super::connections::{Connection, Connections};
 use super::context::Context;
@@ -36,12 +37,14 @@ pub(super) struct Files {
     reports: Arc<SharedReports>,
     /// `None` if this queen has no store.
     upkeep: Option<StoreUpkeep>,
+    _archiver: Archiver,
     _backups: Option<Backups>,
 }
 
 impl Files {
     pub(super) fn new(context: Context) -> Self {
         let reports = context.shared.store.start_reports();
+        let archiver = Archiver::start(&context, Arc::clone(&reports));
         let upkeep = StoreUpkeep::start(&context, Arc::clone(&reports));
         let (marker, (unannounced, unchecked, proposed)) = (context.read(State::store_marker), Default::default());
         Self {
@@ -53,6 +56,7 @@ impl Files {
             proposed,
             reports,
             upkeep,
+            _archiver: archiver,
         }
     }
 

@@ -26,6 +26,16 @@ pub(super) fn add(page: &mut Page, shared: &Shared) {
     if let Some(age) = age {
         page.gauge("antfarm_backup_age_seconds", "Age of the newest verified automatic backup.", age.0 / 1_000);
     }
+    let lag = shared.store.with_reports(|reports| reports.archive_lag).to_std();
+    page.gauge(
+        "antfarm_archive_lag_seconds",
+        "How long the oldest graph has been due for archiving. 0 on a follower.",
+        lag,
+    );
+    let (pending, archive) = shared.replica.read(|state| (state.pending_change_count(), state.archive()));
+    page.gauge("antfarm_archive_pending_changes", "Changes made with tokens that are not archived yet.", pending);
+    let help = "Changes that were not recorded because too many were pending.";
+    page.counter("antfarm_archive_dropped_changes_total", help, archive.dropped_changes);
     let (current, _) = shared.store.status();
     let statuses = STATUSES.map(|(label, status)| (label, u64::from(status == current)));
     page.gauges("antfarm_store_status", "1 for the result of this queen's latest store check.", "status", statuses);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};
 
-use antfarm_model::{ForagerNo, Name};
+use antfarm_model::{ForagerNo, Name, Span};
 use antfarm_protocol::{ForagerStore, Transfer};
 use antfarm_scheduler::AttemptId;
 
@@ -26,6 +26,10 @@ pub(crate) struct Reports {
     pub(crate) write_error: Option<String>,
     /// Why the latest sweep failed.
     pub(crate) sweep_error: Option<String>,
+    /// Why the latest round of each of the archiver's activities failed.
+    pub(crate) archive_errors: BTreeMap<&'static str, String>,
+    /// How long the oldest graph has been due for archiving.
+    pub(crate) archive_lag: Span,
     /// Why the latest try to take or delete a backup failed.
     pub(crate) backup_error: Option<String>,
 }

@@ -3,6 +3,7 @@
 //! Tests run on tokio's paused clock, so load causes no elections and time bounds are exact.
 
 mod alarms;
+mod archive;
 mod authorization;
 mod backups;
 mod bundles;

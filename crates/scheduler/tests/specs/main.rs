@@ -1,5 +1,6 @@
 //! Specifications of the scheduler: one file for each rule, driven through `apply` and `decide` alone.
 
+mod archive;
 mod cluster;
 mod pipeline;
 mod policies;

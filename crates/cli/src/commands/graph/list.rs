@@ -16,13 +16,19 @@ const GRAPH_STATES: [&str; 6] = ["running", "paused", "succeeded", "failed", "ca
 /// List graphs in submission order
 ///
 /// Shows each graph's state and its numbers of done, running and failed instances. Finished graphs are kept for 24
-/// hours by default.
+/// hours by default. A cluster with a store then archives them for 90 days.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/graph-list.txt"))]
 pub(super) struct List {
     /// List only graphs in this state
     #[arg(long, value_name = "STATE", value_parser = GRAPH_STATES)]
     state: Option<String>,
+    /// List archived graphs as ID@NUMBER, most recently finished first
+    #[arg(long)]
+    archived: bool,
+    /// List only archived graphs whose id contains this text
+    #[arg(long, value_name = "TEXT", requires = "archived")]
+    search: Option<String>,
     /// Maximum number of graphs to list
     #[arg(long, value_name = "N", default_value_t = 1_000)]
     limit: usize,
@@ -30,16 +36,21 @@ pub(super) struct List {
 
 impl List {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
-        let fetch = async |page: &Page| client.graphs(page).await.map(|list| (list.graphs, list.next));
+        let fetch = async |page: &Page| {
+            let list = if self.archived {
+                client.archived_graphs(page, self.search.as_deref()).await?
+            } else {
+                client.graphs(page).await?
+            };
+            Ok((list.graphs, list.next))
+        };
         let first = Page { state: self.state.clone(), ..Page::default() };
-        let mut graphs = pages::collect(first, self.limit.saturating_add(1), fetch).await?;
-        let more = graphs.len() > self.limit;
-        graphs.truncate(self.limit);
+        let (graphs, more) = pages::up_to(first, self.limit, fetch).await?;
         let mut table = Table::new(&["graph", "state", "nodes", "done", "running", "failed", "submitted", "finished"]);
         for graph in &graphs {
             let (nodes, finished) = (&graph.nodes, or_dash(graph.finished_at.as_ref()));
             table.row([
-                graph.id.clone(),
+                if self.archived { format!("{}@{}", graph.id, graph.number) } else { graph.id.clone() },
                 graph.state.clone(),
                 nodes.total.to_string(),
                 nodes.succeeded.to_string(),
@@ -50,7 +61,9 @@ impl List {
             ]);
         }
         console.result(&json!({"graphs": graphs}), || table.render())?;
-        if graphs.is_empty() {
+        if graphs.is_empty() && self.archived {
+            console.hint("no archived graph matches; graphs are archived after retention.finished");
+        } else if graphs.is_empty() {
             let state = self.state.as_ref().map_or_else(String::new, |state| format!(" {state}"));
             console.hint(&format!("no{state} graphs; submit one with `antfarm submit FILE`"));
         }

@@ -28,7 +28,7 @@ const MAX_NODES: usize = 10_000;
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/graph-show.txt"))]
 pub(super) struct Show {
-    /// The graph
+    /// The graph, which may be archived; ID@NUMBER selects an earlier use of the id
     id: String,
     /// List its nodes, with one row per array node
     #[arg(long)]
@@ -45,22 +45,23 @@ pub(super) struct Show {
 impl Show {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
         let mut report = client.graph_report(&self.id).await?;
-        if self.follow {
+        if self.follow && !report.archived {
             let graph = follow(client.watch_graph(&self.id).await?, console).await?;
             let finished = watch::finished(graph, client, console).await;
             (report.details.graph, report.masked_results) = (finished.graph, finished.masked_results);
         }
         let (graph, by) = (&report.details.graph, Some(&report));
+        let hints = if report.archived { hints::of_archived(&self.id, graph) } else { hints::of(graph) };
         if !self.nodes && self.state.is_none() {
             console.result(&report, || summary(graph, by))?;
-            console.hint(&hints::of(graph));
+            console.hint(&hints);
             return Ok(Exit::Done);
         }
         let nodes = self.all_nodes(client).await?;
         let mut document = json!(report);
         document["node_list"] = json!(nodes);
         console.result(&document, || format!("{}\n{}", summary(graph, by), listing(&nodes)))?;
-        console.hint(&hints::of(graph));
+        console.hint(&hints);
         if nodes.len() >= MAX_NODES {
             console.info(&format!("only the first {MAX_NODES} are listed; filter them with --state"));
         }
@@ -116,6 +117,9 @@ fn summary(graph: &GraphView, report: Option<&GraphReport>) -> String {
     ];
     rows.extend(details.and_then(|details| details.max_parallel).map(|most| ("max parallel", most.to_string())));
     rows.extend(report.and_then(|report| report.bundle.clone()).map(|digest| ("bundle", digest)));
+    rows.extend(
+        report.filter(|report| report.archived).map(|_| ("archived", format!("as {}@{}", graph.id, graph.number))),
+    );
     let mut text = table::fields(&rows);
     text.push_str(&outcome::problem_lines(graph));
     text.extend(report.and_then(|report| report.masked_results.as_ref()).map(outcome::masking));

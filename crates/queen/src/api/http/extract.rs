@@ -3,7 +3,7 @@
 use std::convert::Infallible;
 use std::fmt::Display;
 
-use antfarm_api::requests::{CommonQuery, GraphFilter, NoQuery, Page};
+use antfarm_api::requests::{CommonQuery, GraphFilter, NoQuery, Page, SearchQuery};
 use axum::extract::{FromRequestParts, Query};
 use axum::http::Uri;
 use axum::http::request::Parts;
@@ -53,6 +53,12 @@ fn without_consistency(uri: &Uri) -> Result<Uri, Problem> {
 /// Parses the query of the list of graphs.
 pub(crate) fn graph_query(uri: &Uri) -> Result<(Page, GraphFilter), Problem> {
     Ok((query(&without(&without_consistency(uri)?, &GraphFilter::KEYS)?)?, query(uri)?))
+}
+
+/// Parses the query of a list in the archive. The text to search for is empty by default.
+pub(crate) fn search_query(uri: &Uri) -> Result<(Page, String), Problem> {
+    let page = query(&without(&without_consistency(uri)?, &["search"])?)?;
+    Ok((page, query::<SearchQuery>(uri)?.search.unwrap_or_default()))
 }
 
 fn without(uri: &Uri, keys: &[&str]) -> Result<Uri, Problem> {

@@ -21,10 +21,10 @@ use crate::api::Api;
 use crate::api::resources::cluster::{self, backup, members, overview, restore, stored_backups, upgrade};
 use crate::api::resources::drills::{self, faults};
 use crate::api::resources::foragers::{self, session};
-use crate::api::resources::graphs::{self, resume, retry, structure, submit, timeline};
+use crate::api::resources::graphs::{self, durations, resume, retry, structure, submit, timeline};
 use crate::api::resources::nodes::{self, attempts, decide, explain, files, logs, results};
 use crate::api::resources::store::{self, prune};
-use crate::api::resources::{bundles, dashboard, events, health, schedules, tokens, tools};
+use crate::api::resources::{archive, bundles, dashboard, events, health, schedules, tokens, tools};
 
 /// The limit of every request body except a graph or a bundle.
 const SMALL_BODY: BodyLimit = BodyLimit::Bytes(1 << 20);
@@ -97,6 +97,9 @@ fn handler(operation: Operation) -> (Handler, Option<LeaderRoute>) {
         Operation::PauseGraph => (Handler::new(graphs::pause), current),
         Operation::ResumeGraph => (Handler::new(resume::post), current),
         Operation::RetryGraph => (Handler::new(retry::post), current),
+        Operation::ListArchivedGraphs => (Handler::new(archive::graphs), current),
+        Operation::ListTokenChanges => (Handler::new(archive::changes), current),
+        Operation::ShowDurations => (Handler::new(durations::show), current),
         Operation::ShowStructure => (Handler::new(structure::show), current),
         Operation::ShowProgress => (Handler::new(structure::progress), current),
         Operation::ShowTimeline => (Handler::new(timeline::show), current),

@@ -22,7 +22,6 @@ use bytes::Bytes;
 use crate::api::Api;
 use crate::api::http::extract::{Params, json};
 use crate::api::http::problem::{Kind, Problem};
-use crate::settings;
 
 /// Returns the cluster status. It is never forwarded, so that clients can compare replicas.
 pub(crate) async fn show(api: Api, Params(query): Params<ClusterQuery>) -> Response {
@@ -48,7 +47,7 @@ pub(crate) async fn show(api: Api, Params(query): Params<ClusterQuery>) -> Respo
         open_attempts,
     };
     let feature_level = api.shared.replica.read(|state| state.feature_level().0);
-    let (alarms, settings) = (api.shared.alarms.all(), settings::values(&api.shared.settings.current()));
+    let (alarms, settings) = (api.shared.alarms.all(), api.shared.settings.effective());
     let cluster_uid = api.shared.replica.cluster_uid().borrow().map(|uid| uid.to_string());
     let restore_base = api.shared.replica.restore_base();
     let status = ClusterStatus { cluster: view, cluster_uid, restore_base, feature_level, versions, alarms, settings };

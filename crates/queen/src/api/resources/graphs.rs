@@ -1,5 +1,6 @@
 //! Routes that list, show, wait for, cancel, pause and delete graphs.
 
+pub(crate) mod durations;
 pub(crate) mod resubmit;
 pub(crate) mod resume;
 pub(crate) mod retry;
@@ -21,7 +22,7 @@ use axum::extract::Path;
 use axum::http::{StatusCode, Uri};
 use tokio::time::timeout;
 
-use self::snapshot::{GraphSnapshot, graph_view, no_such_graph};
+use self::snapshot::{GraphSnapshot, current_graph, graph_view};
 use crate::api::Api;
 use crate::api::http::extract::{Params, graph_query, page_limit, state_filter};
 use crate::api::http::indexed::Indexed;
@@ -64,7 +65,7 @@ pub(crate) async fn list(api: Api, uri: Uri) -> Result<Json<GraphPage>, Problem>
     Ok(Json(GraphPage { graphs, next: next.map(|last| last.0.to_string()) }))
 }
 
-fn contains_ignoring_case(id: &str, part: &str) -> bool {
+pub(super) fn contains_ignoring_case(id: &str, part: &str) -> bool {
     part.is_empty() || id.as_bytes().windows(part.len()).any(|window| window.eq_ignore_ascii_case(part.as_bytes()))
 }
 
@@ -74,18 +75,21 @@ pub(crate) async fn show(
     Path(id): Path<String>,
     Params(query): Params<GraphQuery>,
 ) -> Result<Indexed<GraphReport>, Problem> {
-    let snapshot = api.snapshot(&id)?;
+    let mut snapshot = api.find_graph(&id).await?;
     if let Some(wait) = query.wait.filter(|_| snapshot.graph.finished_at.is_none()) {
         api.wait_for_end(snapshot.graph.no, wait_time(&wait)?).await;
+        snapshot = api.find_graph(&id).await?;
     }
-    let snapshot = api.snapshot(&id)?;
     let (at, run, max_parallel) = (snapshot.at, snapshot.graph.run(), snapshot.graph.shape().max_parallel());
     let bundle = snapshot.graph.shape().bundle();
+    let (number, archived) = (snapshot.graph.no, snapshot.archived.as_deref());
+    let submitted_by = api.read_source(archived, |state| state.submitter(number).map(ToString::to_string));
+    let is_archived = archived.is_some();
     let (graph, masked_results) =
         api.build_view(snapshot, |snapshot| (snapshot.graph_view(), snapshot.masked_results())).await;
-    let submitted_by = api.shared.replica.read(|state| state.submitter(GraphNo(graph.number)).map(ToString::to_string));
     let mut view = GraphReport::from(GraphDetails { graph, submitted_by, run, max_parallel });
     view.masked_results = masked_results;
+    view.archived = is_archived;
     view.bundle = bundle.map(|digest| digest.to_string());
     Ok(Indexed { at, view })
 }
@@ -122,8 +126,7 @@ impl Api {
     }
 
     pub(crate) fn graph_number(&self, id: &str) -> Result<GraphNo, Problem> {
-        let number = self.shared.replica.read(|state| state.graph_named(id).map(|graph| graph.no));
-        number.ok_or_else(|| no_such_graph(id))
+        self.shared.replica.read(|state| Ok(current_graph(state, id)?.no))
     }
 
     async fn wait_for_end(&self, graph: GraphNo, time_limit: Duration) {

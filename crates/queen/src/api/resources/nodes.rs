@@ -33,7 +33,7 @@ pub(crate) async fn list(
 ) -> Result<Json<NodePage>, Problem> {
     let limit = page_limit(&page)?;
     let wanted = state_filter(&page, InstanceState::ALL)?;
-    let snapshot = api.snapshot(&id)?;
+    let snapshot = api.find_graph(&id).await?;
     let after = page.after.as_deref().map(|after| snapshot.node_ref(after)).transpose()?;
     let (nodes, next) = api
         .build_view(snapshot, move |snapshot| {
@@ -64,10 +64,10 @@ fn key(node_ref: NodeRef) -> (u32, u32) {
 }
 
 pub(crate) async fn show(api: Api, Path((id, node)): Path<(String, String)>, _: NoQuery) -> Result<Response, Problem> {
-    let snapshot = api.snapshot(&id)?;
+    let snapshot = api.find_graph(&id).await?;
     let node_ref = snapshot.node_ref(&node)?;
     let instance = InstanceId { graph: snapshot.graph.no, node: node_ref.node, index: node_ref.index.unwrap_or(0) };
-    if api.shared.replica.read(|state| state.has_large_arguments(instance)) {
+    if api.read_source(snapshot.archived.as_deref(), |state| state.has_large_arguments(instance)) {
         return api.run_with_parse_permit(move || Json(snapshot.node_report(node_ref)).into_response()).await;
     }
     Ok(Json(api.build_view(snapshot, move |snapshot| snapshot.node_report(node_ref)).await).into_response())

@@ -22,6 +22,9 @@ pub(crate) async fn show(api: Api, _: NoQuery) -> Json<StoreView> {
 /// Writes a new marker into the leader's store and commits it. Every queen and forager then looks for that marker.
 pub(crate) async fn adopt(api: Api, _: NoQuery) -> Result<Json<StoreView>, Problem> {
     if api.earlier_reply().is_none() {
+        if api.adopt_archive().await? && api.shared.store.get().is_none() {
+            return Ok(Json(api.store_view()));
+        }
         let (store, namespace) = api.own_store().await?;
         let replaces = api.shared.replica.read(State::store_marker);
         let marker = StoreMarker { namespace, id: api.shared.env.random() };

@@ -2,16 +2,18 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::sync::Arc;
 
 use antfarm_api::views::{
     CountsView, GraphView, JsonText, MaskedResults, NodeDetails, NodeReport, NodeView, OutputsView, Requirements,
     StoredFiles, TroubleView,
 };
-use antfarm_model::{Dependency, ForagerNo, InstanceName, LogIndex, Name, NodeNo};
+use antfarm_model::{Dependency, ForagerNo, InstanceName, LogIndex, Name, NodeNo, Series};
 use antfarm_scheduler::{GraphRecord, GraphSummary, Instance, InstanceId, InstanceState, State};
 
 use crate::api::Api;
 use crate::api::http::problem::Problem;
+use crate::api::resources::archive::lookup::{Loaded, split_reference};
 use crate::api::resources::nodes::wording::for_display;
 use crate::convert::{ToApi, hex, label_map};
 
@@ -32,6 +34,8 @@ pub(crate) struct GraphSnapshot {
     pub(crate) graph: GraphRecord,
     /// The last log index applied to the snapshot.
     pub(crate) at: LogIndex,
+    /// Set if the graph was read from the archive.
+    pub(crate) archived: Option<Arc<Loaded>>,
     foragers: BTreeMap<ForagerNo, Name>,
     args_limit: usize,
 }
@@ -45,9 +49,17 @@ pub(crate) struct NodeRef {
 }
 
 impl Api {
-    /// Takes a snapshot of the graph with this id.
+    /// Takes a snapshot of the graph with this id, without looking in the archive.
     pub(crate) fn snapshot(&self, id: &str) -> Result<GraphSnapshot, Problem> {
         self.shared.replica.read(|state| GraphSnapshot::of(state, id))
+    }
+
+    /// Reads the state that a snapshot was taken from: that of an archived graph, or else the cluster's.
+    pub(crate) fn read_source<T>(&self, archived: Option<&Loaded>, f: impl FnOnce(&State) -> T) -> T {
+        match archived {
+            Some(archived) => f(&archived.state),
+            None => self.shared.replica.read(f),
+        }
     }
 
     /// Runs `f` on a snapshot. Uses a blocking thread for a large graph, so that other requests are not delayed.
@@ -66,9 +78,14 @@ impl Api {
 
 impl GraphSnapshot {
     pub(crate) fn of(state: &State, id: &str) -> Result<Self, Problem> {
-        let graph = state.graph_named(id).ok_or_else(|| no_such_graph(id))?.clone();
+        let graph = current_graph(state, id)?.clone();
         let foragers = state.foragers().map(|forager| (forager.no, forager.name.clone())).collect();
-        Ok(Self { graph, at: state.applied().index, foragers, args_limit: state.args_limit() })
+        Ok(Self { graph, at: state.applied().index, archived: None, foragers, args_limit: state.args_limit() })
+    }
+
+    pub(crate) fn of_archived(loaded: Arc<Loaded>, id: &str, at: LogIndex) -> Result<Self, Problem> {
+        let (snapshot, foragers) = (Self::of(&loaded.state, id)?, loaded.foragers.iter().cloned().collect());
+        Ok(Self { at, foragers, archived: Some(loaded), ..snapshot })
     }
 
     /// Resolves a node or instance name from a request path, such as `fan` or `fan[3]`.
@@ -256,6 +273,18 @@ impl GraphSnapshot {
         }
         view
     }
+}
+
+/// The graph in the state that `ID` or `ID@NUMBER` refers to.
+pub(crate) fn current_graph<'a>(state: &'a State, reference: &str) -> Result<&'a GraphRecord, Problem> {
+    let (id, number) = split_reference(reference);
+    state.graph_named(id).filter(|graph| number.is_none_or(|number| number == graph.no.0)).ok_or_else(|| {
+        let mut problem = no_such_graph(reference);
+        if state.archive().head(Series::Graphs).is_some() {
+            problem.detail += "; an archived graph cannot be changed, and has no files";
+        }
+        problem
+    })
 }
 
 pub(crate) fn no_such_graph(id: &str) -> Problem {

@@ -13,13 +13,13 @@ use crate::api::http::problem::Problem;
 use crate::convert::ToApi;
 
 pub(crate) async fn show(api: Api, Path(id): Path<String>, _: NoQuery) -> Result<Response, Problem> {
-    let snapshot = api.snapshot(&id)?;
+    let snapshot = api.find_graph(&id).await?;
     // Always use a blocking thread, because even a graph with few instances can have many edges.
     Ok(api.shared.env.blocking(move || Json(structure(&snapshot)).into_response()).await)
 }
 
 pub(crate) async fn progress(api: Api, Path(id): Path<String>, _: NoQuery) -> Result<Indexed<Progress>, Problem> {
-    let snapshot = api.snapshot(&id)?;
+    let snapshot = api.find_graph(&id).await?;
     let (at, number) = (snapshot.at, snapshot.graph.no.0);
     Ok(Indexed { at, view: Progress { number, ranges: api.build_view(snapshot, ranges).await } })
 }

@@ -26,11 +26,15 @@ pub(crate) async fn show(
     Path(id): Path<String>,
     Params(query): Params<TimelineQuery>,
 ) -> Result<Json<Timeline>, Problem> {
-    let (snapshot, open, wall) = api.shared.replica.read(|state| {
+    let current = api.shared.replica.read(|state| {
         let snapshot = GraphSnapshot::of(state, &id)?;
         let open = assignments(state, snapshot.graph.no);
         Ok::<_, Problem>((snapshot, open, state.wall()))
-    })?;
+    });
+    let (snapshot, open, wall) = match current {
+        Ok(current) => current,
+        Err(_) => (api.find_archived(&id).await?, Assignments::new(), WallTime(0)),
+    };
     let now = wall.max(WallTime(api.shared.env.wall_ms()));
     let first_ms = snapshot.graph.submitted_at.0;
     let last_ms = snapshot.graph.finished_at.map_or(now, |(at, _)| at).0.max(first_ms + 1);

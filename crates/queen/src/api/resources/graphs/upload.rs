@@ -87,7 +87,10 @@ impl Api {
                 if self.is_submitted(id, &upload.parts).await? {
                     return Ok(false);
                 }
-                let detail = format!("no room for graph {id}: with it, {shortage}; {}", shortage.remedy());
+                let mut detail = format!("no room for graph {id}: with it, {shortage}; {}", shortage.remedy());
+                if self.shared.store.with_reports(|reports| !reports.archive_errors.is_empty()) {
+                    detail += "; retention is waiting for the archive: see `antfarm cluster status`";
+                }
                 return Err(Problem::new(Kind::OutOfCapacity, detail));
             }
         };

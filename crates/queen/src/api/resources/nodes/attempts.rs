@@ -19,7 +19,7 @@ pub(crate) async fn list(
     Path((id, node)): Path<(String, String)>,
     _: NoQuery,
 ) -> Result<Json<AttemptReportPage>, Problem> {
-    let snapshot = api.snapshot(&id)?;
+    let snapshot = api.find_graph(&id).await?;
     let id = snapshot.instance_id(&node)?;
     let Some(instance) = snapshot.graph.instance(id.node, id.index) else {
         return Ok(Json(AttemptReportPage::default()));

@@ -16,6 +16,8 @@ use crate::convert::ToApi;
 const NO_FORAGERS: &str = "If foragers are running, read their logs: they refuse the queens of another cluster, including \
     queens that all restarted without their data";
 
+const ARCHIVED: &str = "the graph is archived and cannot be retried; submit it again under a new id";
+
 const MASKED: &str = "; masking replaced a secret in its result with ***, and later nodes get that changed result";
 
 const AVOID_MASKING: &str = "if the result was not meant to hold the secret, use a secret that does not occur in ordinary \
@@ -28,8 +30,9 @@ pub(crate) async fn show(
     Path((id, node)): Path<(String, String)>,
     _: NoQuery,
 ) -> Result<Json<ExplanationView>, Problem> {
-    let snapshot = api.snapshot(&id)?;
+    let snapshot = api.find_graph(&id).await?;
     let node_ref = snapshot.node_ref(&node)?;
+    let archived = snapshot.archived.clone();
     let (liveness, now) = api.shared.published_liveness().ok_or_else(Problem::no_leader)?;
     let (instance, name, found, is_masked) = api
         .build_view(snapshot, move |snapshot| {
@@ -47,7 +50,7 @@ pub(crate) async fn show(
         .await;
     let policy = api.shared.settings.current().policy;
     let found = found.or_else(|| {
-        api.shared.replica.read(|state| {
+        api.read_source(archived.as_deref(), |state| {
             let explained = explain(state, &liveness, &policy, now, instance)?;
             let (graph, one) = state.instance(instance)?;
             Some((explained, graph.state_of(one)))
@@ -86,6 +89,9 @@ pub(crate) async fn show(
         view.reason = Reason::OutOfCapacity.into();
         view.explanation = format!("assignments are on hold: {shortage}");
         view.change = Some(format!("assignments resume when you {}", shortage.remedy()));
+    }
+    if archived.is_some() {
+        view.change = view.change.map(|_| ARCHIVED.to_owned());
     }
     Ok(Json(view))
 }

@@ -36,7 +36,7 @@ pub(crate) async fn show(
     Path((id, node, fence)): Path<(String, String, u64)>,
     _: NoQuery,
 ) -> Result<Response, Problem> {
-    let mut source = api.log_source(&id, &node, fence)?;
+    let mut source = api.log_source(&id, &node, fence).await?;
     let (mut log, mut offset) = (Vec::new(), 0);
     for _ in 0..LogChunkView::MAX_PER_LOG {
         let chunk = source.read(&api, offset).await;
@@ -62,7 +62,7 @@ pub(crate) async fn read(
     Path((id, node, fence)): Path<(String, String, u64)>,
     Params(query): Params<LogQuery>,
 ) -> Result<Json<LogChunkView>, Problem> {
-    let mut source = api.log_source(&id, &node, fence)?;
+    let mut source = api.log_source(&id, &node, fence).await?;
     Ok(Json(source.read(&api, query.offset.unwrap_or(0)).await))
 }
 
@@ -86,8 +86,8 @@ enum ReadError {
 }
 
 impl Api {
-    fn log_source(&self, graph: &str, node: &str, fence: u64) -> Result<Source, Problem> {
-        let snapshot = self.snapshot(graph)?;
+    async fn log_source(&self, graph: &str, node: &str, fence: u64) -> Result<Source, Problem> {
+        let snapshot = self.find_graph(graph).await?;
         let attempt = AttemptId { instance: snapshot.instance_id(node)?, fence: Fence(fence) };
         let found = snapshot.graph.instance(attempt.instance.node, attempt.instance.index).and_then(|instance| {
             let open = instance.open.iter().map(|open| (open.fence, open.forager, None));
@@ -100,7 +100,12 @@ impl Api {
             ))
         })?;
         let (is_open, is_lost) = (ending.is_none(), ending == Some(Ending::Lost));
-        Ok(Source { attempt, is_open, is_lost, forager, forager_name: snapshot.forager(forager), stored: None })
+        let archived = match &snapshot.archived {
+            Some(graph) => self.read_archive(graph.log(attempt)).await?,
+            None => None,
+        };
+        let stored = archived.map(|log| (log, LogState::Ended));
+        Ok(Source { attempt, is_open, is_lost, forager, forager_name: snapshot.forager(forager), stored })
     }
 
     async fn stored_log(&self, attempt: AttemptId) -> Result<Option<StoredLog>, ReadError> {

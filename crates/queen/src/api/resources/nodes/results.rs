@@ -18,7 +18,7 @@ const MAX_BYTES: usize = 8 << 20;
 
 /// Returns a result unchanged. For a whole array node, returns a list of the results in index order.
 pub(crate) async fn show(api: Api, Path((id, node)): Path<(String, String)>, _: NoQuery) -> Result<Response, Problem> {
-    let snapshot = api.snapshot(&id)?;
+    let snapshot = api.find_graph(&id).await?;
     let node_ref = snapshot.node_ref(&node)?;
     let json = api.build_view(snapshot, move |snapshot| result(snapshot, node_ref)).await?;
     Ok(([(header::CONTENT_TYPE, "application/json")], json).into_response())
@@ -65,7 +65,7 @@ pub(crate) async fn list(
     if page.state.is_some() {
         return Err(Problem::bad_request("state is not a valid filter here: only succeeded instances have a result"));
     }
-    let snapshot = api.snapshot(&id)?;
+    let snapshot = api.find_graph(&id).await?;
     let after = page.after.as_deref().map(|after| snapshot.instance_id(after)).transpose()?;
     let after = after.map(|after| (after.node, Some(after.index)));
     let answer = api.build_view(snapshot, move |snapshot| {

@@ -1,0 +1,119 @@
+//! Finds a graph in the state or else in the archive, so that the same handlers show both.
+
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use antfarm_model::{ForagerNo, Name, Series};
+use antfarm_scheduler::{AttemptId, LoadError, State};
+use antfarm_store::{Archive, ArchiveError, ArchivedGraph, ArchivedLog, Extent, StoredLog};
+use futures_util::future::BoxFuture;
+use tokio::sync::{Mutex, oneshot};
+use tokio::time::timeout;
+
+use crate::api::Api;
+use crate::api::http::problem::{Kind, Problem};
+use crate::api::resources::graphs::snapshot::{GraphSnapshot, no_such_graph};
+
+/// Graphs that take more bytes than this in the archive are loaded one at a time.
+const MAX_SMALL_BYTES: u64 = 1 << 20;
+
+/// How long the latest large graph stays in memory, because a command or a page makes several requests about it.
+const LARGE_KEPT_FOR: Duration = Duration::from_mins(1);
+
+/// A graph that was read from the archive.
+pub(crate) struct Loaded {
+    /// A state that holds only this graph.
+    pub(crate) state: State,
+    pub(crate) foragers: Vec<(ForagerNo, Name)>,
+    archive: Archive,
+    extent: Extent,
+    logs: Vec<ArchivedLog>,
+}
+
+/// The latest large graph. A task owns it until its time is over or the sender is dropped.
+#[derive(Default)]
+pub(crate) struct LargeGraph(Mutex<Option<(Weak<Loaded>, oneshot::Sender<()>)>>);
+
+impl Api {
+    /// Takes a snapshot of a current or archived graph. `reference` is `ID` for the latest graph with that id, or
+    /// `ID@NUMBER`.
+    pub(crate) async fn find_graph(&self, reference: &str) -> Result<GraphSnapshot, Problem> {
+        match self.snapshot(reference) {
+            Ok(snapshot) => Ok(snapshot),
+            Err(_) => self.find_archived(reference).await,
+        }
+    }
+
+    /// For a graph that the state does not have. The command that removed it has also moved the archive's head.
+    pub(crate) fn find_archived<'a>(&'a self, reference: &'a str) -> BoxFuture<'a, Result<GraphSnapshot, Problem>> {
+        Box::pin(async move {
+            let (id, number) = split_reference(reference);
+            let (Ok(name), Ok(archive)) = (Name::new(id), self.archive(Series::Graphs)) else {
+                return Err(no_such_graph(reference));
+            };
+            // While the id of a deleted graph is reserved, it does not stand for an older graph.
+            let (at, reserved) =
+                self.shared.replica.read(|state| (state.applied().index, state.removed_graph(&name).map(|it| it.no.0)));
+            let entry = self.read_archive(archive.find(id, number.or(reserved))).await.map_err(|problem| {
+                let kind = if problem.kind == Kind::FilesGone { Kind::NotFound } else { problem.kind };
+                Problem::new(kind, format!("there is no current graph {reference:?}; {}", problem.detail))
+            })?;
+            let extent = entry.and_then(|entry| entry.extent).ok_or_else(|| no_such_graph(reference))?;
+            let loaded = if extent.bytes <= MAX_SMALL_BYTES {
+                let graph = self.read_archive(archive.graph(extent)).await?;
+                self.load(archive, extent, graph).await?
+            } else {
+                // A task of its own finishes the load even if the client gives up, so that a retry finds it.
+                self.shared.env.within(self.clone().load_large(archive, extent)).await?
+            };
+            GraphSnapshot::of_archived(loaded, id, at)
+        })
+    }
+
+    async fn load_large(self, archive: Archive, extent: Extent) -> Result<Arc<Loaded>, Problem> {
+        let mut latest = self.large_archived_graph.0.lock().await;
+        if let Some(loaded) = latest.as_ref().and_then(|(kept, _)| kept.upgrade()).filter(|it| it.extent == extent) {
+            return Ok(loaded);
+        }
+        *latest = None;
+        let graph = archive.graph(extent).await?;
+        let loaded = self.load(archive, extent, graph).await?;
+        let ((release, released), kept, env) = (oneshot::channel(), Arc::clone(&loaded), self.shared.env.clone());
+        self.shared.env.spawn(async move {
+            let _ = timeout(LARGE_KEPT_FOR, released).await; // either one frees the graph
+            env.blocking(move || drop(kept)).await;
+        });
+        *latest = Some((Arc::downgrade(&loaded), release));
+        Ok(loaded)
+    }
+
+    async fn load(&self, archive: Archive, extent: Extent, graph: ArchivedGraph) -> Result<Arc<Loaded>, Problem> {
+        let load = move || {
+            let state = State::load(graph.records().map(|record| Ok::<_, LoadError>(record.to_vec())));
+            state.map(|state| Arc::new(Loaded { state, foragers: graph.foragers, archive, extent, logs: graph.logs }))
+        };
+        let loaded = self.shared.env.blocking(load).await;
+        loaded.map_err(|error| Problem::new(Kind::FilesGone, format!("cannot load the archived graph: {error}")))
+    }
+}
+
+impl Loaded {
+    /// An attempt's log, if the store had it when the graph was archived.
+    pub(crate) async fn log(
+        &self,
+        AttemptId { instance, fence }: AttemptId,
+    ) -> Result<Option<StoredLog>, ArchiveError> {
+        match self.logs.iter().find(|log| log.attempt == (instance.node, instance.index, fence)) {
+            Some(place) => self.archive.log(self.extent, *place).await.map(Some),
+            None => Ok(None),
+        }
+    }
+}
+
+/// Splits `ID@NUMBER`. Any other text is returned as an id.
+pub(crate) fn split_reference(reference: &str) -> (&str, Option<u64>) {
+    reference
+        .split_once('@')
+        .and_then(|(id, number)| Some((id, Some(number.parse().ok()?))))
+        .unwrap_or((reference, None))
+}

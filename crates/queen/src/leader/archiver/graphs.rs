@@ -1,0 +1,174 @@
+//! Archives the graphs whose retention has ended, with their logs.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use antfarm_api::views::GraphView;
+use antfarm_model::{BatchId, GraphNo, Series, Span, WallTime};
+use antfarm_scheduler::{ArchiveCommand, Snapshot, State};
+use antfarm_store::{Archive, ArchivedGraph, ArchivedLog, Batch, Entry, Page};
+use tokio::time::sleep;
+
+use super::{Stall, Task};
+use crate::api::graph_view;
+
+const ACTIVITY: &str = "archive finished graphs";
+
+/// Maximum number of graphs in a batch.
+const MAX_GRAPHS: usize = 1_024;
+
+/// A batch takes no further graph once it has this many instances.
+const MAX_INSTANCES: u64 = 100_000;
+
+/// A graph stays for at least this long after its end, so that foragers can upload its last logs.
+const MIN_RETENTION: Span = Span::from_secs(2);
+
+/// The time that foragers get after an outage of the store to upload the logs that they held back.
+const CATCH_UP: Duration = Duration::from_secs(10);
+
+/// A batch that is not full waits for more graphs for this fraction of `retention.finished`.
+const LINGER_FRACTION: u64 = 16;
+
+const MAX_LINGER: Span = Span::from_secs(60);
+
+/// A listing of all graphs in the store takes about as long per this many graphs as one request per graph of a batch.
+const GRAPHS_PER_REQUEST: usize = 32;
+
+/// A graph whose retention has ended.
+struct Due {
+    view: GraphView,
+    run: u32,
+    excerpt: Snapshot,
+}
+
+impl Task {
+    pub(super) async fn run_graphs(&self) {
+        self.inherit(Series::Graphs, ACTIVITY).await;
+        let mut limit = MAX_GRAPHS;
+        loop {
+            let result = self.archive_graphs(&mut limit).await;
+            let is_outage = matches!(result, Err(Stall::Unverified(_)));
+            self.pause(ACTIVITY, result).await;
+            if is_outage {
+                while self.context.read(|state| self.lag(state)).is_some()
+                    && let Err(stall) = self.verify_store().await
+                {
+                    self.pause(ACTIVITY, Err(stall)).await;
+                }
+                self.pause(ACTIVITY, Ok(true)).await;
+                sleep(CATCH_UP).await;
+            }
+        }
+    }
+
+    /// How long the oldest graph has been due; `None` if none is.
+    pub(super) fn lag(&self, state: &State) -> Option<Span> {
+        self.overdue(state).next().map(|(lag, _)| lag)
+    }
+
+    fn overdue<'a>(&self, state: &'a State) -> impl Iterator<Item = (Span, GraphNo)> + use<'a> {
+        let (now, is_on) = (self.context.clock.now().elapsed, state.archive().is_on());
+        let retention = self.context.settings.policy.retention.max(MIN_RETENTION);
+        state.removable_graphs().map_while(move |(finished, graph)| {
+            let due_at = finished.plus(retention);
+            (is_on && due_at <= now).then(|| (now.since(due_at), graph))
+        })
+    }
+
+    /// Archives up to `limit` graphs, and returns whether more are likely to be due.
+    async fn archive_graphs(&self, limit: &mut usize) -> Result<bool, Stall> {
+        let (due, is_full) = self.context.read(|state| self.next_batch(state, *limit));
+        if due.is_empty() {
+            return Ok(false);
+        }
+        let archived = due.iter().map(|one| (GraphNo(one.view.number), one.run)).collect();
+        let (archive, namespace) = self.open(Series::Graphs).await?;
+        let (count, mut batch) = (due.len(), archive.begin(namespace, self.context.clock.now().elapsed));
+        let head = self.write(&archive, &mut batch, due).await;
+        let written = head.map(|head| ArchiveCommand::Graphs { replaces: archive.head, head, archived });
+        let is_accepted = self.commit(Series::Graphs, batch, written).await?;
+        // One retry or deletion voids a batch, so batches must shrink while those are frequent.
+        *limit = if is_accepted { MAX_GRAPHS.min(*limit * 2) } else { count.div_ceil(2) };
+        Ok(is_accepted && is_full)
+    }
+
+    /// The graphs to archive now, and whether they fill a batch.
+    fn next_batch(&self, state: &State, limit: usize) -> (Vec<Due>, bool) {
+        let (mut graphs, mut instances, mut is_full) = (Vec::new(), 0, false);
+        let mut overdue = self.overdue(state).filter_map(|(_, graph)| state.graph(graph));
+        while !is_full && let Some(graph) = overdue.next() {
+            graphs.push(graph);
+            instances += u64::from(graph.counts().total());
+            is_full = graphs.len() == limit || instances >= MAX_INSTANCES;
+        }
+        let linger = Span(self.context.settings.policy.retention.0 / LINGER_FRACTION).min(MAX_LINGER);
+        if !is_full && self.lag(state) < Some(linger) {
+            graphs.clear();
+        }
+        let due = graphs.into_iter().filter_map(|graph| {
+            Some(Due { view: graph_view(graph), run: graph.run(), excerpt: state.excerpt(graph.no)? })
+        });
+        (due.collect(), is_full)
+    }
+
+    async fn write(&self, archive: &Archive, batch: &mut Batch, mut due: Vec<Due>) -> Result<Option<BatchId>, Stall> {
+        let newest = archive.newest().await?;
+        if self.context.read(State::archive).predecessor.is_some() {
+            due = without_archived(archive, &newest, due).await?;
+        }
+        let mut logs = self.copy_logs(batch, &due).await?;
+        for Due { view, excerpt, .. } in due {
+            let (shared, logs) = (self.context.shared.clone(), logs.remove(&GraphNo(view.number)).unwrap_or_default());
+            let encode = move || {
+                let numbers = excerpt.past_foragers().into_iter();
+                let foragers = shared.replica.read(|state| {
+                    numbers.filter_map(|number| Some((number, state.forager(number)?.name.clone()))).collect()
+                });
+                ArchivedGraph::encode(foragers, logs, excerpt.records())
+            };
+            let encoded = self.context.shared.env.blocking(encode).await;
+            batch.add_graph((&view.id, view.number), &view, &encoded).await?;
+        }
+        Ok(batch.finish(newest).await?)
+    }
+
+    async fn copy_logs(&self, batch: &mut Batch, due: &[Due]) -> Result<BTreeMap<GraphNo, Vec<ArchivedLog>>, Stall> {
+        let shared = &self.context.shared;
+        let (marker, inherited, stored) =
+            self.context.read(|state| (state.store_marker(), state.inherited_namespaces(), state.graph_count()));
+        // Another store would seem to have no logs.
+        if shared.options.has_separate_backup_store() && (marker.is_some() || shared.store.get().is_some()) {
+            self.verify_store().await?;
+        }
+        let Some(store) = shared.store.get() else { return Ok(BTreeMap::new()) };
+        let mut graphs = Vec::new();
+        for namespace in self.context.read(State::namespace).into_iter().chain(inherited) {
+            let is_cheaper = stored < due.len().saturating_sub(1) * GRAPHS_PER_REQUEST;
+            let listed = if is_cheaper { Some(store.graphs(namespace).await?) } else { None };
+            let may_have_logs = |graph: &GraphNo| listed.as_ref().is_none_or(|all| all.binary_search(graph).is_ok());
+            let numbers = due.iter().map(|one| GraphNo(one.view.number));
+            graphs.extend(numbers.filter(may_have_logs).map(|graph| (namespace, graph)));
+        }
+        Ok(batch.copy_logs(store, graphs).await?)
+    }
+}
+
+/// Omits the graphs of a backup that the previous cluster went on to archive. Only its copies have the logs.
+async fn without_archived(archive: &Archive, newest: &Page, due: Vec<Due>) -> Result<Vec<Due>, Stall> {
+    let end = |view: &GraphView| view.finished_at.as_ref()?.parse::<WallTime>().ok();
+    let latest = newest.entries.iter().filter_map(|entry| end(&entry.summary()?)).max();
+    let mut rest = Vec::new();
+    for one in due {
+        // Graphs are archived in the order of their ends, so a later one needs no lookup.
+        let found = if end(&one.view) <= latest {
+            archive.find_from(newest, &one.view.id, Some(one.view.number)).await.map_err(Stall::from)
+        } else {
+            Ok(None)
+        };
+        let found = if let Err(Stall::Lost(_)) = found { None } else { found? };
+        if found.as_ref().and_then(Entry::summary).is_none_or(|view| end(&view) < end(&one.view)) {
+            rest.push(one);
+        }
+    }
+    Ok(rest)
+}

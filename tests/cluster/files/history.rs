@@ -1,0 +1,103 @@
+//! The archive outlives a graph, its forager and its cluster, and stays fast as it grows.
+
+use std::time::{Duration, Instant};
+
+use antfarm_testkit::{Scratch, Turn, wait_until};
+use anyhow::ensure;
+use serde_json::json;
+
+use super::s3_server::S3Server;
+use super::site::{Site, utf8};
+use super::stored_logs::with_store;
+
+/// Configures a cluster of one queen that keeps finished graphs as briefly as possible.
+fn forgetful(s3: &S3Server) -> Site {
+    let site = Site::configure(s3, 1, 1);
+    let path = site.queens[0].config();
+    let mut config: toml::Table = std::fs::read_to_string(path).expect("it was written").parse().expect("it is TOML");
+    config.extend(toml::toml! { retention = { finished = "0s" } });
+    std::fs::write(path, config.to_string()).expect("it is writable");
+    site
+}
+
+#[test]
+#[ignore = "needs root, SeaweedFS and curl"]
+fn a_restored_cluster_continues_the_history_including_what_was_archived_after_its_backup() {
+    let (_turn, s3) = (Turn::take(), S3Server::start());
+    let fail = |site: &Site, id: &str| {
+        site.submit(&json!({"id": id, "nodes": {"only": {"run": "echo $ANTFARM_GRAPH >&2; exit 3"}}}));
+        let _ = site.antfarm(&["graph", "wait", id]).exits(1);
+    };
+    let await_archiving = |site: &Site| {
+        site.wait_for(&["graph", "list"], |list| list["graphs"] == json!([]));
+        site.wait_for(&["token", "changes"], |list| list["pending"] == 0);
+    };
+    let (original, restored) = (forgetful(&s3), forgetful(&s3));
+    original.launch();
+    original.wait_for_stores(&["same"]);
+    fail(&original, "before");
+    let backup = restored.scratch.path("backup");
+    let _ = original.antfarm(&["cluster", "backup", utf8(&backup)]).exits(0);
+    fail(&original, "after");
+    await_archiving(&original);
+    s3.wait_for_deletion("/logs/");
+    drop(original);
+
+    let config = utf8(restored.queens[0].config());
+    let _ = restored.antfarm(&["cluster", "restore", utf8(&backup), "--config", config]).exits(0);
+    restored.launch();
+    restored.wait_for_stores(&["same"]);
+    fail(&restored, "own");
+    await_archiving(&restored);
+    let _ = restored.antfarm(&["store", "prune", "--yes", "--force"]).exits(0);
+    let column = |arguments: &[&str], position: usize| -> Vec<String> {
+        let table = restored.antfarm(arguments).exits(0).stdout;
+        table.lines().skip(1).filter_map(|line| Some(line.split_whitespace().nth(position)?.to_owned())).collect()
+    };
+    let log = |graph: &String| restored.antfarm(&["node", "logs", &format!("{graph}/only")]).exits(0).stdout;
+    assert_eq!(column(&["graph", "list", "--archived"], 0).iter().map(log).collect::<String>(), "own\nafter\nbefore\n");
+    assert_eq!(column(&["token", "changes", "--search", "graph_submitted"], 3), ["own", "after", "before"]);
+    assert!(restored.antfarm(&["graph", "show", "before"]).exits(0).stdout.contains("as before@1"));
+}
+
+#[test]
+#[ignore = "long: runs 100,000 graphs"]
+fn long_check_with_100_000_archived_graphs_the_newest_page_and_one_graph_load_within_a_second() {
+    const GRAPHS: usize = 100_000;
+    const CLIENTS: usize = 32;
+    let (shared, settings) = (Scratch::new(), "retention.finished = '0s'\nretention.dedupe_window = '0s'");
+    let cluster = with_store(&shared, settings, "").slots(256).exclusive().start();
+    let began = Instant::now();
+    let http = cluster.leader().http();
+    std::thread::scope(|scope| {
+        for client in 0..CLIENTS {
+            scope.spawn(move || {
+                for number in (client..GRAPHS).step_by(CLIENTS) {
+                    let graph = json!({"id": format!("g{number}"), "nodes": {"only": {"tool": "noop"}}});
+                    let answer = http.post("/v1/graphs", &graph.to_string()).expect("the queen responds");
+                    assert_eq!(answer.status, 201, "{}", answer.body);
+                }
+            });
+        }
+    });
+    let submitted = began.elapsed();
+    wait_until("an empty state", Duration::from_mins(10), || {
+        ensure!(cluster.get("/v1/graphs?limit=1")?.ok()?["graphs"] == json!([]), "it has graphs");
+        Ok(())
+    });
+    println!("submitted after {submitted:.1?}, archived after {:.1?}", began.elapsed());
+    let state_bytes = cluster.leader().metric("antfarm_state_bytes").expect("it is exported");
+    println!("the state takes {state_bytes} bytes");
+    for command in ["graph list --archived --limit 100", "graph show g0", "graph show g50000", "graph show g99999"] {
+        let time = |_| {
+            let began = Instant::now();
+            let _ = cluster.antfarm(&command.split(' ').collect::<Vec<_>>()).exits(0);
+            began.elapsed()
+        };
+        let slowest = (0..10).map(time).max().unwrap_or_default();
+        println!("{command}: at most {slowest:.0?} in ten runs");
+        assert!(slowest < Duration::from_secs(1));
+    }
+    let all = cluster.antfarm(&["graph", "list", "--archived", "--limit", "200000"]).exits(0).stdout;
+    assert_eq!(all.lines().skip(1).count(), GRAPHS);
+}

@@ -20,7 +20,6 @@ use self::resources::{archive, bundles, store::prune};
 use crate::shared::Shared;
 
 pub(crate) use http::server::serve;
-pub(crate) use resources::graphs::snapshot::graph_view;
 
 /// Maximum total size of the buffered request bodies, in KiB. Further requests with a body are refused.
 const MAX_BODIES_KIB: usize = 256 << 10;

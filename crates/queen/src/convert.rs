@@ -2,6 +2,10 @@
 
 use std::fmt::Write as _;
 
+use antfarm_api::views::{CountsView, GraphView};
+use antfarm_model::Name;
+use antfarm_scheduler::{GraphRecord, GraphSummary, InstanceState};
+
 /// An internal enum that has a counterpart in the API.
 pub(crate) trait ToApi {
     type Api;
@@ -65,4 +69,29 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
 
 pub(crate) fn label_map(labels: Option<&antfarm_model::Labels>) -> std::collections::BTreeMap<String, String> {
     labels.into_iter().flatten().map(|(name, value)| (name.to_string(), value.clone())).collect()
+}
+
+/// Builds a graph's view without the `troubles` list of failed instances, and so without scanning its instances.
+pub(crate) fn graph_view(graph: &GraphRecord) -> GraphView {
+    summary_view(&graph.shape().graph().id, &graph.summary())
+}
+
+pub(crate) fn summary_view(id: &Name, graph: &GraphSummary) -> GraphView {
+    let (counts, mut nodes) = (graph.counts, CountsView::default());
+    for state in InstanceState::ALL {
+        nodes.count(state.to_api(), counts.of(state));
+    }
+    GraphView {
+        id: id.to_string(),
+        state: graph.state.to_api().into(),
+        submitted_at: graph.submitted_at.to_string(),
+        finished_at: graph.finished_at.map(|at| at.to_string()),
+        nodes,
+        number: graph.no.0,
+        digest: hex(&graph.digest),
+        on_failure: graph.on_failure.to_api().into(),
+        on_deadline: graph.on_deadline.to_api().into(),
+        troubles: Vec::new(),
+        warnings: Vec::new(),
+    }
 }

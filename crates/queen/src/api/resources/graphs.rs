@@ -22,12 +22,12 @@ use axum::extract::Path;
 use axum::http::{StatusCode, Uri};
 use tokio::time::timeout;
 
-use self::snapshot::{GraphSnapshot, current_graph, graph_view};
+use self::snapshot::{GraphSnapshot, current_graph};
 use crate::api::Api;
 use crate::api::http::extract::{Params, graph_query, page_limit, state_filter};
 use crate::api::http::indexed::Indexed;
 use crate::api::http::problem::Problem;
-use crate::convert::ToApi;
+use crate::convert::{ToApi, graph_view};
 
 /// Maximum time that one request waits for a graph to finish.
 pub(crate) const MAX_WAIT: Span = Span::from_secs(60);

@@ -10,7 +10,7 @@ use antfarm_store::{Archive, ArchivedGraph, ArchivedLog, Batch, Entry, Page};
 use tokio::time::sleep;
 
 use super::{Stall, Task};
-use crate::api::graph_view;
+use crate::convert::graph_view;
 
 const ACTIVITY: &str = "archive finished graphs";
 

@@ -4,10 +4,10 @@ use antfarm_api::views::{GraphView, WarningView};
 use antfarm_model::{GraphDefinition, Name};
 use antfarm_replication::Replica;
 
-use super::snapshot::summary_view;
 use crate::api::Api;
 use crate::api::http::indexed::Indexed;
 use crate::api::http::problem::Problem;
+use crate::convert::summary_view;
 
 /// Whether an identical graph was submitted and has been removed. Such a graph will not run again, so its tools need no
 /// manifests.

@@ -9,13 +9,13 @@ use antfarm_api::views::{
     StoredFiles, TroubleView,
 };
 use antfarm_model::{Dependency, ForagerNo, InstanceName, LogIndex, Name, NodeNo, Series};
-use antfarm_scheduler::{GraphRecord, GraphSummary, Instance, InstanceId, InstanceState, State};
+use antfarm_scheduler::{GraphRecord, Instance, InstanceId, InstanceState, State};
 
 use crate::api::Api;
 use crate::api::http::problem::Problem;
 use crate::api::resources::archive::lookup::{Loaded, split_reference};
 use crate::api::resources::nodes::wording::for_display;
-use crate::convert::{ToApi, hex, label_map};
+use crate::convert::{ToApi, graph_view, label_map};
 
 /// Views of graphs with more instances than this are built on a blocking thread.
 const MAX_INLINE: u32 = 20_000;
@@ -311,28 +311,3 @@ const STATE_PRECEDENCE: [InstanceState; 10] = [
     InstanceState::Skipped,
     InstanceState::Succeeded,
 ];
-
-/// Builds a graph's view without the `troubles` list of failed instances, and so without scanning its instances.
-pub(crate) fn graph_view(graph: &GraphRecord) -> GraphView {
-    summary_view(&graph.shape().graph().id, &graph.summary())
-}
-
-pub(crate) fn summary_view(id: &Name, graph: &GraphSummary) -> GraphView {
-    let (counts, mut nodes) = (graph.counts, CountsView::default());
-    for state in InstanceState::ALL {
-        nodes.count(state.to_api(), counts.of(state));
-    }
-    GraphView {
-        id: id.to_string(),
-        state: graph.state.to_api().into(),
-        submitted_at: graph.submitted_at.to_string(),
-        finished_at: graph.finished_at.map(|at| at.to_string()),
-        nodes,
-        number: graph.no.0,
-        digest: hex(&graph.digest),
-        on_failure: graph.on_failure.to_api().into(),
-        on_deadline: graph.on_deadline.to_api().into(),
-        troubles: Vec::new(),
-        warnings: Vec::new(),
-    }
-}

@@ -2,7 +2,8 @@
 
 import type { JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
-import { denial, liveAt, overview, server, setToken, status } from "./api/connection";
+import { denial, liveAt, may, overview, server, setToken, status } from "./api/connection";
+import { Changes } from "./cluster/changes";
 import { Cluster } from "./cluster/cluster";
 import { Restore } from "./cluster/restore";
 import { notice } from "./components/action";
@@ -18,9 +19,16 @@ import { Schedule, Schedules } from "./schedules";
 import { dark, toggleTheme } from "./theme";
 import { computed } from "@preact/signals";
 
-const SECTIONS = { cluster: "Cluster", graphs: "Graphs", foragers: "Foragers", schedules: "Schedules" };
+const SECTIONS = {
+  cluster: "Cluster",
+  graphs: "Graphs",
+  archive: "Archive",
+  foragers: "Foragers",
+  schedules: "Schedules",
+};
 
 const isConnected = computed(() => overview.value !== undefined);
+const seesChanges = computed(() => overview.value?.token != null && may("operate"));
 
 export function App(): JSX.Element {
   const main = useRef<HTMLElement>(null);
@@ -45,7 +53,7 @@ export function App(): JSX.Element {
           Antfarm
         </a>
         <nav aria-label="Sections">
-          {Object.entries(SECTIONS).map(([name, title]) => (
+          {Object.entries(seesChanges.value ? { ...SECTIONS, changes: "Changes" } : SECTIONS).map(([name, title]) => (
             <a key={name} href={link([name])} aria-current={name === section ? "page" : undefined}>
               {title}
             </a>
@@ -71,6 +79,10 @@ function View({ section, id }: { section: string; id?: string }): JSX.Element {
       return id === "restore" ? <Restore /> : <Cluster />;
     case "graphs":
       return id === undefined ? <Graphs /> : <Graph id={id} />;
+    case "archive":
+      return <Graphs archived />;
+    case "changes":
+      return <Changes />;
     case "submit":
       return <Submit />;
     case "foragers":

@@ -12,6 +12,7 @@ import { Json } from "./components/json";
 import { Facts, Pager, Table, Tags } from "./components/layout";
 import { Badge, tone } from "./components/state";
 import { count, duration, time, words } from "./format";
+import { RunGrid } from "./graphs/grid";
 import { link, route } from "./router";
 
 type Summary = Schemas["Schedule"];
@@ -130,6 +131,7 @@ export function Schedule({ id }: { id: string }): JSX.Element {
                   }}
                 />
               </section>
+              <RunGrid history={schedule.history} />
               <section class="card">
                 <h2>Recent runs</h2>
                 <Runs runs={schedule.history} />

@@ -1,7 +1,7 @@
 // One graph: its summary, its three views and the panel of the selected node.
 
 import type { JSX } from "preact";
-import { useMemo } from "preact/hooks";
+import { useMemo, useState } from "preact/hooks";
 import { api, call } from "../api/client";
 import { usePoll } from "../api/poll";
 import type { Schemas } from "../api/types";
@@ -15,7 +15,7 @@ import { linkWith, nodeLink, route } from "../router";
 import { GraphActions } from "./actions";
 import { Gantt } from "./gantt";
 import { expand, group } from "./grouping";
-import { Elapsed } from "./list";
+import { ARCHIVE_MS, Elapsed } from "./list";
 import { Nodes } from "./nodes";
 import { Picture } from "./picture";
 
@@ -24,14 +24,21 @@ const VIEWS = { picture: "Picture", timeline: "Timeline", nodes: "Nodes" };
 const [RUNNING_MS, FINISHED_MS] = [1_000, 60_000];
 
 export function Graph({ id }: { id: string }): JSX.Element {
-  const polled = usePoll(id, () => call(api.GET("/v1/graphs/{id}", { params: { path: { id } } })), RUNNING_MS);
+  const [isArchived, setArchived] = useState(false);
+  const load = async (): Promise<Schemas["GraphReport"]> => {
+    const graph = await call(api.GET("/v1/graphs/{id}", { params: { path: { id } } }));
+    setArchived(graph.archived === true);
+    // The views must request this graph, even if a later one has the same id. Its bundle is gone.
+    return graph.archived ? { ...graph, id: `${graph.id}@${graph.number}`, bundle: undefined } : graph;
+  };
+  const polled = usePoll(id, load, isArchived ? ARCHIVE_MS : RUNNING_MS);
   return (
     <>
       <div class="title">
         <h1>
-          {id} {polled.data && <Badge state={polled.data.state} />}
+          {id} {polled.data && <Badge state={polled.data.state} />} {isArchived && <Badge state="archived" />}
         </h1>
-        {polled.data && <GraphActions graph={polled.data} />}
+        {polled.data && !isArchived && <GraphActions graph={polled.data} />}
       </div>
       <Loaded from={polled}>
         {(graph) => (
@@ -95,7 +102,7 @@ function Masked({ of: { count: total, first } }: { of: Schemas["MaskedResults"] 
   );
 }
 
-function Views({ graph }: { graph: Schemas["GraphDetails"] }): JSX.Element {
+function Views({ graph }: { graph: Schemas["GraphReport"] }): JSX.Element {
   const { id } = graph;
   const { node, group: selected, view: wanted = "" } = route.value.query;
   const view = Object.hasOwn(VIEWS, wanted) ? wanted : "picture";

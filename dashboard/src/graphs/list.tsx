@@ -1,4 +1,4 @@
-// The list of graphs, newest first.
+// The list of current or archived graphs, newest first.
 
 import { computed } from "@preact/signals";
 import type { JSX } from "preact";
@@ -13,10 +13,13 @@ import { Badge, ProgressBar } from "../components/state";
 import { count, duration, time } from "../format";
 import { link, linkWith, route } from "../router";
 
-const STATES: Schemas["GraphState"][] = ["running", "paused", "succeeded", "failed", "cancelled", "expired"];
+const FINAL_STATES: Schemas["GraphState"][] = ["succeeded", "failed", "cancelled", "expired"];
+const STATES: Schemas["GraphState"][] = ["running", "paused", ...FINAL_STATES];
 const PAGE_SIZE = 50;
 /** A queen searches 10,000 graphs per request. After this many requests, the user continues with the next page. */
 const MAX_REQUESTS = 10;
+/** Each poll of the archive makes requests to the object store. */
+export const ARCHIVE_MS = 10_000;
 
 const second = computed(() => Math.floor((overview.value?.wall_ms ?? Date.now()) / 1_000));
 
@@ -28,7 +31,7 @@ export function Elapsed({ graph: { submitted_at, finished_at } }: { graph: Schem
   );
 }
 
-export function Graphs(): JSX.Element {
+export function Graphs({ archived = false }: { archived?: boolean }): JSX.Element {
   const { search, state, after } = route.value.query;
   const load = async (): Promise<Schemas["GraphPage"]> => {
     const page: Schemas["GraphPage"] = { graphs: [], next: after };
@@ -39,23 +42,26 @@ export function Graphs(): JSX.Element {
         state: STATES.find((one) => one === state),
         after: page.next ?? undefined,
         limit,
-        order: "newest" as const,
       };
-      const { graphs, next } = await call(api.GET("/v1/graphs", { params: { query } }));
+      const { graphs, next } = await call(
+        archived
+          ? api.GET("/v1/archive/graphs", { params: { query } })
+          : api.GET("/v1/graphs", { params: { query: { ...query, order: "newest" } } }),
+      );
       page.graphs.push(...graphs);
       page.next = next;
       if (next == null || graphs.length === limit) break;
     }
     return page;
   };
-  const page = usePoll("graphs", load, 1_000, JSON.stringify([search, state, after]));
+  const page = usePoll("graphs", load, archived ? ARCHIVE_MS : 1_000, JSON.stringify([search, state, after]));
   return (
     <>
       <div class="title">
-        <h1>Graphs</h1>
-        <Search />
-        <StateFilter states={STATES} />
-        {may("submit") && (
+        <h1>{archived ? "Archived graphs" : "Graphs"}</h1>
+        <Search label="Search by id" />
+        <StateFilter states={archived ? FINAL_STATES : STATES} />
+        {!archived && may("submit") && (
           <a class="button primary" href={link(["submit"])}>
             Submit a graph
           </a>
@@ -71,13 +77,14 @@ export function Graphs(): JSX.Element {
                   headings={["Graph", "State", "Progress", ">Succeeded", ">Submitted", ">Duration"]}
                 >
                   {graphs.map((graph) => (
-                    <Row key={graph.number} graph={graph} />
+                    <Row key={graph.number} graph={graph} archived={archived} />
                   ))}
                 </Table>
-              ) : search || state || after ? (
+              ) : archived || search || state || after ? (
                 <Empty>
                   No graph {next == null ? "matches" : "on this page matches"}. Finished graphs are removed after the
-                  retention period.
+                  retention period, or move to the <a href={link(["archive"], { search })}>archive</a> if the cluster
+                  has a store.
                 </Empty>
               ) : (
                 <Empty>
@@ -93,7 +100,7 @@ export function Graphs(): JSX.Element {
   );
 }
 
-function Search(): JSX.Element {
+export function Search({ label }: { label: string }): JSX.Element {
   const input = useRef<HTMLInputElement>(null);
   const search = route.value.query.search ?? "";
   useEffect(() => {
@@ -112,21 +119,21 @@ function Search(): JSX.Element {
     <input
       ref={input}
       type="search"
-      aria-label="Search by id"
+      aria-label={label}
       aria-keyshortcuts="/"
-      placeholder="Search by id ( / )"
+      placeholder={`${label} ( / )`}
       maxLength={128}
       onInput={(event) => location.replace(linkWith({ search: event.currentTarget.value.trim(), after: undefined }))}
     />
   );
 }
 
-function Row({ graph }: { graph: Schemas["Graph"] }): JSX.Element {
+function Row({ graph, archived }: { graph: Schemas["Graph"]; archived: boolean }): JSX.Element {
   const { id, state, nodes } = graph;
   return (
     <tr>
       <th scope="row">
-        <a href={link(["graphs", id])}>{id}</a>
+        <a href={link(["graphs", archived ? `${id}@${graph.number}` : id])}>{id}</a>
       </th>
       <td>
         <Badge state={state} /> {nodes.needs_decision > 0 && <Badge state="needs_decision" />}

@@ -20,7 +20,7 @@ import { Instances } from "./members";
 import { Panel } from "./panel";
 
 type Node = Schemas["NodeReport"];
-type Graph = Schemas["GraphDetails"];
+type Graph = Schemas["GraphReport"];
 
 const MAX_NEEDS = 10;
 const FINAL = ["succeeded", "failed", "expired", "cancelled", "skipped"];
@@ -58,7 +58,9 @@ export function NodePanel({
             ) : (
               <Instance graph={graph} node={node} everyMs={isFinal ? 30_000 : 1_000} />
             )}
-            {node.outputs && <Files key={graph.run} graph={graph.id} node={node.id} outputs={node.outputs} />}
+            {node.outputs && !graph.archived && (
+              <Files key={graph.run} graph={graph.id} node={node.id} outputs={node.outputs} />
+            )}
             {node.state === "succeeded" && !node.instances && (
               <>
                 <h3>Result</h3>
@@ -75,7 +77,7 @@ export function NodePanel({
               <p class="muted">A value that differs by instance, or is not known yet, is shown as null.</p>
             )}
             <Definition node={node} />
-            {graph.finished_at != null && node.state === "succeeded" && (
+            {graph.finished_at != null && !graph.archived && node.state === "succeeded" && (
               <Retry key={graph.run} graph={graph} from={node.node} />
             )}
           </>
@@ -86,7 +88,7 @@ export function NodePanel({
 }
 
 function Instance({ graph, node, everyMs }: { graph: Graph; node: Node; everyMs: number }): JSX.Element {
-  const params = { path: { id: node.graph, node: node.id } };
+  const params = { path: { id: graph.id, node: node.id } };
   const revision = [node.state, node.attempts].join();
   const explanation = usePoll(
     node.id,
@@ -108,7 +110,9 @@ function Instance({ graph, node, everyMs }: { graph: Graph; node: Node; everyMs:
   return (
     <>
       {status.value === "live" && <Loaded from={explanation}>{(data) => <Explanation of={data} />}</Loaded>}
-      {graph.finished_at != null && node.state !== "succeeded" && <Retry key={graph.run} graph={graph} />}
+      {graph.finished_at != null && !graph.archived && node.state !== "succeeded" && (
+        <Retry key={graph.run} graph={graph} />
+      )}
       {node.state === "needs_decision" && last && last.state !== "open" && (
         <Decide key={last.fence} node={node} attempt={last} isStopped={!["running", "paused"].includes(graph.state)} />
       )}

@@ -1,0 +1,56 @@
+// The archived changes that were made with tokens, newest first.
+
+import type { JSX } from "preact";
+import { api, call } from "../api/client";
+import { usePoll } from "../api/poll";
+import { Empty, Loaded } from "../components/feedback";
+import { Pager, Table } from "../components/layout";
+import { plural, time, words } from "../format";
+import { ARCHIVE_MS, Search } from "../graphs/list";
+import { route } from "../router";
+
+export function Changes(): JSX.Element {
+  const { search, after } = route.value.query;
+  const params = { query: { search, after } };
+  const page = usePoll(
+    "changes",
+    () => call(api.GET("/v1/archive/changes", { params })),
+    ARCHIVE_MS,
+    JSON.stringify(params),
+  );
+  return (
+    <>
+      <div class="title">
+        <h1>Changes made with tokens</h1>
+        <Search label="Search" />
+      </div>
+      <section class="card">
+        <Loaded from={page}>
+          {({ changes, next, pending, dropped }) => (
+            <>
+              {dropped > 0 && (
+                <p class="callout warn">Not recorded while the archive was stalled: {plural(dropped, "change")}.</p>
+              )}
+              {changes.length > 0 ? (
+                <Table label="Changes" headings={["Time", "Token", "Action", "Subject"]}>
+                  {changes.map(({ at, by, action, subject }, position) => (
+                    <tr key={position}>
+                      <th scope="row">{time(at)}</th>
+                      <td>{by}</td>
+                      <td>{words(action)}</td>
+                      <td>{subject}</td>
+                    </tr>
+                  ))}
+                </Table>
+              ) : (
+                <Empty>No change {next == null ? "matches" : "on this page matches"}.</Empty>
+              )}
+              {pending > 0 && <p class="muted">Not archived yet: {plural(pending, "newer change")}.</p>}
+              <Pager next={next} />
+            </>
+          )}
+        </Loaded>
+      </section>
+    </>
+  );
+}

@@ -90,7 +90,9 @@ impl RunArgs {
             return Err(Stop::usage(format!("{scenario} is unsafe on a real cluster and runs only with --local")));
         }
         if self.names.contains(&Scenario::LoseDisk) && !self.local && !self.allow_disk_loss {
-            return Err(Stop::usage("lose-disk takes away a queen's data, so it runs only with --local or --allow-disk-loss"));
+            return Err(Stop::usage(
+                "lose-disk takes away a queen's data, so it runs only with --local or --allow-disk-loss",
+            ));
         }
         let is_routine = |one: Scenario| !one.is_local_only() && !matches!(one, Scenario::Restore | Scenario::LoseDisk);
         let is_in_all = |one: &&Scenario| self.all && **one != Scenario::Manual && (self.local || is_routine(**one));

@@ -274,7 +274,8 @@ impl Backend for Connection {
                     if let Some(backup) = harmed {
                         inner.record(ObjectEvent::BackupHarmed { key: key.clone(), backup });
                     }
-                    let owner = || (key.trim_start_matches("archive/").split('/').next().unwrap_or_default().to_owned(), 0);
+                    let owner =
+                        || (key.trim_start_matches("archive/").split('/').next().unwrap_or_default().to_owned(), 0);
                     let (cluster, applied) = position.map_or_else(owner, |(id, applied)| (id.to_string(), applied));
                     inner.record(ObjectEvent::Deleted { key, cluster, applied });
                 }

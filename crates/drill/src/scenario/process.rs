@@ -73,7 +73,8 @@ pub(super) async fn lose_disk(trial: &mut Trial<'_>) -> anyhow::Result<String> {
     let start = trial.inject(&before, before.leader, FaultKind::LoseDisk).await?;
     new_process(trial, &before, before.leader).await?;
     trial.failover(before.term(), start, within).await?;
-    let failure = format!("queen {member} was not repaired, and keeps its old data in `set-aside` in its data directory");
+    let failure =
+        format!("queen {member} was not repaired, and keeps its old data in `set-aside` in its data directory");
     let new = wait::until(&failure, within, async || {
         let role = role().await?;
         ensure!(role.generation > old && role.replaces.is_none(), "see `antfarm cluster status`");

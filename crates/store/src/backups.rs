@@ -64,7 +64,7 @@ impl BackupId {
 }
 
 impl BackupReceipt {
-    fn decode(json: &[u8]) -> Option<Self> {
+    pub(crate) fn decode(json: &[u8]) -> Option<Self> {
         serde_json::from_slice(json).ok()
     }
 }
@@ -135,23 +135,5 @@ impl Store {
     /// Deletes a backup and its receipt.
     pub async fn delete_backup(&self, id: BackupId) -> Result<(), StoreError> {
         self.delete(&[id.key_with(RECEIPT), id.key()]).await
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use antfarm_fuzzing::Target;
-
-    use super::*;
-
-    #[test]
-    fn fuzzed_backup_receipts_are_refused_or_round_trip() {
-        let sample = r#"{"cluster":"ants","wall_ms":7,"graphs":3,"open_graphs":2,"pinned":[1,3]}"#;
-        Target::new(env!("CARGO_MANIFEST_DIR"), "backup_receipts").sample(sample).takes(16).run(
-            BackupReceipt::decode,
-            |_, receipt| {
-                assert_eq!(BackupReceipt::decode(&serde_json::to_vec(&receipt).expect("JSON")), Some(receipt));
-            },
-        );
     }
 }

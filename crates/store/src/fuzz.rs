@@ -1,7 +1,8 @@
-//! Fuzz targets for listings and credentials files.
+//! Fuzz targets for listings, receipts and credentials files.
 
 use antfarm_fuzzing::Target;
 
+use crate::BackupReceipt;
 use crate::backend::s3::credentials;
 use crate::listing::{BLOCK_BYTES, Contents};
 
@@ -40,5 +41,16 @@ fn fuzzed_credentials_files_yield_only_keys_that_fit_in_a_header() {
     Target::new(env!("CARGO_MANIFEST_DIR"), "credentials_files").sample(CREDENTIALS).run(
         |bytes| credentials::parse(str::from_utf8(bytes).ok()?, "default"),
         |_, keys| assert!(keys.token.iter().chain([&keys.key_id]).all(|key| http::HeaderValue::from_str(key).is_ok())),
+    );
+}
+
+#[test]
+fn fuzzed_backup_receipts_are_refused_or_round_trip() {
+    let sample = r#"{"cluster":"ants","wall_ms":7,"graphs":3,"open_graphs":2,"pinned":[1,3]}"#;
+    Target::new(env!("CARGO_MANIFEST_DIR"), "backup_receipts").sample(sample).takes(16).run(
+        BackupReceipt::decode,
+        |_, receipt| {
+            assert_eq!(BackupReceipt::decode(&serde_json::to_vec(&receipt).expect("JSON")), Some(receipt));
+        },
     );
 }

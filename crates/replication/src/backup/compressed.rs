@@ -33,31 +33,3 @@ pub fn unpack_and_load(mut file: impl BufRead + Seek) -> Result<(Verified, State
     file.rewind()?;
     Ok((verified, read_state(BufReader::new(MultiGzDecoder::new(file)))?))
 }
-
-#[cfg(test)]
-mod tests {
-    use std::io::Cursor;
-
-    use antfarm_fuzzing::Target;
-
-    use super::*;
-    use crate::backup::tests::FIXTURE;
-    use crate::fuzz::FOLDER;
-
-    #[test]
-    fn fuzzed_compressed_backups_are_rejected_as_damaged_or_hold_the_original_state() {
-        let (original, state) = unpack_and_load(Cursor::new(FIXTURE)).expect("it is intact");
-        let packed = compress(original.header.cluster.clone(), original.header.taken_at, &state.snapshot());
-        assert!(packed.len() < FIXTURE.len());
-        Target::new(FOLDER, "compressed_backups").samples([packed]).takes(256).beside(2 << 20).run(
-            |bytes| {
-                let loaded = unpack_and_load(Cursor::new(bytes));
-                assert!(!matches!(loaded, Err(BackupError::Io(_))));
-                loaded.ok()
-            },
-            |_, (verified, loaded)| {
-                assert_eq!((&verified, loaded.snapshot().digest()), (&original, state.snapshot().digest()));
-            },
-        );
-    }
-}

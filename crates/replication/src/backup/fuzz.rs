@@ -6,8 +6,8 @@ use antfarm_fuzzing::Target;
 use antfarm_scheduler::State;
 use sha2::{Digest, Sha256};
 
-use super::load;
 use super::tests::{FIXTURE, encoded};
+use super::{BackupError, compress, load, unpack_and_load};
 use crate::fuzz::FOLDER;
 
 /// Appends a valid checksum to each input; otherwise the checksum would reject every mutation.
@@ -23,4 +23,21 @@ fn fuzzed_backup_files_are_rejected_or_read_completely() {
             |body| read(body).map(|(verified, _)| verified.bytes),
             |body, bytes| assert_eq!(bytes, body.len() as u64 + 32),
         );
+}
+
+#[test]
+fn fuzzed_compressed_backups_are_rejected_as_damaged_or_hold_the_original_state() {
+    let (original, state) = unpack_and_load(Cursor::new(FIXTURE)).expect("it is intact");
+    let packed = compress(original.header.cluster.clone(), original.header.taken_at, &state.snapshot());
+    assert!(packed.len() < FIXTURE.len());
+    Target::new(FOLDER, "compressed_backups").samples([packed]).takes(256).beside(2 << 20).run(
+        |bytes| {
+            let loaded = unpack_and_load(Cursor::new(bytes));
+            assert!(!matches!(loaded, Err(BackupError::Io(_))));
+            loaded.ok()
+        },
+        |_, (verified, loaded)| {
+            assert_eq!((&verified, loaded.snapshot().digest()), (&original, state.snapshot().digest()));
+        },
+    );
 }

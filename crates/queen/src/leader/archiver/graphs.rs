@@ -34,6 +34,9 @@ const MAX_LINGER: Span = Span::from_secs(60);
 /// A listing of all graphs in the store takes about as long per this many graphs as one request per graph of a batch.
 const GRAPHS_PER_REQUEST: usize = 32;
 
+/// How much one blocking call encodes. On a busy queen, a call per graph would wait far longer than it works.
+const ENCODE_BYTES: usize = 8 << 20;
+
 /// A graph whose retention has ended.
 struct Due {
     view: GraphView,
@@ -117,17 +120,19 @@ impl Task {
             due = without_archived(archive, &newest, due).await?;
         }
         let mut logs = self.copy_logs(batch, &due).await?;
-        for Due { view, excerpt, .. } in due {
-            let (shared, logs) = (self.context.shared.clone(), logs.remove(&GraphNo(view.number)).unwrap_or_default());
-            let encode = move || {
-                let numbers = excerpt.past_foragers().into_iter();
-                let foragers = shared.replica.read(|state| {
-                    numbers.filter_map(|number| Some((number, state.forager(number)?.name.clone()))).collect()
-                });
-                ArchivedGraph::encode(foragers, logs, excerpt.records())
-            };
-            let encoded = self.context.shared.env.blocking(encode).await;
-            batch.add_graph((&view.id, view.number), &view, &encoded).await?;
+        let names: BTreeMap<_, _> =
+            self.context.read(|state| state.foragers().map(|forager| (forager.no, forager.name.clone())).collect());
+        let mut rest = due.into_iter().map(move |Due { view, excerpt, .. }| {
+            let foragers = excerpt.past_foragers().into_iter().filter_map(|no| Some((no, names.get(&no)?.clone())));
+            let logs = logs.remove(&GraphNo(view.number)).unwrap_or_default();
+            (view, ArchivedGraph::encode(foragers.collect(), logs, excerpt.records()))
+        });
+        while rest.len() > 0 {
+            let (some, later) = self.context.shared.env.blocking(move || (encode_some(&mut rest), rest)).await;
+            rest = later;
+            for (view, encoded) in some {
+                batch.add_graph((&view.id, view.number), &view, &encoded).await?;
+            }
         }
         Ok(batch.finish(newest).await?)
     }
@@ -151,6 +156,17 @@ impl Task {
         }
         Ok(batch.copy_logs(store, graphs).await?)
     }
+}
+
+fn encode_some(graphs: &mut impl Iterator<Item = (GraphView, Vec<u8>)>) -> Vec<(GraphView, Vec<u8>)> {
+    let (mut some, mut bytes) = (Vec::new(), 0);
+    while bytes < ENCODE_BYTES
+        && let Some((view, encoded)) = graphs.next()
+    {
+        bytes += encoded.len();
+        some.push((view, encoded));
+    }
+    some
 }
 
 /// Omits the graphs of a backup that the previous cluster went on to archive. Only its copies have the logs.

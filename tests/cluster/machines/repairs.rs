@@ -11,7 +11,8 @@ use crate::machines::site::{QUEENS, SHORT_TIMEOUT, Site};
 use crate::support::fixtures::GRAPH_TIMEOUT;
 
 /// The supervisor restarts the queen.
-const WIPE: &str = "pid=$(cat /var/log/antfarm-queen.pid); kill -STOP $pid; rm -r /var/lib/antfarm/queen/*; kill -9 $pid";
+const WIPE: &str =
+    "pid=$(cat /var/log/antfarm-queen.pid); kill -STOP $pid; rm -r /var/lib/antfarm/queen/*; kill -9 $pid";
 
 /// Returns the time from each wipe until every queen reported full redundancy.
 fn wipe_in_turn(site: &Site, rounds: u64) -> Vec<Duration> {

@@ -31,7 +31,7 @@ impl Api {
 
     fn removed_view(&self, id: &str) -> Option<Indexed<GraphView>> {
         let id = Name::new(id).ok()?;
-        let message = "this graph has already ended and been removed; its nodes and results are no longer available";
+        let message = "this graph has already ended and been removed; unless it was archived, its results are gone";
         let warnings = vec![WarningView { path: "id".to_owned(), message: message.to_owned() }];
         self.shared.replica.read(|state| {
             let view = GraphView { warnings, ..summary_view(&id, state.removed_graph(&id)?) };

@@ -25,7 +25,6 @@ use super::limits::LimitsSetup;
 use super::network::{Fabric, Host, net};
 use super::process::{Runtime, SimulatedProcess};
 use super::programs::Programs;
-use super::repairs::SPARE_AFTER;
 use super::settings::SettingsVariation;
 use crate::random::Random;
 
@@ -363,7 +362,7 @@ impl Machine {
         if let (Some(limited), Daemon::Queen(_, variation)) = (self.limited, &self.daemon) {
             limited.configure_queen(&mut config.1, *variation, start_number);
         }
-        (config.1.repair_enabled, config.1.spare_after) = (self.self_repair, Some(SPARE_AFTER));
+        super::repairs::configure_queen(&mut config.1, self.self_repair);
         let handle = self.handle.clone();
         let position = move || {
             let handle = handle.lock().unwrap_or_else(PoisonError::into_inner).clone()?;

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use antfarm_model::{FeatureLevel, MemberId, Span};
-use antfarm_queen::QueenHandle;
+use antfarm_queen::{QueenHandle, QueenOptions};
 use antfarm_scheduler::State;
 use anyhow::{Context, ensure};
 use tokio::task::JoinSet;
@@ -21,7 +21,10 @@ use crate::history::{FaultKind, Goal, What};
 use crate::random::Random;
 
 /// The queens' `repair.spare_after`. It exceeds the faults beside a spare, so that the initial members stay.
-pub(super) const SPARE_AFTER: Span = Span(6_000);
+const SPARE_AFTER: Span = Span(6_000);
+
+/// The queens' `repair.interval`. It is shorter than a repair, so that the rate limit hides no overlap.
+const INTERVAL: Span = Span(1_000);
 
 /// The numbers of the faults in this file start here, above those of the planned faults and the restores.
 const FIRST_LOSS: u64 = 3_000_000;
@@ -40,6 +43,11 @@ const BESIDE_SPARE: [FaultAction; 8] = [
     FaultAction::Bridge,
     FaultAction::Transfer,
 ];
+
+pub(super) fn configure_queen(options: &mut QueenOptions, is_enabled: bool) {
+    (options.repair_enabled, options.repair_interval, options.spare_after) =
+        (is_enabled, Some(INTERVAL), Some(SPARE_AFTER));
+}
 
 /// Runs `faults`. Meanwhile, whenever all queens are intact, a minority of them loses its disks.
 pub(super) async fn lose_disks_during(harness: &Harness, plan: &Plan, faults: impl Future<Output = ()>) {

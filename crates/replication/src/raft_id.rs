@@ -27,8 +27,7 @@ impl RaftId {
     }
 
     pub(crate) fn generation(self) -> u16 {
-        let [_, _, high, low, ..] = self.0.to_be_bytes();
-        if self.0 >> 48 == TAG { u16::from_be_bytes([high, low]) } else { 0 }
+        u16::try_from((self.0 >> 32) ^ (TAG << 16)).unwrap_or(0) // fits only if the tag cancels out
     }
 
     /// The member's id in the next generation. `None` if the member id or the generation does not fit.

@@ -62,10 +62,14 @@ pub struct QueenOptions {
     #[serde(rename = "repair.enabled", skip_serializing_if = "std::ops::Not::not")]
     pub repair_enabled: bool,
     /// The minimum time between the starts of two repairs. `None` means 5 s.
-    #[serde(rename = "repair.interval", skip_serializing_if = "Option::is_none")]
+    #[serde(rename = "repair.interval", with = "super::text::optional_span", skip_serializing_if = "Option::is_none")]
     pub repair_interval: Option<Span>,
     /// How long a voter must be silent before a spare takes its place. `None` means 10 minutes.
-    #[serde(rename = "repair.spare_after", skip_serializing_if = "Option::is_none")]
+    #[serde(
+        rename = "repair.spare_after",
+        with = "super::text::optional_span",
+        skip_serializing_if = "Option::is_none"
+    )]
     pub spare_after: Option<Span>,
     /// The PEM file of trusted CA certificates. Setting `tls_ca`, `tls_cert` and `tls_key` together enables TLS.
     #[serde(rename = "tls.ca", skip_serializing_if = "Option::is_none")]

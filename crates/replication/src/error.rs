@@ -35,8 +35,8 @@ pub enum StartError {
     },
     /// The data directory has a log or a vote but no identity, or its identity cannot be decoded.
     #[error(
-        "the data directory has lost its identity and will not be used. Remove this member from the cluster, wipe the \
-         directory, and join again under a new member id"
+        "the data directory has lost its identity and will not be used. Wipe it; without `repair.enabled`, also remove \
+         this member from the cluster and join again under a new member id"
     )]
     IdentityLost,
     /// The Raft address cannot be bound.

@@ -109,6 +109,8 @@ impl State {
     }
 
     /// The members that were removed from the cluster.
+    ///
+    /// These are Raft ids. They include the earlier generations of a repaired member, the first of which is its member id.
     pub fn removed_members(&self) -> &BTreeSet<MemberId> {
         &self.core.removed_members
     }

@@ -22,9 +22,9 @@ pub enum StorageError {
 
     /// Stored data is corrupt or missing. Damaged data is never used and never skipped.
     #[error(
-        "{} is damaged: {what}; it will not be used. If it belongs to a queen, remove that queen from the cluster, \
-         wipe its data directory, and join again under a new member id; if it belongs to a forager, wipe its data \
-         directory once the cluster has closed its attempts",
+        "{} is damaged: {what}; it will not be used. If it belongs to a queen, wipe its data directory; without \
+         `repair.enabled`, also remove that queen from the cluster and join again under a new member id. If it belongs \
+         to a forager, wipe its data directory once the cluster has closed its attempts",
         path.display()
     )]
     Damaged {
@@ -37,8 +37,8 @@ pub enum StorageError {
     /// The log was written by a different engine than the configured one.
     #[error(
         "{} was written by the log engine \"{found}\", and \"{asked}\" cannot read it; nothing was changed. Set \
-         engine = \"{found}\" under [storage]; or, to change the engine, remove this queen from the cluster, wipe its \
-         data directory, and join again under a new member id",
+         engine = \"{found}\" under [storage]; or, to change the engine, wipe the data directory; without \
+         `repair.enabled`, also remove this queen from the cluster and join again under a new member id",
         path.display()
     )]
     OtherEngine {

@@ -42,7 +42,7 @@ const MAY_DEPEND_ON: [(&str, &[&str]); 25] = [
     ("forager", &["binary", "env", "files", "model", "planted", "protocol", "storage", "store", "tls"]),
     ("client", &["api", "env", "model", "planted", "protocol", "tls"]),
     ("cli-support", &["client", "env", "forager", "model", "queen", "store", "tls"]),
-    ("drill", &["cli-support", "client", "env", "forager", "model", "queen", "report"]),
+    ("drill", &["cli-support", "client", "env", "forager", "model", "report"]),
     (
         "bench",
         &["cli-support", "client", "drill", "env", "forager", "model", "queen", "report", "scheduler", "storage"],

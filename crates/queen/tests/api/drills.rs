@@ -45,6 +45,20 @@ async fn fault_injection_is_disabled_by_default() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_queen_loses_its_disk_only_with_self_repair_and_full_redundancy() {
+    let lose_disk = async |cluster: &Cluster| {
+        send(cluster, 1, &request(cluster, 1, FaultKind::LoseDisk).await).await.map(|fault| fault.kind)
+    };
+    assert_eq!(lose_disk(&in_drill(3, ENABLED).await).await, Err(ProblemType::Conflict));
+    let settings = [ENABLED[0], ("repair.enabled", "true")];
+    assert_eq!(lose_disk(&in_drill(3, &settings).await).await, Ok(FaultKind::LoseDisk));
+    let mut cluster = in_drill(5, &settings).await;
+    cluster.stop(5).await;
+    sleep(Duration::from_secs(2)).await;
+    assert_eq!(lose_disk(&cluster).await, Err(ProblemType::QuorumAtRisk));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_drill_needs_feature_level_2() {
     let cluster = Cluster::with_levels(&[FeatureLevel::V1, FeatureLevel::V2, FeatureLevel::V2], &[]).await;
     let problem = refused(cluster.client().start_drill(DRILL, "test").await).expect_err("it is refused");

@@ -12,6 +12,7 @@ mod generated;
 mod l10_slow;
 mod l12_maintenance;
 mod l13_no_garbage;
+mod l14_archive;
 mod l1_leader;
 mod l2_progress;
 mod l3_no_forager;
@@ -164,6 +165,7 @@ const CHECKERS: &[Checker] = &[
     l10_slow::check,
     l12_maintenance::check,
     l13_no_garbage::check,
+    l14_archive::check,
 ];
 
 /// The checkers that run over all clusters together, including the attempts that a restore has lost.

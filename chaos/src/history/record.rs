@@ -438,6 +438,8 @@ pub(crate) enum Goal {
     Maintenance,
     /// The store and the foragers hold no file that the cluster does not need, timed from the last late write.
     NoGarbage,
+    /// Each finished graph is in the archive once, and unchanged.
+    Archived,
     /// Every lost disk or dead voter is replaced, timed from the end of the faults.
     Redundant,
 }

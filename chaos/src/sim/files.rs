@@ -1,5 +1,6 @@
 //! The feature Files: an object store, a real directory for each forager, and the operators that use them.
 
+mod archive;
 mod backups;
 mod directory;
 mod faults;
@@ -27,6 +28,7 @@ use super::plan::Plan;
 use super::world::FORAGER_HOSTS;
 use crate::random::Random;
 use crate::work::{FILE_PROGRAMS, PROGRAMS, WorkflowOperator};
+pub(super) use archive::archive_under_faults;
 pub(super) use directory::WorkingDirectory;
 pub(super) use faults::add_to;
 pub(super) use garbage::await_no_garbage;

@@ -4,13 +4,13 @@ mod data_copy;
 mod offline;
 
 use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU32, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use antfarm_forager::{
     Forager, ForagerConfig, ForagerOptions, Host as ForagerHost, KeeperKind, SimulatedKeeper, Status,
 };
-use antfarm_model::FeatureLevel;
+use antfarm_model::{FeatureLevel, Span};
 use antfarm_queen::{Queen, QueenConfig, QueenHandle};
 use antfarm_storage::MemoryEngine;
 use tokio::sync::{mpsc, watch};
@@ -76,6 +76,8 @@ pub(super) struct Machine {
     next_level: AtomicU16,
     /// Whether the forager allows shell commands, from its next start.
     pub(super) allow_shell: AtomicBool,
+    /// Replaces the queen's `retention.finished`, and stops its settings from varying, from its next start.
+    pub(super) retention: OnceLock<Span>,
 }
 
 type Handle = Arc<Mutex<Option<Arc<QueenHandle>>>>;
@@ -180,6 +182,7 @@ impl Machine {
             status: Arc::default(),
             exit_expected,
             next_level: AtomicU16::new(FeatureLevel::LATEST.0),
+            retention: OnceLock::new(),
             allow_shell: AtomicBool::new(false),
         }
     }
@@ -236,7 +239,8 @@ impl Machine {
         state.failed_before = self.health.failed();
         match self.daemon.clone() {
             Daemon::Queen(config, variation) => {
-                let config = variation.draw(*config, number, &mut state.random);
+                let mut config = self.active(variation).draw(*config, number, &mut state.random);
+                config.retention.finished = self.retention.get().copied().unwrap_or(config.retention.finished);
                 self.start_queen(&mut state, &process, config);
             }
             Daemon::Forager(config) => self.start_forager(&state, &process, *config),
@@ -360,7 +364,7 @@ impl Machine {
         let (start_number, shown) = (process.number(), self.handle.clone());
         let mut config = (config, super::tokens::options(self.secret));
         if let (Some(limited), Daemon::Queen(_, variation)) = (self.limited, &self.daemon) {
-            limited.configure_queen(&mut config.1, *variation, start_number);
+            limited.configure_queen(&mut config.1, self.active(*variation), start_number);
         }
         super::repairs::configure_queen(&mut config.1, self.self_repair);
         let handle = self.handle.clone();
@@ -385,6 +389,10 @@ impl Machine {
             };
             let _ = exits.send(Exit { machine: number, start_number, why }); // the run may be over
         }));
+    }
+
+    fn active(&self, variation: SettingsVariation) -> SettingsVariation {
+        if self.retention.get().is_some() { SettingsVariation::Nothing } else { variation }
     }
 
     fn start_forager(&self, state: &State, process: &SimulatedProcess, config: ForagerConfig) {

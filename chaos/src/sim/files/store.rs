@@ -123,6 +123,11 @@ impl SimulatedStore {
         self.inner().objects.keys()
     }
 
+    /// The number of keys with this prefix that were ever written.
+    pub(super) fn count_written(&self, prefix: &str) -> usize {
+        self.inner().written.range(prefix.to_owned()..).take_while(|key| key.starts_with(prefix)).count()
+    }
+
     /// Adds an object without a request.
     pub(in crate::sim) fn insert(&self, key: &str) {
         self.inner().objects.put(key, b"inserted");

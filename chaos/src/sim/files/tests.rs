@@ -31,6 +31,7 @@ fn the_same_seed_gives_an_identical_trace_although_foragers_use_real_directories
         assert_eq!(first.lines().zip(second.lines()).find(|(one, other)| one != other), None, "seed {}", plan.seed);
         assert_eq!(first.len(), second.len(), "seed {}", plan.seed);
         assert!(first.contains("\"needed\""), "seed {} committed no outputs", plan.seed);
+        assert_eq!(first.matches("\"archived\"").count(), 2, "seed {} archived nothing", plan.seed);
     }
 }
 

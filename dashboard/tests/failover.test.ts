@@ -36,6 +36,7 @@ test("the new epoch appears within 2 s after the serving leader is killed", asyn
   await page.getByRole("link", { name: "Cluster" }).click();
   await expect(page.getByRole("row", { name: `Queen ${queen.id}` })).toContainText("unreachable");
   await expect(page.getByLabel("Alarms")).toContainText(`peer_unreachable (queen ${queen.id})`);
+  await expect(page.getByText("Survives 0 more failures. Spares: 0. Self-repair is on.")).toBeVisible();
   await expect(page.getByLabel("Leaders and drills")).toContainText(`Queen ${queen.id} became leader`);
   await expectAccessible(page);
   expect(await page.evaluate("window.notReloaded")).toBe(true);

@@ -9,6 +9,7 @@ use serde_json::json;
 use super::s3_server::S3Server;
 use super::site::{Site, utf8};
 use super::stored_logs::with_store;
+use crate::support::fixtures::{GRAPH_TIMEOUT, single};
 
 /// Configures a cluster of one queen that keeps finished graphs as briefly as possible.
 fn forgetful(s3: &S3Server) -> Site {
@@ -58,6 +59,22 @@ fn a_restored_cluster_continues_the_history_including_what_was_archived_after_it
     assert_eq!(column(&["graph", "list", "--archived"], 0).iter().map(log).collect::<String>(), "own\nafter\nbefore\n");
     assert_eq!(column(&["token", "changes", "--search", "graph_submitted"], 3), ["own", "after", "before"]);
     assert!(restored.antfarm(&["graph", "show", "before"]).exits(0).stdout.contains("as before@1"));
+}
+
+#[test]
+fn with_a_backup_url_the_archive_and_its_logs_are_outside_the_foragers_store() {
+    let shared = Scratch::new();
+    let settings = format!("retention.finished = '5s'\nbackup.url = 'file://{}'", shared.path("private").display());
+    let cluster = with_store(&shared, &settings, "").script("greet", "echo hello >&2; echo 1").start();
+    cluster.put_tool("greet", r#"{"cost_class": "io", "effects": "pure"}"#);
+    cluster.submit(&single("g", "greet", &json!(null)));
+    wait_until("the graph to be archived", GRAPH_TIMEOUT, || {
+        ensure!(cluster.graph("g")?["archived"] == true, "it is in the state");
+        Ok(())
+    });
+    cluster.foragers()[0].kill();
+    assert_eq!(cluster.antfarm(&["node", "logs", "g/only"]).exits(0).stdout, "hello\n");
+    assert!(shared.path("private/archive").exists() && !shared.path("store/archive").exists());
 }
 
 #[test]

@@ -66,6 +66,9 @@ fn a_0_1_1_cluster_on_sled_storage_survives_upgrade_rollback_and_a_second_upgrad
 #[ignore = "needs the released binaries in ANTFARM_RELEASES"]
 fn a_new_cluster_with_one_queen_of_an_old_release_starts_at_that_releases_feature_level() {
     let cluster = Cluster::spec().foragers(0).start();
+    let config = cluster.scratch().path("queen-2.toml"); // the other new queen has no self-repair
+    let text = std::fs::read_to_string(&config).expect("it was written");
+    std::fs::write(config, format!("repair.enabled = true\n{text}")).expect("it is writable");
     for (release, old_id) in [(V0_1_0, 1), (V0_1_0, 3), (V0_1_1, 1), (V0_1_1, 3)] {
         let old = release.binary();
         cluster.queens().iter().for_each(|queen| queen.kill());

@@ -93,7 +93,7 @@ async fn a_cluster_gets_its_unique_id_at_feature_level_2_and_keeps_it() {
 #[tokio::test(start_paused = true)]
 async fn a_learner_cannot_become_a_spare_below_feature_level_3() {
     let cluster = Cluster::with_levels(&[V2], &[]).await;
-    cluster.client().add_member(9, "127.0.0.1:1", "127.0.0.1:2").await.expect("it is added");
+    cluster.client().add_member(9, &http(9), &raft(9)).await.expect("it is added");
     let problem = refused(cluster.client().set_spare(9, true).await).expect_err("it is refused");
     assert_eq!(problem.kind(), "feature-level-too-low");
 }

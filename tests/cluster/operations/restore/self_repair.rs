@@ -14,7 +14,9 @@ pub(super) fn restart_empty(cluster: &Cluster, queens: &[&Queen]) {
         queen.kill();
         wipe(cluster, queen);
     }
-    queens.iter().for_each(|queen| queen.start());
+    for queen in queens {
+        queen.start();
+    }
 }
 
 pub(super) fn await_repair(queen: &Queen) {

@@ -31,6 +31,9 @@ use crate::views::{
 
 pub(crate) const JSON: &str = "application/json";
 
+/// How long to wait for the other queens' status if the first one knows no leader.
+const OTHER_STATUS_TIMEOUT: Duration = Duration::from_secs(1);
+
 /// A client of one cluster. Clones share their connections and their preferred queen.
 #[derive(Debug, Clone)]
 pub struct Client {
@@ -338,9 +341,18 @@ impl Client {
         self.read(path(Operation::ShowCluster, &[])).await
     }
 
-    /// Like [`Client::cluster_status`], with the cluster's redundancy.
+    /// Like [`Client::cluster_status`], with the cluster's redundancy. If the responding queen knows no leader, as after
+    /// losing its disk, prefers a queen that knows one, and then a queen with data.
     pub async fn cluster_details(&self) -> Result<ClusterDetails, ClientError> {
-        self.read(path(Operation::ShowCluster, &[])).await
+        let rank = |ClusterDetails { status, .. }: &ClusterDetails| {
+            (status.cluster.leader.is_some(), !status.cluster.members.is_empty())
+        };
+        let first: ClusterDetails = self.read(path(Operation::ShowCluster, &[])).await?;
+        if first.status.cluster.leader.is_some() || self.servers.len() == 1 {
+            return Ok(first);
+        }
+        let others = self.status_of_each(self.timeout.min(OTHER_STATUS_TIMEOUT)).await.into_iter().flatten();
+        Ok(others.fold(first, |best, other| if rank(&other) > rank(&best) { other } else { best }))
     }
 
     /// Raises the feature level to the highest that the members support. This rules out a rollback.
@@ -367,9 +379,13 @@ impl Client {
 
     /// Requests the cluster status from every queen, in the order of [`Client::servers`]. A failed request is `None`.
     pub async fn cluster_of_each(&self) -> Vec<Option<ClusterView>> {
+        self.status_of_each(self.timeout).await
+    }
+
+    async fn status_of_each<T: DeserializeOwned>(&self, within: Duration) -> Vec<Option<T>> {
         let requests = self.servers.iter().map(async |server| {
             let answer = timeout(
-                self.timeout,
+                within,
                 self.transport.ask(server, &Ask::read(Operation::ShowCluster.path()), Copies::Harmless),
             )
             .await;

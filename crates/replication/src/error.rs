@@ -229,9 +229,9 @@ pub enum Failure {
     },
     /// This member was removed from the cluster.
     #[error(
-        "this queen was removed from the cluster, and its member id is never used again: leave it stopped, or give it \
-         an empty data directory and a new id and add it (`antfarm cluster add`). If `antfarm cluster status` still lists \
-         the id, a repair has replaced this disk: empty the data directory, and keep the id"
+        "this queen was removed from the cluster, or a repair has replaced this disk. If `antfarm cluster status` lists \
+         its member id, empty the data directory and start it again. Otherwise that id is never used again: leave it \
+         stopped, or give it an empty data directory and a new id and add it (`antfarm cluster add`)"
     )]
     Removed,
 }

@@ -15,6 +15,7 @@ mod review;
 use std::time::Duration;
 
 use antfarm_client::Client;
+use antfarm_client::api::AlarmName;
 use antfarm_client::views::{Alarm, ClusterDetails, ClusterStatus, ClusterView, Redundancy};
 use clap::{Args, Subcommand};
 use serde_json::json;
@@ -156,7 +157,10 @@ impl Status {
         console
             .result(&details, || format!("{}\n{}{}", summary(&details), listing(&details), alarms(&status.alarms)))?;
         if status.cluster.leader.is_none() {
-            console.info(if status.cluster.members.is_empty() {
+            let repair = status.alarms.iter().find(|alarm| alarm.name() == AlarmName::RepairPending);
+            console.info(if let Some(alarm) = repair {
+                &alarm.message
+            } else if status.cluster.members.is_empty() {
                 "there is no leader, because this queen has not joined a cluster: a new cluster bootstraps once all its \
                  `initial_members` are running and connected, and a queen with `join` needs `antfarm cluster add`"
             } else {
@@ -220,7 +224,7 @@ fn feature_level(ClusterStatus { cluster, feature_level, versions, .. }: &Cluste
 
 fn survives(Redundancy { failure_tolerance, spares, self_repair, .. }: &Redundancy) -> String {
     let failures = match failure_tolerance {
-        None => "nothing: no majority of the voters responds".to_owned(),
+        None => "no failure: no majority of the voters responds".to_owned(),
         Some(1) => "1 more failure".to_owned(),
         Some(count) => format!("{count} more failures"),
     };
@@ -252,6 +256,7 @@ fn listing(ClusterDetails { status: ClusterStatus { cluster, versions, .. }, red
         let role = match redundancy.iter().flat_map(|all| &all.members).find(|one| one.id == member.id) {
             _ if !member.reachable => "unreachable",
             Some(learner) if learner.replaces.is_some() => "repairing",
+            _ if member.voter && member.term == Some(0) && cluster.applied_index > 0 => "empty",
             Some(learner) if learner.spare => "spare",
             Some(_) | None => &member.role,
         };

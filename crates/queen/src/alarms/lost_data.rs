@@ -21,8 +21,8 @@ const REFUSAL_LIFETIME: Duration = Duration::from_secs(10);
 pub(super) struct LostData {
     waiting: Option<Waiting>,
     waiting_for: Duration,
-    /// On the leader: the learners that are to become voters, and whether each responds.
-    unfinished: Vec<(MemberId, bool)>,
+    /// On the leader: the learners that are to become voters.
+    unfinished: Vec<MemberId>,
     is_refused: bool,
 }
 
@@ -33,7 +33,7 @@ impl LostData {
         tick_while(&mut self.waiting_for, self.waiting.is_some());
         let members = shared.replica.redundancy().members.into_iter();
         let unfinished = members.filter(|(_, role)| role.replaces.is_some() && shared.may_commit());
-        self.unfinished = unfinished.map(|(id, role)| (id, role.is_alive)).collect();
+        self.unfinished = unfinished.map(|(id, _)| id).collect();
         let refused_at = shared.alarms.alarm_state().refused_at;
         self.is_refused = refused_at.is_some_and(|at| shared.env.monotonic() < at + REFUSAL_LIFETIME);
     }
@@ -42,17 +42,20 @@ impl LostData {
 pub(super) fn repair_pending(Observations { member, lost_data, .. }: &Observations) -> Vec<Alarm> {
     let waiting = lost_data.waiting.filter(|_| lost_data.waiting_for >= WAITING_LIMIT);
     let waiting = waiting.map(|reason| (*member, format!("queen {member} has no data: {reason}")));
-    let unfinished = lost_data.unfinished.iter().map(|&(id, is_alive)| {
-        let state = if is_alive { "it votes once it has caught up" } else { "it does not respond; start or remove it" };
-        (id.0, format!("queen {id} is replacing a lost voter: {state}"))
-    });
+    let unfinished = lost_data
+        .unfinished
+        .iter()
+        .map(|id| (id.0, format!("queen {id} is replacing a lost voter, and votes once it has caught up")));
     waiting.into_iter().chain(unfinished).map(|(id, message)| critical(AlarmName::RepairPending, id, message)).collect()
 }
 
-pub(super) fn refused_by_foragers(observed: &Observations) -> Vec<Alarm> {
-    let message = "foragers of another cluster with this name refuse this one; if the queens lost their data, stop them \
-                   and run `antfarm cluster restore`, otherwise see the foragers' logs";
-    let alarm =
-        || Alarm { member: None, ..critical(AlarmName::RefusedByForagers, observed.member, message.to_owned()) };
-    observed.lost_data.is_refused.then(alarm).into_iter().collect()
+pub(super) fn refused_by_foragers(Observations { member, lost_data, .. }: &Observations) -> Vec<Alarm> {
+    let alarm = || {
+        let message = format!(
+            "foragers refuse queen {member}, because it belongs to another cluster with the same name; if it lost its \
+             data or missed a restore, stop it and run `antfarm cluster restore`, otherwise see the foragers' logs"
+        );
+        critical(AlarmName::RefusedByForagers, *member, message)
+    };
+    lost_data.is_refused.then(alarm).into_iter().collect()
 }

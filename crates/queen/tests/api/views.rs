@@ -1,7 +1,7 @@
 //! The client's view types have exactly the fields that queens return.
 
 use antfarm_client::views::{
-    AttemptPage, ClusterStatus, ExplanationView, ForagerPage, GraphDetails, GraphPage, JsonText, NodePage, NodeView,
+    AttemptPage, ClusterDetails, ExplanationView, ForagerPage, GraphDetails, GraphPage, JsonText, NodePage, NodeView,
     ToolPage,
 };
 use serde::Serialize;
@@ -28,7 +28,7 @@ async fn every_field_of_a_queens_response_round_trips_through_the_client_types()
     check::<AttemptPage>(&cluster, "/v1/graphs/g/nodes/a/attempts").await;
     check::<ForagerPage>(&cluster, "/v1/foragers").await;
     check::<ToolPage>(&cluster, "/v1/tools").await;
-    check::<ClusterStatus>(&cluster, "/v1/cluster").await;
+    check::<ClusterDetails>(&cluster, "/v1/cluster").await;
     let node: Value = read(&cluster.client(), "/v1/graphs/g/nodes/a").await.expect("it is there").json().expect("JSON");
     let typed: NodeView = serde_json::from_value(node).expect("it is one");
     assert_eq!(typed.args.as_ref().map(JsonText::as_str), Some(r#"{"x":1}"#));

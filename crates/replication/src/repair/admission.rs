@@ -47,8 +47,8 @@ pub enum Waiting {
     ForNewId,
     /// The leader has yet to act.
     #[error(
-        "it waits for the leader, which makes one repair at a time, `repair.interval` apart, and must reach it at the \
-         Raft address in `antfarm cluster status`"
+        "its repair has not started. Repairs run one at a time and `repair.interval` apart; also check its Raft address \
+         in `antfarm cluster status`"
     )]
     ForLeader,
     /// The replica has stored a new generation, and must be started again.
@@ -106,7 +106,7 @@ pub(crate) async fn await_admission(core: &RaftCore) -> Result<(), Failure> {
     }
     let identity = Identity { id, ..core.context.identity.clone() };
     identity.save(core.engine.as_ref()).await.map_err(|error| Failure::Storage(error.to_string()))?;
-    tracing::info!(generation = id.generation(), "the leader has given this queen a new Raft identity");
+    tracing::info!(generation = id.generation(), "the leader has given this queen a new Raft identity; restarting");
     admission.waiting.send_replace(Some(Waiting::ForRestart));
     Err(Failure::Refused { member: id.member(), reason: Waiting::ForRestart.to_string() })
 }

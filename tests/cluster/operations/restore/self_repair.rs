@@ -49,18 +49,19 @@ fn await_unready(queen: &Queen, reason: &str) {
 fn on_sled_one_wiped_queen_repairs_itself_but_two_wait_for_a_recovery_that_loses_nothing() {
     let settings = format!("{REPAIR}{SHORT_LEASE}[storage]\nengine = \"sled\"\n");
     let cluster = Cluster::spec().foragers(1).queen_settings(&settings).start();
-    let [survivor, two, three] = cluster.queens() else { panic!("there are three") };
+    let [one, two, survivor] = cluster.queens() else { panic!("there are three") };
     run_graph(&cluster, "before");
     restart_empty(&cluster, &[survivor]);
     await_repair(survivor);
     await_status(&cluster, 0, "1 more failure (spares: 0, self-repair: on)");
 
-    restart_empty(&cluster, &[two, three]);
+    restart_empty(&cluster, &[one, two]);
     await_unready(two, "antfarm cluster recover");
     await_status(&cluster, 3, "antfarm cluster recover");
+    await_status(&cluster, 3, " empty "); // only the survivor lists members, and its address comes last
     let found = &survivor.status().expect("it responds")["redundancy"];
     let generations = [0, 1, 2].map(|position| &found["members"][position]["generation"]);
-    assert_eq!(json!([found["failure_tolerance"], generations]), json!([null, [1, 0, 0]]));
+    assert_eq!(json!([found["failure_tolerance"], generations]), json!([null, [0, 0, 1]]));
 
     survivor.stop();
     let _ = offline(&cluster, survivor, &["recover", "--keep-members"]).exits(0);

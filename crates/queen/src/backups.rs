@@ -27,14 +27,14 @@ pub(crate) fn newest_age(state: &State, now: WallTime) -> Option<Span> {
     state.backups().kept.last().map(|newest| Span(now.0.saturating_sub(newest.taken_at.0)))
 }
 
-/// Lists the verified backups in a store, by cluster and newest first.
+/// Lists the verified backups in a store, newest first within each cluster. The cluster with the newest comes first.
 #[doc(hidden)]
 pub fn list_backups(store: &Store, now: WallTime) -> BoxFuture<'_, Result<Vec<BackupView>, StoreError>> {
     Box::pin(async move {
         let views = stream::iter(store.verified_backups().await?.into_iter().rev()).map(|(id, bytes)| async move {
             let receipt = store.backup_receipt(id).await?;
             let receipt = receipt.as_ref();
-            Ok(BackupView {
+            Ok::<_, StoreError>(BackupView {
                 url: store.backup_url(id),
                 cluster_uid: id.namespace.to_string(),
                 index: id.index.0,
@@ -46,6 +46,9 @@ pub fn list_backups(store: &Store, now: WallTime) -> BoxFuture<'_, Result<Vec<Ba
                 open_graphs: receipt.map(|it| it.open_graphs),
             })
         });
-        views.buffered(CONCURRENT_READS).try_collect().await
+        let views: Vec<BackupView> = views.buffered(CONCURRENT_READS).try_collect().await?;
+        let mut clusters: Vec<_> = views.chunk_by(|one, next| one.cluster_uid == next.cluster_uid).collect();
+        clusters.sort_by_key(|backups| backups[0].age_ms.unwrap_or(u64::MAX));
+        Ok(clusters.concat())
     })
 }

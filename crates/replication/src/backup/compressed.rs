@@ -1,6 +1,6 @@
 //! A backup file inside gzip, as automatic backups are stored.
 
-use std::io::{BufRead, BufReader, ErrorKind, Seek, Write as _};
+use std::io::{BufRead, BufReader, ErrorKind, Read as _, Seek, Write as _};
 
 use antfarm_model::{Name, WallTime};
 use antfarm_scheduler::{Snapshot, State};
@@ -8,7 +8,7 @@ use flate2::Compression;
 use flate2::bufread::MultiGzDecoder;
 use flate2::write::GzEncoder;
 
-use super::{BackupError, Verified, encode, load, read_state, verify};
+use super::{BackupError, MAGIC, Verified, encode, load, read_state, verify};
 
 const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 
@@ -26,6 +26,9 @@ pub fn unpack_and_load(mut file: impl BufRead + Seek) -> Result<(Verified, State
     if !file.fill_buf()?.starts_with(&GZIP_MAGIC) {
         return load(file);
     }
+    // Otherwise a stream that breaks off at its start would be reported as another kind of file.
+    MultiGzDecoder::new(&mut file).read_exact(&mut [0; MAGIC.len()]).or(Err(BackupError::Checksum))?;
+    file.rewind()?;
     let verified = verify(BufReader::new(MultiGzDecoder::new(&mut file))).map_err(|error| {
         let is_damage = matches!(&error, BackupError::Io(cause) if cause.kind() == ErrorKind::InvalidInput);
         if is_damage { BackupError::Checksum } else { error }

@@ -30,3 +30,13 @@ fn backup_verification_detects_any_changed_missing_or_extra_byte() {
     }
     assert!(matches!(verify([bytes, vec![b'\n']].concat().as_slice()), Err(BackupError::TrailingData)));
 }
+
+#[test]
+fn a_truncated_compressed_backup_is_reported_as_damaged() {
+    let (original, state) = unpack_and_load(Cursor::new(FIXTURE)).expect("it is intact");
+    let packed = compress(original.header.cluster, original.header.taken_at, &state.snapshot());
+    for length in 2..packed.len() {
+        let error = unpack_and_load(Cursor::new(&packed[..length])).map(drop).expect_err("it is incomplete");
+        assert!(!matches!(error, BackupError::NotABackup | BackupError::Io(_)), "{length}: {error}");
+    }
+}

@@ -55,7 +55,7 @@ pub(crate) struct RunArgs {
     /// Do not ask for confirmation
     #[arg(long, short)]
     yes: bool,
-    /// Confirm that lose-disk may take away the leader's data on a real cluster
+    /// Confirm that lose-disk may restart the leader without its data on a real cluster
     #[arg(long, conflicts_with = "all")]
     allow_disk_loss: bool,
     /// Write a self-contained HTML report
@@ -91,7 +91,7 @@ impl RunArgs {
         }
         if self.names.contains(&Scenario::LoseDisk) && !self.local && !self.allow_disk_loss {
             return Err(Stop::usage(
-                "lose-disk takes away a queen's data, so it runs only with --local or --allow-disk-loss",
+                "lose-disk restarts a queen without its data, so it runs only with --local or --allow-disk-loss",
             ));
         }
         let is_routine = |one: Scenario| !one.is_local_only() && !matches!(one, Scenario::Restore | Scenario::LoseDisk);
@@ -136,7 +136,7 @@ impl RunArgs {
             return Ok(Exit::Done);
         }
         if !self.yes {
-            confirm(console).await?;
+            confirm(plan, console).await?;
             queens = Queens::discover(client, global).await?;
             healthy = plan.check(&queens).await?;
         }
@@ -192,8 +192,10 @@ fn check_writable(path: &Path) -> anyhow::Result<()> {
     checked.map_err(|error| Stop::usage(format!("--report: cannot write {}: {error}", path.display())))
 }
 
-async fn confirm(console: &Console) -> anyhow::Result<()> {
-    console.notice("Clients will see writes pause during each failover. Run this plan? [y/N]");
+async fn confirm(plan: &Plan, console: &Console) -> anyhow::Result<()> {
+    let has_faults = plan.drills.iter().any(|step| step.name != Scenario::Restore);
+    let warning = if has_faults { "Clients will see writes pause during each failover. " } else { "" };
+    console.notice(&format!("{warning}Run this plan? [y/N]"));
     let answer = tokio::task::spawn_blocking(|| std::io::stdin().lines().next()).await?;
     match answer.and_then(Result::ok).map(|line| line.trim().to_lowercase()).as_deref() {
         Some("y" | "yes") => Ok(()),

@@ -39,7 +39,7 @@ pub(crate) enum Scenario {
     Manual,
     /// Kill two of three queens; no write may succeed
     LoseQuorum,
-    /// Take away the leader's data; it must repair itself
+    /// Restart the leader without its data; it must repair itself
     LoseDisk,
     /// Load the newest backup into a temporary cluster
     Restore,

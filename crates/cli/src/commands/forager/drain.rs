@@ -58,6 +58,9 @@ impl Drain {
             console.notice(&failure);
             exit = Exit::Failed;
         }
+        if matches!(exit, Exit::Done) {
+            console.info("drained: no attempts are open");
+        }
         Ok(exit)
     }
 

@@ -120,7 +120,7 @@ pub enum Change<'a> {
         /// The forager name.
         forager: &'a str,
     },
-    /// An authenticated request changed the membership, the leader or the feature level.
+    /// An authenticated request or a repair changed the membership, the leader or the feature level.
     Cluster {
         /// The kind of change, such as `member_added`.
         action: &'a str,

@@ -111,7 +111,9 @@ impl Tls {
         (self.revision(), self.credentials())
     }
 
-    pub(crate) fn revision(&self) -> u64 {
+    /// How often the files have been reloaded.
+    #[doc(hidden)]
+    pub fn revision(&self) -> u64 {
         self.0.revision.load(Ordering::Acquire)
     }
 

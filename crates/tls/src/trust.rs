@@ -8,11 +8,11 @@ use antfarm_env::{Listener, Net, Network, Stream};
 use rustls::{ClientConfig, RootCertStore};
 
 use crate::LoadError;
-use crate::credentials::{client_builder, provider, read, roots};
+use crate::credentials::{provider, read, roots};
 use crate::network::{Pending, handshake, server_name};
 use crate::stream::VerifiedStream;
 
-/// The CAs that a client trusts.
+/// The CAs that a client trusts. A client also accepts TLS 1.2, which is all that some proxies offer.
 #[derive(Debug, Clone)]
 pub struct Trust(Arc<ClientConfig>);
 
@@ -23,11 +23,11 @@ impl Trust {
             Some(path) => roots(path, &read(path)?)?.0,
             None => system_roots()?,
         };
-        Ok(Self(Arc::new(client_builder().with_root_certificates(roots).with_no_client_auth())))
+        Ok(Self::of(roots))
     }
 
-    /// Trusts the system's CAs and those in the PEM file `ca`, and also accepts TLS 1.2. This is for servers outside
-    /// the cluster, such as an object store.
+    /// Trusts the system's CAs and those in the PEM file `ca`. This is for servers outside the cluster, such as an
+    /// object store.
     #[doc(hidden)]
     pub fn load_external(ca: Option<&Path>) -> Result<Self, LoadError> {
         let roots = match ca {
@@ -38,9 +38,13 @@ impl Trust {
             }
             None => system_roots()?,
         };
+        Ok(Self::of(roots))
+    }
+
+    fn of(roots: Arc<RootCertStore>) -> Self {
         let builder = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
         let builder = builder.expect("ring supports TLS 1.2 and 1.3");
-        Ok(Self(Arc::new(builder.with_root_certificates(roots).with_no_client_auth())))
+        Self(Arc::new(builder.with_root_certificates(roots).with_no_client_auth()))
     }
 
     /// Wraps a network in TLS. The result connects to any server, such as a proxy, that has a trusted certificate for

@@ -14,7 +14,7 @@ use crate::credentials::{provider, read, roots};
 use crate::network::{handshake, server_name};
 
 #[tokio::test]
-async fn only_a_client_of_external_servers_accepts_tls_1_2() {
+async fn only_a_client_without_a_certificate_accepts_tls_1_2() {
     let host = Host::new(&authority(), "c", QUEEN);
     let chain = vec![CertificateDer::from_pem_file(&host.files.cert).expect("a certificate")];
     let key = PrivateKeyDer::from_pem_file(&host.files.key).expect("a key");
@@ -25,7 +25,7 @@ async fn only_a_client_of_external_servers_accepts_tls_1_2() {
 
     let external = Trust::load_external(ca).expect("a CA").network(tcp());
     let api_client = Trust::load(ca).expect("a CA").network(tcp());
-    for (client, connects) in [(external, true), (api_client, false), (host.net(), false)] {
+    for (client, connects) in [(external, true), (api_client, true), (host.net(), false)] {
         let accept = async { server.accept(listener.accept().await?.0).await };
         let (connected, accepted) = tokio::join!(client.connect(&address), accept);
         assert_eq!((connected.is_ok(), accepted.is_ok()), (connects, connects));

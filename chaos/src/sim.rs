@@ -201,7 +201,7 @@ fn run_one(arguments: &SimArguments) -> anyhow::Result<()> {
         None => plan,
     };
     if let Some(path) = &arguments.trace {
-        std::fs::write(path, run::run(&plan)?.trace)?;
+        std::fs::write(path, run::run(&plan).map_or_else(run::trace_until, |finished| finished.trace))?;
     }
     match judge(&plan) {
         Verdict::Sound(report) => println!("{report}"),

@@ -58,6 +58,26 @@ pub(super) struct Finished {
     pub(super) marked: Features,
 }
 
+/// The error of a run whose script failed.
+#[derive(Debug)]
+struct Aborted {
+    cause: anyhow::Error,
+    trace: String,
+}
+
+impl std::fmt::Display for Aborted {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{:#}", self.cause)
+    }
+}
+
+impl std::error::Error for Aborted {}
+
+/// The trace of a run up to the `error` that it returned.
+pub(super) fn trace_until(error: anyhow::Error) -> String {
+    error.downcast::<Aborted>().map(|aborted| aborted.trace).unwrap_or_default()
+}
+
 /// Runs a plan on a new cluster, through all phases.
 pub(super) fn run(plan: &Plan) -> anyhow::Result<Finished> {
     run_script(plan, run_phases)
@@ -89,9 +109,11 @@ pub(super) fn run_script(
         harness.clients.end();
         harness.files.iter().for_each(|files| files.store.record_needed());
         drop(subscriber_guard);
-        result?;
         let trace = format!("{}{network:?} {snapshots} snapshots, {simulated:?}\n", collector.text());
         let trace = harness.files.as_ref().map(|files| files.anonymize(&trace)).unwrap_or(trace);
+        if let Err(cause) = result {
+            return Err(Aborted { cause, trace }.into());
+        }
         let evidence = Evidence::new(collector.records(), harness.ledger.lines());
         Ok(Finished { evidence, trace, simulated, network, snapshots, marked: collector.used() })
     }))

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use super::panics;
 use super::plan::{Fault, Plan};
 use super::report::Report;
-use super::run::{Finished, run};
+use super::run::{Finished, run, trace_until};
 use crate::checkers::{check_evidence, compare_linearizability};
 
 /// The time limit for shrinking.
@@ -44,7 +44,7 @@ pub(super) fn judge(plan: &Plan) -> Verdict {
     let ran = run(plan);
     let panics = panics::take();
     match ran {
-        Err(error) => violated(vec![format!("the run failed: {error:#}")], String::new()),
+        Err(error) => violated(vec![format!("the run failed: {error:#}")], trace_until(error)),
         Ok(finished) => {
             let panics = panics.into_iter().map(|panic| format!("P0 no crash is violated: a task panicked: {panic}"));
             let what: Vec<String> = panics.chain(violation_messages(&finished)).collect();

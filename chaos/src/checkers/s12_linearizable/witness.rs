@@ -5,7 +5,7 @@
 //! if each response shows the state that the log gives its graph at that index.
 
 use super::calls::{Calls, Operation, Request, Response, is_scheduled};
-use crate::history::Evidence;
+use crate::history::{Call, Evidence};
 
 /// A graph's changes in the log: the index, the new state, and whether it has finished.
 type Timeline<'a> = Vec<(u64, &'a str, bool)>;
@@ -40,22 +40,26 @@ pub(super) fn is_fully_covered(evidence: &Evidence, graph: &str, calls: &[Operat
         Response::NotFound | Response::Conflict | Response::Nothing { .. } => operation.known,
     });
     let last = last.max().unwrap_or(0);
-    match timeline(evidence, graph).first() {
-        Some((created, "running", false)) => evidence.log.coverage.has_all(*created, last),
-        Some(_) | None => false,
-    }
+    let created = creation(evidence, &timeline(evidence, graph), calls);
+    created.is_some_and(|created| evidence.log.coverage.has_all(created, last))
+}
+
+/// The log index at which a graph was created. `None` if all readers may have missed that entry: after a gap, the first
+/// `running` event can also belong to a retry, or to the expansion of a workflow's `for_each`.
+fn creation(evidence: &Evidence, timeline: &Timeline<'_>, calls: &[Operation<'_>]) -> Option<u64> {
+    let &(first, "running", false) = timeline.first()? else { return None };
+    let is_workflow = calls.iter().any(|operation| matches!(operation.op.call, Call::SubmitWorkflow { .. }));
+    let before_submission = calls.first().filter(|_| !is_scheduled(calls)).map_or(0, |call| call.known);
+    let is_ambiguous = is_workflow || is_retried(calls);
+    (!is_ambiguous || evidence.log.coverage.has_all(before_submission + 1, first)).then_some(first)
 }
 
 /// Checks the responses about a graph against the part of the log that events cover.
 pub(super) fn check(evidence: &Evidence, graph: &str, calls: &[Operation<'_>]) -> Result<(), String> {
     one_graph_under_one_id(calls)?;
     let timeline = timeline(evidence, graph);
-    let Some(&(created, "running", false)) = timeline.first() else { return Ok(()) }; // creation event missed
+    let Some(created) = creation(evidence, &timeline, calls) else { return Ok(()) };
     let is_retried = is_retried(calls);
-    let before_submission = calls.first().filter(|_| !is_scheduled(calls)).map_or(0, |first| first.known);
-    if is_retried && !evidence.log.coverage.has_all(before_submission + 1, created) {
-        return Ok(()); // the first event seen may belong to a retry
-    }
     let has_other =
         calls.iter().any(|operation| operation.request == Request::SubmitOther && may_have_applied(operation));
     let established =

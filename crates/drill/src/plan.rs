@@ -38,6 +38,10 @@ impl Plan {
         self.drills.iter().any(|step| step.name == scenario)
     }
 
+    pub(crate) fn has_faults(&self) -> bool {
+        self.drills.iter().any(|step| step.name != Scenario::Restore)
+    }
+
     /// The drills' names, for the event log.
     pub(crate) fn summary(&self) -> String {
         self.drills.iter().map(|step| step.name.to_string()).collect::<Vec<_>>().join(", ")
@@ -50,7 +54,7 @@ impl Plan {
             .for_each(|step| table.row([step.name.to_string(), step.trials.to_string(), step.name.about()]));
         let mut text = format!("Plan for {cluster}:\n\n{}\n", table.render());
         // Writing to a String cannot fail.
-        if self.drills.iter().any(|step| step.name != Scenario::Restore) {
+        if self.has_faults() {
             let _ =
                 writeln!(text, "Canaries run on {FORAGERS} temporary foragers on this host. Your foragers get none.");
         }

@@ -105,6 +105,12 @@ async fn download(session: &Session<'_>, path: &Path) -> anyhow::Result<BackupVi
     let backup = list
         .newest()
         .with_context(|| format!("the cluster has no automatic backup: {}", list.error.as_deref().unwrap_or(cause)))?;
+    if backup.looks_accidental(&list.backups) {
+        session.console.notice(
+            "warning: this cluster probably started empty, and the drill loads only its own backup. `antfarm cluster \
+             backups` lists those of the earlier cluster; try a copy of one with `antfarm dev --restore FILE`",
+        );
+    }
     let cannot_write = || format!("cannot write {}", path.display());
     let (mut stream, mut file) =
         (client.read_backup(backup.index).await?, File::create(path).with_context(cannot_write)?);

@@ -44,6 +44,7 @@ pub fn list_backups(store: &Store, now: WallTime) -> BoxFuture<'_, Result<Vec<Ba
                 age_ms: receipt.map(|it| now.0.saturating_sub(it.wall_ms)),
                 graphs: receipt.map(|it| it.graphs),
                 open_graphs: receipt.map(|it| it.open_graphs),
+                foragers: receipt.and_then(|it| it.foragers),
             })
         });
         let views: Vec<BackupView> = views.buffered(CONCURRENT_READS).try_collect().await?;

@@ -49,4 +49,14 @@ pub struct BackupView {
     pub graphs: Option<u64>,
     /// The number of unfinished graphs in it.
     pub open_graphs: Option<u64>,
+    /// The number of registered foragers. A cluster that started empty by accident has none, because they refuse it.
+    pub foragers: Option<u64>,
+}
+
+impl BackupView {
+    /// Whether its cluster had no foragers, although another cluster of the same name in `all` had some.
+    pub fn looks_accidental(&self, all: &[Self]) -> bool {
+        let served = || all.iter().filter(|other| other.cluster_id == self.cluster_id && other.foragers > Some(0));
+        self.foragers == Some(0) && served().count() > 0 && served().all(|other| other.cluster_uid != self.cluster_uid)
+    }
 }

@@ -171,6 +171,7 @@ impl Task {
                 wall_ms: newest.taken_at.0,
                 graphs: newest.graphs,
                 open_graphs: newest.open_graphs,
+                foragers: Some(self.shared.replica.read(|state| state.foragers().count() as u64)),
                 pinned: newest.pinned.iter().map(|graph| graph.0).collect(),
             };
             self.store.put_backup_receipt(listed.id, &receipt).await?;

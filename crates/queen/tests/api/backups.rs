@@ -154,7 +154,8 @@ async fn another_clusters_backup_and_its_files_survive_new_backups_and_a_forced_
     let cluster = start(1, &backend, "1").await;
     let (store, namespace) = (store(&cluster, &backend), Namespace([1, 2]));
     let (id, name) = (BackupId { namespace, index: LogIndex(1) }, Name::new("old").expect("a name"));
-    let receipt = BackupReceipt { cluster: name, wall_ms: 1, graphs: 2, open_graphs: 1, pinned: vec![7] };
+    let receipt =
+        BackupReceipt { cluster: name, wall_ms: 1, graphs: 2, open_graphs: 1, foragers: None, pinned: vec![7] };
     store.put_backup(id, "state".into()).await.expect("it is available");
     store.put_backup_receipt(id, &receipt).await.expect("it is available");
     for graph in [7, 8].map(GraphNo) {

@@ -1,6 +1,6 @@
 //! Self-repair and spares, and the losses that need a recovery or a restore instead.
 
-use antfarm_testkit::{Cluster, Queen, wait_until};
+use antfarm_testkit::{Cluster, Queen, Scratch, wait_until};
 use anyhow::ensure;
 use serde_json::json;
 
@@ -73,11 +73,44 @@ fn on_sled_one_wiped_queen_repairs_itself_but_two_wait_for_a_recovery_that_loses
 
 #[test]
 fn queens_that_all_come_back_empty_are_unhealthy_while_the_old_foragers_refuse_them() {
-    let cluster = Cluster::spec().foragers(1).queen_settings(REPAIR).start();
+    let scratch = Scratch::new();
+    let store = scratch.path("backups").display().to_string();
+    let settings = format!("{REPAIR}[backup]\nevery = \"1s\"\nurl = \"file://{store}\"\n");
+    let cluster = Cluster::spec().foragers(1).queen_settings(&settings).start();
+    let await_backup = |count: u64| {
+        wait_until("a backup", GRAPH_TIMEOUT, || {
+            let newest = &cluster.get("/v1/cluster/backups")?.ok()?["backups"][0];
+            ensure!(newest["graphs"] == count && newest["foragers"] == count, "{newest}");
+            Ok(newest["cluster_uid"].as_str().unwrap_or_default().to_owned())
+        })
+    };
     run_graph(&cluster, "before");
+    let old = await_backup(1);
     restart_empty(&cluster, &Vec::from_iter(cluster.queens()));
     await_status(&cluster, 3, "refused_by_foragers");
     cluster.queens().iter().for_each(|queen| await_unready(queen, "antfarm cluster restore"));
+
+    let empty = await_backup(0);
+    assert!(cluster.antfarm(&["drill", "run", "transfer", "--yes"]).exits(4).stderr.contains("refused_by_foragers"));
+    let drill = cluster.command(&["drill", "run", "restore", "--yes"]).within(GRAPH_TIMEOUT).run().exits(0);
+    assert!(drill.stderr.contains("probably started empty"), "{}", drill.stderr);
+
+    let listed = cluster.antfarm(&["cluster", "backups"]).exits(0).stdout;
+    cluster.queens().iter().for_each(|queen| queen.kill());
+    let restore = |source: &str| offline(&cluster, cluster.queen(1), &["restore", source, "--force"]);
+    for text in [listed, restore("latest").exits(4).stderr, restore(&store).exits(4).stderr] {
+        let is_marked = |uid: &str| text.lines().any(|line| line.contains(uid) && line.contains("(empty?)"));
+        assert!(is_marked(&empty) && !is_marked(&old), "{text}");
+    }
+    for typo in ["newest", "s3:/bucket", "s4://bucket", &format!("file://{store}x")] {
+        assert!(restore(typo).exits(2).stderr.contains("give a backup file"), "{typo}");
+    }
+    let objects = std::fs::read_dir(format!("{store}/{old}/backups")).expect("it has backups").flatten();
+    for receipt in objects.map(|it| it.path()).filter(|it| it.extension().is_some_and(|it| it == "json")) {
+        std::fs::write(receipt, "").expect("it is writable");
+    }
+    assert!(restore("latest").exits(4).stderr.contains("damaged receipt"));
+    assert!(restore(&format!("{store}/{old}")).exits(0).json()["backup"].to_string().contains(&old));
 }
 
 #[test]

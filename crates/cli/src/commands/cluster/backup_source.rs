@@ -1,4 +1,4 @@
-//! Finds and loads the backup that a restore names: a file, a URL or `latest`.
+//! Finds and loads the backup that a restore names: a file, a directory, a URL or `latest`.
 
 use std::io::Cursor;
 use std::path::Path;
@@ -14,6 +14,9 @@ use antfarm_store::{BackupId, Store, StoreConfig};
 use super::{backups, offline};
 use crate::exit::Stop;
 
+const SOURCES: &str = "give a backup file, `latest`, or a store as a directory, file:///PATH or s3://BUCKET/PREFIX; \
+                       `antfarm cluster backups --config FILE` lists the configured store";
+
 /// What a URL names, with the URL of the store to open for it.
 #[derive(Debug, PartialEq, Eq)]
 enum Target<'a> {
@@ -25,9 +28,15 @@ enum Target<'a> {
 pub(super) async fn load(source: &Path, options: &QueenOptions) -> anyhow::Result<(String, (Verified, State))> {
     let text = source.to_string_lossy();
     let file = text.strip_prefix("file://").map_or(source, Path::new);
-    if file.is_file() || !(text == "latest" || text.contains("://")) {
-        return Ok((text.to_string(), offline::load_backup(file)?));
-    }
+    let is_path = text != "latest" && (text.starts_with("file://") || !text.contains("://"));
+    let text = match file.metadata() {
+        Ok(found) if !found.is_dir() => return Ok((text.to_string(), offline::load_backup(file)?)),
+        Ok(_) if is_path => format!("file://{}", file.canonicalize()?.display()).into(),
+        Err(error) if is_path => {
+            return Err(Stop::usage(format!("cannot read {}: {error}; {SOURCES}", file.display())));
+        }
+        Ok(_) | Err(_) => text,
+    };
     let (store, key) = match Target::parse(&text) {
         _ if text == "latest" => newest(open_configured(options)?, None).await?,
         Target::Newest { store, of } => newest(open_url(store, options)?, of).await?,
@@ -57,6 +66,7 @@ pub(super) async fn list(store: &Store) -> anyhow::Result<Vec<BackupView>> {
 /// Opens any store. A bucket is reached with the queen's endpoint and credentials.
 fn open_url(url: &str, options: &QueenOptions) -> anyhow::Result<Store> {
     let (plain, mut options) = (StoreConfig::new(url), options.clone());
+    plain.check().map_err(|error| Stop::usage(format!("the URL is not valid: {error}; {SOURCES}")))?;
     options.backup_url = Some(url.to_owned());
     open(&options.backup_store().filter(StoreConfig::is_s3).unwrap_or(plain))
 }
@@ -68,17 +78,18 @@ fn open(config: &StoreConfig) -> anyhow::Result<Store> {
 
 /// Returns the store with the key of the newest backup, which depends only on the store's content.
 async fn newest(store: Store, of: Option<Namespace>) -> anyhow::Result<(Store, String)> {
-    let (url, mut found) = (store.url(), list(&store).await?);
+    let url = store.url();
+    let mut found = list(&store).await.map_err(|error| Stop::unknown(format!("{error}; {SOURCES}")))?;
     found.retain(|backup| of.is_none_or(|uid| uid.to_string() == backup.cluster_uid));
     found.dedup_by(|older, newest| older.cluster_uid == newest.cluster_uid);
     match found.as_slice() {
         [] => {
             let of = of.map(|uid| format!(" of the cluster {uid}")).unwrap_or_default();
-            Err(Stop::refused(format!("{url} has no verified backup{of}")))
+            Err(Stop::refused(format!("{url} has no verified backup{of}; {SOURCES}")))
         }
         [only] => Ok((store, BackupId { namespace: only.cluster_uid.parse()?, index: LogIndex(only.index) }.key())),
         several => Err(Stop::refused(format!(
-            "{url} has backups of {} clusters, and the most recent may be an empty one. Give one of these URLs, the \
+            "{url} has backups of {} clusters. Give one of these URLs, the \
              same on every queen. If a restored cluster already runs, give the URL that its restore printed.\n\n{}",
             several.len(),
             backups::render(several).trim_end()

@@ -64,16 +64,18 @@ fn print(list: &BackupList, console: &Console) -> anyhow::Result<Exit> {
 }
 
 pub(super) fn render(backups: &[BackupView]) -> String {
-    let mut table = Table::new(&["cluster", "taken", "graphs", "open", "bytes", "url"]);
+    let mut table = Table::new(&["cluster", "taken", "graphs", "open", "foragers", "bytes", "url"]);
     for backup in backups {
         table.row([
-            or_dash(backup.cluster_id.as_ref()),
-            or_dash(backup.taken_at.as_ref()),
+            or_dash(backup.cluster_id.as_ref()) + if backup.looks_accidental(backups) { " (empty?)" } else { "" },
+            backup.taken_at.clone().unwrap_or_else(|| "unknown: damaged receipt".to_owned()),
             or_dash(backup.graphs.as_ref()),
             or_dash(backup.open_graphs.as_ref()),
+            or_dash(backup.foragers.as_ref()),
             backup.bytes.to_string(),
             backup.url.clone(),
         ]);
     }
-    table.render()
+    let note = "\n(empty?): no forager joined this cluster, so its queens probably started without their data\n";
+    table.render() + if backups.iter().any(|backup| backup.looks_accidental(backups)) { note } else { "" }
 }

@@ -31,12 +31,13 @@ function Details({ list }: { list: Schemas["BackupList"] }): JSX.Element {
         of={{
           Automatic: list.every_ms == null ? "off" : `every ${duration(list.every_ms)}`,
           Kept: `${count(own.length)}, at most ${count(list.keep)}`,
-          Newest: newest?.taken_at && `${time(newest.taken_at)}, ${bytes(newest.bytes)}`,
+          Newest: newest?.taken_at && time(newest.taken_at),
+          Size: newest && bytes(newest.bytes),
           URL: newest && <code>{newest.url}</code>,
         }}
       />
       {note && (
-        <p class="muted">
+        <p class={list.every_ms == null ? "muted" : "callout warn"}>
           <Message text={note} />
         </p>
       )}

@@ -3,6 +3,7 @@
 import type { JSX } from "preact";
 import { api, call } from "../api/client";
 import { usePoll } from "../api/poll";
+import type { Schemas } from "../api/types";
 import { Empty, Loaded } from "../components/feedback";
 import { Pager, Table } from "../components/layout";
 import { plural, time, words } from "../format";
@@ -33,12 +34,20 @@ export function Changes(): JSX.Element {
               )}
               {changes.length > 0 ? (
                 <Table label="Changes" headings={["Time", "Token", "Action", "Subject"]}>
-                  {changes.map(({ at, by, action, subject }, position) => (
+                  {fold(changes).map(({ at, by, action, subject, more }, position) => (
                     <tr key={position}>
                       <th scope="row">{time(at)}</th>
                       <td>{by}</td>
                       <td>{words(action)}</td>
-                      <td>{subject}</td>
+                      <td>
+                        {subject}
+                        {more.length > 0 && (
+                          <details>
+                            <summary>{plural(more.length, "more graph")} of this drill</summary>
+                            {more.join(", ")}
+                          </details>
+                        )}
+                      </td>
                     </tr>
                   ))}
                 </Table>
@@ -53,4 +62,20 @@ export function Changes(): JSX.Element {
       </section>
     </>
   );
+}
+
+type Change = Schemas["TokenChangePage"]["changes"][number];
+
+/** Merges consecutive rows about a drill's graphs, of which each drill has hundreds. */
+function fold(changes: Change[]): (Change & { more: string[] })[] {
+  const rows: (Change & { more: string[] })[] = [];
+  const drill = ({ action, subject }: Change): string | undefined =>
+    action.startsWith("graph_") ? /^drill-[0-9a-f]{16}\./.exec(subject)?.[0] : undefined;
+  for (const change of changes) {
+    const last = rows.at(-1);
+    if (last?.by === change.by && last.action === change.action && drill(change) && drill(change) === drill(last)) {
+      last.more.push(change.subject);
+    } else rows.push({ ...change, more: [] });
+  }
+  return rows;
 }

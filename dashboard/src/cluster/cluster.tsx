@@ -26,8 +26,9 @@ export function Cluster(): JSX.Element {
   const tiles = {
     Leader: leader == null || status.value !== "live" ? "none" : `Queen ${leader}`,
     Epoch: String(epoch),
+    ...(cluster.redundancy && { "Failure tolerance": String(cluster.redundancy.failure_tolerance ?? "–") }),
     "Foragers ready": `${count(cluster.ready_foragers)} of ${count(cluster.foragers)}`,
-    "Finished per second": history.data ? count(recentRate(history.data.samples, cluster.wall_ms)) : "–",
+    "Finished per s": history.data ? count(recentRate(history.data.samples, cluster.wall_ms)) : "–",
     "Open attempts": count(cluster.open_attempts),
     "Ready: cpu": count(ready.cpu),
     "Ready: io": count(ready.io),
@@ -114,7 +115,7 @@ function Queen({ member, cluster }: { member: Schemas["MemberOverview"]; cluster
     <tr>
       <th scope="row">
         Queen {id}
-        <small>{url.replace(/^https?:\/\//, "")}</small>
+        <small class="unbroken">{url.replace(/^https?:\/\//, "")}</small>
       </th>
       <td>
         <Badge state={reachable ? shown : "unreachable"} />

@@ -33,7 +33,9 @@ function Results({ runs, last_passes }: Schemas["DrillResults"]): JSX.Element {
       </Empty>
     );
   }
-  const passes = last_passes.map(({ name, age_ms }) => [name, `last passed ${duration(age_ms)} ago`] as const);
+  const passes = last_passes.map(
+    ({ name, age_ms }) => [name, `last passed ${duration(Math.ceil(age_ms / 1_000) * 1_000)} ago`] as const,
+  );
   const showAll = (): void => {
     setShown(Infinity);
   };
@@ -62,7 +64,9 @@ function Run({ plan, state, ended_at, results }: Schemas["DrillRun"]): JSX.Eleme
     <>
       {rows.map((row, index) => (
         <tr key={index}>
-          <th scope="row">{visible(row.name)}</th>
+          <th scope="row" class="unbroken">
+            {visible(row.name)}
+          </th>
           <td>
             <Badge state={row.state} />
           </td>

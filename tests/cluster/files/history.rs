@@ -78,6 +78,26 @@ fn with_a_backup_url_the_archive_and_its_logs_are_outside_the_foragers_store() {
 }
 
 #[test]
+fn an_archived_graph_refuses_changes_as_read_only_and_no_hint_suggests_one() {
+    let shared = Scratch::new();
+    let cluster = with_store(&shared, "retention.finished = '0s'", "").script("broken", "exit 3").start();
+    cluster.put_tool("broken", r#"{"cost_class": "io", "effects": "pure"}"#);
+    cluster.submit(&json!({"id": "g", "nodes": {"only": {"tool": "broken", "retries": 0}}}));
+    wait_until("the graph to be archived", GRAPH_TIMEOUT, || {
+        ensure!(cluster.graph("g")?["archived"] == true, "it is in the state");
+        Ok(())
+    });
+    for change in ["retry", "cancel", "pause", "resume", "delete"] {
+        let error = cluster.antfarm(&["graph", change, "g"]).exits(4).stderr;
+        assert!(error.contains("g is archived: it is read-only") && error.contains("a new id"), "{change}: {error}");
+    }
+    let error = cluster.antfarm(&["graph", "cancel", "other"]).exits(4).stderr;
+    assert!(error.contains("there is no graph") && !error.contains("archived"), "{error}");
+    let hints = cluster.antfarm(&["graph", "wait", "g"]).exits(1).stderr;
+    assert!(hints.contains("node logs g/only") && !hints.contains("graph retry"), "{hints}");
+}
+
+#[test]
 #[ignore = "long: runs 100,000 graphs"]
 fn long_check_with_100_000_archived_graphs_the_newest_page_and_one_graph_load_within_a_second() {
     const GRAPHS: usize = 100_000;

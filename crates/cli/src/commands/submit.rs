@@ -85,7 +85,7 @@ impl Submit {
                 let graph = &finished.graph;
                 if !console.json() {
                     console.print(&outcome::summary(&finished))?;
-                    console.hint(&hints::of(graph));
+                    console.hint(&hints::of_finished(&id, &finished));
                     if let Some(node) = last_producer.filter(|_| graph.nodes.succeeded == graph.nodes.total) {
                         console.hint(&format!("  its outputs:  antfarm node download {id}/{node} --to DIR"));
                     }

@@ -2,6 +2,7 @@
 
 use antfarm_client::views::GraphView;
 
+use crate::output::outcome::Finished;
 use crate::table;
 
 /// The maximum length of a graph id.
@@ -38,6 +39,11 @@ pub(crate) fn of_archived(reference: &str, graph: &GraphView) -> String {
         Some(trouble) => format!("  inspect it:   antfarm node logs {}\n", path(reference, &trouble.id)),
         None => format!("  its results:  antfarm graph results {reference}\n"),
     }
+}
+
+/// Like [`of`], for a finished graph that may be archived.
+pub(crate) fn of_finished(reference: &str, finished: &Finished) -> String {
+    if finished.is_archived { of_archived(reference, &finished.graph) } else { of(&finished.graph) }
 }
 
 /// The next graph id in the series `nightly`, `nightly-2`, `nightly-3`.

@@ -14,11 +14,14 @@ pub(crate) struct Finished {
     pub(crate) graph: GraphView,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) masked_results: Option<MaskedResults>,
+    /// Whether the graph has left the state, so that it cannot be retried.
+    #[serde(skip)]
+    pub(crate) is_archived: bool,
 }
 
 /// Summarizes a finished graph, as in `nightly succeeded: 163 of 163 nodes succeeded, in 21.4 s`, with a further line
 /// for each problem. The text ends with a line break.
-pub(crate) fn summary(Finished { graph, masked_results }: &Finished) -> String {
+pub(crate) fn summary(Finished { graph, masked_results, .. }: &Finished) -> String {
     let nodes = &graph.nodes;
     let others = [
         (nodes.failed, "failed"),

@@ -19,15 +19,21 @@ pub(crate) async fn until_ended(watch: GraphWatch, client: &Client, console: &Co
 /// Asks the cluster which results of a finished graph had secrets masked, because a watch does not report this. A
 /// failed request only prints a warning, because the graph's outcome must determine the exit status.
 pub(crate) async fn finished(graph: GraphView, client: &Client, console: &Console) -> Finished {
-    let masked_results = match client.graph_report(&graph.id).await {
-        Ok(report) => report.masked_results.filter(|_| report.details.graph.number == graph.number),
+    let report = match client.graph_report(&graph.id).await {
+        Ok(report) => Some(report),
         Err(ClientError::Refused(problem)) if problem.status == 404 => None, // the graph was removed
         Err(error) => {
             console.notice(&format!("antfarm: warning: cannot check {} for masked results: {error}", graph.id));
             None
         }
     };
-    Finished { graph, masked_results }
+    let is_replaced = report.as_ref().is_some_and(|report| report.details.graph.number != graph.number);
+    let is_archived = is_replaced || report.as_ref().is_some_and(|report| report.archived);
+    Finished {
+        graph,
+        masked_results: report.and_then(|report| report.masked_results).filter(|_| !is_replaced),
+        is_archived,
+    }
 }
 
 /// Waits until a graph ends, and calls `on_update` with each update and the current graph. Progress is always shown on a

@@ -34,8 +34,8 @@ pub(super) async fn until_finished(ids: &[String], client: &Client, console: &Co
         graphs.push(unless_interrupted(console, &message, ended).await?);
     }
     console.result(&json!({"graphs": graphs}), || graphs.iter().map(outcome::summary).collect())?;
-    for finished in &graphs {
-        console.hint(&hints::of(&finished.graph));
+    for (id, finished) in ids.iter().zip(&graphs) {
+        console.hint(&hints::of_finished(id, finished));
     }
     Ok(outcome::worst(graphs.iter().map(|finished| &finished.graph)))
 }

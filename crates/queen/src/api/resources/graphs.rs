@@ -104,7 +104,7 @@ pub(crate) async fn pause(api: Api, Path(id): Path<String>, _: NoQuery) -> Resul
 
 /// Removes a finished graph. Its id stays reserved for the deduplication window.
 pub(crate) async fn delete(api: Api, Path(id): Path<String>, _: NoQuery) -> Result<StatusCode, Problem> {
-    let graph = api.graph_number(&id)?;
+    let graph = api.unless_archived(&id, Api::graph_number).await?;
     let is_canary = api.shared.replica.read(|state| state.drill().is_some_and(|drill| drill.id.owns(&id)));
     let dedupe_window =
         if is_canary { Drill::DEDUPE_WINDOW } else { api.shared.settings.current().policy.dedupe_window };
@@ -113,7 +113,7 @@ pub(crate) async fn delete(api: Api, Path(id): Path<String>, _: NoQuery) -> Resu
 }
 
 async fn change(api: &Api, id: &str, command: fn(GraphNo) -> Command) -> Result<Indexed<GraphView>, Problem> {
-    let graph = api.graph_number(id)?;
+    let graph = api.unless_archived(id, Api::graph_number).await?;
     api.propose(command(graph)).await?;
     api.graph_view(id).await
 }

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use antfarm_model::{ForagerNo, Name, Series};
+use antfarm_model::{ForagerNo, LogIndex, Name, Series};
 use antfarm_scheduler::{AttemptId, LoadError, State};
 use antfarm_store::{Archive, ArchiveError, ArchivedGraph, ArchivedLog, Extent, StoredLog};
 use futures_util::future::BoxFuture;
@@ -19,6 +19,9 @@ const MAX_SMALL_BYTES: u64 = 1 << 20;
 
 /// How long the latest large graph stays in memory, because a command or a page makes several requests about it.
 const LARGE_KEPT_FOR: Duration = Duration::from_mins(1);
+
+/// How long a refusal waits for the archive, which only improves its wording.
+const WORDING_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A graph that was read from the archive.
 pub(crate) struct Loaded {
@@ -47,18 +50,7 @@ impl Api {
     /// For a graph that the state does not have. The command that removed it has also moved the archive's head.
     pub(crate) fn find_archived<'a>(&'a self, reference: &'a str) -> BoxFuture<'a, Result<GraphSnapshot, Problem>> {
         Box::pin(async move {
-            let (id, number) = split_reference(reference);
-            let (Ok(name), Ok(archive)) = (Name::new(id), self.archive(Series::Graphs)) else {
-                return Err(no_such_graph(reference));
-            };
-            // While the id of a deleted graph is reserved, it does not stand for an older graph.
-            let (at, reserved) =
-                self.shared.replica.read(|state| (state.applied().index, state.removed_graph(&name).map(|it| it.no.0)));
-            let entry = self.read_archive(archive.find(id, number.or(reserved))).await.map_err(|problem| {
-                let kind = if problem.kind == Kind::FilesGone { Kind::NotFound } else { problem.kind };
-                Problem::new(kind, format!("there is no current graph {reference:?}; {}", problem.detail))
-            })?;
-            let extent = entry.and_then(|entry| entry.extent).ok_or_else(|| no_such_graph(reference))?;
+            let (archive, extent, at) = self.locate_archived(reference).await?;
             let loaded = if extent.bytes <= MAX_SMALL_BYTES {
                 let graph = self.read_archive(archive.graph(extent)).await?;
                 self.load(archive, extent, graph).await?
@@ -66,8 +58,51 @@ impl Api {
                 // A task of its own finishes the load even if the client gives up, so that a retry finds it.
                 self.shared.env.within(self.clone().load_large(archive, extent)).await?
             };
-            GraphSnapshot::of_archived(loaded, id, at)
+            GraphSnapshot::of_archived(loaded, split_reference(reference).0, at)
         })
+    }
+
+    /// Reads a graph that must be in the state, for a change or for its files. `read` fails if the graph is not there.
+    pub(crate) async fn unless_archived<T>(
+        &self,
+        reference: &str,
+        read: fn(&Self, &str) -> Result<T, Problem>,
+    ) -> Result<T, Problem> {
+        match read(self, reference) {
+            Ok(found) => Ok(found),
+            Err(_) => Err(Box::pin(self.why_not_current(reference)).await),
+        }
+    }
+
+    async fn why_not_current(&self, reference: &str) -> Problem {
+        match timeout(WORDING_TIMEOUT, self.locate_archived(reference)).await {
+            Ok(Ok(_)) => Problem::not_found(format!(
+                "the graph {reference} is archived: it is read-only, has no files, and expires after retention.archive. \
+                 `antfarm graph show {reference}` reads it; to run it again, submit its file under a new id, or trigger \
+                 its schedule"
+            )),
+            Ok(Err(problem)) => Problem::not_found(problem.detail),
+            Err(_) => Problem::not_found(format!(
+                "there is no current graph {reference:?}; if it is archived, it is read-only and has no files"
+            )),
+        }
+    }
+
+    /// Where the archive holds a graph, and the log index at which that was true.
+    async fn locate_archived(&self, reference: &str) -> Result<(Archive, Extent, LogIndex), Problem> {
+        let (id, number) = split_reference(reference);
+        let (Ok(name), Ok(archive)) = (Name::new(id), self.archive(Series::Graphs)) else {
+            return Err(no_such_graph(reference));
+        };
+        // While the id of a deleted graph is reserved, it does not stand for an older graph.
+        let (at, reserved) =
+            self.shared.replica.read(|state| (state.applied().index, state.removed_graph(&name).map(|it| it.no.0)));
+        let entry = self.read_archive(archive.find(id, number.or(reserved))).await.map_err(|problem| {
+            let kind = if problem.kind == Kind::FilesGone { Kind::NotFound } else { problem.kind };
+            Problem::new(kind, format!("there is no current graph {reference:?}; {}", problem.detail))
+        })?;
+        let extent = entry.and_then(|entry| entry.extent).ok_or_else(|| no_such_graph(reference))?;
+        Ok((archive, extent, at))
     }
 
     async fn load_large(self, archive: Archive, extent: Extent) -> Result<Arc<Loaded>, Problem> {

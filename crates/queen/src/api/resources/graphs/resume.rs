@@ -16,7 +16,7 @@ pub(crate) async fn post(
     Path(id): Path<String>,
     Params(query): Params<ResumeQuery>,
 ) -> Result<Indexed<GraphView>, Problem> {
-    let graph = api.graph_number(&id)?;
+    let graph = api.unless_archived(&id, Api::graph_number).await?;
     let resume = |deadlines| Command::Restore(RestoreCommand::Resume { graph, deadlines });
     let command = match query.deadlines {
         None => Command::ResumeGraph { graph },

@@ -19,7 +19,7 @@ pub(crate) async fn post(
     body: Bytes,
 ) -> Result<Indexed<RetriedGraph>, Problem> {
     let request: RetryRequest = if body.is_empty() { RetryRequest::default() } else { json(&body)? };
-    let retry = command(&api.snapshot(&id)?, &request)?;
+    let retry = command(&api.unless_archived(&id, Api::snapshot).await?, &request)?;
     let new = api.propose(Command::RetryGraph(retry)).await? == Reply::Retried { new: true };
     let snapshot = api.snapshot(&id)?;
     let (at, run) = (snapshot.at, snapshot.graph.run());

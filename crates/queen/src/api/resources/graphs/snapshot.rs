@@ -8,7 +8,7 @@ use antfarm_api::views::{
     CountsView, GraphView, JsonText, MaskedResults, NodeDetails, NodeReport, NodeView, OutputsView, Requirements,
     StoredFiles, TroubleView,
 };
-use antfarm_model::{Dependency, ForagerNo, InstanceName, LogIndex, Name, NodeNo, Series};
+use antfarm_model::{Dependency, ForagerNo, InstanceName, LogIndex, Name, NodeNo};
 use antfarm_scheduler::{GraphRecord, Instance, InstanceId, InstanceState, State};
 
 use crate::api::Api;
@@ -278,13 +278,8 @@ impl GraphSnapshot {
 /// The graph in the state that `ID` or `ID@NUMBER` refers to.
 pub(crate) fn current_graph<'a>(state: &'a State, reference: &str) -> Result<&'a GraphRecord, Problem> {
     let (id, number) = split_reference(reference);
-    state.graph_named(id).filter(|graph| number.is_none_or(|number| number == graph.no.0)).ok_or_else(|| {
-        let mut problem = no_such_graph(reference);
-        if state.archive().head(Series::Graphs).is_some() {
-            problem.detail += "; an archived graph cannot be changed, and has no files";
-        }
-        problem
-    })
+    let graph = state.graph_named(id).filter(|graph| number.is_none_or(|number| number == graph.no.0));
+    graph.ok_or_else(|| no_such_graph(reference))
 }
 
 pub(crate) fn no_such_graph(id: &str) -> Problem {

@@ -27,7 +27,7 @@ pub(crate) async fn post(
     body: Bytes,
 ) -> Result<Json<DecidedNode>, Problem> {
     let request: DecideRequest = json(&body)?;
-    let snapshot = api.snapshot(&id)?;
+    let snapshot = api.unless_archived(&id, Api::snapshot).await?;
     let (node_ref, instance) = (snapshot.node_ref(&node)?, snapshot.instance_id(&node)?);
     drop(snapshot);
     let verdict = match (request.verdict, request.result) {

@@ -32,7 +32,7 @@ pub(super) struct Selection {
 impl Selection {
     /// Fails unless a selected instance has outputs, or the node succeeded with an empty `for_each` list.
     pub(super) async fn new(api: Api, id: &str, node: &str) -> Result<Self, Problem> {
-        let snapshot = Arc::new(api.snapshot(id)?);
+        let snapshot = Arc::new(api.unless_archived(id, Api::snapshot).await?);
         let node_ref = snapshot.node_ref(node)?;
         let counted = if node_ref.index.is_some() {
             count(&snapshot, node_ref)

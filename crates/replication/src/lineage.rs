@@ -119,6 +119,11 @@ impl LineageV2 {
         self.disks.is_empty() || self.uid.zip(uid).is_some_and(|(theirs, ours)| theirs != ours)
     }
 
+    /// Whether the replica was restored, and does not know its cluster's new unique id yet.
+    pub(crate) fn awaits_activation(&self) -> bool {
+        self.seed.is_some() && self.uid.is_none()
+    }
+
     /// Whether the replica has no log and is not bound to a cluster yet.
     fn is_blank(&self) -> bool {
         self.disks.is_empty() && self.uid.or(self.seed).is_none()

@@ -119,6 +119,44 @@ fn restoring_one_backup_twice_raises_the_fences_each_time_and_the_forager_rejoin
 }
 
 #[test]
+fn a_restored_queen_ignores_its_removal_by_a_cluster_from_an_earlier_restore_of_the_same_backup() {
+    let cluster = Cluster::spec().foragers(0).start();
+    let [one, two, old] = cluster.queens() else { panic!("there are three") };
+    let file = path(&cluster, "backup");
+    let _ = cluster.antfarm(&["cluster", "backup", &file]).exits(0);
+    let restore = |queens: &[&Queen]| {
+        for queen in queens {
+            queen.kill();
+            wipe(&cluster, queen);
+            let _ = offline(&cluster, queen, &["restore", &file]).exits(0);
+        }
+    };
+    restore(&[one, two, old]);
+    two.start();
+    old.start();
+    let _ = cluster.leader();
+    let _ = cluster.antfarm(&["cluster", "remove", "1"]).exits(0);
+    wait_until("queen 3 to apply the removal", GRAPH_TIMEOUT, || {
+        let members = &old.status()?["members"];
+        ensure!(members[2].is_null() && members[1]["applied_index"] == members[0]["last_log_index"], "{members}");
+        Ok(())
+    });
+
+    restore(&[two]);
+    one.start();
+    wait_until("queen 3 to refuse queen 1", GRAPH_TIMEOUT, || {
+        ensure!(old.log().contains("member 1 was removed"), "not yet");
+        Ok(())
+    });
+    two.start();
+    wait_until("the new cluster to have a leader", GRAPH_TIMEOUT, || {
+        let status = cluster.antfarm(&["cluster", "status", "--all", "--server", &one.http().url()]);
+        ensure!(status.stderr.contains("queen 3 has no Raft connection"), "{}{}", status.stdout, status.stderr);
+        Ok(())
+    });
+}
+
+#[test]
 fn the_recover_command_rebuilds_the_cluster_from_one_queen_only_if_the_quorum_is_lost() {
     let cluster = Cluster::spec().foragers(1).queen_settings(SHORT_LEASE).start();
     let old = run_graph(&cluster, "before");

@@ -232,7 +232,9 @@ impl Dial<'_> {
                     disks.verify(member, disk).map_err(HandshakeError::Refused)?;
                 }
                 connection.send(Kind::Lineage, &ours).await?;
-                if is_foreign {
+                // A cluster from an earlier restore of the same backup looks like ours until we have a unique id. Its
+                // removals must not stop this replica.
+                if is_foreign || (ours.awaits_activation() && matches!(refusal, Some(Refusal::Removed(_)))) {
                     return foreign;
                 }
                 refusal.map_or(Ok((member, disk)), |refusal| Err(HandshakeError::RefusedByPeer(refusal)))

@@ -97,3 +97,10 @@ async fn a_learner_cannot_become_a_spare_below_feature_level_3() {
     let problem = refused(cluster.client().set_spare(9, true).await).expect_err("it is refused");
     assert_eq!(problem.kind(), "feature-level-too-low");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_request_that_waits_for_the_first_election_finds_the_initial_feature_level() {
+    let cluster = Cluster::starting(&[NEW; 3], &[], None).await;
+    let digest = antfarm_model::ContentDigest([0; 32]);
+    assert_eq!(cluster.client_of(&[1]).keep_bundle(digest).await, Ok(None));
+}

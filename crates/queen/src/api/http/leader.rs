@@ -195,6 +195,9 @@ impl Api {
         if planted(Bug::LocalReads) {
             return true;
         }
+        if self.awaits_initial_level() {
+            return false;
+        }
         let acked = self.shared.replica.quorum_acked();
         let fresh =
             self.shared.config.raft.election_timeout_max.to_std() + 2 * self.shared.replica.latency().round_trip;
@@ -209,6 +212,13 @@ impl Api {
                 Err(_) => return false,
             }
         }
+    }
+
+    /// Whether this is a new cluster's leader that has yet to commit the initial feature level. Until then, handlers
+    /// would refuse newer features and ignore idempotency keys.
+    fn awaits_initial_level(&self) -> bool {
+        let is_established = self.shared.liveness.read().is_ok_and(|published| published.is_some());
+        !is_established && self.shared.replica.pending_initial_level().is_some()
     }
 
     /// Whether this leader has applied every token revocation of earlier leaders. Always true with authentication off.

@@ -148,6 +148,25 @@ mod tests {
     }
 
     #[test]
+    fn the_expansion_of_a_workflow_whose_creation_was_missed_is_not_taken_for_its_creation() {
+        let whole = crate::sim::history(0);
+        let expansion =
+            |id: &str| whole.log.of_graph(id).nth(1).filter(|(_, event)| event.state.as_deref() == Some("running"));
+        let workflows = whole.log.beginnings().into_keys().filter(|id| id.starts_with('w'));
+        let expansions: Vec<u64> = workflows.filter_map(|id| Some(expansion(id)?.0)).collect();
+        assert!(!expansions.is_empty());
+        for expanded in expansions {
+            let mut records = whole.records.clone();
+            for record in &mut records {
+                if matches!(record.what, What::Entry { index, .. } | What::Read { upto: index } if index < expanded) {
+                    record.what = What::Gap { after: 0, resumed_after: expanded - 1 };
+                }
+            }
+            super::check(&Evidence::new(records, Vec::new())).expect("only events are missing");
+        }
+    }
+
+    #[test]
     fn both_linearizability_checks_cover_all_graphs_of_a_valid_history() {
         let agreement = compare(&sample_with(|_| {})).expect("they agree");
         assert_eq!((agreement.graphs, agreement.witnessed), (3, 3));

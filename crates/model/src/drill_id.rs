@@ -27,7 +27,12 @@ impl DrillId {
     /// Whether `name` starts with this drill's prefix, and so names one of the drill's temporary graphs, foragers or
     /// tools.
     pub fn owns(self, name: &str) -> bool {
-        name.split_once('.').is_some_and(|(id, _)| id.parse() == Ok(self))
+        Self::owner_of(name) == Some(self)
+    }
+
+    /// The drill whose prefix `name` starts with.
+    pub fn owner_of(name: &str) -> Option<Self> {
+        name.split_once('.')?.0.parse().ok()
     }
 }
 

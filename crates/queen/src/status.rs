@@ -51,12 +51,14 @@ impl Shared {
         let members = found.members.iter().map(|(id, role)| MemberRedundancy {
             id: id.0,
             generation: role.generation,
+            connected: role.is_alive,
             spare: role.is_spare,
             replaces: role.replaces.map(|id| id.0),
         });
         Redundancy {
             failure_tolerance: found.failure_tolerance.map(|voters| voters as u64),
             spares: spares.count() as u64,
+            spare_after_ms: self.options.repair().spare_after.as_millis().try_into().unwrap_or(u64::MAX),
             self_repair: self.options.repair_enabled
                 && Rule::Repairs.applies_at(self.replica.read(State::feature_level)),
             members: members.collect(),

@@ -49,6 +49,8 @@ fn a_restored_cluster_continues_the_history_including_what_was_archived_after_it
     restored.launch();
     restored.wait_for_stores(&["same"]);
     fail(&restored, "own");
+    let manifest = restored.scratch.write("tool.yaml", "{name: drill-00000000000000ab.t, cost_class: io}");
+    let _ = restored.antfarm(&["tool", "apply", utf8(&manifest)]).exits(0);
     await_archiving(&restored);
     let _ = restored.antfarm(&["store", "prune", "--yes", "--force"]).exits(0);
     let column = |arguments: &[&str], position: usize| -> Vec<String> {
@@ -58,6 +60,9 @@ fn a_restored_cluster_continues_the_history_including_what_was_archived_after_it
     let log = |graph: &String| restored.antfarm(&["node", "logs", &format!("{graph}/only")]).exits(0).stdout;
     assert_eq!(column(&["graph", "list", "--archived"], 0).iter().map(log).collect::<String>(), "own\nafter\nbefore\n");
     assert_eq!(column(&["token", "changes", "--search", "graph_submitted"], 3), ["own", "after", "before"]);
+    let filtered = restored.antfarm(&["token", "changes"]).exits(0);
+    assert!(!filtered.stdout.contains("drill-") && filtered.stderr.contains("omitted 1 change"), "{}", filtered.stderr);
+    assert_eq!(column(&["token", "changes", "--canaries"], 3)[0], "drill-00000000000000ab.t");
     assert!(restored.antfarm(&["graph", "show", "before"]).exits(0).stdout.contains("as before@1"));
 }
 

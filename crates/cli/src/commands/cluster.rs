@@ -17,6 +17,7 @@ use std::time::Duration;
 use antfarm_client::Client;
 use antfarm_client::api::AlarmName;
 use antfarm_client::views::{Alarm, ClusterDetails, ClusterStatus, ClusterView, Redundancy};
+use antfarm_model::Span;
 use clap::{Args, Subcommand};
 use serde_json::json;
 
@@ -146,7 +147,9 @@ impl Status {
         let mut details = client.cluster_details().await?;
         let mut goal = end_of_leaders_log(&details.status.cluster);
         for _ in 1..MAX_POLLS {
-            if !self.all || unready_members(&details.status.cluster, goal).is_empty() {
+            if !self.all
+                || (unready_members(&details.status.cluster, goal).is_empty() && disconnected(&details).is_empty())
+            {
                 break;
             }
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -169,7 +172,13 @@ impl Status {
             });
             return Ok(Exit::Unknown);
         }
+        if let Some(notice) = pending_replacement(&details) {
+            console.notice(&notice);
+        }
         let mut unready_members = unready_members(&status.cluster, goal);
+        unready_members.extend(disconnected(&details).iter().map(|id| {
+            format!("queen {id} has no Raft connection (check its log: it may be cut off, empty or in another cluster)")
+        }));
         let repairing = details.redundancy.iter().flat_map(|all| &all.members).filter(|one| one.replaces.is_some());
         unready_members.extend(repairing.map(|member| format!("queen {} is being repaired", member.id)));
         if self.all && !unready_members.is_empty() {
@@ -207,6 +216,25 @@ fn unready_members(cluster: &ClusterView, goal: Option<u64>) -> Vec<String> {
         Some(_) | None => Some(format!("queen {} is behind", member.id)),
     });
     why.collect()
+}
+
+/// The members that respond over HTTP, but not over Raft.
+fn disconnected(ClusterDetails { status, redundancy }: &ClusterDetails) -> Vec<u64> {
+    let silent = redundancy.iter().flat_map(|all| &all.members).filter(|one| !one.connected).map(|one| one.id);
+    silent.filter(|id| status.cluster.members.iter().any(|member| member.id == *id && member.reachable)).collect()
+}
+
+/// Announces that a spare is going to replace a voter, which cannot be undone.
+fn pending_replacement(ClusterDetails { status, redundancy }: &ClusterDetails) -> Option<String> {
+    let Redundancy { members, spare_after_ms, .. } = redundancy.as_ref()?;
+    let is_voter = |id| status.cluster.members.iter().any(|member| member.id == id && member.voter);
+    let dead = members.iter().find(|one| !one.connected && is_voter(one.id))?.id;
+    let spare = members.iter().find(|one| one.connected && one.spare && one.replaces.is_none())?.id;
+    Some(format!(
+        "once queen {dead} has been down for {}, it is removed and spare {spare} takes its place; `antfarm cluster spare \
+         {spare} --off` prevents that",
+        Span(*spare_after_ms)
+    ))
 }
 
 fn feature_level(ClusterStatus { cluster, feature_level, versions, .. }: &ClusterStatus) -> String {
@@ -257,6 +285,7 @@ fn listing(ClusterDetails { status: ClusterStatus { cluster, versions, .. }, red
             _ if !member.reachable => "unreachable",
             Some(learner) if learner.replaces.is_some() => "repairing",
             _ if member.voter && member.term == Some(0) && cluster.applied_index > 0 => "empty",
+            Some(peer) if !peer.connected => "disconnected",
             Some(learner) if learner.spare => "spare",
             Some(_) | None => &member.role,
         };
@@ -308,6 +337,25 @@ mod tests {
         };
         assert_eq!(missing_at(40), ["queen 1 is behind", "queen 2 is behind"]);
         assert_eq!(missing_at(63), [""; 0]);
+    }
+
+    #[test]
+    fn a_replacement_is_announced_while_a_voter_is_down_and_a_spare_responds() {
+        let notice = |down: &[u64]| {
+            let member = |id| json!({"id": id, "http": "", "raft": "", "role": "", "voter": id < 4, "reachable": true});
+            let role = |id| json!({"id": id, "generation": 0, "spare": id == 4, "connected": !down.contains(&id)});
+            let (members, roles) = ([1, 2, 3, 4].map(member), [1, 2, 3, 4].map(role));
+            let details = json!({
+                "cluster_id": "c", "leader": 1, "term": 2, "members": members, "commit_index": 1, "applied_index": 1,
+                "state_digest": "", "ready": {"cpu": 0, "io": 0, "model": 0}, "open_attempts": 0,
+                "redundancy": {"spares": 1, "spare_after_ms": 600_000, "self_repair": true, "members": roles},
+            });
+            pending_replacement(&serde_json::from_value(details).expect("it is a cluster status"))
+        };
+        assert!(
+            notice(&[3]).is_some_and(|text| text.contains("queen 3 has been down for 10m, it is removed and spare 4"))
+        );
+        assert_eq!([notice(&[]), notice(&[4]), notice(&[3, 4])], [None, None, None]);
     }
 
     #[test]

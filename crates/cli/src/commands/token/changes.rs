@@ -2,7 +2,9 @@
 
 use std::cell::Cell;
 
+use antfarm_client::views::TokenChangeView;
 use antfarm_client::{Client, Page};
+use antfarm_model::DrillId;
 use clap::Args;
 use serde_json::json;
 
@@ -24,13 +26,22 @@ pub(super) struct Changes {
     /// Maximum number of changes to list
     #[arg(long, value_name = "N", default_value_t = 100)]
     limit: usize,
+    /// Also list changes to the temporary graphs, foragers and tools of drills
+    #[arg(long)]
+    canaries: bool,
 }
 
 impl Changes {
     pub(super) async fn run(&self, client: &Client, console: &Console) -> anyhow::Result<Exit> {
-        let unlisted = Cell::new(None);
+        let (unlisted, omitted) = (Cell::new(None), Cell::new(0));
         let fetch = async |page: &Page| {
-            let list = client.token_changes(page, self.search.as_deref()).await?;
+            // Canaries come by the thousand, so skip them with large pages.
+            let limit = if omitted.get() > 0 { Some(Page::MAX_LIMIT) } else { page.limit };
+            let mut list = client.token_changes(&Page { limit, ..page.clone() }, self.search.as_deref()).await?;
+            if !self.canaries {
+                let canaries = list.changes.extract_if(.., |change| is_about_canary(change));
+                omitted.set(omitted.get() + canaries.count() as u64);
+            }
             unlisted.set(unlisted.get().or(Some((list.pending, list.dropped))));
             Ok((list.changes, list.next))
         };
@@ -40,7 +51,13 @@ impl Changes {
         for change in &changes {
             table.row([&change.at, &change.by, &change.action, &change.subject].map(String::clone));
         }
-        console.result(&json!({"changes": changes, "pending": pending, "dropped": dropped}), || table.render())?;
+        let omitted = omitted.get();
+        let listed = json!({"changes": changes, "pending": pending, "dropped": dropped, "omitted": omitted});
+        console.result(&listed, || table.render())?;
+        if omitted > 0 {
+            console
+                .notice(&format!("omitted {} to canaries of drills; --canaries lists them", count(omitted, "change")));
+        }
         if more {
             console.info(&format!("there are more than {}; see them with --limit", self.limit));
         }
@@ -52,4 +69,10 @@ impl Changes {
         }
         Ok(Exit::Done)
     }
+}
+
+/// Anyone can choose a canary's name, so only the kinds of change that a drill makes count.
+fn is_about_canary(change: &TokenChangeView) -> bool {
+    let is_drills_kind = ["graph_", "forager_", "tool_"].iter().any(|kind| change.action.starts_with(kind));
+    is_drills_kind && DrillId::owner_of(&change.subject).is_some()
 }

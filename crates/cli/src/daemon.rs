@@ -4,9 +4,14 @@ pub(crate) mod data_dir;
 pub(crate) mod huge_pages;
 pub(crate) mod log;
 pub(crate) mod log_fields;
+mod log_priority;
 pub(crate) mod lost_disk;
+pub(crate) mod notify;
 pub(crate) mod pid_1;
 pub(crate) mod process_fault;
+pub(crate) mod process_name;
+pub(crate) mod reload;
+pub(crate) mod signals;
 
 use std::io::Read;
 use std::os::unix::process::CommandExt;
@@ -20,6 +25,7 @@ use antfarm_forager::{ConfigError, ForagerConfig, ForagerOptions, ProcessMark};
 use antfarm_model::Name;
 use antfarm_queen::{InvalidConfig, QueenConfig, QueenOptions};
 use antfarm_store::StoreConfig;
+use antfarm_tls::LoadError;
 use anyhow::Context;
 use clap::Args;
 use rustix::process::{Resource, Rlimit, getppid, getrlimit, setrlimit};
@@ -57,6 +63,16 @@ pub(crate) struct ConfigText {
     pub(crate) name: String,
     pub(crate) text: String,
     pub(crate) overrides: Vec<(String, String)>,
+}
+
+/// Marks an error in a configuration that can disappear without an edit.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+struct Transient(String);
+
+/// Gives a transient error exit status 1, because supervisors do not restart a daemon after status 2.
+pub(crate) fn restartable(error: anyhow::Error) -> anyhow::Error {
+    error.downcast::<Transient>().map_or_else(|other| other, anyhow::Error::new)
 }
 
 impl DaemonArgs {
@@ -135,7 +151,7 @@ impl ConfigText {
         if let Some(files) = options.tls_files() {
             files
                 .check(Some(config.cluster_id.as_str()), &Identity::Queen(config.id.0))
-                .map_err(|why| self.invalid_error(&why))?;
+                .map_err(|why| self.tls_error(&why))?;
         }
         Ok((config, options))
     }
@@ -156,9 +172,15 @@ impl ConfigText {
         if let Some(files) = options.tls_files() {
             let (cluster, identity) =
                 (config.cluster_id.as_ref().map(Name::as_str), Identity::Forager(config.name.to_string()));
-            files.check(cluster, &identity).map_err(|why| self.invalid_error(&why))?;
+            files.check(cluster, &identity).map_err(|why| self.tls_error(&why))?;
         }
         Ok((config, options))
+    }
+
+    fn tls_error(&self, why: &LoadError) -> anyhow::Error {
+        let error = self.invalid_error(why);
+        let message = error.to_string();
+        if why.is_transient() { error.context(Transient(message)) } else { error }
     }
 
     fn invalid_forager(&self, error: ConfigError) -> anyhow::Error {

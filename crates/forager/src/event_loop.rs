@@ -11,6 +11,7 @@ mod sessions;
 mod shutdown;
 mod table;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_env::Env;
@@ -18,7 +19,7 @@ use antfarm_protocol::{
     AttemptRef, Extension, ForagerStore, Grace, LogRead, Outcome, QueenMessage, StoreStatus, Welcome,
 };
 use antfarm_storage::{DataFolderLock, QueueLength, StorageError};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{Notify, mpsc, watch};
 
 use crate::attempt::{AttemptEvent, End, LogRequest};
 use crate::error::StopError;
@@ -57,6 +58,8 @@ pub(crate) struct Inboxes {
     pub(crate) events: mpsc::Receiver<Event>,
     pub(crate) attempt_events: mpsc::Receiver<(AttemptRef, AttemptEvent)>,
     pub(crate) files_events: mpsc::Receiver<FilesEvent>,
+    /// The liveness checks that wait for the end of an iteration.
+    pub(crate) probes: Arc<Notify>,
 }
 
 enum Input {
@@ -133,6 +136,7 @@ impl EventLoop {
             }
             self.end_iteration()?;
             self.publish_status(backlog);
+            inboxes.probes.notify_waiters();
         }
         self.attempts.close_journal(self.cluster.identity())
     }

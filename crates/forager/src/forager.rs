@@ -53,6 +53,7 @@ pub struct Forager;
 pub struct ForagerHandle {
     shutdown_requests: mpsc::Sender<ShutdownRequest>,
     status: watch::Receiver<Status>,
+    probes: Arc<Notify>,
     ended: oneshot::Receiver<Result<(), StopError>>,
 }
 
@@ -171,17 +172,19 @@ impl Forager {
         let attempts = Attempts::new(config, options.auto_prefetch, tools, (runner, files), recorder, lease, journaled);
         let event_loop = EventLoop::new(env.clone(), cluster, attempts, logs, status_out);
         let (ending, ended) = oneshot::channel();
+        let probes = Arc::new(Notify::new());
+        let inboxes = Inboxes {
+            shutdown_requests: shutdown_requests_in,
+            events: events_in,
+            attempt_events: attempt_events_in,
+            files_events: files_events_in,
+            probes: Arc::clone(&probes),
+        };
         env.spawn(async move {
-            let inboxes = Inboxes {
-                shutdown_requests: shutdown_requests_in,
-                events: events_in,
-                attempt_events: attempt_events_in,
-                files_events: files_events_in,
-            };
             // Sending fails only if the `ForagerHandle` was dropped, so that nobody waits for the result.
             let _ = ending.send(event_loop.run(inboxes, data_lock).await);
         });
-        Ok(ForagerHandle { shutdown_requests, status, ended })
+        Ok(ForagerHandle { shutdown_requests, status, probes, ended })
     }
 }
 
@@ -206,6 +209,13 @@ impl ForagerHandle {
     /// Waits for the forager to exit.
     pub async fn wait(self) -> Result<(), StopError> {
         self.ended.await.unwrap_or(Err(StopError::Abandoned))
+    }
+
+    /// Returns when the event loop has finished another iteration. An idle loop does that every second, even without
+    /// a queen.
+    #[doc(hidden)]
+    pub async fn responds(&self) {
+        self.probes.notified().await;
     }
 
     /// The current status.

@@ -17,6 +17,7 @@ mod client;
 mod command;
 mod deadlines;
 mod descriptors;
+mod environment;
 mod error;
 mod frame;
 #[cfg(test)]

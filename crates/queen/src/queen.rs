@@ -15,7 +15,7 @@ use antfarm_scheduler::{Command, State};
 use antfarm_storage::{Disk, LogEngine, Reserve, SnapshotFiles, StorageError};
 use antfarm_tls::{LoadError, Tls};
 use futures_util::future::BoxFuture;
-use tokio::sync::{oneshot, watch};
+use tokio::sync::{Notify, oneshot, watch};
 
 use crate::alarms::{self, Alarms};
 use crate::api;
@@ -51,6 +51,7 @@ pub struct QueenHandle {
     shared: Shared,
     http_address: String,
     stop: watch::Sender<bool>,
+    probes: Arc<Notify>,
     leader_ended: oneshot::Receiver<()>,
 }
 
@@ -184,14 +185,15 @@ fn start_services(
         env.spawn(until_stopped(history::follow_leaders(shared.clone()), stop.subscribe()));
         env.spawn(until_stopped(store::run(shared.clone()), stop.subscribe()));
         let (ended, leader_ended) = oneshot::channel();
-        let inputs = leader::Inputs { requests, session_events, stop: stop.subscribe() };
+        let probes = Arc::new(Notify::new());
+        let inputs = leader::Inputs { requests, session_events, stop: stop.subscribe(), probes: probes.clone() };
         let running = leader::run(shared.clone(), inputs);
         env.spawn(async move {
             running.await;
             let _ = ended.send(()); // the handle may have been dropped
         });
         env.spawn(api::serve(shared.clone(), listener, stop.subscribe()));
-        Ok(QueenHandle { shared, http_address, stop, leader_ended })
+        Ok(QueenHandle { shared, http_address, stop, probes, leader_ended })
     })
 }
 
@@ -248,6 +250,19 @@ impl QueenHandle {
         Box::pin(async move {
             matches!(queue.propose(vec![Command::SetWorkBudget { units }]).await.as_deref(), Ok([Ok(_)]))
         })
+    }
+
+    /// Returns when Raft has handled a request, and the leader task, which also runs on followers and reads the state,
+    /// has finished another iteration. This needs no other queen.
+    #[doc(hidden)]
+    pub async fn responds(&self) {
+        let Parts { replica, config, .. } = &*self.shared;
+        replica.responds().await;
+        let mut iterated = std::pin::pin!(self.probes.notified());
+        // Without a quorum the task may wait for room to propose, which a restart would not change.
+        while tokio::time::timeout(config.scheduler.tick.to_std(), &mut iterated).await.is_err()
+            && !replica.has_lost_quorum()
+        {}
     }
 
     /// Waits for a fatal failure of the queen and returns the cause. The caller must report it and exit the process.

@@ -69,6 +69,7 @@ pub(crate) trait Core: Send + Sync {
     /// The effective configuration, as a hint.
     fn membership(&self) -> Arc<StoredMembership>;
     fn context(&self) -> &Context;
+    fn responds(&self) -> BoxFuture<'_, ()>;
     fn has_failed(&self) -> bool;
     fn failed(&self) -> BoxFuture<'_, Failure>;
 }
@@ -132,6 +133,12 @@ impl Core for RaftCore {
 
     fn propose<'a>(&'a self, entry: &'a Entry) -> BoxFuture<'a, Result<Proposal, ProposeError>> {
         Box::pin(self.queue(entry))
+    }
+
+    fn responds(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async {
+            let _ = self.raft.with_raft_state(|_| ()).await; // `failed` reports a Raft task that has ended
+        })
     }
 
     fn quorum_acked(&self) -> Option<Duration> {

@@ -143,6 +143,12 @@ impl Replica {
         self.core.drafted(upload).await;
     }
 
+    /// Returns when the Raft task has handled a local request.
+    #[doc(hidden)]
+    pub async fn responds(&self) {
+        self.core.responds().await;
+    }
+
     /// The time since a quorum last acknowledged this leader, counted from when the acknowledged message was sent.
     /// `None` if this member is not the leader.
     pub fn quorum_acked(&self) -> Option<Duration> {

@@ -66,6 +66,21 @@ pub enum LoadError {
     NoSystemRoots,
 }
 
+impl LoadError {
+    /// Whether the error can disappear by itself: once the clock is set, a volume is mounted or a renewal is complete.
+    #[doc(hidden)]
+    pub fn is_transient(&self) -> bool {
+        use CertificateError::{Expired, ExpiredContext, NotValidYet, NotValidYetContext};
+        if let Self::Invalid { error: rustls::Error::InvalidCertificate(error), .. } = self {
+            return matches!(error, Expired | ExpiredContext { .. } | NotValidYet | NotValidYetContext { .. });
+        }
+        if let Self::NoCertificate(path) | Self::NoKey(path) = self {
+            return path.metadata().is_ok_and(|file| file.len() == 0); // created, but not written yet
+        }
+        matches!(self, Self::Read { .. } | Self::KeyMismatch { .. })
+    }
+}
+
 /// One end of a TLS handshake rejected the other. A retry does not help until a file or a configuration changes.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Refusal {

@@ -81,7 +81,7 @@ impl Spec {
         let mut command = Command::new(program);
         command.arg0("antfarm").args([self.role, "run", "--config"]).arg(&self.config).arg("--exit-with-parent");
         command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(log).process_group(0).kill_on_drop(true);
-        command.env_remove("ANTFARM_TOKEN");
+        command.env_remove("ANTFARM_TOKEN").env_remove("NOTIFY_SOCKET");
         if let Some(filter) = filter {
             command.env("RUST_LOG", filter).env(logging::LOG_MONOTONIC, "1").env_remove(logging::LOG_FORMAT);
         }

@@ -3,6 +3,7 @@
 mod change;
 mod drain;
 mod list;
+mod reload;
 mod run;
 mod show;
 
@@ -26,6 +27,7 @@ pub(crate) struct Forager {
 #[derive(Debug, Subcommand)]
 enum Command {
     Run(run::Run),
+    Reload(reload::Reload),
     List(list::List),
     Show(show::Show),
     Drain(drain::Drain),
@@ -38,6 +40,7 @@ impl Forager {
     pub(crate) fn run(&self, global: &Global, console: &Console) -> anyhow::Result<Exit> {
         match &self.command {
             Command::Run(run) => run.run(global),
+            Command::Reload(reload) => reload.run(console),
             Command::List(list) => connection::with(global, async |client| list.run(&client, console).await),
             Command::Show(show) => connection::with(global, async |client| show.run(&client, console).await),
             Command::Drain(drain) => connection::with(global, async |client| drain.run(&client, console).await),

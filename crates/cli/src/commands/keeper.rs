@@ -9,6 +9,8 @@ use clap::Args;
 use tokio::runtime::Builder;
 
 use crate::daemon::log::LogArgs;
+use crate::daemon::process_name;
+use crate::daemon::signals::Signals;
 use crate::exit::Exit;
 
 /// Supervise a forager's programs (started by the forager)
@@ -55,6 +57,8 @@ impl Keeper {
     }
 
     fn serve(&self) -> anyhow::Result<Exit> {
+        process_name::set(c"antfarm-keeper");
+        Signals::unblock()?;
         tracing::info!(pid = std::process::id(), "keeper starting");
         let runtime = Builder::new_current_thread().enable_all().build();
         let runtime = runtime.context("cannot start the keeper's thread")?;
@@ -71,6 +75,7 @@ impl Keeper {
 
 impl Sentry {
     pub(crate) fn run() -> Exit {
+        process_name::set(c"antfarm-sentry");
         if run_sentry().is_ok() { Exit::Done } else { Exit::Failed }
     }
 }

@@ -11,9 +11,10 @@ use antfarm_replication::{Failure, SystemRuntime};
 use antfarm_storage::{Disk, SystemDisk};
 use anyhow::Context;
 use clap::{Args, Subcommand};
+use tokio::signal::unix::{SignalKind, signal};
 
 use crate::daemon::{self, ConsensusThreads, DaemonArgs, Orphaned};
-use crate::daemon::{data_dir, huge_pages, lost_disk, process_fault};
+use crate::daemon::{data_dir, huge_pages, lost_disk, notify, process_fault, process_name};
 use crate::exit::Exit;
 use crate::interrupts::Interrupts;
 
@@ -42,7 +43,8 @@ enum Command {
 /// Run a queen in the foreground
 ///
 /// On SIGTERM or SIGINT the queen transfers leadership and exits. A second signal exits immediately, which is also
-/// safe. Logs go to standard error; RUST_LOG sets the level (default: `info`, and only errors for openraft).
+/// safe. SIGHUP is ignored. Logs go to standard error; RUST_LOG sets the level (default: `info`, and only errors for
+/// openraft).
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/queen-run.txt"))]
 struct Run {
@@ -57,8 +59,9 @@ impl Queen {
     pub(crate) fn run(&self) -> anyhow::Result<Exit> {
         let Command::Run(run) = &self.command;
         huge_pages::enable();
+        process_name::restore();
         run.daemon.log.run(|| {
-            let (mut config, options) = run.config()?;
+            let (mut config, options) = run.config().map_err(daemon::restartable)?;
             if let Some(warning) = daemon::certificate_address_warning(&config, &options) {
                 tracing::warn!("{warning}");
             }
@@ -95,6 +98,7 @@ fn cap_connections(connections: u32) -> u32 {
 
 async fn serve(run: &Run, config: QueenConfig, options: QueenOptions, mut orphaned: Orphaned) -> anyhow::Result<Exit> {
     let interrupts = Interrupts::listen()?;
+    ignore_hangups()?;
     let disk: Arc<dyn Disk> = Arc::new(SystemDisk);
     let _lock = data_dir::acquire(&config.data_dir).context("cannot use the queen's data directory (`data_dir`)")?;
     data_dir::complete_replacement(&config.data_dir).context("cannot complete an interrupted restore")?;
@@ -114,8 +118,10 @@ async fn serve(run: &Run, config: QueenConfig, options: QueenOptions, mut orphan
     );
     let queen = started.await.context("cannot start the queen")?;
     tracing::info!(http = queen.http_address(), "queen started");
+    notify::ready();
     let mut restart = false;
     tokio::select! {
+        never = notify::feed_watchdog(async || queen.responds().await) => match never {},
         restarting = until_restart(run, &queen, &directory) => restart = restarting.map(|()| true)?,
         () = lost_disk::delete_after_repair(directory.clone(), &queen) => {}
         failure = queen.failed() => if queen.awaits_restart() {
@@ -126,7 +132,7 @@ async fn serve(run: &Run, config: QueenConfig, options: QueenOptions, mut orphan
             tracing::warn!("{failure}");
             return Ok(Exit::Done);
         },
-        () = interrupts.reach(1) => {}
+        () = interrupts.reach(1) => notify::stopping("Stopping"),
         () = orphaned.wait() => {
             tracing::info!("the parent process exited");
             return Ok(Exit::Done);
@@ -142,6 +148,17 @@ async fn serve(run: &Run, config: QueenConfig, options: QueenOptions, mut orphan
         return Err(process_fault::restart());
     }
     Ok(Exit::Done)
+}
+
+/// By default SIGHUP would kill the queen, and systemd would take that for a clean exit.
+fn ignore_hangups() -> anyhow::Result<()> {
+    let mut hangups = signal(SignalKind::hangup()).context("cannot handle SIGHUP")?;
+    tokio::spawn(async move {
+        while hangups.recv().await.is_some() {
+            tracing::warn!("ignoring SIGHUP: certificates reload by themselves, and other changes need a restart");
+        }
+    });
+    Ok(())
 }
 
 /// Injects the process faults that a drill requests. Returns when the drill requests a clean restart.

@@ -8,10 +8,12 @@ use antfarm_env::SystemClocks;
 use anyhow::Context;
 use clap::{Args, ValueEnum};
 use tracing_subscriber::EnvFilter;
+use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
 
 use crate::daemon::log_fields::EscapedFields;
+use crate::daemon::log_priority::Stderr;
 use crate::daemon::same_command_line;
 use crate::escape;
 use crate::exit::Exit;
@@ -44,16 +46,28 @@ impl LogArgs {
         // Ignore failed log writes, as on a full disk. Reporting the failure would write to standard error again, and
         // that would panic.
         let log = tracing_subscriber::fmt().log_internal_errors(false).with_timer(timer);
+        let stderr = Stderr::new();
         match self.log_format {
             Format::Text => {
                 let log = log.with_env_filter(filter).with_ansi(io::stderr().is_terminal());
-                log.fmt_fields(EscapedFields).with_writer(io::stderr).init();
-                daemon()
+                log.fmt_fields(EscapedFields).with_writer(stderr).init();
+                if !stderr.is_journal {
+                    return daemon();
+                }
+                let print_panic = std::panic::take_hook();
+                std::panic::set_hook(Box::new(move |panic| {
+                    stderr.fatal(&panic.to_string());
+                    print_panic(panic); // for the thread's name and the backtrace
+                }));
+                daemon().or_else(|error| {
+                    stderr.fatal(&format!("antfarm: {}", crate::exit::describe(&error)));
+                    Ok(Exit::of(&error))
+                })
             }
             Format::Json => {
                 let filter = filter.add_directive(format!("{FATAL}=error").parse()?);
                 let log = log.json().with_span_list(false).with_env_filter(filter);
-                log.with_writer(|| EscapedJson(io::stderr())).init();
+                log.with_writer(EscapedJson(stderr)).init();
                 std::panic::set_hook(Box::new(|panic| tracing::error!(target: FATAL, "{panic}")));
                 daemon().or_else(|error| {
                     tracing::error!(target: FATAL, "{}", crate::exit::describe(&error));
@@ -96,6 +110,18 @@ impl FormatTime for Timer {
 
 /// A writer that escapes the control characters that JSON allows unescaped. Each write is one whole log record.
 struct EscapedJson<W>(W);
+
+impl MakeWriter<'_> for EscapedJson<Stderr> {
+    type Writer = Self;
+
+    fn make_writer(&self) -> Self {
+        Self(self.0)
+    }
+
+    fn make_writer_for(&self, event: &tracing::Metadata<'_>) -> Self {
+        Self(self.0.make_writer_for(event))
+    }
+}
 
 impl<W: Write> Write for EscapedJson<W> {
     fn write(&mut self, record: &[u8]) -> io::Result<usize> {

@@ -12,6 +12,7 @@ use nix::sys::signalfd::{SfdFlags, SignalFd};
 use nix::unistd::{Pid, getppid};
 use rustix::process::{WaitOptions, wait};
 
+use crate::daemon::reload::RELOADED_VARIABLE;
 use crate::daemon::same_command_line;
 
 const HANDLED: [Signal; 7] = [
@@ -29,7 +30,7 @@ const HANDLED: [Signal; 7] = [
 pub(crate) fn run_if_pid_1() -> anyhow::Result<Option<ExitCode>> {
     let handled = SigSet::from_iter(HANDLED);
     if std::process::id() != 1 {
-        if getppid().as_raw() == 1 {
+        if getppid().as_raw() == 1 && std::env::var_os(RELOADED_VARIABLE).is_none() {
             handled.thread_unblock().context("cannot unblock signals")?; // undo the mask inherited from PID 1
         }
         return Ok(None);

@@ -9,7 +9,7 @@ use nix::sys::timer::{Expiration, Timer, TimerSetTimeFlags};
 use nix::time::ClockId;
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::daemon::same_command_line;
+use crate::daemon::{notify, same_command_line};
 
 /// How often SIGCONT is repeated, in case the first one came before the process had stopped.
 const RESUME_INTERVAL: Duration = Duration::from_millis(100);
@@ -28,12 +28,16 @@ pub(crate) fn pause(duration: Duration) -> anyhow::Result<()> {
     let mut timer = Timer::new(ClockId::CLOCK_MONOTONIC, event).context("cannot create a timer")?;
     let expiration = Expiration::IntervalDelayed(duration.into(), RESUME_INTERVAL.into());
     timer.set(expiration, TimerSetTimeFlags::empty()).context("cannot set a timer")?;
+    notify::extend_watchdog(duration);
     // `raise` signals this thread, so it returns only after the pause.
-    raise(Signal::SIGSTOP).context("cannot send SIGSTOP")
+    let paused = raise(Signal::SIGSTOP);
+    notify::ready();
+    paused.context("cannot send SIGSTOP")
 }
 
 /// Replaces the process with a new run of the same command line. Returns only on failure.
 pub(crate) fn restart() -> anyhow::Error {
+    notify::restarting();
     // If the binary was replaced, its path no longer exists, but `/proc/self/exe` still refers to the running image.
     let program = std::env::current_exe().ok().filter(|path| path.exists()).unwrap_or_else(|| "/proc/self/exe".into());
     anyhow::Error::new(same_command_line(&program).exec()).context("cannot restart the queen")

@@ -1,6 +1,5 @@
 //! Builds the commands that start a keeper and a sentry.
 
-use std::ffi::OsStr;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -8,6 +7,7 @@ use std::process::Stdio;
 use tokio::process::{Child, Command};
 
 use crate::keeper::KeeperError;
+use crate::keeper::environment::is_withheld;
 use crate::process::{LEASE_PREFIX, ProcessMark, SENTRY_VARIABLE, open_files};
 
 /// The running binary, even if its file was replaced, so that a keeper or sentry has the same version as its parent.
@@ -42,16 +42,11 @@ impl KeeperCommand {
             command.arg("--exit-with").arg(process.to_string());
         }
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log).env_remove("ANTFARM_TOKEN");
-        for (name, _) in std::env::vars_os().filter(|(name, _)| hides_credentials && is_credential(name)) {
+        for (name, _) in std::env::vars_os().filter(|(name, _)| is_withheld(name, hides_credentials)) {
             command.env_remove(name);
         }
         command.spawn().map_err(|source| KeeperError::Program { program: self.program.clone(), source })
     }
-}
-
-/// Whether the object store can get credentials from this environment variable.
-pub(super) fn is_credential(name: &OsStr) -> bool {
-    name.to_str().is_some_and(antfarm_store::is_credential_variable)
 }
 
 /// The tag in a sentry's environment that states which attempts the sentry may run. It lets a forager find the

@@ -1,11 +1,13 @@
 //! Refers to a process by pidfd (pins it), so that a signal reaches the inspected process even if its pid is reused.
 
 use std::io;
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsFd, OwnedFd};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
-use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal, test_kill_process};
+use rustix::process::{
+    Pid, PidfdFlags, Signal, WaitId, WaitIdOptions, pidfd_open, pidfd_send_signal, test_kill_process, waitid,
+};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 
@@ -64,6 +66,11 @@ impl PinnedProcess {
         while self.readable().await.is_err() && !self.has_ended() {
             tokio::time::sleep(backoff.next()).await;
         }
+    }
+
+    /// Reaps the process if it has exited and is a child of this one.
+    pub(crate) fn reap(&self) {
+        let _ = waitid(WaitId::PidFd(self.descriptor.as_fd()), WaitIdOptions::EXITED | WaitIdOptions::NOHANG);
     }
 
     async fn readable(&self) -> io::Result<()> {

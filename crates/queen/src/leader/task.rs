@@ -4,13 +4,14 @@
 //! run first, so it checks for a failure before it handles an event and before it sends anything.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_model::{Epoch, ForagerNo, Name};
 use antfarm_protocol::{ForagerMessage, HeartbeatAck, HistoryRead};
 use antfarm_replication::{ConfirmedLeadership as Confirmation, Leadership as Hint, NotLeading};
 use antfarm_scheduler::{Capability, Refusal};
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{Notify, mpsc, oneshot, watch};
 use tokio::time::MissedTickBehavior;
 
 use super::connections::Connections;
@@ -34,6 +35,8 @@ pub(crate) struct Inputs {
     pub(crate) session_events: mpsc::Receiver<SessionEvent>,
     /// The task ends when this becomes true or its sender is dropped.
     pub(crate) stop: watch::Receiver<bool>,
+    /// The liveness checks that wait for the end of an iteration.
+    pub(crate) probes: Arc<Notify>,
 }
 
 /// Runs the leader task until it is stopped.
@@ -83,6 +86,7 @@ pub(crate) async fn run(shared: Shared, mut inputs: Inputs) {
         task.drain_requests(&mut inputs.requests);
         task.check_clocks();
         task.flush().await;
+        inputs.probes.notify_waiters();
     }
     task.step_down();
 }

@@ -1,20 +1,22 @@
 //! `antfarm forager run`: the daemon that runs attempts.
 
+use std::path::PathBuf;
 use std::pin::pin;
 use std::sync::Arc;
 
 use antfarm_env::{Env, Net, SystemEnvironment, TcpNetwork};
-use antfarm_forager::{ForagerConfig, ForagerOptions, Host, KeeperCommand, Status};
+use antfarm_forager::{ForagerConfig, ForagerHandle, ForagerOptions, Host, KeeperCommand, Status};
 use antfarm_storage::{Disk, SystemDisk};
 use anyhow::Context;
 use clap::Args;
-use tokio::signal::unix::{SignalKind, signal};
+use nix::sys::signal::Signal;
 use tokio::sync::watch;
 
 use crate::cli::Global;
-use crate::daemon::{self, DaemonArgs, Orphaned};
+use crate::daemon::reload::{self, Reloads};
+use crate::daemon::signals::Signals;
+use crate::daemon::{self, DaemonArgs, Orphaned, notify};
 use crate::exit::Exit;
-use crate::interrupts::Interrupts;
 
 /// Run a forager in the foreground
 ///
@@ -36,7 +38,7 @@ impl Run {
     }
 
     fn start(&self, global: &Global) -> anyhow::Result<Exit> {
-        let (config, mut options) = self.daemon.read_config()?.forager()?;
+        let (config, mut options) = self.daemon.read_config()?.forager().map_err(daemon::restartable)?;
         options.canary_token.clone_from(&global.token);
         if config.builtin_tools && options.tls.is_none() && options.append_dirs.is_none() {
             tracing::warn!(
@@ -47,49 +49,75 @@ impl Run {
             tracing::warn!("{problem}; attempts fail until this is corrected");
         }
         let keeper = KeeperCommand { exit_with: self.daemon.parent()?, ..KeeperCommand::this_program() };
+        Signals::block()?;
         let orphaned = self.daemon.orphaned();
-        daemon::block_on(serve((config, options), keeper, orphaned))
+        daemon::block_on(serve(&self.daemon, (config, options), keeper, orphaned))
     }
 }
 
 async fn serve(
+    args: &DaemonArgs,
     config: (ForagerConfig, ForagerOptions),
     keeper: KeeperCommand,
-    mut orphaned: Orphaned,
+    orphaned: Orphaned,
 ) -> anyhow::Result<Exit> {
-    let interrupts = Interrupts::listen()?;
-    let mut hangup = signal(SignalKind::hangup()).context("cannot handle SIGHUP")?;
+    let signals = Signals::open().context("cannot handle signals")?;
+    let running = config.0.clone();
     let disk: Arc<dyn Disk> = Arc::new(SystemDisk);
     let (env, net) = (Env::new(SystemEnvironment::current()), Net::new(TcpNetwork));
     let host = Host::this(keeper).context("cannot read this machine's boot id")?;
     let forager = antfarm_forager::Forager::start_with_options(env, disk, net, host, config)
         .await
         .context("cannot start the forager")?;
+    let reloads = Reloads::listen(args, running);
     tracing::info!("forager started");
+    notify::ready();
     let status = forager.watch();
-    let mut wait_until_stopped = pin!(wait_until_stopped(status.clone()));
-    tokio::select! {
-        () = &mut wait_until_stopped => forager.stop(),
-        () = orphaned.wait() => forager.stop(),
-        _ = hangup.recv() => {
-            tracing::info!("exiting for a restart; the keeper keeps programs running");
-            forager.hand_over();
-        }
-        () = interrupts.reach(1) => {
-            tracing::info!("draining; send another signal to stop immediately");
-            forager.drain();
-            tokio::select! {
-                () = &mut wait_until_stopped => {}
-                _ = hangup.recv() => forager.hand_over(),
-                () = interrupts.reach(2) => forager.stop(),
-                () = orphaned.wait() => forager.stop(),
-            }
-        }
-    }
+    let next_program = tokio::select! {
+        never = notify::feed_watchdog(async || forager.responds().await) => match never {},
+        next_program = control(&forager, &signals, reloads, orphaned) => next_program?,
+    };
     forager.wait().await?;
     let calls = status.borrow().calls;
     tracing::info!(calls = calls.number, digest = calls.digest, "stopped");
-    Ok(Exit::Done)
+    next_program.map_or(Ok(Exit::Done), |program| Err(reload::execute(&program)))
+}
+
+/// Handles signals and reload requests until the forager is about to exit. For a reload, returns the program to execute.
+async fn control(
+    forager: &ForagerHandle,
+    signals: &Signals,
+    reloads: Reloads<'_>,
+    mut orphaned: Orphaned,
+) -> anyhow::Result<Option<PathBuf>> {
+    let mut stopped = pin!(wait_until_stopped(forager.watch()));
+    let mut is_draining = false;
+    loop {
+        let signal = tokio::select! {
+            () = &mut stopped => break,
+            () = orphaned.wait() => break,
+            signal = signals.next() => signal.context("cannot read a signal")?,
+            client = reloads.next(is_draining) => {
+                tracing::info!("reloading; the keeper keeps programs running");
+                notify::restarting();
+                forager.hand_over();
+                return Ok(Some(reloads.confirm(client).await));
+            }
+        };
+        if signal == Signal::SIGHUP {
+            tracing::info!("exiting for a restart; the keeper keeps programs running");
+            forager.hand_over();
+            return Ok(None);
+        }
+        if std::mem::replace(&mut is_draining, true) {
+            break;
+        }
+        tracing::info!("draining; send another signal to stop immediately");
+        notify::stopping("Waiting for running attempts");
+        forager.drain();
+    }
+    forager.stop();
+    Ok(None)
 }
 
 /// Waits until the forager has stopped, which closes its status channel.

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::ffi::CString;
 use std::fs::{File, OpenOptions};
 use std::io;
-use std::os::unix::ffi::OsStringExt;
 use std::path::Path;
 use std::time::Duration;
 
@@ -18,7 +17,7 @@ use super::Context;
 use crate::attempt::ExitRules;
 use crate::keeper::address::{self, create_private_dir};
 use crate::keeper::channel::Channel;
-use crate::keeper::command::is_credential;
+use crate::keeper::environment;
 use crate::keeper::protocol::{Environment, InventoryEntry, KeeperEvent, KeeperRequest, LEVEL_VARIABLE};
 use crate::keeper::{Deadlines, KEEPER_DIR, KeeperCommand, KeeperError, KeeperKind, SimulatedKeeper};
 use crate::keeper_level::KeeperLevel;
@@ -104,6 +103,8 @@ impl Connection {
                 if let Some(mut child) = child {
                     // This only reaps the keeper, and fails only if it was already reaped.
                     let _ = child.wait().await;
+                } else {
+                    pinned.reap(); // after a reload, the keeper is still a child of this process
                 }
             }
             Handle::Simulated(keeper) => keeper.kill(),
@@ -131,7 +132,7 @@ pub(crate) async fn find(
     let mut backoff = process::Backoff::new();
     for _ in 0..ATTACH_TRIES {
         let Some(stream) = connect(&dir).await? else { return Ok(None) };
-        if let Some(connection) = attach_process(env, stream, &dir, hides_credentials).await? {
+        if let Some(connection) = attach_process(env, stream, data, hides_credentials).await? {
             return Ok(replace_if_outdated(connection).await);
         }
         tokio::time::sleep(backoff.next()).await;
@@ -178,7 +179,8 @@ async fn start_process(context: &Context, command: &KeeperCommand) -> Result<Con
             // connection below reaches that keeper.
             let has_ended = child.try_wait().is_ok_and(|status| status.is_some());
             if let Some(stream) = connect(&dir).await?
-                && let Some(connection) = attach_process(&context.env, stream, &dir, context.hides_credentials).await?
+                && let Some(connection) =
+                    attach_process(&context.env, stream, &context.data, context.hides_credentials).await?
             {
                 return Ok(connection);
             }
@@ -222,14 +224,14 @@ async fn connect(dir: &Path) -> Result<Option<UnixStream>, KeeperError> {
 async fn attach_process(
     env: &Env,
     stream: UnixStream,
-    dir: &Path,
+    data: &Path,
     hides_credentials: bool,
 ) -> Result<Option<Connection>, KeeperError> {
     let peer = stream.peer_cred().ok().and_then(|peer| peer.pid()).and_then(|pid| u32::try_from(pid).ok());
     // Open the pidfd first. If the keeper then replies, it was alive at this point, so its pid was not reused.
     let keeper = peer.map_or(Ok(None), process::PinnedProcess::open);
     let keeper = keeper.map_err(|source| KeeperError::Kernel { what: "open a pidfd for the keeper", source })?;
-    let mut channel = send_attach(env, stream, environment(hides_credentials))?;
+    let mut channel = send_attach(env, stream, environment::for_programs(data, hides_credentials))?;
     let attached = tokio::time::timeout(ATTACH_TIMEOUT, read_inventory(&mut channel)).await;
     let handle = |pinned| Handle::Process { pinned, child: None };
     match (attached, keeper) {
@@ -240,7 +242,7 @@ async fn attach_process(
             Connection { channel, keeper: handle(keeper), inventory: Inventory::EMPTY }.kill().await;
             Ok(None)
         }
-        (Ok(Some(_)) | Err(_), None) => Err(KeeperError::Taken { folder: dir.to_owned() }),
+        (Ok(Some(_)) | Err(_), None) => Err(KeeperError::Taken { folder: data.join(KEEPER_DIR) }),
     }
 }
 
@@ -284,14 +286,4 @@ async fn read_inventory(channel: &mut Channel<KeeperEvent>) -> Option<Inventory>
             | KeeperEvent::Pong => {}
         }
     }
-}
-
-/// The base environment of programs: that of this process, without the `ANTFARM_` variables, and optionally without
-/// the object store's credentials.
-fn environment(hides_credentials: bool) -> Environment {
-    let all = std::env::vars_os().filter(|(name, _)| !(hides_credentials && is_credential(name)));
-    let all = all.map(|(name, value)| (name.into_vec(), value.into_vec()));
-    let inherited = all.filter(|(name, _)| !name.starts_with(b"ANTFARM_"));
-    // No variable is dropped here, because a process environment cannot contain a NUL.
-    inherited.filter_map(|(name, value)| Some((CString::new(name).ok()?, CString::new(value).ok()?))).collect()
 }

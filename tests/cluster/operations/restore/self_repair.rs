@@ -52,6 +52,12 @@ fn on_sled_one_wiped_queen_repairs_itself_but_two_wait_for_a_recovery_that_loses
     let [one, two, survivor] = cluster.queens() else { panic!("there are three") };
     run_graph(&cluster, "before");
     restart_empty(&cluster, &[survivor]);
+    wait_until("readiness", GRAPH_TIMEOUT, || {
+        ensure!(survivor.http().get("/readyz")?.status == 200, "not yet");
+        Ok(())
+    });
+    let role = &survivor.status().expect("it responds")["redundancy"]["members"][2];
+    assert!(role["generation"] == 1 && role["replaces"].is_null(), "it was ready before it voted: {role}");
     await_repair(survivor);
     await_status(&cluster, 0, "1 more failure (spares: 0, self-repair: on)");
 

@@ -28,6 +28,10 @@ pub(crate) async fn ready(api: Api) -> Result<&'static str, Problem> {
     if let Some(reason) = replica.awaits_admission().filter(|reason| *reason != Waiting::ToBeAdded) {
         return Err(Problem::not_ready(format!("this queen has no data: {reason}")));
     }
+    // Otherwise a rolling update would stop the next queen while this one cannot complete the quorum.
+    if api.is_being_repaired() {
+        return Err(Problem::not_ready("this queen is being repaired, and does not vote yet"));
+    }
     // A stray forager must not take a cluster that is in use out of service.
     if let Some(alarm) = api.shared.alarms.refusal()
         && replica.read(|state| state.foragers().next().is_none())
@@ -77,6 +81,14 @@ pub(crate) async fn ready(api: Api) -> Result<&'static str, Problem> {
 }
 
 impl Api {
+    /// Whether this queen is still to replace a voter. While it catches up, its log names its previous generation.
+    fn is_being_repaired(&self) -> bool {
+        let redundancy = self.shared.replica.redundancy();
+        let role = redundancy.members.get(&self.shared.config.id);
+        let (generation, replaces) = role.map_or((0, None), |role| (role.generation, role.replaces));
+        generation != redundancy.generation || replaces.is_some()
+    }
+
     /// Whether this queen is an initial member, or has been added to the cluster that it joins.
     fn is_member(&self) -> bool {
         let joins = !self.shared.config.join.is_empty();

@@ -9,6 +9,7 @@ mod files;
 mod foragers;
 mod graphs;
 mod hostile;
+mod kubernetes;
 mod machines;
 mod operations;
 mod programs;

@@ -25,7 +25,8 @@ use anyhow::Context;
 use crate::exit::Stop;
 
 /// The file mode of private keys and tokens.
-const SECRET: u32 = 0o600;
+#[doc(hidden)]
+pub const SECRET: u32 = 0o600;
 
 /// The file mode of files without secrets, such as certificates.
 pub const PUBLIC: u32 = 0o644;

@@ -3,6 +3,7 @@
 mod hosts;
 mod init;
 mod issue;
+mod kubernetes;
 mod rotate;
 mod store;
 
@@ -47,7 +48,7 @@ impl Pki {
 }
 
 /// Options for the certificates of hosts.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 struct CertificateArgs {
     /// How long the certificates are valid
     #[arg(long, value_name = "TIME", default_value = "365d", value_parser = lifetime)]
@@ -58,7 +59,7 @@ struct CertificateArgs {
 }
 
 /// An organisation's own CA.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 struct ExternalCa {
     /// Sign with this CA (PEM) instead of a new one: the signing certificate first, and the root last
     #[arg(long, value_name = "FILE", requires = "ca_key")]

@@ -13,6 +13,7 @@ use clap::{Args, value_parser};
 use serde_json::json;
 
 use super::hosts::{self, Daemon, address};
+use super::kubernetes::{KubernetesArgs, Release};
 use super::store::{self, StoreArgs};
 use super::{CertificateArgs, ExternalCa};
 use crate::console::Console;
@@ -25,11 +26,12 @@ const MAX_QUEENS: usize = 9;
 /// Creates one directory per host, whose content goes into /etc/antfarm on that host, and a client.env with the
 /// operator's token. The cluster uses TLS and requires tokens. No host is contacted. Keep the output private: it holds
 /// the CA's key, which `antfarm pki` needs to add and renew hosts.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 #[command(after_long_help = include_str!("../help/cluster-init.txt"))]
 pub(crate) struct Init {
     /// DNS names or IP addresses of the queens; three tolerate one failure
-    #[arg(long, value_name = "HOST", required = true, num_args = 1.., value_delimiter = ',', value_parser = hosts::host)]
+    #[arg(long, value_name = "HOST", num_args = 1.., value_delimiter = ',', value_parser = hosts::host)]
+    #[arg(required_unless_present = "kubernetes")]
     queen: Vec<String>,
     /// Hosts of the foragers, which are named after them. A host may also run a queen
     #[arg(long, value_name = "HOST", num_args = 1.., value_delimiter = ',', value_parser = hosts::forager_host)]
@@ -55,10 +57,21 @@ pub(crate) struct Init {
     external: ExternalCa,
     #[command(flatten)]
     store: StoreArgs,
+    #[command(flatten)]
+    kubernetes: KubernetesArgs,
 }
 
 impl Init {
     pub(crate) fn run(&self, console: &Console) -> anyhow::Result<Exit> {
+        let (mut init, release) = (self.clone(), self.kubernetes.release(&self.name)?);
+        if let Some(release) = &release {
+            [init.queen, init.forager] = release.hosts(self.kubernetes.counts());
+            init.certificates.san.push(release.service());
+        }
+        init.write(release.as_ref(), console)
+    }
+
+    fn write(&self, release: Option<&Release>, console: &Console) -> anyhow::Result<Exit> {
         self.check()?;
         let store = self.store.config()?;
         let external = self.external.load()?;
@@ -70,7 +83,10 @@ impl Init {
             raft: address(host, self.raft_port),
         };
         let members: Vec<_> = self.queen.iter().zip(1..).map(member).collect();
-        let servers: Vec<_> = members.iter().map(|member| format!("https://{}", member.http)).collect();
+        let servers = match release {
+            Some(_) => vec![format!("https://localhost:{}", self.http_port)], // through `kubectl port-forward`
+            None => members.iter().map(|member| format!("https://{}", member.http)).collect(),
+        };
         let mut options = QueenOptions::default();
         (options.repair_enabled, options.drills_enabled) = (true, self.allow_drills);
         options.set_store(store.clone());
@@ -96,6 +112,10 @@ impl Init {
         console.result(&json!({"hosts": written, "client_env": dir.client_env()}), || hosts::table(&written))?;
         if members.len() < 3 {
             console.info("warning: a cluster of fewer than three queens stops when one fails");
+        }
+        if let Some(release) = release {
+            console.hint(&format!("next: {}\nthen: {}", release.export(&dir)?, release.install_command(&dir)));
+            return Ok(Exit::Done);
         }
         console.hint(&store::next_steps(store.as_ref()));
         if store.is_some() {

@@ -11,6 +11,7 @@ use serde_json::json;
 
 use super::CertificateArgs;
 use super::hosts::{self, Daemon, Inventory};
+use super::kubernetes::{PodCounts, Release};
 use crate::console::Console;
 use crate::exit::Stop;
 
@@ -18,9 +19,10 @@ use crate::exit::Stop;
 ///
 /// A host that the directory has gets a new key and certificate, and keeps its configuration. Any other host gets a
 /// directory like those of `antfarm cluster init`. A new queen is configured to join the cluster.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 #[command(after_long_help = include_str!("../help/pki-issue.txt"))]
-#[command(group = ArgGroup::new("hosts").required(true).multiple(true).args(["queen", "forager", "all"]))]
+#[command(group = ArgGroup::new("hosts").required(true).multiple(true)
+    .args(["queen", "forager", "all", "queen_pods", "max_foragers"]))]
 pub(super) struct Issue {
     /// Directory that `antfarm cluster init` wrote
     #[arg(long, value_name = "DIR")]
@@ -32,7 +34,7 @@ pub(super) struct Issue {
     #[arg(long, value_name = "HOST", num_args = 1.., value_delimiter = ',', value_parser = hosts::forager_host)]
     forager: Vec<String>,
     /// Renew every host in the directory
-    #[arg(long, conflicts_with_all = ["queen", "forager"])]
+    #[arg(long, conflicts_with_all = ["queen", "forager", "queen_pods", "max_foragers"])]
     all: bool,
     /// Member id of a new queen, which replaces any queen that the host has [default: one above the highest in --dir]
     #[arg(long, requires = "queen", value_parser = value_parser!(u64).range(1..1 << 32))]
@@ -42,16 +44,41 @@ pub(super) struct Issue {
     ca_key: Option<PathBuf>,
     #[command(flatten)]
     certificates: CertificateArgs,
+    #[command(flatten)]
+    pods: PodCounts,
 }
 
 impl Issue {
     pub(super) fn run(&self, console: &Console) -> anyhow::Result<()> {
         let inventory = Inventory::read(&self.dir)?;
-        let Inventory { dir, cluster, .. } = &inventory;
+        match Release::of(&inventory) {
+            Some(release) => self.with_new_pods(&release, &inventory)?.write(&inventory, Some(&release), console),
+            None if self.pods.is_set() => {
+                Err(Stop::usage("--queen-pods and --max-foragers need a directory from `cluster init --kubernetes`"))
+            }
+            None => self.write(&inventory, None, console),
+        }
+    }
+
+    /// Adds the hosts of the requested pods that have no certificate yet.
+    fn with_new_pods(&self, release: &Release, inventory: &Inventory) -> anyhow::Result<Self> {
+        let is_new = |host: &String| inventory.daemons.iter().all(|daemon| daemon.host != *host);
+        if self.id.is_some() || self.queen.iter().any(is_new) {
+            return Err(Stop::usage("in Kubernetes, a queen's id follows from its pod; add queens with --queen-pods"));
+        }
+        let (mut issue, [queens, foragers]) = (self.clone(), release.hosts(self.pods));
+        issue.queen.extend(queens.into_iter().filter(is_new));
+        issue.forager.extend(foragers.into_iter().filter(is_new));
+        issue.certificates.san.push(release.service());
+        Ok(issue)
+    }
+
+    fn write(&self, inventory: &Inventory, release: Option<&Release>, console: &Console) -> anyhow::Result<()> {
+        let Inventory { dir, cluster, .. } = inventory;
         let authority = dir.issuer(self.ca_key.as_deref())?;
         let (members, store) = (inventory.members(), inventory.queens[0].1.store());
         let (mut written, mut next_steps) = (Vec::new(), Vec::new());
-        for daemon in self.daemons(&inventory)? {
+        for daemon in self.daemons(inventory)? {
             written.push(daemon.issue(dir, (&authority, cluster), &self.certificates)?);
             match daemon.identity {
                 _ if inventory.daemons.contains(&daemon) => {}
@@ -77,7 +104,11 @@ impl Issue {
             }
         }
         console.result(&json!({"hosts": written}), || hosts::table(&written))?;
-        console.hint("copy the content of each directory to /etc/antfarm on its host; running daemons need no restart");
+        let distribute = match release {
+            Some(release) => format!("run `{}`", release.export(dir)?),
+            None => "copy the content of each directory to /etc/antfarm on its host".to_owned(),
+        };
+        console.hint(&format!("{distribute}; running daemons need no restart"));
         for step in next_steps {
             console.hint(&format!("start the new queen, then: {step}"));
         }

@@ -10,6 +10,7 @@ use serde_json::json;
 
 use super::ExternalCa;
 use super::hosts::{Daemon, Inventory};
+use super::kubernetes::Release;
 use crate::console::Console;
 use crate::exit::Stop;
 
@@ -51,6 +52,9 @@ impl RotateCa {
         };
         for daemon in &inventory.daemons {
             dir.copy_roots(&daemon.host, &daemon.identity)?;
+        }
+        if let Some(release) = Release::of(&inventory) {
+            console.hint(&format!("to copy the files to the pods: {}", release.export(dir)?));
         }
         console.result(&json!({"ca": dir.ca(), "finished": self.finish}), || format!("{next}\n"))
     }

@@ -10,7 +10,7 @@ pub(super) const DROP_IN: &str = "store.conf";
 
 const HEADING: &str = "Object store";
 
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub(super) struct StoreArgs {
     /// Where outputs and logs are kept: `s3://BUCKET/PREFIX`, or `file:///PATH` on a shared file system
     #[arg(long, value_name = "URL", help_heading = HEADING)]

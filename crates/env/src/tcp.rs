@@ -2,22 +2,29 @@
 
 use std::future::Future;
 use std::io;
+use std::net::SocketAddr;
 use std::pin::Pin;
+use std::time::Duration;
 
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpStream, lookup_host};
+use tokio::task::JoinSet;
+use tokio::time::timeout;
 
 use crate::net::{Listener, Network, Stream};
 
 type Pending<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
 
-/// TCP with Nagle's algorithm disabled.
+/// How long one address of a name is tried alone. It is well below the callers' shortest timeout, 300 ms.
+const HEAD_START: Duration = Duration::from_millis(100);
+
+/// TCP with Nagle's algorithm disabled. Names are resolved for each connection.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct TcpNetwork;
 
 impl Network for TcpNetwork {
     fn connect<'a>(&'a self, address: &'a str) -> Pending<'a, Stream> {
         Box::pin(async move {
-            let stream = TcpStream::connect(address).await?;
+            let stream = connect_to_any(lookup_host(address).await?.collect()).await?;
             stream.set_nodelay(true)?;
             Ok(Box::new(stream) as Stream)
         })
@@ -25,6 +32,27 @@ impl Network for TcpNetwork {
 
     fn listen<'a>(&'a self, address: &'a str) -> Pending<'a, Box<dyn Listener>> {
         Box::pin(async move { Ok(Box::new(Tcp(TcpListener::bind(address).await?)) as Box<dyn Listener>) })
+    }
+}
+
+/// Returns the first connection that succeeds. The tries overlap (RFC 8305), so that a stale record or a broken IPv6
+/// route does not hide an address that works.
+async fn connect_to_any(addresses: Vec<SocketAddr>) -> io::Result<TcpStream> {
+    if let [only] = addresses[..] {
+        return TcpStream::connect(only).await;
+    }
+    let (mut untried, mut tries) = (addresses.into_iter(), JoinSet::new());
+    let mut last_error = io::Error::new(io::ErrorKind::InvalidInput, "the name has no address");
+    loop {
+        if let Some(address) = untried.next() {
+            tries.spawn(TcpStream::connect(address));
+        }
+        let Ok(finished) = timeout(HEAD_START, tries.join_next()).await else { continue };
+        match finished.transpose()? {
+            Some(Ok(stream)) => return Ok(stream),
+            Some(Err(error)) => last_error = error,
+            None => return Err(last_error),
+        }
     }
 }
 

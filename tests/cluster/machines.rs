@@ -1,5 +1,6 @@
 //! Partition tests on simulated hosts that are set up exactly as `docs/deploy.md` describes.
 
+mod addresses;
 mod drills;
 mod fixtures;
 mod follower_cut_off;

@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! ca.pem                    the trusted roots: one, or two during a rotation
+//! daemon-ca.pem             the signing certificates that daemons trust, if those are not the roots
 //! issuer.pem                the signing certificate and its chain
 //! issuer-key.pem            its key, unless the CA is an organisation's
 //! client.env
@@ -10,7 +11,7 @@
 //! ```
 
 use std::fs::{self, Permissions};
-use std::io::Write as _;
+use std::io::{Read as _, Write as _};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -31,6 +32,11 @@ pub const SECRET: u32 = 0o600;
 /// The file mode of files without secrets, such as certificates.
 pub const PUBLIC: u32 = 0o644;
 
+const DAEMON_CA: &str = "daemon-ca.pem";
+
+/// The size limit of a CA's certificate file and key file.
+const MAX_CA_BYTES: u64 = 1 << 20;
+
 const TOKEN_PREFIX: &str = "export ANTFARM_TOKEN=";
 
 /// A cluster directory, by its absolute path.
@@ -41,6 +47,20 @@ impl ClusterDir {
     /// The file of trusted roots.
     pub fn ca(&self) -> PathBuf {
         self.0.join("ca.pem")
+    }
+
+    /// The file of CAs that queens and foragers trust. Under a shared root, these are only the cluster's signing CAs, so
+    /// that no other CA can issue a queen's or forager's identity.
+    pub fn daemon_ca(&self) -> PathBuf {
+        Some(self.0.join(DAEMON_CA)).filter(|file| file.exists()).unwrap_or_else(|| self.ca())
+    }
+
+    /// Sets the certificates that clients trust, and those that daemons trust.
+    pub fn trust(&self, roots: &str, signers: &str) -> anyhow::Result<()> {
+        if signers != roots || self.daemon_ca() != self.ca() {
+            write(&self.0.join(DAEMON_CA), signers, PUBLIC)?;
+        }
+        write(&self.ca(), roots, PUBLIC)
     }
 
     /// The path of `client.env`, a shell script that exports the cluster's addresses, CA and token.
@@ -57,11 +77,11 @@ impl ClusterDir {
             let ca = Authority::generate(cluster, now())?;
             (Authority::load(&ca.cert, &ca.key)?, Some(ca.key))
         };
-        let mut roots = if self.ca().exists() { read(&self.ca())? } else { String::new() };
-        if !roots.contains(authority.root()) {
-            roots.push_str(authority.root());
-        }
-        write(&self.ca(), &roots, PUBLIC)?;
+        let adding = |file: PathBuf, certificate: &str| {
+            let trusted = if file.exists() { read(&file)? } else { String::new() };
+            anyhow::Ok(if trusted.contains(certificate) { trusted } else { trusted + certificate })
+        };
+        self.trust(&adding(self.ca(), authority.root())?, &adding(self.daemon_ca(), authority.signer())?)?;
         let key_file = self.0.join("issuer-key.pem");
         match key {
             Some(key) => write(&key_file, &key, SECRET)?,
@@ -105,9 +125,9 @@ impl ClusterDir {
         Ok(issued.validity)
     }
 
-    /// Updates a host's copy of the trusted roots.
+    /// Updates a host's copy of [`ClusterDir::daemon_ca`].
     pub fn copy_roots(&self, host: &str, identity: &Identity) -> anyhow::Result<()> {
-        write(&self.credentials(host, identity).join("ca.pem"), &read(&self.ca())?, PUBLIC)
+        write(&self.credentials(host, identity).join("ca.pem"), &read(&self.daemon_ca())?, PUBLIC)
     }
 
     /// The directory of a daemon's TLS files.
@@ -172,7 +192,17 @@ pub fn role(identity: &Identity) -> &'static str {
 /// Loads a CA from its certificate chain file and its private key file.
 pub fn load_authority(chain: &Path, key: &Path) -> anyhow::Result<Authority> {
     let invalid = |why| Stop::usage(format!("{} and {}: {why}", chain.display(), key.display()));
-    Authority::load(&read(chain)?, &read(key)?).map_err(invalid)
+    Authority::load_bytes(&read_ca_file(chain)?, &read_ca_file(key)?).map_err(invalid)
+}
+
+/// Reads a file or a pipe.
+fn read_ca_file(path: &Path) -> anyhow::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    match fs::File::open(path).and_then(|file| file.take(MAX_CA_BYTES + 1).read_to_end(&mut bytes)) {
+        Ok(length) if length as u64 <= MAX_CA_BYTES => Ok(bytes),
+        Ok(_) => Err(Stop::usage(format!("{} is larger than {} MiB", path.display(), MAX_CA_BYTES >> 20))),
+        Err(why) => Err(Stop::usage(format!("cannot read {}: {why}", path.display()))),
+    }
 }
 
 /// Reads a text file.
@@ -202,6 +232,8 @@ pub fn quoted(text: &str) -> String {
     }
 }
 
-fn now() -> i64 {
+/// The current time in Unix seconds.
+#[doc(hidden)]
+pub fn now() -> i64 {
     std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs().cast_signed()
 }

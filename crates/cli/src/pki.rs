@@ -4,6 +4,7 @@ mod hosts;
 mod init;
 mod issue;
 mod kubernetes;
+mod names;
 mod rotate;
 mod store;
 
@@ -64,7 +65,7 @@ struct ExternalCa {
     /// Sign with this CA (PEM) instead of a new one: the signing certificate first, and the root last
     #[arg(long, value_name = "FILE", requires = "ca_key")]
     ca_cert: Option<PathBuf>,
-    /// The key of --ca-cert (PEM, PKCS #8). It is not copied
+    /// The key of --ca-cert (PKCS #8, PKCS #1 or SEC 1, as PEM or DER). It may be a pipe, and is not copied
     #[arg(long, value_name = "FILE", requires = "ca_cert")]
     ca_key: Option<PathBuf>,
 }

@@ -1,5 +1,8 @@
 //! A certificate authority that issues the certificates of queens and foragers.
 
+mod key;
+mod verify;
+
 use std::time::Duration;
 
 use antfarm_env::Identity;
@@ -7,8 +10,6 @@ use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyIdMethod,
     KeyPair, KeyUsagePurpose, SanType, SigningKey,
 };
-use rustls::pki_types::PrivatePkcs8KeyDer;
-use rustls::pki_types::pem::PemObject;
 use x509_parser::time::ASN1Time;
 
 use crate::certificate::parse_all;
@@ -45,13 +46,16 @@ pub struct Issued {
 #[non_exhaustive]
 pub enum AuthorityError {
     /// The certificate file is malformed.
-    #[error("the CA certificate is not a PEM file of X.509 certificates")]
+    #[error("the CA certificate is not a PEM file of X.509 certificates, or one certificate as DER")]
     NoCertificate,
     /// The first certificate is not a CA certificate.
     #[error("the first certificate is not a CA certificate; put the signing CA first and the root last")]
     NotACa,
     /// The key file is malformed.
-    #[error("the CA key is not an unencrypted PKCS #8 key; convert it with `openssl pkcs8 -topk8 -nocrypt`")]
+    #[error(
+        "the CA key is not an RSA (2048 to 4096 bits), P-256, P-384 or Ed25519 key in PKCS #8, PKCS #1 or SEC 1 format; \
+         for PKCS #12, pass `--ca-key <(openssl pkcs12 -in FILE -nocerts -nodes)`"
+    )]
     NoKey,
     /// The key does not match the certificate.
     #[error("the CA key does not belong to the first CA certificate")]
@@ -62,6 +66,18 @@ pub enum AuthorityError {
     /// A name or time cannot be encoded in a certificate.
     #[error("cannot create the certificate: {0}")]
     Encode(#[from] rcgen::Error),
+    /// The key file needs a passphrase.
+    #[error("the CA key is encrypted; `--ca-key <(openssl pkey -in FILE)` decrypts it without writing it to disk")]
+    EncryptedKey,
+    /// The CA's name constraints exclude these DNS names or IP addresses.
+    #[error("the CA's name constraints do not permit {}; use names that they permit, or another CA", .0.join(", "))]
+    NamesNotPermitted(Vec<String>),
+    /// Peers would refuse the CA's certificates, whatever their host names.
+    #[error("peers would refuse the certificate: {cause}")]
+    Unusable {
+        /// A description of the verification error.
+        cause: String,
+    },
 }
 
 impl Authority {
@@ -80,13 +96,20 @@ impl Authority {
     /// Loads a CA from PEM. `chain` starts with the signing certificate and ends with the root, which may be the same
     /// certificate.
     pub fn load(chain: &str, key: &str) -> Result<Self, AuthorityError> {
-        let (encoded, mut parsed) = parse_all(chain.as_bytes()).ok_or(AuthorityError::NoCertificate)?;
+        Self::load_bytes(chain.as_bytes(), key.as_bytes())
+    }
+
+    /// Like [`Authority::load`], but also reads a key or a single certificate as DER.
+    pub fn load_bytes(chain: &[u8], key: &[u8]) -> Result<Self, AuthorityError> {
+        // Windows editors put a byte order mark in front of the first PEM line.
+        let [chain, key] = [chain, key].map(|file| file.strip_prefix("\u{feff}".as_bytes()).unwrap_or(file));
+        let certificates = parse_all(chain).or_else(|| parse_all(to_pem(chain).as_bytes()));
+        let (encoded, mut parsed) = certificates.ok_or(AuthorityError::NoCertificate)?;
         let certificate = parsed.swap_remove(0);
-        let key = PrivatePkcs8KeyDer::from_pem_slice(key.as_bytes()).ok();
-        let key = key.and_then(|key| KeyPair::try_from(&key).ok()).ok_or(AuthorityError::NoKey)?;
         if !certificate.is_ca {
             return Err(AuthorityError::NotACa);
         }
+        let key = key::parse(key, &certificate.key_algorithm)?;
         if certificate.public_key != key.public_key_raw() {
             return Err(AuthorityError::KeyMismatch);
         }
@@ -110,15 +133,48 @@ impl Authority {
         self.chain.concat()
     }
 
-    /// The certificate that peers must trust, as PEM.
+    /// The signing certificate, as PEM.
+    pub fn signer(&self) -> &str {
+        self.chain.first().map_or("", String::as_str)
+    }
+
+    /// The last certificate of the chain, as PEM.
     pub fn root(&self) -> &str {
         self.chain.last().map_or("", String::as_str)
     }
 
     /// Issues a certificate for a new key. The certificate expires after `lifetime`, or with the CA if that is earlier.
     ///
-    /// A queen's certificate is also valid for serving `hosts`, which are DNS names or IP addresses.
+    /// A queen's certificate is also valid for serving `hosts`, which are DNS names or IP addresses. The
+    /// certificate is returned only if it verifies under the CA's root.
     pub fn issue(
+        &self,
+        subject: &Subject,
+        hosts: &[String],
+        now: i64,
+        lifetime: Duration,
+    ) -> Result<Issued, AuthorityError> {
+        let serves = matches!(subject.identity, Identity::Queen(_));
+        let try_with = |hosts: &[String]| {
+            let issued = self.create(subject, hosts, now, lifetime)?;
+            let unusable = |error| AuthorityError::Unusable { cause: verify::explain(&error, &self.chain()) };
+            verify::verify(&issued.cert, self.root(), serves, now).map_err(unusable)?;
+            Ok(issued)
+        };
+        let result = try_with(hosts);
+        if let Err(AuthorityError::Unusable { .. }) = result {
+            // The verifier does not say which name it rejected.
+            try_with(&[])?;
+            let rejected: Vec<String> =
+                hosts.chunks(1).filter(|one| try_with(one).is_err()).flatten().cloned().collect();
+            if !rejected.is_empty() {
+                return Err(AuthorityError::NamesNotPermitted(rejected));
+            }
+        }
+        result
+    }
+
+    fn create(
         &self,
         subject: &Subject,
         hosts: &[String],

@@ -40,7 +40,10 @@ pub struct Certificate {
     pub validity: Validity,
     pub(crate) is_ca: bool,
     pub(crate) public_key: Vec<u8>,
+    /// The algorithm of the public key, as DER.
+    pub(crate) key_algorithm: Vec<u8>,
     pub(crate) key_identifier: Option<Vec<u8>>,
+    issuer_key_identifier: Option<Vec<u8>>,
     /// The subject's distinguished name, as DER.
     pub(crate) subject_name: Vec<u8>,
     issuer_name: Vec<u8>,
@@ -70,6 +73,13 @@ impl Certificate {
             let ParsedExtension::SubjectKeyIdentifier(identifier) = extension.parsed_extension() else { return None };
             Some(identifier.0.to_vec())
         });
+        let issuer_key_identifier = parsed.iter_extensions().find_map(|extension| {
+            let ParsedExtension::AuthorityKeyIdentifier(issuer) = extension.parsed_extension() else { return None };
+            Some(issuer.key_identifier.as_ref()?.0.to_vec())
+        });
+        let key_algorithm = yasna::parse_der(parsed.public_key().raw, |reader| {
+            reader.read_sequence(|fields| Ok((fields.next().read_der()?, fields.next().read_der()?).0))
+        });
         let validity = parsed.validity();
         Some(Self {
             subject: if let [uri] = uris[..] { Subject::from_path(uri) } else { None },
@@ -80,7 +90,9 @@ impl Certificate {
             },
             is_ca: parsed.is_ca(),
             public_key: parsed.public_key().subject_public_key.data.to_vec(),
+            key_algorithm: key_algorithm.unwrap_or_default(),
             key_identifier,
+            issuer_key_identifier,
             subject_name: parsed.subject().as_raw().to_vec(),
             issuer_name: parsed.issuer().as_raw().to_vec(),
         })
@@ -88,7 +100,9 @@ impl Certificate {
 
     /// Whether this certificate names `issuer` as its issuer. This does not check the signature.
     pub fn names_issuer(&self, issuer: &Self) -> bool {
-        self.issuer_name == issuer.subject_name
+        // A renewed CA may keep its name and change its key.
+        let keys = self.issuer_key_identifier.as_ref().zip(issuer.key_identifier.as_ref());
+        self.issuer_name == issuer.subject_name && keys.is_none_or(|(named, actual)| named == actual)
     }
 }
 

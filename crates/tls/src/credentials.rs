@@ -18,6 +18,7 @@ use rustls::version::TLS13;
 use rustls::{ClientConfig, ConfigBuilder, RootCertStore, ServerConfig};
 
 use crate::certificate::parse_all;
+use crate::client_verifier::IdentityVerifier;
 use crate::network::server_name;
 use crate::{Certificate, Expiry, LoadError, Subject};
 
@@ -97,15 +98,14 @@ impl Credentials {
         }
         let own = Arc::new(SingleCertAndKey::from(certified));
 
-        // Client certificates are optional, because API clients have none. The Raft port and the forager route check
-        // the peer's identity themselves.
         let client_verifier = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider());
-        let client_verifier =
-            client_verifier.allow_unauthenticated().build().expect("at least one root certificate is loaded");
+        let client_verifier = client_verifier.build().expect("at least one root certificate is loaded");
         let server_verifier = WebPkiServerVerifier::builder_with_provider(roots, provider()).build();
         let server_verifier = server_verifier.expect("at least one root certificate is loaded");
         let server = ServerConfig::builder_with_provider(provider()).with_protocol_versions(&[&TLS13]);
-        let server = server.expect("ring supports TLS 1.3").with_client_cert_verifier(client_verifier.clone());
+        let server = server
+            .expect("ring supports TLS 1.3")
+            .with_client_cert_verifier(Arc::new(IdentityVerifier(client_verifier.clone())));
         let mut server = server.with_cert_resolver(own.clone());
         let mut client = client_builder().with_webpki_verifier(server_verifier.clone()).with_client_cert_resolver(own);
         // Disable session resumption, because a resumed session would skip the certificate checks.

@@ -122,7 +122,7 @@ pub(crate) fn date(seconds: i64) -> String {
 }
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "rustls describes the rare cases well enough")]
-fn describe(error: &rustls::Error) -> String {
+pub(crate) fn describe(error: &rustls::Error) -> String {
     use AlertDescription as Alert;
     let time = |time: &rustls::pki_types::UnixTime| date(time.as_secs().cast_signed());
     match error {

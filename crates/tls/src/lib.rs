@@ -5,6 +5,7 @@
 
 mod authority;
 mod certificate;
+mod client_verifier;
 mod credentials;
 mod daemon;
 mod error;

@@ -10,6 +10,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, timeout};
 use tokio_rustls::TlsAcceptor;
 
+use crate::client_verifier::claims_identity;
 use crate::error::{Refusal, map_rustls_error};
 use crate::network::Pending;
 use crate::stream::{PeerCheck, VerifiedStream};
@@ -96,12 +97,12 @@ impl Acceptor {
             Ok(stream) => stream,
             Err((error, stream)) => return Err(self.refuse(stream, &address, map_rustls_error(error)).await),
         };
-        let chain = stream.get_ref().1.peer_certificates();
-        let check = chain.map(|chain| PeerCheck::new(self.tls.clone(), used, chain, None));
+        let chain = stream.get_ref().1.peer_certificates().filter(|chain| chain.first().is_some_and(claims_identity));
         let identity = match chain.map(|chain| self.tls.identify(chain)).transpose() {
             Ok(identity) => identity,
             Err(refusal) => return Err(self.refuse(Box::new(stream), &address, refusal.into()).await),
         };
+        let check = chain.map(|chain| PeerCheck::new(self.tls.clone(), used, chain, None));
         Ok((Box::new(VerifiedStream { stream: stream.into(), check }), Peer { address, identity, encrypted: true }))
     }
 

@@ -49,7 +49,7 @@ fn a_restored_cluster_continues_the_history_including_what_was_archived_after_it
     restored.launch();
     restored.wait_for_stores(&["same"]);
     fail(&restored, "own");
-    let manifest = restored.scratch.write("tool.yaml", "{name: drill-00000000000000ab.t, cost_class: io}");
+    let manifest = restored.scratch.write("tools.toml", "[tools.'drill-00000000000000ab.t']\ncost_class = 'io'");
     let _ = restored.antfarm(&["tool", "apply", utf8(&manifest)]).exits(0);
     await_archiving(&restored);
     let _ = restored.antfarm(&["store", "prune", "--yes", "--force"]).exits(0);

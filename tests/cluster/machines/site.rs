@@ -19,7 +19,7 @@ use machine::Machine;
 use crate::machines::guide::{self, Step};
 
 /// The hosts in the deployment guide, in the order of their addresses.
-const HOSTS: [&str; 6] = ["queen-1", "queen-2", "queen-3", "forager-1", "forager-2", "forager-3"];
+pub(crate) const HOSTS: [&str; 6] = ["queen-1", "queen-2", "queen-3", "forager-1", "forager-2", "forager-3"];
 
 /// The machine on which the operator follows the deployment guide. It shares the network of the last host.
 pub(crate) const WORKSTATION: &str = "workstation";
@@ -37,7 +37,8 @@ pub(crate) const SHORT_TIMEOUT: Duration = Duration::from_secs(20);
 const SETUP_SECTIONS: [&str; 2] = ["Configure", "Start"];
 
 /// Election timeouts longer than the defaults, so that only a network partition causes an election.
-const ELECTION_TIMEOUTS: &str = "raft.election_timeout_min = \"600ms\"\nraft.election_timeout_max = \"1200ms\"\n";
+pub(crate) const ELECTION_TIMEOUTS: &str =
+    "raft.election_timeout_min = \"600ms\"\nraft.election_timeout_max = \"1200ms\"\n";
 
 /// The simulated hosts of one deployment, with their network and files.
 pub(crate) struct Site {
@@ -68,23 +69,40 @@ impl Site {
     /// Starts hosts and deploys a cluster as the guide describes, with `settings` added to each queen's configuration.
     pub(crate) fn set_up_with(settings: &str) -> Self {
         let site = Self::empty();
+        site.deploy("", settings);
+        site
+    }
+
+    /// Deploys a cluster on empty hosts, with further `options` of `cluster init` and `settings` of the queens.
+    pub(crate) fn deploy(&self, options: &str, settings: &str) {
         for section in SETUP_SECTIONS {
-            guide::steps().iter().filter(|step| step.section == section).for_each(|step| site.run_step(step));
+            for mut step in guide::steps().into_iter().filter(|step| step.section == section) {
+                step.lines = step.lines.replace("cluster init", &format!("cluster init {options}"));
+                self.run_step(&step);
+            }
             if section == "Configure" {
                 for queen in QUEENS {
-                    site.prepend(&format!("{queen}/queen.toml"), settings);
+                    self.prepend(&format!("{queen}/queen.toml"), settings);
                 }
-                site.allow_ledger();
+                self.allow_ledger();
             }
         }
         wait_until("both foragers", SHORT_TIMEOUT, || {
-            let foragers = site.json("queen-1", "/v1/foragers")?;
+            let foragers = self.json("queen-1", "/v1/foragers")?;
             let ready = foragers["foragers"].as_array().context("a list")?.iter();
             let ready = ready.filter(|forager| forager["state"] == "ready").count();
             ensure!(ready == 2, "{ready} are ready");
             Ok(())
         });
-        site
+    }
+
+    /// Replaces `/etc/hosts` on all hosts and the workstation. A name may have several lines.
+    pub(crate) fn set_names(&self, lines: &str) {
+        for host in HOSTS {
+            self.scratch.write(&format!("{host}/etc/host.conf"), "multi on\n");
+            self.scratch.write(&format!("{host}/etc/hosts"), lines);
+        }
+        self.scratch.write("hosts", lines);
     }
 
     /// Runs a step of the deployment guide on the workstation.
@@ -130,6 +148,7 @@ impl Site {
         let mut command = self.hosts.command(HOSTS[5], "timeout");
         command.args(["--kill-after=5", STEP_SECONDS]).current_dir(self.scratch.path(WORKSTATION));
         command.env("SITE", self.scratch.folder()).stdin(Stdio::null());
+        command.env("RESOLV_MULTI", "on");
         command.env("PATH", format!("{}:{}", self.scratch.path("bin").display(), path_variable()));
         if host == WORKSTATION {
             let script = format!(

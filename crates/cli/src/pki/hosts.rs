@@ -11,10 +11,11 @@ use antfarm_forager::ForagerConfig;
 use antfarm_model::{Name, WallTime};
 use antfarm_queen::{InitialMember, QueenConfig, QueenOptions};
 use antfarm_store::StoreConfig;
-use antfarm_tls::{Authority, Certificate, Subject};
+use antfarm_tls::{Authority, Certificate};
 use anyhow::Context;
 use serde::Serialize;
 
+use super::names::Names;
 use super::{CertificateArgs, store};
 use crate::exit::Stop;
 use crate::table::Table;
@@ -75,6 +76,11 @@ impl Inventory {
         Ok(Self { dir, cluster, queens, daemons })
     }
 
+    /// Whether all queens listen on IPv6, so that a new one should too.
+    pub(super) fn uses_ipv6(&self) -> bool {
+        self.queens.iter().all(|(config, _)| config.http.starts_with("[::]"))
+    }
+
     /// The addresses of the queens.
     pub(super) fn members(&self) -> Vec<InitialMember> {
         let member = |(config, _): &(QueenConfig, _)| {
@@ -95,25 +101,19 @@ impl Daemon {
         Certificate::from_pem(&fs::read(dir.credentials(&self.host, &self.identity).join("cert.pem")).ok()?)
     }
 
-    /// Writes a new key and certificate. A queen keeps the DNS names and IP addresses of its previous certificate.
+    /// Writes a new key and certificate.
     pub(super) fn issue(
         &self,
         dir: &ClusterDir,
         (authority, cluster): (&Authority, &Name),
         args: &CertificateArgs,
     ) -> anyhow::Result<Written> {
-        let (mut names, name) = match &self.identity {
-            Identity::Queen(id) => {
-                let first = || vec![self.host.clone(), "localhost".to_owned(), "127.0.0.1".to_owned()];
-                let names = self.certificate(dir).map_or_else(first, |previous| previous.hosts);
-                ([names, args.san.clone()].concat(), id.to_string())
-            }
-            Identity::Forager(name) => (Vec::new(), name.clone()),
+        let Names { subject, hosts, .. } = Names::of(self, dir, (authority, cluster), &args.san)?;
+        let validity = dir.issue(authority, &self.host, (&subject, &hosts), args.valid_for)?;
+        let name = match &self.identity {
+            Identity::Queen(id) => id.to_string(),
+            Identity::Forager(name) => name.clone(),
         };
-        names.sort();
-        names.dedup();
-        let subject = Subject { cluster: cluster.to_string(), identity: self.identity.clone() };
-        let validity = dir.issue(authority, &self.host, (&subject, &names), args.valid_for)?;
         let expires_at = WallTime(validity.not_after.cast_unsigned() * 1_000).to_string();
         Ok(Written { directory: dir.0.join(&self.host), role: role(&self.identity), name, expires_at })
     }
@@ -135,13 +135,14 @@ pub(super) fn queen_config(
     cluster: &Name,
     members: &[InitialMember],
     options: &QueenOptions,
+    ipv6: bool,
 ) -> String {
     let mut text = format!(
         "# `antfarm config print queen` describes all keys.\nid = {}\ncluster_id = \"{cluster}\"\n\
          data_dir = \"/var/lib/antfarm/queen\"\nhttp = {:?}\nraft.address = {:?}\n",
         own.id,
-        listen_address(&own.http),
-        listen_address(&own.raft)
+        listen_address(&own.http, ipv6),
+        listen_address(&own.raft, ipv6)
     );
     // Writing to a String cannot fail.
     if members.contains(own) {
@@ -196,12 +197,13 @@ pub(super) fn forager_config(
 
 /// The address on which a queen listens, given its advertised `address`. Except on loopback, the queen listens on all
 /// interfaces, because its host name may resolve to loopback locally, or its address may be behind NAT.
-fn listen_address(address: &str) -> String {
+fn listen_address(address: &str, ipv6: bool) -> String {
     let (host, port) = address.rsplit_once(':').unwrap_or_default();
     match host.trim_matches(['[', ']']).parse::<IpAddr>() {
         Ok(ip) if ip.is_loopback() => address.to_owned(),
         Ok(IpAddr::V6(_)) => format!("[::]:{port}"),
         Err(_) if host == "localhost" => format!("127.0.0.1:{port}"),
+        Ok(IpAddr::V4(_)) | Err(_) if ipv6 => format!("[::]:{port}"),
         Ok(IpAddr::V4(_)) | Err(_) => format!("0.0.0.0:{port}"),
     }
 }
@@ -236,7 +238,7 @@ pub(super) fn forager_host(text: &str) -> Result<String, String> {
 }
 
 fn not_reserved(host: &str) -> Result<String, String> {
-    if ["ca.pem", "issuer.pem", "issuer-key.pem", "client.env"].contains(&host) {
+    if ["ca.pem", "daemon-ca.pem", "issuer.pem", "issuer-key.pem", "client.env"].contains(&host) {
         return Err("that is the name of a file in the cluster's directory".to_owned());
     }
     Ok(host.to_owned())
@@ -266,7 +268,8 @@ mod tests {
 
     #[test]
     fn a_queen_listens_on_all_interfaces_unless_it_is_on_loopback() {
-        let listen = |host| listen_address(&address(host, 1));
+        let listen = |host| listen_address(&address(host, 1), false);
+        assert_eq!(listen_address("q:1", true), "[::]:1");
         assert_eq!(["q", "10.0.0.1", "fd00::1"].map(listen), ["0.0.0.0:1", "0.0.0.0:1", "[::]:1"]);
         assert_eq!(["127.0.0.2", "::1", "localhost"].map(listen), ["127.0.0.2:1", "[::1]:1", "127.0.0.1:1"]);
     }

@@ -9,16 +9,18 @@ use antfarm_cli_support::cluster_dir::{ClusterDir, quoted, secure_queen};
 use antfarm_env::Identity;
 use antfarm_model::{MemberId, Name};
 use antfarm_queen::{InitialMember, QueenOptions};
+use antfarm_tls::Authority;
 use clap::{Args, value_parser};
 use serde_json::json;
 
 use super::hosts::{self, Daemon, address};
 use super::kubernetes::{KubernetesArgs, Release};
 use super::store::{self, StoreArgs};
-use super::{CertificateArgs, ExternalCa};
+use super::{CertificateArgs, ExternalCa, names};
 use crate::console::Console;
 use crate::exit::{Exit, Stop};
 
+const DEFAULT_NAME: &str = "antfarm";
 const MAX_QUEENS: usize = 9;
 
 /// Write the configurations and certificates of a new cluster
@@ -40,7 +42,7 @@ pub(crate) struct Init {
     #[arg(long, value_name = "DIR")]
     out: PathBuf,
     /// Name of the cluster
-    #[arg(long, default_value = "antfarm", value_parser = Name::new)]
+    #[arg(long, default_value = DEFAULT_NAME, value_parser = Name::new)]
     name: Name,
     /// Port of the queens for clients and foragers
     #[arg(long, value_name = "PORT", default_value_t = 7101, value_parser = value_parser!(u16).range(1..))]
@@ -48,6 +50,9 @@ pub(crate) struct Init {
     /// Port of the queens for each other
     #[arg(long, value_name = "PORT", default_value_t = 7201, value_parser = value_parser!(u16).range(1..))]
     raft_port: u16,
+    /// Let the queens also listen on IPv6, for names that resolve to IPv6 addresses
+    #[arg(long)]
+    ipv6: bool,
     /// Let `antfarm drill` kill, pause and isolate the queens
     #[arg(long)]
     allow_drills: bool,
@@ -75,6 +80,9 @@ impl Init {
         self.check()?;
         let store = self.store.config()?;
         let external = self.external.load()?;
+        if let Some(authority) = &external {
+            self.check_external(authority, console)?;
+        }
         let dir = self.create_directory()?;
         let authority = dir.set_issuer(self.name.as_str(), external)?;
         let member = |(host, id): (&String, u64)| InitialMember {
@@ -100,7 +108,11 @@ impl Init {
             daemon.write_config(&dir, &config, store.as_ref())
         };
         for (host, own) in self.queen.iter().zip(&members) {
-            write(host, Identity::Queen(own.id.0), hosts::queen_config(own, &self.name, &members, &options))?;
+            write(
+                host,
+                Identity::Queen(own.id.0),
+                hosts::queen_config(own, &self.name, &members, &options, self.ipv6),
+            )?;
         }
         for host in &self.forager {
             write(
@@ -142,6 +154,18 @@ impl Init {
         }
         if self.http_port == self.raft_port {
             return Err(Stop::usage("--http-port and --raft-port must differ"));
+        }
+        Ok(())
+    }
+
+    /// Checks the queens' certificates, which need all that a forager's does.
+    fn check_external(&self, authority: &Authority, console: &Console) -> anyhow::Result<()> {
+        let queen = |(host, id): (&String, u64)| Daemon { host: host.clone(), identity: Identity::Queen(id) };
+        let queens: Vec<Daemon> = self.queen.iter().zip(1..).map(queen).collect();
+        names::check(&queens, &ClusterDir(self.out.clone()), (authority, &self.name), &self.certificates.san, console)?;
+        if self.name.as_str() == DEFAULT_NAME {
+            console
+                .notice("clusters with the same CA and name accept each other's certificates; choose a unique --name");
         }
         Ok(())
     }

@@ -9,9 +9,9 @@ use antfarm_queen::InitialMember;
 use clap::{ArgGroup, Args, value_parser};
 use serde_json::json;
 
-use super::CertificateArgs;
 use super::hosts::{self, Daemon, Inventory};
 use super::kubernetes::{PodCounts, Release};
+use super::{CertificateArgs, names};
 use crate::console::Console;
 use crate::exit::Stop;
 
@@ -78,7 +78,9 @@ impl Issue {
         let authority = dir.issuer(self.ca_key.as_deref())?;
         let (members, store) = (inventory.members(), inventory.queens[0].1.store());
         let (mut written, mut next_steps) = (Vec::new(), Vec::new());
-        for daemon in self.daemons(inventory)? {
+        let daemons = self.daemons(inventory)?;
+        names::check(&daemons, dir, (&authority, cluster), &self.certificates.san, console)?;
+        for daemon in daemons {
             written.push(daemon.issue(dir, (&authority, cluster), &self.certificates)?);
             match daemon.identity {
                 _ if inventory.daemons.contains(&daemon) => {}
@@ -97,7 +99,8 @@ impl Issue {
                         raft: beside(&members[0].raft),
                     };
                     let others: Vec<_> = members.iter().filter(|member| member.raft != own.raft).cloned().collect();
-                    let config = hosts::queen_config(&own, cluster, &others, &inventory.queens[0].1);
+                    let config =
+                        hosts::queen_config(&own, cluster, &others, &inventory.queens[0].1, inventory.uses_ipv6());
                     daemon.write_config(dir, &config, store.as_ref())?;
                     next_steps.push(format!("antfarm cluster add --id {id} --http {} --raft {}", own.http, own.raft));
                 }

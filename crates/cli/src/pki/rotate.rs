@@ -2,15 +2,15 @@
 
 use std::path::PathBuf;
 
-use antfarm_cli_support::cluster_dir::{self, PUBLIC};
+use antfarm_cli_support::cluster_dir;
 use antfarm_tls::Certificate;
 use anyhow::Context;
 use clap::Args;
 use serde_json::json;
 
-use super::ExternalCa;
 use super::hosts::{Daemon, Inventory};
 use super::kubernetes::Release;
+use super::{ExternalCa, names};
 use crate::console::Console;
 use crate::exit::Stop;
 
@@ -42,12 +42,16 @@ impl RotateCa {
             remove_old_roots(&inventory)?;
             "only the new CA is trusted; copy the files to all hosts, and ca.pem to all clients"
         } else {
-            if cluster_dir::read(&dir.ca())?.matches(PEM_BEGIN).count() > 1 {
+            if cluster_dir::read(&dir.daemon_ca())?.matches(PEM_BEGIN).count() > 1 {
                 return Err(Stop::refused(
                     "a rotation is in progress; run `antfarm pki issue --all`, then `antfarm pki rotate-ca --finish`",
                 ));
             }
-            dir.set_issuer(inventory.cluster.as_str(), self.external.load()?)?;
+            let external = self.external.load()?;
+            if let Some(authority) = &external {
+                names::check(&inventory.daemons, dir, (authority, &inventory.cluster), &[], console)?;
+            }
+            dir.set_issuer(inventory.cluster.as_str(), external)?;
             "both CAs are trusted; copy the files to all hosts and ca.pem to all clients, then run `antfarm pki issue --all`"
         };
         for daemon in &inventory.daemons {
@@ -70,5 +74,6 @@ fn remove_old_roots(Inventory { dir, daemons, .. }: &Inventory) -> anyhow::Resul
             "{host} has no certificate from the new CA; run `antfarm pki issue --all` and copy the files to all hosts first"
         )));
     }
-    cluster_dir::write(&dir.ca(), &chain[root_at..], PUBLIC)
+    let signer_end = chain.match_indices(PEM_BEGIN).nth(1).map_or(chain.len(), |(second, _)| second);
+    dir.trust(&chain[root_at..], &chain[..signer_end])
 }

@@ -308,7 +308,7 @@ fn certified_member(peer: &Peer) -> Result<Option<MemberId>, HandshakeError> {
         Some(forager @ Identity::Forager(_)) => {
             Err(denied(format!("its certificate belongs to {forager}, not to a queen")))
         }
-        None if peer.encrypted => Err(denied("it presented no certificate".to_owned())),
+        None if peer.encrypted => Err(denied("it presented no certificate with an antfarm:// name".to_owned())),
         None => Ok(None),
     }
 }

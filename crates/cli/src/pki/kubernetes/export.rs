@@ -37,6 +37,7 @@ impl Release {
     /// one, as each of them can change the whole state anyway.
     fn secrets(&self, Inventory { dir, queens, .. }: &Inventory, pods: &Pods) -> anyhow::Result<Value> {
         let roots = json!({"ca.pem": cluster_dir::read(&dir.ca())?});
+        let signers = json!({"ca.pem": cluster_dir::read(&dir.daemon_ca())?});
         let add_files = |data: &mut Value, daemon: &Daemon, prefix: &str| {
             for file in ["cert.pem", "key.pem"] {
                 let path = dir.credentials(&daemon.host, &daemon.identity).join(file);
@@ -44,7 +45,7 @@ impl Release {
             }
             anyhow::Ok(())
         };
-        let mut data = roots.clone();
+        let mut data = signers.clone();
         data["bootstrap-token-sha256"] = json!(queens[0].1.bootstrap_token_sha256);
         for (ordinal, queen) in &pods.queens {
             add_files(&mut data, queen, &format!("{}-queen-{ordinal}.", self.name))?;
@@ -52,7 +53,7 @@ impl Release {
         let mut items = vec![self.secret("ca", &roots), self.secret("queen", &data)];
         items.extend(dir.token().map(|token| self.secret("token", &json!({"token": token}))));
         for (number, forager) in &pods.foragers {
-            let mut data = roots.clone();
+            let mut data = signers.clone();
             add_files(&mut data, forager, "")?;
             items.push(self.secret(&format!("forager-{number}"), &data));
         }
@@ -77,6 +78,7 @@ impl Release {
             "queens": {
                 "replicas": pods.queens.len(),
                 "certificates": pods.queens.len(),
+                "listenAddress": if inventory.uses_ipv6() { "[::]" } else { "0.0.0.0" },
                 "founders": config.initial_members.len(),
                 "config": {"drills": {"enabled": options.drills_enabled}},
             },

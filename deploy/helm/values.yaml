@@ -36,7 +36,7 @@ queens:
   listenAddress: 0.0.0.0 # "[::]" for IPv6
   antiAffinity: required # "preferred" lets queens share a node
   # Longer than DNS caches a pod's old address, so that everyone has reconnected before the next queen stops.
-  readyAfterSeconds: 35
+  readyAfterSeconds: 40
   maintenance: false # run idle pods instead of queens, for a restore or a recovery
   terminationGracePeriodSeconds: 30
   storage: {size: 10Gi, className: ""}

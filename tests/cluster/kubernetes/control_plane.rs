@@ -98,6 +98,10 @@ impl ControlPlane {
         command
     }
 
+    pub(super) fn unplug(&self, host: &str) {
+        output(self.command(host, "ip").args(["link", "set", "eth0", "down"])).expect("the link exists");
+    }
+
     pub(super) fn log(&self, name: &str) -> File {
         File::options().create(true).append(true).open(self.scratch.path(&format!("{name}.log"))).expect("a log")
     }

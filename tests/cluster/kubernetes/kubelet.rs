@@ -1,23 +1,27 @@
 //! A stand-in for the kubelets and the cluster's DNS. It knows only what the API server returns.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs::File;
 use std::io::Write as _;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, Scope};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use serde_json::Deserializer;
+use serde_json::{Deserializer, Value};
 
 use super::control_plane::ControlPlane;
 use super::objects::{Objects, is_ready, items, name, text, uid};
 use super::pod;
 
-pub(super) const SYNC_INTERVAL: Duration = Duration::from_millis(300);
+const SYNC_INTERVAL: Duration = Duration::from_millis(300);
+
+/// How long a pod's name keeps its previous address, or stays unknown, as in a DNS cache.
+const DNS_DELAY: Duration = Duration::from_secs(3);
 
 pub(super) struct Kubelet<'a> {
     pub(super) plane: &'a ControlPlane,
     state: Mutex<State>,
+    stopped: Condvar,
 }
 
 #[derive(Default)]
@@ -30,6 +34,8 @@ pub(super) struct State {
     pub(super) exec: BTreeMap<String, Vec<String>>,
     /// The pods whose container had to be restarted.
     pub(super) restarted: Vec<String>,
+    /// The host of each pod.
+    hosts: BTreeMap<String, String>,
     objects: Arc<Objects>,
     is_stopping: bool,
 }
@@ -40,7 +46,7 @@ struct StopOnDrop<'a>(&'a Kubelet<'a>);
 impl Kubelet<'_> {
     /// Runs the scheduled pods until `test` returns.
     pub(super) fn run(plane: &ControlPlane, test: impl FnOnce(&Kubelet)) {
-        let kubelet = &Kubelet { plane, state: Mutex::default() };
+        let kubelet = &Kubelet { plane, state: Mutex::default(), stopped: Condvar::new() };
         thread::scope(|scope| {
             let _stop = StopOnDrop(kubelet);
             scope.spawn(move || kubelet.sync(scope));
@@ -60,22 +66,36 @@ impl Kubelet<'_> {
         self.state().is_stopping
     }
 
+    /// Waits until the next poll is due. Returns `false` as soon as the test has ended.
+    pub(super) fn next_round(&self) -> bool {
+        let waited = self.stopped.wait_timeout_while(self.state(), SYNC_INTERVAL, |state| !state.is_stopping);
+        waited.unwrap_or_else(PoisonError::into_inner).1.timed_out()
+    }
+
+    /// Drops a pod's packets, as if its node had failed, so that its peers see no connection close.
+    pub(super) fn unplug(&self, pod: &str) {
+        let host = self.state().hosts[pod].clone();
+        self.plane.unplug(&host);
+    }
+
     fn sync<'a>(&'a self, scope: &'a Scope<'a, '_>) {
         let kinds = ["pods", "configmaps", "persistentvolumeclaims", "secrets?fieldSelector=type=Opaque"];
         let mut paths = kinds.map(|kind| format!("/api/v1/namespaces/farm/{kind}")).to_vec();
         paths.push("/apis/discovery.k8s.io/v1/namespaces/farm/endpointslices".to_owned());
-        let mut started = BTreeSet::new();
-        while !self.is_stopping() {
-            thread::sleep(SYNC_INTERVAL);
+        let (mut started, mut recent) = (BTreeSet::new(), VecDeque::new());
+        while self.next_round() {
             let lists = self.plane.request(&[], &paths).expect("the API server responds");
             let objects = Arc::new(Objects(Deserializer::from_str(&lists).into_iter().flatten().collect()));
-            self.publish_names(&objects);
+            recent.retain(|(at, _): &(Instant, _)| at.elapsed() < DNS_DELAY);
+            recent.push_back((Instant::now(), objects.clone()));
+            self.publish_names(&objects, &recent[0].1);
             let ready = objects.all("Pod").filter(|pod| name(pod).contains("-queen-") && is_ready(pod)).count();
             let mut state = self.state();
             (state.objects, state.fewest_ready) = (objects.clone(), state.fewest_ready.min(ready));
             for pod in objects.all("Pod").filter(|pod| pod["spec"]["nodeName"].is_string()) {
                 if !state.delayed.contains(&name(pod)) && started.insert(uid(pod).to_owned()) {
                     let (pod, host) = (pod.clone(), started.len().to_string());
+                    state.hosts.insert(name(&pod).to_owned(), host.clone());
                     scope.spawn(move || pod::run(self, &pod, &host));
                 }
             }
@@ -83,9 +103,11 @@ impl Kubelet<'_> {
     }
 
     /// Writes the ready endpoints into the file that all pods have as `/etc/hosts`.
-    fn publish_names(&self, objects: &Objects) {
+    fn publish_names(&self, current: &Objects, cached: &Objects) {
+        let is_headless = |slice: &&Value| slice["metadata"]["labels"]["service.kubernetes.io/headless"].is_string();
+        let proxied = current.all("EndpointSlice").filter(|slice| !is_headless(slice));
         let mut lines = Vec::new();
-        for slice in objects.all("EndpointSlice") {
+        for slice in proxied.chain(cached.all("EndpointSlice").filter(is_headless)) {
             let service = text(&slice["metadata"]["labels"]["kubernetes.io/service-name"]);
             for endpoint in items(&slice["endpoints"]).filter(|it| it["conditions"]["ready"] == true) {
                 let host = endpoint["hostname"].as_str().map(|host| format!("{host}.")).unwrap_or_default();
@@ -101,5 +123,6 @@ impl Kubelet<'_> {
 impl Drop for StopOnDrop<'_> {
     fn drop(&mut self) {
         self.0.state().is_stopping = true;
+        self.0.stopped.notify_all();
     }
 }

@@ -99,6 +99,7 @@ impl Operator<'_> {
 
     fn lose_a_queens_volume(&self) {
         self.kubelet.state().delayed = vec![QUEENS[0]];
+        self.kubelet.unplug(QUEENS[0]);
         self.delete_with_volume(QUEENS[0]);
         let refusal = self.plane.try_shell(UPGRADE).expect_err("a queen is down").to_string();
         assert!(refusal.contains("pre-upgrade"), "{refusal}");

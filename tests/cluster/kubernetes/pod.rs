@@ -1,13 +1,12 @@
 //! The life of one pod: probes, restarts, its reported status and a graceful deletion.
 
-use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
 use super::container::{Container, sync_volumes};
 use super::control_plane::{HOST, output};
-use super::kubelet::{Kubelet, SYNC_INTERVAL};
+use super::kubelet::Kubelet;
 use super::objects::{items, name, text, uid};
 
 struct Pod<'a> {
@@ -39,10 +38,8 @@ pub(super) fn run(kubelet: &Kubelet, object: &Value, host: &str) {
         }
         kubelet.state().restarted.push(name(object).to_owned());
     }
-    output(plane.command(host, "ip").args(["link", "set", "eth0", "down"])).expect("the link exists");
-    while !pod.is_deleted() {
-        sleep(SYNC_INTERVAL);
-    }
+    plane.unplug(host);
+    while !pod.is_deleted() && kubelet.next_round() {}
     let options = json!({"gracePeriodSeconds": 0, "preconditions": {"uid": uid(object)}});
     pod.send("DELETE", "", "json", &options);
 }
@@ -55,8 +52,7 @@ impl Pod<'_> {
             .map(|kind| &spec["containers"][0][kind])
             .map(|spec| Probe { spec, due: after(&spec["initialDelaySeconds"]), streak: (false, 0), verdict: None });
         let mut kill_at = None;
-        while !self.kubelet.is_stopping() && kill_at.is_none_or(|at| Instant::now() < at) {
-            sleep(SYNC_INTERVAL);
+        while self.kubelet.next_round() && kill_at.is_none_or(|at| Instant::now() < at) {
             if let Some(has_succeeded) = container.outcome() {
                 return has_succeeded;
             }

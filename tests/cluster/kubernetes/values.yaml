@@ -4,9 +4,9 @@ backup: {url: "file:///srv/backups", claim: backups}
 monitoring: {enabled: true, tokenSecret: metrics}
 drills: {schedule: "0 10 * * 2"}
 queens:
-  readyAfterSeconds: 1 # nothing caches names here
+  readyAfterSeconds: 13 # DNS_DELAY and 10 s
   config:
-    backup: {every: 5s}
+    backup: {every: 30s}
     raft: {election_timeout_min: 600ms, election_timeout_max: 1200ms}
 foragers:
   config:

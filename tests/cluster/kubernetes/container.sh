@@ -22,4 +22,4 @@ while [ "$1" != -- ]; do
 done
 shift
 mount -o "remount,bind,$access" "$root"
-exec chroot "$root" "$@"
+exec setsid chroot "$root" "$@"

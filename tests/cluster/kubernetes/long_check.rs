@@ -35,11 +35,12 @@ fn the_chart_survives_updates_lost_volumes_and_drills() {
         operator.lose_a_queens_volume();
         operator.rotate_the_certificates();
         assert_eq!(kubelet.state().restarted, [""; 0]);
-        operator.run_the_drills();
+        let drills = operator.run_the_drills();
         operator.remove_the_busy_forager();
         operator.lose_a_foragers_volume();
         operator.restore_after_losing_all_queens();
         operator.add_a_queen();
+        assert_eq!(drills, ["Succeeded"; 2], "the drills' reports are above");
     });
 }
 
@@ -127,9 +128,10 @@ impl Operator<'_> {
         self.run("rotated", &json!({"tool": "noop"}));
     }
 
-    fn run_the_drills(&self) {
+    /// Returns the final phases of the jobs' pods.
+    fn run_the_drills(&self) -> [Value; 2] {
         let others = "--set 'drills.args={lose-disk,restore,--allow-disk-loss,--trials=1}'";
-        for (job, options) in [("routine", ""), ("others", others)] {
+        [("routine", ""), ("others", others)].map(|(job, options)| {
             self.await_health();
             self.plane.shell(&format!("{UPGRADE} {options}; kubectl create job {job} --from cronjob/ants-drill"));
             let pod = wait_until("the drills", 2 * TIMEOUT, || {
@@ -138,11 +140,12 @@ impl Operator<'_> {
                 objects.all("Pod").filter(has_ended).find(|pod| name(pod).starts_with(job)).cloned().context("running")
             });
             println!("{}", self.plane.shell(&format!("cat {}.log", name(&pod))));
-            assert_eq!(pod["status"]["phase"], "Succeeded");
-        }
+            pod["status"]["phase"].clone()
+        })
     }
 
     fn remove_the_busy_forager(&self) {
+        self.await_health();
         self.plane.shell(&format!("{UPGRADE} --set foragers.replicas=2"));
         self.await_log(EXTRA_FORAGER, "draining", 1);
         let starts = self.exec(FORAGER, "touch /srv/store/release; cat /srv/store/starts");

@@ -3,20 +3,25 @@
 use std::fmt::Write as _;
 
 use antfarm_api::Operation;
+use antfarm_model::base_url;
 
 use crate::error::ClientError;
 
-/// Validates an address and returns it as `host:port`. The `scheme` prefix is optional.
+/// How often a round of tries uses a load balancer, which may choose another queen each time.
+const BALANCER_TRIES: usize = 3;
+
+/// Validates an address and returns it as `host:port` or `host:port/path`. It needs the `scheme` prefix or a port.
 pub(crate) fn server(scheme: &str, text: &str) -> Result<String, ClientError> {
-    let bad = || ClientError::BadServer(text.to_owned());
-    let rest = text.trim().strip_prefix(scheme).unwrap_or(text.trim());
-    let rest = rest.strip_suffix('/').unwrap_or(rest);
-    let (host, port) = rest.rsplit_once(':').ok_or_else(bad)?;
-    let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_' | '[' | ']' | ':');
-    if host.is_empty() || !host.chars().all(plain) || port.parse::<u16>().is_err() {
-        return Err(bad());
-    }
-    Ok(rest.to_owned())
+    let rest = text.trim().strip_prefix(scheme);
+    let default_port = rest.map(|_| if scheme == "https://" { 443 } else { 80 });
+    base_url::normalize(rest.unwrap_or(text.trim()), default_port)
+        .ok_or_else(|| ClientError::BadServer(text.to_owned()))
+}
+
+/// The number of tries in one round over `servers`. An address with a path or a default port counts as a load balancer.
+pub(crate) fn tries_per_round(servers: &[String]) -> usize {
+    let has_balancer = servers.iter().any(|server| base_url::host_header(server) != server);
+    servers.len().max(if has_balancer { BALANCER_TRIES } else { 0 })
 }
 
 /// The path of an operation, with its parameters replaced by the percent-encoded `names`.
@@ -66,6 +71,7 @@ mod tests {
             assert_eq!(server("http://", text).as_deref(), Ok("127.0.0.1:7101"));
         }
         assert_eq!(server("http://", "[::1]:7101").as_deref(), Ok("[::1]:7101"));
+        assert_eq!(server("https://", "https://ops/antfarm/").as_deref(), Ok("ops:443/antfarm"));
     }
 
     #[test]

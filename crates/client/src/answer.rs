@@ -56,11 +56,12 @@ impl Answer {
         })
     }
 
-    /// Describes a 502, 503 or 504 that came from a proxy instead of a queen.
-    pub(crate) fn gateway_error(&self) -> Option<String> {
+    /// Describes a 502, 503 or 504 that came from a proxy instead of a queen. For a write, every 5xx status counts,
+    /// because the proxy may have failed after it passed the request on.
+    pub(crate) fn gateway_error(&self, is_write: bool) -> Option<String> {
         let is_foreign = |problem: Problem| !problem.r#type.starts_with("urn:antfarm:");
-        (matches!(self.status.as_u16(), 502..=504) && self.problem().is_some_and(is_foreign))
-            .then(|| format!("a proxy returned {}", self.status))
+        let counts = matches!(self.status.as_u16(), 502..=504) || (is_write && self.status.is_server_error());
+        (counts && self.problem().is_some_and(is_foreign)).then(|| format!("a proxy returned {}", self.status))
     }
 
     fn not_understood(&self, why: &str) -> ClientError {
@@ -72,7 +73,7 @@ impl Answer {
 pub(crate) async fn read_problem(server: &str, status: StatusCode, body: Incoming) -> Result<Problem, ClientError> {
     let body = Limited::new(body, MAX_PROBLEM_BYTES).collect().await.map(Collected::to_bytes).unwrap_or_default();
     let answer = Answer { server: server.to_owned(), status, index: None, leader: None, body };
-    match answer.gateway_error() {
+    match answer.gateway_error(false) {
         Some(why) => Err(ClientError::NoLeader(format!("{server}: {why}"))),
         None => Ok(answer.body_as_problem()),
     }

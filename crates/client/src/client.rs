@@ -98,7 +98,7 @@ impl Client {
         self.scheme
     }
 
-    /// The addresses of the configured queens (`host:port`).
+    /// The addresses of the configured queens (`host:port`, or `host:port/path` behind a proxy).
     pub fn servers(&self) -> &[String] {
         &self.servers
     }

@@ -6,7 +6,9 @@ use antfarm_api::Problem;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ClientError {
     /// A queen address is invalid.
-    #[error("{0:?} is not a queen address: expected http://host:port, or https://host:port for all queens")]
+    #[error(
+        "{0:?} is not a queen address: expected http://host:port, or https://host:port for all queens, with a /path only for a proxy"
+    )]
     BadServer(String),
     /// No queen address was given.
     #[error("no queen address was given: use --server http://host:port[,…]")]

@@ -10,7 +10,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 
-use crate::address::with_query;
+use crate::address::{tries_per_round, with_query};
 use crate::answer::read_problem;
 use crate::client::Client;
 use crate::error::ClientError;
@@ -215,7 +215,7 @@ impl EventStream {
     async fn round(&mut self) -> Result<Connection, FailedRound> {
         let servers = self.client.servers().len();
         let mut failed = FailedRound { error: ClientError::NoServer, try_again: false };
-        for _ in 0..servers {
+        for _ in 0..tries_per_round(self.client.servers()) {
             let server = self.server % servers;
             self.server = server + 1;
             let error = match timeout(OPEN_TIMEOUT, self.open(server)).await {

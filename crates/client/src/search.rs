@@ -7,6 +7,7 @@ use antfarm_planted::{Bug, planted};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 
+use crate::address::tries_per_round;
 use crate::answer::Answer;
 use crate::client::Client;
 use crate::error::ClientError;
@@ -111,7 +112,7 @@ impl<'a> Search<'a> {
         let repeats = self.may_have_arrived && planted(Bug::AnotherId);
         let other = if repeats { self.ask.under_another_id() } else { None };
         let (transport, servers, ask) = (self.transport, self.servers, other.as_ref().unwrap_or(self.ask));
-        let mut waiting = (0..servers.len()).map(|step| (first + step) % servers.len());
+        let mut waiting = (0..tries_per_round(servers)).map(|step| (first + step) % servers.len());
         let copies = self.copies;
         let send_to =
             |server: usize| async move { (server, Instant::now(), transport.ask(&servers[server], ask, copies).await) };
@@ -284,9 +285,21 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_write_has_an_unknown_outcome_after_a_gateway_error() {
-        let client = at_level_3().respond("a:1", MockResponse::new(504, "", "")).client();
-        let result = client.ask(&Ask::change(hyper::Method::POST, "/")).await;
-        assert!(matches!(result, Err(ClientError::OutcomeUnknown(_))), "{result:?}");
+        for status in [500, 502, 503, 504, 524] {
+            let client = at_level_3().respond("a:1", MockResponse::new(status, "", "")).client();
+            let result = client.ask(&Ask::change(hyper::Method::POST, "/")).await;
+            assert!(matches!(result, Err(ClientError::OutcomeUnknown(_))), "{result:?}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_request_that_a_load_balancer_gave_to_a_silent_queen_is_sent_to_the_balancer_again() {
+        let mock = MockQueens::default().respond("a:1", MockResponse::no_response());
+        let mock = mock.respond("a:1", MockResponse::new(200, "", ""));
+        let mut client = mock.client();
+        client.servers = ["a:1/antfarm".to_owned()].into();
+        client.ask(&Ask::read("/v1/graphs")).await.expect("the second try succeeds");
+        assert_eq!(mock.requests(), ["a:1 GET /antfarm/v1/graphs"; 2]);
     }
 
     #[tokio::test(start_paused = true)]

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use antfarm_api::{ProblemType, headers};
 use antfarm_env::{Env, Net};
-use antfarm_model::TokenSecret;
+use antfarm_model::{TokenSecret, base_url};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
@@ -157,7 +157,10 @@ impl Transport {
         let (parts, body) = response.into_parts();
         let body =
             Limited::new(body, MAX_ANSWER_BYTES).collect().await.map_err(|error| NoAnswer::sent(&error))?.to_bytes();
-        self.keep(server, sender);
+        // A TCP load balancer chooses another queen only for a new connection.
+        if parts.status != hyper::StatusCode::SERVICE_UNAVAILABLE {
+            self.keep(server, sender);
+        }
         let header = |name: &str| parts.headers.get(name).and_then(|value| value.to_str().ok());
         let index = header(headers::INDEX).and_then(|index| index.parse().ok());
         let leader = header(headers::LEADER).map(ToOwned::to_owned);
@@ -173,7 +176,7 @@ impl Transport {
         }
         // Treat a gateway error as a request that may have arrived, because the proxy may have forwarded it before
         // failing.
-        answer.gateway_error().map_or(Ok(answer), |why| Err(NoAnswer::sent(&why)))
+        answer.gateway_error(!ask.is_read()).map_or(Ok(answer), |why| Err(NoAnswer::sent(&why)))
     }
 
     /// Sends a request and returns the response with a streaming body.
@@ -243,7 +246,7 @@ impl Transport {
     }
 
     async fn connect(&self, server: &str) -> Result<Sender, NoAnswer> {
-        let stream = self.net.connect(server).await;
+        let stream = self.net.connect(base_url::split(server).0).await;
         let stream = stream.map_err(|error| NoAnswer {
             is_untrusted: antfarm_tls::is_refusal(&error),
             ..NoAnswer::not_sent(&error)
@@ -256,7 +259,8 @@ impl Transport {
     }
 
     fn request(&self, server: &str, ask: &Ask) -> Result<Request<Full<Bytes>>, NoAnswer> {
-        let mut request = Request::builder().method(ask.method.clone()).uri(&ask.path).header(header::HOST, server);
+        let (target, host) = ([base_url::split(server).1, &ask.path].concat(), base_url::host_header(server));
+        let mut request = Request::builder().method(ask.method.clone()).uri(target).header(header::HOST, host);
         request = request.header(header::USER_AGENT, concat!("antfarm/", env!("CARGO_PKG_VERSION")));
         if let Some(token) = &self.token {
             request = request.header(header::AUTHORIZATION, format!("Bearer {}", token.expose()));

@@ -4,6 +4,8 @@
 //! these types, or into a list of [`Fault`]s that locates every error by its path.
 
 mod archive;
+#[doc(hidden)]
+pub mod base_url;
 mod compat;
 mod control;
 mod digest;

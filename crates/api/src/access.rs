@@ -9,7 +9,7 @@ use crate::Operation;
 pub enum Access {
     /// No credentials.
     Public,
-    /// A forager's client certificate, checked when its WebSocket is opened.
+    /// A forager's client certificate, checked when its session is opened, which may be inside a tunnel.
     Forager,
     /// A bearer token with at least this role.
     Token(TokenRole),
@@ -20,7 +20,7 @@ impl Operation {
     pub const fn access(self) -> Access {
         match self {
             Self::FrontPage | Self::Health | Self::Readiness => Access::Public,
-            Self::ForagerSession => Access::Forager,
+            Self::ForagerSession | Self::ForagerTunnel => Access::Forager,
             Self::OpenApi
             | Self::GraphSchema
             | Self::Metrics

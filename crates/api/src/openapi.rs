@@ -68,7 +68,7 @@ fn describe(operation: Operation, op: &mut Builder<'_>) {
                 .index_header(headers::LAST_EVENT_ID, "Like `since`, and takes precedence over it.")
                 .content("text/event-stream", &json!({"type": "object", "properties": {"id": text, "data": data}}))
         }
-        O::ForagerSession => op.empty("101", "Upgraded to a WebSocket."),
+        O::ForagerSession | O::ForagerTunnel => op.empty("101", "Upgraded to a WebSocket."),
         O::ShowCluster => {
             let either = [op.components.add::<views::ClusterDetails>(), op.components.add::<views::LocalStatus>()];
             op.query::<ClusterQuery>().content(JSON, &json!({"oneOf": either}))

@@ -205,4 +205,6 @@ operations! {
     ListTokenChanges: GET "/v1/archive/changes",
     /// Returns the state and duration of a graph's first 200 nodes.
     ShowDurations: GET "/v1/graphs/{id}/durations",
+    /// Opens a WebSocket that carries a forager's connection to the member `id`, or to this queen if there is none.
+    ForagerTunnel: GET "/v1/forager/tunnel/{id}",
 }

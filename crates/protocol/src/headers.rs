@@ -29,3 +29,6 @@ pub const LEVEL: &str = "antfarm-level";
 /// Request header: the forager's version, which is only shown to operators. It has at most 64 letters, digits and
 /// characters of `.+-_/`; any other value is ignored.
 pub const VERSION: &str = "antfarm-version";
+
+/// Response header of a tunnel: the `host:port` of the queen at its end, whose certificate is valid for that host.
+pub const TUNNEL_END: &str = "antfarm-tunnel-end";

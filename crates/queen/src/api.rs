@@ -1,7 +1,7 @@
 //! The HTTP API that every queen serves to clients, dashboards and metrics scrapers.
 //!
 //! `antfarm-api` defines the routes and types. `resources/` has the handlers, and `http/` the server and middleware.
-//! Every error is a [`Problem`](http::problem::Problem), sent as a problem document.
+//! Every error is a [`Problem`], sent as a problem document.
 
 #[cfg(test)]
 mod fuzz;
@@ -11,9 +11,10 @@ mod resources;
 use std::sync::Arc;
 
 use antfarm_model::TokenHash;
-use tokio::sync::Semaphore;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use self::http::{authenticate, authorize, download, locks, once};
+use self::http::problem::Problem;
+use self::http::{authenticate, authorize, download, forward, locks, once, pool};
 use self::resources::cluster::{backup, digest};
 use self::resources::nodes::{files::listings::Listings, logs};
 use self::resources::{archive, bundles, store::prune};
@@ -64,6 +65,10 @@ pub(crate) struct Parts {
     upload_locks: locks::Locks<u64>,
     request_locks: locks::Locks<antfarm_scheduler::RequestId>,
     event_streams: Arc<Semaphore>,
+    watchers: Arc<Semaphore>,
+    relays: Arc<Semaphore>,
+    pool: pool::Pool,
+    latest_probe: forward::LatestProbe,
     digest: Arc<digest::Digest>,
     bootstrap_token: Option<TokenHash>,
     token_lookups: Arc<Semaphore>,
@@ -80,6 +85,7 @@ impl std::ops::Deref for Api {
 
 impl Api {
     pub(crate) fn new(shared: Shared) -> Self {
+        let connections = shared.config.limits.connections as usize;
         let parts = Parts {
             bootstrap_token: shared.options.bootstrap_token_sha256.as_ref().and_then(|hash| hash.parse().ok()),
             token_lookups: Arc::new(Semaphore::new(authenticate::MAX_TOKEN_LOOKUPS)),
@@ -99,8 +105,20 @@ impl Api {
             upload_locks: locks::Locks::new(),
             request_locks: locks::Locks::new(),
             event_streams: Arc::new(Semaphore::new(MAX_EVENT_STREAMS)),
+            watchers: Arc::new(Semaphore::new(connections - connections / 4)),
+            relays: Arc::new(Semaphore::new(connections)),
+            pool: pool::Pool::default(),
+            latest_probe: forward::LatestProbe::default(),
             digest: Arc::default(),
         };
         Self { parts: Arc::new(parts), caller: None, deduplication: None }
+    }
+
+    /// Counts an event stream or a request that waits for a graph. These are never evicted, so they may take only three
+    /// quarters of the connections.
+    fn admit_watcher(&self) -> Result<OwnedSemaphorePermit, Problem> {
+        let permit = self.watchers.clone().try_acquire_owned();
+        permit
+            .map_err(|_| Problem::overloaded("too many clients wait or watch: try again, or raise limits.connections"))
     }
 }

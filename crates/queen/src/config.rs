@@ -179,7 +179,7 @@ pub struct LimitsConfig {
     pub result_bytes: Size,
     /// Maximum size of a frame between processes.
     pub frame_bytes: Size,
-    /// Maximum number of concurrent client and forager connections. Further ones wait to be accepted.
+    /// Maximum number of concurrent client and forager connections. A further one replaces the slowest.
     pub connections: u32,
 }
 

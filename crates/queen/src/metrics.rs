@@ -55,6 +55,8 @@ struct Counters {
     stale_messages: IntCounterVec,
     http_errors: IntCounterVec,
     repeated_requests: IntCounter,
+    evicted_connections: IntCounter,
+    leader_connections: IntCounter,
     schedule_runs: IntCounterVec,
     output_bytes: IntCounter,
     deleted_objects: IntCounter,
@@ -103,6 +105,8 @@ impl Default for Counters {
                 "antfarm_repeated_requests_total",
                 "Copies of requests that got an earlier answer.",
             ),
+            evicted_connections: counter("antfarm_evicted_connections_total", "Slow connections closed to make room."),
+            leader_connections: counter("antfarm_leader_connections_total", "Connections opened to forward requests."),
             schedule_runs,
             archived,
             output_bytes: counter("antfarm_output_bytes_total", "Size of the committed output files, in bytes."),
@@ -195,6 +199,14 @@ impl Metrics {
 
     pub(crate) fn archived(&self, series: Series, count: usize) {
         self.0.archived.with_label_values(&[series.as_str()]).inc_by(count as u64);
+    }
+
+    pub(crate) fn connection_evicted(&self) {
+        self.0.evicted_connections.inc();
+    }
+
+    pub(crate) fn leader_connection_opened(&self) {
+        self.0.leader_connections.inc();
     }
 
     pub(crate) fn backup_failed(&self) {

@@ -7,7 +7,7 @@ use antfarm_api::views::{History, LocalStatus};
 use antfarm_model::MemberId;
 use axum::body::Body;
 use axum::extract::Request;
-use axum::http::{HeaderMap, HeaderName, HeaderValue, Uri, header};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Uri, Version, header};
 use http_body_util::{BodyExt, Limited};
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper_util::rt::TokioIo;
@@ -88,7 +88,7 @@ impl Shared {
         let stream = self.net.connect(address).await.ok()?;
         let (sender, connection) = handshake(TokioIo::new(stream)).await.ok()?;
         self.env.spawn(async move {
-            let _ = connection.await; // the pending request reports any failure
+            let _ = connection.with_upgrades().await; // the pending request reports any failure
         });
         Some(sender)
     }
@@ -105,6 +105,7 @@ pub(crate) fn readdressed(request: Request, address: &str) -> Option<Request> {
     let (mut parts, body) = request.into_parts();
     remove_hop_by_hop(&mut parts.headers);
     parts.headers.insert(header::HOST, HeaderValue::from_str(address).ok()?);
+    parts.version = Version::HTTP_11; // some proxies send HTTP/1.0, which would close the connection
     parts.uri = parts.uri.path_and_query().map_or_else(|| Uri::from_static("/"), |path| Uri::from(path.clone()));
     Some(Request::from_parts(parts, body))
 }

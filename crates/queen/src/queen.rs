@@ -197,7 +197,7 @@ fn start_services(
     })
 }
 
-async fn until_stopped(task: impl Future<Output = ()>, mut stop: watch::Receiver<bool>) {
+pub(crate) async fn until_stopped(task: impl Future<Output = ()>, mut stop: watch::Receiver<bool>) {
     tokio::select! {
         biased;
         _ = stop.wait_for(|stop| *stop) => {}

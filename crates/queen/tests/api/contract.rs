@@ -100,7 +100,7 @@ fn websocket(version: &str) -> Builder {
         .header("sec-websocket-version", version)
 }
 
-async fn send(cluster: &Cluster, queen: usize, request: Builder, body: &str) -> Response<Body> {
+pub(crate) async fn send(cluster: &Cluster, queen: usize, request: Builder, body: &str) -> Response<Body> {
     let stream = Net::new(cluster.network.clone()).connect(&http(queen)).await.expect("the queen listens");
     let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.expect("HTTP");
     tokio::spawn(connection);

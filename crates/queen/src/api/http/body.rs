@@ -19,6 +19,10 @@ const BODY_TIMEOUT: Duration = Duration::from_mins(1);
 /// Each received byte extends the deadline by this much, which requires a minimum rate of about 60 KB/s.
 const TIME_PER_BYTE: Duration = Duration::from_micros(16);
 
+/// This much of each body is outside the shared budget, so that stalled uploads cannot block reads and small writes.
+/// The connection limit bounds the total.
+const FREE_KIB: usize = 16;
+
 const KIB: usize = 1 << 10;
 
 /// Selects the maximum size of a route's body.
@@ -60,7 +64,7 @@ impl Api {
     /// Reserves memory as the bytes arrive, so that a large `Content-Length` alone cannot use up the budget.
     async fn collect(&self, body: Body, limit: u64, too_large: fn(u64) -> Problem) -> Result<BufferedBody, Problem> {
         let mut body = Limited::new(body, usize::try_from(limit).unwrap_or(usize::MAX));
-        let mut permit = self.reserve_kib(1)?;
+        let mut permit = self.reserve_kib(0)?;
         let mut bytes = BytesMut::new();
         let mut deadline = Instant::now() + BODY_TIMEOUT;
         let too_slow = |_| {
@@ -75,7 +79,7 @@ impl Api {
             deadline += TIME_PER_BYTE * u32::try_from(part.len()).unwrap_or(u32::MAX);
             deadline = deadline.min(Instant::now() + BODY_TIMEOUT);
             bytes.extend_from_slice(&part);
-            let missing = bytes.len().div_ceil(KIB).saturating_sub(permit.num_permits());
+            let missing = bytes.len().div_ceil(KIB).saturating_sub(FREE_KIB + permit.num_permits());
             permit.merge(self.reserve_kib(missing)?);
             if missing > 0 && self.bodies_exceed_memory() {
                 return Err(Problem::overloaded(

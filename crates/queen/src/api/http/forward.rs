@@ -8,8 +8,12 @@ use axum::body::Body;
 use axum::extract::Request;
 use axum::http::{HeaderName, HeaderValue};
 use axum::response::Response;
-use tokio::time::sleep;
+use hyper::body::Incoming;
+use hyper::client::conn::http1::SendRequest;
+use tokio::sync::Mutex;
+use tokio::time::{Instant, sleep};
 
+use super::pool::Destination;
 use super::problem::NOT_LEADING;
 use crate::api::Api;
 use crate::peers::{readdressed, remove_hop_by_hop};
@@ -29,6 +33,13 @@ const PROBE_INTERVAL: Duration = Duration::from_millis(300);
 /// Base timeout of a health probe. It is extended by the measured network latency.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(250);
 
+/// How long the result of a probe also serves other requests, so that many waiting requests cause few probes.
+const PROBE_SHARED_FOR: Duration = Duration::from_millis(20);
+
+/// The latest probe for pending requests: its member, when it ended, and whether it succeeded.
+#[derive(Default)]
+pub(crate) struct LatestProbe(Mutex<Option<(MemberId, Instant, bool)>>);
+
 /// A forwarded request got no usable response.
 pub(crate) struct ForwardFailure {
     /// Whether the leader may have received the request and acted on it.
@@ -47,30 +58,58 @@ impl Api {
         mut request: Request,
         may_resend: bool,
     ) -> Result<Response, ForwardFailure> {
-        let address = self.http_address(leader).ok_or(NOT_SENT)?;
+        let to = self.destination(leader).ok_or(NOT_SENT)?;
         let own = HeaderValue::from(self.shared.config.id.0);
         request.headers_mut().insert(FORWARDED, own);
-        let mut sender = tokio::select! {
-            biased;
-            sender = self.shared.connect_to(&address) => sender.ok_or(NOT_SENT)?,
-            () = self.deposed(leader) => return Err(NOT_SENT),
-            () = self.shared.replica.peer_timeout(leader, CONNECT_TIMEOUT) => return Err(NOT_SENT),
-        };
-        let request = readdressed(request, &address).ok_or(NOT_SENT)?;
-        let response = tokio::select! {
-            response = sender.send_request(request) => response.map_err(|_| SENT)?,
-            () = self.deposed(leader), if may_resend => return Err(SENT),
-            () = self.probe_failure(&address) => return Err(SENT),
-        };
+        let request = readdressed(request, &to.address).ok_or(NOT_SENT)?;
+        // The idle connections may have failed for the same reason.
+        let response = self.exchange(&to, request, may_resend).await.inspect_err(|_| self.pool.clear())?;
         if response.headers().contains_key(NOT_LEADING) {
             return Err(NOT_SENT);
         }
         let (mut parts, body) = response.into_parts();
         remove_hop_by_hop(&mut parts.headers);
-        if let Ok(address) = HeaderValue::from_str(&address) {
+        if let Ok(address) = HeaderValue::from_str(&to.address) {
             parts.headers.insert(LEADER, address);
         }
         Ok(Response::from_parts(parts, Body::new(body)))
+    }
+
+    async fn exchange(
+        &self,
+        to: &Destination,
+        request: Request,
+        may_resend: bool,
+    ) -> Result<Response<Incoming>, ForwardFailure> {
+        // An idle connection can be dead without a sign. That would make the outcome of a request unknown if it cannot
+        // be resent, whereas a failure to connect proves that nothing was sent.
+        let idle = may_resend.then(|| self.pool.take(to)).flatten();
+        let mut sender = if let Some(sender) = idle {
+            sender
+        } else {
+            tokio::select! {
+                biased;
+                sender = self.connect(to) => sender.ok_or(NOT_SENT)?,
+                () = self.deposed(to.member) => return Err(NOT_SENT),
+                () = self.shared.replica.peer_timeout(to.member, CONNECT_TIMEOUT) => return Err(NOT_SENT),
+            }
+        };
+        let response = tokio::select! {
+            biased;
+            response = sender.try_send_request(request) => response,
+            () = self.deposed(to.member), if may_resend => return Err(SENT),
+            () = self.probe_failure(to.member) => return Err(SENT),
+        };
+        // hyper returns the request only if it has written none of it.
+        let response = response.map_err(|mut error| if error.take_message().is_some() { NOT_SENT } else { SENT })?;
+        if may_resend {
+            self.keep_connection(to.clone(), sender);
+        }
+        Ok(response)
+    }
+
+    async fn connect(&self, to: &Destination) -> Option<SendRequest<Body>> {
+        self.shared.connect_to(&to.address).await.inspect(|_| self.shared.metrics.leader_connection_opened())
     }
 
     async fn deposed(&self, leader: MemberId) {
@@ -80,10 +119,15 @@ impl Api {
     }
 
     /// Returns when a health probe fails. A paused process keeps its connections open, so only a probe detects it.
-    async fn probe_failure(&self, address: &str) {
+    async fn probe_failure(&self, member: MemberId) {
         loop {
             sleep(PROBE_INTERVAL).await;
-            if self.shared.fetch(address, "/healthz", PROBE_TIMEOUT).await.is_none() {
+            let mut latest = self.latest_probe.0.lock().await;
+            if !latest.is_some_and(|(probed, at, _)| probed == member && at.elapsed() < PROBE_SHARED_FOR) {
+                let is_alive = self.is_alive(member).await;
+                *latest = Some((member, Instant::now(), is_alive));
+            }
+            if matches!(*latest, Some((_, _, false))) {
                 return;
             }
         }
@@ -91,9 +135,22 @@ impl Api {
 
     /// Whether a member responds to a health probe.
     pub(crate) async fn is_alive(&self, member: MemberId) -> bool {
-        match self.http_address(member) {
-            Some(address) => self.shared.fetch(&address, "/healthz", PROBE_TIMEOUT).await.is_some(),
-            None => false,
+        let Some(to) = self.destination(member) else { return false };
+        let probes = async {
+            self.probe(&to, self.pool.take(&to)).await.is_some()
+                || self.probe(&to, self.connect(&to).await).await.is_some()
+        };
+        tokio::select! {
+            biased;
+            is_alive = probes => is_alive,
+            () = self.shared.replica.peer_timeout(member, PROBE_TIMEOUT) => false,
         }
+    }
+
+    async fn probe(&self, to: &Destination, sender: Option<SendRequest<Body>>) -> Option<()> {
+        let (mut sender, request) = (sender?, Request::head("/healthz").body(Body::empty()).ok()?);
+        sender.send_request(readdressed(request, &to.address)?).await.ok()?;
+        self.keep_connection(to.clone(), sender);
+        Some(())
     }
 }

@@ -1,5 +1,6 @@
 //! Runs a request on this queen if it leads, and otherwise forwards it to the leader.
 
+use std::collections::BTreeMap;
 use std::pin::pin;
 use std::time::Duration;
 
@@ -8,7 +9,7 @@ use antfarm_model::MemberId;
 use antfarm_planted::{Bug, planted};
 use antfarm_replication::Leadership;
 use axum::body::Body;
-use axum::extract::{Request, State};
+use axum::extract::{Query, Request, State};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, Uri};
 use axum::middleware::Next;
@@ -17,6 +18,7 @@ use bytes::Bytes;
 use tokio::time::{Instant, timeout};
 
 use super::body::BodyLimit;
+use super::connections::Connection;
 use super::forward::{FORWARDED, ForwardFailure};
 use super::problem::{EXPIRED, Kind, NOT_LEADING, Problem, is_inconclusive};
 use crate::api::Api;
@@ -79,11 +81,15 @@ pub(crate) async fn at_leader(
     request: Request,
     next: Next,
 ) -> Result<Response, Problem> {
+    let waits = operation == Operation::ShowGraph
+        && Query::<BTreeMap<String, String>>::try_from_uri(request.uri()).is_ok_and(|query| query.contains_key("wait"));
+    let _watcher = waits.then(|| api.admit_watcher()).transpose()?;
     if is_stale_read(request.method(), request.uri()) {
         return Ok(next.run(request).await);
     }
     let (parts, body) = request.into_parts();
     let buffered = api.read_body(&parts.headers, body, route.body).await?;
+    let _busy = parts.extensions.get::<Connection>().map(Connection::busy);
     let resend = if operation.takes_request_key() && api.effective_key(&parts.headers)?.is_some() {
         Resend::Keyed
     } else if operation.takes_request_key() && api.request_position().is_some() {

@@ -30,11 +30,16 @@ pub(crate) async fn refuse_cross_origin(api: Api, mut request: Request, next: Ne
         return Err(Problem::new(Kind::Forbidden, "the Host header is not in this queen's allowed_hosts"));
     }
     let host = headers.get(HOST).and_then(|host| host.to_str().ok());
-    let is_own = |origin: &&HeaderValue| origin.to_str().ok().zip(host).is_some_and(|(a, b)| is_same_origin(a, b));
+    // A page cannot add this header to a request for another origin, because no preflight response allows it.
+    let public = headers.get("x-forwarded-host").and_then(|hosts| hosts.to_str().ok()?.split(',').next());
+    let hosts = [host, public.filter(|host| api.allows_host(host))];
+    let is_own = |origin: &&HeaderValue| {
+        origin.to_str().is_ok_and(|origin| hosts.iter().flatten().any(|host| is_same_origin(origin, host)))
+    };
     let others: Vec<HeaderValue> = headers.get_all(ORIGIN).iter().filter(|origin| !is_own(origin)).cloned().collect();
     if !others.iter().all(|origin| origin.to_str().is_ok_and(|origin| api.is_member_origin(origin))) {
         let detail = "cross-origin requests are not allowed: omit the Origin header, or make it match the Host header \
-                      or a member's address";
+                      or a member's address; a proxy must keep Host with its port, or set X-Forwarded-Host";
         return Err(Problem::new(Kind::Forbidden, detail));
     }
     // Forwarding replaces `Host`, so the leader would reject this origin as foreign.

@@ -1,15 +1,18 @@
 //! Builds the router from the route table of `antfarm-api`.
 
+use std::borrow::Cow;
+
 use antfarm_api::{Access, OPENAPI, Operation};
 use axum::Router;
 use axum::extract::{DefaultBodyLimit, Request};
-use axum::http::{HeaderValue, Method, header};
+use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{MethodFilter, on};
+use axum::routing::{MethodFilter, get, on};
 
 use super::authorize::{as_caller, authorize};
 use super::body::BodyLimit;
+use super::forward::FORWARDED;
 use super::handler::Handler;
 use super::indexed::INDEX;
 use super::leader::{LeaderCheck, LeaderRoute, at_leader};
@@ -17,6 +20,7 @@ use super::once::at_most_once;
 use super::origin::refuse_cross_origin;
 use super::problem::{Kind, Problem};
 use super::rejection::as_problem;
+use super::{prefix, tunnel};
 use crate::api::Api;
 use crate::api::resources::cluster::{self, backup, members, overview, restore, stored_backups, upgrade};
 use crate::api::resources::drills::{self, faults};
@@ -60,6 +64,11 @@ pub(crate) fn router(api: Api) -> Router {
         .with_state(api)
 }
 
+/// The only route inside a tunnel, which must not offer a way around a proxy's rules.
+pub(super) fn tunnel_router(api: Api) -> Router {
+    Router::new().route(Operation::ForagerSession.path(), get(session::open)).with_state(api)
+}
+
 /// The handler of an operation, and how the leader runs it. Without a `LeaderRoute`, the receiving queen responds itself.
 fn handler(operation: Operation) -> (Handler, Option<LeaderRoute>) {
     let route = |check, body| Some(LeaderRoute { check, body });
@@ -75,6 +84,7 @@ fn handler(operation: Operation) -> (Handler, Option<LeaderRoute>) {
         Operation::Metrics => (Handler::new(health::metrics), None),
         Operation::Events => (Handler::new(events::stream), None),
         Operation::ForagerSession => (Handler::new(session::open), None),
+        Operation::ForagerTunnel => (Handler::new(tunnel::open), None),
         Operation::ShowCluster => (Handler::new(cluster::show), None),
         Operation::ShowOverview => (Handler::new(overview::show), None),
         Operation::ShowHistory => (Handler::new(overview::history), None),
@@ -154,8 +164,12 @@ fn handler(operation: Operation) -> (Handler, Option<LeaderRoute>) {
     }
 }
 
-async fn openapi() -> impl IntoResponse {
-    ([(header::CONTENT_TYPE, "application/json")], OPENAPI)
+async fn openapi(request: HeaderMap) -> impl IntoResponse {
+    let document = match prefix::of(&request) {
+        "" => Cow::Borrowed(OPENAPI),
+        prefix => OPENAPI.replacen('{', &format!("{{\n  \"servers\": [{{\"url\": \"{prefix}\"}}],"), 1).into(),
+    };
+    ([(header::CONTENT_TYPE, "application/json"), (header::VARY, "x-forwarded-prefix")], document)
 }
 
 async fn graph_schema() -> impl IntoResponse {
@@ -169,7 +183,12 @@ async fn finish_response(api: Api, request: Request, next: Next) -> Response {
     let applied = || api.shared.replica.read(|state| state.applied().index);
     let before = (request.method() == Method::GET).then(applied);
     let is_probe = request.uri().path() == Operation::Readiness.path();
+    let is_clients_read = before.is_some() && !request.headers().contains_key(FORWARDED);
     let mut response = as_problem(next.run(request).await).await;
+    if is_clients_read && response.status() == StatusCode::TOO_MANY_REQUESTS {
+        // A refused watcher must not keep one of the connections that the limit reserves for others.
+        response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+    }
     if !is_probe {
         api.shared.metrics.responded(response.status());
     }

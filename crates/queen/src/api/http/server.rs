@@ -1,21 +1,23 @@
 //! The HTTP/1.1 server. It limits the number of connections, their buffers and their idle time.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use antfarm_env::{Listener, Peer, Stream};
-use axum::Router;
+use axum::{Extension, Router};
+use futures_util::FutureExt as _;
 use hyper::Request;
-use hyper::body::Incoming;
+use hyper::body::{Body as _, Incoming};
 use hyper::server::conn::http1;
 use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::watch;
 use tokio::time::timeout;
 
-use super::routes;
+use super::connections::{Connection, Connections};
+use super::{routes, tunnel};
 use crate::api::Api;
+use crate::queen::until_stopped;
 use crate::shared::Shared;
 
 /// Timeout for receiving a request's headers. It is also the idle timeout of a connection.
@@ -30,47 +32,73 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 /// Delay after a failed accept, for example when the process is out of file descriptors.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
+/// How many connections are evicted after a failed accept. It also leaves descriptors for forwarding and storage.
+const EVICTIONS_PER_FAILURE: usize = 64;
+
 /// Serves connections until `stop` is true, then waits briefly for responses in progress.
 pub(crate) async fn serve(shared: Shared, mut listener: Box<dyn Listener>, mut stop: watch::Receiver<bool>) {
     let env = shared.env.clone();
-    let connections = shared.config.limits.connections;
-    let router = routes::router(Api::new(shared));
-    let permits = Arc::new(Semaphore::new(connections as usize));
+    let mut connections = Connections::new(shared.config.limits.connections, shared.metrics.clone());
+    let api = Api::new(shared.clone());
+    let (ends, mut tunnels) = tunnel::listen(&shared).await;
+    let routers = (routes::router(api.clone()).layer(Extension(ends)), routes::tunnel_router(api.clone()));
+    env.spawn(until_stopped(async move { api.prune_pool().await }, stop.clone()));
     loop {
         let accepted = async {
-            let permit = permits.clone().acquire_owned().await;
-            (permit, listener.accept_peer().await)
+            let (handshake, router) = tokio::select! {
+                biased;
+                handshake = tunnels.accept_peer() => (handshake?, &routers.1),
+                handshake = listener.accept_peer() => (handshake?, &routers.0),
+            };
+            std::io::Result::Ok((handshake, router.clone(), connections.admit().await))
         };
-        let (permit, accepted) = tokio::select! {
+        let accepted = tokio::select! {
             accepted = accepted => accepted,
             _ = stop.wait_for(|stop| *stop) => break,
         };
         match accepted {
-            Ok(handshake) => {
-                let (router, stop) = (router.clone(), stop.clone());
+            Ok((handshake, router, slot)) => {
+                let (activity, stop) = (slot.connection.clone(), stop.clone());
                 env.spawn(async move {
-                    if let Ok((stream, peer)) = handshake.await {
-                        serve_connection(stream, peer, router, stop).await;
+                    let serving = async {
+                        if let Ok((stream, peer)) = handshake.await {
+                            serve_connection(stream, peer, activity, router, stop).await;
+                        }
+                    };
+                    tokio::select! {
+                        biased;
+                        () = slot.connection.evicted() => {}
+                        () = serving => {}
                     }
-                    drop(permit);
+                    drop(slot);
                 });
             }
             Err(error) => {
                 tracing::warn!(%error, "cannot accept a connection");
+                (0..EVICTIONS_PER_FAILURE).for_each(|_| connections.evict());
                 tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
             }
         }
     }
-    drop(listener);
-    let _ = timeout(SHUTDOWN_TIMEOUT * 2, permits.acquire_many(connections)).await; // do not wait for slower connections
+    drop((listener, tunnels));
+    let _ = timeout(SHUTDOWN_TIMEOUT * 2, connections.all_closed()).await; // do not wait for slower connections
 }
 
-/// Serves one connection. Each request carries the [`Peer`] as an extension.
-async fn serve_connection(stream: Stream, peer: Peer, router: Router, mut stop: watch::Receiver<bool>) {
-    let router = TowerToHyperService::new(router);
+/// Serves one connection. Each request carries the [`Peer`] and the [`Connection`] as extensions.
+async fn serve_connection(
+    stream: Stream,
+    peer: Peer,
+    activity: Connection,
+    router: Router,
+    mut stop: watch::Receiver<bool>,
+) {
+    let (stream, router) = (activity.watch(stream), TowerToHyperService::new(router));
     let service = service_fn(move |mut request: Request<Incoming>| {
         request.extensions_mut().insert(peer.clone());
-        router.call(request)
+        request.extensions_mut().insert(activity.clone());
+        // A request with a body only counts as progress here. It is protected once the body has arrived.
+        let busy = request.body().is_end_stream().then_some(activity.busy());
+        router.call(request).inspect(move |_| drop(busy))
     });
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
@@ -113,7 +141,13 @@ mod tests {
         (
             client_end,
             stop,
-            tokio::spawn(serve_connection(Box::new(server_end), Peer::plaintext("test".to_owned()), router, stopped)),
+            tokio::spawn(serve_connection(
+                Box::new(server_end),
+                Peer::plaintext("test".to_owned()),
+                Connection::new(),
+                router,
+                stopped,
+            )),
         )
     }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use antfarm_api::requests::EventsQuery;
 use antfarm_model::LogIndex;
+use axum::Extension;
 use axum::body::Body;
 use axum::http::{HeaderMap, HeaderName, header};
 use axum::response::{IntoResponse, Response};
@@ -14,6 +15,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, timeout_at};
 
 use crate::api::Api;
+use crate::api::http::connections::{Busy, Connection};
 use crate::api::http::extract::Params;
 use crate::api::http::problem::{Kind, Problem};
 use crate::events::{EventReader, Evicted, ResolvedEvent};
@@ -26,6 +28,9 @@ const RECONNECT_DELAY_MS: u64 = 500;
 
 const LAST_EVENT_ID: HeaderName = HeaderName::from_static(antfarm_api::headers::LAST_EVENT_ID);
 
+/// Turns off the response buffer of nginx and similar proxies, which would hold events back until it is full.
+const PROXY_BUFFERING: HeaderName = HeaderName::from_static("x-accel-buffering");
+
 /// The state of one client's event stream.
 struct EventStream {
     api: Api,
@@ -37,18 +42,21 @@ struct EventStream {
     keep_alive_at: Instant,
     /// The first message. It has the start position, so that a client can resume even before it receives an event.
     preamble: Option<String>,
-    _permit: OwnedSemaphorePermit,
+    _permits: [OwnedSemaphorePermit; 2],
+    _busy: Option<Busy>,
 }
 
 /// Streams the events after `Last-Event-ID` or `?since=`, or by default after the latest entry.
 pub(crate) async fn stream(
     api: Api,
+    connection: Option<Extension<Connection>>,
     headers: HeaderMap,
     Params(from): Params<EventsQuery>,
 ) -> Result<Response, Problem> {
     let permit = api.event_streams.clone().try_acquire_owned();
     let permit =
         permit.map_err(|_| Problem::overloaded("too many event streams are open on this queen: try another queen"))?;
+    let permits = [permit, api.admit_watcher()?];
     let since =
         match headers.get(LAST_EVENT_ID) {
             Some(last) => Some(last.to_str().ok().and_then(|last| last.parse().ok()).ok_or_else(|| {
@@ -79,13 +87,18 @@ pub(crate) async fn stream(
         position: since,
         keep_alive_at: Instant::now() + KEEP_ALIVE_INTERVAL,
         preamble: Some(preamble),
-        _permit: permit,
+        _permits: permits,
+        _busy: connection.map(|connection| connection.busy()),
     };
     let body = Body::from_stream(stream::unfold(streaming, async |mut streaming| {
         let text = streaming.next().await?;
         Some((Ok::<_, std::convert::Infallible>(Bytes::from(text)), streaming))
     }));
-    let headers = [(header::CONTENT_TYPE, "text/event-stream"), (header::CACHE_CONTROL, "no-store")];
+    let headers = [
+        (header::CONTENT_TYPE, "text/event-stream"),
+        (header::CACHE_CONTROL, "no-store, no-transform"),
+        (PROXY_BUFFERING, "no"),
+    ];
     Ok((headers, body).into_response())
 }
 

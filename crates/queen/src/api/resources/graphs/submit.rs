@@ -16,6 +16,7 @@ use bytes::Bytes;
 use super::resubmit::was_removed;
 use super::upload::{acquire_permit, part_bytes};
 use crate::api::http::extract::Params;
+use crate::api::http::prefix;
 use crate::api::http::problem::{Kind, Problem};
 use crate::api::resources::bundles::query_digest;
 use crate::api::resources::store::requirements::first_producer;
@@ -76,7 +77,7 @@ pub(crate) async fn submit(
     let warnings = warnings.into_iter().map(warning).collect();
     let view = api.submitted_view(&id, warnings).await?;
     let status = if new { StatusCode::CREATED } else { StatusCode::OK };
-    Ok((status, [(header::LOCATION, format!("/v1/graphs/{id}"))], view).into_response())
+    Ok((status, [(header::LOCATION, format!("{}/v1/graphs/{id}", prefix::of(&headers)))], view).into_response())
 }
 
 /// Takes the format from `Content-Type`, and `id`, `bundle` and `param.NAME` from the query.

@@ -95,8 +95,8 @@ impl Forager {
         options: ForagerOptions,
     ) -> Result<ForagerHandle, StartError> {
         config.check_with_options(&options)?;
-        let net = session::with_tls(&env, net, &config, &options);
-        let net = net.map_err(|error| system("loading the TLS files", io::Error::other(error)))?;
+        let dialer = session::Dialer::new(&env, net, &config, &options);
+        let dialer = dialer.map_err(|error| system("loading the TLS files", io::Error::other(error)))?;
         let (store, hides_credentials) = (files::open_store(&env, &options)?, options.hides_store_credentials());
         let data =
             std::path::absolute(&config.data_dir).map_err(|source| system("resolving the data directory", source))?;
@@ -155,7 +155,7 @@ impl Forager {
             append_dirs: options.append_confinement(),
             result_bytes,
         };
-        let session_context = session_context(&env, net, events, (&config, &options), level);
+        let session_context = session_context(&env, dialer, events, (&config, &options), level);
         let (tools, config) = (Tools::of(&config, &options, level), Arc::new(config));
         let cluster = Cluster::connect(
             session_context,
@@ -236,14 +236,14 @@ impl ForagerHandle {
 
 fn session_context(
     env: &Env,
-    net: Net,
+    dialer: session::Dialer,
     events: mpsc::Sender<session::Event>,
     (config, options): (&ForagerConfig, &ForagerOptions),
     level: KeeperLevel,
 ) -> session::Context {
     session::Context {
         env: env.clone(),
-        net,
+        dialer,
         events,
         canary_token: options.canary_token.clone().filter(|_| options.tls.is_some() && options.tls_files().is_none()),
         frame_bytes: Limits::default().frame_bytes as usize,

@@ -44,8 +44,8 @@ pub use calls::Calls;
 pub use compat::{Keeping, Workshop};
 pub use config::{
     ConfigError, DEFAULT_KILL_GRACE, DEFAULT_PREFETCH, DEFAULT_SLOTS, ForagerCache, ForagerConfig, ForagerLogs,
-    ForagerOptions, ForagerTls, InvalidQueenAddress, InvalidTemplate, MAX_SLOTS, OnMasked, ProgramOptions,
-    QueenAddress, Template, ToolProgram,
+    ForagerOptions, ForagerProxy, ForagerTls, InvalidQueenAddress, InvalidTemplate, MAX_SLOTS, OnMasked,
+    ProgramOptions, QueenAddress, Template, ToolProgram,
 };
 pub use error::{StartError, StopError};
 pub use forager::{Forager, ForagerHandle};

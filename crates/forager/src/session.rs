@@ -1,6 +1,7 @@
 //! Connections to queens. Each address has one task, which keeps a session open and reconnects when it closes.
 
 mod connector;
+mod dialer;
 mod labels;
 mod large_arguments;
 mod pump;
@@ -18,8 +19,8 @@ use crate::cluster_identity::ClusterIdentity;
 use crate::config::QueenAddress;
 
 pub(crate) use connector::{Connector, Context};
+pub(crate) use dialer::Dialer;
 pub(crate) use labels::labels_message;
-pub(crate) use socket::with_tls;
 
 /// The capacity of a session's send queue. A hello and all unconfirmed reports fill at most about a quarter of it. A
 /// full queue closes the session.

@@ -10,9 +10,9 @@ use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
 use super::program::{ProgramsDocument, is_default};
-use super::{ConfigError, ForagerCache, ForagerConfig, ForagerLogs, ProgramOptions};
+use super::{ConfigError, ForagerCache, ForagerConfig, ForagerLogs, ForagerProxy, ProgramOptions};
 
-const KEYS: [&str; 7] = ["allow_shell", "shell_cwd", "append_dirs", "logs", "store", "cache", "tls"];
+const KEYS: [&str; 8] = ["allow_shell", "shell_cwd", "append_dirs", "logs", "store", "cache", "tls", "proxy"];
 
 /// The settings of a forager that are not in `ForagerConfig`. Callers build that type with struct literals, so a new
 /// field there would break them.
@@ -57,6 +57,9 @@ pub struct ForagerOptions {
     /// The `[tls]` section. TLS is enabled if it is present.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tls: Option<ForagerTls>,
+    /// The `[proxy]` section.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub proxy: Option<ForagerProxy>,
     /// The operator's token, with which a drill's temporary (canary) forager authenticates instead of a certificate.
     /// The token is never stored in a file.
     #[serde(skip)]
@@ -81,6 +84,7 @@ impl ForagerOptions {
     #[must_use]
     pub fn resolved_in(mut self, directory: &Path) -> Self {
         let files = self.tls.iter_mut().flat_map(|tls| [&mut tls.ca, &mut tls.cert, &mut tls.key]).flatten();
+        let files = files.chain(self.proxy.iter_mut().flat_map(|proxy| &mut proxy.ca));
         for path in files.chain(self.append_dirs.iter_mut().flatten()).chain(&mut self.shell_cwd) {
             *path = directory.join(&path);
         }
@@ -142,7 +146,12 @@ impl ForagerConfig {
         } else {
             ("https://", "it needs a [tls] section; see `antfarm pki issue --help`")
         };
-        for queen in table.get_mut("queens").and_then(Value::as_array_mut).into_iter().flatten() {
+        let queens = table.get_mut("queens").and_then(Value::as_array_mut).map(Vec::as_mut_slice).unwrap_or_default();
+        if options.proxy.is_some() || queens.iter().filter_map(Value::as_str).any(ForagerProxy::is_implied_by) {
+            options.proxy.get_or_insert_default().read_urls(queens)?;
+            has_options = true;
+        }
+        for queen in queens {
             let Value::String(address) = queen else { continue };
             if address.starts_with(wrong) {
                 return Err(ConfigError::Toml(format!("`queens` lists {address:?}: {remedy}")));
@@ -204,7 +213,7 @@ impl ForagerConfig {
                 tool.extend(Table::try_from(program).map_err(invalid)?);
             }
         }
-        if options.tls.is_some() {
+        if options.proxy.as_ref().map_or(options.tls.is_some(), |proxy| proxy.https) {
             table["queens"] = self.queens.iter().map(|queen| format!("https://{queen}")).collect::<Vec<_>>().into();
         }
         Ok(table.to_string())

@@ -61,10 +61,10 @@ fn relative_paths_resolve_against_a_directory() {
 
 #[test]
 fn queen_address_requires_host_and_port() {
-    for text in ["http://queen-1.example:7101", "queen-1.example:7101", "http://[::1]:7101/", "127.0.0.1:80"] {
+    for text in ["http://queen-1.example:7101", "queen-1.example:7101", "http://[::1]:7101/", "127.0.0.1:80", "a:1/x"] {
         assert!(text.parse::<QueenAddress>().is_ok(), "{text}");
     }
-    for text in ["", "a", "a:0", "a:70000", "https://a:1", ":80", "a/b:1", "http://a:1/x", "::1:80"] {
+    for text in ["", "a", "a:0", "a:70000", "https://a:1", ":80", "a/b:1", "http://a:1/x#1", "::1:80"] {
         assert!(text.parse::<QueenAddress>().is_err(), "{text}");
     }
 }

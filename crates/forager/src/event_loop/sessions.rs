@@ -81,8 +81,8 @@ impl Sessions {
 
     /// Drops a session. Its connection task reconnects later.
     pub(super) fn remove(&mut self, session: SessionNo) {
-        let member = self.open.remove(&session).and_then(|closed| closed.member);
-        if let Some(member) = member
+        let closed = self.open.remove(&session).inspect(|closed| self.connectors.closed(&closed.address));
+        if let Some(member) = closed.and_then(|closed| closed.member)
             && !self.open.values().any(|open| open.member == Some(member))
         {
             self.connectors.lost(member);
@@ -161,6 +161,8 @@ impl Sessions {
         welcomed.member = Some(member);
         if is_duplicate {
             self.connectors.add_alias(welcomed.address.clone(), member);
+        } else {
+            self.connectors.reached(&welcomed.address, member);
         }
     }
 

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
-use antfarm_env::{Env, Net};
+use antfarm_env::Env;
 use antfarm_model::{Name, ProtocolLevel, TokenSecret};
 use antfarm_planted::{Bug, planted};
 use antfarm_protocol::{Extension, Goodbye};
@@ -15,7 +15,7 @@ use crate::session::pump::{Pump, pump};
 use crate::session::reachability::Reachability;
 use crate::session::socket::{ConnectError, Connection, connect};
 use crate::session::watchdog::Watchdog;
-use crate::session::{Event, OUTGOING_EXTENSIONS, OUTGOING_MESSAGES, Outgoing, SessionNo};
+use crate::session::{Dialer, Event, OUTGOING_EXTENSIONS, OUTGOING_MESSAGES, Outgoing, SessionNo};
 
 /// The initial reconnect delay, which doubles after each failure.
 const MIN_BACKOFF: Duration = Duration::from_millis(50);
@@ -42,7 +42,7 @@ const STABLE_AFTER: Duration = Duration::from_secs(1);
 /// The state that all connection tasks of a forager share.
 pub(crate) struct Context {
     pub(crate) env: Env,
-    pub(crate) net: Net,
+    pub(crate) dialer: Dialer,
     /// The token that a drill's canary forager sends instead of a certificate.
     pub(crate) canary_token: Option<TokenSecret>,
     /// The channel to the event loop.

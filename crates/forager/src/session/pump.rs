@@ -73,7 +73,14 @@ pub(super) async fn pump(
         ended = send(&mut sink, &mut queue, &mut extensions, pump) => ended,
     };
     // The close handshake is best effort.
-    let _ = tokio::time::timeout(CLOSE_TIMEOUT, sink.close()).await;
+    let close = async {
+        // Another task writes to a tunnel, so only the queen's reaction shows that the last messages have left.
+        if sink.close().await.is_ok() && matches!(reason, CloseReason::ByEventLoop) && pump.context.dialer.uses_proxy()
+        {
+            while let Some(Ok(_)) = stream.next().await {}
+        }
+    };
+    let _ = tokio::time::timeout(CLOSE_TIMEOUT, close).await;
     reason
 }
 

@@ -2,10 +2,9 @@
 
 use std::io;
 
-use antfarm_env::{Env, Identity, Net, Stream};
-use antfarm_model::{Name, ProtocolLevel};
+use antfarm_env::Stream;
+use antfarm_model::ProtocolLevel;
 use antfarm_protocol::{Codec, headers};
-use antfarm_tls::{LoadError, Tls, Trust};
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 use tokio_tungstenite::tungstenite::http::HeaderValue;
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
@@ -13,7 +12,7 @@ use tokio_tungstenite::tungstenite::{self};
 use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 
 use crate::cluster_identity::ClusterIdentity;
-use crate::config::{ForagerConfig, ForagerOptions, QueenAddress};
+use crate::config::QueenAddress;
 use crate::session::Context;
 use crate::session::watchdog::Watchdog;
 
@@ -41,6 +40,15 @@ pub(super) enum ConnectError {
     /// The queen refused the upgrade for this reason.
     #[error("the queen refused the connection: {0}")]
     Refused(String),
+    /// The response to a request for a tunnel lacks the queen's address.
+    #[error("the response has no valid {} header; the proxy must pass it on", headers::TUNNEL_END)]
+    NoTunnelEnd,
+}
+
+impl From<tungstenite::Error> for ConnectError {
+    fn from(error: tungstenite::Error) -> Self {
+        detail(&error).map_or_else(|| Self::WebSocket(Box::new(error)), Self::Refused)
+    }
 }
 
 /// An open WebSocket, with the cluster identity and protocol level from its handshake.
@@ -51,29 +59,12 @@ pub(super) struct Connection {
     pub(super) watchdog: Watchdog,
 }
 
-/// Adds TLS to the network, if it is configured.
-pub(crate) fn with_tls(
-    env: &Env,
-    net: Net,
-    config: &ForagerConfig,
-    options: &ForagerOptions,
-) -> Result<Net, LoadError> {
-    let Some(tls) = &options.tls else { return Ok(net) };
-    let Some(files) = options.tls_files() else { return Ok(Trust::load(tls.ca.as_deref())?.network(net)) };
-    let (cluster, identity) =
-        (config.cluster_id.as_ref().map(Name::as_str), Identity::Forager(config.name.to_string()));
-    Ok(Tls::start(env, files, cluster, &identity)?.network(net, false))
-}
-
 /// Connects with the binary subprotocol.
 pub(super) async fn connect(address: &QueenAddress, context: &Context) -> Result<Connection, ConnectError> {
     let (frame_bytes, watchdog) = (context.frame_bytes, Watchdog::default());
-    let websocket = |error| match detail(&error) {
-        Some(detail) => ConnectError::Refused(detail),
-        None => ConnectError::WebSocket(Box::new(error)),
-    };
-    let stream = watchdog.watch(context.net.connect(address.as_str()).await?);
-    let mut request = format!("ws://{address}{PATH}").into_client_request().map_err(websocket)?;
+    let (stream, address) = context.dialer.connect(address, &context.env).await?;
+    let stream = watchdog.watch(stream);
+    let mut request = format!("ws://{address}{PATH}").into_client_request()?;
     let subprotocol = HeaderValue::from_static(Codec::Binary.subprotocol());
     request.headers_mut().insert("Sec-WebSocket-Protocol", subprotocol);
     request.headers_mut().insert(headers::BINDS, HeaderValue::from_static("1"));
@@ -93,7 +84,7 @@ pub(super) async fn connect(address: &QueenAddress, context: &Context) -> Result
         .read_buffer_size(READ_BUFFER_BYTES)
         .write_buffer_size(0)
         .max_write_buffer_size(frame_bytes + WRITE_BUFFER_BYTES);
-    let (socket, response) = client_async_with_config(request, stream, Some(config)).await.map_err(websocket)?;
+    let (socket, response) = client_async_with_config(request, stream, Some(config)).await?;
     let level = context.level.negotiate(response.headers().get(headers::LEVEL).and_then(|level| level.to_str().ok()));
     Ok(Connection { socket, cluster: ClusterIdentity::from_headers(response.headers()), level, watchdog })
 }

@@ -16,6 +16,8 @@ const MAX_ADDRESSES: usize = 64;
 pub(super) struct Connectors {
     context: Arc<Context>,
     configured: Vec<QueenAddress>,
+    /// The configured addresses that are in use as they are. A proxy is only until it has led to the members.
+    seeds: Vec<QueenAddress>,
     members: BTreeSet<QueenAddress>,
     /// Addresses that the forager skips, because it already reaches the same queen at another address.
     aliases: BTreeMap<QueenAddress, MemberId>,
@@ -26,7 +28,7 @@ impl Connectors {
     /// Starts connecting to each configured queen.
     pub(super) fn new(context: Arc<Context>, configured: Vec<QueenAddress>) -> Self {
         let (members, aliases, open) = (BTreeSet::new(), BTreeMap::new(), BTreeMap::new());
-        let mut connectors = Self { context, configured, members, aliases, open };
+        let mut connectors = Self { context, seeds: configured.clone(), configured, members, aliases, open };
         connectors.reconcile();
         connectors
     }
@@ -38,8 +40,11 @@ impl Connectors {
     /// Updates the member addresses. The leader's list replaces them. A follower's list may be stale, so it only adds
     /// addresses. An empty list is ignored.
     pub(super) fn learn(&mut self, members: &[MemberAddress], by_leader: bool) {
-        let mut members: BTreeSet<QueenAddress> =
-            members.iter().filter_map(|member| member.http.parse().ok()).collect();
+        let mut members: BTreeSet<QueenAddress> = if self.context.dialer.uses_proxy() {
+            members.iter().flat_map(|member| self.through_proxies(member.id)).collect()
+        } else {
+            members.iter().filter_map(|member| member.http.parse().ok()).collect()
+        };
         if members.is_empty() {
             return;
         }
@@ -48,6 +53,27 @@ impl Connectors {
         }
         if members != self.members {
             self.members = members;
+            self.reconcile();
+        }
+    }
+
+    fn through_proxies(&self, member: MemberId) -> Vec<QueenAddress> {
+        self.configured.iter().map(|proxy| proxy.of_member(member)).collect()
+    }
+
+    /// Records the first session with a member. If a proxy chose that member, it needs no tunnel of its own.
+    pub(super) fn reached(&mut self, address: &QueenAddress, member: MemberId) {
+        if self.context.dialer.uses_proxy() && self.seeds.contains(address) {
+            self.aliases.extend(self.through_proxies(member).into_iter().map(|tunnel| (tunnel, member)));
+            self.reconcile();
+        }
+    }
+
+    /// Records the end of a session. Once the members are known, a proxy no longer chooses, because a second session
+    /// with the leader would displace the first.
+    pub(super) fn closed(&mut self, address: &QueenAddress) {
+        if self.context.dialer.uses_proxy() && !self.members.is_empty() {
+            self.seeds.retain(|seed| seed != address);
             self.reconcile();
         }
     }
@@ -74,7 +100,7 @@ impl Connectors {
 
     /// Starts a connection task for each new address, and stops the tasks of addresses that are no longer needed.
     fn reconcile(&mut self) {
-        let wanted = self.configured.iter().chain(&self.members);
+        let wanted = self.seeds.iter().chain(&self.members);
         let wanted = wanted.filter(|address| !self.aliases.contains_key(*address));
         let wanted: BTreeSet<QueenAddress> = wanted.take(MAX_ADDRESSES).cloned().collect();
         self.open.retain(|address, _| wanted.contains(address));

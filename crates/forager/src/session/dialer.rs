@@ -1,0 +1,146 @@
+//! Opens a byte stream to a queen, directly or in a tunnel through a proxy.
+//!
+//! A tunnel is a WebSocket whose binary messages carry the bytes of a direct connection, including its TLS handshake.
+//! The queen therefore sees the forager's certificate even if the proxy ends TLS.
+
+use std::io;
+use std::sync::{Mutex, PoisonError};
+
+use antfarm_env::{Env, Identity, Listener, Net, Network, Stream};
+use antfarm_model::{Name, base_url};
+use antfarm_protocol::headers::TUNNEL_END;
+use antfarm_tls::{LoadError, Tls, Trust};
+use futures_util::future::BoxFuture;
+use futures_util::{SinkExt as _, StreamExt as _};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
+use tokio_tungstenite::client_async_with_config;
+use tokio_tungstenite::tungstenite::Message;
+use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
+
+use super::socket::{ConnectError, Socket};
+use crate::config::{ForagerConfig, ForagerOptions, ForagerProxy, QueenAddress};
+
+/// The size of each buffer, and the maximum size of a message.
+const CHUNK_BYTES: usize = 16 << 10;
+
+/// A tunnel is closed if a message cannot be written for this long. Its session has given up by then.
+const WRITE_TIMEOUT: std::time::Duration = std::time::Duration::from_mins(1);
+
+/// How this forager reaches queens.
+pub(crate) struct Dialer {
+    /// The network to the configured addresses.
+    net: Net,
+    /// The credentials to use inside tunnels. `None` without a proxy.
+    tunnel: Option<Credentials>,
+}
+
+enum Credentials {
+    Plaintext,
+    /// A drill's canary verifies the queen, but has no certificate.
+    Canary(Trust),
+    Certified(Tls),
+}
+
+impl Dialer {
+    /// Loads the configured TLS files.
+    pub(crate) fn new(
+        env: &Env,
+        net: Net,
+        config: &ForagerConfig,
+        options: &ForagerOptions,
+    ) -> Result<Self, LoadError> {
+        let credentials = match (&options.tls, options.tls_files()) {
+            (None, _) => Credentials::Plaintext,
+            (Some(tls), None) => Credentials::Canary(Trust::load(tls.ca.as_deref())?),
+            (Some(_), Some(files)) => {
+                let identity = Identity::Forager(config.name.to_string());
+                Credentials::Certified(Tls::start(env, files, config.cluster_id.as_ref().map(Name::as_str), &identity)?)
+            }
+        };
+        let has_path = config.queens.iter().any(|queen| ForagerProxy::is_implied_by(queen.as_str()));
+        let implied = has_path.then(|| ForagerProxy { ca: None, https: options.tls.is_some() });
+        let Some(proxy) = options.proxy.clone().or(implied) else {
+            return Ok(Self { net: credentials.network(net), tunnel: None });
+        };
+        let ca = proxy.ca.or_else(|| options.tls.as_ref()?.ca.clone());
+        let net = if proxy.https { Trust::load_external(ca.as_deref())?.network(net) } else { net };
+        Ok(Self { net, tunnel: Some(credentials) })
+    }
+
+    pub(crate) fn uses_proxy(&self) -> bool {
+        self.tunnel.is_some()
+    }
+
+    /// Returns the stream, and the address of the queen at its end.
+    pub(super) async fn connect(
+        &self,
+        address: &QueenAddress,
+        env: &Env,
+    ) -> Result<(Stream, QueenAddress), ConnectError> {
+        let Some(credentials) = &self.tunnel else {
+            return Ok((self.net.connect(address.as_str()).await?, address.clone()));
+        };
+        let (proxy, member) = address.proxy_and_member();
+        let (authority, path) = base_url::split(proxy);
+        let url = format!("ws://{}{path}/v1/forager/tunnel/{member}", base_url::host_header(proxy));
+        let config = WebSocketConfig::default().read_buffer_size(CHUNK_BYTES);
+        let config = config.max_message_size(Some(CHUNK_BYTES)).max_frame_size(Some(CHUNK_BYTES));
+        let stream = self.net.connect(authority).await?;
+        let (socket, response) = Box::pin(client_async_with_config(url, stream, Some(config))).await?;
+        // The header need not be trusted: the certificate must also belong to a queen of this cluster.
+        let end = response.headers().get(TUNNEL_END).and_then(|end| end.to_str().ok()?.parse().ok());
+        let end: QueenAddress = end.ok_or(ConnectError::NoTunnelEnd)?;
+        let (inner, outer) = tokio::io::duplex(CHUNK_BYTES);
+        env.spawn(carry(socket, outer));
+        let net = credentials.network(Net::new(OpenTunnel(Mutex::new(Some(Box::new(inner))))));
+        Ok((net.connect(end.as_str()).await?, end))
+    }
+}
+
+impl Credentials {
+    fn network(&self, net: Net) -> Net {
+        match self {
+            Self::Plaintext => net,
+            Self::Canary(trust) => trust.network(net),
+            Self::Certified(tls) => tls.network(net, false),
+        }
+    }
+}
+
+/// Copies between binary messages and a stream, until either ends.
+async fn carry(socket: Socket, stream: DuplexStream) {
+    let ((mut sink, mut messages), (mut reader, mut writer)) = (socket.split(), tokio::io::split(stream));
+    let inward = async {
+        while let Some(Ok(message)) = messages.next().await {
+            if let Message::Binary(bytes) = message {
+                let _ = writer.write_all(&bytes).await; // `outward` ends too, after it has sent the last bytes
+            }
+        }
+    };
+    let outward = async {
+        let mut buffer = vec![0; CHUNK_BYTES];
+        while let Ok(length @ 1..) = reader.read(&mut buffer).await {
+            let sent = tokio::time::timeout(WRITE_TIMEOUT, sink.send(Message::binary(buffer[..length].to_vec())));
+            let Ok(Ok(())) = sent.await else { return };
+        }
+    };
+    tokio::select! {
+        biased;
+        () = outward => {}
+        () = inward => {}
+    }
+}
+
+/// A network whose only connection is an open tunnel.
+struct OpenTunnel(Mutex<Option<Stream>>);
+
+impl Network for OpenTunnel {
+    fn connect<'a>(&'a self, _: &'a str) -> BoxFuture<'a, io::Result<Stream>> {
+        let stream = self.0.lock().unwrap_or_else(PoisonError::into_inner).take();
+        Box::pin(async { Ok(stream.ok_or(io::ErrorKind::NotConnected)?) })
+    }
+
+    fn listen<'a>(&'a self, _: &'a str) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
+        Box::pin(async { Err(io::ErrorKind::Unsupported.into()) })
+    }
+}

@@ -2,7 +2,7 @@
 
 import type { JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
-import { denial, liveAt, may, overview, server, setToken, status } from "./api/connection";
+import { denial, home, liveAt, may, overview, server, setToken, status } from "./api/connection";
 import { Changes } from "./cluster/changes";
 import { Cluster } from "./cluster/cluster";
 import { Restore } from "./cluster/restore";
@@ -107,7 +107,7 @@ function Summary(): JSX.Element {
   const isLed = leader != null && status.value === "live";
   return (
     <div class="summary">
-      {server.value !== location.origin && (
+      {server.value !== home && (
         <a
           href={`${server.value}/${link(route.value.path, route.value.query)}`}
           title="The page has moved to this queen. If a reload fails, open this link."

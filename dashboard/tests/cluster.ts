@@ -37,7 +37,11 @@ interface Queen {
 export class Cluster {
   readonly dir = mkdtempSync(`${tmpdir()}/antfarm-dashboard-`);
   queens: Queen[] = [];
+  foragers: { pid: number }[] = [];
   dashboard = "";
+  /** If set, the only URL that commands and the page may use. */
+  proxy?: string;
+  private commands: ChildProcess[] = [];
   private child?: ChildProcess;
   private options: string[] = [];
   private env: Record<string, string> = {};
@@ -65,6 +69,9 @@ export class Cluster {
   }
 
   async stop(): Promise<void> {
+    for (const command of this.commands) {
+      if (command.kill("SIGINT") && command.kill("SIGTERM")) await once(command, "exit");
+    }
     await this.halt();
     rmSync(this.dir, { recursive: true, force: true, maxRetries: 20 });
   }
@@ -78,8 +85,8 @@ export class Cluster {
     child.stderr.on("data", (chunk) => (errors += chunk));
     await expect.poll(() => child.exitCode !== null || output.endsWith("}\n"), { intervals: [20] }).toBe(true);
     if (child.exitCode !== null) return errors;
-    const { queens, dashboard, client_env } = JSON.parse(output);
-    Object.assign(this, { queens, dashboard });
+    const { queens, foragers, dashboard, client_env } = JSON.parse(output);
+    Object.assign(this, { queens, foragers, dashboard });
     this.env = { ANTFARM_SERVER: this.queens.map(({ http }) => http).join(), CLIENT_ENV: client_env ?? "/dev/null" };
     await expect.poll(() => this.run("tool", "show", "send").catch(String)).toContain("irrevocable");
   }
@@ -95,6 +102,29 @@ export class Cluster {
   async run(...args: string[]): Promise<string> {
     const shell = ["-c", '. "$CLIENT_ENV"; exec "$@"', "sh", BINARY, ...args];
     return (await promisify(execFile)("/bin/sh", shell, { cwd: this.dir, env: this.env, maxBuffer: 64 << 20 })).stdout;
+  }
+
+  /** Starts an `antfarm` command that runs at most until the cluster stops. */
+  background(...args: string[]): { pid: number; output: () => string; errors: () => string } {
+    const shell = ["-c", '. "$CLIENT_ENV"; exec "$@"', "sh", BINARY, ...args];
+    const child = spawn("/bin/sh", shell, { cwd: this.dir, env: { ...this.env, PATH: process.env.PATH } });
+    this.commands.push(child);
+    let [output, errors] = ["", ""];
+    child.stdout.on("data", (chunk) => (output += chunk));
+    child.stderr.on("data", (chunk) => (errors += chunk));
+    return { pid: Number(child.pid), output: () => output, errors: () => errors };
+  }
+
+  /** The value that an environment variable has for commands. */
+  async variable(name: string): Promise<string> {
+    const shell = ["-c", `. "$CLIENT_ENV"; printf %s "$${name}"`];
+    return (await promisify(execFile)("/bin/sh", shell, { cwd: this.dir, env: this.env })).stdout;
+  }
+
+  async useProxy(url: string, ca: string): Promise<void> {
+    const token = await this.variable("ANTFARM_TOKEN");
+    this.env = { ANTFARM_SERVER: url, ANTFARM_CA: ca, ANTFARM_TOKEN: token, CLIENT_ENV: "/dev/null" };
+    this.proxy = url;
   }
 
   async submit(id: string, nodes: object, fields: object = {}): Promise<void> {
@@ -136,7 +166,8 @@ export const test = base.extend<{ options: string; cluster: Cluster }>({
     page.on("console", (line) => /Content.Security.Policy|Trusted|CORS/i.test(line.text()) && errors.push(line.text()));
     page.on("request", (request) => {
       const { hostname, port } = new URL(request.url());
-      if (!["127.0.0.1", "localhost"].includes(hostname) || !ports.includes(port)) errors.push(request.url());
+      const isQueen = ["127.0.0.1", "localhost"].includes(hostname) && ports.includes(port);
+      if (!(cluster.proxy ? `${request.url()}/`.startsWith(cluster.proxy) : isQueen)) errors.push(request.url());
     });
     await use(page);
     expect(errors).toEqual([]);

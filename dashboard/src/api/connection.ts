@@ -17,8 +17,10 @@ const MAX_LAG_ENTRIES = 100;
 const TOKEN_KEY = "antfarm-token";
 const ROLES: TokenRole[] = ["read", "submit", "operate"];
 
+/** The base URL that served the page. Behind a proxy, it may have a path. */
+export const home = location.origin + location.pathname.replace(/\/+$/, "");
 /** The base URL of the queen in use. */
-export const server = signal(location.origin);
+export const server = signal(home);
 export const overview = signal<Overview | undefined>(undefined);
 export const token = signal(sessionStorage.getItem(TOKEN_KEY) ?? "");
 /** Why a login is needed: the empty string if no token was sent. */
@@ -34,16 +36,18 @@ const pending = new Map<string, number>();
 let current = { healthy: true, responseMs: 0, left: new AbortController() };
 let troubleSince: number | undefined;
 let respondedAt = -Infinity;
+/** Whether `home` is a member's own address. If not, the page uses no other, and any queen may get each request. */
+let isDirect = false;
 
 /** Whether the token allows what needs this role. */
 export function may(needed: TokenRole): boolean {
   return role.value !== undefined && ROLES.indexOf(role.value) >= ROLES.indexOf(needed);
 }
 
-/** Whether the queen in use has applied nearly everything that is committed. */
+/** Whether the next request goes to a queen that has applied nearly everything that is committed. */
 export function isCaughtUp(): boolean {
   const own = overview.peek()?.members.find(({ id }) => id === overview.peek()?.member);
-  return (own?.lag_entries ?? Infinity) <= MAX_LAG_ENTRIES;
+  return isDirect && (own?.lag_entries ?? Infinity) <= MAX_LAG_ENTRIES;
 }
 
 export function authorization(): Record<string, string> {
@@ -84,8 +88,8 @@ function poll(): void {
 }
 
 function askAll(): void {
-  const members = overview.value?.members.map((member) => member.url) ?? [];
-  for (const url of new Set([server.value, location.origin, ...members])) void ask(url);
+  const members = isDirect ? (overview.value?.members.map((member) => member.url) ?? []) : [];
+  for (const url of new Set([server.value, home, ...members])) void ask(url);
 }
 
 function markUnhealthy(): void {
@@ -126,6 +130,7 @@ function deny(detail: string): void {
 function accept(url: string, answer: Overview, responseMs: number): void {
   const hasLeader = answer.leader != null;
   const wasSilent = performance.now() - respondedAt > STALE_AFTER_MS;
+  isDirect ||= answer.members.some((member) => canonical(member.url) === canonical(home));
   if (url !== server.value) {
     // A queen without a leader is better only than one that does not respond.
     if (current.healthy || !(hasLeader || wasSilent)) return;
@@ -135,7 +140,8 @@ function accept(url: string, answer: Overview, responseMs: number): void {
   respondedAt = performance.now();
   batch(() => {
     server.value = url;
-    overview.value = answer;
+    // A load balancer may alternate between an isolated queen and the others.
+    if (isDirect || hasLeader || status.value !== "live" || !overview.value) overview.value = answer;
     if (!hasLeader) return;
     status.value = "live";
     liveAt.value = Date.now();
@@ -143,4 +149,10 @@ function accept(url: string, answer: Overview, responseMs: number): void {
   current.responseMs = responseMs;
   if (hasLeader) [current.healthy, troubleSince] = [true, undefined];
   else markUnhealthy();
+}
+
+/** Removes the differences between two URLs of the same queen that its check of `Origin` also ignores. */
+function canonical(url: string): string {
+  const address = url.toLowerCase().replace(/:(80|443)$/, "");
+  return address.replace(/\/\/(127\.[\d.]+|\[::1\])(?=:|$)/, "//localhost");
 }

@@ -169,6 +169,9 @@ impl ConfigText {
             .map_err(|why| self.invalid_error(&self.locate(&why)))?;
         let (config, options) = (config.resolved_in(&self.directory()), options.resolved_in(&self.directory()));
         config.check_with_options(&options).map_err(|why| self.invalid_forager(why))?;
+        if let Some(ca) = options.proxy.as_ref().and_then(|proxy| proxy.ca.as_deref()) {
+            antfarm_tls::Trust::load(Some(ca)).map_err(|why| self.invalid_error(&why))?;
+        }
         if let Some(files) = options.tls_files() {
             let (cluster, identity) =
                 (config.cluster_id.as_ref().map(Name::as_str), Identity::Forager(config.name.to_string()));

@@ -83,6 +83,7 @@ lay_out() {
   "$binary" completions fish > "$share/fish/vendor_completions.d/antfarm.fish"
   "$binary" man --quiet "$share/man/man1"
   gzip -9 --no-name "$share"/man/man1/*
+  install -D -m 0644 -t "$share/antfarm" deploy/nginx.conf
   install -D -m 0644 -t "$share/antfarm/monitoring" deploy/monitoring/{alerts.yml,dashboard.json,prometheus.yml}
   install -D -m 0644 -t "$doc" README.md CHANGELOG.md LICENSE-APACHE LICENSE-MIT
   install -D -m 0644 -t "$doc/docs" docs/*.md

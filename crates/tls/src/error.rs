@@ -67,17 +67,12 @@ pub enum LoadError {
 }
 
 impl LoadError {
-    /// Whether the error can disappear by itself: once the clock is set, a volume is mounted or a renewal is complete.
+    /// Whether the error can disappear without a change to the files, once the clock is set.
     #[doc(hidden)]
     pub fn is_transient(&self) -> bool {
         use CertificateError::{Expired, ExpiredContext, NotValidYet, NotValidYetContext};
-        if let Self::Invalid { error: rustls::Error::InvalidCertificate(error), .. } = self {
-            return matches!(error, Expired | ExpiredContext { .. } | NotValidYet | NotValidYetContext { .. });
-        }
-        if let Self::NoCertificate(path) | Self::NoKey(path) = self {
-            return path.metadata().is_ok_and(|file| file.len() == 0); // created, but not written yet
-        }
-        matches!(self, Self::Read { .. } | Self::KeyMismatch { .. })
+        let Self::Invalid { error: rustls::Error::InvalidCertificate(error), .. } = self else { return false };
+        matches!(error, Expired | ExpiredContext { .. } | NotValidYet | NotValidYetContext { .. })
     }
 }
 

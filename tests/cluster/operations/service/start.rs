@@ -1,4 +1,4 @@
-//! The conditions in which a service starts: a wrong clock, late files and a system user's environment.
+//! The conditions in which a service starts: a wrong clock and a system user's environment.
 
 use std::fs;
 use std::time::{Duration, UNIX_EPOCH};
@@ -43,9 +43,9 @@ fn tls_errors_that_time_can_heal_do_not_give_the_status_that_prevents_restarts()
         issue(&identity, now - 2 * DAY);
         exits(1, "expired");
         scratch.write("key.pem", &ca.key);
-        exits(1, "does not belong");
+        exits(2, "does not belong");
         fs::remove_file(scratch.path("key.pem")).expect("it exists");
-        exits(1, "cannot read");
+        exits(2, "cannot read");
         issue(&Identity::Queen(9), now);
         exits(2, "but the configuration is for");
     }

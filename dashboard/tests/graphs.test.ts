@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { expect } from "@playwright/test";
-import { confirm, expectAccessible, test, until, workflow } from "./cluster";
+import { confirm, expectAccessible, test, workflow } from "./cluster";
 import { submitAndWatch } from "./main-path";
 
 test("a submitted graph is watched while it runs, with its live log", async ({ page, cluster }) => {

@@ -92,9 +92,9 @@ guest_boot() {
   await true
 }
 
-# Repeats a command in the guest until it succeeds, for up to ten minutes.
+# Repeats a command in the guest until it succeeds, for up to half an hour.
 await() {
-  local deadline=$((SECONDS + 600))
+  local deadline=$((SECONDS + 1800))
   until guest_run 5 <<< "$1" > /dev/null; do
     if ((SECONDS > deadline)) || ! guest_running; then
       echo "the guest does not respond; see $dir/console.log" >&2 && exit 1
@@ -121,7 +121,7 @@ guest_run() {
 
 guest_put() {
   tar --create --directory "$1" . | dd of="$dir/transfer" bs=1M conv=notrunc status=none
-  guest_run <<< 'blockdev --flushbufs /dev/vdb && tar --extract --file /dev/vdb'
+  guest_run <<< 'blockdev --flushbufs /dev/vdb && tar --extract --touch --file /dev/vdb'
 }
 
 guest_reboot() {

@@ -189,6 +189,10 @@ impl<'a> Trial<'a> {
             Err(ClientError::Refused(problem)) if problem.problem_type() == ProblemType::Conflict => {
                 return Err(Unconfirmed(problem.to_string()).into());
             }
+            // On a busy host, the fault can begin before the queen has sent its response.
+            Err(ClientError::OutcomeUnknown(_)) => {
+                return Err(Unconfirmed(format!("queen {} did not acknowledge the fault", queen.member)).into());
+            }
             fault => fault.with_context(|| format!("queen {} did not accept the fault", queen.member))?,
         };
         let label = if kind == FaultKind::DelayCanaries {

@@ -172,7 +172,7 @@ impl Operator<'_> {
         let switch = |maintenance| {
             self.plane.shell(&format!(
                 "{UPGRADE} --no-hooks --set queens.maintenance={maintenance}
-                 kubectl delete pods --selector app.kubernetes.io/instance=ants,app.kubernetes.io/component=queen
+                 kubectl delete pods --wait=false -l app.kubernetes.io/instance=ants,app.kubernetes.io/component=queen
                  kubectl rollout status statefulset/ants-queen"
             ))
         };

@@ -225,8 +225,17 @@ impl Operator<'_> {
         output(Command::new("nsenter").args(prefix).args(["sh", "-c", line]))
     }
 
+    /// kubectl's own wait can mistake a recreated object for the deleted one, and then never ends.
     fn delete_with_volume(&self, pod: &str) {
-        self.plane.shell(&format!("kubectl delete pvc/data-{pod} pod/{pod}"));
+        let both = format!("pvc/data-{pod} pod/{pod}");
+        let list = format!("kubectl get {both} --ignore-not-found --no-headers -o custom-columns=:metadata.uid");
+        let old = self.plane.shell(&list);
+        self.plane.shell(&format!("kubectl delete --wait=false {both}"));
+        wait_until("the pod and its volume to be deleted", TIMEOUT, || {
+            let current = self.plane.shell(&list);
+            ensure!(!old.split_whitespace().any(|uid| current.contains(uid)), "{current}");
+            Ok(())
+        });
     }
 
     /// The distinct values of a field of the ready queens' pods.

@@ -135,6 +135,7 @@ fn a_spare_takes_the_place_of_a_dead_voter_and_the_cluster_survives_a_second_fai
     cluster.queen(3).kill();
     await_status(&cluster, 0, "1 more failure (spares: 0");
     cluster.queen(2).kill();
+    assert_ne!(cluster.queen(1).status().expect("it responds")["redundancy"]["failure_tolerance"], 1);
     run_graph(&cluster, "after");
     wait_until("the metric to fall", GRAPH_TIMEOUT, || {
         ensure!(spare.metric("antfarm_failure_tolerance")? < 1.0, "it is unchanged");

@@ -35,6 +35,11 @@ pub(crate) async fn show(api: Api, Params(query): Params<ClusterQuery>) -> Respo
         api.shared.replica.read(|state| (ByClass::new(|class| state.ready_count(class)), state.open_count() as u64));
     let leader =
         members.iter().find(|member| member.role() == Role::Leader && member.reachable).map(|member| member.id);
+    // The polls above notice a dead queen before Raft's pings do.
+    let mut redundancy = api.shared.redundancy();
+    let voters = || members.iter().filter(|member| member.voter);
+    let by_polls = voters().filter(|voter| voter.reachable).count().saturating_sub(voters().count() / 2 + 1);
+    redundancy.failure_tolerance = redundancy.failure_tolerance.map(|by_pings| by_pings.min(by_polls as u64));
     let view = ClusterView {
         cluster_id: api.shared.config.cluster_id.to_string(),
         leader,
@@ -51,7 +56,7 @@ pub(crate) async fn show(api: Api, Params(query): Params<ClusterQuery>) -> Respo
     let cluster_uid = api.shared.replica.cluster_uid().borrow().map(|uid| uid.to_string());
     let restore_base = api.shared.replica.restore_base();
     let status = ClusterStatus { cluster: view, cluster_uid, restore_base, feature_level, versions, alarms, settings };
-    Json(ClusterDetails { status, redundancy: Some(api.shared.redundancy()) }).into_response()
+    Json(ClusterDetails { status, redundancy: Some(redundancy) }).into_response()
 }
 
 pub(crate) async fn position(api: Api, _: NoQuery) -> Json<PositionView> {

@@ -199,6 +199,7 @@ pub fn load_authority(chain: &Path, key: &Path) -> anyhow::Result<Authority> {
 fn read_ca_file(path: &Path) -> anyhow::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     match fs::File::open(path).and_then(|file| file.take(MAX_CA_BYTES + 1).read_to_end(&mut bytes)) {
+        Ok(0) => Err(Stop::usage(format!("{} is empty; if it is a pipe, its command failed", path.display()))),
         Ok(length) if length as u64 <= MAX_CA_BYTES => Ok(bytes),
         Ok(_) => Err(Stop::usage(format!("{} is larger than {} MiB", path.display(), MAX_CA_BYTES >> 20))),
         Err(why) => Err(Stop::usage(format!("cannot read {}: {why}", path.display()))),

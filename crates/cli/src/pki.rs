@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use antfarm_cli_support::cluster_dir::load_authority;
 use antfarm_model::Span;
-use antfarm_tls::Authority;
+use antfarm_tls::{Authority, Certificate};
 use clap::{Args, Subcommand};
 
 pub(crate) use init::Init;
@@ -71,8 +71,13 @@ struct ExternalCa {
 }
 
 impl ExternalCa {
-    fn load(&self) -> anyhow::Result<Option<Authority>> {
-        self.ca_cert.as_ref().zip(self.ca_key.as_ref()).map(|(cert, key)| load_authority(cert, key)).transpose()
+    fn load(&self, console: &Console) -> anyhow::Result<Option<Authority>> {
+        let Some((cert, key)) = self.ca_cert.as_ref().zip(self.ca_key.as_ref()) else { return Ok(None) };
+        let authority = load_authority(cert, key)?;
+        if Certificate::from_pem(authority.root().as_bytes()).is_some_and(|last| !last.names_issuer(&last)) {
+            console.notice("--ca-cert does not end with a root, which clients such as nginx and Python need in ca.pem");
+        }
+        Ok(Some(authority))
     }
 }
 

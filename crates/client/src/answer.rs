@@ -51,9 +51,19 @@ impl Answer {
             r#type: "about:blank".to_owned(),
             title: self.status.to_string(),
             status: self.status.as_u16(),
-            detail: self.text().chars().take(MAX_QUOTE).map(|c| if c.is_whitespace() { ' ' } else { c }).collect(),
+            detail: self.describe_foreign_body(),
             faults: Vec::new(),
         })
+    }
+
+    fn describe_foreign_body(&self) -> String {
+        if self.body.trim_ascii_start().starts_with(b"<") {
+            let Self { server, status, .. } = self;
+            return format!(
+                "{server} returned a web page ({status}); check the URL's scheme and path, and the proxy's log"
+            );
+        }
+        self.text().chars().take(MAX_QUOTE).map(|c| if c.is_whitespace() { ' ' } else { c }).collect()
     }
 
     /// Describes a 502, 503 or 504 that came from a proxy instead of a queen. For a write, every 5xx status counts,

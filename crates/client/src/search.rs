@@ -293,6 +293,13 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
+    async fn the_error_page_of_a_proxy_is_described_instead_of_printed() {
+        let client = MockQueens::default().respond("a:1", MockResponse::new(404, "", "<html>")).client();
+        let error = client.ask(&Ask::read("/v1/graphs")).await.expect_err("it is refused").to_string();
+        assert!(error.contains("a:1 returned a web page (404 Not Found)") && !error.contains('<'), "{error}");
+    }
+
+    #[tokio::test(start_paused = true)]
     async fn a_request_that_a_load_balancer_gave_to_a_silent_queen_is_sent_to_the_balancer_again() {
         let mock = MockQueens::default().respond("a:1", MockResponse::no_response());
         let mock = mock.respond("a:1", MockResponse::new(200, "", ""));

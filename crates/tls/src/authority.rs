@@ -58,7 +58,7 @@ pub enum AuthorityError {
     )]
     NoKey,
     /// The key does not match the certificate.
-    #[error("the CA key does not belong to the first CA certificate")]
+    #[error("the CA key does not belong to the first CA certificate; the signing CA must come first")]
     KeyMismatch,
     /// The CA has expired.
     #[error("the CA certificate has expired; replace it with `antfarm pki rotate-ca`")]

@@ -17,6 +17,9 @@
 {{- if and (eq (int .queens.founders) 1) (gt (int .queens.replicas) 1) }}
   {{- fail "a single founder would start a new cluster after losing its volume; restore a backup into a cluster of three" }}
 {{- end }}
+{{- if eq (int .ports.http) (int .ports.raft) }}
+  {{- fail "ports.http and ports.raft must differ" }}
+{{- end }}
 {{- range $section, $store := pick . "store" "backup" }}
   {{- if eq (hasPrefix "file://" $store.url) (empty $store.claim) }}
     {{- fail (printf "%s.claim and a file:// URL in %s.url need each other" $section $section) }}

@@ -35,6 +35,7 @@ fn values_that_cannot_work_are_refused_with_their_cause() {
         ("--set=queens.replicas=2", "at least 3"),
         ("--set=queens.replicas=5", "--queen-pods 5"),
         ("--set=queens.founders=1", "single founder"),
+        ("--set=ports.http=7201", "must differ"),
         ("--set=store.url=file:///srv", "store.claim"),
         ("--set=drills.schedule=@weekly", "drills.enabled"),
         ("--set=monitoring.enabled=true", "monitoring.tokenSecret"),

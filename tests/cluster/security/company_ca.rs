@@ -61,6 +61,9 @@ fn a_ca_key_is_accepted_in_the_usual_formats_and_an_encrypted_one_through_a_pipe
         ("openssl pkey -in rsa.key -aes256 -passout pass:word", "openssl pkcs12 -export -inkey rsa.key -in rsa.pem");
     for (cert, key, status, text) in [
         ("<(openssl x509 -in rsa.pem -outform DER)", r"printf '\xef\xbb\xbf'; sed 's/$/\r/' rsa.key", 0, ": OK"),
+        ("rsa.pem", "cat rsa.key", 0, "does not end with a root"),
+        ("rsa.chain", "cat rsa.key", 0, "the CA expires before"),
+        ("rsa.chain", "false", 2, "is empty"),
         ("rsa.chain", encrypt, 2, "is encrypted"),
         ("rsa.chain", &format!("{encrypt} -traditional"), 2, "is encrypted"),
         ("rsa.chain", &format!("{encrypt} | openssl pkey -passin pass:word"), 0, ": OK"),

@@ -44,6 +44,7 @@ fn cluster_init_writes_valid_host_configurations_and_keeps_secret_files_private(
     assert_reports(&scratch, "cluster init --queen a:7101 --out new", 2, "without a scheme or port");
     assert_reports(&scratch, "config check queen it's/10.0.0.2/queen.toml --set auth={}", 2, "auth.enabled is not set");
     assert_reports(&scratch, "config check forager it's/f/forager.toml --set name=g", 2, "belongs to forager f");
+    assert_reports(&scratch, "config check forager it's/f/forager.toml --set allow_shel=true", 2, "mean \"allow_shell");
     assert!(!scratch.path("new").exists());
     let moved = "--set initial_members=[{id=2,http='q:1',raft='q:2'}]";
     assert_reports(

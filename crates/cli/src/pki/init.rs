@@ -5,7 +5,7 @@ use std::fs::{self, DirBuilder, Permissions};
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 
-use antfarm_cli_support::cluster_dir::{ClusterDir, quoted, secure_queen};
+use antfarm_cli_support::cluster_dir::{ClusterDir, now, quoted, secure_queen};
 use antfarm_env::Identity;
 use antfarm_model::{MemberId, Name};
 use antfarm_queen::{InitialMember, QueenOptions};
@@ -79,7 +79,7 @@ impl Init {
     fn write(&self, release: Option<&Release>, console: &Console) -> anyhow::Result<Exit> {
         self.check()?;
         let store = self.store.config()?;
-        let external = self.external.load()?;
+        let external = self.external.load(console)?;
         if let Some(authority) = &external {
             self.check_external(authority, console)?;
         }
@@ -126,7 +126,11 @@ impl Init {
             console.info("warning: a cluster of fewer than three queens stops when one fails");
         }
         if let Some(release) = release {
-            console.hint(&format!("next: {}\nthen: {}", release.export(&dir)?, release.install_command(&dir)));
+            console.hint(&format!(
+                "create the namespace, then: {}\nthen: {}",
+                release.export(&dir)?,
+                release.install_command(&dir)
+            ));
             return Ok(Exit::Done);
         }
         console.hint(&store::next_steps(store.as_ref()));
@@ -163,6 +167,11 @@ impl Init {
         let queen = |(host, id): (&String, u64)| Daemon { host: host.clone(), identity: Identity::Queen(id) };
         let queens: Vec<Daemon> = self.queen.iter().zip(1..).map(queen).collect();
         names::check(&queens, &ClusterDir(self.out.clone()), (authority, &self.name), &self.certificates.san, console)?;
+        if authority.certificate().validity.not_after
+            < now().saturating_add_unsigned(self.certificates.valid_for.as_secs())
+        {
+            console.notice("the CA expires before --valid-for ends, and the certificates expire with it");
+        }
         if self.name.as_str() == DEFAULT_NAME {
             console
                 .notice("clusters with the same CA and name accept each other's certificates; choose a unique --name");

@@ -71,7 +71,7 @@ pub(super) fn check(
     }
     if !omitted.is_empty() {
         console.notice(&format!(
-            "the CA's name constraints do not permit {}, so clients must use the queens' other names",
+            "the CA's name constraints do not permit {}, so clients and proxies must use other names; --san adds one",
             Vec::from_iter(omitted).join(" or ")
         ));
     }

@@ -47,7 +47,7 @@ impl RotateCa {
                     "a rotation is in progress; run `antfarm pki issue --all`, then `antfarm pki rotate-ca --finish`",
                 ));
             }
-            let external = self.external.load()?;
+            let external = self.external.load(console)?;
             if let Some(authority) = &external {
                 names::check(&inventory.daemons, dir, (authority, &inventory.cluster), &[], console)?;
             }

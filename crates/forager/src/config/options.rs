@@ -159,7 +159,8 @@ impl ForagerConfig {
             *address = address.trim_start_matches("https://").to_owned();
         }
         // Parse the original text when possible, because errors from a parsed table have no line numbers.
-        let config: Self = if has_options { table.try_into().map_err(invalid)? } else { Self::parse(text)? };
+        let config = if has_options { table.try_into().map_err(invalid) } else { Self::parse(text) };
+        let config: Self = config.map_err(with_option_keys)?;
         let is_canary = config.name.as_str().starts_with("drill-");
         if options.tls.as_ref().is_some_and(|tls| tls.cert.is_some() || !is_canary) && options.tls_files().is_none() {
             return Err(ConfigError::Toml("[tls] needs `ca`, `cert` and `key`".to_owned()));
@@ -185,6 +186,13 @@ impl ForagerConfig {
             }
         }
         options.store.iter().try_for_each(StoreConfig::check).map_err(|error| ConfigError::Toml(error.to_string()))
+    }
+
+    /// Completes the list of top-level keys in serde's error for an unknown one. It knows only those of [`ForagerConfig`].
+    fn with_option_keys(error: ConfigError) -> ConfigError {
+        const LAST_KEYS: &str = "`labels`, `tools`";
+        let ConfigError::Toml(message) = error else { return error };
+        ConfigError::Toml(message.replace(LAST_KEYS, &format!("{LAST_KEYS}, `{}`", KEYS.join("`, `"))))
     }
 
     /// Returns an error message for each key under `[tools]` that belongs elsewhere, so that all can be reported
@@ -218,6 +226,13 @@ impl ForagerConfig {
         }
         Ok(table.to_string())
     }
+}
+
+/// Completes the list of top-level keys in serde's error for an unknown one. It knows only those of [`ForagerConfig`].
+fn with_option_keys(error: ConfigError) -> ConfigError {
+    const LAST_KEYS: &str = "`labels`, `tools`";
+    let ConfigError::Toml(message) = error else { return error };
+    ConfigError::Toml(message.replace(LAST_KEYS, &format!("{LAST_KEYS}, `{}`", KEYS.join("`, `"))))
 }
 
 /// Returns an error message for each key under `[tools]` that belongs elsewhere. Such keys typically come from

@@ -30,7 +30,8 @@ const MAX_REPLY_BYTES: u64 = 1 << 20;
 /// Reload a forager on this machine
 ///
 /// The forager checks its configuration, and then executes the installed binary with the same process id. Its programs
-/// keep running. If the configuration is invalid, nothing changes. Run this as the forager's user or as root.
+/// keep running. If the configuration is invalid, nothing changes. The check contacts no queen. Run this as the
+/// forager's user or as root.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../../help/forager-reload.txt"))]
 pub(super) struct Reload {

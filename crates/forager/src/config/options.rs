@@ -188,13 +188,6 @@ impl ForagerConfig {
         options.store.iter().try_for_each(StoreConfig::check).map_err(|error| ConfigError::Toml(error.to_string()))
     }
 
-    /// Completes the list of top-level keys in serde's error for an unknown one. It knows only those of [`ForagerConfig`].
-    fn with_option_keys(error: ConfigError) -> ConfigError {
-        const LAST_KEYS: &str = "`labels`, `tools`";
-        let ConfigError::Toml(message) = error else { return error };
-        ConfigError::Toml(message.replace(LAST_KEYS, &format!("{LAST_KEYS}, `{}`", KEYS.join("`, `"))))
-    }
-
     /// Returns an error message for each key under `[tools]` that belongs elsewhere, so that all can be reported
     /// together.
     #[doc(hidden)]

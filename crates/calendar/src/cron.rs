@@ -6,6 +6,7 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
 use crate::InvalidCalendar;
+use crate::field::{FIELDS, Field};
 
 const MAX_EXPRESSION_BYTES: usize = 256;
 
@@ -15,15 +16,6 @@ const YEARS: &str = "1970-2200";
 /// 2100-01-01. An expression must match between this date and the end of [`YEARS`], so its validity does not depend on
 /// the current time.
 const PROBE: Timestamp = Timestamp::constant(4_102_444_800, 0);
-
-const FIELDS: [(&str, &str); 6] = [
-    ("second", "0-59"),
-    ("minute", "0-59"),
-    ("hour", "0-23"),
-    ("day of month", "1-31"),
-    ("month", "1-12 or JAN-DEC"),
-    ("day of week", "0-7 or SUN-SAT"),
-];
 
 /// Parses a cron expression. Fails if the expression is malformed or never matches in `zone`.
 pub(crate) fn parse(expression: &str, zone: &TimeZone) -> Result<Cron, InvalidCalendar> {
@@ -60,7 +52,7 @@ fn read(expression: &str) -> Result<Cron, String> {
     };
     // Reject a step larger than its field's range. Cron restarts its count every minute, hour or day, so `*/90` in the
     // minute field would run hourly.
-    for ((field, (name, _)), size) in fields.into_iter().zip(FIELDS).zip([60, 60, 24]) {
+    for (field, Field { name, size, .. }) in fields.into_iter().zip(FIELDS).take(3) {
         if field.strip_prefix("*/").and_then(|step| step.parse::<u32>().ok()).is_some_and(|step| step > size) {
             return Err(format!("the step of the {name} must be at most {size}; for a longer interval, use every"));
         }
@@ -76,13 +68,19 @@ fn parse_fields(fields: [&str; 6]) -> Result<Cron, CronError> {
         .dom_and_dow(day || weekday)
         // Accepts `5/15`, as most implementations do.
         .sloppy_ranges(true);
-    parser.build().parse(&format!("{} {YEARS}", fields.join(" ")))
+    parser.build().parse(&format!("{} {YEARS}", basic(&fields)))
+}
+
+/// Joins five or six fields, in the spelling that the parser accepts.
+pub(crate) fn basic(fields: &[&str]) -> String {
+    let known = FIELDS.iter().skip(FIELDS.len().saturating_sub(fields.len()));
+    known.zip(fields).map(|(field, text)| field.basic(text)).collect::<Vec<_>>().join(" ")
 }
 
 /// Builds an error message that names the first invalid field. The parser's errors omit the field, so each field is
 /// parsed alone.
 fn wrong_field(fields: [&str; 6]) -> Option<String> {
-    FIELDS.into_iter().enumerate().find_map(|(index, (name, range))| {
+    FIELDS.into_iter().enumerate().find_map(|(index, Field { name, range, .. })| {
         let mut alone = ["*"; 6];
         alone[index] = fields[index];
         let reason = reason(parse_fields(alone).err()?);

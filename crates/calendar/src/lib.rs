@@ -8,16 +8,20 @@
 
 mod bounds;
 mod cron;
+mod field;
 #[cfg(test)]
 mod fuzz;
 #[cfg(test)]
 mod tests;
+mod warnings;
 mod zone;
 
 use antfarm_model::{Schedule, ScheduledTime, Span, Timing, WallTime};
 use croner::Cron;
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, ZonedDateTime};
+
+pub use warnings::warnings;
 
 /// The release of the IANA time zone database that is compiled in, such as `2026a`.
 pub fn tzdb_version() -> &'static str {
@@ -29,6 +33,14 @@ pub fn tzdb_version() -> &'static str {
 pub fn next_time(timing: &Timing, timezone: &str, now: WallTime) -> Result<ScheduledTime, (&'static str, String)> {
     let calendar = Calendar::new(timing, timezone).map_err(|error| (error.field(), error.to_string()))?;
     Ok(calendar.next_after(now).unwrap_or_else(|| calendar.localize(now)))
+}
+
+/// Rewrites a valid cron expression without full names and ranges that wrap, which Antfarm 0.1.1 cannot parse. Returns
+/// `None` if the timing has neither.
+pub fn basic_spelling(timing: &Timing) -> Option<String> {
+    let Timing::Cron(expression) = timing else { return None };
+    let fields: Vec<&str> = expression.split_whitespace().collect();
+    Some(cron::basic(&fields)).filter(|basic| *basic != fields.join(" "))
 }
 
 /// The times of one schedule. All of them are whole seconds.

@@ -110,9 +110,9 @@ fn an_invalid_cron_expression_interval_or_time_zone_is_reported_with_its_field_a
         "* * * *",
         "0 0 0 * * * 2030",
         "60 * * * *",
-        "0 22-2 * * *",
+        "0 24-2 * * *",
         "*/0 * * * *",
-        "0 0 * * monday",
+        "0 0 * * mondays",
         "0 0 30 2 *",
         "* 2 * 3 0L",
         "@reboot",
@@ -130,9 +130,9 @@ fn an_invalid_cron_expression_interval_or_time_zone_is_reported_with_its_field_a
         cron: invalid cron expression "* * * *": expected 5 fields (minute, hour, day of month, month, day of week) or 6 with seconds first, not 4
         cron: invalid cron expression "0 0 0 * * * 2030": expected 5 fields (minute, hour, day of month, month, day of week) or 6 with seconds first, not 7
         cron: invalid cron expression "60 * * * *": the minute (0-59) cannot be "60": number out of bounds
-        cron: invalid cron expression "0 22-2 * * *": the hour (0-23) cannot be "22-2": range out of bounds
+        cron: invalid cron expression "0 24-2 * * *": the hour (0-23) cannot be "24-2": range out of bounds
         cron: invalid cron expression "*/0 * * * *": the minute (0-59) cannot be "*/0": step cannot be zero
-        cron: invalid cron expression "0 0 * * monday": the day of week (0-7 or SUN-SAT) cannot be "monday": unknown name or character
+        cron: invalid cron expression "0 0 * * mondays": the day of week (0-7 or SUN-SAT) cannot be "mondays": unknown name or character
         cron: the cron expression "0 0 30 2 *" never matches
         cron: the cron expression "* 2 * 3 0L" never matches
         cron: invalid cron expression "@reboot": expected @hourly, @daily, @midnight, @weekly, @monthly, @yearly or @annually
@@ -166,4 +166,88 @@ fn range_bounds_use_the_schedules_time_zone_unless_they_have_an_offset() {
     for text in ["2027-02-30", "01/02/2027", "2027-10-31T02:30[Asia/Tokyo]", "1969-01-01"] {
         assert!(calendar.start_of(text).is_err(), "{text}");
     }
+}
+
+#[test]
+fn full_names_and_ranges_that_wrap_have_the_times_of_their_basic_spelling() {
+    for (written, basic) in [
+        ("0 9 * January,MAY-july Monday-friday", "0 9 * Jan,MAY-jul Mon-fri"),
+        ("0 9 * * tuesday#2,saturday-sunday", "0 9 * * tue#2,sat-sun"),
+        ("58-1 50-10/7 22-2 * * *", "58,59,0,1 50,57,4 22,23,0,1,2 * * *"),
+        ("0 0 30-2,15 november-feb *", "0 0 30,31,1,2,15 11,12,1,2 *"),
+        ("0 0 * * fri-tue/2", "0 0 * * 5,0,2"),
+        ("0 0 * * 6-0,7-1", "0 0 * * 6,0,0,1"),
+    ] {
+        assert_eq!(basic_spelling(&cron(written)).as_deref(), Some(basic));
+        assert_eq!(basic_spelling(&cron(basic)), None);
+        let times =
+            |text| Calendar::new(&cron(text), "UTC").expect(text).times_after(WallTime(0)).take(70).collect::<Vec<_>>();
+        assert_eq!(times(written), times(basic));
+    }
+}
+
+#[test]
+fn a_timing_or_zone_that_is_probably_not_meant_gets_a_suggestion() {
+    let expressions = [
+        "0 0 12 ? * 2",
+        "0 0 12 ? * 6#3",
+        "0 0 */45 * *",
+        "0 0 1 */13 *",
+        "0-59/90 * * * *",
+        "*/45 * * * *",
+        "0 0 */14 * *",
+        "* 2 * * *",
+        "* */5 * * * *",
+        "0 0 8-14 * tue",
+        "0 0 31 * *",
+    ];
+    let others = [
+        (cron("@daily"), "est"),
+        (cron("@daily"), "Etc/GMT+5"),
+        (Timing::Every(Span::from_secs(86_400)), "Asia/Tokyo"),
+    ];
+    let mut text = String::new();
+    for (timing, zone) in expressions.map(|text| (cron(text), "UTC")).into_iter().chain(others) {
+        Calendar::new(&timing, zone).expect("a valid timing");
+        let [warning] = &warnings(&timing, zone, WallTime(0))[..] else { panic!("{timing:?} in {zone}") };
+        writeln!(text, "{warning}").expect("a string accepts text");
+    }
+    expect![[r#"
+        cron: day of week 2 is Tuesday here, but Monday in Quartz; write a name, such as Mon or Tue
+        cron: day of week 6 is Saturday here, but Friday in Quartz; write a name, such as Fri or Sat
+        cron: the step of "*/45" exceeds its range, so it matches only day of month 1; for a longer interval, use every
+        cron: the step of "*/13" exceeds its range, so it matches only month 1; for a longer interval, use every
+        cron: the step of "0-59/90" exceeds its range, so it matches only minute 0; for a longer interval, use every
+        cron: "*/45" matches minute 0,45 and then restarts; for even intervals use every, or else list the values
+        cron: "*/14" matches day of month 1,15,29 and then restarts; for even intervals use every, or else list the values
+        cron: runs 60 times in each matching hour; write 0 as the minute to run once, or 0-59 to keep that
+        cron: runs 60 times in each matching minute; write 0 as the second to run once, or 0-59 to keep that
+        cron: runs on days 8-14 and also on every day of week tue; for one such day a month, write * and tue#2
+        cron: skips months without a day 31; write L for the last day, or 1-12 as the month to keep that
+        timezone: EST has no daylight saving; did you mean "America/New_York"? For the fixed offset, write "America/Panama"
+        timezone: Etc/GMT+5 is UTC-5, not UTC+5; name a city instead, as in "Europe/Berlin"
+        every: runs at midnight UTC, not at midnight in Asia/Tokyo; for a local time, use cron, as in "0 0 * * *"
+    "#]].assert_eq(&text);
+}
+
+#[test]
+fn ordinary_timings_get_no_warning() {
+    for text in [
+        "* * * * * *",
+        "* 9-17 * * 1-5",
+        "*/15 22-2 * * fri-mon",
+        "*/60 */24 */2 */12 *",
+        "5/20 0-23/7 * * *",
+        "0-59 2 31 1-12 *",
+        "0 0 12 ? * MON#2",
+        "0 0 12 ? * 0-4",
+        "0 0 12 * * 2",
+        "0 0 13 * fri",
+        "0 0 1-7 * *",
+        "0 0 L * *",
+        "@weekly",
+    ] {
+        assert_eq!(warnings(&cron(text), "America/New_York", WallTime(0)), [], "{text}");
+    }
+    assert_eq!(warnings(&Timing::Every(Span::from_secs(86_400)), "Etc/GMT+0", WallTime(0)), []);
 }

@@ -307,6 +307,22 @@ fn accepted_graphs_with_files_pass_the_soundness_check() {
 }
 
 #[test]
+fn any_command_or_argument_gets_a_bounded_number_of_warnings() {
+    let read = |bytes: &[u8]| {
+        let text = std::str::from_utf8(bytes).ok()?;
+        let node = serde_json::json!({"run": text, "for_each": [1], "args": {"FILE": text}});
+        let graph = serde_json::json!({"id": "g", "params": {"date": "x"}, "nodes": {"a": node}}).to_string();
+        document::read_graph_with_warnings(graph.as_bytes(), &Limits::default(), &document::ReadOptions::default()).ok()
+    };
+    Target::new(CRATE_DIR, "any_command_or_argument_gets_a_bounded_number_of_warnings")
+        .sample("cat <<'E' | x\na\nE\ncase \"$(a | b)\" in c|d) echo ${FIEL} $((1|2)) `e` {{ dat }};; esac & # f")
+        .tokens(&["$", "(", ")", "{{", "}}", "'", "\"", "\\", "|", "&", "<<", "\n", ";;", "#!", "item", "\u{e9}"])
+        .takes(256) // each `a;` (2 bytes) needs a command and a list of words
+        .beside(ERRORS_BYTES)
+        .run(read, |_, (_, warnings)| assert!(warnings.len() <= GraphDefinition::MAX_WARNINGS));
+}
+
+#[test]
 fn indexed_pointer_lookups_agree_with_a_scan() {
     let index = |bytes: &[u8]| {
         let (pointer, json) = std::str::from_utf8(bytes).ok()?.split_once('\n')?;

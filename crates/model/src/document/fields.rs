@@ -8,7 +8,7 @@ use super::{Value, suggestion};
 
 /// Other schedulers' names for Antfarm's fields, used for "did you mean" suggestions.
 const SYNONYMS: [(&[&str], &str); 10] = [
-    (&["depends_on", "needs", "dependencies"], "after"),
+    (&["depends", "depends_on", "dependsOn", "needs", "dependencies"], "after"),
     (&["env", "environment"], "args"),
     (&["command", "script"], "run"),
     (&["with_items", "matrix"], "for_each"),

@@ -14,17 +14,19 @@ mod node;
 mod reference;
 mod requires;
 pub(super) mod run;
+mod shell;
 
 use super::errors::Errors;
 use super::fields::Fields;
 use super::path::Path;
 use super::place::{Place, parsed};
-use super::{MAX_LIMIT, ReadOptions, Tree, expansion, read};
+use super::{MAX_LIMIT, ReadOptions, Tree, expansion, lint, read};
 use crate::{ContentDigest, Fault, GraphDefinition, Limits, Name, OnDeadline, OnFailure, Span};
 use declared::Declarations;
 pub use files::declared_files;
 pub(super) use files::no_bundle;
 use node::Compiler;
+use shell::Shell;
 
 /// The maximum number of retries that a node or a manifest may specify.
 pub const MAX_RETRIES: u32 = 1_000;
@@ -32,21 +34,40 @@ pub const MAX_RETRIES: u32 = 1_000;
 /// Reads a graph: parses, expands, compiles and validates it. Does not check that the graph's tools exist.
 #[doc(hidden)]
 pub fn read_graph(bytes: &[u8], limits: &Limits, options: &ReadOptions) -> Result<GraphDefinition, Vec<Fault>> {
-    let (tree, errors) = expanded(bytes, limits, options)?;
+    let (tree, errors) = expanded(bytes, limits, options, |_| ())?;
     compile(&tree, limits, Bundle::Submitted(options.bundle), errors)
+}
+
+/// Like [`read_graph`], but also returns warnings about text that is valid but probably not meant. They are in addition
+/// to [`GraphDefinition::warnings`].
+#[doc(hidden)]
+pub fn read_graph_with_warnings(
+    bytes: &[u8],
+    limits: &Limits,
+    options: &ReadOptions,
+) -> Result<(GraphDefinition, Vec<Fault>), Vec<Fault>> {
+    let mut warnings = Vec::new();
+    let (tree, errors) = expanded(bytes, limits, options, |written| warnings = lint::warnings(written, &[]))?;
+    Ok((compile(&tree, limits, Bundle::Submitted(options.bundle), errors)?, warnings))
 }
 
 /// Returns the tree that [`graph_with`](super::graph_with) compiles, with aliases, parameters and the id resolved.
 /// Serializing this tree as JSON and reading it without options yields the same graph.
 pub fn expand<'a>(bytes: &'a [u8], limits: &Limits, options: &'a ReadOptions) -> Result<Tree<'a>, Vec<Fault>> {
-    let (tree, errors) = expanded(bytes, limits, options)?;
+    let (tree, errors) = expanded(bytes, limits, options, |_| ())?;
     if errors.is_empty() { Ok(tree) } else { Err(errors.finish()) }
 }
 
-/// The expanded tree, with the errors that do not prevent compiling it.
-fn expanded<'a>(bytes: &'a [u8], limits: &Limits, options: &'a ReadOptions) -> Result<(Tree<'a>, Errors), Vec<Fault>> {
+/// The expanded tree, with the errors that do not prevent compiling it. `inspect` sees the tree as written.
+fn expanded<'a>(
+    bytes: &'a [u8],
+    limits: &Limits,
+    options: &'a ReadOptions,
+    inspect: impl FnOnce(&Tree<'a>),
+) -> Result<(Tree<'a>, Errors), Vec<Fault>> {
     let read::Parsed { mut tree, mut errors, is_faithful } =
         read::read(bytes, limits, options.format).map_err(|error| vec![error])?;
+    inspect(&tree);
     if is_faithful && expansion::apply(&mut tree, limits, options, &mut errors) {
         Ok((tree, errors))
     } else {
@@ -117,14 +138,16 @@ pub(super) fn compile(
 struct Defaults {
     timeout: Option<Span>,
     retries: Option<u32>,
+    shell: Shell,
 }
 
 impl Defaults {
     fn read(place: Place<'_, '_>, errors: &mut Errors) -> Option<Self> {
-        let fields = Fields::read(place, &["timeout", "retries"], errors)?;
+        let fields = Fields::read(place, &["timeout", "retries", "shell"], errors)?;
         Some(Self {
             timeout: fields.optional("timeout", errors, timeout),
             retries: fields.optional("retries", errors, retries),
+            shell: fields.optional("shell", errors, Shell::read).unwrap_or_default(),
         })
     }
 }

@@ -63,11 +63,12 @@ impl<'a> Reader<'a, '_> {
             Some(b'{') => self.map(path, depth)?,
             Some(b'[') => self.list(path, depth)?,
             Some(b'"') => Value::String(self.string()?),
+            Some(b'-') if self.text[self.at..].starts_with("-Infinity") => return Err(self.not_a_value()),
             Some(b'-' | b'0'..=b'9') => Value::Number(Cow::Borrowed(self.number()?)),
             Some(b't') => self.word("true", Value::Bool(true))?,
             Some(b'f') => self.word("false", Value::Bool(false))?,
             Some(b'n') => self.word("null", Value::Null)?,
-            _ => return Err(self.unexpected("a value")),
+            _ => return Err(self.not_a_value()),
         };
         Ok(Tree { value, position })
     }
@@ -185,6 +186,15 @@ impl<'a> Reader<'a, '_> {
 
     fn position(&self) -> Position {
         bounds::position(self.line, self.at - self.line_start - self.continuation_bytes + 1)
+    }
+
+    /// The error for a missing value, which names the words that Python and JavaScript print in place of JSON.
+    fn not_a_value(&self) -> ParseError {
+        let words = ["NaN", "Infinity", "-Infinity", "None", "undefined"];
+        match words.into_iter().find(|word| self.text[self.at..].starts_with(word)) {
+            Some(word) => self.syntax(&format!("JSON has no {word}; write null or a string")),
+            None => self.unexpected("a value"),
+        }
     }
 
     fn unexpected(&self, expected: &str) -> ParseError {

@@ -4,7 +4,11 @@ use std::borrow::Cow;
 
 use super::errors::Errors;
 use super::{Format, Key, ReadOptions, Tree, Value, expansion, graph, read};
-use crate::{Fault, FilePattern, GraphDefinition, Limits, Name, Schedule, ScheduledTime};
+use crate::{Fault, FilePattern, GraphDefinition, Limits, Name, Schedule, ScheduledTime, WallTime};
+
+/// Fields of a graph, of its `defaults` or of a node that Antfarm 0.1.1 does not know, apart from those for files.
+const LEVEL_3_FIELDS: [&str; 8] =
+    ["shell", "if", "graph", "optional", "approval", "backoff", "description", "on_cancel"];
 
 impl Schedule {
     /// The graph of one run, with this id and with values for [`Self::TIME_PARAMS`]. The caller sets its bundle.
@@ -24,6 +28,24 @@ impl Schedule {
         graph::declared_files(self.graph.as_bytes(), limits, &options)
     }
 
+    /// The first field in a valid schedule's graph that needs feature level 3. The graph is stored as text, and an older
+    /// leader would refuse every run.
+    #[doc(hidden)]
+    pub fn level_3_field(&self, limits: &Limits) -> Option<&'static str> {
+        let tree = read::parse(self.graph.as_bytes(), limits).ok()?;
+        let time = ScheduledTime::utc(WallTime(0));
+        let find = |map: &Tree<'_>| LEVEL_3_FIELDS.into_iter().find(|name| map.field(name).is_some());
+        let in_nodes = |nodes: &Tree<'_>| match &nodes.value {
+            Value::Map(entries) => entries.iter().find_map(|(_, node)| find(node)),
+            Value::List(nodes) => nodes.iter().find_map(find),
+            Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => None,
+        };
+        let found = expand_run(self, self.id.clone(), tree, time, limits, Errors::default(), |graph, _| {
+            find(graph).or_else(|| find(graph.field("defaults")?)).or_else(|| in_nodes(graph.field("nodes")?))
+        });
+        found.ok()?
+    }
+
     /// Checks that the schedule can run without a bundle.
     #[doc(hidden)]
     pub fn check_without_bundle(&self, limits: &Limits) -> Result<(), Vec<Fault>> {
@@ -41,8 +63,22 @@ pub(super) fn compile_run(
     tree: Tree<'_>,
     time: ScheduledTime,
     limits: &Limits,
-    mut errors: Errors,
+    errors: Errors,
 ) -> Result<GraphDefinition, Vec<Fault>> {
+    let compile = |tree: &Tree<'_>, errors| graph::compile(tree, limits, graph::Bundle::OfSchedule, errors);
+    expand_run(schedule, id, tree, time, limits, errors, compile)?
+}
+
+/// Inserts the parameters of one run into `tree`, and passes the result to `read`.
+fn expand_run<T>(
+    schedule: &Schedule,
+    id: Name,
+    tree: Tree<'_>,
+    time: ScheduledTime,
+    limits: &Limits,
+    mut errors: Errors,
+    read: impl FnOnce(&Tree<'_>, Errors) -> T,
+) -> Result<T, Vec<Fault>> {
     let mut options = ReadOptions { id: Some(id), params: schedule.params.clone(), ..ReadOptions::default() };
     let mut tree = tree;
     graph::files::refuse_time_params(&tree, &mut errors);
@@ -55,7 +91,7 @@ pub(super) fn compile_run(
     if !expansion::apply(&mut tree, limits, &options, &mut errors) {
         return Err(errors.finish());
     }
-    graph::compile(&tree, limits, graph::Bundle::OfSchedule, errors)
+    Ok(read(&tree, errors))
 }
 
 /// Declares a required string parameter, unless the graph declares that name.

@@ -7,7 +7,7 @@ use super::fields::Fields;
 use super::path::Path;
 use super::place::{Place, parsed};
 use super::schedule::compile_run;
-use super::{Format, ReadOptions, Tree, Value, params, read};
+use super::{Format, ReadOptions, Tree, Value, lint, params, read};
 use crate::{CatchUp, Fault, GraphDefinition, Limits, Name, Overlap, Schedule, ScheduledTime, Span, Timing};
 
 const FIELDS: [&str; 8] = ["id", "cron", "every", "timezone", "overlap", "catch_up", "params", "graph"];
@@ -133,6 +133,12 @@ impl<'a> ScheduleFile<'a> {
                 Err(errors.finish().into_iter().chain(run.err().into_iter().flatten().map(Self::in_graph)).collect())
             }
         }
+    }
+
+    /// Warnings about text in the graph that is valid but probably not meant, with paths relative to the graph.
+    #[doc(hidden)]
+    pub fn graph_warnings(&self) -> Vec<Fault> {
+        self.graph().map(|graph| lint::warnings(graph, &Schedule::TIME_PARAMS)).unwrap_or_default()
     }
 
     /// Converts an error in the graph to an error in the schedule that contains the graph.

@@ -19,6 +19,18 @@ pub fn did_you_mean<'k>(word: &str, known: impl IntoIterator<Item = &'k str>) ->
     nearest(word, known).map_or_else(String::new, |known| format!("; did you mean {known:?}?"))
 }
 
+/// Whether `word` is so close to `known` that it is probably a misspelling. This is stricter than [`nearest`], because
+/// the word may also be right as it is.
+pub(super) fn is_typo(word: &str, known: &str) -> bool {
+    let edits = match word.len().max(known.len()) {
+        0..=2 => 0,
+        3..=9 => 1,
+        10..=LONGEST_WORD => 2,
+        _ => return false,
+    };
+    word.len().abs_diff(known.len()) <= edits && distance(word, known) <= edits
+}
+
 /// The optimal string alignment distance over bytes, ignoring case: the number of insertions, deletions, substitutions
 /// and adjacent swaps that turn one word into the other.
 fn distance(a: &str, b: &str) -> usize {

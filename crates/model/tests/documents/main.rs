@@ -12,6 +12,7 @@ mod inputs;
 mod json;
 mod large;
 mod limits;
+mod lint;
 mod literals;
 mod manifests;
 mod ndjson;

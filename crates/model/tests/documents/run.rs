@@ -58,3 +58,23 @@ nodes:
         13:12: nodes.j.run: must be a string; put it in quotes: "true""#]],
     );
 }
+
+#[test]
+fn a_nodes_shell_overrides_the_default_and_sh_leaves_the_command_unchanged() {
+    let graph = accept("id: g\ndefaults: {shell: bash}\nnodes: {a: {run: ls}, b: {run: ls, shell: sh}, c: {tool: t}}");
+    assert_eq!(graph, accept("id: g\nnodes: {a: {run: ls, shell: bash}, b: {run: ls}, c: {tool: t}}"));
+    expect![[r#"{"run":"command -v bash >/dev/null || { echo 'the node has shell: bash, but bash is not in PATH on this forager' >&2; exit 127; }\nexec bash --norc -eo pipefail -c -- 'ls'","env":{}}"#]].assert_eq(&graph.nodes[0].args.json);
+    assert_eq!(accept(&graph.to_json()), graph);
+}
+
+#[test]
+fn an_unknown_or_misplaced_shell_and_a_command_too_long_to_quote_are_refused() {
+    let nodes = "\n  a: {run: ls, shell: zsh}\n  b: {tool: t, shell: bash}";
+    check(
+        &format!("id: g\nnodes:{nodes}\n  c: {{shell: bash, run: x{}}}", "'".repeat(40_000)),
+        &expect![[r#"
+        3:23: nodes.a.shell: must be one of sh, bash, not "zsh"; did you mean "sh"?
+        4:23: nodes.b.shell: applies only to a node with run
+        5:25: nodes.c.run: must have at most 131071 bytes when quoted for its shell, not 160161"#]],
+    );
+}

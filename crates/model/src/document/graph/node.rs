@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// The fields of a node in the list form of `nodes`. In the map form, the key replaces `id`.
-const FIELDS: [&str; 17] = [
+const FIELDS: [&str; 18] = [
     "id",
     "tool",
     "args",
@@ -34,6 +34,7 @@ const FIELDS: [&str; 17] = [
     "for_each",
     "when",
     "run",
+    "shell",
     "output",
     "requires",
     "inputs",
@@ -121,7 +122,7 @@ impl<'c, 't, 'p> Compiler<'c, 't, 'p> {
         let Some(fields) = Fields::read(place, known, errors) else { return node };
         let resolver = Resolver { declared, of: declared.number(number) };
         let names = &mut self.names;
-        let run = Run::read(&fields, errors);
+        let run = Run::read(&fields, self.defaults.shell, errors);
         if run.is_some() {
             node.tool = names.entry(SHELL_TOOL).or_insert_with(|| Manifest::shell().name).clone();
         } else if let Some(tool) = fields.required("tool", errors, |place, errors| name(place, names, errors)) {

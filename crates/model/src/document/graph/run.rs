@@ -1,5 +1,8 @@
 //! Compiles a node with `run` to a call of the shell tool, whose arguments hold the command and the node's own `args`.
 
+use std::borrow::Cow;
+
+use super::shell::Shell;
 use crate::document::errors::Errors;
 use crate::document::fields::Fields;
 use crate::document::path::Path;
@@ -29,14 +32,16 @@ const ENV_KEY: &str = ",\"env\":";
 
 /// The `run` and `output` of a node.
 pub(super) struct Run<'t> {
-    command: &'t str,
+    command: Cow<'t, str>,
     output: OutputFormat,
 }
 
 impl<'t> Run<'t> {
-    /// Reads `run` and `output`, and checks that the node does not mix them with `tool`.
-    pub(super) fn read(fields: &Fields<'t, '_>, errors: &mut Errors) -> Option<Self> {
-        let Some(command) = fields.optional("run", errors, |place, errors| Some(command(place, errors))) else {
+    /// Reads `run`, `shell` and `output`, and checks that the node does not mix them with `tool`.
+    pub(super) fn read(fields: &Fields<'t, '_>, default_shell: Shell, errors: &mut Errors) -> Option<Self> {
+        let shell = fields.optional("shell", errors, Shell::read).unwrap_or(default_shell);
+        let Some(command) = fields.optional("run", errors, |place, errors| Some(script(place, shell, errors))) else {
+            refuse(fields, "shell", errors, "applies only to a node with run");
             refuse(fields, "output", errors, "applies only to a node with run; a tool sets output next to its command");
             fields.optional("tool", errors, |place, errors| {
                 let is_shell = matches!(&place.tree.value, Value::String(name) if name == SHELL_TOOL);
@@ -54,7 +59,7 @@ impl<'t> Run<'t> {
     /// Turns the node's compiled `args` into the shell tool's arguments.
     pub(super) fn wrap(&self, args: &mut Args, placeholders: &mut [Placeholder]) {
         let mut json = String::from("{\"run\":");
-        json_string::write(&mut json, self.command);
+        json_string::write(&mut json, &self.command);
         let named = OutputFormat::NAMES.iter().find(|(_, format)| *format == self.output);
         if let Some((name, _)) = named.filter(|_| self.output != OutputFormat::Log) {
             json.push_str(",\"output\":");
@@ -89,6 +94,16 @@ fn refuse(fields: &Fields<'_, '_>, field: &str, errors: &mut Errors, message: &s
         place.report(errors, || message.to_owned());
         Some(())
     });
+}
+
+fn script<'t>(place: Place<'t, '_>, shell: Shell, errors: &mut Errors) -> Option<Cow<'t, str>> {
+    let script = shell.script(command(place, errors)?);
+    if script.len() > MAX_ARGUMENT_BYTES {
+        return place.reject(errors, || {
+            format!("must have at most {MAX_ARGUMENT_BYTES} bytes when quoted for its shell, not {}", script.len())
+        });
+    }
+    Some(script)
 }
 
 fn command<'t>(place: Place<'t, '_>, errors: &mut Errors) -> Option<&'t str> {

@@ -1,0 +1,115 @@
+//! Warns about text in a graph that is valid but probably not meant.
+//!
+//! The rules read the tree before parameters are inserted, so they judge only what the author wrote. That tree is not
+//! validated yet: the rules ignore what they do not understand, and their cost is bounded like the compiler's.
+
+mod command;
+mod keys;
+mod scope;
+mod script;
+mod templates;
+
+use super::errors::Errors;
+use super::graph::run::is_code_variable;
+use super::path::Path;
+use super::{Position, Tree, Value, literal};
+use crate::{Fault, GraphDefinition};
+use scope::{NodeScope, Scope, Speller};
+use templates::Site;
+
+/// The fields of a node, other than `args`, that hold free text or references.
+const DATA_FIELDS: [&str; 2] = ["for_each", "approval"];
+
+/// Returns the first warnings about `graph`. `implied` names the parameters that it gets without declaring them.
+pub(super) fn warnings(graph: &Tree<'_>, implied: &[&str]) -> Vec<Fault> {
+    let mut warnings = Warnings(Errors::default());
+    warnings.graph(graph, &Path::Root, implied, &Speller::default());
+    warnings.0.finish()
+}
+
+struct Warnings(Errors);
+
+impl Warnings {
+    fn graph(&mut self, graph: &Tree<'_>, path: &Path<'_>, implied: &[&str], speller: &Speller) {
+        let Some(nodes) = graph.field("nodes") else { return };
+        let scope = Scope::new(graph, nodes, implied, speller);
+        for_each_child(nodes, &Path::Key(path, "nodes"), |node, path| {
+            if self.is_full() {
+                return;
+            }
+            self.node(node, path, &scope.in_node(node));
+            if let Some(child) = node.field("graph") {
+                let args: Vec<&str> = keys_of(node.field("args")).collect();
+                self.graph(child, &Path::Key(path, "graph"), &args, speller);
+            }
+        });
+    }
+
+    fn node(&mut self, node: &Tree<'_>, path: &Path<'_>, scope: &NodeScope<'_, '_>) {
+        let run = node.field("run");
+        if let Some((run, text)) = run.zip(run.and_then(string)) {
+            let template = templates::warning(text, Site::Command, scope);
+            for message in command::warnings(text, node, scope).into_iter().chain(template) {
+                self.add(&Path::Key(path, "run"), run.position, Some(message));
+            }
+        }
+        let args_path = Path::Key(path, "args");
+        match node.field("args") {
+            Some(Tree { value: Value::Map(variables), .. }) if run.is_some() => {
+                for (name, value) in variables {
+                    let path = Path::Key(&args_path, &name.text);
+                    let site = if is_code_variable(&name.text) { Site::CodeVariable } else { Site::Value };
+                    let unexpanded = string(value).and_then(|text| command::unexpanded(&name.text, text));
+                    self.add(&path, value.position, unexpanded);
+                    self.value(value, &path, site, scope);
+                }
+            }
+            Some(args) => self.value(args, &args_path, Site::Value, scope),
+            None => {}
+        }
+        for (field, value) in DATA_FIELDS.into_iter().filter_map(|field| Some((field, node.field(field)?))) {
+            self.value(value, &Path::Key(path, field), Site::Value, scope);
+        }
+    }
+
+    fn value(&mut self, tree: &Tree<'_>, path: &Path<'_>, site: Site, scope: &NodeScope<'_, '_>) {
+        if self.is_full() || literal::content(tree).is_some() {
+            return;
+        }
+        self.add(path, tree.position, keys::warning(tree, scope));
+        self.add(path, tree.position, string(tree).and_then(|text| templates::warning(text, site, scope)));
+        if let Value::Map(entries) = &tree.value {
+            for (key, _) in entries {
+                self.add(path, key.position, templates::warning(&key.text, Site::Key, scope));
+            }
+        }
+        for_each_child(tree, path, |child, path| self.value(child, path, site, scope));
+    }
+
+    fn add(&mut self, path: &Path<'_>, position: Position, message: Option<String>) {
+        if let Some(message) = message.filter(|_| !self.is_full()) {
+            self.0.add(path, position, || message);
+        }
+    }
+
+    fn is_full(&self) -> bool {
+        self.0.count() >= GraphDefinition::MAX_WARNINGS
+    }
+}
+
+fn for_each_child<'t>(tree: &'t Tree<'t>, path: &Path<'_>, mut visit: impl FnMut(&'t Tree<'t>, &Path<'_>)) {
+    match &tree.value {
+        Value::Map(entries) => entries.iter().for_each(|(key, value)| visit(value, &Path::Key(path, &key.text))),
+        Value::List(items) => items.iter().enumerate().for_each(|(index, item)| visit(item, &Path::Index(path, index))),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+    }
+}
+
+fn keys_of<'t>(map: Option<&'t Tree<'t>>) -> impl Iterator<Item = &'t str> {
+    let entries = if let Some(Tree { value: Value::Map(entries), .. }) = map { entries.as_slice() } else { &[] };
+    entries.iter().map(|(key, _)| &*key.text)
+}
+
+fn string<'t>(tree: &'t Tree<'_>) -> Option<&'t str> {
+    if let Value::String(text) = &tree.value { Some(text) } else { None }
+}

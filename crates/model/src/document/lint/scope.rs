@@ -1,0 +1,85 @@
+//! The names that text in a graph may have been meant to refer to.
+
+use std::cell::{Cell, OnceCell};
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{for_each_child, keys_of, string};
+use crate::document::path::Path;
+use crate::document::{Tree, suggestion};
+
+/// How many pairs of words are compared for one document. Later misspellings go unreported.
+const MAX_COMPARISONS: usize = 10_000;
+
+/// What one graph declares.
+pub(super) struct Scope<'t> {
+    pub(super) params: BTreeSet<&'t str>,
+    pub(super) default_shell: Option<&'t Tree<'t>>,
+    pub(super) speller: &'t Speller,
+    nodes: &'t Tree<'t>,
+    /// For each node's name, whether its result is always null. Most graphs never need it.
+    is_null: OnceCell<BTreeMap<&'t str, bool>>,
+}
+
+/// What one node can use.
+pub(super) struct NodeScope<'s, 't> {
+    pub(super) graph: &'s Scope<'t>,
+    pub(super) has_item: bool,
+    pub(super) has_when: bool,
+}
+
+/// Finds misspellings, within [`MAX_COMPARISONS`].
+#[derive(Default)]
+pub(super) struct Speller {
+    comparisons: Cell<usize>,
+}
+
+impl<'t> Scope<'t> {
+    pub(super) fn new(graph: &'t Tree<'t>, nodes: &'t Tree<'t>, implied: &[&'t str], speller: &'t Speller) -> Self {
+        Self {
+            params: keys_of(graph.field("params")).chain(implied.iter().copied()).collect(),
+            default_shell: graph.field("defaults").and_then(|map| map.field("shell").or_else(|| map.field("$param"))),
+            speller,
+            nodes,
+            is_null: OnceCell::new(),
+        }
+    }
+
+    pub(super) fn in_node(&self, node: &Tree<'_>) -> NodeScope<'_, 't> {
+        NodeScope { graph: self, has_item: node.field("for_each").is_some(), has_when: node.field("when").is_some() }
+    }
+
+    /// The parameter that `word` names or misspells.
+    pub(super) fn param_like(&self, word: &str) -> Option<&'t str> {
+        self.params.get(word).copied().or_else(|| self.speller.meant(word, self.params.iter().copied()))
+    }
+
+    pub(super) fn has_node(&self, name: &str) -> bool {
+        self.nodes().contains_key(name)
+    }
+
+    /// Whether the node has `run` but no `output`.
+    pub(super) fn has_null_result(&self, name: &str) -> bool {
+        self.nodes().get(name) == Some(&true)
+    }
+
+    fn nodes(&self) -> &BTreeMap<&'t str, bool> {
+        self.is_null.get_or_init(|| {
+            let (mut keys, mut nodes) = (keys_of(Some(self.nodes)), Vec::new());
+            for_each_child(self.nodes, &Path::Root, |node, _| {
+                let name = keys.next().or_else(|| string(node.field("id")?));
+                nodes.extend(name.map(|name| (name, node.field("run").is_some() && node.field("output").is_none())));
+            });
+            nodes.into_iter().collect()
+        })
+    }
+}
+
+impl Speller {
+    /// The first known word of which `word` is probably a misspelling.
+    pub(super) fn meant<'k>(&self, word: &str, known: impl IntoIterator<Item = &'k str>) -> Option<&'k str> {
+        known.into_iter().take(MAX_COMPARISONS - self.comparisons.get()).find(|known| {
+            self.comparisons.set(self.comparisons.get() + 1);
+            suggestion::is_typo(word, known)
+        })
+    }
+}

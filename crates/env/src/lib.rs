@@ -9,6 +9,8 @@ mod net;
 mod peer;
 mod system;
 mod tcp;
+#[doc(hidden)]
+pub mod tunnel;
 
 pub use env::{Env, Environment, Task, Work};
 pub use net::{ByteStream, Handshake, Listener, Net, Network, Stream};

@@ -1,7 +1,7 @@
 //! With TLS, a certificate authorizes only the role (queen or forager) and the name that it was issued for.
 
 use antfarm_env::{Env, Identity, Net, SystemEnvironment, TcpNetwork};
-use antfarm_testkit::{Command, Http};
+use antfarm_testkit::{Command, Http, wait_until};
 use antfarm_tls::{Files, Tls, Trust};
 use futures_util::{SinkExt, StreamExt};
 use serde_json::{Value, json};
@@ -96,6 +96,15 @@ fn a_secure_cluster_refuses_plaintext_and_any_certificate_whose_role_or_name_or_
     let (config, data) = (format!("{out}/f/forager.toml"), format!("data_dir={out}/data"));
     let _stranger = Command::antfarm(["forager", "run", "--config", &config, "--set", &data]).start();
     dev.wait_for_log("queen-1", "TLS: the certificate is not signed by a trusted CA", 1);
+
+    // With `[proxy]`, the queen stands for a proxy whose CA the forager does not know.
+    let (data, ca) = (format!("data_dir={out}/proxied"), format!("proxy.ca={out}/ca.pem"));
+    let proxied = Command::antfarm(["forager", "run", "--config", &config, "--set", &data, "--set", &ca]).start();
+    wait_until("the forager to name the setting", GRAPH_TIMEOUT, || {
+        let log = proxied.stderr();
+        anyhow::ensure!(log.contains("trusted CA; check the proxy's certificate and `proxy.ca`"), "{log}");
+        Ok(())
+    });
 
     for (id, directory, status) in [("inside", "ledgers", 0), ("outside", "queen-1", 1)] {
         let path = dev.scratch.path(directory).join("appended");

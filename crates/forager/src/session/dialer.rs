@@ -6,25 +6,18 @@
 use std::io;
 use std::sync::{Mutex, PoisonError};
 
+use antfarm_env::tunnel::{CHUNK_BYTES, carry};
 use antfarm_env::{Env, Identity, Listener, Net, Network, Stream};
 use antfarm_model::{Name, base_url};
 use antfarm_protocol::headers::TUNNEL_END;
-use antfarm_tls::{LoadError, Tls, Trust};
+use antfarm_tls::{LoadError, Tls, Trust, is_refusal};
 use futures_util::future::BoxFuture;
-use futures_util::{SinkExt as _, StreamExt as _};
-use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio_tungstenite::client_async_with_config;
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 
-use super::socket::{ConnectError, Socket};
+use super::socket::ConnectError;
 use crate::config::{ForagerConfig, ForagerOptions, ForagerProxy, QueenAddress};
-
-/// The size of each buffer, and the maximum size of a message.
-const CHUNK_BYTES: usize = 16 << 10;
-
-/// A tunnel is closed if a message cannot be written for this long. Its session has given up by then.
-const WRITE_TIMEOUT: std::time::Duration = std::time::Duration::from_mins(1);
 
 /// How this forager reaches queens.
 pub(crate) struct Dialer {
@@ -85,13 +78,14 @@ impl Dialer {
         let url = format!("ws://{}{path}/v1/forager/tunnel/{member}", base_url::host_header(proxy));
         let config = WebSocketConfig::default().read_buffer_size(CHUNK_BYTES);
         let config = config.max_message_size(Some(CHUNK_BYTES)).max_frame_size(Some(CHUNK_BYTES));
-        let stream = self.net.connect(authority).await?;
+        let failed = |error| if is_refusal(&error) { ConnectError::ProxyTls(error) } else { error.into() };
+        let stream = self.net.connect(authority).await.map_err(failed)?;
         let (socket, response) = Box::pin(client_async_with_config(url, stream, Some(config))).await?;
         // The header need not be trusted: the certificate must also belong to a queen of this cluster.
         let end = response.headers().get(TUNNEL_END).and_then(|end| end.to_str().ok()?.parse().ok());
         let end: QueenAddress = end.ok_or(ConnectError::NoTunnelEnd)?;
         let (inner, outer) = tokio::io::duplex(CHUNK_BYTES);
-        env.spawn(carry(socket, outer));
+        env.spawn(carry(socket, outer, |message| if let Message::Binary(bytes) = message { bytes } else { &[] }));
         let net = credentials.network(Net::new(OpenTunnel(Mutex::new(Some(Box::new(inner))))));
         Ok((net.connect(end.as_str()).await?, end))
     }
@@ -104,30 +98,6 @@ impl Credentials {
             Self::Canary(trust) => trust.network(net),
             Self::Certified(tls) => tls.network(net, false),
         }
-    }
-}
-
-/// Copies between binary messages and a stream, until either ends.
-async fn carry(socket: Socket, stream: DuplexStream) {
-    let ((mut sink, mut messages), (mut reader, mut writer)) = (socket.split(), tokio::io::split(stream));
-    let inward = async {
-        while let Some(Ok(message)) = messages.next().await {
-            if let Message::Binary(bytes) = message {
-                let _ = writer.write_all(&bytes).await; // `outward` ends too, after it has sent the last bytes
-            }
-        }
-    };
-    let outward = async {
-        let mut buffer = vec![0; CHUNK_BYTES];
-        while let Ok(length @ 1..) = reader.read(&mut buffer).await {
-            let sent = tokio::time::timeout(WRITE_TIMEOUT, sink.send(Message::binary(buffer[..length].to_vec())));
-            let Ok(Ok(())) = sent.await else { return };
-        }
-    };
-    tokio::select! {
-        biased;
-        () = outward => {}
-        () = inward => {}
     }
 }
 

@@ -34,6 +34,9 @@ pub(super) enum ConnectError {
     /// The connection failed before the WebSocket handshake.
     #[error(transparent)]
     Io(#[from] io::Error),
+    /// The TLS handshake with the proxy failed, not the one with the queen inside the tunnel.
+    #[error("{0}; check the proxy's certificate and `proxy.ca`")]
+    ProxyTls(io::Error),
     /// The WebSocket handshake failed.
     #[error(transparent)]
     WebSocket(Box<tungstenite::Error>),

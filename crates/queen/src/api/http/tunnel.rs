@@ -12,21 +12,20 @@ use std::io;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use antfarm_env::tunnel::{CHUNK_BYTES, carry};
 use antfarm_env::{Listener, Net, Network, Peer, Stream};
 use antfarm_model::MemberId;
 use antfarm_protocol::headers::TUNNEL_END;
 use axum::Extension;
 use axum::body::Body;
-use axum::extract::ws::{Message, WebSocket, WebSocketUpgrade};
+use axum::extract::ws::{Message, WebSocketUpgrade};
 use axum::extract::{FromRequest, Path, Request};
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use futures_util::{SinkExt as _, StreamExt as _};
 use hyper::upgrade::{self, OnUpgrade};
 use hyper_util::rt::TokioIo;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, DuplexStream};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
@@ -35,9 +34,6 @@ use super::problem::Problem;
 use crate::api::Api;
 use crate::peers::readdressed;
 use crate::shared::Shared;
-
-/// The size of each buffer, and the maximum size of a message.
-const CHUNK_BYTES: usize = 16 << 10;
 
 /// Maximum number of tunnels that wait for the server to accept them. Further ones are closed.
 const BACKLOG: usize = 1_024;
@@ -87,34 +83,11 @@ pub(super) async fn open(
     let response = upgrade.on_upgrade(async move |socket| {
         let (inner, outer) = tokio::io::duplex(CHUNK_BYTES);
         if ends.0.try_send((Box::new(inner), peer.address)).is_ok() {
-            env.spawn(carry(socket, outer));
+            env.spawn(carry(socket, outer, |message| if let Message::Binary(bytes) = message { bytes } else { &[] }));
         }
     });
     let own = api.http_address(config.id).unwrap_or_else(|| config.advertised_http().to_owned());
     ([(TUNNEL_END, own)], response).into_response()
-}
-
-/// Copies between binary messages and a stream, until either ends.
-async fn carry(socket: WebSocket, stream: DuplexStream) {
-    let ((mut sink, mut messages), (mut reader, mut writer)) = (socket.split(), tokio::io::split(stream));
-    let inward = async {
-        while let Some(Ok(message)) = messages.next().await {
-            if let Message::Binary(bytes) = message {
-                let _ = writer.write_all(&bytes).await; // `outward` ends too, after it has sent the last bytes
-            }
-        }
-    };
-    let outward = async {
-        let mut buffer = vec![0; CHUNK_BYTES];
-        while let Ok(length @ 1..) = reader.read(&mut buffer).await
-            && sink.send(Message::Binary(Bytes::copy_from_slice(&buffer[..length]))).await.is_ok()
-        {}
-    };
-    tokio::select! {
-        biased;
-        () = outward => {}
-        () = inward => {}
-    }
 }
 
 /// Passes the upgrade request to another member, and then joins both connections.

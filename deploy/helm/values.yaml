@@ -3,6 +3,7 @@
 name: antfarm # init: the cluster's name, and the prefix of all objects
 namespace: "" # init: the only namespace in which the certificates are valid
 clusterDomain: cluster.local # init
+issuedFor: {} # init: the `name` and `clusterDomain` in the certificates
 ports: {http: 7101, raft: 7201} # init
 
 image: "" # required: your build of deploy/Dockerfile
@@ -23,6 +24,8 @@ securityContext:
 tokenSecret: ""
 # Refuse `helm upgrade` unless all queens are healthy.
 checkBeforeUpgrade: true
+# Refuse `helm upgrade` unless the new images accept the new `config`.
+checkConfig: true
 
 service: # for clients
   type: ClusterIP
@@ -92,7 +95,7 @@ drills:
   # A kubelet can wait five minutes before it restarts a queen that was killed repeatedly.
   args: [--all, --trials=1, --recovery-timeout=6m]
 
-jobs: # the pods of the health check and the drills
+jobs: # the pods of the health check and the drills; `resources` also applies to `checkConfig`
   resources:
     requests: {cpu: 100m, memory: 256Mi}
   podSpec: {}

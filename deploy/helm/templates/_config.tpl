@@ -46,6 +46,12 @@
 {{- include "antfarm.toml" (mergeOverwrite $config $values.queens.config) }}
 {{- end }}
 
+{{/* The values of the forager with a number, as JSON. */}}
+{{- define "antfarm.foragerValues" -}}
+{{- $all := (first .).Values.foragers }}
+{{- mergeOverwrite (omit $all "overrides" | deepCopy) (dig (last . | toString) dict $all.overrides) | toJson }}
+{{- end }}
+
 {{/* The file of a forager, from its values. Its name comes from its pod. */}}
 {{- define "antfarm.foragerConfig" -}}
 {{- $root := first . }}

@@ -49,6 +49,9 @@ mounts:
 {{- end }}
 
 {{- define "antfarm.claim" -}}
+{{- if not (regexMatch `^([1-9][0-9]*(\.[0-9]+)?|0\.[0-9]*[1-9][0-9]*)[MGTP]i?$` .size) }}
+  {{- fail (printf "storage.size is %q; write a number with a unit of Kubernetes, such as 10Gi or 10G" .size) }}
+{{- end -}}
 - metadata: {name: data}
   spec:
     accessModes: [ReadWriteOnce]

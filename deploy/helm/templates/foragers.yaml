@@ -1,6 +1,6 @@
 {{- /* The pods of one StatefulSet all mount the same Secrets, so each forager has a StatefulSet of its own. */}}
 {{- range $number := until (int .Values.foragers.replicas) }}
-{{- $forager := mergeOverwrite (deepCopy $.Values.foragers) (dig (toString $number) dict $.Values.foragers.overrides) }}
+{{- $forager := include "antfarm.foragerValues" (list $ $number) | fromJson }}
 {{- if $forager.enabled }}
 {{- $name := printf "%s-forager-%d" $.Values.name $number }}
 {{- $labels := set (include "antfarm.labels" (list $ "forager") | fromYaml) "antfarm/forager" (toString $number) }}

@@ -5,6 +5,11 @@
 {{- if and .namespace (ne .namespace $.Release.Namespace) }}
   {{- fail (printf "the certificates are not valid in the namespace %s; pass --namespace %s" $.Release.Namespace .namespace) }}
 {{- end }}
+{{- range $key, $issued := .issuedFor }}
+  {{- if ne (get $.Values $key) $issued }}
+    {{- fail (printf "the certificates need %s=%s; for another value, run `antfarm cluster init` with --%s" $key $issued (kebabcase $key)) }}
+  {{- end }}
+{{- end }}
 {{- if gt (int .foragers.replicas) (int .foragers.certificates) }}
   {{- fail (printf "only %v foragers have certificates; run `antfarm pki issue --dir DIR --max-foragers %v`, and apply secrets.json" .foragers.certificates .foragers.replicas) }}
 {{- end }}

@@ -29,6 +29,10 @@ fn values_that_cannot_work_are_refused_with_their_cause() {
     let _ = helm(&scratch, "lint --strict").exits(0);
     for (options, cause) in [
         ("--namespace=other", "--namespace farm"),
+        ("--set=name=bees", "need name=ants"),
+        ("--set=clusterDomain=k8s.example", "--cluster-domain"),
+        ("--set=queens.storage.size=10GB", "such as 10Gi"),
+        ("--set=foragers.overrides.1.storage.size=500m", "such as 10Gi"),
         ("--set=image=", "deploy/Dockerfile"),
         ("--set=foragers.replicas=3", "--max-foragers 3"),
         ("--set=foragers.replica=1", "replica"),
@@ -73,4 +77,22 @@ fn a_forager_gets_its_settings_unchanged_and_not_the_credentials_for_backups() {
     for (key, value) in &expected {
         assert_eq!(&config[key], value);
     }
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn an_upgrade_checks_each_kind_of_forager_once_and_mounts_no_claim() {
+    let scratch = Scratch::new();
+    init(&scratch, "--max-foragers 5");
+    let values = r#"
+        foragers:
+          replicas: 5
+          volumes: [{name: roots, configMap: {name: roots}}, {name: models, persistentVolumeClaim: {claimName: models}}]
+          volumeMounts: [{name: roots, mountPath: /roots}, {name: models, mountPath: /models}]
+          overrides: {"0": {enabled: false}, "3": {image: other}, "4": {config: {slots: 1}}}"#;
+    scratch.write("own.yaml", values);
+    let hooks = helm(&scratch, "template --values=own.yaml --show-only=templates/config-check.yaml").exits(0).stdout;
+    let checked: Vec<_> = hooks.split("secretName: ants-").skip(1).filter_map(|rest| rest.split(',').next()).collect();
+    assert_eq!(checked, ["queen", "forager-1", "forager-3", "forager-4"]);
+    assert!(hooks.contains("/roots") && !hooks.contains("models"), "{hooks}");
 }

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
 
 use antfarm_testkit::{binary, child_processes, wait_until};
-use anyhow::Context;
+use anyhow::ensure;
 use serde_json::Value;
 
 use super::control_plane::TIMEOUT;
@@ -45,8 +45,13 @@ impl Container {
         prefix.extend(variables.iter().map(|(name, value)| format!("{name}={value}")));
         let words = items(&spec["command"]).chain(items(&spec["args"])).map(|word| expand(text(word), &variables));
         command.arg("--").args(&prefix).args(words).stdout(plane.log(name(pod))).stderr(plane.log(name(pod)));
-        let container = Self { unshare: command.spawn().expect("unshare can be run") };
-        let pid = wait_until("the container", TIMEOUT, || container.pid().context("it has no process"));
+        let mut container = Self { unshare: command.spawn().expect("unshare can be run") };
+        let pid = wait_until("the container", TIMEOUT, || {
+            let pid = container.pid();
+            ensure!(pid.is_some() || container.outcome().is_some(), "it has no process");
+            Ok(pid)
+        });
+        let Some(pid) = pid else { return container };
         let enter = ["--mount", "--pid", "--net", "--root", "--wd", &format!("--target={pid}")].map(str::to_owned);
         kubelet.state().exec.insert(name(pod).to_owned(), [&enter[..], &prefix].concat());
         container

@@ -15,7 +15,7 @@ pub(super) const TIMEOUT: Duration = Duration::from_mins(3);
 /// The host of the control plane and the operator. The other hosts are numbered on, and each serves one pod.
 pub(super) const HOST: &str = "0";
 
-const MAX_PODS: usize = 48;
+const MAX_PODS: usize = 96;
 const SERVER: &str = "https://127.0.0.1:6443";
 const TOKEN: &str = "test-token";
 

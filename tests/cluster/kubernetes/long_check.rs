@@ -31,6 +31,7 @@ fn the_chart_survives_updates_lost_volumes_and_drills() {
         operator.install_with_late_queens();
         operator.add_a_forager();
         operator.start_a_guarded_program();
+        operator.make_typos();
         operator.roll_the_queens();
         operator.lose_a_queens_volume();
         operator.rotate_the_certificates();
@@ -81,6 +82,22 @@ impl Operator<'_> {
         wait_until("the program", TIMEOUT, || self.exec(FORAGER, "test -e /srv/store/starts"));
     }
 
+    fn make_typos(&self) {
+        let installed =
+            || self.plane.shell("kubectl get statefulsets,configmaps -l app.kubernetes.io/component!=check -o json");
+        let before = installed();
+        for (values, pod) in [
+            ("queens", "ants-check-queen"),
+            ("foragers", "ants-check-forager-0"),
+            ("foragers.overrides.1", "ants-check-forager-1"),
+        ] {
+            let refusal = self.plane.try_shell(&format!("{UPGRADE} --set {values}.config.slotz=4")).expect_err(values);
+            assert!(refusal.to_string().contains(pod), "{refusal}");
+            self.await_log(pod, "slotz", 1);
+        }
+        assert_eq!(installed(), before);
+    }
+
     fn roll_the_queens(&self) {
         let (old, mut written) = (self.ready_queens("/status/podIP"), 0);
         self.kubelet.state().fewest_ready = 3;
@@ -103,7 +120,7 @@ impl Operator<'_> {
         self.kubelet.unplug(QUEENS[0]);
         self.delete_with_volume(QUEENS[0]);
         let refusal = self.plane.try_shell(UPGRADE).expect_err("a queen is down").to_string();
-        assert!(refusal.contains("pre-upgrade"), "{refusal}");
+        assert!(refusal.contains("ants-health"), "{refusal}");
         let eviction = json!({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": QUEENS[1]}});
         let path = [format!("/api/v1/namespaces/farm/pods/{}/eviction", QUEENS[1])];
         let evict = || self.plane.request(&["--json", &eviction.to_string()], &path);

@@ -74,6 +74,7 @@ impl Release {
             "name": self.name,
             "namespace": self.namespace,
             "clusterDomain": self.domain,
+            "issuedFor": {"name": self.name, "clusterDomain": self.domain},
             "ports": {"http": port(&config.http), "raft": port(&config.raft.address)},
             "queens": {
                 "replicas": pods.queens.len(),

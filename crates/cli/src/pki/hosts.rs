@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 use std::fs;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use antfarm_cli_support::cluster_dir::{self, ClusterDir, PUBLIC, role, secure_forager};
 use antfarm_env::Identity;
@@ -16,7 +17,7 @@ use anyhow::Context;
 use serde::Serialize;
 
 use super::names::Names;
-use super::{CertificateArgs, store};
+use super::store;
 use crate::exit::Stop;
 use crate::table::Table;
 
@@ -105,11 +106,11 @@ impl Daemon {
     pub(super) fn issue(
         &self,
         dir: &ClusterDir,
-        (authority, cluster): (&Authority, &Name),
-        args: &CertificateArgs,
+        authority: &Authority,
+        names: &Names,
+        lifetime: Duration,
     ) -> anyhow::Result<Written> {
-        let Names { subject, hosts, .. } = Names::of(self, dir, (authority, cluster), &args.san)?;
-        let validity = dir.issue(authority, &self.host, (&subject, &hosts), args.valid_for)?;
+        let validity = dir.issue(authority, &self.host, (&names.subject, &names.hosts), lifetime)?;
         let name = match &self.identity {
             Identity::Queen(id) => id.to_string(),
             Identity::Forager(name) => name.clone(),

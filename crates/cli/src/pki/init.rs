@@ -80,11 +80,24 @@ impl Init {
         self.check()?;
         let store = self.store.config()?;
         let external = self.external.load(console)?;
+        let daemons = self.daemons();
+        let check = |authority: &Authority| {
+            names::check(
+                &daemons,
+                &ClusterDir(self.out.clone()),
+                (authority, &self.name),
+                &self.certificates.san,
+                console,
+            )
+        };
+        // Only an external CA can refuse a name, and it must do so before the directory exists.
+        let checked = external.as_ref().map(check).transpose()?;
         if let Some(authority) = &external {
-            self.check_external(authority, console)?;
+            self.warn_about_external(authority, console);
         }
         let dir = self.create_directory()?;
         let authority = dir.set_issuer(self.name.as_str(), external)?;
+        let names = checked.map_or_else(|| check(&authority), Ok)?;
         let member = |(host, id): (&String, u64)| InitialMember {
             id: MemberId(id),
             http: address(host, self.http_port),
@@ -102,24 +115,13 @@ impl Init {
         secure_queen(&mut options, &dir.write_client_env(&servers)?);
 
         let mut written = Vec::new();
-        let mut write = |host: &String, identity, config: String| {
-            let daemon = Daemon { host: host.clone(), identity };
-            written.push(daemon.issue(&dir, (&authority, &self.name), &self.certificates)?);
-            daemon.write_config(&dir, &config, store.as_ref())
-        };
-        for (host, own) in self.queen.iter().zip(&members) {
-            write(
-                host,
-                Identity::Queen(own.id.0),
-                hosts::queen_config(own, &self.name, &members, &options, self.ipv6),
-            )?;
-        }
-        for host in &self.forager {
-            write(
-                host,
-                Identity::Forager(host.clone()),
-                hosts::forager_config(host, &self.name, &members, store.as_ref())?,
-            )?;
+        for (daemon, names) in daemons.iter().zip(&names) {
+            written.push(daemon.issue(&dir, &authority, names, self.certificates.valid_for)?);
+            let config = match members.iter().find(|member| daemon.identity == Identity::Queen(member.id.0)) {
+                Some(own) => hosts::queen_config(own, &self.name, &members, &options, self.ipv6),
+                None => hosts::forager_config(&daemon.host, &self.name, &members, store.as_ref())?,
+            };
+            daemon.write_config(&dir, &config, store.as_ref())?;
         }
         console.result(&json!({"hosts": written, "client_env": dir.client_env()}), || hosts::table(&written))?;
         if members.len() < 3 {
@@ -162,11 +164,13 @@ impl Init {
         Ok(())
     }
 
-    /// Checks the queens' certificates, which need all that a forager's does.
-    fn check_external(&self, authority: &Authority, console: &Console) -> anyhow::Result<()> {
-        let queen = |(host, id): (&String, u64)| Daemon { host: host.clone(), identity: Identity::Queen(id) };
-        let queens: Vec<Daemon> = self.queen.iter().zip(1..).map(queen).collect();
-        names::check(&queens, &ClusterDir(self.out.clone()), (authority, &self.name), &self.certificates.san, console)?;
+    fn daemons(&self) -> Vec<Daemon> {
+        let queens = self.queen.iter().zip((1..).map(Identity::Queen));
+        let foragers = self.forager.iter().map(|host| (host, Identity::Forager(host.clone())));
+        queens.chain(foragers).map(|(host, identity)| Daemon { host: host.clone(), identity }).collect()
+    }
+
+    fn warn_about_external(&self, authority: &Authority, console: &Console) {
         if authority.certificate().validity.not_after
             < now().saturating_add_unsigned(self.certificates.valid_for.as_secs())
         {
@@ -176,7 +180,6 @@ impl Init {
             console
                 .notice("clusters with the same CA and name accept each other's certificates; choose a unique --name");
         }
-        Ok(())
     }
 
     fn create_directory(&self) -> anyhow::Result<ClusterDir> {

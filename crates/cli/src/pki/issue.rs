@@ -79,9 +79,9 @@ impl Issue {
         let (members, store) = (inventory.members(), inventory.queens[0].1.store());
         let (mut written, mut next_steps) = (Vec::new(), Vec::new());
         let daemons = self.daemons(inventory)?;
-        names::check(&daemons, dir, (&authority, cluster), &self.certificates.san, console)?;
-        for daemon in daemons {
-            written.push(daemon.issue(dir, (&authority, cluster), &self.certificates)?);
+        let names = names::check(&daemons, dir, (&authority, cluster), &self.certificates.san, console)?;
+        for (daemon, names) in daemons.into_iter().zip(&names) {
+            written.push(daemon.issue(dir, &authority, names, self.certificates.valid_for)?);
             match daemon.identity {
                 _ if inventory.daemons.contains(&daemon) => {}
                 Identity::Forager(_) => {

@@ -25,7 +25,7 @@ pub(super) struct Names {
 
 impl Names {
     /// A queen gets `san`, and keeps the names of its previous certificate. Fails if peers would refuse the result.
-    pub(super) fn of(
+    fn of(
         daemon: &Daemon,
         dir: &ClusterDir,
         (authority, cluster): (&Authority, &Name),
@@ -57,23 +57,21 @@ impl Names {
     }
 }
 
-/// Checks that the CA can issue the certificates of all `daemons`. Call it before writing anything.
+/// Returns the names for each of `daemons`, if the CA can issue all their certificates. Call it before writing anything.
 pub(super) fn check(
     daemons: &[Daemon],
     dir: &ClusterDir,
     issuer: (&Authority, &Name),
     san: &[String],
     console: &Console,
-) -> anyhow::Result<()> {
-    let mut omitted = BTreeSet::new();
-    for daemon in daemons {
-        omitted.extend(Names::of(daemon, dir, issuer, san)?.omitted);
-    }
+) -> anyhow::Result<Vec<Names>> {
+    let all = daemons.iter().map(|daemon| Names::of(daemon, dir, issuer, san)).collect::<anyhow::Result<Vec<_>>>()?;
+    let omitted: BTreeSet<_> = all.iter().flat_map(|names| &names.omitted).map(String::as_str).collect();
     if !omitted.is_empty() {
         console.notice(&format!(
             "the CA's name constraints do not permit {}, so clients and proxies must use other names; --san adds one",
             Vec::from_iter(omitted).join(" or ")
         ));
     }
-    Ok(())
+    Ok(all)
 }

@@ -48,7 +48,7 @@ pub struct BackupReceipt {
     pub graphs: u64,
     /// The number of unfinished graphs.
     pub open_graphs: u64,
-    /// The number of registered foragers when the backup was verified.
+    /// The number of registered foragers when the backup was verified. The newest backup's 0 is updated once one joins.
     pub foragers: Option<u64>,
     /// The numbers of the graphs whose files the backup needs.
     pub pinned: Vec<u64>,

@@ -94,6 +94,7 @@ async fn run(shared: Shared, store: Store, reports: &SharedReports) {
     };
     let mut retry = MIN_RETRY;
     loop {
+        let had_foragers = shared.replica.read(has_foragers);
         // Also delete after a failure: the store may be full of failed backups.
         let error = task.bring_up_to_date(every).await.and(task.delete_obsolete().await).err();
         reports.lock().backup_error = error.as_ref().map(ToString::to_string);
@@ -104,7 +105,8 @@ async fn run(shared: Shared, store: Store, reports: &SharedReports) {
             retry = (retry * 2).min(MAX_RETRY).min(every.to_std());
         } else {
             retry = MIN_RETRY;
-            let due = until(&shared, |state| is_due(state, every, task.now()).then_some(()));
+            let has_work = |state: &State| is_due(state, every, task.now()) || (!had_foragers && has_foragers(state));
+            let due = until(&shared, |state| has_work(state).then_some(()));
             let _ = timeout(CHECK_INTERVAL, due).await; // either one starts a round
         }
     }
@@ -165,7 +167,7 @@ impl Task {
         let Some(listed) = listed.iter().find(|it| it.id.index == newest.index && it.bytes.is_some()) else {
             return Ok(false);
         };
-        if !listed.has_receipt {
+        if !listed.has_receipt || self.predates_foragers(listed.id).await {
             let receipt = BackupReceipt {
                 cluster: self.shared.config.cluster_id.clone(),
                 wall_ms: newest.taken_at.0,
@@ -180,6 +182,13 @@ impl Task {
             self.propose(FilesCommand::ForgetBackups { before: kept[excess].index }).await?;
         }
         Ok(true)
+    }
+
+    /// Whether a receipt was written before the first forager joined, which makes a new cluster look as if it had started
+    /// empty by accident. An unreadable receipt does not, and must not prevent the next backup.
+    async fn predates_foragers(&self, id: BackupId) -> bool {
+        self.shared.replica.read(has_foragers)
+            && matches!(self.store.backup_receipt(id).await, Ok(Some(BackupReceipt { foragers: Some(0), .. })))
     }
 
     async fn delete_obsolete(&self) -> Result<(), Failure> {
@@ -218,6 +227,10 @@ impl Task {
     fn now(&self) -> WallTime {
         WallTime(self.shared.env.wall_ms())
     }
+}
+
+fn has_foragers(state: &State) -> bool {
+    state.foragers().next().is_some()
 }
 
 /// Whether a backup pins every open graph that has stored files. The state can be a few entries past its beginning.

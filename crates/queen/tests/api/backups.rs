@@ -84,6 +84,19 @@ async fn files_of_a_graph_that_is_open_in_a_kept_backup_survive_its_retry_its_re
     assert_eq!(count(&backend, "/files/"), 0, "the backup is no longer kept");
 }
 
+#[tokio::test(start_paused = true)]
+async fn the_first_backup_of_a_new_cluster_counts_a_forager_that_joins_later() {
+    let backend = MemoryBackend::default();
+    let cluster = Cluster::with_store(1, &backend, &[("store.url", "file:///injected"), ("backup.every", "1h")]).await;
+    let index_with = async |foragers| {
+        let list = cluster.client().backups().await.expect("a list");
+        list.newest().filter(|newest| newest.foragers == Some(foragers)).map(|newest| newest.index)
+    };
+    let first = wait_for(async || index_with(0).await).await;
+    let _forager = Producer::connect(&cluster, &backend).await;
+    assert_eq!(wait_for(async || index_with(1).await).await, first);
+}
+
 /// Acknowledges a backup, but stores only its first half.
 struct Truncating(MemoryBackend);
 

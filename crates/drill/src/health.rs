@@ -19,13 +19,22 @@ const REMINDERS: &[AlarmName] = &[AlarmName::DecisionNeeded, AlarmName::BackupOv
 /// Each queen's status in member order, or the error from requesting it.
 pub(crate) struct Statuses(pub(crate) Vec<Result<DrillStatus, String>>);
 
-/// A cluster with full redundancy: one leader, every queen caught up, no alarm except [`REMINDERS`], no fault, and no
-/// forager missing.
+/// What a health check covers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Scope {
+    /// One leader, every queen caught up, and no active fault. This suffices for a plan that injects none.
+    Consensus,
+    /// Also what would make a fault risky: any alarm except [`REMINDERS`], and a missing forager.
+    Everything,
+}
+
+/// A cluster that passed the health check.
 #[derive(Debug, Clone)]
 pub(crate) struct Healthy {
     pub(crate) queens: Vec<DrillStatus>,
     /// The leader's index in the list of queens.
     pub(crate) leader: usize,
+    pub(crate) scope: Scope,
 }
 
 impl Statuses {
@@ -35,7 +44,7 @@ impl Statuses {
 
     /// Checks that the cluster is healthy, or returns the reason why not. Every queen must have applied the log index
     /// `applied`.
-    pub(crate) fn into_healthy(self, applied: u64) -> Result<Healthy, String> {
+    pub(crate) fn into_healthy(self, scope: Scope, applied: u64) -> Result<Healthy, String> {
         let queens = self.0.into_iter().collect::<Result<Vec<_>, _>>()?;
         let leader = queens.iter().position(|status| status.leader == Some(status.member));
         let leader = leader.ok_or("there is no leader")?;
@@ -50,9 +59,9 @@ impl Statuses {
             if status.applied_index < applied {
                 return Err(format!("queen {member} has not caught up"));
             }
-            problem(status, &BTreeSet::new(), None).map_or(Ok(()), Err)?;
+            problem(status, scope, &BTreeSet::new(), None).map_or(Ok(()), Err)?;
         }
-        Ok(Healthy { queens, leader })
+        Ok(Healthy { queens, leader, scope })
     }
 
     /// Describes a fault that the drill did not cause, if any. `victims` has the indexes of the queens that the drill
@@ -65,14 +74,17 @@ impl Statuses {
             Ok(status) if status.process != before.queens[queen_index].process => {
                 Some(format!("queen {} restarted", status.member))
             }
-            Ok(status) => problem(status, &ignored, Some(drill)),
+            Ok(status) => problem(status, before.scope, &ignored, Some(drill)),
         })
     }
 }
 
 /// Describes an alarm or a missing forager in `status`. Skips alarms about `ignored` members, and the canary foragers
 /// of `drill`.
-fn problem(status: &DrillStatus, ignored: &BTreeSet<u64>, drill: Option<DrillId>) -> Option<String> {
+fn problem(status: &DrillStatus, scope: Scope, ignored: &BTreeSet<u64>, drill: Option<DrillId>) -> Option<String> {
+    if scope == Scope::Consensus {
+        return None;
+    }
     let blocks = |alarm: &&Alarm| alarm.critical || !REMINDERS.contains(&alarm.name());
     let alarm =
         status.alarms.iter().filter(blocks).find(|alarm| alarm.member.is_none_or(|member| !ignored.contains(&member)));
@@ -141,8 +153,9 @@ mod tests {
 
     #[test]
     fn a_cluster_is_healthy_only_with_a_leader_no_lagging_queens_no_alarms_and_no_missing_foragers() {
-        let problem =
-            |change: fn(&mut Vec<DrillStatus>)| statuses(change).into_healthy(100).map(|healthy| healthy.leader);
+        let problem = |change: fn(&mut Vec<DrillStatus>)| {
+            statuses(change).into_healthy(Scope::Everything, 100).map(|healthy| healthy.leader)
+        };
         assert_eq!(problem(|_| {}), Ok(1));
         assert_eq!(problem(|all| all[1].leader = None), Err("there is no leader".to_owned()));
         assert_eq!(problem(|all| all[0].term = 6), Err("queen 1 does not follow the leader".to_owned()));
@@ -157,16 +170,24 @@ mod tests {
         for &name in REMINDERS {
             let reminder = Alarm { name: name.into(), ..alarm(None) };
             let with = |alarms: &[&Alarm]| statuses(|all| all[1].alarms.extend(alarms.iter().copied().cloned()));
-            let before = with(&[&reminder]).into_healthy(100).expect("it is healthy");
+            let before = with(&[&reminder]).into_healthy(Scope::Everything, 100).expect("it is healthy");
             assert_eq!(with(&[&reminder]).real_fault(&before, &BTreeSet::new(), DRILL), None);
-            assert!(with(&[&reminder, &alarm(None)]).into_healthy(100).is_err());
-            assert!(with(&[&Alarm { critical: true, ..reminder }]).into_healthy(100).is_err());
+            assert!(with(&[&reminder, &alarm(None)]).into_healthy(Scope::Everything, 100).is_err());
+            assert!(with(&[&Alarm { critical: true, ..reminder }]).into_healthy(Scope::Everything, 100).is_err());
         }
     }
 
     #[test]
+    fn an_alarm_neither_blocks_nor_stops_a_plan_without_faults() {
+        let alarmed = || statuses(|all| all[0].alarms.push(alarm(None)));
+        let before = alarmed().into_healthy(Scope::Consensus, 100).expect("it is healthy");
+        assert_eq!(alarmed().real_fault(&before, &BTreeSet::new(), DRILL), None);
+        assert!(alarmed().into_healthy(Scope::Consensus, 101).is_err());
+    }
+
+    #[test]
     fn only_problems_that_the_drill_did_not_cause_count_as_real_faults() {
-        let before = statuses(|_| {}).into_healthy(0).expect("it is healthy");
+        let before = statuses(|_| {}).into_healthy(Scope::Everything, 0).expect("it is healthy");
         let is_real =
             |change: fn(&mut Vec<DrillStatus>)| statuses(change).real_fault(&before, &[1].into(), DRILL).is_some();
         assert!(!is_real(|all| all[1].process.clear()) && is_real(|all| all[0].process.clear()));

@@ -10,7 +10,7 @@ use antfarm_report::{format_ms, millis};
 use serde::Serialize;
 
 use crate::canaries::FORAGERS;
-use crate::health::Healthy;
+use crate::health::{Healthy, Scope};
 use crate::queens::Queens;
 use crate::scenario::Scenario;
 
@@ -40,6 +40,10 @@ impl Plan {
 
     pub(crate) fn has_faults(&self) -> bool {
         self.drills.iter().any(|step| step.name != Scenario::Restore)
+    }
+
+    pub(crate) fn scope(&self) -> Scope {
+        if self.has_faults() { Scope::Everything } else { Scope::Consensus }
     }
 
     /// The drills' names, for the event log.
@@ -85,7 +89,7 @@ impl Plan {
                 other.id, other.plan
             )));
         }
-        let healthy = queens.healthy("unhealthy", HEALTHY_TIMEOUT).await.map_err(|error| {
+        let healthy = queens.healthy(self.scope(), "unhealthy", HEALTHY_TIMEOUT).await.map_err(|error| {
             Stop::refused(format!("the cluster is not healthy: {}; see `antfarm cluster status`", error.root_cause()))
         })?;
         if self.has(Scenario::LoseDisk) {

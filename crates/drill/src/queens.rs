@@ -11,7 +11,7 @@ use anyhow::Context;
 use futures_util::future::join_all;
 use tokio::time::timeout;
 
-use crate::health::{Healthy, Statuses};
+use crate::health::{Healthy, Scope, Statuses};
 use crate::wait;
 
 /// A queen that takes longer than this to report its status is unreachable.
@@ -25,13 +25,11 @@ pub(crate) struct Queens {
     pub(crate) global: Global,
     /// One client per queen, indexed like `cluster.members`.
     clients: Vec<Client>,
-    /// Alarms and missing foragers only make a fault risky, so the statuses omit them for a plan without one.
-    has_faults: bool,
 }
 
 impl Queens {
     /// Discovers all queens from the cluster status that `client` returns.
-    pub(crate) async fn discover(client: &Client, global: &Global, has_faults: bool) -> anyhow::Result<Self> {
+    pub(crate) async fn discover(client: &Client, global: &Global) -> anyhow::Result<Self> {
         let cluster = client.cluster_status().await?;
         if cluster.cluster.members.is_empty() {
             return Err(Stop::refused("the cluster has not bootstrapped; see `antfarm cluster status`"));
@@ -46,7 +44,7 @@ impl Queens {
         let with_short_timeout = Global { timeout: STATUS_TIMEOUT, ..global.clone() };
         let clients =
             urls.chunks(1).map(|url| connection::client(&with_short_timeout, url)).collect::<anyhow::Result<_>>()?;
-        Ok(Self { client: connection::client(global, &urls)?, cluster, global: global.clone(), clients, has_faults })
+        Ok(Self { client: connection::client(global, &urls)?, cluster, global: global.clone(), clients })
     }
 
     pub(crate) fn at(&self, queen_index: usize) -> &Client {
@@ -71,8 +69,7 @@ impl Queens {
         let statuses = join_all(self.clients.iter().map(|queen| timeout(within, queen.drill_status()))).await;
         let named = statuses.into_iter().zip(&self.cluster.cluster.members);
         let statuses = named.map(|(status, member)| match status {
-            Ok(Ok(status)) if self.has_faults => Ok(status),
-            Ok(Ok(status)) => Ok(DrillStatus { alarms: Vec::new(), missing_foragers: Vec::new(), ..status }),
+            Ok(Ok(status)) => Ok(status),
             Ok(Err(ClientError::Refused(problem))) => Err(format!("the queen at {} refuses: {problem}", member.http)),
             Ok(Err(_)) | Err(_) => Err(format!("the queen at {} does not respond to this host", member.http)),
         });
@@ -81,12 +78,12 @@ impl Queens {
 
     /// Waits until every queen is healthy and has reached the highest index that any queen had applied when the wait
     /// began. `failure` starts the error message if this takes longer than `within`.
-    pub(crate) async fn healthy(&self, failure: &str, within: Duration) -> anyhow::Result<Healthy> {
+    pub(crate) async fn healthy(&self, scope: Scope, failure: &str, within: Duration) -> anyhow::Result<Healthy> {
         let mut target = None;
         wait::until(failure, within, async || {
             let statuses = self.statuses().await;
             let target = *target.get_or_insert(statuses.highest_applied());
-            statuses.into_healthy(target).map_err(anyhow::Error::msg)
+            statuses.into_healthy(scope, target).map_err(anyhow::Error::msg)
         })
         .await
     }

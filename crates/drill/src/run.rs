@@ -128,7 +128,7 @@ impl RunArgs {
         global: &Global,
         console: &Console,
     ) -> anyhow::Result<Exit> {
-        let mut queens = Queens::discover(client, global, plan.has_faults()).await?;
+        let mut queens = Queens::discover(client, global).await?;
         let mut healthy = plan.check(&queens).await?;
         let leader = healthy.leader_id();
         let (name, addresses) = (&queens.cluster.cluster.cluster_id, queens.client.servers().join(", "));
@@ -137,7 +137,7 @@ impl RunArgs {
         }
         if !self.yes {
             confirm(plan, console).await?;
-            queens = Queens::discover(client, global, plan.has_faults()).await?;
+            queens = Queens::discover(client, global).await?;
             healthy = plan.check(&queens).await?;
         }
         let report = Session::run(plan, (&queens, healthy), None, console, &Interrupts::listen()?).await?;
@@ -149,7 +149,7 @@ impl RunArgs {
         let local =
             Local::start(&Env::new(SystemEnvironment::current()), self.engine, plan, global, console, &interrupts)?;
         let started = wait::until("the temporary cluster did not start", LOCAL_START_TIMEOUT, async || {
-            let queens = Queens::discover(&local.client, global, plan.has_faults()).await?;
+            let queens = Queens::discover(&local.client, global).await?;
             plan.check(&queens).await.map(|healthy| (queens, healthy))
         });
         let queens = tokio::select! {

@@ -193,7 +193,7 @@ impl<'a> Session<'a> {
         })
         .await?;
         if was_interrupted {
-            self.queens.healthy("the cluster did not recover", self.plan.recovery).await?;
+            self.queens.healthy(self.plan.scope(), "the cluster did not recover", self.plan.recovery).await?;
         }
         Ok(())
     }

@@ -98,7 +98,7 @@ impl<'a> Trial<'a> {
         let mut outcome = Outcome::new(scenario, number, now());
         let writer = Writer::start(queens.client.clone(), WRITE_PAUSE, write);
         sleep(WRITE_PAUSE + session.env.jitter(JITTER)).await;
-        let before = queens.healthy("the cluster did not become healthy", plan.recovery).await?;
+        let before = queens.healthy(plan.scope(), "the cluster did not become healthy", plan.recovery).await?;
         outcome.leaders.push((before.term(), before.leader_id()));
         Ok(Self { session, name, before, writer, outcome, allowed_reissues: AllowedReissues::None, title, hold })
     }
@@ -241,7 +241,8 @@ impl<'a> Trial<'a> {
 
     pub(crate) async fn recover(&self) -> anyhow::Result<Healthy> {
         self.progress("waiting until the cluster is healthy");
-        self.session.queens.healthy("the cluster did not recover", self.session.plan.recovery).await
+        let Session { queens, plan, .. } = self.session;
+        queens.healthy(plan.scope(), "the cluster did not recover", plan.recovery).await
     }
 
     pub(crate) fn ledger(&self) -> anyhow::Result<Ledger> {

@@ -31,7 +31,7 @@ pub(super) async fn manual(trial: &mut Trial<'_>) -> anyhow::Result<String> {
     let noticing = async {
         loop {
             let began = now();
-            match session.queens.statuses().await.into_healthy(0) {
+            match session.queens.statuses().await.into_healthy(before.scope, 0) {
                 Err(problem) => return problem,
                 Ok(cluster) if cluster.term() != before.term() => return "the leader changed".to_owned(),
                 Ok(cluster) => {
@@ -53,7 +53,7 @@ pub(super) async fn manual(trial: &mut Trial<'_>) -> anyhow::Result<String> {
     trial.record_fault("manual fault".to_owned(), healthy_at);
     let after = wait::until("the fault was not repaired", OPERATOR_TIMEOUT, async || {
         sleep(POLL_INTERVAL).await;
-        let cluster = session.queens.statuses().await.into_healthy(0).map_err(anyhow::Error::msg)?;
+        let cluster = session.queens.statuses().await.into_healthy(before.scope, 0).map_err(anyhow::Error::msg)?;
         ensure!(trial.writer.error().is_none(), "writes still fail");
         Ok(cluster)
     })

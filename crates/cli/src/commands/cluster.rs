@@ -147,9 +147,7 @@ impl Status {
         let mut details = client.cluster_details().await?;
         let mut goal = end_of_leaders_log(&details.status.cluster);
         for _ in 1..MAX_POLLS {
-            if !self.all
-                || (unready_members(&details.status.cluster, goal).is_empty() && disconnected(&details).is_empty())
-            {
+            if !self.all || unready_members(&details, goal).is_empty() {
                 break;
             }
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -175,10 +173,7 @@ impl Status {
         if let Some(notice) = pending_replacement(&details) {
             console.notice(&notice);
         }
-        let mut unready_members = unready_members(&status.cluster, goal);
-        unready_members.extend(disconnected(&details).iter().map(|id| {
-            format!("queen {id} has no Raft connection (check its log: it may be cut off, empty or in another cluster)")
-        }));
+        let mut unready_members = unready_members(&details, goal);
         let repairing = details.redundancy.iter().flat_map(|all| &all.members).filter(|one| one.replaces.is_some());
         unready_members.extend(repairing.map(|member| format!("queen {} is being repaired", member.id)));
         if self.all && !unready_members.is_empty() {
@@ -207,21 +202,22 @@ fn end_of_leaders_log(cluster: &ClusterView) -> Option<u64> {
     Some(leader.last_log_index?.max(committed(cluster)))
 }
 
-/// Describes the members that are unreachable or have not applied the log index `goal`. The caller keeps `goal` fixed
-/// across polls, so that members can reach it while the log grows.
-fn unready_members(cluster: &ClusterView, goal: Option<u64>) -> Vec<String> {
-    let why = cluster.members.iter().filter_map(|member| match member.applied_index {
-        _ if !member.reachable => Some(format!("queen {} is unreachable", member.id)),
-        Some(applied) if applied >= goal.unwrap_or(0) => None,
-        Some(_) | None => Some(format!("queen {} is behind", member.id)),
+/// Describes the members that do not respond over HTTP or Raft, or have not applied the log index `goal`. The caller
+/// keeps `goal` fixed across polls, so that members can reach it while the log grows.
+fn unready_members(ClusterDetails { status, redundancy }: &ClusterDetails, goal: Option<u64>) -> Vec<String> {
+    let is_disconnected = |id| redundancy.iter().flat_map(|all| &all.members).any(|one| one.id == id && !one.connected);
+    let unready = status.cluster.members.iter().filter_map(|member| {
+        let why = match member.applied_index {
+            _ if !member.reachable => "is unreachable",
+            _ if is_disconnected(member.id) => {
+                "has no Raft connection (check its log: it may be cut off, empty or in another cluster)"
+            }
+            Some(applied) if applied >= goal.unwrap_or(0) => return None,
+            Some(_) | None => "is behind",
+        };
+        Some(format!("queen {} {why}", member.id))
     });
-    why.collect()
-}
-
-/// The members that respond over HTTP, but not over Raft.
-fn disconnected(ClusterDetails { status, redundancy }: &ClusterDetails) -> Vec<u64> {
-    let silent = redundancy.iter().flat_map(|all| &all.members).filter(|one| !one.connected).map(|one| one.id);
-    silent.filter(|id| status.cluster.members.iter().any(|member| member.id == *id && member.reachable)).collect()
+    unready.collect()
 }
 
 /// Announces that a spare is going to replace a voter, which cannot be undone.
@@ -332,8 +328,8 @@ mod tests {
                 "cluster_id": "c", "leader": 1, "term": 2, "members": [member(1), member(2)], "commit_index": applied,
                 "applied_index": applied, "state_digest": "", "ready": {"cpu": 0, "io": 0, "model": 0}, "open_attempts": 0,
             });
-            let cluster: ClusterView = serde_json::from_value(cluster).expect("it is a cluster view");
-            unready_members(&cluster, end_of_leaders_log(&cluster))
+            let details: ClusterDetails = serde_json::from_value(cluster).expect("it is a cluster status");
+            unready_members(&details, end_of_leaders_log(&details.status.cluster))
         };
         assert_eq!(missing_at(40), ["queen 1 is behind", "queen 2 is behind"]);
         assert_eq!(missing_at(63), [""; 0]);

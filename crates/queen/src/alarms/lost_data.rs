@@ -21,8 +21,8 @@ const REFUSAL_LIFETIME: Duration = Duration::from_secs(10);
 pub(super) struct LostData {
     waiting: Option<Waiting>,
     waiting_for: Duration,
-    /// On the leader: the learners that are to become voters.
-    unfinished: Vec<MemberId>,
+    /// On the leader: the learners that are to become voters, each with the member that it replaces.
+    unfinished: Vec<(MemberId, MemberId)>,
     is_refused: bool,
 }
 
@@ -32,8 +32,8 @@ impl LostData {
         self.waiting = shared.replica.awaits_admission().filter(|waiting| !is_new(waiting));
         tick_while(&mut self.waiting_for, self.waiting.is_some());
         let members = shared.replica.redundancy().members.into_iter();
-        let unfinished = members.filter(|(_, role)| role.replaces.is_some() && shared.may_commit());
-        self.unfinished = unfinished.map(|(id, _)| id).collect();
+        let unfinished = members.filter_map(|(id, role)| Some((id, role.replaces.filter(|_| shared.may_commit())?)));
+        self.unfinished = unfinished.collect();
         let refused_at = shared.alarms.alarm_state().refused_at;
         self.is_refused = refused_at.is_some_and(|at| shared.env.monotonic() < at + REFUSAL_LIFETIME);
     }
@@ -42,10 +42,10 @@ impl LostData {
 pub(super) fn repair_pending(Observations { member, lost_data, .. }: &Observations) -> Vec<Alarm> {
     let waiting = lost_data.waiting.filter(|_| lost_data.waiting_for >= WAITING_LIMIT);
     let waiting = waiting.map(|reason| (*member, format!("queen {member} has no data: {reason}")));
-    let unfinished = lost_data
-        .unfinished
-        .iter()
-        .map(|id| (id.0, format!("queen {id} is replacing a lost voter, and votes once it has caught up")));
+    let unfinished = lost_data.unfinished.iter().map(|(id, replaced)| {
+        let cause = if id == replaced { "lost its data".to_owned() } else { format!("is replacing queen {replaced}") };
+        (id.0, format!("queen {id} {cause}, and votes once it has caught up"))
+    });
     waiting.into_iter().chain(unfinished).map(|(id, message)| critical(AlarmName::RepairPending, id, message)).collect()
 }
 

@@ -55,8 +55,10 @@ impl Changes {
         let listed = json!({"changes": changes, "pending": pending, "dropped": dropped, "omitted": omitted});
         console.result(&listed, || table.render())?;
         if omitted > 0 {
-            console
-                .notice(&format!("omitted {} to canaries of drills; --canaries lists them", count(omitted, "change")));
+            console.notice(&format!(
+                "omitted {} to the temporary graphs, tools and foragers of drills; add --canaries to list all",
+                count(omitted, "change")
+            ));
         }
         if more {
             console.info(&format!("there are more than {}; see them with --limit", self.limit));

@@ -22,21 +22,34 @@ pub struct Relay {
     accept_thread: Option<JoinHandle<()>>,
 }
 
+/// Decides from a request, and from all requests so far, whether its response is lost.
+type Loss = fn(&str, &[String]) -> bool;
+
 #[derive(Debug, Default)]
 struct Traffic {
     requests: Mutex<Vec<String>>,
     /// The number of open event streams.
     streams: Mutex<usize>,
     connections: Mutex<Vec<TcpStream>>,
+    loss: Option<Loss>,
     is_closed: AtomicBool,
 }
 
 impl Relay {
     /// Starts a relay to `queen` on a free loopback port.
     pub fn before(queen: Http) -> Self {
+        Self::start(queen, None)
+    }
+
+    /// Like [`Relay::before`], but closes the connection in place of a response if `is_lost(request, all_requests)`.
+    pub fn lossy(queen: Http, is_lost: Loss) -> Self {
+        Self::start(queen, Some(is_lost))
+    }
+
+    fn start(queen: Http, loss: Option<Loss>) -> Self {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("loopback has a free port");
         let address = listener.local_addr().expect("it is bound");
-        let traffic = Arc::<Traffic>::default();
+        let traffic = Arc::new(Traffic { loss, ..Traffic::default() });
         let accept_thread = thread::spawn({
             let traffic = traffic.clone();
             move || accept(&listener, queen.address(), &traffic)
@@ -83,51 +96,52 @@ fn accept(listener: &TcpListener, queen: SocketAddr, traffic: &Arc<Traffic>) {
         let copy = |stream: &TcpStream| stream.try_clone().expect("a socket can be opened twice");
         lock(&traffic.connections).extend([copy(&client), copy(&queen)]);
         let (client_copy, queen_copy, traffic) = (copy(&client), copy(&queen), traffic.clone());
-        let wants_events = Arc::<AtomicBool>::default();
+        let latest = Arc::<Mutex<String>>::default();
         thread::spawn({
-            let (traffic, wants_events) = (traffic.clone(), wants_events.clone());
-            move || record_requests(client, queen, &traffic, &wants_events)
+            let (traffic, latest) = (traffic.clone(), latest.clone());
+            move || record_requests(client, queen, &traffic, &latest)
         });
-        thread::spawn(move || record_streams(queen_copy, client_copy, &traffic, &wants_events));
+        thread::spawn(move || record_streams(queen_copy, client_copy, &traffic, &latest));
     }
 }
 
-fn record_requests(from: TcpStream, to: TcpStream, traffic: &Traffic, wants_events: &AtomicBool) {
+fn record_requests(from: TcpStream, to: TcpStream, traffic: &Traffic, latest: &Mutex<String>) {
     let mut line = Vec::new();
     copy_stream(from, to, |bytes| {
         for byte in bytes {
             line.push(*byte);
             if line.ends_with(VERSION) {
                 let request = String::from_utf8_lossy(&line[..line.len() - VERSION.len()]).into_owned();
-                wants_events.store(request.contains("/v1/events"), Ordering::SeqCst);
+                lock(latest).clone_from(&request);
                 lock(&traffic.requests).push(request);
             }
             if *byte == b'\n' {
                 line.clear();
             }
         }
+        true
     });
 }
 
-fn record_streams(from: TcpStream, to: TcpStream, traffic: &Traffic, wants_events: &AtomicBool) {
+fn record_streams(from: TcpStream, to: TcpStream, traffic: &Traffic, latest: &Mutex<String>) {
     let mut is_stream = false;
     copy_stream(from, to, |bytes| {
-        if !is_stream && wants_events.load(Ordering::SeqCst) && bytes.starts_with(b"HTTP/1.1 200") {
+        if !is_stream && lock(latest).contains("/v1/events") && bytes.starts_with(b"HTTP/1.1 200") {
             is_stream = true;
             *lock(&traffic.streams) += 1;
         }
+        !traffic.loss.is_some_and(|is_lost| is_lost(&lock(latest), &lock(&traffic.requests)))
     });
     if is_stream {
         *lock(&traffic.streams) -= 1;
     }
 }
 
-/// Copies bytes and passes them to `observe` until either stream ends, then closes both.
-fn copy_stream(mut from: TcpStream, mut to: TcpStream, mut observe: impl FnMut(&[u8])) {
+/// Copies bytes until either stream ends or `observe` returns false for them, then closes both.
+fn copy_stream(mut from: TcpStream, mut to: TcpStream, mut observe: impl FnMut(&[u8]) -> bool) {
     let mut buffer = [0; BUFFER_BYTES];
     while let Ok(length @ 1..) = from.read(&mut buffer) {
-        observe(&buffer[..length]);
-        if to.write_all(&buffer[..length]).is_err() {
+        if !observe(&buffer[..length]) || to.write_all(&buffer[..length]).is_err() {
             break;
         }
     }

@@ -1,6 +1,6 @@
 //! A drill refuses an unhealthy cluster, does not disturb users' graphs, and cleans up however it ends.
 
-use antfarm_testkit::{Cluster, Finished, Running, wait_until};
+use antfarm_testkit::{Cluster, Finished, Relay, Running, wait_until};
 use anyhow::{Context, ensure};
 use serde_json::{Value, json};
 
@@ -126,6 +126,29 @@ fn a_confirmed_drill_is_recorded_and_fails_if_it_exceeds_its_time_budget() {
     assert!(failed["write_gap_ms"].is_u64() && kept["last_passes"][0]["name"] == "transfer", "{kept}");
     let text = cluster.antfarm(&["drill", "results"]).exits(0).stdout;
     assert!(text.contains("isolate-leader  failed"), "{text}");
+    assert_untouched(&cluster);
+}
+
+#[test]
+fn a_trial_is_repeated_if_its_fault_was_not_acknowledged() {
+    let cluster = busy_cluster();
+    // Each queen injects its first fault, but the responses are lost until the drill heals it.
+    let is_lost = |request: &str, all: &[String]| {
+        let is_fault = |request: &str, method| request.contains(method) && request.ends_with("/fault");
+        is_fault(request, "POST") && !all.iter().any(|earlier| is_fault(earlier, "DELETE"))
+    };
+    let relays = cluster.queens().iter().map(|queen| {
+        let relay = Relay::lossy(queen.http(), is_lost);
+        let (id, http, raft) =
+            (queen.id().to_string(), relay.url().replace("http://", ""), cluster.raft(queen).to_string());
+        let _ = cluster.antfarm(&["cluster", "move", &id, "--http", &http, "--raft", &raft]).exits(0);
+        relay
+    });
+    let _relays: Vec<Relay> = relays.collect();
+    wait_until_healthy(&cluster);
+    let log = cluster.antfarm(&["drill", "run", "lose-follower", "--trials", "1", "--yes"]).exits(0).stderr;
+    let tries: Vec<&str> = log.lines().filter(|line| line.contains("lose-follower 1/1:")).collect();
+    assert!(tries.len() > 1 && tries[0].contains("did not acknowledge the fault"), "{log}");
     assert_untouched(&cluster);
 }
 

@@ -1,9 +1,10 @@
 //! What queens do for proxies and load balancers: paths, origins, tunnels and cheap forwarding.
 
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
-use antfarm_env::Net;
+use antfarm_env::{Identity, Net};
 use antfarm_model::FeatureLevel;
+use antfarm_tls::{Authority, Subject};
 use axum::body::to_bytes;
 use axum::http::{Request, Version};
 use futures_util::{SinkExt as _, StreamExt as _};
@@ -42,6 +43,44 @@ async fn a_follower_reuses_its_connections_until_they_idle_or_the_leader_changes
     for queen in followers {
         assert_eq!(send(&cluster, queen, Request::post("/v1/graphs/g/resume"), "").await.status(), 200);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_drops_its_idle_connections_when_it_reloads_its_certificate() {
+    let now = UNIX_EPOCH.elapsed().expect("the clock is set").as_secs().cast_signed();
+    let (folder, ca) = (tempfile::tempdir().expect("a directory"), Authority::generate("test", now).expect("a CA"));
+    let authority = Authority::load(&ca.cert, &ca.key).expect("it is valid");
+    let issue = |id: usize| {
+        let subject = Subject { cluster: "test".to_owned(), identity: Identity::Queen(id as u64) };
+        let own =
+            authority.issue(&subject, &["127.0.0.1".to_owned()], now, Duration::from_hours(24)).expect("it signs");
+        [("ca", &ca.cert), ("cert", &own.cert), ("key", &own.key)].map(|(name, text)| {
+            let path = folder.path().join(format!("{name}-{id}"));
+            std::fs::write(&path, text).expect("it is writable");
+            Some(path)
+        })
+    };
+    let mut cluster = Cluster::of(3, &[]).await;
+    for id in 1..=3 {
+        cluster.stop(id).await;
+        let options = cluster.options(id);
+        [options.tls_ca, options.tls_cert, options.tls_key] = issue(id);
+        options.tls_allow_plaintext = true; // for this test's clients
+    }
+    for id in 1..=3 {
+        cluster.start(id).await;
+    }
+    cluster.submit("g").await;
+    let follower = cluster.followers().await[0];
+    let read_later = async || {
+        tokio::time::sleep(Duration::from_millis(2_500)).await; // between the reload interval and the idle timeout
+        cluster.client_of(&[follower]).graph("g").await.expect("it is forwarded");
+        opened(&cluster, follower).await
+    };
+    let before = read_later().await;
+    assert_eq!(read_later().await, before);
+    issue(follower);
+    assert_eq!([read_later().await, read_later().await], [before + 1; 2]);
 }
 
 #[tokio::test(start_paused = true)]

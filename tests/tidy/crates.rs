@@ -6,11 +6,12 @@ use crate::repository::{Package, assert_no_violations, file, files, packages};
 use crate::scanner::production_code;
 
 /// The workspace crates that each crate may depend on, excluding dev-dependencies. The table has no cycles.
-const MAY_DEPEND_ON: [(&str, &[&str]); 25] = [
+const MAY_DEPEND_ON: [(&str, &[&str]); 26] = [
     ("binary", &[]),
     ("fuzzing", &[]),
     ("planted", &[]),
-    ("model", &[]),
+    ("condition", &[]),
+    ("model", &["condition"]),
     ("report", &[]),
     ("api", &["model"]),
     ("calendar", &["model"]),
@@ -27,6 +28,7 @@ const MAY_DEPEND_ON: [(&str, &[&str]); 25] = [
         &[
             "api",
             "calendar",
+            "condition",
             "env",
             "files",
             "model",
@@ -93,8 +95,9 @@ const MAY_DEPEND_ON: [(&str, &[&str]); 25] = [
 ];
 
 /// External libraries, each with the only crate that may use it.
-const ONLY_IN: [(&str, &str); 9] = [
+const ONLY_IN: [(&str, &str); 10] = [
     ("bincode", "binary"),
+    ("cel", "condition"),
     ("object_store", "store"),
     ("openraft", "replication"),
     ("openraft-macros", "replication"),
@@ -106,7 +109,7 @@ const ONLY_IN: [(&str, &str); 9] = [
 ];
 
 /// Crates that must not use clocks, sockets, disks or logging.
-const PURE: [&str; 7] = ["api", "binary", "calendar", "model", "protocol", "report", "scheduler"];
+const PURE: [&str; 8] = ["api", "binary", "calendar", "condition", "model", "protocol", "report", "scheduler"];
 
 /// Libraries that a pure crate must not depend on.
 const IMPURE_LIBRARIES: [&str; 8] = ["axum", "hyper", "openraft", "rand", "rustix", "sled", "tokio", "tracing"];

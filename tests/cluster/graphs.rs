@@ -10,4 +10,5 @@ pub(crate) mod limits;
 mod overlap;
 mod pause;
 mod scheduling;
+mod warnings;
 mod workflows;

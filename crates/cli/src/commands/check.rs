@@ -13,6 +13,7 @@ use crate::console::Console;
 use crate::exit::Exit;
 use crate::input::bundle::{self, Packed, Selection};
 use crate::input::error_positions;
+use crate::input::graph_file::warning_line;
 use crate::input::run_args::ParamArgs;
 use crate::input::schedule_file::{FileError, ScheduleSource};
 use crate::input::source::Source;
@@ -23,7 +24,7 @@ use crate::table;
 /// Validate graphs and schedules without a cluster
 ///
 /// Reports all errors in a file at once, each with its line, column and path. Tool names are checked only with --tools.
-/// A deadline that the graph's own timeouts could exceed is a warning, not an error. A graph's `files` are packed as
+/// Text that is valid but probably not meant gets a warning, not an error. A graph's `files` are packed as
 /// `antfarm submit` would pack them, and --json lists them.
 #[derive(Debug, Args)]
 #[command(after_long_help = include_str!("../help/check.txt"))]
@@ -52,13 +53,27 @@ impl Check {
             let source = Source::read(file)?;
             let options = self.params.options(file)?;
             let (report, lines) = match check(file, &source.bytes, &options, known.as_ref(), now()) {
-                Ok(valid_graph) => valid(&source.name, &valid_graph, console),
+                Ok(valid_graph) => {
+                    for warning in &valid_graph.warnings {
+                        console.notice(&warning_line(&source.name, warning));
+                    }
+                    valid(&source.name, &valid_graph)
+                }
                 Err(_) if ScheduleFile::is_schedule(&source.bytes, &Limits::default(), options.format) => {
                     let source = ScheduleSource::new(file, source, options);
                     check_schedule(&source, known.as_ref(), console).unwrap_or_else(|errors| {
                         exit = Exit::Refused;
                         invalid_schedule(source.name(), &errors)
                     })
+                }
+                Err(_) if file.extension().is_some_and(|extension| extension == "toml") => {
+                    exit = Exit::Refused;
+                    let message = "graphs and schedules are YAML or JSON; pass a tools file with --tools, and check a \
+                                   daemon's configuration with `antfarm config check`";
+                    invalid(
+                        &source.name,
+                        &[Fault { path: String::new(), position: Some((1, 1)), message: message.to_owned() }],
+                    )
                 }
                 Err(errors) => {
                     exit = Exit::Refused;
@@ -87,8 +102,8 @@ struct ValidGraph {
 }
 
 impl ValidGraph {
-    fn of(graph: &GraphDefinition, bundle: Option<Packed>, now: WallTime) -> Self {
-        let mut warnings = graph.warnings(now);
+    fn of(graph: &GraphDefinition, mut warnings: Vec<Fault>, bundle: Option<Packed>, now: WallTime) -> Self {
+        warnings.extend(graph.warnings(now));
         if let Some(bundle) = bundle.as_ref().filter(|bundle| bundle.bytes > DEFAULT_BUNDLE_BYTES) {
             let (bundle, default) = (bundle.summary(), words::bytes(DEFAULT_BUNDLE_BYTES));
             let message = format!("{bundle} is refused unless `limits.bundle_bytes` is above its default, {default}");
@@ -113,7 +128,7 @@ fn check(
 ) -> Result<ValidGraph, Vec<Fault>> {
     let (limits, mut options) = (Limits::default(), options.clone());
     options.bundle = Some(bundle::NOT_YET_PACKED);
-    let compiled = document::read_graph(bytes, &limits, &options);
+    let compiled = document::read_graph_with_warnings(bytes, &limits, &options);
     let tree = document::expand(bytes, &limits, &options).ok();
     let mut errors = known_tools.zip(tree.as_ref()).map(|(known, tree)| unknown_tools(tree, known)).unwrap_or_default();
     let mut bundle = None;
@@ -127,7 +142,7 @@ fn check(
         }
     }
     match compiled {
-        Ok(graph) if errors.is_empty() => Ok(ValidGraph::of(&graph, bundle, now)),
+        Ok((graph, warnings)) if errors.is_empty() => Ok(ValidGraph::of(&graph, warnings, bundle, now)),
         compiled => {
             let mut errors: Vec<Fault> = compiled.err().into_iter().flatten().chain(errors).collect();
             errors.sort_by_key(|error| error.position.unwrap_or((u32::MAX, u32::MAX)));
@@ -154,9 +169,17 @@ fn check_schedule(
     let calendar = antfarm_calendar::Calendar::of(&schedule).expect("the schedule was checked");
     let times: Vec<_> = calendar.times_after(now).take(5).collect();
     let bundle = source.selection(&schedule)?.map(|selection| source.pack(&selection, MAX_BUNDLE_BYTES)).transpose()?;
-    let valid_graph = ValidGraph::of(&graph, bundle, times.first().map_or(now, |time| time.at));
+    let mut valid_graph =
+        ValidGraph::of(&graph, file.graph_warnings(), bundle, times.first().map_or(now, |time| time.at));
+    let about_timing = antfarm_calendar::warnings(&schedule.timing, &schedule.timezone, now);
+    for warning in about_timing.iter().cloned().chain(valid_graph.warnings.iter().cloned().map(ScheduleFile::in_graph))
+    {
+        let (name, warning) = source.locate(warning.path, warning.message);
+        console.notice(&warning_line(&name, &warning));
+    }
+    valid_graph.warnings.extend(about_timing);
     let times: Vec<String> = times.into_iter().map(antfarm_model::ScheduledTime::local_time).collect();
-    let (mut report, line) = valid(source.name(), &valid_graph, console);
+    let (mut report, line) = valid(source.name(), &valid_graph);
     report["next"] = json!(times);
     Ok((report, line + &table::fields(&[("  next", times.join("\n"))])))
 }
@@ -200,12 +223,9 @@ fn field<'t>(tree: &'t Tree<'_>, name: &str) -> Option<&'t Tree<'t>> {
     entries.iter().find(|(Key { text, .. }, _)| text == name).map(|(_, value)| value)
 }
 
-/// Prints the warnings of a valid file, and returns its report as JSON and as text.
-fn valid(name: &str, graph: &ValidGraph, console: &Console) -> (serde_json::Value, String) {
+/// The report of a valid file, as JSON and as text.
+fn valid(name: &str, graph: &ValidGraph) -> (serde_json::Value, String) {
     let ValidGraph { nodes, instances, warnings, bundle } = graph;
-    for warning in warnings {
-        console.notice(&format!("antfarm: warning: {name}: {warning}"));
-    }
     let warnings: Vec<serde_json::Value> =
         warnings.iter().map(|warning| json!({"path": warning.path, "message": warning.message})).collect();
     let mut report = json!({

@@ -110,9 +110,7 @@ impl Submit {
             submission.pack(bundle::limit(client).await?)?;
         }
         let answer = submission.send(client).await?;
-        for warning in &answer.graph.warnings {
-            console.notice(&format!("antfarm: warning: {}: {}: {}", file.display(), warning.path, warning.message));
-        }
+        let warnings = submission.warn(&answer.graph.warnings, console);
         let (id, nodes) = (submission.graph.id.to_string(), submission.graph.nodes.len());
         let text = submission.confirmation(&answer);
         if self.wait || console.json() {
@@ -122,7 +120,6 @@ impl Submit {
         }
         let edges: usize =
             submission.graph.nodes.iter().map(|node| node.after.len() + node.args.references.len()).sum();
-        let warnings = &answer.graph.warnings;
         let mut document = json!({
             "file": file, "id": id, "new": answer.new, "nodes": nodes, "edges": edges, "warnings": warnings,
         });

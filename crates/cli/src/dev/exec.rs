@@ -86,6 +86,8 @@ pub(super) async fn run(
     let mut submitted = Vec::new();
     for submission in &submissions {
         let answer = submission.send(client).await?;
+        // The cluster's warnings would include foragers that have only not connected yet.
+        submission.warn(&[], console);
         console.info(&submission.confirmation(&answer));
         submitted.push(answer);
     }

@@ -3,11 +3,13 @@
 use std::path::Path;
 
 use antfarm_client::api::ProblemType;
+use antfarm_client::views::WarningView;
 use antfarm_client::{Client, ClientError, Submitted};
 use antfarm_model::document::{self, ReadOptions, ScheduleFile, Tree};
 use antfarm_model::{Fault, GraphDefinition, Limits, Name, NodeDefinition};
 use clap::ValueEnum;
 
+use crate::console::Console;
 use crate::exit::Stop;
 use crate::input::bundle::{self, Packed, Selection};
 use crate::input::source::{self, Source};
@@ -48,6 +50,8 @@ pub(crate) struct Submission {
     text: Option<Vec<u8>>,
     /// The options with which `text` was parsed.
     options: ReadOptions,
+    /// Warnings about the text as written, which the cluster does not receive.
+    warnings: Vec<Fault>,
     /// The request body.
     body: String,
     /// Whether the body has one node per line.
@@ -129,6 +133,20 @@ impl Submission {
         }
     }
 
+    /// Prints and returns the warnings about the text, and those of the cluster that do not repeat them.
+    pub(crate) fn warn(&self, of_cluster: &[WarningView], console: &Console) -> Vec<WarningView> {
+        let mut warnings = self.warnings.clone();
+        for WarningView { path, message } in of_cluster.iter().cloned() {
+            if self.warnings.iter().all(|own| own.message != message) {
+                warnings.push(Fault { path, position: None, message });
+            }
+        }
+        for warning in &warnings {
+            console.notice(&warning_line(&self.file, warning));
+        }
+        warnings.into_iter().map(|Fault { path, message, .. }| WarningView { path, message }).collect()
+    }
+
     fn tree(&self) -> Option<Tree<'_>> {
         document::expand(self.text.as_ref()?, &LOCAL_LIMITS, &self.options).ok()
     }
@@ -170,15 +188,31 @@ impl Submission {
     fn checked(path: &Path, name: &str, bytes: &[u8], mut options: ReadOptions) -> anyhow::Result<Self> {
         options.bundle = Some(bundle::NOT_YET_PACKED);
         let invalid = |errors: Vec<Fault>| invalid_error(name, &errors);
-        let graph = document::read_graph(bytes, &LOCAL_LIMITS, &options).map_err(invalid)?;
+        let (graph, warnings) = document::read_graph_with_warnings(bytes, &LOCAL_LIMITS, &options).map_err(invalid)?;
         let tree = document::expand(bytes, &LOCAL_LIMITS, &options).map_err(invalid)?;
         let selection = bundle::is_declared(&tree).then(|| Selection::read(path, bytes, &LOCAL_LIMITS, &options));
         let selection = selection.transpose().map_err(invalid)?.flatten();
         let json = body::json(&tree);
         let is_ndjson = json.len() > NDJSON_FROM_BYTES;
         let body = if is_ndjson { body::ndjson(&tree) } else { json };
-        Ok(Self { graph, file: name.to_owned(), text: None, options, body, is_ndjson, selection, bundle: None })
+        Ok(Self {
+            graph,
+            file: name.to_owned(),
+            text: None,
+            options,
+            warnings,
+            body,
+            is_ndjson,
+            selection,
+            bundle: None,
+        })
     }
+}
+
+/// Formats a warning about `file`.
+pub(crate) fn warning_line(file: &str, warning: &Fault) -> String {
+    let space = if warning.position.is_some() { "" } else { " " };
+    format!("antfarm: warning: {file}:{space}{warning}")
 }
 
 /// Whether a node declares `outputs`.

@@ -23,22 +23,34 @@ pub(crate) struct Finished {
 /// for each problem. The text ends with a line break.
 pub(crate) fn summary(Finished { graph, masked_results, .. }: &Finished) -> String {
     let nodes = &graph.nodes;
+    let not_needed = not_needed(graph);
     let others = [
         (nodes.failed, "failed"),
         (nodes.expired, "expired"),
         (nodes.cancelled, "cancelled"),
-        (nodes.skipped, "skipped"),
+        (nodes.skipped - not_needed, "skipped"),
+        (not_needed, "not needed"),
         (nodes.needs_decision, "in need of a decision"),
     ];
     let others = others.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!(", {count} {what}"));
     let time = seconds(graph).map_or(String::new(), |seconds| format!(", in {seconds:.1} s"));
-    let mut text = format!("{} {}: {} of {} nodes succeeded", graph.id, graph.state, nodes.succeeded, nodes.total);
+    let succeeded = match (nodes.succeeded, not_needed) {
+        (count, 0) => format!("{count} of {} nodes", nodes.total),
+        (1, _) => "1 node".to_owned(),
+        (count, _) => format!("{count} nodes"),
+    };
+    let mut text = format!("{} {}: {succeeded} succeeded", graph.id, graph.state);
     text.extend(others);
     text.push_str(&time);
     text.push('\n');
     text.push_str(&problem_lines(graph));
     text.extend(masked_results.as_ref().map(masking));
     text
+}
+
+/// The number of nodes that a graph skipped and succeeded without, such as an alert.
+pub(crate) fn not_needed(graph: &GraphView) -> u32 {
+    if graph.state == "succeeded" { graph.nodes.skipped } else { 0 }
 }
 
 /// A line that names the first instances in whose results a secret was masked.

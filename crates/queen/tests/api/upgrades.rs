@@ -104,3 +104,24 @@ async fn a_request_that_waits_for_the_first_election_finds_the_initial_feature_l
     let digest = antfarm_model::ContentDigest([0; 32]);
     assert_eq!(cluster.client_of(&[1]).keep_bundle(digest).await, Ok(None));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_schedule_that_an_older_leader_could_not_parse_waits_for_feature_level_3() {
+    let (old, new) = (Cluster::with_levels(&[V2], &[]).await, Cluster::with_levels(&[NEW], &[]).await);
+    let apply = async |cluster: &Cluster, day: &str, graph: &str| {
+        let body = format!("{{cron: '0 0 * * {day}', graph: {{{graph}}}}}");
+        refused(cluster.client().apply_schedule("s", body, "application/yaml").await)
+    };
+    let plain = "nodes: {shell: {run: ls, args: {shell: bash}}}";
+    apply(&old, "fri-sun", plain).await.expect("0.1.1 parses it");
+    for (day, graph, cause) in [
+        ("monday", plain, "\"0 0 * * mon\""),
+        ("sat-mon", plain, "\"0 0 * * 6,0,1\""),
+        ("*", "nodes: [{id: a, run: ls, shell: sh}]", "`shell`"),
+        ("*", "params: {d: {shell: bash}}, defaults: {$param: d}, nodes: {a: {run: ls}}", "`shell`"),
+    ] {
+        let problem = apply(&old, day, graph).await.expect_err(cause);
+        assert!(problem.r#type.ends_with("feature-level-too-low") && problem.detail.contains(cause), "{problem}");
+        apply(&new, day, graph).await.expect(cause);
+    }
+}

@@ -6,6 +6,7 @@ use serde_json::json;
 
 use crate::console::Console;
 use crate::exit::Exit;
+use crate::output::outcome;
 use crate::output::words::or_dash;
 use crate::pages;
 use crate::table::Table;
@@ -53,7 +54,7 @@ impl List {
                 if self.archived { format!("{}@{}", graph.id, graph.number) } else { graph.id.clone() },
                 graph.state.clone(),
                 nodes.total.to_string(),
-                nodes.succeeded.to_string(),
+                (nodes.succeeded + outcome::not_needed(graph)).to_string(),
                 nodes.running.to_string(),
                 nodes.failed.to_string(),
                 graph.submitted_at.clone(),

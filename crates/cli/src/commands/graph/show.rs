@@ -98,8 +98,12 @@ fn summary(graph: &GraphView, report: Option<&GraphReport>) -> String {
     let run = details.filter(|details| details.run > 1).map(|details| format!(" (run {})", details.run));
     let nodes = &graph.nodes;
     let states = InstanceState::ALL.iter().map(|state| (state, nodes.of(*state)));
-    let counts: Vec<String> =
-        states.filter(|(_, count)| *count > 0).map(|(state, count)| format!("{count} {state}")).collect();
+    let note =
+        |state| if state == InstanceState::Skipped && outcome::not_needed(graph) > 0 { " (not needed)" } else { "" };
+    let counts: Vec<String> = states
+        .filter(|(_, count)| *count > 0)
+        .map(|(state, count)| format!("{count} {state}{}", note(*state)))
+        .collect();
     let finished = match (&graph.finished_at, outcome::seconds(graph)) {
         (Some(at), Some(seconds)) => format!("{at}, after {seconds:.1} s"),
         (Some(at), None) => at.clone(),

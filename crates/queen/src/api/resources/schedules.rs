@@ -9,7 +9,7 @@ use antfarm_api::ScheduleFilter;
 use antfarm_api::requests::{BundleQuery, NoQuery, Page};
 use antfarm_api::views::{AppliedSchedule, SchedulePage, ScheduleReport, ScheduleView, WarningView};
 use antfarm_model::document::{self, Format, ReadOptions, ScheduleFile};
-use antfarm_model::{Fault, Limits, Name, SHELL_TOOL, Schedule, ScheduledTime, Timing, WallTime};
+use antfarm_model::{Fault, FeatureLevel, Limits, Name, SHELL_TOOL, Schedule, ScheduledTime, Timing, WallTime};
 use antfarm_scheduler::{Command, Refusal, Reply, RunKind, ScheduleCommand, ScheduleRecord};
 use axum::Json;
 use axum::extract::Path;
@@ -67,7 +67,11 @@ pub(crate) async fn put(
     let may_expand = document::may_expand(&body);
     let read = move || read(&body, &options, &limits, &tools, now);
     let read = if may_expand { api.run_with_parse_permit(read).await? } else { api.shared.env.blocking(read).await };
-    let Checked { schedule, mut warnings, run_node, producer } = read.map_err(Problem::invalid)?;
+    let Checked { schedule, mut warnings, run_node, producer, level_3_feature } = read.map_err(Problem::invalid)?;
+    if let Some(feature) = level_3_feature {
+        api.require_level(FeatureLevel::V3, &feature).await?;
+    }
+    let about_timing = antfarm_calendar::warnings(&schedule.timing, &schedule.timezone, now);
     warnings.extend(run_node.and_then(|node| api.shell_warning(&node)));
 
     let is_same = |old: &ScheduleRecord| **old.definition() == schedule && old.bundle() == bundle;
@@ -93,7 +97,7 @@ pub(crate) async fn put(
     let Reply::SchedulePut { created, changed } = api.propose(Command::Schedule(command)).await? else {
         return Err(Problem::outcome_unknown());
     };
-    let warnings = warnings.into_iter().map(ScheduleFile::in_graph);
+    let warnings = about_timing.into_iter().chain(warnings.into_iter().map(ScheduleFile::in_graph));
     let warnings = warnings.map(|Fault { path, message, .. }| WarningView { path, message }).collect();
     let applied = AppliedSchedule { schedule: api.schedule(&id)?.view(api.wall_time()), created, changed, warnings };
     Ok((if created { StatusCode::CREATED } else { StatusCode::OK }, Json(applied)))
@@ -147,6 +151,8 @@ struct Checked {
     run_node: Option<Name>,
     /// The first node with `outputs`.
     producer: Option<Name>,
+    /// Describes text in the schedule that an older leader could not parse.
+    level_3_feature: Option<String>,
 }
 
 /// Parses and validates a schedule. The graph of its next run gets the same checks as a submission.
@@ -185,5 +191,10 @@ fn read(
         return Err(invalid(format!("the schedule takes {bytes} bytes, more than {most}, half of limits.entry_bytes")));
     }
     let run_node = graph.nodes.iter().find(|node| node.tool.as_str() == SHELL_TOOL).map(|node| node.id.clone());
-    Ok(Checked { schedule, warnings: graph.warnings(time.at), run_node, producer: first_producer(&graph) })
+    let level_3_feature = match antfarm_calendar::basic_spelling(&schedule.timing) {
+        Some(basic) => Some(format!("this spelling of the cron expression {basic:?}")),
+        None => schedule.level_3_field(limits).map(|field| format!("`{field}` in a schedule")),
+    };
+    let warnings = [file.graph_warnings(), graph.warnings(time.at)].concat();
+    Ok(Checked { schedule, warnings, run_node, producer: first_producer(&graph), level_3_feature })
 }

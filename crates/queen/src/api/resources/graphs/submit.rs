@@ -189,10 +189,10 @@ pub(crate) fn read(
     now: WallTime,
     was_removed: &dyn Fn(&GraphDefinition) -> bool,
 ) -> Result<ParsedGraph, Vec<Fault>> {
-    let parsed = document::read_graph(body, limits, options);
+    let parsed = document::read_graph_with_warnings(body, limits, options);
     let tree = || if options.format == Format::Ndjson { None } else { document::expand(body, limits, options).ok() };
     match parsed {
-        Ok(graph) if uses_only(&graph, known) || was_removed(&graph) => {
+        Ok((graph, about_text)) if uses_only(&graph, known) || was_removed(&graph) => {
             let bytes = GraphSource::encode_graph(&graph);
             let demand = Demand::of_graph(&graph, bytes.len());
             let run_node = graph.nodes.iter().find(|node| node.tool.as_str() == SHELL_TOOL);
@@ -207,13 +207,13 @@ pub(crate) fn read(
                 id: graph.id.to_string(),
                 bytes,
                 demand,
-                warnings: graph.warnings(now),
+                warnings: [about_text, graph.warnings(now)].concat(),
                 run_node,
                 producer: first_producer(&graph),
                 requirements,
             })
         }
-        Ok(graph) => {
+        Ok((graph, _)) => {
             let located = tree().map(|tree| unknown_tools_in_tree(&tree, known)).filter(|errors| !errors.is_empty());
             Err(located.unwrap_or_else(|| unknown_tools_in_graph(&graph, known)))
         }

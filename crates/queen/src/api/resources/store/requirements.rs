@@ -1,6 +1,6 @@
 //! Checks that the cluster can run a graph with files, before the graph or its schedule is proposed.
 
-use antfarm_model::{Fault, GraphDefinition, Name};
+use antfarm_model::{Fault, FeatureLevel, GraphDefinition, Name};
 use antfarm_scheduler::{ForagerState, Refusal, Rule, State};
 
 use crate::api::Api;
@@ -15,7 +15,12 @@ pub(crate) fn first_producer(graph: &GraphDefinition) -> Option<Name> {
 impl Api {
     /// Fails below the feature level of files. Runs on the leader.
     pub(crate) async fn require_files_level(&self) -> Result<(), Problem> {
-        let (needed, level) = (Rule::Files.since(), || self.shared.replica.read(State::feature_level));
+        self.require_level(Rule::Files.since(), "files").await
+    }
+
+    /// Fails if the cluster is below the level that `feature` needs.
+    pub(crate) async fn require_level(&self, needed: FeatureLevel, feature: &str) -> Result<(), Problem> {
+        let level = || self.shared.replica.read(State::feature_level);
         if level() < needed {
             // A new leader may not have applied the upgrade yet.
             self.shared.replica.read_index().await.map_err(|_| Problem::no_leader())?;
@@ -23,7 +28,7 @@ impl Api {
         let current = level();
         if current < needed {
             let refusal = Refusal::UpgradeRequired { needed, current };
-            return Err(Problem::new(Kind::FeatureLevelTooLow, format!("cannot use files yet: {refusal}")));
+            return Err(Problem::new(Kind::FeatureLevelTooLow, format!("cannot use {feature} yet: {refusal}")));
         }
         Ok(())
     }

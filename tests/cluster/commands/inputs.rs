@@ -22,7 +22,7 @@ fn malformed_json_is_reported_with_its_position() {
     let cases = [
         ("[4\n 5]", "2:2: invalid JSON: expected ',' or ']'"),
         ("8 // shards\n", "JSON has no comments"),
-        ("NaN", "1:52: invalid JSON: expected a value"),
+        ("NaN", "1:52: invalid JSON: JSON has no NaN"),
         (r#""D:\exports\april""#, "invalid JSON: an escape is one of"),
     ];
     for (args, expected) in cases {

@@ -13,7 +13,8 @@ use crate::document::quote::quote;
 const GENERATORS: [&str; 9] = ["echo", "printf", "yes", "seq", "date", "env", "hostname", "uname", "pwd"];
 
 /// Programs that accept any text from a pipe.
-const FILTERS: [&str; 10] = ["tr", "sort", "uniq", "cut", "wc", "head", "tail", "sed", "grep", "sha256sum"];
+const FILTERS: [&str; 13] =
+    ["tr", "sort", "uniq", "cut", "wc", "head", "tail", "sed", "grep", "cksum", "md5sum", "sha1sum", "sha256sum"];
 
 /// Variables that a command usually has without `args`.
 const USUAL_VARIABLES: [&str; 9] = ["HOME", "PATH", "PWD", "USER", "LANG", "TMPDIR", "TZ", "HOSTNAME", "SHELL"];

@@ -142,7 +142,9 @@ function Row({ graph, archived }: { graph: Schemas["Graph"]; archived: boolean }
         <ProgressBar counts={nodes} />
       </td>
       <td class="number">
-        {count(nodes.succeeded)} of {count(nodes.total)}
+        {state === "succeeded" && nodes.skipped > 0
+          ? `${count(nodes.succeeded)} (${count(nodes.skipped)} not needed)`
+          : `${count(nodes.succeeded)} of ${count(nodes.total)}`}
       </td>
       <td class="number">{time(graph.submitted_at)}</td>
       <td class="number">
